@@ -52,8 +52,8 @@ export interface ReplicatedState {
   ): void
   /**
    * Merges received counts. With an `author`, entries of other nodes' actors are violations.
-   * Without one, the message may contain entries of any node except this one. If the sender has other
-   * rules, `mayExceedLimits` is true: its counts are lowered to what this node's limits can admit.
+   * Without one, the message may contain entries of any node except this one. Counts above this
+   * node's limits are violations, unless the sender has other rules and `mayExceedLimits` is true.
    */
   merge(
     counts: Counts,

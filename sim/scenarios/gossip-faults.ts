@@ -4,6 +4,7 @@ import {
   B,
   demoRule,
   flood,
+  gossipDelayBound,
   hotKey,
   hotKeyExperiment,
   noOvershoot,
@@ -11,8 +12,9 @@ import {
 } from './scenario.ts'
 
 const SAFETY_MS = 10_000
+const FAULT_AT_MS = 3_000
 
-/** Nodes that receive gossip too late or receive too little of it. */
+/** Nodes that receive gossip too late, receive too little of it, or receive wrong counts. */
 export const GOSSIP_FAULT_SCENARIOS: readonly Scenario[] = [
   {
     ...noOvershoot,
@@ -21,6 +23,16 @@ export const GOSSIP_FAULT_SCENARIOS: readonly Scenario[] = [
     experiment: hotKey(SAFETY_MS, () => [], {
       network: { gossipLate: { share: 0.2, delay: { minMs: 2_500, maxMs: 4_000 } } },
     }),
+  },
+  {
+    ...gossipDelayBound,
+    name: 'inflating-stand-in',
+    description:
+      'the owner stops for a second, and its fallback claims twenty times what it admits',
+    experiment: hotKey(SAFETY_MS, (owner, [node]) => [
+      { atMs: 2_000, type: 'byzantine', node: node as NodeId, lie: 'inflate' },
+      { atMs: FAULT_AT_MS, type: 'pause', node: owner, forMs: 1_000 },
+    ]),
   },
   {
     ...noOvershoot,

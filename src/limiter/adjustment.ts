@@ -1,3 +1,4 @@
+import { sliceAt } from '../../crdt/sliced-counter.ts'
 import { currentDecision, overloadedDecision, unusedKeyDecision } from './admission.ts'
 import { countedLevel } from './algorithms/counted-level.ts'
 import { isHistory } from './algorithms/history.ts'
@@ -18,8 +19,8 @@ import {
   tokensToCreditElsewhere,
 } from './store/credit.ts'
 import type { KeyStore } from './store/key-store.ts'
-import { NO_ROW } from './store/key-table.ts'
-import { decideFromNowOn, updateElsewhere } from './store/limit-change.ts'
+import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
+import { countedUnits, decideFromNowOn, updateElsewhere } from './store/limit-change.ts'
 import { isWindow, lastUseMs, ringFor, type TableRow, tokensInUse } from './store/use-elsewhere.ts'
 
 /**
@@ -59,7 +60,10 @@ function refund(
   nowMs: number,
   takenMs?: number,
 ): void {
-  const before = store.limits.map((_, index) => store.level(row, index, nowMs))
+  const before = store.limits.map((_, index): UnitsInUse => {
+    const counted = countedUnits(store, row, index, nowMs)
+    return { level: store.level(row, index, nowMs), counted }
+  })
   const isInUse = store.limits.map((_, index) => {
     return takenMs === undefined || mayBeInUse(store, row, index, takenMs, nowMs)
   })
@@ -67,25 +71,43 @@ function refund(
     others.length > 0
       ? returnElsewhere(store, row, others, isInUse, cost, nowMs, takenMs)
       : NOTHING_ELSEWHERE
-  const credited = store.limits.map((_, index) => {
+  const credited = store.limits.map((limit, index) => {
     if (!isInUse[index]) {
       const left = cost - elsewhere.credited
       return creditEndedWindow(store, row, index, left, nowMs, takenMs as number)
     }
     const left = Math.max(0, cost - (elsewhere.returned[index] ?? 0))
-    return creditTokens(store, row, index, left, nowMs, takenMs)
+    const uncounted = uncountedTokens(store, row, limit, before[index] as UnitsInUse)
+    const isEmptied = (before[index] as UnitsInUse).level <= cost * limit.tokenUnits
+    // In a sliding window a penalty is in use until its time has passed, so older tokens come first.
+    const isOldestFirst = limit.algorithm.derivesLevelFromCounts && others.length === 0
+    const older = isOldestFirst && uncounted > 0 ? tokensUntilAddition(store, row, index, nowMs) : 0
+    // If nothing is left in use, the counts must keep nothing either. Other limits remember for longer.
+    const isDue = isEmptied || isHistory(limit)
+    const due = isDue ? left : Math.min(left, Math.max(older, cost - uncounted))
+    return creditTokens(store, row, index, due, nowMs, takenMs) + uncounted
   })
   if (others.length > 0) {
     creditOthers(store, others, cost - elsewhere.credited - Math.max(...credited), nowMs, takenMs)
-    const owed = before.map((level, index) => {
+    const owed = before.map(({ level }, index) => {
       return level - cost * (store.limits[index] as Limit).tokenUnits
     })
     updateElsewhere(store, row, others, owed, nowMs)
   }
-  for (const [index, level] of before.entries()) {
+  for (const [index, { level }] of before.entries()) {
     const isCounted = isInUse[index] && !isHistory(store.limits[index] as Limit)
     if (isCounted) lowerLevel(store, row, index, level, cost, others.length > 0, nowMs)
   }
+}
+
+/** Tokens in a sliding window that were counted before the last penalty above the maximum. */
+function tokensUntilAddition(store: KeyStore, row: number, index: number, nowMs: number): number {
+  const limit = store.limits[index] as Limit
+  const last = sliceAt(limit, store.bucketTimeMs(row, index))
+  let tokens = 0
+  let slice = limit.algorithm.oldestActiveSlice(limit, store, row, index, nowMs)
+  for (; slice <= last; slice++) tokens += store.netCount(row, index, slice)
+  return tokens
 }
 
 /** Tokens of a refund that other tables of the rule have returned. */
@@ -181,6 +203,26 @@ function inOrder(
   const used = others.map((other) => ({ other, atMs: lastUseMs(other.store, other.row, nowMs) }))
   used.sort((a, b) => (isNewestFirst ? b.atMs - a.atMs : a.atMs - b.atMs))
   return used.map(({ other }) => other)
+}
+
+/** Units of a limit in use before a refund, and those of them that the counts contain. */
+interface UnitsInUse {
+  readonly level: number
+  readonly counted: number
+}
+
+/**
+ * Tokens of a penalty that the counts do not contain: usually they are given back first. The extra charge of a
+ * partition share is no usage, and the counts must not keep the tokens that it was for.
+ */
+function uncountedTokens(
+  { table }: KeyStore,
+  row: number,
+  { tokenUnits }: Limit,
+  { level, counted }: UnitsInUse,
+): number {
+  if (table.hasFlag(row, PARTITION_MULTIPLIED)) return 0
+  return Math.max(0, Math.floor((level - counted) / tokenUnits))
 }
 
 /** Sets the level after a refund. `level`: what was in use before. */

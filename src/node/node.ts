@@ -80,7 +80,6 @@ export class Node {
         actorsMax: FRAME_ACTORS_MAX,
         rulesMax: MESSAGE_RULES_MAX,
         levelNumbersMax: LEVEL_NUMBERS_MAX,
-        hasOtherReleases: () => this.#replica.peerMetadata.areReleasesDiffering,
         onCredit: (...credit) => this.#remoteDecisions.removeRefusal(...credit),
       },
     )

@@ -151,6 +151,18 @@ export const COUNTING: readonly Defect[] = [
     scenarios: ['late-gossip'],
   },
   {
+    name: 'cap-check-off',
+    breaks: 'counts above what a limit can admit are accepted',
+    edits: [
+      {
+        file: 'src/limiter/sync/merge-counts.ts',
+        find: 'if (count > limit.sliceCountMax + returnedTokens(store, index, slice, entries, at, nowMs)) {',
+        replace: 'if (count === Number.POSITIVE_INFINITY) {',
+      },
+    ],
+    scenarios: ['inflating-stand-in'],
+  },
+  {
     name: 'live-key-evicted',
     breaks: 'a full table evicts any key, even one that is being refused',
     edits: [

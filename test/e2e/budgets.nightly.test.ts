@@ -43,7 +43,8 @@ test('a budget ends when it is exceeded, also for the next owner', async ({ skip
   for (const cost of [70, 60]) await Promise.all(USERS.map((user) => request(user, cost)))
   expect(await Promise.all(USERS.map((user) => request(user, 1)))).toEqual(USERS.map(() => 429))
   await cluster.end('n1', 'SIGKILL')
-  // Requests to the dead node pass until the others take its keys.
+  // A new owner knows that the budget is used up, and not by how much it is exceeded. Reports to the
+  // dead node are lost.
   await within(10_000, async () => {
     const statuses = await Promise.all(USERS.map((user) => request(user, 1)))
     return statuses.every((status) => status === 429)

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { COUNT_MAX, sliceAt } from '../../crdt/sliced-counter.ts'
+import { sliceAt } from '../../crdt/sliced-counter.ts'
 import type { Limit } from '../../src/limiter/limit.ts'
 import type { Limiter } from '../../src/limiter/limiter.ts'
 import type { Algorithm, LimitPolicy } from '../../src/limiter/policy.ts'
@@ -96,36 +96,6 @@ describe.each(NAMED_ALGORITHMS)('%s', (_, algorithm) => {
     check(limiter, 7)
     expect(adjust(limiter, 'reset', 0)).toMatchObject({ remaining: 10, resetMs: 0 })
     expect(check(limiter, 10)).toMatchObject({ type: 'allowed' })
-  })
-})
-
-describe.each(NAMED_ALGORITHMS)('a penalty above the limit, %s', (_, algorithm) => {
-  const rules = [ruleOf(policyOf(algorithm))]
-
-  test('the next owner knows what is owed', () => {
-    const [first, next] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
-    check(first, 8)
-    adjust(first, 'penalise', 5)
-    sendCounts(first, next)
-    expect(check(next, 0)).toMatchObject({ type: 'refused', remaining: 0 })
-    expect(adjust(next, 'refund', 3)).toMatchObject({ type: 'allowed', remaining: 0 })
-    expect(adjust(next, 'refund', 1)).toMatchObject({ type: 'allowed', remaining: 1 })
-  })
-
-  test('an enormous penalty is owed, too', () => {
-    const [first, next] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
-    for (const cost of [COUNT_MAX, COUNT_MAX]) adjust(first, 'penalise', cost)
-    sendCounts(first, next)
-    for (const limiter of [first, next]) expect(check(limiter, 0).type).toBe('refused')
-  })
-
-  test('no count is above the limit while another release is in the cluster', () => {
-    const first = limiterOf(rules, 'n1', { hasOtherReleases: () => true })
-    check(first, 8)
-    adjust(first, 'penalise', 5)
-    const { store } = stateOf(first)
-    expect(store.netCount(0, 0, sliceAt(store.limits[0] as Limit, NOW_MS))).toBeLessThan(13)
-    expect(check(first, 0).type).toBe('refused')
   })
 })
 

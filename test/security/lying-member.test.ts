@@ -185,6 +185,8 @@ describe('a count that a member tells of its own', () => {
   const hour = 3_600_000
   const n3Life = (made: VirtualCluster) => made.node(n3).replica.membership.self.incarnation
   const cases: [what: string, told: (made: VirtualCluster) => Told, counted: string][] = [
+    ['huge', () => ({ count: 0xffff_ffff }), 'violations'],
+    ['one more than the limit admits', (made) => ({ count: countMax(made) + 1 }), 'violations'],
     ['of the future', ({ nowMs }) => ({ atMs: nowMs + hour }), 'future'],
     ['of two seconds ahead', ({ nowMs }) => ({ atMs: nowMs + 2_000 }), 'future'],
     ['expired', ({ nowMs }) => ({ atMs: nowMs - hour }), 'expired'],
@@ -215,15 +217,23 @@ describe('a count that a member tells of its own', () => {
   })
 })
 
+function countMax(made: VirtualCluster): number {
+  return made.node(n1).limiter.rule('demo')?.store.limits[0]?.sliceCountMax ?? 0
+}
+
 // What docs/security.md admits that a member can do. Whoever mends one of these mends that page.
 describe('a member that lies all the same', () => {
-  it('can write counts in the name of third nodes, by forwards', () => {
+  it('can write counts in the name of third nodes, by forwards, within what a limit admits', () => {
     const { made, victim } = attackedCluster()
     const actor = { node: n3, incarnation: made.node(n3).replica.membership.self.incarnation }
-    const { counts } = gossipOf(made, { actor }) as Message & { counts: Counts }
-    const forward: Message = { type: 'forward', sentMs: made.nowMs, view: 0, checks: [], counts }
+    const forward = (count: number): Message => {
+      const { counts } = gossipOf(made, { actor, count }) as Message & { counts: Counts }
+      return { type: 'forward', sentMs: made.nowMs, view: 0, checks: [], counts }
+    }
     const before = stateOf(victim, made.nowMs)
-    deliver(victim, n2, forward, made.nowMs)
+    deliver(victim, n2, forward(countMax(made) + 1), made.nowMs)
+    expect(stateOf(victim, made.nowMs)).toBe(before)
+    deliver(victim, n2, forward(countMax(made)), made.nowMs)
     expect(stateOf(victim, made.nowMs)).not.toBe(before)
   })
 

@@ -23,8 +23,8 @@ const ROUNDING = 1e-6
  * than the maximum, which is what drains during the retention time. A node that has restarted does not
  * know whether earlier use above the burst was a debt. If it decides the key, the debt is forgotten.
  *
- * Counts contain refunds in whole tokens, and less if the bucket also had leased tokens that they do not
- * contain. Then the bucket may be lower by one token, even if the refund is in no
+ * Counts contain refunds in whole tokens, and less if the bucket also had penalties or leased tokens
+ * that they do not contain. Then the bucket may be lower by one token, even if the refund is in no
  * count. These are not checked: limits whose windows open at the first hit, because only the deciding
  * node knows when, and counts of slow nodes, which report their decisions later than they make them.
  *
@@ -72,7 +72,7 @@ export const bucketSafety: Oracle = {
 /**
  * Invariant 6 for the same bucket: between two samples its level rises at most by what the node has
  * admitted and learnt meanwhile, under these limits or others, however often it received the same
- * counts.
+ * counts, plus penalties, whether or not they are in counts.
  *
  * Leased tokens do not drain before the lease has expired. Therefore the bucket of a rule with
  * leases may rise by what drains meanwhile.
@@ -178,12 +178,13 @@ function isSameBucket(then: BucketSample, now: BucketSample): boolean {
   )
 }
 
-/** The part of the level's rise that no counts explain. */
+/** The part of the level's rise that neither admissions, received counts nor penalties explain. */
 function unexplainedRise(then: BucketSample, now: BucketSample): number {
   const { drainPerMs, tokenUnits } = now.heldKey.limit
   const drained = ((now.heldKey.nowMs - then.heldKey.nowMs) * drainPerMs) / tokenUnits
   const received = receivedTokens(then.heldKey, now.heldKey) + expiredTokens(then, now)
-  return now.level - Math.max(0, then.level - drained) - received
+  const explained = received + penaltiesBetween(then, now)
+  return now.level - Math.max(0, then.level - drained) - explained
 }
 
 function receivedTokens(then: HeldKey, now: HeldKey): number {
@@ -219,6 +220,19 @@ function expiredTokens({ key, heldKey: then }: BucketSample, { heldKey: now }: B
   })
   const taken = key.takenIn(now.limit, then.oldestSlice, now.oldestSlice - 1)
   return Math.max(0, taken - known.reduce((sum, tokens) => sum + tokens, 0))
+}
+
+/** Penalties of the node itself. Some of them may be in no count. */
+function penaltiesBetween(then: BucketSample, now: BucketSample): number {
+  const { incarnation } = now
+  const actor = now.key.actor({ node: now.heldKey.node, incarnation })
+  if (actor === undefined || actor.penalties.size === 0) return 0
+  let tokens = 0
+  for (let at = actor.timesMs.length - 1; at >= 0; at--) {
+    if ((actor.timesMs[at] as number) < then.heldKey.nowMs) break
+    if (actor.penalties.has(at)) tokens += actor.costs[at] as number
+  }
+  return tokens
 }
 
 /** The maximum debt that a bucket keeps, in tokens. */

@@ -5,7 +5,12 @@ import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { ruleOfSharedTable } from '../../../src/limiter/tables/shared-table.ts'
 import { FaultTimeline } from '../model/fault-timeline.ts'
 import { findTable } from '../model/key-sample.ts'
-import { currentActorOf, ReferenceModel, tokensBySlice } from '../model/reference-model.ts'
+import {
+  currentActorOf,
+  penaltiesBySlice,
+  ReferenceModel,
+  tokensBySlice,
+} from '../model/reference-model.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 /** A stalled node sends up to this much later than it decides. The ledger records what is sent. */
@@ -138,10 +143,11 @@ function describeMissing(
     sliceAt(slicing, Math.max(0, judgedFromMs - 1)) + 1,
   ]
   const oldest = Math.max(base[limit] as number, ...firstSlices)
+  const penalties = penaltiesBySlice(actor, slicing, oldest, newest)
   return tokensBySlice(actor, slicing, oldest, newest).flatMap((tokens, index) => {
     const slice = oldest + index
     const gossiped = counts[slice - firstSlice] ?? 0
-    if (gossiped >= tokens) return []
+    if (gossiped >= tokens - (penalties[index] as number)) return []
     return [
       `${from} sent ${gossiped} of ${rule}/${key.hashHex} in slice ${slice} (limit ${limit}), but had admitted ${tokens}`,
     ]

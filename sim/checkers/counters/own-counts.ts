@@ -3,6 +3,7 @@ import { FaultTimeline } from '../model/fault-timeline.ts'
 import { countsOfActor, type HeldKey, heldByLiveNodes, KeySample } from '../model/key-sample.ts'
 import {
   currentActorOf,
+  penaltiesBySlice,
   type ReferenceActor,
   type ReferenceKey,
   tokensBySlice,
@@ -19,6 +20,8 @@ import type { Oracle, OracleContext } from '../oracle.ts'
  *   ledger.
  * - A node whose table has been full is not checked, because evicted keys start again from zero.
  * - A slow node is not checked, because it reports its decisions later than it makes them.
+ * - A node may count less of a penalty. The part that honest counts cannot contain is a debt that
+ *   only the node knows.
  * - Refunds are compared in all slices together, and must not exceed the requested ones. A node
  *   writes them into the slices where they cancel most reliably, and writes fewer if less was in
  *   use.
@@ -74,11 +77,14 @@ function wrongAdmissions(
   const actorCounts = countsOfActor(counts, self)
   const admittedBySlice =
     actor === undefined ? [] : tokensBySlice(actor, limit, oldestSlice, newestSlice)
+  const penalties =
+    actor === undefined ? [] : penaltiesBySlice(actor, limit, oldestSlice, newestSlice)
   for (let slice = 0; slice <= newestSlice - oldestSlice; slice++) {
     const counted = actorCounts?.tokens[slice] ?? 0
     const admitted = admittedBySlice[slice] ?? 0
     const isComplete = !key.mayCountElsewhere
-    if (counted <= admitted && (!isComplete || counted === admitted)) continue
+    if (counted <= admitted && (!isComplete || counted >= admitted - (penalties[slice] ?? 0)))
+      continue
     if (counted > admitted && timeline.hasLostLinkIn(node, limit, oldestSlice + slice)) continue
     return [
       `${node} counts ${counted} of ${key.rule}/${key.hashHex} in slice ${oldestSlice + slice} (limit ${limitIndex}), but admitted ${admitted}`,

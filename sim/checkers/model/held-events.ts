@@ -89,11 +89,12 @@ function eventsBySlice(key: ReferenceKey, held: HeldKey): TakenTokens[][] | unde
     const actor = key.actor(actorCounts)
     const end = actor?.timesMs.length ?? 0
     for (let at = firstHeldEvent(actor, held); at < end; at++) {
-      const { timesMs, costs } = actor as ReferenceActor
+      const { timesMs, costs, penalties } = actor as ReferenceActor
       const atMs = timesMs[at] as number
       const slice = sliceAt(limit, atMs) - oldestSlice
       const room = tokensLeft[slice] ?? 0
-      const cost = costs[at] as number
+      // Counts may contain only a part of a penalty.
+      const cost = penalties.has(at) ? Math.min(room, costs[at] as number) : (costs[at] as number)
       if (room < cost || cost === 0) continue
       tokensLeft[slice] = room - cost
       slices[slice]?.push({ atMs: Math.min(atMs, nowMs), actorMs: atMs, cost })

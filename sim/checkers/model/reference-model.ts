@@ -16,6 +16,8 @@ export interface ReferenceActor extends Actor {
   readonly timesMs: number[]
   /** In tokens. */
   readonly costs: number[]
+  /** Indexes of those entries that are penalties. */
+  readonly penalties: Set<number>
   /** Tokens that clients asked this node to refund. */
   refundedTokens: number
 }
@@ -33,7 +35,8 @@ export class ReferenceKey extends KeyMeters {
   /** The last time at which the key got other limits. */
   limitsChangedMs = Number.NEGATIVE_INFINITY
   /**
-   * The last refund while leased tokens did not drain yet. It may be smaller in the counts.
+   * The last refund while the decider knew of more usage than counts contain: penalties, or leased
+   * tokens that do not drain yet. The refund may then be smaller in the counts.
    */
   inexactRefundMs = Number.NEGATIVE_INFINITY
   #hasLeases = false
@@ -96,7 +99,7 @@ export class ReferenceKey extends KeyMeters {
     }
     const actor = this.actor(self) ?? this.#addActor(self)
     if (entry.action === 'refund') {
-      if (this.#hasLeases) this.inexactRefundMs = atMs
+      if (this.#hasLeases || this.#hasPenaltiesInUse(wholeMs)) this.inexactRefundMs = atMs
       this.use('refund', wholeMs, cost)
       this.#refunds.push({ atMs, cost })
       actor.refundedTokens += cost
@@ -106,8 +109,13 @@ export class ReferenceKey extends KeyMeters {
     this.#hasLeases ||= isGranted
     const isPenalty = !isGranted && !isAdmittedCheck(entry)
     if (!isGranted) this.use(isPenalty ? 'penalty' : 'admitted', wholeMs, cost)
+    if (isPenalty) actor.penalties.add(actor.costs.length)
     actor.timesMs.push(ownMs)
     actor.costs.push(cost)
+  }
+
+  #hasPenaltiesInUse(atMs: number): boolean {
+    return this.meters.some((meter) => meter.levelAt(atMs) > meter.admittedAt(atMs))
   }
 
   /** Undefined if this actor never changed the key. */
@@ -118,7 +126,8 @@ export class ReferenceKey extends KeyMeters {
   }
 
   #addActor({ node, incarnation }: Actor): ReferenceActor {
-    const actor = { node, incarnation, timesMs: [], costs: [], refundedTokens: 0 }
+    const penalties = new Set<number>()
+    const actor = { node, incarnation, timesMs: [], costs: [], penalties, refundedTokens: 0 }
     this.#actors.push(actor)
     return actor
   }
@@ -201,15 +210,26 @@ export function tokensBySlice(
   slicing: Slicing,
   from: number,
   to: number,
+  isIncluded: (index: number) => boolean = () => true,
 ): number[] {
   const tokens = new Array<number>(Math.max(0, to - from + 1)).fill(0)
   for (let at = actor.timesMs.length - 1; at >= 0; at--) {
     const slice = sliceAt(slicing, actor.timesMs[at] as number)
     if (slice < from) break
-    if (slice <= to)
+    if (slice <= to && isIncluded(at))
       tokens[slice - from] = (tokens[slice - from] as number) + (actor.costs[at] as number)
   }
   return tokens
+}
+
+/** The part of these tokens that are penalties. Counts may contain less of them. */
+export function penaltiesBySlice(
+  actor: ReferenceActor,
+  slicing: Slicing,
+  from: number,
+  to: number,
+): number[] {
+  return tokensBySlice(actor, slicing, from, to, (index) => actor.penalties.has(index))
 }
 
 /** The actor of a node's current process. */

@@ -1,5 +1,5 @@
 import type { SlicedCounters } from '../../../crdt/sliced-counter.ts'
-import { COUNT_MAX, oldestLive, sliceAt } from '../../../crdt/sliced-counter.ts'
+import { oldestLive, sliceAt } from '../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../crdt/window-fold.ts'
 import { countedSince } from '../algorithms/counted-level.ts'
 import type { Limit } from '../limit.ts'
@@ -213,12 +213,11 @@ export function allCreditedTokens(store: KeyStore, key: number, nowMs: number): 
 }
 
 /**
- * Tokens of a penalty that this node can count in the current slice. Release 0.2.0 rejects counts above
- * the maximum that checks can reach. A window that opens on its first use may end in this slice; the rest is
+ * Tokens of a penalty that this node can still count in the current slice without exceeding the
+ * maximum of a valid count. A window that opens on its first use may end in this slice; the rest is
  * reserved for the next window.
  */
 export function countableTokens(store: KeyStore, key: number, nowMs: number): number {
-  if (!store.hasOtherReleases) return COUNT_MAX
   const row = store.table.findActorRow(key, SELF)
   return store.limits.reduce((room, limit, index) => {
     const counters = store.counters[index] as SlicedCounters

@@ -18,8 +18,6 @@ export interface KeyMemoryOptions {
    */
   readonly earlyFlushBurstShare: number
   readonly onFlushRequest?: () => void
-  /** Whether a member may reject counts above the limit, as release 0.2.0 does. */
-  readonly hasOtherReleases?: () => boolean
 }
 
 /** The memory of a key table. `row-layout.ts` describes a row. */
@@ -43,7 +41,6 @@ export class KeyMemory {
   /** The limits of each key, if the keys have different ones. */
   readonly limitWords: Column | undefined
   readonly gossipIntervalMs: number
-  readonly hasOtherReleases: () => boolean
   readonly #earlyFlushBurstShare: number
   sweepRow = 0
   /** The result of `KeyStore.levels`. */
@@ -55,10 +52,9 @@ export class KeyMemory {
     name: string,
     limits: readonly Limit[],
     actors: ActorTable,
-    options: KeyMemoryOptions,
+    { keysMax, gossipIntervalMs, earlyFlushBurstShare, onFlushRequest }: KeyMemoryOptions,
     hasIndividualLimits = false,
   ) {
-    const { keysMax, gossipIntervalMs, earlyFlushBurstShare, onFlushRequest } = options
     const layout = rowLayout(limits, hasIndividualLimits)
     const { unsentTokensOffset, ringOffsets, limitsOffset, rowDoubles } = layout
     const stride = rowDoubles * 2
@@ -78,7 +74,6 @@ export class KeyMemory {
     this.limitWords =
       limitsOffset === undefined ? undefined : { words, offset: limitsOffset, stride }
     this.gossipIntervalMs = gossipIntervalMs
-    this.hasOtherReleases = options.hasOtherReleases ?? (() => false)
     this.#earlyFlushBurstShare = earlyFlushBurstShare
   }
 

@@ -93,10 +93,6 @@ export class KeyStore implements Buckets {
     return this.#memory.name
   }
 
-  get hasOtherReleases(): boolean {
-    return this.#memory.hasOtherReleases()
-  }
-
   get limits(): readonly Limit[] {
     return this.#limits
   }

@@ -1,4 +1,4 @@
-import type { SlicedCounters, SlicedTokens } from '../../../crdt/sliced-counter.ts'
+import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../crdt/sliced-counter.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
 import type { KeyHash } from '../key-hash.ts'
@@ -7,7 +7,13 @@ import { ELSEWHERE, SELF } from './actor-table.ts'
 import { netCountHere } from './credit.ts'
 import type { KeyStore } from './key-store.ts'
 import { ACTING, NO_ROW } from './key-table.ts'
-import { lastUseMs, type TableRow, usedElsewhere } from './use-elsewhere.ts'
+import {
+  lastChargedMs,
+  lastUseMs,
+  type TableRow,
+  tokensInUse,
+  usedElsewhere,
+} from './use-elsewhere.ts'
 
 /**
  * Whether the counts can stay as they are because the slices are equal. Nodes with the old and the
@@ -93,6 +99,10 @@ export function changeLimitsOfKey(
   const weight = former?.store.partitionMultiplier(former.row) ?? 1
   const buckets = former === undefined || weight !== 1 ? [] : bucketsOf(former, nowMs)
   const elsewhere = store.limits.map((limit) => usedElsewhere(limit, others, nowMs))
+  if (former !== undefined && weight === 1) {
+    const formerOthers = places.filter((place) => place !== former)
+    addUncounted(former, formerOthers, store.limits, elsewhere, nowMs)
+  }
   former?.store.deactivateBucket(former.row, nowMs)
   // Without these times, the same use could be assumed to be new after each pause.
   for (const [index, other] of others.entries()) {
@@ -149,6 +159,40 @@ function bucketsOf({ store, row }: TableRow, nowMs: number): readonly FormerBuck
 function formerDebt(limit: Limit, buckets: readonly FormerBucket[]): number {
   const former = buckets.find((bucket) => countsLike(bucket.limit, limit))
   return former !== undefined && haveEqualBursts(former.limit, limit) ? former.level : 0
+}
+
+/**
+ * Units in use by the counts, with everything that other limits have admitted above the burst, and that
+ * is no debt.
+ */
+export function countedUnits(store: KeyStore, row: number, index: number, nowMs: number): number {
+  const limit = limitOf({ ...(store.limits[index] as Limit), sinceMs: 0 })
+  const counters = store.counters[index] as SlicedCounters
+  return limit.algorithm.fold(limit, counters, store.rows(row), nowMs)
+}
+
+/** A penalty can be larger than the counts of a rule may contain. It counts like any use, too. */
+function addUncounted(
+  { store, row }: TableRow,
+  others: readonly TableRow[],
+  limits: readonly Limit[],
+  elsewhere: readonly SlicedTokens[],
+  nowMs: number,
+): void {
+  const uncounted = store.limits.map(({ tokenUnits, algorithm }, index) => {
+    const counted = countedUnits(store, row, index, nowMs)
+    // A window may continue one with a larger burst. Then it contains more than fits.
+    const inUse = algorithm.opensOnFirstHit && tokensInUse(store, row, index, others, nowMs)
+    const known = inUse ? Math.max(counted, inUse.here + inUse.elsewhere) : counted
+    return Math.round((store.level(row, index, nowMs) - known) / tokenUnits)
+  })
+  const tokens = Math.max(...uncounted)
+  if (tokens <= 0) return
+  const usedMs = lastChargedMs(store, row, nowMs)
+  for (const [index, used] of elsewhere.entries()) {
+    const at = sliceAt(limits[index] as Limit, usedMs) - used.first
+    if (at >= 0) used.tokens[at] = (used.tokens[at] as number) + tokens
+  }
 }
 
 /**

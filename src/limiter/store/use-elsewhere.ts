@@ -113,6 +113,17 @@ export function lastUseMs(store: KeyStore, row: number, nowMs: number): number {
   return earliestMs([...known, lastCountedMs(store, row, nowMs)], nowMs)
 }
 
+/** When the key was last charged at the latest. The counts need not contain everything. */
+export function lastChargedMs(store: KeyStore, row: number, nowMs: number): number {
+  const known = store.limits.map((limit, index) => {
+    const { derivesLevelFromCounts, lastUseMs: lastMs } = limit.algorithm
+    return derivesLevelFromCounts
+      ? store.bucketTimeMs(row, index)
+      : lastMs(limit, store, row, index)
+  })
+  return earliestMs(known, nowMs)
+}
+
 /** The earliest of the times that are known, or 0. */
 function earliestMs(timesMs: readonly number[], nowMs: number): number {
   const known = timesMs.filter((atMs) => atMs > 0)

@@ -1,11 +1,11 @@
 import type { Counts } from '../../../crdt/counts.ts'
 import { LEVEL_FIELDS, type LevelsBlock } from '../../../crdt/levels.ts'
-import type { SlicedCounters } from '../../../crdt/sliced-counter.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { isHistory } from '../algorithms/history.ts'
-import { type Limit, limitOf, policiesOf } from '../limit.ts'
+import { type Limit, policiesOf } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, HEAD, NO_ROW } from '../store/key-table.ts'
+import { countedUnits } from '../store/limit-change.ts'
 import { limitsName } from '../tables/limits-name.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import { ruleOfSharedTable } from '../tables/shared-table.ts'
@@ -120,13 +120,6 @@ export function applyLevels(
     const row = isSame ? store.table.find(hi, lo) : NO_ROW
     if (row !== NO_ROW) applyKeyLevels(store, row, entries, at + 2, nowMs)
   }
-}
-
-/** Units in use by the counts, with everything above the burst, also if other limits have admitted it. */
-function countedUnits(store: KeyStore, row: number, index: number, nowMs: number): number {
-  const limit = limitOf({ ...(store.limits[index] as Limit), sinceMs: 0 })
-  const counters = store.counters[index] as SlicedCounters
-  return limit.algorithm.fold(limit, counters, store.rows(row), nowMs)
 }
 
 function beginsWith(meters: readonly number[], first: readonly number[]): boolean {

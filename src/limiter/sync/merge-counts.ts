@@ -53,10 +53,7 @@ export class CountsMerger {
   ): MergeResult {
     this.#result = emptyResult()
     const numbers = this.#retainActors(counts, author)
-    // Where counts are lowered to a maximum, it depends on what was given back.
-    for (const pass of mayExceedLimits ? [numbers] : this.#passes(numbers)) {
-      for (const block of counts.blocks) this.#mergeBlock(block, pass, nowMs, mayExceedLimits)
-    }
+    for (const block of counts.blocks) this.#mergeBlock(block, numbers, nowMs, mayExceedLimits)
     for (const number of numbers) if (number >= 0) this.#actors.release(number)
     return this.#result
   }
@@ -79,15 +76,6 @@ export class CountsMerger {
     })
   }
 
-  /** Admissions come first: tokens that were given back can only lower what is known to be in use. */
-  #passes(numbers: readonly number[]): readonly (readonly number[])[] {
-    const isCredit = (number: number) => number >= 0 && this.#actors.isCredit(number)
-    if (!numbers.some(isCredit)) return [numbers]
-    return [false, true].map((ofCredits) => {
-      return numbers.map((number) => (isCredit(number) === ofCredits ? number : OTHER_PASS))
-    })
-  }
-
   #mergeBlock(
     block: CountsBlock,
     numbers: readonly number[],
@@ -99,14 +87,12 @@ export class CountsMerger {
     const limits = block.sliceMs.length
     for (let at = 0; at < block.entries.length; ) {
       const end = entryEnd(block.entries, at, limits)
-      const start = at
-      at = end
-      if (numbers[block.entries[start + 2] as number] === OTHER_PASS) continue
       if (store === undefined) this.#result.foreign += 1
       else if (mayExceedLimits) {
-        const clamped = this.#clamped(store, block, start, end, numbers, nowMs)
+        const clamped = this.#clamped(store, block, at, end, numbers, nowMs)
         this.#mergeEntry(store, clamped, 0, numbers, nowMs)
-      } else this.#mergeEntry(store, block, start, numbers, nowMs)
+      } else this.#mergeEntry(store, block, at, numbers, nowMs)
+      at = end
     }
   }
 
@@ -140,7 +126,7 @@ export class CountsMerger {
     if (actor === OWN) return
     if (actor === FORGED) this.#result.violations += 1
     else if (actor === UNTRACKED) this.#result.foreign += 1
-    else if (this.#isLive(store, block, at, nowMs)) {
+    else if (this.#isPlausible(store, block, at, this.#actors.isCredit(actor), nowMs)) {
       const key = store.ensureKeyIfRoom(entries[at] as number, entries[at + 1] as number, actor)
       const row = key === NO_ROW ? NO_ROW : store.ensureActorRowIfRoom(key, actor)
       if (row === NO_ROW) this.#result.foreign += 1
@@ -155,8 +141,18 @@ export class CountsMerger {
     }
   }
 
-  /** Whether an entry contains live counts, and none of the future. */
-  #isLive(store: KeyStore, block: CountsBlock, at: number, nowMs: number): boolean {
+  /**
+   * Whether an entry contains live counts and none that is impossible. A valid count of a slice is
+   * at most the limit's `sliceCountMax`, plus the tokens that were given back and admitted again; see
+   * `returnedTokens`.
+   */
+  #isPlausible(
+    store: KeyStore,
+    block: CountsBlock,
+    at: number,
+    isCredit: boolean,
+    nowMs: number,
+  ): boolean {
     const { entries } = block
     let cursor = at + 3
     let isLive = false
@@ -169,9 +165,21 @@ export class CountsMerger {
         this.#result.futureMs = Math.max(this.#result.futureMs ?? 0, (last + 1) * limit.sliceMs)
         return false
       }
+      const end = cursor + 2 + (entries[cursor + 1] as number)
       const oldest = oldestLive(limit, sliceAt(limit, nowMs))
+      for (let position = cursor + 2; position < end; position++) {
+        const count = entries[position] as number
+        if (isCredit || count <= limit.sliceCountMax) continue
+        const slice = first + position - cursor - 2
+        // The credits of an expired slice may be unknown. Its counts are ignored, too.
+        if (slice < oldest) continue
+        if (count > limit.sliceCountMax + returnedTokens(store, index, slice, entries, at, nowMs)) {
+          this.#result.violations += 1
+          return false
+        }
+      }
       if (last >= oldest && last >= first) isLive = true
-      cursor += 2 + (entries[cursor + 1] as number)
+      cursor = end
     }
     if (!isLive) this.#result.expired += 1
     return isLive
@@ -306,7 +314,6 @@ function creditedIn(store: KeyStore, key: number, limit: number, slice: number, 
 const FORGED = -1
 const UNTRACKED = -2
 const OWN = -3
-const OTHER_PASS = -4
 
 /** Where the entry that starts at `at` ends. The decoder has checked that it is complete. */
 function entryEnd(entries: readonly number[], at: number, limits: number): number {

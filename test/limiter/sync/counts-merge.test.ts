@@ -70,11 +70,11 @@ describe('counts from a peer', () => {
     expect(merge({ actor: n1 })).toEqual({ ...NONE, violations: 1, changed: false, keys: 0 })
   })
 
-  it('can be above what a limit admits, because a penalty is in them', () => {
-    const limiter = limiterOf([RULE])
-    const result = limiter.merge(entry(limiter, { counts: [0xffff_ffff] }), n2, NOW_MS)
-    expect(result).toEqual({ ...NONE, raised: 1 })
-    expect(liveCounts(limiter, ['key'], NOW_MS).join()).toMatch(/ 4294967295$/)
+  it('are a violation if no decider could have admitted so much in a slice', () => {
+    const untouched = { ...NONE, violations: 1, changed: false, keys: 0 }
+    expect(merge({ counts: [114] })).toEqual(untouched)
+    expect(merge({ age: 2, counts: [1, 0xffff_ffff, 1] })).toEqual(untouched)
+    expect(merge({ counts: [114] }, 'relay')).toEqual(untouched)
   })
 
   it('are rejected and counted if they are further ahead than clocks may be', () => {

@@ -22,6 +22,7 @@ const RUNS: readonly (readonly [scenario: string, seed: number])[] = [
   ['clocks-ahead-1200ms', 1],
   ['join-after-burst', 3],
   ['leave-saturated', 2],
+  ['inflating-stand-in', 1],
   // Other nodes than the owner decide.
   ['leases-steady', 1],
   ['leases-late', 1],

@@ -4,6 +4,7 @@ import { bucketSafety } from '../../../sim/checkers/counters/acting-owner-bucket
 import { foldTightness } from '../../../sim/checkers/counters/fold-bounds.ts'
 import { foldDeterminism } from '../../../sim/checkers/counters/fold-determinism.ts'
 import { mergeLaws } from '../../../sim/checkers/counters/merge-laws.ts'
+import type { Adjustment } from '../../../src/limiter/check.ts'
 import type { Limit } from '../../../src/limiter/limit.ts'
 import { Limiter } from '../../../src/limiter/limiter.ts'
 import { KeyStore } from '../../../src/limiter/store/key-store.ts'
@@ -65,16 +66,28 @@ describe('the fold oracles', () => {
   })
 })
 
-test('a bucket half a token below the true level is a violation (5)', () => {
-  const scene = stage(bucketSafety)
-  scene.run(1_150)
-  const { world } = scene
-  const owner = world.nodeIds.indexOf(world.ownerOf('demo', 'hot'))
-  const { store } = scene.ruleOf(owner)
-  const row = scene.rowOf(owner)
-  const { tokenUnits } = store.limits[0] as Limit
-  const nowMs = Math.floor(world.nowMs)
-  store.setLevel(row, 0, store.level(row, 0, nowMs) - tokenUnits / 2, nowMs)
-  scene.run(1_000)
-  expect(scene.found.length).toBeGreaterThan(0)
-})
+test.each<[string, readonly Adjustment[], number, boolean]>([
+  ['half a token after a refund', ['refund'], -0.5, true],
+  ['half a token after a refund while a penalty was in use', ['penalise', 'refund'], -0.5, false],
+  ['more than a token after both', ['penalise', 'refund'], -1.5, true],
+])(
+  'a bucket %s below the true level is a violation, or rounding (5)',
+  (_, actions, tokens, isReported) => {
+    const scene = stage(bucketSafety)
+    scene.run(1_150)
+    const { world } = scene
+    const node = world.ownerOf('demo', 'hot')
+    const key = world.keyHashHex('demo', 'hot')
+    const nowMs = Math.floor(world.nowMs)
+    for (const action of actions) {
+      world.ledger.record({ atMs: world.nowMs, node, rule: 'demo', key, cost: 1, action })
+    }
+    const owner = world.nodeIds.indexOf(node)
+    const { store } = scene.ruleOf(owner)
+    const row = scene.rowOf(owner)
+    const { tokenUnits } = store.limits[0] as Limit
+    store.setLevel(row, 0, store.level(row, 0, nowMs) + tokens * tokenUnits, nowMs)
+    scene.run(1_000)
+    expect(scene.found.length > 0).toBe(isReported)
+  },
+)
