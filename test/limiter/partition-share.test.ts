@@ -160,4 +160,31 @@ describe('limits that change during a partition', () => {
     }
     expect(admitted).toBe(7)
   })
+
+  const takeAll = (limiter: Limiter) => {
+    const state = stateOf(limiter)
+    let admitted = 0
+    while (state.decide(state.hash('key'), 1, NOW_MS, half).type === 'allowed') admitted += 1
+    return admitted
+  }
+
+  test('keep the share of a key that was used under other limits, too', () => {
+    const limiter = limiterOf([ruleOf(...limitsOf.bucket(20))])
+    const other = limiter.ruleWithLimits('rule', limitsOf.bucket(30)) as RuleState
+    other.decide(other.hash('key'), 1, NOW_MS - 5_000)
+    let admitted = 0
+    for (let count = 20; count <= 24; count++) {
+      limiter.changeRules([ruleOf(...limitsOf.bucket(count))], NOW_MS)
+      admitted += takeAll(limiter)
+    }
+    expect(admitted).toBe(11)
+  })
+
+  test('keep the share through two changes without a check between them', () => {
+    const limiter = limiterOf([ruleOf(...limitsOf.bucket(20))])
+    expect(takeAll(limiter)).toBe(10)
+    limiter.changeRules([ruleOf(...limitsOf.bucket(21))], NOW_MS)
+    limiter.changeRules([ruleOf(policyOf(20, 7_200_000, 20))], NOW_MS)
+    expect(takeAll(limiter)).toBe(0)
+  })
 })

@@ -96,7 +96,7 @@ export function changeLimitsOfKey(
   const places = [...others, { store: store.ofKey(row), row }]
   const former = places.find((place) => place.store.table.hasFlag(place.row, ACTING))
   const usedMs = places.map((place) => lastUseMs(place.store, place.row, nowMs))
-  const weight = former?.store.partitionMultiplier(former.row) ?? 1
+  const weight = Math.max(...places.map((place) => place.store.partitionMultiplier(place.row)))
   const buckets = former === undefined || weight !== 1 ? [] : bucketsOf(former, nowMs)
   const elsewhere = store.limits.map((limit) => usedElsewhere(limit, others, nowMs))
   if (former !== undefined && weight === 1) {
@@ -104,6 +104,8 @@ export function changeLimitsOfKey(
     addUncounted(former, formerOthers, store.limits, elsewhere, nowMs)
   }
   former?.store.deactivateBucket(former.row, nowMs)
+  // After a change of the rule, a row keeps its partition share without being decided.
+  for (const place of places) place.store.clearPartitionMultiplier(place.row, nowMs)
   // Without these times, the same use could be assumed to be new after each pause.
   for (const [index, other] of others.entries()) {
     other.store.setLastUse(other.row, usedMs[index] as number)
