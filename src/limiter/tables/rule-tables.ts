@@ -37,6 +37,18 @@ import {
  */
 const STATES_MAX = 8_192
 
+/** Why a table was created, and how many such tables a rule may have. None takes the room of another. */
+const TABLES_MAX = {
+  limits: SHARED_TABLES_MAX,
+  history: SHARED_TABLES_MAX,
+  replica: 2 * SHARED_TABLES_MAX,
+  former: SHARED_TABLES_MAX,
+}
+type TablePurpose = keyof typeof TABLES_MAX
+
+/** With more tables in use, keys get no history that only has shorter slices. */
+const TABLES_WITH_FINE_HISTORIES_MAX = SHARED_TABLES_MAX / 2
+
 /**
  * The key tables of one rule: that of its own limits, one for each other slicing that keys need, and
  * those of former limits until their counts have expired.
@@ -54,8 +66,7 @@ export class RuleTables implements KeyTables {
   own: RuleState
   /** The tables for keys with limits of their own, by name. */
   readonly #shared = new Map<string, RuleState>()
-  /** Those of them that only have a history in addition. They leave the others their room. */
-  readonly #historyNames = new Set<string>()
+  readonly #purposes = new WeakMap<RuleState, TablePurpose>()
   /** The tables of former limits of the rule, by name. */
   readonly #former = new Map<string, RuleState>()
   readonly #copied = new CopiedTables()
@@ -222,11 +233,11 @@ export class RuleTables implements KeyTables {
     }
     if (isFormer) {
       const policies = policiesOfFormerTable(sliceMs, findPolicy)
-      return policies && this.#createTable(this.#former, tableName, policies)?.store
+      return policies && this.#createTable('former', tableName, policies)?.store
     }
     const { gossipIntervalMs } = this.#options
     const policies = policiesOfSharedTable(name, sliceMs, gossipIntervalMs, findPolicy)
-    return policies && this.#createTable(this.#shared, name, policies)?.store
+    return policies && this.#createTable('replica', name, policies)?.store
   }
 
   claim(store: KeyStore, key: KeyHash, nowMs: number): KeyStore {
@@ -259,7 +270,8 @@ export class RuleTables implements KeyTables {
     const formerLimits = former.map(({ limit }) => limit)
     const longest = longestOf([...formerLimits, ...others.flatMap((other) => other.store.limits)])
     if (longest === undefined) return store
-    const returning = others
+    const inUse = this.#stores.filter(({ table }) => table.keyCount > 0).length
+    const returning = (inUse < TABLES_WITH_FINE_HISTORIES_MAX ? others : [])
       .filter((other) => !this.#isFormer(other.store))
       .flatMap((other) => other.store.limits)
       .filter((limit) => !knowUseFor(store.limits, limit))
@@ -267,7 +279,7 @@ export class RuleTables implements KeyTables {
     if (returning.length === 0) return store
     const limits = limitsWithHistories(store.limits, returning, this.#options.gossipIntervalMs)
     const known = this.#storesWithHistory.get(store) ?? []
-    const table = this.#historyTableFor(limits)
+    const table = this.#tableFor(limits, 'history')
     const same = known.find((other) => other.table === table?.store.table)
     if (same !== undefined || table === undefined) return same ?? store
     const created = table.store.withLimits(limits)
@@ -311,47 +323,35 @@ export class RuleTables implements KeyTables {
     return limitsOfKey(policies, this.own.store.limits, this.#options.gossipIntervalMs)
   }
 
-  #tableFor(limits: readonly Limit[]): RuleState | undefined {
+  #tableFor(limits: readonly Limit[], purpose: TablePurpose = 'limits'): RuleState | undefined {
     const name = sharedTableName(this.own.rule.name, limits)
-    return this.#shared.get(name) ?? this.#createTable(this.#shared, name, policiesOf(limits))
-  }
-
-  #historyTableFor(limits: readonly Limit[]): RuleState | undefined {
-    const name = sharedTableName(this.own.rule.name, limits)
-    if (!this.#shared.has(name)) {
-      if (this.#historyNames.size >= SHARED_TABLES_MAX) return undefined
-      this.#historyNames.add(name)
-    }
-    return this.#tableFor(limits)
+    return this.#shared.get(name) ?? this.#createTable(purpose, name, policiesOf(limits))
   }
 
   #createTable(
-    tables: Map<string, RuleState>,
+    purpose: TablePurpose,
     name: string,
     policies: readonly LimitPolicy[],
   ): RuleState | undefined {
-    const isShared = tables === this.#shared
-    const isFull = () => tables.size - (isShared ? this.#historyNames.size : 0) >= SHARED_TABLES_MAX
-    if (isFull()) this.#removeEmptyTable(tables)
-    if (isFull()) return undefined
+    const isShared = purpose !== 'former'
+    const tables = isShared ? this.#shared : this.#former
+    const alike = [...tables].filter(
+      ([, table]) => !isShared || this.#purposes.get(table) === purpose,
+    )
+    if (alike.length >= TABLES_MAX[purpose]) {
+      const [empty] = alike.find(([, { store }]) => store.table.keyCount === 0) ?? []
+      if (empty === undefined) return undefined
+      tables.delete(empty)
+      this.#clearStates()
+    }
     const limits = policies.map((policy) => unknownLimit(policy, this.#options.gossipIntervalMs))
     const tableName = isShared ? name : this.own.rule.name
     const memory = new KeyMemory(tableName, limits, this.#actors, this.#options, isShared)
     const table = this.#internalState(name, new KeyStore(memory, limits))
     tables.set(name, table)
+    this.#purposes.set(table, purpose)
     this.#listStores()
     return table
-  }
-
-  #removeEmptyTable(tables: Map<string, RuleState>): void {
-    for (const [name, { store }] of tables) {
-      if (store.table.keyCount > 0) continue
-      tables.delete(name)
-      this.#historyNames.delete(name)
-      this.#clearStates()
-      this.#listStores()
-      return
-    }
   }
 
   #createStore(rule: Rule, limits: readonly Limit[]): KeyStore {
