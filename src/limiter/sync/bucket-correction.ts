@@ -54,7 +54,7 @@ export function applyRemoteAdmissions(
   const folded = store.replicatedLevel(key, limit, nowMs)
   const byFold = before.level + weight * Math.max(0, folded - before.replicatedLevel)
   const byTokens = before.level + weight * tokens * tokenUnits
-  const raised = Math.ceil(Math.max(byFold, Math.min(byTokens, folded)))
+  const raised = Math.ceil(Math.min(byTokens, Math.max(byFold, folded)))
   store.setLevel(key, limit, Math.min(raised, Math.max(before.level, debtUnitsMax)), nowMs)
 }
 
