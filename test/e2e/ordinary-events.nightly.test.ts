@@ -4,9 +4,10 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import { get } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import { YAML_BYTES_MAX } from '../../src/config/yaml-document.ts'
 import type { UsageList } from '../../src/limited-keys/usage/cluster-usage.ts'
+import type { EventList } from '../../src/runtime/timeline/cluster-timeline.ts'
 import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
 import { PatientClients } from '../support/patient-clients.ts'
 import { RealCluster } from '../support/real-cluster.ts'
@@ -26,6 +27,8 @@ const MEMORY_MB = 512
 const DISK_MB = 64
 const PAUSE_MS = 3_000
 const PATIENCE_MS = 120_000
+/** Usage and events are stored once a minute. */
+const STORED_MS = 70_000
 
 /**
  * Runs a command in a terminal of its own, and ends with its exit code. SIGUSR1 closes the terminal,
@@ -42,12 +45,17 @@ except OSError: pass
 os._exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) & 255)
 `
 
-const cluster = new RealCluster()
-const disk = join(cluster.folder, 'disk')
-const logFile = join(disk, 'node.log')
+let cluster: RealCluster
+let disk: string
+let logFile: string
 let isMounted = false
 let pid: number | undefined
 
+beforeEach(() => {
+  cluster = new RealCluster()
+  disk = join(cluster.folder, 'disk')
+  logFile = join(disk, 'node.log')
+})
 afterEach(async () => {
   if (pid !== undefined && isAlive(pid)) process.kill(pid, 'SIGKILL')
   if (isMounted) spawnSync('umount', ['--lazy', disk])
@@ -65,6 +73,13 @@ function mountDisk(): string | undefined {
   )
   isMounted = status === 0
   return isMounted ? undefined : `cannot mount a small disk: ${error?.message ?? stderr.trim()}`
+}
+
+/** Returns the file that takes all room. */
+function fillDisk(): string {
+  const filler = join(disk, 'filler')
+  spawnSync('dd', ['if=/dev/zero', `of=${filler}`, 'bs=64k'])
+  return filler
 }
 
 async function start(): Promise<RealNode> {
@@ -174,8 +189,7 @@ const EVENTS: Readonly<Record<string, Event>> = {
     node.process.kill('SIGUSR1')
   },
   async 'a full disk for log and data'(node) {
-    const filler = join(disk, 'filler')
-    spawnSync('dd', ['if=/dev/zero', `of=${filler}`, 'bs=64k'])
+    const filler = fillDisk()
     // The last blocks of the files still have room.
     let tried = 0
     await within(PATIENCE_MS, async () => (await setLimit(node, `full-${++tried}`)) === 503)
@@ -236,3 +250,29 @@ test('a node works on, whatever happens to its process', { timeout: 600_000 }, a
     expect(Math.abs((await usedBy(again, key)) - count)).toBeLessThan(count / 10)
   }
 })
+
+test('usage and events of a time with a full disk are stored later', async ({ skip }) => {
+  const missing = mountDisk()
+  if (missing !== undefined) return skip(missing)
+  await cluster.prepare(RULES)
+  const node = await start()
+  const filler = fillDisk()
+  replaceRules(RULES.replace('10/d', '20/d'))
+  const statuses: number[] = []
+  for (let sent = 0; sent < 30; sent++) {
+    statuses.push((await fetch(`${node.url}/v1/gate?rule=exact&key=acme`)).status)
+    await after(20)
+  }
+  await after(STORED_MS)
+  expect(await usedBy(node, 'acme')).toBe(0)
+  rmSync(filler)
+  await after(STORED_MS)
+  process.kill(node.pid, 'SIGKILL')
+  await once(node.process, 'exit')
+
+  replaceRules(RULES)
+  const again = await start()
+  expect(await usedBy(again, 'acme')).toBe(statuses.filter((status) => status < 300).length)
+  const { events } = (await (await fetch(`${again.admin}/api/v1/events`)).json()) as EventList
+  expect(events.filter(({ type }) => type === 'rules')).toHaveLength(3)
+}, 300_000)

@@ -30,8 +30,8 @@ interface UsageFile {
 }
 
 /**
- * The usage of the last 30 days: by minute for the present day, and by hour for former ones. Nothing
- * of it is in memory.
+ * The usage of the last 30 days: by minute for today and, if there is room, yesterday; else by hour.
+ * Nothing of it is in memory.
  */
 export class UsageFiles {
   readonly #folder: string
@@ -46,7 +46,8 @@ export class UsageFiles {
   async append(windows: readonly UsageWindow[], nowMs: number): Promise<void> {
     await mkdir(this.#folder, { recursive: true })
     const path = join(this.#folder, `${dayOf(nowMs)}.minutes`)
-    await appendFile(path, windows.map(encodeWindow).join(''), { mode: DATA_FILE_MODE })
+    // A full disk or a crash may have left a line incomplete.
+    await appendFile(path, `\n${windows.map(encodeWindow).join('')}`, { mode: DATA_FILE_MODE })
     // The windows are stored. The next call tries again.
     await this.#tidy(nowMs).catch(() => undefined)
   }
@@ -69,17 +70,22 @@ export class UsageFiles {
   }
 
   async #tidy(nowMs: number): Promise<void> {
-    const [today, oldest] = [dayOf(nowMs), dayOf(nowMs - KEPT_DAYS * DAY_MS)]
+    const [today, yesterday] = [dayOf(nowMs), dayOf(nowMs - DAY_MS)]
+    const oldest = dayOf(nowMs - KEPT_DAYS * DAY_MS)
     const files = await this.#list()
     const sizes = await Promise.all(files.map(({ name }) => this.#size(name)))
     let bytes = sizes.reduce((sum, size) => sum + size, 0)
-    for (const [index, { name, day, isComplete }] of files.entries()) {
-      const size = sizes[index] as number
-      const isTooLarge = bytes > this.#bytesMax
-      if (day < oldest || (isTooLarge && day < today)) {
-        await rm(join(this.#folder, name), { force: true })
-        bytes -= size
-      } else if (!isComplete && (day < today || size > this.#bytesMax / 2)) await this.#shorten(day)
+    const minutesSince = bytes > this.#bytesMax ? today : yesterday
+    const toShorten = files.filter(({ day, isComplete }, index) => {
+      return !isComplete && (day < minutesSince || (sizes[index] as number) > this.#bytesMax / 2)
+    })
+    for (const { day } of toShorten) await this.#shorten(day)
+    // This may have made room.
+    if (toShorten.length > 0) return this.#tidy(nowMs)
+    for (const [index, { name, day }] of files.entries()) {
+      if (day >= oldest && (bytes <= this.#bytesMax || day >= today)) return
+      await rm(join(this.#folder, name), { force: true })
+      bytes -= sizes[index] as number
     }
   }
 
@@ -117,7 +123,7 @@ export class UsageFiles {
       input: createReadStream(join(this.#folder, name)),
     })) {
       if (++lines % TURN_LINES === 0) await setImmediate()
-      const window = line.includes(text) ? decodeWindow(line) : undefined
+      const window = line !== '' && line.includes(text) ? decodeWindow(line) : undefined
       const id = window && JSON.stringify([window.startMs, window.order, window.rule])
       if (window === undefined || id === undefined || known.has(id)) continue
       known.add(id)

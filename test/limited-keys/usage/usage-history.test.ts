@@ -85,11 +85,22 @@ test('a key that was not among the first of a minute may have used as much as th
 
 test('an hour that has begun before the wanted time counts, if only hours are known', async () => {
   const { history, add } = start()
+  await add(NOW_MS - 2 * DAY_MS + 10 * MINUTE_MS, { acme: 7 })
+  await add(NOW_MS, { acme: 1 })
+  const usage = cluster([history], NOW_MS + 30 * MINUTE_MS)
+  expect(await usage.find('per-user', 'acme', 2 * DAY_MS)).toMatchObject({ used: 8 })
+})
+
+test.each([
+  { bytesMax: 1_000_000, name: '2026-12-22.minutes' },
+  { bytesMax: 1_000, name: '2026-12-22.hours' },
+])('the minutes of yesterday stay as long as there is room: $bytesMax bytes', async (expected) => {
+  const { add } = start(expected.bytesMax)
   const midnightMs = Date.parse('2026-12-23T00:00:00Z')
-  await add(midnightMs - 10 * MINUTE_MS, { acme: 7 })
-  await add(midnightMs + MINUTE_MS, { acme: 1 })
-  const usage = cluster([history], midnightMs + 5 * MINUTE_MS)
-  expect(await usage.find('per-user', 'acme', HOUR_MS)).toMatchObject({ used: 8 })
+  await add(midnightMs - 5 * DAY_MS, { ['k'.repeat(200)]: 1 })
+  for (let minute = -10; minute < 10; minute++) await add(midnightMs + minute * MINUTE_MS, { a: 1 })
+  const names = ['2026-12-18.hours', expected.name, '2026-12-23.minutes']
+  expect((await readdir(folder)).sort()).toEqual(names)
 })
 
 test('says when the stored usage begins', async () => {
@@ -144,4 +155,12 @@ test('an incomplete line is ignored, and what could not be written is written la
   await rm(folder)
   await history.save(NOW_MS)
   expect(await find(history)).toMatchObject({ used: 7 })
+})
+
+test('what is written behind an incomplete line is not lost', async () => {
+  const { history, add } = start()
+  await mkdir(folder)
+  await writeFile(join(folder, '2026-12-23.minutes'), '[1797,1,"per-u')
+  await add(NOW_MS, { acme: 3 })
+  expect(await cluster([history]).find('per-user', 'acme', HOUR_MS)).toMatchObject({ used: 3 })
 })
