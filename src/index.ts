@@ -204,8 +204,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
     ...{ node, book, clock, metrics, log, reservationIds, tracing },
     onTick(lateMs, tickMs) {
       shedding.observeLag(lateMs, tickMs)
-      limitedKeys.tick(tickMs)
-      recorder.tick(tickMs, shedding.active)
+      observers.tick(tickMs, shedding.active)
     },
     observer: limitedKeys,
     ...(transport && { transport, discovery: transport }),

@@ -31,6 +31,8 @@ export interface Observers {
   readonly limitedKeys: LimitedKeys
   readonly recorder: TimelineRecorder
   readonly timeline: ClusterTimeline
+  /** Call it at every tick. */
+  tick(nowMs: number, isOverloaded: boolean): void
   /** Stores everything. */
   close(nowMs: number): Promise<unknown>
 }
@@ -46,7 +48,11 @@ export async function openObservers(
     const isLimit = writes.some(({ value }) => value === null || parseEntry(value) !== undefined)
     if (isLimit) counters.limits.inc()
   })
-  const onEvent = (type: EventType) => counters[type].inc()
+  let clusterTimeline: ClusterTimeline | undefined
+  const onEvent = (type: EventType) => {
+    counters[type].inc()
+    if (type === 'running') clusterTimeline?.copySoon()
+  }
   const recording = { replica, path, rulesVersion, onEvent, log }
   const recorder = await TimelineRecorder.open(recording, nowMs)
   const queries = new ClusterQueries(replica, transport)
@@ -59,9 +65,20 @@ export async function openObservers(
     ...{ limits, queries, self, log, timeline, usage, keysOf, logsKeys },
   })
   const changes = (count: number) => changeEvents(limits, rollouts.records, count)
-  const clusterTimeline = new ClusterTimeline({ timeline, queries, changes, nowMs: limits.nowMs })
+  clusterTimeline = new ClusterTimeline({
+    self: self.id,
+    timeline,
+    queries,
+    changes,
+    nowMs: limits.nowMs,
+  })
   return {
     ...{ queries, limitedKeys, recorder, timeline: clusterTimeline },
+    tick(tickMs, isOverloaded) {
+      limitedKeys.tick(tickMs)
+      recorder.tick(tickMs, isOverloaded)
+      clusterTimeline.tick(tickMs)
+    },
     close: (atMs) => Promise.all([recorder.close(), limitedKeys.close(atMs)]),
   }
 }

@@ -40,11 +40,10 @@ export const JSON_OUTPUT = new Option('--json', 'the same as -o json').implies({
 /** The rule that a command is about. */
 export const RULE = new Option('--rule <name>', 'the rule').makeOptionMandatory()
 
-/** How far back stored usage matters. */
-export const STORED_TIME = new Option(
-  '--for <time>',
-  'the last 1m to 30d, such as 90m or 7d',
-).default('24h')
+/** How far back stored usage or events matter. */
+export function sinceOption(byDefault: string): Option {
+  return new Option('--since <time>', 'the last 1m to 30d, such as 90m or 7d').default(byDefault)
+}
 
 /** The key that a command checks or resets. */
 export const CHECKED_KEY = [

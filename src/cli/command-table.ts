@@ -17,7 +17,7 @@ import {
   percentage,
   RULE,
   SELECTION,
-  STORED_TIME,
+  sinceOption,
   URL,
   wholeNumber,
 } from './command-options.ts'
@@ -149,7 +149,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       ...ADMIN,
       RULE,
       new Option('--key <text>', 'who is limited').makeOptionMandatory(),
-      STORED_TIME,
+      sinceOption('24h'),
       OUTPUT,
     ],
     load: async () => (await import('./commands/usage.ts')).showUsage,
@@ -165,7 +165,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       new Option('--refuse <percent>', 'how many of the keys it may refuse')
         .argParser(percentage)
         .default(0.1),
-      STORED_TIME,
+      sinceOption('24h'),
       new Option('--log <file>', 'read an access log instead of asking the nodes'),
       new Option('--rules <file>', 'the rules that say whose requests these are'),
       OUTPUT,
@@ -174,7 +174,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   },
   events: {
     description: 'list what has happened in the cluster in the last 30 days',
-    options: [...ADMIN, limitOption('the latest events', 500, 50), OUTPUT],
+    options: [...ADMIN, limitOption('the latest events', 500, 50), sinceOption('30d'), OUTPUT],
     load: async () => (await import('./commands/events.ts')).showEvents,
   },
   tail: {

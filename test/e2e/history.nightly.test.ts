@@ -1,10 +1,12 @@
 import { setTimeout as after } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import type { UsageList } from '../../src/limited-keys/usage/cluster-usage.ts'
 import type { EventList } from '../../src/runtime/timeline/cluster-timeline.ts'
 import { ChaosCluster } from '../chaos/cluster.ts'
 import type { FaultProxy } from '../chaos/fault-proxy.ts'
 import { getJson, poolTo } from '../chaos/node-client.ts'
+import { RealCluster } from '../support/real-cluster.ts'
+import { endNode, within } from '../support/real-node.ts'
 
 // What operators ask after a bad night: the answers must survive it.
 
@@ -41,11 +43,15 @@ async function restartAll(): Promise<void> {
   await cluster.heal()
 }
 
-test('usage and events survive a kill, a split, and a restart of all nodes', async () => {
+test('usage and events survive a kill, a split, and restarts of one and all nodes', async () => {
   let admitted = await send()
   await after(STORED_MS)
   await cluster.kill('n1')
   await after(1_000)
+  await cluster.heal()
+  admitted += await send()
+
+  await cluster.leave('n3')
   await cluster.heal()
   admitted += await send()
 
@@ -70,3 +76,32 @@ test('usage and events survive a kill, a split, and a restart of all nodes', asy
   }
   expect(texts.filter((text) => text.startsWith('the cluster is split'))).toHaveLength(1)
 }, 300_000)
+
+test('without data directories, events stay while one node after the other is replaced', async () => {
+  const nodes = await RealCluster.start(3)
+  onTestFinished(() => nodes.stop())
+  await endNode(nodes.named('n3'), 'SIGKILL')
+  const textsAt = async (name: string) => {
+    const { events } = (await getJson(nodes.named(name).admin, '/api/v1/events')) as EventList
+    return events.map(({ text }) => text)
+  }
+  await within(15_000, async () => (await textsAt('n1')).includes('n3 has failed'))
+  for (const [former, next, seed] of [
+    ['n1', 'n4', 'n2'],
+    ['n2', 'n5', 'n4'],
+    ['n4', 'n6', 'n5'],
+  ] as const) {
+    await endNode(nodes.named(former), 'SIGTERM')
+    await nodes.launch(next, nodes.named(seed).peer)
+    await nodes.settled(2)
+    // As long as docs/upgrade.md says. Nobody asks for events meanwhile.
+    await after(10_000)
+  }
+  const texts = await textsAt('n6')
+  expect(texts.filter((text) => / has (failed|left)$/.test(text))).toEqual([
+    'n3 has failed',
+    'n1 has left',
+    'n2 has left',
+    'n4 has left',
+  ])
+}, 120_000)

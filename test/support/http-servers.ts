@@ -72,7 +72,7 @@ export function buildServers({
     draining,
     openings,
     gateways: { isServing: true },
-    timeline: new ClusterTimeline({ timeline, queries, changes, nowMs: limits.nowMs }),
+    timeline: new ClusterTimeline({ self: '', timeline, queries, changes, nowMs: limits.nowMs }),
     shedding,
     limits,
     rollouts,

@@ -3,15 +3,17 @@ import type { ExitCode } from '../../terminal/exit-code.ts'
 import { renderTable } from '../../terminal/table.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
 import { type AdminCommandOptions, requestOrFail, unexpectedResponseError } from '../node-client.ts'
+import { queryText } from './limits/selection.ts'
 
 interface EventsOptions extends AdminCommandOptions {
   readonly limit: number
+  readonly since: string
 }
 
 /** `weir events` */
 export async function showEvents(options: EventsOptions, terminal: Terminal): Promise<ExitCode> {
-  const { admin, limit, output } = options
-  const path = `/api/v1/events?limit=${limit}`
+  const { admin, limit, since, output } = options
+  const path = `/api/v1/events${queryText({ limit: `${limit}`, since })}`
   const body = await requestOrFail(admin, { method: 'GET', path }, options)
   if (typeof body !== 'object' || body === null || !('events' in body)) {
     throw unexpectedResponseError(admin)

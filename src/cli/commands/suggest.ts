@@ -17,7 +17,7 @@ import { printMissing } from './usage.ts'
 
 interface SuggestOptions extends AdminCommandOptions {
   readonly rule: string
-  readonly for: string
+  readonly since: string
   readonly per: PeakPeriod
   /** Percent of the keys that the limit may refuse. */
   readonly refuse: number
@@ -66,7 +66,7 @@ async function findPeaks(options: SuggestOptions): Promise<PeakList> {
     const keys = peaks.keyCount
     return { peaks: peaks.highest(keys), keys, missing: [] }
   }
-  const path = `/api/v1/usage/peaks${queryText({ rule, per, for: options.for })}`
+  const path = `/api/v1/usage/peaks${queryText({ rule, per, since: options.since })}`
   const body = await requestOrFail(admin, { method: 'GET', path }, options)
   if (typeof body === 'object' && body !== null && 'peaks' in body) return body as PeakList
   throw unexpectedResponseError(admin)

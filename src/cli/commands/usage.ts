@@ -8,13 +8,13 @@ import { queryText } from './limits/selection.ts'
 interface UsageOptions extends AdminCommandOptions {
   readonly rule: string
   readonly key: string
-  readonly for: string
+  readonly since: string
 }
 
 /** `weir usage` */
 export async function showUsage(options: UsageOptions, terminal: Terminal): Promise<ExitCode> {
   const { admin, rule, key, output } = options
-  const path = `/api/v1/usage${queryText({ rule, key, for: options.for })}`
+  const path = `/api/v1/usage${queryText({ rule, key, since: options.since })}`
   const body = await requestOrFail(admin, { method: 'GET', path }, options)
   if (typeof body !== 'object' || body === null || !('rows' in body)) {
     throw unexpectedResponseError(admin)
@@ -41,9 +41,8 @@ function printUsage(
   for (const line of lines) terminal.print(line)
   if (storedSince !== undefined) terminal.print(`stored since ${storedSince}`)
   if (usedMore > 0) {
-    terminal.print(
-      `nodes store only the first keys of each minute: up to ${usedMore} tokens may be missing`,
-    )
+    const most = `it has used at most ${used + usedMore} tokens`
+    terminal.print(`nodes store only the first keys of each minute: ${most}`)
   }
   printMissing(missing, terminal)
 }

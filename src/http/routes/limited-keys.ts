@@ -9,10 +9,10 @@ import { PERIODS_MS, type PeakList } from '../../limited-keys/usage/cluster-peak
 import type { UsageList } from '../../limited-keys/usage/cluster-usage.ts'
 import { MODES } from '../../rules/definition.ts'
 import { findUnknownRule } from '../../rules/rule-book.ts'
-import { parseDuration } from '../../rules/values/duration.ts'
 import type { RunningNode } from '../../runtime/node-api.ts'
 import { problem } from '../../server/problem.ts'
 import { sendProblem } from '../errors/send-problem.ts'
+import { parseStoredTime, storedTime, WRONG_STORED_TIME } from './stored-time.ts'
 import { summary } from './summary.ts'
 
 const KEYS = 10
@@ -107,12 +107,10 @@ const RefusalBody = Type.Unsafe<RefusalList>(
   }),
 )
 
-const StoredTime = Type.Optional(
-  Type.String({ description: 'the last 1 m to 30 d, such as 90m or 7d; default 24h' }),
-)
+const SINCE = '24h'
 
 const UsageQuery = Type.Object(
-  { rule: Type.String(), key: Type.String({ minLength: 1 }), for: StoredTime },
+  { rule: Type.String(), key: Type.String({ minLength: 1 }), since: storedTime(SINCE) },
   { additionalProperties: false },
 )
 
@@ -123,7 +121,7 @@ const PeaksQuery = Type.Object(
     per: Type.Optional(
       Type.Enum(PERIODS, { type: 'string', description: 'the default is minute' }),
     ),
-    for: StoredTime,
+    since: storedTime(SINCE),
   },
   { additionalProperties: false },
 )
@@ -172,14 +170,6 @@ const UsageBody = Type.Unsafe<UsageList>(
   }),
 )
 
-const DAY_MS = 86_400_000
-const WRONG_TIME = 'for: write a time from 1m to 30d, such as 90m or 7d'
-
-function parseStoredTime(text: string): number | undefined {
-  const ms = parseDuration(text) ?? 0
-  return ms < 60_000 || ms > 30 * DAY_MS ? undefined : ms
-}
-
 export interface LimitedKeysOptions {
   readonly node: Pick<RunningNode, 'book'>
   readonly limitedKeys: Pick<LimitedKeys, 'top' | 'refusals' | 'usage' | 'peaks'>
@@ -220,11 +210,11 @@ export const limitedKeysRoutes: FastifyPluginCallbackTypebox<LimitedKeysOptions>
       querystring: UsageQuery,
       response: { 200: UsageBody },
     },
-    handler: async ({ query: { rule, key, for: time = '24h' } }, reply) => {
+    handler: async ({ query: { rule, key, since = SINCE } }, reply) => {
       const unknownRule = findProblem(rule)
       if (unknownRule !== undefined) return sendProblem(reply, unknownRule)
-      const forMs = parseStoredTime(time)
-      if (forMs === undefined) return sendProblem(reply, problem('invalid_request', WRONG_TIME))
+      const forMs = parseStoredTime(since)
+      if (forMs === undefined) return sendProblem(reply, WRONG_STORED_TIME)
       return reply.send(await limitedKeys.usage.find(rule, key, forMs))
     },
   })
@@ -237,11 +227,11 @@ export const limitedKeysRoutes: FastifyPluginCallbackTypebox<LimitedKeysOptions>
       querystring: PeaksQuery,
       response: { 200: PeaksBody },
     },
-    handler: async ({ query: { rule, per = 'minute', for: time = '24h' } }, reply) => {
+    handler: async ({ query: { rule, per = 'minute', since = SINCE } }, reply) => {
       const unknownRule = findProblem(rule)
       if (unknownRule !== undefined) return sendProblem(reply, unknownRule)
-      const forMs = parseStoredTime(time)
-      if (forMs === undefined) return sendProblem(reply, problem('invalid_request', WRONG_TIME))
+      const forMs = parseStoredTime(since)
+      if (forMs === undefined) return sendProblem(reply, WRONG_STORED_TIME)
       return reply.send(await limitedKeys.peaks.find(rule, forMs, per))
     },
   })

@@ -1,9 +1,12 @@
 import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
 import { Type } from 'typebox'
 import type { ClusterTimeline, EventList } from '../../runtime/timeline/cluster-timeline.ts'
+import { sendProblem } from '../errors/send-problem.ts'
+import { parseStoredTime, storedTime, WRONG_STORED_TIME } from './stored-time.ts'
 import { summary } from './summary.ts'
 
 const COUNT = 50
+const SINCE = '30d'
 export const EVENTS_MAX = 500
 
 const TimelineQuery = Type.Object(
@@ -14,6 +17,7 @@ const TimelineQuery = Type.Object(
         description: `the latest events, from 1 to ${EVENTS_MAX}; default ${COUNT}`,
       }),
     ),
+    since: storedTime(SINCE),
   },
   { additionalProperties: false },
 )
@@ -29,7 +33,7 @@ const TimelineBody = Type.Unsafe<EventList>(
       { description: 'the earliest comes first' },
     ),
     missing: Type.Array(Type.String(), {
-      description: 'the nodes that have not answered; what only they have seen is missing',
+      description: 'the nodes that have not answered; what only they have seen lately is missing',
     }),
   }),
 )
@@ -46,8 +50,11 @@ export const timelineRoute: FastifyPluginCallbackTypebox<{
       querystring: TimelineQuery,
       response: { 200: TimelineBody },
     },
-    handler: async ({ query: { limit = `${COUNT}` } }, reply) =>
-      reply.send(await timeline.list(Number(limit))),
+    handler: async ({ query: { limit = `${COUNT}`, since = SINCE } }, reply) => {
+      const forMs = parseStoredTime(since)
+      if (forMs === undefined) return sendProblem(reply, WRONG_STORED_TIME)
+      return reply.send(await timeline.list(Number(limit), forMs))
+    },
   })
   done()
 }

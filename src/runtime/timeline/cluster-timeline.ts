@@ -1,35 +1,41 @@
-import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
+import {
+  byTime,
+  type CopiedEvent,
+  copyOf,
+  type DescribedEvent,
+  EVENTS_KEPT_MS,
+  eventsSince,
+  fitIntoMessage,
+  mergeCopies,
+  parseCopies,
+} from './copied-events.ts'
 import type { Timeline } from './timeline.ts'
-import { describe, subjectOf } from './timeline-event.ts'
 
 const SUBJECT = 'timeline'
 const TIMEOUT_MS = 500
-const SHOWN_MS = 30 * 86_400_000
-/** The rest of a message to another node. */
-const FRAME_BYTES = 100
-
-/** An event as operators see it. */
-export interface DescribedEvent {
-  /** In UTC. */
-  readonly time: string
-  /** What has happened, as a word for programs. */
-  readonly type: string
-  readonly text: string
-}
-
-interface ReportedEvent extends DescribedEvent {
-  readonly subject: string
-}
+const COPY_INTERVAL_MS = 60_000
+/** A new member is linked with all others after this time. */
+const JOIN_MS = 2_000
+/** Events are recorded up to some minutes after their time, and clocks differ. */
+const OVERLAP_MS = 15 * 60_000
 
 export interface EventList {
   /** The earliest comes first. */
   readonly events: readonly DescribedEvent[]
-  /** The nodes that have not answered. What only they have seen is missing. */
+  /** The nodes that have not answered. What only they have seen lately is missing. */
   readonly missing: readonly string[]
 }
 
+/** The asking node has the events of these nodes from before `sinceMs`. Others send all of theirs. */
+interface Question {
+  readonly nodes: readonly string[]
+  readonly sinceMs: number
+}
+
 export interface ClusterTimelineDependencies {
+  /** The id of this node. */
+  readonly self: string
   readonly timeline: Timeline
   readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
   /** The changes of limits, which all nodes know. */
@@ -37,58 +43,55 @@ export interface ClusterTimelineDependencies {
   readonly nowMs: () => number
 }
 
-/** Merges what all nodes have seen. */
+/** Copies what all nodes have seen, so that it outlasts each of them. */
 export class ClusterTimeline {
   readonly #dependencies: ClusterTimelineDependencies
+  #question: Question = { nodes: [], sinceMs: 0 }
+  #dueMs: number
 
   constructor(dependencies: ClusterTimelineDependencies) {
     this.#dependencies = dependencies
-    dependencies.queries.report(SUBJECT, () => latestOf(dependencies.timeline))
+    this.#dueMs = dependencies.nowMs() + JOIN_MS
+    dependencies.queries.report(SUBJECT, (question) => this.#report(question))
   }
 
-  /** Returns the latest events. */
-  async list(count: number): Promise<EventList> {
-    const { queries, changes, nowMs } = this.#dependencies
-    const { reports, missing } = await queries.ask(SUBJECT, null, TIMEOUT_MS)
-    const reported = reports.flatMap(({ value }) => {
-      return Array.isArray(value) ? value.filter(isReportedEvent) : []
-    })
-    const events = [...withoutRepetitions(reported), ...changes(count)].sort(byTime)
-    const since = new Date(nowMs() - SHOWN_MS).toISOString()
-    return { events: events.filter(({ time }) => time > since).slice(-count), missing }
+  /** Returns the latest events of the last `forMs`. */
+  async list(count: number, forMs = EVENTS_KEPT_MS): Promise<EventList> {
+    const { timeline, changes, nowMs } = this.#dependencies
+    const missing = await this.#copy()
+    const events = eventsSince([...timeline.copies, ...changes(count)], nowMs() - forMs)
+    const latest = events.toSorted(byTime).slice(-count)
+    return { events: latest.map(({ time, type, text }) => ({ time, type, text })), missing }
   }
-}
 
-/** As many events as fit into a message. */
-function latestOf({ events }: Timeline): readonly ReportedEvent[] {
-  const latest: ReportedEvent[] = []
-  let bytesLeft = QUERY_BODY_BYTES_MAX - FRAME_BYTES
-  for (const event of events.toReversed()) {
-    const { time, type } = event
-    const reported = { time, type, text: describe(event), subject: subjectOf(event) }
-    bytesLeft -= Buffer.byteLength(JSON.stringify(reported)) + 1
-    if (bytesLeft < 0) break
-    latest.push(reported)
+  /** A member has joined or returned. It may know what happened meanwhile. */
+  copySoon(): void {
+    this.#dueMs = Math.min(this.#dueMs, this.#dependencies.nowMs() + JOIN_MS)
   }
-  return latest
-}
 
-/** Several nodes see a failure at about the same time. Only the first says something new. */
-function withoutRepetitions(events: readonly ReportedEvent[]): readonly DescribedEvent[] {
-  const states = new Map<string, string>()
-  return events.toSorted(byTime).flatMap(({ subject, ...event }) => {
-    if (states.get(subject) === event.text) return []
-    states.set(subject, event.text)
-    return [event]
-  })
-}
+  /** Call it at every tick. */
+  tick(nowMs: number): void {
+    if (nowMs >= this.#dueMs) void this.#copy()
+  }
 
-function byTime(one: DescribedEvent, other: DescribedEvent): number {
-  return one.time < other.time ? -1 : Number(one.time > other.time)
-}
+  /** Returns the nodes that have not answered. */
+  async #copy(): Promise<readonly string[]> {
+    const { timeline, queries, nowMs } = this.#dependencies
+    const askedMs = nowMs()
+    this.#dueMs = askedMs + COPY_INTERVAL_MS
+    const { reports, missing } = await queries.ask(SUBJECT, this.#question, TIMEOUT_MS)
+    this.#question = { nodes: reports.map(({ id }) => id), sinceMs: askedMs - OVERLAP_MS }
+    const reported = reports.flatMap(({ value }) => parseCopies(value))
+    timeline.addCopies(reported, nowMs())
+    return missing
+  }
 
-/** Nodes of later releases may report something else. */
-function isReportedEvent(value: unknown): value is ReportedEvent {
-  const { time, type, text, subject } = Object(value) as Readonly<Record<string, unknown>>
-  return [time, type, text, subject].every((one) => typeof one === 'string')
+  #report(question: unknown): readonly CopiedEvent[] {
+    const { self, timeline, nowMs } = this.#dependencies
+    const { nodes, sinceMs } = Object(question) as Question
+    const isKnown = Array.isArray(nodes) && nodes.includes(self)
+    const fromMs = isKnown && sinceMs > 0 && sinceMs < nowMs() ? sinceMs : 0
+    const own = eventsSince(timeline.events, fromMs).map(copyOf)
+    return fitIntoMessage(mergeCopies([...eventsSince(timeline.copies, fromMs), ...own], nowMs()))
+  }
 }

@@ -1,6 +1,7 @@
 import { open, readFile, rm } from 'node:fs/promises'
 import type { Logger } from 'pino'
 import { DATA_FILE_MODE, DataFile } from '../storage/data-file.ts'
+import { parseCopies } from './copied-events.ts'
 import type { Timeline } from './timeline.ts'
 import { parseEvent } from './timeline-event.ts'
 
@@ -26,12 +27,11 @@ export class TimelineFile {
   async load(nowMs: number): Promise<void> {
     const text = await readFile(this.#file.path, 'utf8').catch(() => undefined)
     if (text === undefined) return
-    const events = parseEvents(text)
-    if (events !== undefined) {
-      this.#timeline.restore(
-        events.map(parseEvent).filter((event) => event !== undefined),
-        nowMs,
-      )
+    const content = parseContent(text)
+    if (content !== undefined) {
+      const events = content.events.map(parseEvent).filter((event) => event !== undefined)
+      this.#timeline.restore(events, nowMs)
+      this.#timeline.addCopies(parseCopies(content.copies), nowMs)
       this.#savedRevision = this.#timeline.revision
       return
     }
@@ -50,10 +50,10 @@ export class TimelineFile {
   /** Never rejects: after an error, the next call saves everything. */
   save(): Promise<void> {
     this.#saving = this.#saving.then(async () => {
-      const { revision } = this.#timeline
+      const { revision, events, copies } = this.#timeline
       if (revision === this.#savedRevision) return
       try {
-        await this.#replace(JSON.stringify({ format: FORMAT, events: this.#timeline.events }))
+        await this.#replace(JSON.stringify({ format: FORMAT, events, copies }))
         this.#savedRevision = revision
       } catch (err) {
         await rm(this.#file.temporaryPath, { force: true }).catch(() => undefined)
@@ -77,10 +77,15 @@ export class TimelineFile {
   }
 }
 
-function parseEvents(text: string): readonly unknown[] | undefined {
+interface Content {
+  readonly events: readonly unknown[]
+  readonly copies: unknown
+}
+
+function parseContent(text: string): Content | undefined {
   try {
-    const { format, events } = Object(JSON.parse(text)) as Readonly<Record<string, unknown>>
-    return format === FORMAT && Array.isArray(events) ? events : undefined
+    const { format, events, copies } = Object(JSON.parse(text)) as Readonly<Record<string, unknown>>
+    return format === FORMAT && Array.isArray(events) ? { events, copies } : undefined
   } catch {
     return undefined
   }

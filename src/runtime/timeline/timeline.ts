@@ -1,4 +1,5 @@
 import type { ClusterEvent } from '../../../cluster/event.ts'
+import { type CopiedEvent, mergeCopies } from './copied-events.ts'
 import { describe, type EventType, subjectOf, type TimelineEvent } from './timeline-event.ts'
 
 /** A member that has failed and has not come back. */
@@ -32,15 +33,16 @@ const TYPE_EVENTS_MAX = 1_000
 const REFUSED_MAX = 200
 const MISSING_MAX = 100
 
-/** What has happened in the cluster, as this node has seen it. */
+/** What has happened in the cluster: as this node has seen it, and copies of what all have seen. */
 export class Timeline {
   readonly #events: TimelineEvent[] = []
+  #copies: readonly CopiedEvent[] = []
   /** The last event of each subject. */
   readonly #states = new Map<string, TimelineEvent>()
   readonly #lasting = new Map<string, Lasting>()
   readonly #counts = new Map<EventType, number>()
   readonly #onEvent: (type: EventType) => void
-  /** Increases with each event. */
+  /** Increases with each change. */
   revision = 0
 
   /** `onEvent`: called for each event, but not for those of an earlier run. */
@@ -50,6 +52,17 @@ export class Timeline {
 
   get events(): readonly TimelineEvent[] {
     return this.#events
+  }
+
+  /** The earliest comes first. */
+  get copies(): readonly CopiedEvent[] {
+    return this.#copies
+  }
+
+  addCopies(events: readonly CopiedEvent[], nowMs: number): void {
+    const former = this.#copies
+    this.#copies = mergeCopies([...former, ...events], nowMs)
+    if (this.#copies.some((event, index) => event !== former[index])) this.revision += 1
   }
 
   /** Adds the events of an earlier run. What lasted then ends now, unless it goes on. */

@@ -5,7 +5,7 @@ import { pino } from 'pino'
 import { expect, describe as group, test } from 'vitest'
 import type { MemberState } from '../../../cluster/message.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { ClusterTimeline } from '../../../src/runtime/timeline/cluster-timeline.ts'
+import { copyOf } from '../../../src/runtime/timeline/copied-events.ts'
 import { Timeline } from '../../../src/runtime/timeline/timeline.ts'
 import { describe } from '../../../src/runtime/timeline/timeline-event.ts'
 import { TimelineFile } from '../../../src/runtime/timeline/timeline-file.ts'
@@ -105,6 +105,15 @@ group('the file of a timeline', () => {
     expect(next.timeline.events.at(-1)).toMatchObject({ type: 'split_ended' })
   })
 
+  test('keeps what other nodes have seen', async () => {
+    const path = join(await folder(), 'timeline.json')
+    const first = await start(path)
+    const copy = copyOf({ time: new Date(0).toISOString(), type: 'overload', name: 'n2' })
+    first.timeline.addCopies([copy], 0)
+    await first.file.save()
+    expect((await start(path)).timeline.copies).toEqual([copy])
+  })
+
   test.each(['', '{', '{"format":9,"events":[]}', 'null'])(
     'is set aside if it has %j',
     async (text) => {
@@ -126,39 +135,4 @@ group('the file of a timeline', () => {
     await other.file.save()
     expect(await readFile(join(directory, 'timeline.json'), 'utf8')).toContain('failed')
   })
-})
-
-test('what several nodes have seen is listed once, in the order of time', async () => {
-  const [one, other] = [observed(), observed()]
-  one.member('n3', 'dead', 2_000)
-  one.member('n3', 'active', 9_000)
-  other.member('n3', 'dead', 1_000)
-  other.member('n3', 'active', 9_001)
-  const reporters: ((question: unknown) => unknown)[] = []
-  const queries = {
-    report: (_: string, reporter: (question: unknown) => unknown) => void reporters.push(reporter),
-    ask: async () => ({
-      reports: reporters.map((report) => ({
-        id: '' as NodeId,
-        node: '',
-        value: report(null),
-      })),
-      missing: ['n4'],
-    }),
-  }
-  const changes = () => [{ time: new Date(5_000).toISOString(), type: 'limits', text: 'changed' }]
-  let now = 10_000
-  const others = { queries, changes, nowMs: () => now }
-  new ClusterTimeline({ timeline: other.timeline, ...others })
-  const timeline = new ClusterTimeline({ timeline: one.timeline, ...others })
-  const { events, missing } = await timeline.list(10)
-  expect(events.map(({ time, text }) => `${Date.parse(time)} ${text}`)).toEqual([
-    '1000 n3 has failed',
-    '5000 changed',
-    '9000 n3 is running',
-  ])
-  expect(missing).toEqual(['n4'])
-  expect((await timeline.list(1)).events).toHaveLength(1)
-  now = 30 * 86_400_000 + 6_000
-  expect((await timeline.list(10)).events).toMatchObject([{ text: 'n3 is running' }])
 })

@@ -1,0 +1,125 @@
+import { setImmediate as afterAnswers } from 'node:timers/promises'
+import { beforeEach, expect, test } from 'vitest'
+import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Reporter } from '../../../src/runtime/cluster/cluster-queries.ts'
+import { ClusterTimeline } from '../../../src/runtime/timeline/cluster-timeline.ts'
+import type { DescribedEvent } from '../../../src/runtime/timeline/copied-events.ts'
+import { Timeline } from '../../../src/runtime/timeline/timeline.ts'
+
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+const DAY_MS = 24 * HOUR_MS
+const N3 = { id: 'id-n3', name: 'n3' }
+
+/** The nodes that answer. */
+const reporters = new Map<string, Reporter>()
+let sent: string[] = []
+let nowMs = 0
+beforeEach(() => {
+  reporters.clear()
+  nowMs = 10_000
+})
+
+function start(self: string, changes: readonly DescribedEvent[] = []) {
+  const timeline = new Timeline()
+  const queries = {
+    report: (_: string, reporter: Reporter) => void reporters.set(self, reporter),
+    ask: async (_: string, question: unknown) => {
+      sent = Array.from(reporters.values(), (report) => JSON.stringify(report(question)))
+      const reports = [...reporters.keys()].map((node, index) => {
+        return { id: node as NodeId, node, value: JSON.parse(sent[index] as string) as unknown }
+      })
+      return { reports, missing: ['n4'] }
+    },
+  }
+  const others = { self, timeline, queries, changes: () => changes, nowMs: () => nowMs }
+  const cluster = new ClusterTimeline(others)
+  return {
+    ...{ timeline, cluster },
+    texts: async (forMs?: number) =>
+      (await cluster.list(500, forMs)).events.map(({ text }) => text),
+    async wait(forMs: number) {
+      nowMs += forMs
+      cluster.tick(nowMs)
+      await afterAnswers()
+    },
+  }
+}
+
+test('what several nodes have seen is listed once, in the order of time', async () => {
+  const change = { time: new Date(5_000).toISOString(), type: 'limits', text: 'changed' }
+  const [one, other] = [start('n1', [change]), start('n2')]
+  one.timeline.add({ type: 'failed', ...N3 }, 2_000)
+  one.timeline.add({ type: 'running', ...N3 }, 9_000)
+  other.timeline.add({ type: 'failed', ...N3 }, 1_000)
+  other.timeline.add({ type: 'running', ...N3 }, 9_001)
+  const { events, missing } = await one.cluster.list(10)
+  expect(events.map(({ time, text }) => `${Date.parse(time)} ${text}`)).toEqual([
+    '1000 n3 has failed',
+    '5000 changed',
+    '9000 n3 is running',
+  ])
+  expect(missing).toEqual(['n4'])
+  expect((await one.cluster.list(1)).events).toHaveLength(1)
+  expect(await one.texts(2_000)).toEqual(['n3 is running'])
+  nowMs = 30 * DAY_MS + 6_000
+  expect(await one.texts()).toEqual(['n3 is running'])
+})
+
+test('what only one node has seen outlasts it, and all that have copied it', async () => {
+  const [first, second] = [start('n1'), start('n2')]
+  await second.wait(HOUR_MS)
+  first.timeline.add({ type: 'overload', name: 'n1' }, nowMs - 5 * MINUTE_MS)
+  await second.wait(MINUTE_MS)
+  reporters.delete('n1')
+  nowMs += DAY_MS
+  const third = start('n3')
+  await third.wait(2_000)
+  reporters.delete('n2')
+  expect(await third.texts()).toEqual(['n1 is overloaded'])
+})
+
+test('after a long split, a node soon copies what happened on the other side', async () => {
+  const [first, second] = [start('n1'), start('n2')]
+  await second.wait(MINUTE_MS)
+  const reporter = reporters.get('n1') as Reporter
+  reporters.delete('n1')
+  first.timeline.add({ type: 'overload', name: 'n1' }, nowMs)
+  await second.wait(HOUR_MS)
+  await second.wait(HOUR_MS)
+  reporters.set('n1', reporter)
+  second.cluster.copySoon()
+  await second.wait(2_000)
+  expect(second.timeline.copies).toMatchObject([{ text: 'n1 is overloaded' }])
+})
+
+test('nodes send no old events again, and have nothing new to store', async () => {
+  const [first, second] = [start('n1'), start('n2')]
+  first.timeline.add({ type: 'failed', ...N3 }, nowMs)
+  await second.wait(MINUTE_MS)
+  const { revision } = second.timeline
+  await second.wait(HOUR_MS)
+  await second.wait(MINUTE_MS)
+  expect(sent).toEqual(['[]', '[]'])
+  expect(second.timeline.revision).toBe(revision)
+})
+
+test('many refused keys leave room for other events, in messages and in the copies', async () => {
+  const [first, second] = [start('n1'), start('n2')]
+  first.timeline.add({ type: 'failed', ...N3 }, nowMs)
+  for (let number = 0; number < 4_000; number++) {
+    first.timeline.add({ type: 'refused', name: `key ${number}` }, nowMs + number)
+    if (number >= 1_000 && number % 100 === 0) await second.wait(MINUTE_MS)
+  }
+  expect(Math.max(...sent.map(({ length }) => length))).toBeLessThan(QUERY_BODY_BYTES_MAX)
+  expect(second.timeline.copies).toHaveLength(2_001)
+  expect(second.timeline.copies[0]).toMatchObject({ text: 'n3 has failed' })
+})
+
+test('events of later releases are kept, and other values are not', async () => {
+  const later = { time: new Date(0).toISOString(), type: 'new', text: 'new', subject: '' }
+  const wrong = [null, { ...later, time: 'soon' }, { ...later, text: 'x'.repeat(9_999) }]
+  reporters.set('n2', () => [later, ...wrong])
+  expect(await start('n1').texts()).toEqual(['new'])
+})
