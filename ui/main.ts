@@ -5,8 +5,10 @@ import { EventsView } from './cluster/events-view.ts'
 import { NodeColours } from './cluster/node-colours.ts'
 import { CHART_SECONDS } from './cluster/traffic-history.ts'
 import { byId, element, setText } from './dom/element.ts'
+import { TimeRange } from './dom/time-range.ts'
 import { KeyView } from './keys/key-view.ts'
 import { TopView } from './keys/top-view.ts'
+import { UsageView } from './keys/usage-view.ts'
 import { LimitChanges } from './limits/limit-changes.ts'
 import { LimitForm } from './limits/limit-form.ts'
 import { LimitsView } from './limits/limits-view.ts'
@@ -23,8 +25,9 @@ const OVERLAP_SECONDS = 4
 const api = new ApiClient()
 const colours = new NodeColours()
 const cluster = new ClusterView(api, colours)
-const events = new EventsView(api, (timeMs) => cluster.markFailure(timeMs))
-const key = new KeyView(api, colours)
+const range = new TimeRange()
+const events = new EventsView(api, range, (timeMs) => cluster.markFailure(timeMs))
+const key = new KeyView(api, colours, new UsageView(api, range))
 const top = new TopView(api, key)
 const changes = new LimitChanges(api, () => void refreshLists())
 const limits = new LimitsView(api, changes)
@@ -76,6 +79,7 @@ function showSignIn(isNeeded: boolean, problem = ''): void {
   const wasHidden = signIn.hidden
   signIn.hidden = !isNeeded
   byId('content').hidden = isNeeded
+  byId('range').hidden = isNeeded
   byId('sign-out').hidden = isNeeded || !api.hasToken
   setText(byId('sign-in-problem'), problem)
   if (!isNeeded) return
@@ -115,6 +119,7 @@ byId('sign-out').addEventListener('click', () => {
   // Nothing that the token has shown remains on the page.
   location.reload()
 })
+range.onChange(() => void Promise.all([events.refresh(), key.refresh()]))
 byId('key-change').addEventListener('click', () => {
   if (key.selected !== undefined) form.edit(key.selected)
 })

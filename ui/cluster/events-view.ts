@@ -1,32 +1,46 @@
-import type { DescribedEvent, EventList } from '../../src/runtime/timeline/cluster-timeline.ts'
+import type { EventList } from '../../src/runtime/timeline/cluster-timeline.ts'
+import type { DescribedEvent } from '../../src/runtime/timeline/copied-events.ts'
 import { printable } from '../../src/terminal/printable.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, isolated, setText } from '../dom/element.ts'
+import { KeyedList } from '../dom/keyed-list.ts'
 import { dayAndTime } from '../dom/numbers.ts'
+import type { TimeRange } from '../dom/time-range.ts'
 
-/** As many as have room beside the table of nodes. */
-const EVENTS = 8
+/** The maximum of the API. */
+const EVENTS = 500
 const BAD = ['failed', 'overload', 'refused', 'rules_refused', 'split']
 
 /** What has happened in the cluster, the latest first. */
 export class EventsView {
   readonly #api: ApiClient
+  readonly #range: TimeRange
+  readonly #items = new KeyedList<DescribedEvent>(
+    byId('events'),
+    ({ time, text }) => time + text,
+    (event) => ({ root: createItem(event), update: () => undefined }),
+  )
   readonly #onFailure: (timeMs: number) => void
   #lastFailure = ''
 
   /** `onFailure`: called with the time of each failure of a node. */
-  constructor(api: ApiClient, onFailure: (timeMs: number) => void) {
+  constructor(api: ApiClient, range: TimeRange, onFailure: (timeMs: number) => void) {
     this.#api = api
+    this.#range = range
     this.#onFailure = onFailure
   }
 
   /** Never rejects. */
   async refresh(): Promise<void> {
+    const { since, text } = this.#range
     try {
-      const { events } = await this.#api.request<EventList>(`events?limit=${EVENTS}`)
-      byId('events').replaceChildren(...events.toReversed().map(createItem))
-      setText(byId('no-events'), 'Nothing in the last 30 days.')
-      byId('no-events').hidden = events.length > 0
+      const path = `events?limit=${EVENTS}&since=${since}`
+      const { events } = await this.#api.request<EventList>(path)
+      if (since !== this.#range.since) return
+      this.#items.show(events.toReversed())
+      const note = events.length === 0 ? `Nothing in the ${text}.` : `The latest ${EVENTS} events.`
+      setText(byId('no-events'), note)
+      byId('no-events').hidden = events.length > 0 && events.length < EVENTS
       for (const { time, type } of events) {
         if (type !== 'failed' || time <= this.#lastFailure) continue
         this.#lastFailure = time

@@ -26,12 +26,13 @@ export class KeyedList<Item> {
 
   show(items: readonly Item[]): void {
     const views = new Map<string, ItemView<Item>>()
-    for (const [index, item] of items.entries()) {
+    for (const item of items) {
       const key = this.#keyOf(item)
+      if (views.has(key)) continue
       const view = this.#views.get(key) ?? this.#create(item)
       views.set(key, view)
       view.update(item)
-      const present = this.#parent.children[index]
+      const present = this.#parent.children[views.size - 1]
       if (present !== view.root) this.#parent.insertBefore(view.root, present ?? null)
     }
     for (const [key, { root }] of this.#views) if (!views.has(key)) root.remove()

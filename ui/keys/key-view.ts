@@ -7,6 +7,7 @@ import type { NodeColours } from '../cluster/node-colours.ts'
 import { byId, type Child, element, isolated, setText } from '../dom/element.ts'
 import { dateAndTime, listed, percent, plural } from '../dom/numbers.ts'
 import { KeyInput } from './key-input.ts'
+import type { UsageView } from './usage-view.ts'
 
 interface InspectedKey extends KeyInspection {
   readonly refusals: RefusalsOfKey
@@ -24,13 +25,15 @@ export interface SelectedKey {
 export class KeyView {
   readonly #api: ApiClient
   readonly #colours: NodeColours
+  readonly #usage: UsageView
   readonly #rule = byId<HTMLSelectElement>('key-rule')
   readonly #key = new KeyInput(byId<HTMLInputElement>('key-key'))
   #selected: SelectedKey | undefined
 
-  constructor(api: ApiClient, colours: NodeColours) {
+  constructor(api: ApiClient, colours: NodeColours, usage: UsageView) {
     this.#api = api
     this.#colours = colours
+    this.#usage = usage
     byId('key-form').addEventListener('submit', (event) => {
       event.preventDefault()
       this.select({ rule: this.#rule.value, key: this.#key.value })
@@ -58,6 +61,7 @@ export class KeyView {
   async refresh(): Promise<void> {
     const selected = this.#selected
     if (selected === undefined) return
+    void this.#usage.refresh(selected.rule, selected.key)
     // In a path, browsers and proxies would change some keys, such as `..`.
     const path = `debug?${new URLSearchParams({ rule: selected.rule, key: selected.key })}`
     try {
