@@ -15,13 +15,16 @@ const FRAMES_PER_CHECK = 16
  * Counts are checked by the receiver's own rule, so honest counts may look forged if rules differ.
  * They may also look forged after refunds: a node may admit more because another one gave tokens
  * back, and the receiver may not know of that yet. Therefore violations are ignored once another
- * process than that of the author has handled refunds.
+ * process than that of the author has handled refunds. The author sends its own refunds first, but
+ * only those in the same table. So violations are also ignored after a refund under a rule whose keys
+ * get other limits.
  */
 export const malformedFrames: Oracle = {
   invariant: 23,
   name: 'malformed frames change nothing',
   watch(context) {
     const { world, report } = context
+    const { limitChanges = [] } = context.experiment
     const timeline = FaultTimeline.of(context)
     /**
      * State digests of nodes that have just dropped a frame, until something else happens to them.
@@ -29,6 +32,7 @@ export const malformedFrames: Oracle = {
     const digests = new Map<NodeId, string>()
     const refunders = new Set<string>()
     const processOf = (node: NodeId) => `${node} ${world.startCount(node)}`
+    let hasRefundsElsewhere = false
     let dropped = 0
     const compare = (node: NodeId) => {
       const digest = digests.get(node)
@@ -54,14 +58,16 @@ export const malformedFrames: Oracle = {
       onEvent(node, event) {
         digests.delete(node)
         if (event.type !== 'counts_merged' || event.result.violations === 0) return
-        if (timeline.rulesDiffer || timeline.wasByzantine(event.from)) return
+        if (timeline.rulesDiffer || timeline.wasByzantine(event.from) || hasRefundsElsewhere) return
         if ([...refunders].some((process) => process !== processOf(event.from))) return
         report(
           `${node} refused ${event.result.violations} counts of ${event.from}, which is not byzantine`,
         )
       },
-      onAdjustment({ node, action }) {
-        if (action === 'refund') refunders.add(processOf(node))
+      onAdjustment({ node, action, rule }) {
+        if (action !== 'refund') return
+        refunders.add(processOf(node))
+        hasRefundsElsewhere ||= limitChanges.some((change) => change.rule === rule)
       },
       onAnswer: ({ node }) => digests.delete(node),
       onSend: (from) => digests.delete(from),
