@@ -85,7 +85,7 @@ test('without data directories, events stay while one node after the other is re
     const { events } = (await getJson(nodes.named(name).admin, '/api/v1/events')) as EventList
     return events.map(({ text }) => text)
   }
-  await within(15_000, async () => (await textsAt('n1')).includes('n3 has failed'))
+  await within(15_000, async () => (await textsAt('n2')).includes('n3 has failed'))
   for (const [former, next, seed] of [
     ['n1', 'n4', 'n2'],
     ['n2', 'n5', 'n4'],

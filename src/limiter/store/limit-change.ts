@@ -157,7 +157,7 @@ function bucketsOf({ store, row }: TableRow, nowMs: number): readonly FormerBuck
   })
 }
 
-/** The level of a former limit whose debt stays, because this one is equal. */
+/** A debt stays if a former limit is equal to this one. Returns its level, or 0. */
 function formerDebt(limit: Limit, buckets: readonly FormerBucket[]): number {
   const former = buckets.find((bucket) => countsLike(bucket.limit, limit))
   return former !== undefined && haveEqualBursts(former.limit, limit) ? former.level : 0
