@@ -21,8 +21,8 @@ export interface LimitedKeysDependencies {
   readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
   readonly self: { readonly id: string; readonly name: string }
   readonly log: Logger
-  /** Gets the keys that are refused again and again. */
-  readonly timeline: Pick<Timeline, 'observe'>
+  /** Gets the keys that are refused again and again, and knows the nodes that are gone. */
+  readonly timeline: Pick<Timeline, 'observe' | 'lastsSinceMs' | 'goneSince'>
   /** Where the usage of the last 30 days is stored, and its maximum size. Default: nowhere. */
   readonly usage?: Pick<UsageHistoryOptions, 'folder' | 'bytesMax'> | undefined
   /** How many keys of a rule this node knows. */
@@ -62,14 +62,17 @@ export class LimitedKeys implements CheckObserver {
     const nameOf = logsKeys ? (_rule: string, key: string) => key : hashOf
     const history = usage && new UsageHistory({ ...usage, nameOf, log })
     this.#usageHistory = history
-    this.usage = new ClusterUsage({ history, queries, hashOf, nowMs })
+    const goneWithin = (forMs: number) => timeline.goneSince(nowMs() - forMs)
+    this.usage = new ClusterUsage({ history, queries, goneWithin, hashOf, nowMs })
     this.#topKeys = new TopKeys(Math.random, hashesKeys ? hashOf : undefined, (...minute) => {
       history?.add(...minute)
     })
     // The first minute begins now.
     this.#topKeys.tick(nowMs())
-    this.top = new ClusterTopKeys({ topKeys: this.#topKeys, queries, book, isHash })
-    this.peaks = new ClusterPeaks({ history, queries, top: this.top, hashOf, keysOf, nowMs })
+    this.top = new ClusterTopKeys({ topKeys: this.#topKeys, queries, goneWithin, book, isHash })
+    this.peaks = new ClusterPeaks({
+      ...{ history, queries, goneWithin, top: this.top, hashOf, keysOf, nowMs },
+    })
     this.nodeComparison = new NodeComparison({
       ...{ nodeName: self.name, nowMs, book },
       nameOf: hashesKeys ? hashOf : (_rule, key) => key,
@@ -84,7 +87,7 @@ export class LimitedKeys implements CheckObserver {
     const refusals = this.#refusalLog.history
     this.refusals = new ClusterRefusals(refusals, queries, self.id)
     const ofRefusals = { topKeys: this.#topKeys, history: refusals, queries }
-    this.keyRefusals = new KeyRefusals({ ...ofRefusals, hashOf })
+    this.keyRefusals = new KeyRefusals({ ...ofRefusals, log: this.#refusalLog, hashOf })
     const showsKeys = !hashesKeys
     this.search = new KeySearch({ ...ofRefusals, showsKeys })
   }

@@ -20,13 +20,13 @@ export function changeEvents(
 
 function changeText(change: ChangeView): string {
   const { rule, key, key_hash: hash, tier, limits, removed, author, reason } = change
-  const { name } = change as { readonly name?: string }
+  const { name, expires } = change as { readonly name?: string; readonly expires?: string }
   const ofKey = key ?? hash
   const subject = tier === undefined ? `rule ${rule ?? name ?? '(unknown)'}` : `tier ${tier}`
   const target = ofKey === undefined ? subject : `key ${ofKey} of ${subject}`
   const action = removed
     ? `removed the limits of ${target}`
-    : `set ${target} to ${limitsText(limits)}`
+    : `set ${target} to ${limitsText(limits)}${expires === undefined ? '' : ` until ${expires}`}`
   return `${author || 'somebody'} has ${action}${reasonText(reason)}`
 }
 
@@ -34,7 +34,7 @@ function rolloutEvents(rollout: Rollout): readonly DescribedEvent[] {
   const { change, state, why, author, reason, startMs, endMs } = rollout
   const subject = 'rule' in change ? `rule ${change.rule}` : `tier ${change.tier}`
   const at = (ms: number) => ({ time: new Date(ms).toISOString(), type: 'rollout' })
-  const start = `${author || 'somebody'} has started a rollout of new limits for ${subject}`
+  const start = `${author || 'somebody'} has started a rollout of ${limitsText(change.limits)} for ${subject}`
   const end = `the rollout for ${subject} has ended: ${state}${reasonText(why ?? '')}`
   return [
     { ...at(startMs), text: `${start}${reasonText(reason)}` },

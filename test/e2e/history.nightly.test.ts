@@ -71,7 +71,7 @@ test('usage and events survive a kill, a split, and restarts of one and all node
   expect(usage).toMatchObject({ used: admitted, usedMore: 0, missing: [] })
   const { events } = (await getJson(admin, '/api/v1/events')) as EventList
   const texts = events.map(({ text }) => text)
-  for (const text of ['n1 has failed', 'n1 is running', 'n1 has left', 'n2 has left']) {
+  for (const text of ['n1 has failed', 'n1 is running', 'n1 has stopped', 'n2 has stopped']) {
     expect(texts).toContain(text)
   }
   expect(texts.filter((text) => text.startsWith('the cluster is split'))).toHaveLength(1)
@@ -98,10 +98,10 @@ test('without data directories, events stay while one node after the other is re
     await after(10_000)
   }
   const texts = await textsAt('n6')
-  expect(texts.filter((text) => / has (failed|left)$/.test(text))).toEqual([
+  expect(texts.filter((text) => / has (failed|stopped)$/.test(text))).toEqual([
     'n3 has failed',
-    'n1 has left',
-    'n2 has left',
-    'n4 has left',
+    'n1 has stopped',
+    'n2 has stopped',
+    'n4 has stopped',
   ])
 }, 120_000)

@@ -3,7 +3,9 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import type { Browser } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
+import type { LimitPage } from '../../src/managed-limits/limit-list.ts'
 import { launchBrowser, NO_BROWSER, openPage } from '../support/browser.ts'
+import { changeLimit } from '../support/limit-changes.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 
 const MARKUP = '<img src="x" onerror="alert(1)">'
@@ -78,6 +80,25 @@ test('changes and removes a limit on all nodes, and undoes it', async () => {
   await page.getByRole('button', { name: 'Undo' }).click()
   await expect.poll(listed).toMatchObject([{ limits: [{ rate: '500/m' }] }])
   expect(complaints).toEqual([])
+})
+
+test('changes the first limit of a key, and keeps its other limits', async () => {
+  const limits = [{ rate: '60/m', algorithm: 'sliding-window' }, { rate: '5000/d' }]
+  const node = cluster.named('n1')
+  await changeLimit(node, 'POST', '', { rule: 'slow', key: 'two', limits })
+  const { page } = await open()
+  await page.locator('#limit-rule').selectOption('slow')
+  await page.locator('#limit-key').fill('two')
+  await page.getByLabel('Rate').focus()
+  await page.getByText('These limits stay: 5000/d.').waitFor()
+  expect(await page.getByLabel('Rate').inputValue()).toBe('60/m')
+  await page.getByLabel('Rate').fill('90/m')
+  await page.getByLabel('Rate').press('Enter')
+  await page.getByText('Done').waitFor()
+  const stored = await fetch(`${node.admin}/api/v1/rate-limits?rule=slow&key=two`)
+  const [changed] = ((await stored.json()) as LimitPage).limits
+  expect(changed?.limits).toEqual([{ ...limits[0], rate: '90/m' }, limits[1]])
+  await changeLimit(node, 'DELETE', `/${changed?.id}`)
 })
 
 test('asks before it removes a complete rule', async () => {

@@ -4,7 +4,7 @@ import { printable } from '../../src/terminal/printable.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, isolated, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'
-import { dayAndTime } from '../dom/numbers.ts'
+import { dayAndTime, nodesText } from '../dom/numbers.ts'
 import type { TimeRange } from '../dom/time-range.ts'
 
 /** The maximum of the API. */
@@ -35,20 +35,22 @@ export class EventsView {
     const { since, text } = this.#range
     try {
       const path = `events?limit=${EVENTS}&since=${since}`
-      const { events } = await this.#api.request<EventList>(path)
+      const { events, missing } = await this.#api.request<EventList>(path)
       if (since !== this.#range.since) return
       this.#items.show(events.toReversed())
-      const note = events.length === 0 ? `Nothing in the ${text}.` : `The latest ${EVENTS} events.`
-      setText(byId('no-events'), note)
-      byId('no-events').hidden = events.length > 0 && events.length < EVENTS
+      const notes = [
+        ...(events.length === 0 ? [`Nothing in the ${text}.`] : []),
+        ...(events.length === EVENTS ? [`The latest ${EVENTS} events.`] : []),
+        ...(missing.length > 0 ? [`No answer from ${nodesText(missing)}.`] : []),
+      ]
+      setText(byId('events-note'), notes.join(' '))
       for (const { time, type } of events) {
         if (type !== 'failed' || time <= this.#lastFailure) continue
         this.#lastFailure = time
         this.#onFailure(Date.parse(time))
       }
     } catch (error) {
-      setText(byId('no-events'), errorText(error))
-      byId('no-events').hidden = false
+      setText(byId('events-note'), errorText(error))
     }
   }
 }

@@ -39,3 +39,8 @@ export function listed(names: readonly string[]): string {
   const last = names.at(-1) ?? ''
   return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`
 }
+
+/** The names of a few nodes, or the number of many. */
+export function nodesText(names: readonly string[]): string {
+  return names.length > 3 ? plural(names.length, 'node') : listed(names)
+}

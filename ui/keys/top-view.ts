@@ -2,7 +2,7 @@ import type { TopKey, TopList, TopOfRule } from '../../src/limited-keys/top/clus
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, isolated, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'
-import { wholeNumber } from '../dom/numbers.ts'
+import { nodesText, wholeNumber } from '../dom/numbers.ts'
 import type { KeyView } from './key-view.ts'
 
 const KEYS = 8
@@ -36,14 +36,16 @@ export class TopView {
   async refresh(): Promise<void> {
     const sort = this.#sort.value
     try {
-      const { rules, minutes } = await this.#api.request<TopList>(`top?sort=${sort}&limit=${KEYS}`)
+      const path = `top?sort=${sort}&limit=${KEYS}`
+      const { rules, minutes, missing } = await this.#api.request<TopList>(path)
       if (sort !== this.#sort.value) return
       const rows = topRows(rules, sort)
       this.#rows.show(rows)
       const [first] = rows
       if (first?.key !== undefined) this.#keyView.suggest({ rule: first.rule, key: first.key })
       const nothing = sort === 'used' ? 'No key has used a token' : 'No check was refused'
-      const note = `${rows.length === 0 ? `${nothing} in` : 'In'} the last ${minutes} minutes, on all nodes.`
+      const where = missing.length === 0 ? 'on all nodes' : `without ${nodesText(missing)}`
+      const note = `${rows.length === 0 ? `${nothing} in` : 'In'} the last ${minutes} minutes, ${where}.`
       setText(byId('top-note'), note)
     } catch (error) {
       setText(byId('top-note'), errorText(error))

@@ -1,7 +1,7 @@
 import type { UsageList, UsageRow } from '../../src/limited-keys/usage/cluster-usage.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, setText, svgElement } from '../dom/element.ts'
-import { dateAndTime, dayAndTime, listed, plural, wholeNumber } from '../dom/numbers.ts'
+import { dateAndTime, dayAndTime, nodesText, plural, wholeNumber } from '../dom/numbers.ts'
 import type { TimeRange } from '../dom/time-range.ts'
 
 const MINUTE_MS = 60_000
@@ -87,12 +87,16 @@ export function usageBars(
   return bars
 }
 
-export function usageText({ used, refused, usedMore, missing }: UsageList, range: string): string {
-  const tokens = plural(used + usedMore, 'token')
-  const amount = usedMore === 0 ? tokens : `${wholeNumber(used)} to ${tokens}`
-  const sums = `Used ${amount} in the ${range}, without the present minute. Refused ${plural(refused, 'check')}.`
+export function usageText(usage: UsageList, range: string): string {
+  const { used, refused, usedMore, refusedMore, missing } = usage
+  const tokens = amountText(used, usedMore, 'token')
+  const checks = amountText(refused, refusedMore, 'check')
+  const sums = `Used ${tokens} in the ${range}, without the present minute. Refused ${checks}.`
   if (missing.length === 0) return sums
-  const nodes = missing.length > 3 ? plural(missing.length, 'node') : listed(missing)
-  const why = `Usage is missing from ${nodes}: no answer, or no --data-dir.`
-  return used + refused + usedMore === 0 ? why : `${sums} ${why}`
+  const why = `Usage is missing from ${nodesText(missing)}: not running, or no --data-dir.`
+  return used + refused + usedMore + refusedMore === 0 ? why : `${sums} ${why}`
+}
+
+function amountText(count: number, more: number, noun: string): string {
+  return `${more === 0 ? '' : `${wholeNumber(count)} to `}${plural(count + more, noun)}`
 }

@@ -1,6 +1,8 @@
+import type { LimitPage } from '../../src/managed-limits/limit-list.ts'
+import { limitsText } from '../../src/managed-limits/limits-text.ts'
 import type { KeyInspection } from '../../src/runtime/node-api.ts'
 import type { ApiClient } from '../api/api-client.ts'
-import { byId } from '../dom/element.ts'
+import { byId, setText } from '../dom/element.ts'
 import { KeyInput } from '../keys/key-input.ts'
 import type { SelectedKey } from '../keys/key-view.ts'
 import type { LimitChanges } from './limit-changes.ts'
@@ -10,7 +12,13 @@ const BLOCKED = [{ rate: '0/s' }]
 /** The limits of a key are seldom meant for ever. */
 const SUGGESTED_HOURS = '24'
 
-/** The form that sets limits. */
+/** A limit as it is written. */
+interface WrittenLimit {
+  readonly rate: string
+  readonly burst?: number | string
+}
+
+/** The form that sets limits. It changes the first of them. */
 export class LimitForm {
   readonly #api: ApiClient
   readonly #changes: LimitChanges
@@ -50,15 +58,26 @@ export class LimitForm {
   /** Fills in the present limit, unless the user has written another. Never rejects. */
   async showPresent(): Promise<void> {
     const asked = { rule: this.#rule.value, key: this.#key.value }
-    const path = `debug?${new URLSearchParams(asked)}`
-    const inspection = await this.#api.request<KeyInspection>(path).catch(() => undefined)
+    const limits = await this.#presentLimits(asked).catch(() => undefined)
     const isSame = this.#rule.value === asked.rule && this.#key.value === asked.key
-    const isUntouched = this.#rate.value === this.#present
-    if (inspection === undefined || !isSame || !isUntouched) return
-    const present = simpleLimit(inspection.limits.map(({ limit }) => limit))
-    this.#present = present.rate
-    this.#rate.value = present.rate
-    this.#burst.value = present.burst
+    if (limits === undefined || !isSame) return
+    const [first, ...others] = limits
+    setText(byId('limit-others'), `These limits stay: ${limitsText(others)}.`)
+    byId('limit-others').hidden = others.length === 0
+    if (this.#rate.value !== this.#present) return
+    this.#present = first?.rate ?? ''
+    this.#rate.value = this.#present
+    this.#burst.value = `${first?.burst ?? ''}`
+  }
+
+  async #presentLimits({ rule, key }: SelectedKey): Promise<readonly WrittenLimit[]> {
+    const path = `debug?${new URLSearchParams({ rule, key })}`
+    const { limits, override } = await this.#api.request<KeyInspection>(path)
+    const simple = simpleLimit(limits.map(({ limit }) => limit))
+    if (simple !== undefined || limits.length === 0) return simple === undefined ? [] : [simple]
+    const query = new URLSearchParams({ origin: 'all', rule, key: override ?? '' })
+    const written = (await this.#api.request<LimitPage>(`rate-limits?${query}`)).limits[0]?.limits
+    return Array.isArray(written) ? written : []
   }
 
   async #submit(action: string): Promise<void> {
@@ -75,11 +94,22 @@ export class LimitForm {
     const hours = Number(value('hours'))
     const expires = new Date(Date.now() + hours * HOUR_MS).toISOString()
     const burst = value('burst')
-    const limit = { rate: value('rate'), ...(burst !== '' && { burst: numberOrText(burst) }) }
+    const [first, ...others] = await this.#presentLimits({ rule: value('rule'), key }).catch(
+      () => [],
+    )
+    const limit = {
+      ...first,
+      rate: value('rate'),
+      burst: burst === '' ? undefined : numberOrText(burst),
+    }
     const body = {
       rule: value('rule'),
       ...(key !== '' && { key }),
-      limits: isBlocking ? BLOCKED : value('rate') === 'unlimited' ? 'unlimited' : [limit],
+      limits: isBlocking
+        ? BLOCKED
+        : value('rate') === 'unlimited'
+          ? 'unlimited'
+          : [limit, ...others],
       ...(hours > 0 && key !== '' && { expires }),
       ...(value('reason') !== '' && { reason: value('reason') }),
     }
@@ -109,10 +139,9 @@ export class LimitForm {
 }
 
 /** The only limit, if it has no other properties than the form. */
-function simpleLimit(limits: readonly string[]): { readonly rate: string; readonly burst: string } {
-  const [, rate = '', count = '', burst = ''] =
-    /^((\d+)\/\S+) burst (\d+)$/.exec(limits.join()) ?? []
-  return { rate, burst: burst === count ? '' : burst }
+function simpleLimit(limits: readonly string[]): WrittenLimit | undefined {
+  const [, rate, count, burst = ''] = /^((\d+)\/\S+) burst (\d+)$/.exec(limits.join()) ?? []
+  return rate === undefined ? undefined : { rate, ...(burst !== count && { burst }) }
 }
 
 /** The node explains what is wrong with a text. */

@@ -4,6 +4,11 @@ import {
   type PeakPeriod,
 } from '../../limited-keys/usage/cluster-peaks.ts'
 import { type KeyPeak, KeyPeaks } from '../../limited-keys/usage/key-peaks.ts'
+import { defaultAlgorithm } from '../../managed-limits/limit-index.ts'
+import type { LimitPage } from '../../managed-limits/limit-list.ts'
+import { limitsText } from '../../managed-limits/limits-text.ts'
+import { isTiered } from '../../rules/definition.ts'
+import { writtenLimits } from '../../rules/render-limit.ts'
 import { findUnknownRule } from '../../rules/rule-book.ts'
 import { countText } from '../../terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
@@ -31,7 +36,13 @@ interface Suggestion {
   /** The keys above the limit. */
   readonly refused: number
   readonly keys: number
+  /** The first keys, those above the limit, and unusual ones. */
   readonly highest: readonly KeyPeak[]
+}
+
+/** What keys have used, and the limits that their rule has, as they are written. */
+interface Use extends PeakList {
+  readonly present: unknown
 }
 
 const SHOWN_KEYS = 10
@@ -41,16 +52,22 @@ const UNUSUAL = 10
 /** `weir suggest` */
 export async function suggestLimit(options: SuggestOptions, terminal: Terminal): Promise<ExitCode> {
   const { rule, per, refuse, output } = options
-  const { peaks, keys, missing } = await findPeaks(options)
-  printMissing(missing, terminal)
-  const suggestion = suggest({ peaks, keys, missing }, per, refuse)
+  const use = await findUse(options)
+  printMissing(use.missing, terminal)
+  if (use.storedSince !== undefined) {
+    terminal.printError(`minutes are stored since ${use.storedSince}: --per hour reads earlier use`)
+  }
+  const suggestion = suggest(use, per, refuse)
   if (output === 'json') terminal.print(JSON.stringify(suggestion ?? {}))
   else if (suggestion === undefined) terminal.print(`no use of ${rule} is known`)
-  else printSuggestion(rule, per, suggestion, terminal)
+  else {
+    printSuggestion(per, suggestion, terminal)
+    printCommand(rule, suggestion.limit, use.present, terminal)
+  }
   return 'ok'
 }
 
-async function findPeaks(options: SuggestOptions): Promise<PeakList> {
+async function findUse(options: SuggestOptions): Promise<Use> {
   const { admin, rule, per, log, rules } = options
   if ((log === undefined) !== (rules === undefined)) {
     throw new CommandError('--log and --rules belong together', { exit: 'usage' })
@@ -64,12 +81,18 @@ async function findPeaks(options: SuggestOptions): Promise<PeakList> {
     const peaks = new KeyPeaks(PERIODS_MS[per])
     for await (const { key, atMs } of keysInLog(book, rule, log)) peaks.add(key, atMs, 1)
     const keys = peaks.keyCount
-    return { peaks: peaks.highest(keys), keys, missing: [] }
+    const limits = book.definitions.find(({ name }) => name === rule)?.limits ?? []
+    const present = isTiered(limits) ? undefined : writtenLimits(limits, defaultAlgorithm(book))
+    return { peaks: peaks.highest(keys), keys, missing: [], present }
   }
   const path = `/api/v1/usage/peaks${queryText({ rule, per, since: options.since })}`
   const body = await requestOrFail(admin, { method: 'GET', path }, options)
-  if (typeof body === 'object' && body !== null && 'peaks' in body) return body as PeakList
-  throw unexpectedResponseError(admin)
+  if (typeof body !== 'object' || body === null || !('peaks' in body)) {
+    throw unexpectedResponseError(admin)
+  }
+  const ofRule = `/api/v1/rate-limits${queryText({ rule, key: '', origin: 'all' })}`
+  const page = (await requestOrFail(admin, { method: 'GET', path: ofRule }, options)) as LimitPage
+  return { ...(body as PeakList), present: page.limits[0]?.limits }
 }
 
 /** Undefined if no key is known. */
@@ -86,8 +109,12 @@ function suggest(
     limit: `${count}/${per.charAt(0)}`,
     refused: peaks.filter(({ most }) => most > count).length,
     keys: Math.max(keys, peaks.length),
-    highest: peaks.slice(0, SHOWN_KEYS),
+    highest: peaks.filter((peak, at) => at < SHOWN_KEYS || peak.most > count || isUnusual(peak)),
   }
+}
+
+function isUnusual({ most, usual }: KeyPeak): boolean {
+  return usual > 0 && most >= UNUSUAL * usual
 }
 
 /** To two digits: 317 becomes 320. */
@@ -97,20 +124,28 @@ function roundUp(count: number): number {
 }
 
 function printSuggestion(
-  rule: string,
   per: PeakPeriod,
   { limit, refused, keys, highest }: Suggestion,
   terminal: Terminal,
 ): void {
-  const rows = highest.map(({ key, most, startMs, usual }) => {
-    const isUnusual = usual > 0 && most >= UNUSUAL * usual
+  const rows = highest.map((peak) => {
+    const { key, most, startMs, usual } = peak
     const time = new Date(startMs).toISOString()
-    return [key, `${most}`, time, `${Math.round(usual)}`, isUnusual ? 'unusual' : '']
+    return [key, `${most}`, time, `${Math.round(usual)}`, isUnusual(peak) ? 'unusual' : '']
   })
   const heading = ['KEY', `MOST IN A ${per.toUpperCase()}`, 'WHEN', 'USUALLY', '']
   for (const line of renderTable(heading, rows, terminal)) terminal.print(line)
   terminal.print('')
   terminal.print(`${limit} would have refused ${refused} of about ${countText(keys, 'key')}.`)
+}
+
+/** The command replaces the rate of the same period. The other limits of the rule stay. */
+function printCommand(rule: string, rate: string, present: unknown, terminal: Terminal): void {
+  const limits = Array.isArray(present) ? (present as readonly { readonly rate: string }[]) : []
+  const periodOf = (text: string) => text.slice(text.indexOf('/'))
+  const others = limits.filter((limit) => periodOf(limit.rate) !== periodOf(rate))
+  const list = `'${JSON.stringify([{ rate }, ...others])}'`
+  if (limits.length > 0) terminal.print(`The rule has ${limitsText(limits)} now.`)
   terminal.print('Try it with a part of the keys first:')
-  terminal.print(`  weir rollout start --rule ${rule} --limits ${limit}`)
+  terminal.print(`  weir rollout start --rule ${rule} --limits ${others.length > 0 ? list : rate}`)
 }

@@ -27,12 +27,12 @@ export async function showUsage(options: UsageOptions, terminal: Terminal): Prom
 /** Nodes that have not said what keys have used. */
 export function printMissing(nodes: readonly string[], terminal: Terminal): void {
   if (nodes.length === 0) return
-  const why = 'they do not answer, or store no usage: start them with --data-dir'
+  const why = 'they are not running, or store no usage because they have no --data-dir'
   terminal.printError(`without ${nodes.join(', ')}: ${why}`)
 }
 
 function printUsage(
-  { rows, used, refused, usedMore, storedSince, missing }: UsageList,
+  { rows, used, refused, usedMore, refusedMore, storedSince, missing }: UsageList,
   terminal: Terminal,
 ): void {
   const texts = rows.map((row) => [row.time, `${row.used}`, `${row.refused}`])
@@ -40,9 +40,9 @@ function printUsage(
   const lines = renderTable(heading, [...texts, ['all', `${used}`, `${refused}`]], terminal)
   for (const line of lines) terminal.print(line)
   if (storedSince !== undefined) terminal.print(`stored since ${storedSince}`)
-  if (usedMore > 0) {
-    const most = `it has used at most ${used + usedMore} tokens`
-    terminal.print(`nodes store only the first keys of each minute: ${most}`)
+  if (usedMore + refusedMore > 0) {
+    const more = `up to ${usedMore} tokens and ${refusedMore} refusals may be missing`
+    terminal.print(`not for invoices: nodes store only the first keys of each minute, so ${more}`)
   }
   printMissing(missing, terminal)
 }

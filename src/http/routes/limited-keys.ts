@@ -140,6 +140,9 @@ const PeaksBody = Type.Unsafe<PeakList>(
       { description: 'the highest comes first' },
     ),
     keys: Type.Integer({ description: 'about as many keys of the rule are in use' }),
+    storedSince: Type.Optional(
+      Type.String({ description: 'with `per=minute`: before this time only hours are stored' }),
+    ),
     missing: Type.Array(Type.String(), {
       description: 'the nodes that have not answered or store no usage',
     }),
@@ -161,6 +164,7 @@ const UsageBody = Type.Unsafe<UsageList>(
     usedMore: Type.Integer({
       description: 'tokens that the key may have used in addition, when it was not among the first',
     }),
+    refusedMore: Type.Integer({ description: 'the same for refused checks' }),
     storedSince: Type.Optional(
       Type.String({ description: 'when the stored usage begins, if that is later than asked for' }),
     ),

@@ -3,6 +3,7 @@ import { WINDOWS } from '../top/recent-counts.ts'
 import type { TopKeys } from '../top/top-keys.ts'
 import type { Refusal } from './refusal.ts'
 import { PAUSE_MS, type RefusalHistory } from './refusal-history.ts'
+import type { RefusalLog } from './refusal-log.ts'
 
 const SUBJECT = 'refusals of key'
 const TIMEOUT_MS = 500
@@ -23,6 +24,7 @@ type LastRefusal = Pick<Refusal, 'time' | 'since'>
 export interface KeyRefusalsDependencies {
   readonly topKeys: Pick<TopKeys, 'refusalsOf'>
   readonly history: Pick<RefusalHistory, 'lastOf'>
+  readonly log: Pick<RefusalLog, 'refusedSinceMs'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
   readonly hashOf: (rule: string, key: string) => string
 }
@@ -31,13 +33,15 @@ export interface KeyRefusalsDependencies {
 export class KeyRefusals {
   readonly #queries: Pick<ClusterQueries, 'ask'>
 
-  constructor({ topKeys, history, queries, hashOf }: KeyRefusalsDependencies) {
+  constructor({ topKeys, history, log, queries, hashOf }: KeyRefusalsDependencies) {
     this.#queries = queries
     queries.report(SUBJECT, (question) => {
       const { rule, key } = Object(question) as Readonly<Record<string, unknown>>
       if (typeof rule !== 'string' || typeof key !== 'string') return undefined
       const { time, since } = history.lastOf(rule, hashOf(rule, key)) ?? {}
-      return { count: topKeys.refusalsOf(rule, key), time, since }
+      const sinceMs = log.refusedSinceMs(rule, key)
+      const starts = [since, sinceMs && new Date(sinceMs).toISOString()].filter(Boolean)
+      return { count: topKeys.refusalsOf(rule, key), time, since: starts.sort()[0] }
     })
   }
 

@@ -6,7 +6,7 @@ import { RefusalHistory } from './refusal-history.ts'
 
 export interface RefusalLogOptions {
   readonly log: Logger
-  readonly timeline: Pick<Timeline, 'observe'>
+  readonly timeline: Pick<Timeline, 'observe' | 'lastsSinceMs'>
   readonly nodeName: string
   readonly hashOf: (rule: string, key: string) => string
   /** Whether other nodes and operators may see the texts of keys. */
@@ -38,9 +38,7 @@ export class RefusalLog {
     const hash = key === '' ? undefined : hashOf(rule, key)
     const text = key === '' ? undefined : key
     const trace = traceIdOf(traceparent)
-    const shown = logsKeys ? text : hash
-    const subject = shown === undefined ? `rule ${rule}` : `key ${shown} of rule ${rule}`
-    timeline.observe('refused', subject, nowMs())
+    timeline.observe('refused', subjectOf(rule, logsKeys ? text : hash), nowMs())
     log.info({
       event: 'refused',
       rule,
@@ -59,6 +57,12 @@ export class RefusalLog {
     })
   }
 
+  /** When the present refusals of a key began, also before a restart. */
+  refusedSinceMs(rule: string, key: string): number | undefined {
+    const { timeline, hashOf, logsKeys } = this.#options
+    return timeline.lastsSinceMs('refused', subjectOf(rule, logsKeys ? key : hashOf(rule, key)))
+  }
+
   /** Call it at every tick. */
   tick(nowMs: number): void {
     const suppressed = this.#sampler.tick(nowMs)
@@ -66,6 +70,10 @@ export class RefusalLog {
     const { repeated, excess } = suppressed
     this.#options.log.info({ event: 'refusals_suppressed', repeated, excess })
   }
+}
+
+function subjectOf(rule: string, key: string | undefined): string {
+  return key === undefined ? `rule ${rule}` : `key ${key} of rule ${rule}`
 }
 
 /** A key is logged at most once in this time. */

@@ -2,7 +2,7 @@ import type { Mode } from '../../rules/definition.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
 import { errorOf, type KeyCount, mergeCounts } from './key-counts.ts'
-import { WINDOWS } from './recent-counts.ts'
+import { WINDOW_MS, WINDOWS } from './recent-counts.ts'
 import {
   type CountsOfRule,
   REPORTED_KEYS_MAX,
@@ -40,6 +40,8 @@ export interface TopList {
 export interface ClusterTopKeysDependencies {
   readonly topKeys: Pick<TopKeys, 'report'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  /** The names of nodes that have stopped or failed in this time. */
+  readonly goneWithin: (forMs: number) => readonly string[]
   /** The rules in force. */
   readonly book: () => RuleBook
   /** Whether a reported key is the hash of one. */
@@ -49,11 +51,13 @@ export interface ClusterTopKeysDependencies {
 /** Finds the keys of the whole cluster that are refused most or have used most. */
 export class ClusterTopKeys {
   readonly #queries: Pick<ClusterQueries, 'ask'>
+  readonly #goneWithin: ClusterTopKeysDependencies['goneWithin']
   readonly #book: () => RuleBook
   readonly #isHash: (key: string) => boolean
 
-  constructor({ topKeys, queries, book, isHash }: ClusterTopKeysDependencies) {
+  constructor({ topKeys, queries, goneWithin, book, isHash }: ClusterTopKeysDependencies) {
     this.#queries = queries
+    this.#goneWithin = goneWithin
     this.#book = book
     this.#isHash = isHash
     queries.report(SUBJECT, (question) => {
@@ -73,7 +77,8 @@ export class ClusterTopKeys {
       return { rule, ...(mode && { mode }), total, keys: keys.map((key) => this.#toTopKey(key)) }
     })
     rules.sort((a, b) => b.total - a.total)
-    return { minutes: WINDOWS, rules, missing }
+    const gone = this.#goneWithin(WINDOWS * WINDOW_MS)
+    return { minutes: WINDOWS, rules, missing: [...new Set([...missing, ...gone])] }
   }
 
   #toTopKey(counted: KeyCount): TopKey {

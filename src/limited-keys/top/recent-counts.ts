@@ -6,8 +6,9 @@ export const WINDOW_MS = 60_000
 /** Keys that are kept of a window when it has ended. */
 const KEPT_KEYS = 128
 
-/** The counts of about a minute. */
+/** The counts of a minute of the clock. */
 export interface Minute {
+  /** When counting began in it. After a restart, a minute has two parts. */
   readonly startMs: number
   readonly counts: KeyCounts
 }
@@ -42,7 +43,7 @@ export class RecentCounts {
    * every few seconds.
    */
   tick(nowMs: number): Minute | undefined {
-    if (nowMs - this.#startMs < WINDOW_MS) return undefined
+    if (Math.floor(nowMs / WINDOW_MS) <= Math.floor(this.#startMs / WINDOW_MS)) return undefined
     const ended = this.current
     this.#past = [ended.counts, ...this.#past].slice(0, WINDOWS - 1)
     this.#current.clear()

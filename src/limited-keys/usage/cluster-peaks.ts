@@ -19,6 +19,8 @@ export interface PeakList {
   readonly peaks: readonly KeyPeak[]
   /** About as many keys of the rule are in use. */
   readonly keys: number
+  /** Before this time only hours are stored, so minutes cannot be compared. In UTC. */
+  readonly storedSince?: string
   /** The nodes that have not answered, or store no usage. */
   readonly missing: readonly string[]
 }
@@ -29,12 +31,17 @@ interface Question {
   readonly period: PeakPeriod
 }
 
-type NodePeaks = Omit<PeakList, 'missing'>
+interface NodePeaks extends Pick<PeakList, 'peaks' | 'keys'> {
+  /** The end of the last hour that was left out; 0 if none was. */
+  readonly hoursUntilMs: number
+}
 
 export interface ClusterPeaksDependencies {
   /** Undefined if this node stores no usage. */
   readonly history: Pick<UsageHistory, 'files'> | undefined
   readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  /** The names of nodes that have stopped or failed in this time. */
+  readonly goneWithin: (forMs: number) => readonly string[]
   /** Has the texts of keys that were used lately. The history has only hashes. */
   readonly top: Pick<ClusterTopKeys, 'list'>
   readonly hashOf: (rule: string, key: string) => string
@@ -56,11 +63,12 @@ export class ClusterPeaks {
   }
 
   async find(rule: string, forMs: number, period: PeakPeriod): Promise<PeakList> {
-    const { queries, nowMs } = this.#dependencies
+    const { queries, goneWithin, nowMs } = this.#dependencies
     const question: Question = { rule, sinceMs: nowMs() - forMs, period }
     const { reports, missing } = await queries.ask(SUBJECT, question, TIMEOUT_MS)
     const known = reports.flatMap(({ value }) => (isReport(value) ? value : []))
     const without = reports.flatMap(({ node, value }) => (isReport(value) ? [] : [node]))
+    const lostMs = Math.max(0, ...known.map(({ hoursUntilMs }) => hoursUntilMs))
     const texts = await this.#recentTexts(rule)
     const peaks = known.flatMap((one) => one.peaks)
     return {
@@ -68,7 +76,8 @@ export class ClusterPeaks {
         return { ...peak, key: texts.get(peak.key) ?? peak.key }
       }),
       keys: Math.max(0, ...known.map(({ keys }) => keys)),
-      missing: [...missing, ...without],
+      ...(lostMs > 0 && { storedSince: new Date(lostMs).toISOString() }),
+      missing: [...new Set([...missing, ...without, ...goneWithin(forMs)])],
     }
   }
 
@@ -87,12 +96,13 @@ export class ClusterPeaks {
     const { history, keysOf } = this.#dependencies
     if (history === undefined) return null
     const found = new KeyPeaks(PERIODS_MS[period])
+    let hoursUntilMs = 0
     for await (const { startMs, counts, isHour } of history.files.read(rule, sinceMs)) {
-      if (isHour && period === 'minute') continue
-      for (const { key, count } of counts.keys) found.add(key, startMs, count)
+      if (isHour && period === 'minute') hoursUntilMs = startMs + PERIODS_MS.hour
+      else for (const { key, count } of counts.keys) found.add(key, startMs, count)
     }
     for (let length = PEAKS_MAX; ; length = Math.floor(length / 2)) {
-      const report = { peaks: found.highest(length), keys: keysOf(rule) }
+      const report = { peaks: found.highest(length), keys: keysOf(rule), hoursUntilMs }
       if (length === 0 || Buffer.byteLength(JSON.stringify(report)) <= QUERY_BODY_BYTES_MAX)
         return report
     }
@@ -106,8 +116,8 @@ function isQuestion(question: unknown): question is Question {
 
 /** Nodes of later releases may report something else. */
 function isReport(value: unknown): value is NodePeaks {
-  const { peaks, keys } = Object(value) as Readonly<Record<string, unknown>>
-  return Number.isFinite(keys) && Array.isArray(peaks) && peaks.every(isPeak)
+  const { peaks, keys, hoursUntilMs } = Object(value) as Readonly<Record<string, unknown>>
+  return [keys, hoursUntilMs].every(Number.isFinite) && Array.isArray(peaks) && peaks.every(isPeak)
 }
 
 function isPeak(value: unknown): boolean {

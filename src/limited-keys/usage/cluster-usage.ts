@@ -1,5 +1,5 @@
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
-import type { TopOrder } from '../top/top-keys.ts'
+import { TOP_ORDERS, type TopOrder } from '../top/top-keys.ts'
 import type { UsageHistory } from './usage-history.ts'
 
 const SUBJECT = 'usage'
@@ -28,6 +28,8 @@ export interface UsageList {
   readonly refused: number
   /** The tokens that the key may have used in addition: nodes store only the first keys of each minute. */
   readonly usedMore: number
+  /** The same for refused checks. */
+  readonly refusedMore: number
   /** When the stored usage begins, if that is later than asked for. In UTC. */
   readonly storedSince?: string
   /** The nodes that have not answered, or store no usage. Their checks are missing. */
@@ -43,7 +45,7 @@ interface Question {
 
 interface NodeUsage {
   readonly rows: readonly (readonly [startMs: number, used: number, refused: number])[]
-  readonly usedMore: number
+  readonly more: Sums
   readonly sinceMs: number
 }
 
@@ -51,6 +53,8 @@ export interface ClusterUsageDependencies {
   /** Undefined if this node stores no usage. */
   readonly history: Pick<UsageHistory, 'files'> | undefined
   readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  /** The names of nodes that have stopped or failed in this time. */
+  readonly goneWithin: (forMs: number) => readonly string[]
   readonly hashOf: (rule: string, key: string) => string
   readonly nowMs: () => number
 }
@@ -68,16 +72,16 @@ export class ClusterUsage {
   }
 
   async find(rule: string, key: string, forMs: number): Promise<UsageList> {
-    const { queries, nowMs } = this.#dependencies
+    const { queries, goneWithin, nowMs } = this.#dependencies
     const stepMs = forMs > MINUTES_SHOWN * MINUTE_MS ? HOUR_MS : MINUTE_MS
     const question: Question = { rule, key, sinceMs: nowMs() - forMs, stepMs }
     const { reports, missing } = await queries.ask(SUBJECT, question, TIMEOUT_MS)
     const answers = reports.map(({ node, value }) => ({ node, usage: parseUsage(value) }))
     const without = answers.flatMap(({ node, usage }) => (usage === undefined ? [node] : []))
     const rows = new Map<number, Sums>()
-    let usedMore = 0
+    const more: Sums = { used: 0, refused: 0 }
     for (const { usage } of answers) {
-      usedMore += usage?.usedMore ?? 0
+      for (const order of TOP_ORDERS) more[order] += usage?.more[order] ?? 0
       for (const [startMs, used, refused] of usage?.rows ?? []) {
         addTo(rows, startMs, 'used', used)
         addTo(rows, startMs, 'refused', refused)
@@ -91,9 +95,10 @@ export class ClusterUsage {
       }),
       used: sorted.reduce((sum, [, { used }]) => sum + used, 0),
       refused: sorted.reduce((sum, [, { refused }]) => sum + refused, 0),
-      usedMore,
+      usedMore: more.used,
+      refusedMore: more.refused,
       ...(sinceMs > question.sinceMs && { storedSince: new Date(sinceMs).toISOString() }),
-      missing: [...missing, ...without],
+      missing: [...new Set([...missing, ...without, ...goneWithin(forMs)])],
     }
   }
 
@@ -103,17 +108,17 @@ export class ClusterUsage {
     if (history === undefined) return null
     const names = [key, hashOf(rule, key)]
     const rows = new Map<number, Sums>()
-    let usedMore = 0
+    const more: Sums = { used: 0, refused: 0 }
     for await (const { startMs, order, counts, isHour } of history.files.read(rule, sinceMs)) {
       const listed = counts.keys.find((one) => names.includes(one.key))
-      if (order === 'used' && (listed === undefined || isHour)) usedMore += counts.unlisted
+      if (listed === undefined || isHour) more[order] += counts.unlisted
       if (listed !== undefined) addTo(rows, startMs - (startMs % stepMs), order, listed.count)
     }
     // A node without files has had no checks yet.
     const storedMs = (await history.files.startMs()) ?? sinceMs
     return {
       rows: Array.from(rows, ([at, { used, refused }]) => [at, used, refused]),
-      usedMore,
+      more,
       sinceMs: Math.max(sinceMs, storedMs),
     }
   }
@@ -132,10 +137,11 @@ function isQuestion(question: unknown): question is Question {
 
 /** Nodes of later releases may report something else. */
 function parseUsage(value: unknown): NodeUsage | undefined {
-  const { rows, usedMore, sinceMs } = Object(value) as Readonly<Record<string, unknown>>
+  const { rows, more, sinceMs } = Object(value) as Readonly<Record<string, unknown>>
+  const { used, refused } = Object(more) as Partial<Sums>
   const isRow = (row: unknown) =>
     Array.isArray(row) && row.length === 3 && row.every(Number.isFinite)
   const isKnown =
-    Array.isArray(rows) && rows.every(isRow) && [usedMore, sinceMs].every(Number.isFinite)
+    Array.isArray(rows) && rows.every(isRow) && [used, refused, sinceMs].every(Number.isFinite)
   return isKnown ? (value as NodeUsage) : undefined
 }

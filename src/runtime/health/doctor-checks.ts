@@ -251,7 +251,7 @@ function checkOverload({ overloaded = 0 }: NodeStatus): ReturnType<DoctorCheck> 
 
 function checkPartition({ partition: { reached, members } }: NodeStatus): ReturnType<DoctorCheck> {
   if (reached >= members) return pass('all live members are reachable: full limits apply')
-  const detail = `only ${reached} of ${members} possibly live members are reachable: each side of the split gets a share of the limits`
+  const detail = `only ${reached} of ${members} possibly live members are reachable: each side of the split gets a share of the limits, by default for up to ten minutes`
   return fail(detail, ADVICE.split)
 }
 

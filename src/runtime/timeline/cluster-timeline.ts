@@ -6,7 +6,7 @@ import {
   type DescribedEvent,
   EVENTS_KEPT_MS,
   eventsSince,
-  fitIntoMessage,
+  fittingCount,
   mergeCopies,
   parseCopies,
 } from './copied-events.ts'
@@ -19,6 +19,8 @@ const COPY_INTERVAL_MS = 60_000
 const JOIN_MS = 2_000
 /** Events are recorded up to some minutes after their time, and clocks differ. */
 const OVERLAP_MS = 15 * 60_000
+/** Enough for all events of a node. */
+const PAGES_MAX = 20
 
 export interface EventList {
   /** The earliest comes first. */
@@ -27,10 +29,18 @@ export interface EventList {
   readonly missing: readonly string[]
 }
 
-/** The asking node has the events of these nodes from before `sinceMs`. Others send all of theirs. */
 interface Question {
+  /** These nodes have answered the last time. They only send the events since `recentMs`. */
   readonly nodes: readonly string[]
-  readonly sinceMs: number
+  readonly recentMs: number
+  /** Where the page begins. */
+  readonly fromMs: number
+}
+
+interface Report {
+  readonly events: readonly CopiedEvent[]
+  /** Where the next page begins. Absent on the last page. */
+  readonly nextMs?: number
 }
 
 export interface ClusterTimelineDependencies {
@@ -46,7 +56,7 @@ export interface ClusterTimelineDependencies {
 /** Copies what all nodes have seen, so that it outlasts each of them. */
 export class ClusterTimeline {
   readonly #dependencies: ClusterTimelineDependencies
-  #question: Question = { nodes: [], sinceMs: 0 }
+  #copied: Omit<Question, 'fromMs'> = { nodes: [], recentMs: 0 }
   #dueMs: number
 
   constructor(dependencies: ClusterTimelineDependencies) {
@@ -79,19 +89,39 @@ export class ClusterTimeline {
     const { timeline, queries, nowMs } = this.#dependencies
     const askedMs = nowMs()
     this.#dueMs = askedMs + COPY_INTERVAL_MS
-    const { reports, missing } = await queries.ask(SUBJECT, this.#question, TIMEOUT_MS)
-    this.#question = { nodes: reports.map(({ id }) => id), sinceMs: askedMs - OVERLAP_MS }
-    const reported = reports.flatMap(({ value }) => parseCopies(value))
-    timeline.addCopies(reported, nowMs())
-    return missing
+    const copied = this.#copied
+    const absent = new Set<string>()
+    let nodes: readonly string[] | undefined
+    for (let fromMs = 0, page = 0; Number.isFinite(fromMs) && page < PAGES_MAX; page++) {
+      const { reports, missing } = await queries.ask(SUBJECT, { ...copied, fromMs }, TIMEOUT_MS)
+      for (const name of missing) absent.add(name)
+      nodes = reports.map(({ id }): string => id).filter((id) => nodes?.includes(id) !== false)
+      const pages = reports.map(({ value }) => Object(value) as Partial<Report>)
+      const reported = pages.flatMap(({ events }) => parseCopies(events))
+      timeline.addCopies(reported, nowMs())
+      const nextMs = pages.map((one) =>
+        isTime(one.nextMs) ? one.nextMs : Number.POSITIVE_INFINITY,
+      )
+      fromMs = Math.max(fromMs + 1, Math.min(...nextMs))
+    }
+    this.#copied = { nodes: nodes ?? [], recentMs: askedMs - OVERLAP_MS }
+    return [...absent]
   }
 
-  #report(question: unknown): readonly CopiedEvent[] {
+  #report(question: unknown): Report {
     const { self, timeline, nowMs } = this.#dependencies
-    const { nodes, sinceMs } = Object(question) as Question
+    const { nodes, recentMs, fromMs } = Object(question) as Partial<Question>
     const isKnown = Array.isArray(nodes) && nodes.includes(self)
-    const fromMs = isKnown && sinceMs > 0 && sinceMs < nowMs() ? sinceMs : 0
-    const own = eventsSince(timeline.events, fromMs).map(copyOf)
-    return fitIntoMessage(mergeCopies([...eventsSince(timeline.copies, fromMs), ...own], nowMs()))
+    const sinceMs = Math.max(0, ...[fromMs, isKnown && recentMs].filter(isTime))
+    // Earlier events of this node are among its copies.
+    const own = eventsSince(timeline.events, Math.max(sinceMs, this.#copied.recentMs)).map(copyOf)
+    const events = mergeCopies([...eventsSince(timeline.copies, sinceMs), ...own], nowMs())
+    const count = fittingCount(events)
+    const next = events[count]
+    return { events: events.slice(0, count), ...(next && { nextMs: Date.parse(next.time) }) }
   }
+}
+
+function isTime(value: unknown): value is number {
+  return typeof value === 'number' && !Number.isNaN(new Date(value).getTime())
 }

@@ -1,5 +1,5 @@
 import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import { describe, subjectOf, type TimelineEvent } from './timeline-event.ts'
+import { describe, isLasting, subjectOf, type TimelineEvent } from './timeline-event.ts'
 
 /** An event as operators see it. */
 export interface DescribedEvent {
@@ -16,8 +16,10 @@ export interface CopiedEvent extends DescribedEvent {
 }
 
 export const EVENTS_KEPT_MS = 30 * 86_400_000
-/** As many events of refused keys, and as many others. So neither drive out the others. */
-const COPIES_MAX = 2_000
+/** A node keeps this many events of refused keys, and this many others. */
+const COPIES_MAX = 1_000
+/** The end of what lasts may be lost with its node. So an equal event after this time is a new one. */
+const REPETITION_MS = 10 * 60_000
 const TEXT_LENGTH_MAX = 2_000
 /** The rest of a message to another node. */
 const FRAME_BYTES = 100
@@ -44,15 +46,24 @@ export function parseCopies(list: unknown): readonly CopiedEvent[] {
  * same time. Only the first says something new.
  */
 export function mergeCopies(events: readonly CopiedEvent[], nowMs: number): readonly CopiedEvent[] {
-  const states = new Map<string, string>()
-  const news = events.toSorted(byTime).filter(({ subject, text }) => {
-    const isNew = states.get(subject) !== text
-    states.set(subject, text)
-    return isNew
+  const known = new Set<string>()
+  const states = new Map<string, CopiedEvent>()
+  const news = events.toSorted(byTime).filter((event) => {
+    const id = JSON.stringify([event.time, event.subject, event.text])
+    if (known.has(id)) return false
+    known.add(id)
+    if (repeats(event, states.get(event.subject))) return false
+    states.set(event.subject, event)
+    return true
   })
   return byKind(eventsSince(news, nowMs - EVENTS_KEPT_MS))
     .flatMap((kind) => kind.slice(-COPIES_MAX))
     .sort(byTime)
+}
+
+function repeats({ time, type, text }: CopiedEvent, former: CopiedEvent | undefined): boolean {
+  if (former?.text !== text) return false
+  return !isLasting(type) || Date.parse(time) - Date.parse(former.time) < REPETITION_MS
 }
 
 export function eventsSince<Event extends { readonly time: string }>(
@@ -63,16 +74,14 @@ export function eventsSince<Event extends { readonly time: string }>(
   return events.filter(({ time }) => time >= since)
 }
 
-/** The latest events of each kind that fit into half a message. */
-export function fitIntoMessage(events: readonly CopiedEvent[]): readonly CopiedEvent[] {
-  return byKind(events).flatMap((kind) => {
-    let bytesLeft = (QUERY_BODY_BYTES_MAX - FRAME_BYTES) / 2
-    const last = kind.findLastIndex((event) => {
-      bytesLeft -= Buffer.byteLength(JSON.stringify(event)) + 1
-      return bytesLeft < 0
-    })
-    return kind.slice(last + 1)
+/** How many of these events fit into a message. */
+export function fittingCount(events: readonly CopiedEvent[]): number {
+  let bytesLeft = QUERY_BODY_BYTES_MAX - FRAME_BYTES
+  const first = events.findIndex((event) => {
+    bytesLeft -= Buffer.byteLength(JSON.stringify(event)) + 1
+    return bytesLeft < 0
   })
+  return first < 0 ? events.length : first
 }
 
 function byKind(events: readonly CopiedEvent[]): readonly (readonly CopiedEvent[])[] {

@@ -15,7 +15,7 @@ type Describe = (name: string, detail: string) => string
 /** The same words on all nodes, so that what several nodes have seen is shown once. */
 const TEXTS = {
   running: (name) => `${name} is running`,
-  left: (name) => `${name} has left`,
+  left: (name) => `${name} has stopped`,
   failed: (name) => `${name} has failed`,
   forgotten: (name) => `${name} has failed for good: an operator has removed it`,
   release: (name, release) => `${name} runs release ${release}`,
@@ -32,6 +32,18 @@ const TEXTS = {
 
 export type EventType = keyof typeof TEXTS
 export const EVENT_TYPES = Object.keys(TEXTS) as readonly EventType[]
+
+/** What lasts for some time: it is an event if it lasts at least so long, and ends after a pause. */
+export const LASTING = {
+  split: { atLeastMs: 3_000, pauseMs: 5_000 },
+  overload: { atLeastMs: 5_000, pauseMs: 60_000 },
+  refused: { atLeastMs: 120_000, pauseMs: 300_000 },
+} as const
+export type LastingType = keyof typeof LASTING
+
+export function isLasting(type: string): type is LastingType {
+  return Object.hasOwn(LASTING, type)
+}
 
 export function describe({ type, name, detail = '' }: TimelineEvent): string {
   return TEXTS[type](name, detail)

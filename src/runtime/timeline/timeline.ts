@@ -1,6 +1,14 @@
 import type { ClusterEvent } from '../../../cluster/event.ts'
 import { type CopiedEvent, mergeCopies } from './copied-events.ts'
-import { describe, type EventType, subjectOf, type TimelineEvent } from './timeline-event.ts'
+import {
+  describe,
+  type EventType,
+  isLasting,
+  LASTING,
+  type LastingType,
+  subjectOf,
+  type TimelineEvent,
+} from './timeline-event.ts'
 
 /** A member that has failed and has not come back. */
 export interface MissingMember {
@@ -11,14 +19,6 @@ export interface MissingMember {
 }
 
 type NewEvent = Omit<TimelineEvent, 'time'>
-
-/** What lasts for some time: it is an event if it lasts at least so long, and ends after a pause. */
-const LASTING = {
-  split: { atLeastMs: 3_000, pauseMs: 5_000 },
-  overload: { atLeastMs: 5_000, pauseMs: 60_000 },
-  refused: { atLeastMs: 120_000, pauseMs: 300_000 },
-} as const
-type LastingType = keyof typeof LASTING
 
 interface Lasting {
   readonly type: LastingType
@@ -113,6 +113,11 @@ export class Timeline {
     if (nowMs - sinceMs >= LASTING[type].atLeastMs) this.add({ type, name }, sinceMs)
   }
 
+  /** When something began that still lasts, also in an earlier run. */
+  lastsSinceMs(type: LastingType, name: string): number | undefined {
+    return this.#lasting.get(subjectOf({ type, name }))?.sinceMs
+  }
+
   /** Ends what was not observed lately. Call it about once a second. */
   endPassed(nowMs: number): void {
     for (const [subject, { type, name, lastMs }] of this.#lasting) {
@@ -128,15 +133,26 @@ export class Timeline {
    * after `forgetAfterMs`, because then they no longer matter for limits.
    */
   get missing(): readonly MissingMember[] {
+    return this.#absent(({ type }) => type === 'failed')
+  }
+
+  /** The names of members that have stopped or failed since then, with what they have counted. */
+  goneSince(sinceMs: number): readonly string[] {
+    const gone = this.#absent(({ type, time }) => type !== 'running' && Date.parse(time) >= sinceMs)
+    return gone.map(({ name }) => name)
+  }
+
+  /** The members whose last event is selected. */
+  #absent(isSelected: (event: TimelineEvent) => boolean): readonly MissingMember[] {
     const states = [...this.#states.values()]
     // Without a `dataDir`, a node has a new id at each start.
     const isBack = (name: string, since: string) =>
       states.some((one) => one.type === 'running' && one.name === name && one.time >= since)
     return states
-      .flatMap(({ type, id, name, time: since }) => {
-        return type === 'failed' && id !== undefined && !isBack(name, since)
-          ? [{ id, name, since }]
-          : []
+      .flatMap((event) => {
+        const { id, name, time: since } = event
+        const isAbsent = id !== undefined && isSelected(event) && !isBack(name, since)
+        return isAbsent ? [{ id, name, since }] : []
       })
       .slice(-MISSING_MAX)
   }
@@ -166,8 +182,4 @@ export class Timeline {
     const subject = removed && subjectOf(removed)
     if (subject !== undefined && this.#states.get(subject) === removed) this.#states.delete(subject)
   }
-}
-
-function isLasting(type: EventType): type is LastingType {
-  return Object.hasOwn(LASTING, type)
 }

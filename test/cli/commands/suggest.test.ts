@@ -42,13 +42,17 @@ test('an access log says which limit refuses few keys, and who uses more than us
     '**KEY            MOST IN A MINUTE   WHEN                       USUALLY**',
     '192.0.2.1      312                2026-11-21T12:01:00.000Z   3         unusual',
   ])
-  expect((await suggest(...options, '--refuse', '10%')).slice(-3)).toEqual([
+  expect((await suggest(...options, '--refuse', '10%')).slice(-4)).toEqual([
     '48/m would have refused 1 of about 10 keys.',
+    'The rule has 9/m now.',
     'Try it with a part of the keys first:',
     '  weir rollout start --rule login --limits 48/m',
   ])
   const [, json = ''] = await suggest(...options, '--per', 'hour', '--json')
   expect(JSON.parse(json)).toMatchObject({ limit: '320/h', refused: 0, keys: 10 })
+  expect((await suggest(...options, '--per', 'hour')).at(-1)).toBe(
+    `  weir rollout start --rule login --limits '[{"rate":"320/h"},{"rate":"9/m"}]'`,
+  )
   expect((await suggest('--rule', 'log', ...options.slice(2)))[1]).toContain('login')
   expect((await suggest(...options.slice(0, 4)))[0]).toBe('usage')
 })
@@ -86,4 +90,29 @@ test('keys that were used lately have their texts, although only hashes are stor
     const known = life === 0 ? {} : { highest: [{ key: 'acme', most: 3 }] }
     expect(JSON.parse(json)).toMatchObject(known)
   }
+})
+
+test('nodes say which limits stay, which small key is unusual, and where minutes end', async () => {
+  const [nowMs, dayMs] = [Date.now(), 1_440 * MINUTE_MS]
+  const busy = Array.from({ length: 12 }, (_, index) => [`busy-${index}`, 100]).flat()
+  const store = (atMs: number, kind: string, ...lines: readonly unknown[][]) => {
+    const name = `${new Date(atMs).toISOString().slice(0, 10)}.${kind}`
+    return writeFile(join(folder, name), lines.map((line) => JSON.stringify(line)).join('\n'))
+  }
+  await store(nowMs - 3 * dayMs, 'hours', [nowMs - 3 * dayMs, 1, 'login', 5, 0, 'acme', 5])
+  await store(
+    nowMs,
+    'minutes',
+    [nowMs - 3 * MINUTE_MS, 1, 'login', 1, 0, 'small', 1],
+    [nowMs - 2 * MINUTE_MS, 1, 'login', 1_220, 0, ...busy, 'small', 20],
+  )
+  const limits = [{ rate: '9/m' }, { rate: '500/d' }]
+  const rules = { version: 1, rules: [{ name: 'login', limits }] }
+  const node = await createNode({ rules, usageFolder: folder })
+  const admin = await node.listenAdmin('127.0.0.1:0')
+  const lines = await suggest('--rule', 'login', '--admin', admin, '--since', '7d')
+  await node.close()
+  expect(lines.find((line) => line.startsWith('small'))).toMatch(/unusual$/)
+  expect(lines.at(-2)).toContain(`--limits '[{"rate":"100/m"},{"rate":"500/d"}]'`)
+  expect(lines.at(-1)).toMatch(/^minutes are stored since 20/)
 })

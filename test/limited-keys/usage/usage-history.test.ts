@@ -34,7 +34,11 @@ function start(bytesMax = 1_000_000, place = folder) {
   }
 }
 
-function cluster(nodes: readonly (UsageHistory | undefined)[], nowMs = NOW_MS) {
+function cluster(
+  nodes: readonly (UsageHistory | undefined)[],
+  nowMs = NOW_MS,
+  gone: readonly string[] = [],
+) {
   const reporters: ((question: unknown) => unknown)[] = []
   const queries = {
     report: (_: string, reporter: (question: unknown) => unknown) => void reporters.push(reporter),
@@ -48,7 +52,13 @@ function cluster(nodes: readonly (UsageHistory | undefined)[], nowMs = NOW_MS) {
   }
   const hashOf = (_rule: string, key: string) => `#${key}`
   const views = nodes.map((history) => {
-    return new ClusterUsage({ history, queries, hashOf, nowMs: () => nowMs })
+    return new ClusterUsage({
+      history,
+      queries,
+      goneWithin: () => gone,
+      hashOf,
+      nowMs: () => nowMs,
+    })
   })
   return views[0] as ClusterUsage
 }
@@ -69,6 +79,7 @@ test('the usage of a key is added up over all nodes, and survives a restart', as
     used: 51,
     refused: 3,
     usedMore: 0,
+    refusedMore: 0,
     missing: ['n3'],
   })
   expect(await usage.find('per-user', 'acme', MINUTE_MS)).toMatchObject({ used: 21 })
@@ -79,8 +90,14 @@ test('a key that was not among the first of a minute may have used as much as th
   const { history, add } = start()
   const counts = Array.from({ length: 30 }, (_, index) => [`k${index}`, 100 - index] as const)
   await add(NOW_MS, Object.fromEntries(counts))
+  await add(NOW_MS, Object.fromEntries(counts.slice(5)), 'refused')
   const found = await cluster([history]).find('per-user', 'rare', HOUR_MS)
-  expect(found).toMatchObject({ used: 0, usedMore: 80 })
+  expect(found).toMatchObject({ used: 0, usedMore: 80, refused: 0, refusedMore: 75 })
+})
+
+test('nodes that are gone are named, because their usage is gone with them', async () => {
+  const usage = cluster([start().history], NOW_MS, ['n7'])
+  expect(await usage.find('per-user', 'acme', HOUR_MS)).toMatchObject({ missing: ['n7'] })
 })
 
 test('an hour that has begun before the wanted time counts, if only hours are known', async () => {

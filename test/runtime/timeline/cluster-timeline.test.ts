@@ -27,6 +27,7 @@ function start(self: string, changes: readonly DescribedEvent[] = []) {
     report: (_: string, reporter: Reporter) => void reporters.set(self, reporter),
     ask: async (_: string, question: unknown) => {
       sent = Array.from(reporters.values(), (report) => JSON.stringify(report(question)))
+      if (sent.some(({ length }) => length > QUERY_BODY_BYTES_MAX)) throw new Error('too long')
       const reports = [...reporters.keys()].map((node, index) => {
         return { id: node as NodeId, node, value: JSON.parse(sent[index] as string) as unknown }
       })
@@ -101,25 +102,56 @@ test('nodes send no old events again, and have nothing new to store', async () =
   const { revision } = second.timeline
   await second.wait(HOUR_MS)
   await second.wait(MINUTE_MS)
-  expect(sent).toEqual(['[]', '[]'])
+  expect(sent).toEqual(['{"events":[]}', '{"events":[]}'])
   expect(second.timeline.revision).toBe(revision)
 })
 
-test('many refused keys leave room for other events, in messages and in the copies', async () => {
+test('many refused keys leave room for other events, and a new node gets all that are kept', async () => {
   const [first, second] = [start('n1'), start('n2')]
   first.timeline.add({ type: 'failed', ...N3 }, nowMs)
-  for (let number = 0; number < 4_000; number++) {
+  for (let number = 1; number <= 2_000; number++) {
     first.timeline.add({ type: 'refused', name: `key ${number}` }, nowMs + number)
-    if (number >= 1_000 && number % 100 === 0) await second.wait(MINUTE_MS)
+    if (number % 500 === 0) await second.wait(MINUTE_MS)
   }
-  expect(Math.max(...sent.map(({ length }) => length))).toBeLessThan(QUERY_BODY_BYTES_MAX)
-  expect(second.timeline.copies).toHaveLength(2_001)
+  expect(second.timeline.copies).toHaveLength(1_001)
   expect(second.timeline.copies[0]).toMatchObject({ text: 'n3 has failed' })
+  reporters.delete('n1')
+  const third = start('n3')
+  await third.wait(HOUR_MS)
+  expect(third.timeline.copies).toEqual(second.timeline.copies)
+})
+
+test('events of one subject in the same millisecond do not multiply', async () => {
+  const nodes = [start('n1'), start('n2')]
+  nodes[0]?.timeline.add({ type: 'failed', ...N3 }, nowMs)
+  nodes[1]?.timeline.add({ type: 'running', ...N3 }, nowMs)
+  for (const node of [...nodes, ...nodes, ...nodes]) await node.wait(MINUTE_MS)
+  expect(await nodes[0]?.texts()).toEqual(['n3 has failed', 'n3 is running'])
+})
+
+test('an overload whose end was lost with its node does not hide the next one', async () => {
+  const [first, second] = [start('n1'), start('n2')]
+  first.timeline.add({ type: 'overload', name: 'n1' }, nowMs)
+  await second.wait(MINUTE_MS)
+  nowMs += 7 * DAY_MS
+  start('n1').timeline.add({ type: 'overload', name: 'n1' }, nowMs)
+  expect(await second.texts()).toEqual(['n1 is overloaded', 'n1 is overloaded'])
+})
+
+test('a repetition does not become an event when the first one has expired', async () => {
+  const rules = { type: 'rules', name: '', detail: 'v1' } as const
+  const first = start('n1')
+  first.timeline.add(rules, nowMs)
+  await first.wait(20 * DAY_MS)
+  const second = start('n2')
+  second.timeline.add(rules, nowMs)
+  for (const forMs of [MINUTE_MS, 11 * DAY_MS]) await second.wait(forMs)
+  expect(await start('n3').texts()).toEqual([])
 })
 
 test('events of later releases are kept, and other values are not', async () => {
   const later = { time: new Date(0).toISOString(), type: 'new', text: 'new', subject: '' }
   const wrong = [null, { ...later, time: 'soon' }, { ...later, text: 'x'.repeat(9_999) }]
-  reporters.set('n2', () => [later, ...wrong])
+  reporters.set('n2', () => ({ events: [later, ...wrong], nextMs: 0 }))
   expect(await start('n1').texts()).toEqual(['new'])
 })

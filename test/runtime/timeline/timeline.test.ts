@@ -46,6 +46,16 @@ group('failed members', () => {
     ])
   })
 
+  test('are gone with their counts, like those that have stopped', () => {
+    const { timeline, member } = observed()
+    member('n1', 'left', 1)
+    member('n2', 'left', 5)
+    member('n3', 'dead', 6)
+    member('n4', 'dead', 6)
+    member('n4', 'active', 7)
+    expect(timeline.goneSince(5)).toEqual(['n2', 'n3'])
+  })
+
   test('are at most a hundred', () => {
     const { member, missing } = observed()
     for (let index = 0; index < 150; index++) member(`n${index}`, 'dead')
@@ -101,6 +111,7 @@ group('the file of a timeline', () => {
     await first.file.save()
     const next = await start(path, 2 * MINUTE_MS)
     expect(next.missing()).toEqual(['n1'])
+    expect(next.timeline.lastsSinceMs('split', '')).toBe(MINUTE_MS)
     next.timeline.endPassed(3 * MINUTE_MS)
     expect(next.timeline.events.at(-1)).toMatchObject({ type: 'split_ended' })
   })

@@ -29,12 +29,12 @@ test('a bar has the sum of its hours, and rows of another clock are not lost', (
 })
 
 test('the text says what may be missing, and shows no 0 for nodes that store nothing', () => {
-  const usage = { rows: [], used: 1_200, refused: 1, usedMore: 30, missing: ['n2'] }
+  const usage = { rows: [], used: 1_200, refused: 1, usedMore: 30, refusedMore: 0, missing: ['n2'] }
   expect(usageText(usage, 'last hour')).toBe(
     'Used 1,200 to 1,230 tokens in the last hour, without the present minute. Refused 1 check. ' +
-      'Usage is missing from n2: no answer, or no --data-dir.',
+      'Usage is missing from n2: not running, or no --data-dir.',
   )
   expect(usageText({ ...usage, used: 0, refused: 0, usedMore: 0 }, 'last hour')).toBe(
-    'Usage is missing from n2: no answer, or no --data-dir.',
+    'Usage is missing from n2: not running, or no --data-dir.',
   )
 })

@@ -1,0 +1,37 @@
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import type { UsageList } from '../../../src/limited-keys/usage/cluster-usage.ts'
+import type { EventList } from '../../../src/runtime/timeline/cluster-timeline.ts'
+import { getJson } from '../../chaos/node-client.ts'
+import { RealCluster } from '../../support/real-cluster.ts'
+import { endNode, type RealNode } from '../../support/real-node.ts'
+import { PREVIOUS_RELEASE, releasedCommand, releaseMissing } from './released-build.ts'
+
+test('events and usage survive an upgrade, a rollback and another upgrade', async ({ skip }) => {
+  const missing = releaseMissing(PREVIOUS_RELEASE)
+  skip(missing !== undefined, missing)
+  const cluster = new RealCluster()
+  onTestFinished(() => cluster.stop())
+  await cluster.prepare()
+  const old = await cluster.launch('n1', [], [], releasedCommand())
+  const start = async (program?: string): Promise<RealNode> => {
+    const flags = ['--data-dir', join(cluster.folder, 'n2')]
+    const node = await cluster.launch('n2', old.peer, flags, program)
+    await cluster.settled(2)
+    return node
+  }
+  for (const program of [releasedCommand(), undefined, releasedCommand()]) {
+    const node = await start(program)
+    expect((await fetch(`${node.url}/v1/gate?rule=slow&key=acme&cost=7`)).ok).toBe(true)
+    expect(await endNode(node, 'SIGTERM')).toBe(0)
+  }
+
+  const { admin } = await start()
+  const usage = (await getJson(admin, '/api/v1/usage?rule=slow&key=acme')) as UsageList
+  // Only this release stores usage.
+  expect(usage).toMatchObject({ used: 7, missing: ['n1'] })
+  const list = (await getJson(admin, '/api/v1/events')) as EventList
+  const ofNode = list.events.map(({ text }) => text).filter((text) => /^n2 (is|has)/.test(text))
+  expect(ofNode).toEqual(['n2 is running', 'n2 has stopped', 'n2 is running'])
+  expect(list.missing).toEqual(['n1'])
+}, 600_000)
