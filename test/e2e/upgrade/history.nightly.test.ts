@@ -1,8 +1,9 @@
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { run } from '../../../src/cli/program.ts'
 import type { UsageList } from '../../../src/limited-keys/usage/cluster-usage.ts'
 import type { EventList } from '../../../src/runtime/timeline/cluster-timeline.ts'
-import { getJson } from '../../chaos/node-client.ts'
+import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 import { RealCluster } from '../../support/real-cluster.ts'
 import { endNode, type RealNode } from '../../support/real-node.ts'
 import { PREVIOUS_RELEASE, releasedCommand, releaseMissing } from './released-build.ts'
@@ -27,10 +28,16 @@ test('events and usage survive an upgrade, a rollback and another upgrade', asyn
   }
 
   const { admin } = await start()
-  const usage = (await getJson(admin, '/api/v1/usage?rule=slow&key=acme')) as UsageList
+  const weir = async (...words: readonly string[]): Promise<unknown> => {
+    const terminal = new RecordedTerminal()
+    await run([...words, '--admin', admin, '--json'], terminal)
+    expect(terminal.errors).toEqual([])
+    return JSON.parse(terminal.printed.join())
+  }
+  const usage = (await weir('usage', '--rule', 'slow', '--key', 'acme')) as UsageList
   // Only this release stores usage.
   expect(usage).toMatchObject({ used: 7, missing: ['n1'] })
-  const list = (await getJson(admin, '/api/v1/events')) as EventList
+  const list = (await weir('events')) as EventList
   const ofNode = list.events.map(({ text }) => text).filter((text) => /^n2 (is|has)/.test(text))
   expect(ofNode).toEqual(['n2 is running', 'n2 has stopped', 'n2 is running'])
   expect(list.missing).toEqual(['n1'])
