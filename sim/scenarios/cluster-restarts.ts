@@ -1,5 +1,6 @@
 import { SNAPSHOT_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import type { Rule } from '../../src/limiter/policy.ts'
 import type { Experiment } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { DiskFault } from '../engine/host/disk.ts'
@@ -65,6 +66,20 @@ function withSlowRate({ onPartition }: ClusterSetting, experiment: Experiment): 
   }
 }
 
+/** The same experiment, in which the key has the slow limit, and its rule a fast one. */
+function withOwnLimits(experiment: Experiment): Experiment {
+  const [slow] = experiment.rules as [Rule]
+  return {
+    ...experiment,
+    rules: [
+      { ...slow, limits: [{ rate: { count: B, periodMs: 1_000 }, burst: B }], acceptsLimits: true },
+    ],
+    limitChanges: experiment.workload.map(({ rule, keys }) => {
+      return { atMs: 0, rule, key: keys.name, limits: slow.limits }
+    }),
+  }
+}
+
 /**
  * All nodes stop at once and restart with what their disks contain. R = 2, B = 100, and the key is
  * used up, so u = 0.
@@ -77,6 +92,15 @@ export const CLUSTER_RESTART_SCENARIOS: readonly Scenario[] = [
     formula: 'min(B, R·age + u), age ≤ 10.1 s, R = 2, u = 0',
     bound: () => Math.min(B, SLOW_R * SNAPSHOT_AGE_S_MAX),
     experiment: restartCluster(FIRST_SNAPSHOT_MS, () => []),
+  },
+  {
+    name: 'whole-cluster-restart-own-limits',
+    description: 'the same for a key with limits of its own',
+    setting: threeNodes,
+    formula: 'min(B, R·age + u), age ≤ 10.1 s, R = 2, u = 0',
+    bound: () => Math.min(B, SLOW_R * SNAPSHOT_AGE_S_MAX),
+    experiment: (seed, setting) =>
+      withOwnLimits(restartCluster(FIRST_SNAPSHOT_MS, () => [])(seed, setting)),
   },
   {
     name: 'whole-cluster-restart-torn-snapshot',

@@ -1,7 +1,13 @@
+import { CHANGED_LIMITS } from './changed-limits.ts'
 import { COUNTING } from './counting.ts'
 import { DECIDING } from './deciding.ts'
 import type { Defect } from './defect.ts'
 import { REPLICATING } from './replicating.ts'
 
 /** All defects that the simulator must detect. */
-export const DEFECTS: readonly Defect[] = [...COUNTING, ...DECIDING, ...REPLICATING]
+export const DEFECTS: readonly Defect[] = [
+  ...COUNTING,
+  ...CHANGED_LIMITS,
+  ...DECIDING,
+  ...REPLICATING,
+]

@@ -205,16 +205,4 @@ export const COUNTING: readonly Defect[] = [
     ],
     scenarios: [],
   },
-  {
-    name: 'use-elsewhere-ignored',
-    breaks: 'a limit ignores what its key has used under other limits',
-    edits: [
-      {
-        file: 'src/limiter/store/use-elsewhere.ts',
-        find: 'if (at >= 0) tokens[at] = (tokens[at] as number) + used',
-        replace: 'if (at >= 0 && used < 0) tokens[at] = used',
-      },
-    ],
-    scenarios: ['8-800013.json'],
-  },
 ]

@@ -7,6 +7,7 @@ import { regressionName } from '../../sim/swarm/regression.ts'
 import { runWithBound } from '../../sim/swarm/run-with-bound.ts'
 
 // Experiments that once violated an invariant, shrunk. `npm run sim -- swarm` saves them here.
+// Those with seed 1 violate one with a planted defect: see `test/defects/changed-limits.ts`.
 
 const folder = new URL('regressions/', import.meta.url)
 const files = readdirSync(folder).filter((name) => name.endsWith('.json'))
