@@ -3,6 +3,7 @@ import { ANTI_ENTROPY_INTERVAL_MS, GOSSIP_INTERVAL_MS } from '../../cluster/reso
 import type { Rule } from '../../src/limiter/policy.ts'
 import { SETTLEMENT_RULE } from '../../src/limiter/settlement.ts'
 import { type Experiment, READY_MS } from '../engine/experiment.ts'
+import type { Fault } from '../engine/faults/fault.ts'
 import type { NetworkOptions } from '../engine/network/network.ts'
 import { randomStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
@@ -20,7 +21,7 @@ export interface DrawOptions {
 }
 
 const DEFAULT_NODES = 5
-/** The runs of the first seeds are recorded, so these draw no limits of keys, timeouts or changes. */
+/** The runs of the first seeds are recorded, so these draw no limits of keys, timeouts, changes or disks. */
 const RECORDED_SEEDS = 100
 const RUN_MS = 60_000
 const DEFAULT_SAFETY_MS = safetyMsIn(RUN_MS)
@@ -62,6 +63,7 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
     seed > RECORDED_SEEDS ? drawLimitChanges(context, workload, limitsRandom) : []
   const entryChanges =
     seed > RECORDED_SEEDS ? drawEntryChanges(context, randomStream(seed, 'draw entry changes')) : []
+  const faults = drawFaults(context, workload, randomStream(seed, 'draw faults'))
   const acceptingRules = withIndividualLimits(rules, limitChanges, limitsRandom)
   return {
     ...context,
@@ -70,7 +72,8 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
     ...(chanceOneIn(2, networkRandom)
       ? { clockOffsetsMs: drawClockOffsets(nodes, networkRandom) }
       : {}),
-    faults: drawFaults(context, workload, randomStream(seed, 'draw faults')),
+    faults:
+      seed > RECORDED_SEEDS ? withTornSnapshots(faults, randomStream(seed, 'draw disks')) : faults,
     workload,
     ...(limitChanges.length > 0 ? { limitChanges } : {}),
     ...(entryChanges.length > 0 ? { entryChanges } : {}),
@@ -82,6 +85,14 @@ function withTimeouts(workload: readonly Flow[], random: Random): readonly Flow[
   return workload.map((flow) =>
     chanceOneIn(3, random) ? { ...flow, timeoutMs: pick(TIMEOUTS_MS, random) } : flow,
   )
+}
+
+/** Some nodes that are killed leave a snapshot that is not complete. */
+function withTornSnapshots(faults: readonly Fault[], random: Random): readonly Fault[] {
+  return faults.flatMap((fault): readonly Fault[] => {
+    if (fault.type !== 'kill' || !chanceOneIn(10, random)) return [fault]
+    return [fault, { atMs: fault.atMs, type: 'disk-loss', node: fault.node, harm: 'torn' }]
+  })
 }
 
 /** Half of all rules weight partitions by demand. */
