@@ -74,7 +74,7 @@ describe.each([5, 20])('%i nodes, of which one has failed', (count) => {
       [...words, ...(words[0] === 'explain' ? ['--url', url] : ['--admin', admin])],
       terminal,
     )
-    return terminal.printed.join('\n')
+    return [...terminal.printed, ...terminal.errors].join('\n')
   }
 
   async function send(key: string, checks: number): Promise<void> {
@@ -89,6 +89,9 @@ describe.each([5, 20])('%i nodes, of which one has failed', (count) => {
       const flags = ['--data-dir', join(cluster.folder, `n${number}`)]
       await cluster.launch(`n${number}`, cluster.nodes[0]?.peer, flags)
     }
+    // Twenty nodes that start keep two cores busy for a while.
+    const isHealthy = async () => !(await weir('doctor')).includes('FAIL')
+    await within(60_000, isHealthy, 2_000)
     await cluster.settled(count)
     await weir('limits', 'set', ...KEY, '--limits', '5/h', '--reason', 'plan has ended')
     await send('acme', 90)

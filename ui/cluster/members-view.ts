@@ -9,6 +9,8 @@ import type { NodeColours } from './node-colours.ts'
 import { sum, type TrafficHistory } from './traffic-history.ts'
 
 const RATE_SECONDS = 3
+/** n2 comes before n10. */
+const NAMES = new Intl.Collator('en', { numeric: true })
 
 /** The table of nodes. */
 export class MembersView {
@@ -86,7 +88,7 @@ function worstFirst(members: readonly OverviewMember[]): readonly OverviewMember
     const condition = conditionOf(member)
     return condition === 'left' ? 0 : order.indexOf(condition)
   }
-  return members.toSorted((a, b) => badnessOf(b) - badnessOf(a))
+  return members.toSorted((a, b) => badnessOf(b) - badnessOf(a) || NAMES.compare(a.name, b.name))
 }
 
 /** The name is a link to the page of that node, if this browser can probably reach it. */

@@ -40,6 +40,9 @@ const LAG_MS_WARN = 150
 /** One gossip interval. A node with this lag does not trust its own failure detection. */
 const LAG_MS_FAIL = 500
 
+/** In a large cluster, all nodes may have the same problem. */
+const PROBLEMS_OF_KIND_MAX = 2
+
 export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['ready', checkReadiness],
   ['reload', checkReload],
@@ -303,7 +306,16 @@ function checkReleases({ members, incompatiblePeers = [] }: NodeStatus): ReturnT
 
 function checkOtherNodes({ nodeProblems = [] }: NodeStatus): ReturnType<DoctorCheck> {
   if (nodeProblems.length === 0) return pass('the other nodes report no problem')
-  const detail = nodeProblems.map(({ node, detail }) => `${node}: ${detail}`).join('; ')
+  const sorted = nodeProblems.toSorted(
+    (a, b) => Number(b.result === 'fail') - Number(a.result === 'fail'),
+  )
+  const shown = sorted.filter(({ check }, index) => {
+    const earlier = sorted.slice(0, index).filter((other) => other.check === check)
+    return earlier.length < PROBLEMS_OF_KIND_MAX
+  })
+  const texts = shown.map(({ node, detail }) => `${node}: ${detail}`)
+  const more = sorted.length - shown.length
+  const detail = [...texts, ...(more > 0 ? [`and ${more} more like these`] : [])].join('; ')
   const fixes = new Set(nodeProblems.map(({ mend = '' }) => mend))
   const hasFailed = nodeProblems.some(({ result }) => result === 'fail')
   return { result: hasFailed ? 'fail' : 'warn', detail, mend: [...fixes].join('; ') }

@@ -17,6 +17,8 @@ const TIMEOUT_MS = 500
 const COPY_INTERVAL_MS = 60_000
 /** A new member is linked with all others after this time. */
 const JOIN_MS = 2_000
+/** While many nodes join, they need their processor time for that. */
+const PAUSE_MS_MIN = 10_000
 /** Events are recorded up to some minutes after their time, and clocks differ. */
 const OVERLAP_MS = 15 * 60_000
 /** Enough for all events of a node. */
@@ -57,6 +59,7 @@ export interface ClusterTimelineDependencies {
 export class ClusterTimeline {
   readonly #dependencies: ClusterTimelineDependencies
   #copied: Omit<Question, 'fromMs'> = { nodes: [], recentMs: 0 }
+  #askedMs = 0
   #dueMs: number
 
   constructor(dependencies: ClusterTimelineDependencies) {
@@ -76,7 +79,8 @@ export class ClusterTimeline {
 
   /** A member has joined or returned. It may know what happened meanwhile. */
   copySoon(): void {
-    this.#dueMs = Math.min(this.#dueMs, this.#dependencies.nowMs() + JOIN_MS)
+    const soonMs = Math.max(this.#dependencies.nowMs() + JOIN_MS, this.#askedMs + PAUSE_MS_MIN)
+    this.#dueMs = Math.min(this.#dueMs, soonMs)
   }
 
   /** Call it at every tick. */
@@ -88,6 +92,7 @@ export class ClusterTimeline {
   async #copy(): Promise<readonly string[]> {
     const { timeline, queries, nowMs } = this.#dependencies
     const askedMs = nowMs()
+    this.#askedMs = askedMs
     this.#dueMs = askedMs + COPY_INTERVAL_MS
     const copied = this.#copied
     const absent = new Set<string>()

@@ -212,3 +212,16 @@ describe('the checks of weir doctor', () => {
     expect(documented.map(([, check]) => check)).toEqual(['reachable', ...DOCTOR_CHECKS.keys()])
   })
 })
+
+it('names only the worst of many nodes with the same problem', () => {
+  const problem = (node: string, check: string, result: 'warn' | 'fail' = 'warn') => {
+    return { node, check, result, detail: check, mend: 'fix it' }
+  }
+  const slow = ['n2', 'n3', 'n4', 'n5'].map((node) => problem(node, 'event-loop'))
+  const nodeProblems = [...slow, problem('n6', 'event-loop', 'fail'), problem('n7', 'keys')]
+  expect(DOCTOR_CHECKS.get('nodes')?.({ ...HEALTHY, nodeProblems })).toEqual({
+    result: 'fail',
+    detail: 'n6: event-loop; n2: event-loop; n7: keys; and 3 more like these',
+    mend: 'fix it',
+  })
+})

@@ -92,6 +92,8 @@ test('after a long split, a node soon copies what happened on the other side', a
   reporters.set('n1', reporter)
   second.cluster.copySoon()
   await second.wait(2_000)
+  expect(second.timeline.copies).toEqual([])
+  await second.wait(8_000)
   expect(second.timeline.copies).toMatchObject([{ text: 'n1 is overloaded' }])
 })
 
