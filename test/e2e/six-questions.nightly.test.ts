@@ -107,7 +107,10 @@ describe.each([5, 20])('%i nodes, of which one has failed', (count) => {
   })
 
   test.each(QUESTIONS)('one command answers: $question', async ({ command, printed }) => {
-    expect(await weir(...command)).toMatch(printed)
+    // With twenty nodes on two cores, one may be overloaded. It then says to retry in a second.
+    await expect
+      .poll(() => weir(...command), { interval: 1_000, timeout: ANSWER_MS })
+      .toMatch(printed)
   })
 
   test.for(SCREENS)(
