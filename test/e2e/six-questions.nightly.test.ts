@@ -55,7 +55,7 @@ const QUESTIONS: readonly Question[] = [
   {
     question: 'how much has it used?',
     ...{ place: '#key-result', onPage: /^Used 5 tokens in the last 24 hours/ },
-    ...{ command: ['usage', ...KEY, '--since', '24h'], printed: /all +5 +85/ },
+    ...{ command: ['usage', ...KEY, '--since', '24h'], printed: /all +5 +[1-9]/ },
   },
 ]
 
@@ -77,10 +77,15 @@ describe.each([5, 20])('%i nodes, of which one has failed', (count) => {
     return [...terminal.printed, ...terminal.errors].join('\n')
   }
 
-  async function send(key: string, checks: number): Promise<void> {
+  /** Returns how many were refused. An overloaded node answers 503 instead. */
+  async function send(key: string, checks: number): Promise<number> {
+    let refused = 0
     for (let sent = 0; sent < checks; sent++) {
-      await (await fetch(`${cluster.named('n1').url}/v1/gate?rule=slow&key=${key}`)).arrayBuffer()
+      const answer = await fetch(`${cluster.named('n1').url}/v1/gate?rule=slow&key=${key}`)
+      await answer.arrayBuffer()
+      if (answer.status === 429) refused += 1
     }
+    return refused
   }
 
   beforeAll(async () => {
@@ -94,11 +99,12 @@ describe.each([5, 20])('%i nodes, of which one has failed', (count) => {
     await within(60_000, isHealthy, 2_000)
     await cluster.settled(count)
     await weir('limits', 'set', ...KEY, '--limits', '5/h', '--reason', 'plan has ended')
-    await send('acme', 90)
+    const refused = await send('acme', 90)
     await send('globex', 70)
     await endNode(cluster.named('n2'), 'SIGKILL')
     // Usage is stored when its minute has ended.
-    await within(90_000, async () => /all +5 +[1-9]/.test(await weir('usage', ...KEY)), 2_000)
+    const sums = new RegExp(`all +5 +${refused}\n`)
+    await within(90_000, async () => sums.test(await weir('usage', ...KEY)), 2_000)
     if (NO_BROWSER === undefined) browser = await launchBrowser()
   }, 300_000)
   afterAll(async () => {
