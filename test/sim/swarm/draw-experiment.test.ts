@@ -54,7 +54,7 @@ describe('a random experiment', () => {
   test('has every kind of fault, flow and policy with some seed', () => {
     const kinds = (of: (one: (typeof drawn)[number]) => readonly string[]) =>
       new Set(drawn.flatMap(of)).size
-    expect(kinds(({ faults }) => faults.map(({ type }) => type))).toBe(14)
+    expect(kinds(({ faults }) => faults.map(({ type }) => type))).toBe(15)
     expect(
       kinds(({ faults }) => faults.flatMap((f) => (f.type === 'byzantine' ? f.lie : []))),
     ).toBe(3)
