@@ -222,7 +222,7 @@ export function tokensBySlice(
   return tokens
 }
 
-/** The part of these tokens that are penalties. Counts may contain less of them. */
+/** The tokens of penalties in each slice. Counts may contain fewer. */
 export function penaltiesBySlice(
   actor: ReferenceActor,
   slicing: Slicing,

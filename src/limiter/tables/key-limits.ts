@@ -43,7 +43,7 @@ export function limitsWithHistories(
   return shared
 }
 
-/** Whether one of these limits knows use for as long as `other` needs, in slices that are short enough. */
+/** Whether any limit remembers use as long as `other` needs it, in short enough slices. */
 export function knowUseFor(limits: readonly Limit[], other: Limit): boolean {
   const sliceMsMax = Math.max(sliceLengthMs(other), neededMs(other) / SHARED_SLICES_PER_REFILL_MIN)
   return limits.some((limit) => {

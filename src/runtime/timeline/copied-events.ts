@@ -18,7 +18,7 @@ export interface CopiedEvent extends DescribedEvent {
 export const EVENTS_KEPT_MS = 30 * 86_400_000
 /** A node keeps this many events of refused keys, and this many others. */
 const COPIES_MAX = 1_000
-/** The end of what lasts may be lost with its node. So an equal event after this time is a new one. */
+/** A node can die before it records an end. So after this time, an equal event is a new one. */
 const REPETITION_MS = 10 * 60_000
 const TEXT_LENGTH_MAX = 2_000
 /** The rest of a message to another node. */
@@ -74,7 +74,7 @@ export function eventsSince<Event extends { readonly time: string }>(
   return events.filter(({ time }) => time >= since)
 }
 
-/** How many of these events fit into a message. */
+/** Counts the events, from the first on, that fit into a message. */
 export function fittingCount(events: readonly CopiedEvent[]): number {
   let bytesLeft = QUERY_BODY_BYTES_MAX - FRAME_BYTES
   const first = events.findIndex((event) => {
