@@ -24,7 +24,7 @@ spec:
               unhealthy_threshold: 1
               healthy_threshold: 1
               grpc_health_check: { service_name: ratelimit }
-          common_lb_config: { update_merge_window: 0s }
+          common_lb_config: { update_merge_window: 0s, healthy_panic_threshold: { value: 0 } }
           # By default, Envoy ejects at most 10 % of the nodes: of three nodes, none.
           outlier_detection:
             { consecutive_5xx: 5, interval: 0.5s, base_ejection_time: 1s, max_ejection_percent: 50 }

@@ -1,5 +1,5 @@
 import { sliceAt } from '../../crdt/sliced-counter.ts'
-import { currentDecision, overloadedDecision, unusedKeyDecision } from './admission.ts'
+import { currentDecision, unusedKeyDecision } from './admission.ts'
 import { countedLevel } from './algorithms/counted-level.ts'
 import { isHistory } from './algorithms/history.ts'
 import type { Adjustment } from './check.ts'
@@ -7,9 +7,8 @@ import type { Decision } from './decision.ts'
 import { DRAIN_AGE_MS, drain } from './drain.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
-import { SELF } from './store/actor-table.ts'
+import { penalise } from './penalty.ts'
 import {
-  countableTokens,
   creditAll,
   creditEndedWindow,
   creditTokens,
@@ -259,26 +258,4 @@ function reset(store: KeyStore, row: number, others: readonly TableRow[], nowMs:
   for (let index = 0; index < store.limits.length; index++) store.setLevel(row, index, 0, nowMs)
   // Until then, other nodes may repeat refusals from before.
   store.markDirty(row)
-}
-
-/**
- * Takes tokens even if there is not enough room. The key then owes the missing tokens. Tokens above
- * the maximum of a valid count are owed only at this node. In a partition they cost as much as those
- * of a check, because a refund returns as much.
- */
-function penalise(store: KeyStore, key: KeyHash, cost: number, nowMs: number): Decision {
-  const existingRow = store.table.find(key.hi, key.lo)
-  const row = existingRow === NO_ROW ? store.ensureKey(key.hi, key.lo, SELF, nowMs) : existingRow
-  if (row === NO_ROW) return overloadedDecision()
-  decideFromNowOn(store, row, nowMs)
-  const levels = store.limits.map((_, index) => store.level(row, index, nowMs))
-  store.recordAdmission(row, Math.min(cost, countableTokens(store, row, nowMs)), nowMs)
-  const weight = store.partitionMultiplier(row)
-  for (const [index, level] of levels.entries()) {
-    const { tokenUnits, debtUnitsMax } = store.limits[index] as Limit
-    const units = Math.ceil(weight * cost * tokenUnits)
-    const owed = Math.min(level + units, Math.max(level, debtUnitsMax))
-    store.setLevel(row, index, owed, nowMs)
-  }
-  return currentDecision(store, row, nowMs)
 }

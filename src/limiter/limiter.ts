@@ -12,7 +12,7 @@ import type { Rejection } from './check.ts'
 import { unknownRuleRejection } from './check-validation.ts'
 import type { LimiterOptions } from './limiter-options.ts'
 import type { LimitPolicy, Rule } from './policy.ts'
-import { ActorTable, SELF } from './store/actor-table.ts'
+import { ActorTable, OWN_ACTORS } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { HEAD, NO_ROW } from './store/key-table.ts'
 import { RemovedTables } from './store/removed-tables.ts'
@@ -233,9 +233,14 @@ export class Limiter {
   }
 
   #writeOwnCounts(writer: CountsWriter, store: KeyStore, key: number, sinceMs: number) {
-    this.#writeOwnCredit(writer, store, key)
-    const row = store.table.findActorRow(key, SELF)
-    if (row !== NO_ROW) writer.addRow(store, row, sinceMs)
+    // Credits may belong to any slice. Without them, the admissions may exceed the valid maximum.
+    const { table } = store
+    const credit = this.actors.creditNumber
+    const creditRow = credit === undefined ? NO_ROW : table.findActorRow(key, credit)
+    if (creditRow !== NO_ROW) writer.addRow(store, creditRow, 0)
+    for (let row = key; row !== NO_ROW; row = table.next(row)) {
+      if (OWN_ACTORS.includes(table.actor(row))) writer.addRow(store, row, sinceMs)
+    }
   }
 
   /**
@@ -287,28 +292,16 @@ export class Limiter {
       for (const limit of limits) sliceMs = Math.max(sliceMs, limit.sliceMs)
       const recentMs = nowMs - sliceMs
       const head = table.find(key.hashHi, key.hashLo)
-      if (by.type === 'self' && head !== NO_ROW) {
-        this.#writeOwnCredit(writer, store, head)
+      if (by.type === 'self') {
+        this.#writeOwnCounts(writer, store, head, recentMs)
+        continue
       }
       for (const row of creditRowsFirst(store, head)) {
-        const isSelected =
-          by.type === 'self'
-            ? table.actor(row) === SELF
-            : this.actors.get(table.actor(row)).node !== by.except
-        if (isSelected) writer.addRow(store, row, recentMs)
+        const { node } = this.actors.get(table.actor(row))
+        if (node !== by.except) writer.addRow(store, row, recentMs)
       }
     }
     return writer.finish()[0] ?? NO_COUNTS
-  }
-
-  /**
-   * Writes all credits of this node for a key, because they may belong to any slice. They must
-   * precede the admissions, whose counts may exceed the valid maximum without them.
-   */
-  #writeOwnCredit(writer: CountsWriter, store: KeyStore, key: number): void {
-    const credit = this.actors.creditNumber
-    const row = credit === undefined ? NO_ROW : store.table.findActorRow(key, credit)
-    if (row !== NO_ROW) writer.addRow(store, row, 0)
   }
 
   /** Arguments: see `CountsMerger.merge`. */

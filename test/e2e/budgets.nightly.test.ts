@@ -26,6 +26,12 @@ beforeEach(() => {
 })
 afterEach(() => cluster.stop())
 
+/** Resolves when Envoy asks the node no more. */
+async function end(name: string, signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+  await cluster.end(name, signal)
+  await within(10_000, async () => !(await cluster.endpoint(name)).isHealthy)
+}
+
 async function request(user: string, cost: number): Promise<number> {
   const headers = { 'x-user': user, 'x-cost': `${cost}` }
   const { status } = await fetch(`${cluster.envoy.url}/budget`, { headers })
@@ -33,20 +39,25 @@ async function request(user: string, cost: number): Promise<number> {
   return status
 }
 
-test('a budget ends when it is exceeded, also for the next owner', async ({ skip }) => {
+test.for([1, 3])(
+  'a budget ends when it is exceeded, with %i of three nodes',
+  async (count, { skip }) => {
+    if (found !== true) return skip(found)
+    await cluster.start(RULES, 'loopback', '1s')
+    for (const name of cluster.names.slice(count)) await end(name, 'SIGTERM')
+    const statuses: number[] = []
+    for (const cost of [40, 50, 10, 0, 30, 5, 200, 1]) statuses.push(await request('zoe', cost))
+    expect(statuses).toEqual([200, 200, 200, 200, 200, 429, 429, 429])
+  },
+)
+
+test('the next owner knows that a budget is exceeded', async ({ skip }) => {
   if (found !== true) return skip(found)
   await cluster.start(RULES, 'loopback', '1s')
-  const statuses: number[] = []
-  for (const cost of [40, 50, 10, 0, 30, 5, 200, 1]) statuses.push(await request('zoe', cost))
-  expect(statuses).toEqual([200, 200, 200, 200, 200, 429, 429, 429])
-
-  for (const cost of [70, 60]) await Promise.all(USERS.map((user) => request(user, cost)))
-  expect(await Promise.all(USERS.map((user) => request(user, 1)))).toEqual(USERS.map(() => 429))
-  await cluster.end('n1', 'SIGKILL')
-  // A new owner knows that the budget is used up, and not by how much it is exceeded. Reports to the
-  // dead node are lost.
-  await within(10_000, async () => {
-    const statuses = await Promise.all(USERS.map((user) => request(user, 1)))
-    return statuses.every((status) => status === 429)
-  })
+  const requests = (cost: number) => Promise.all(USERS.map((user) => request(user, cost)))
+  for (const cost of [70, 60]) expect(await requests(cost)).toEqual(USERS.map(() => 200))
+  for (const name of ['n1', 'n2']) {
+    await end(name, 'SIGKILL')
+    expect(await requests(0)).toEqual(USERS.map(() => 429))
+  }
 })

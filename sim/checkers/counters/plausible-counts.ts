@@ -1,5 +1,6 @@
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
+import { OWN_ACTORS } from '../../../src/limiter/store/actor-table.ts'
 import { FaultTimeline } from '../model/fault-timeline.ts'
 import { type HeldKey, KeySample } from '../model/key-sample.ts'
 import { opensOnFirstHit } from '../model/meter.ts'
@@ -10,7 +11,7 @@ import type { Oracle } from '../oracle.ts'
  * Invariant 23 for counts that no honest author writes. Whatever peers send, a node never holds
  *
  * - a count above B + R·slice plus the refunds in that slice: no decider can admit more in one
- *   slice
+ *   slice. A process that has taken penalties has several actors, each with such a count
  * - a slice that begins more than `CLOCK_AHEAD_MS_MAX` ahead of the node's clock
  *
  * The node's own rules and clock apply. A node whose clock was set back between two processes keeps
@@ -50,13 +51,15 @@ function implausibleCount(held: HeldKey, key: ReferenceKey): string | undefined 
       ? key.refundedSince(Number.NEGATIVE_INFINITY)
       : credits.reduce((sum, { tokens }) => sum + (tokens[slice] as number), 0)
   const maxIn = (slice: number) => limit.sliceCountMax + refundedIn(slice)
-  for (const { node, tokens, credit } of counts) {
+  for (const actorCounts of counts) {
+    const { node, tokens, credit } = actorCounts
     if (credit === true) continue
+    const actors = key.actor(actorCounts)?.penalties.size ? OWN_ACTORS.length : 1
     const at = tokens.findIndex(
-      (count, slice) => count > limit.sliceCountMax && count > maxIn(slice),
+      (count, slice) => count > limit.sliceCountMax && count > actors * maxIn(slice),
     )
     if (at < 0) continue
-    return `${tokens[at]} by ${node} in slice ${oldestSlice + at}, more than ${maxIn(at)}`
+    return `${tokens[at]} by ${node} in slice ${oldestSlice + at}, more than ${actors * maxIn(at)}`
   }
   return undefined
 }

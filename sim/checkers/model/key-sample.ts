@@ -5,6 +5,7 @@ import type { Limiter } from '../../../src/limiter/limiter.ts'
 import { ELSEWHERE } from '../../../src/limiter/store/actor-table.ts'
 import type { KeyStore } from '../../../src/limiter/store/key-store.ts'
 import { CREDIT, NO_ROW } from '../../../src/limiter/store/key-table.ts'
+import type { TableRow } from '../../../src/limiter/store/use-elsewhere.ts'
 import { limitsName } from '../../../src/limiter/tables/limits-name.ts'
 import { OBSERVER_INTERVAL_MS } from '../../engine/observer.ts'
 import type { Simulation } from '../../engine/simulation.ts'
@@ -144,7 +145,7 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
   const isCredit = (at: number) => table.hasFlag(at, CREDIT)
   const counted = { debits: rows.filter((at) => !isCredit(at)), credits: rows.filter(isCredit) }
   const others = limiter.rule(key.rule)?.tables?.otherRows(store, key.hash) ?? []
-  const elsewhere = others.map((other) => tableCounts(limiter, other.store, other.row, 0, nowMs))
+  const elsewhere = others.map((other) => tableCounts(limiter, key, other, 0, nowMs))
   return key.policies.map((_, limitIndex) => {
     const limit = store.limits[limitIndex] as Limit
     const counters = store.counters[limitIndex] as SlicedCounters
@@ -162,7 +163,7 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
       limit,
       limitIndex,
       nowMs,
-      ...tableCounts(limiter, store, row, limitIndex, nowMs),
+      ...tableCounts(limiter, key, { store, row }, limitIndex, nowMs),
       elsewhere,
       levelAt,
       mayHaveEvicted,
@@ -181,8 +182,8 @@ function countedRows({ table }: KeyStore, row: number): readonly number[] {
 
 function tableCounts(
   limiter: Limiter,
-  store: KeyStore,
-  row: number,
+  key: ReferenceKey,
+  { store, row }: TableRow,
   limitIndex: number,
   nowMs: number,
 ): TableCounts {
@@ -191,12 +192,19 @@ function tableCounts(
   const rows = countedRows(store, row)
   const newestSlice = newestHeldSlice(counters, rows, sliceAt(limit, nowMs))
   const oldestSlice = oldestLive(limit, newestSlice)
-  const counts = rows.map((at): HeldCounts => {
-    const tokens = new Array<number>(limit.slices)
-    for (let age = 0; age < limit.slices; age++) tokens[age] = counters.count(at, oldestSlice + age)
-    const { node, incarnation, credit } = limiter.actors.get(store.table.actor(at)) as Actor
-    return { node, incarnation, credit, tokens } as HeldCounts
-  })
+  const counts: HeldCounts[] = []
+  for (const at of rows) {
+    const actor = limiter.actors.get(store.table.actor(at))
+    const { node, incarnation } = key.actor(actor) ?? actor
+    const writer = { node, incarnation, credit: actor.credit } as Actor
+    // A process counts large penalties under several actors.
+    const known = countsOfActor(counts, writer)
+    const tokens = (known?.tokens as number[] | undefined) ?? new Array<number>(limit.slices)
+    for (let age = 0; age < limit.slices; age++) {
+      tokens[age] = (tokens[age] ?? 0) + counters.count(at, oldestSlice + age)
+    }
+    if (known === undefined) counts.push({ ...writer, tokens })
+  }
   return { table: store.tableName, oldestSlice, newestSlice, counts }
 }
 

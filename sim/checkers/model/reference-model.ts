@@ -1,5 +1,5 @@
 import type { KeyRef } from '../../../crdt/counts.ts'
-import type { Actor, NodeId } from '../../../crdt/node-id.ts'
+import { type Actor, type NodeId, startOfIncarnation } from '../../../crdt/node-id.ts'
 import { type Slicing, sliceAt } from '../../../crdt/sliced-counter.ts'
 import type { KeyHash } from '../../../src/limiter/key-hash.ts'
 import type { Rule } from '../../../src/limiter/policy.ts'
@@ -118,10 +118,11 @@ export class ReferenceKey extends KeyMeters {
     return this.meters.some((meter) => meter.levelAt(atMs) > meter.admittedAt(atMs))
   }
 
-  /** Undefined if this actor never changed the key. */
+  /** The process to which an actor belongs. Undefined if it never changed the key. */
   actor({ node, incarnation }: Actor): ReferenceActor | undefined {
+    const startMs = startOfIncarnation(incarnation)
     return this.#actors.findLast((actor) => {
-      return actor.node === node && actor.incarnation === incarnation
+      return actor.node === node && startOfIncarnation(actor.incarnation) === startMs
     })
   }
 

@@ -1,4 +1,4 @@
-import type { Actor, NodeId } from '../../../crdt/node-id.ts'
+import { type Actor, INCARNATION_RANDOM_BITS, type NodeId } from '../../../crdt/node-id.ts'
 
 /** Maximum number of actors with counts. Counts of further actors are not kept. */
 export const ACTORS_MAX = 4_096
@@ -10,6 +10,11 @@ export const SELF = 0
  * counts in other tables, so they are not sent.
  */
 export const ELSEWHERE = 1
+/**
+ * The actors whose admissions this node writes. Peers refuse a count above the limit, so a penalty
+ * continues in the counts of the next actor. Peers take these for other starts of the node.
+ */
+export const OWN_ACTORS: readonly number[] = [SELF, 2, 3, 4]
 
 /**
  * Assigns small numbers to actors, so that a row needs only one word for its writer. A number is
@@ -29,6 +34,9 @@ export class ActorTable {
     this.#actors = [self, self]
     this.#tags = [digestTag(actorName(self)), 0]
     this.#numbersByNode.set(self.node, [SELF])
+    for (let part = 1; part < OWN_ACTORS.length; part++) {
+      this.retain(this.register(ownActor(self, part)) as number)
+    }
   }
 
   get self(): Actor {
@@ -42,7 +50,7 @@ export class ActorTable {
     const numbers = this.#numbersByNode.get(actor.node) ?? []
     for (const known of numbers) if (isSameActor(this.get(known), actor)) return known
     const number = this.#freeNumbers.pop() ?? this.#actors.length
-    if (number > ACTORS_MAX) return undefined
+    if (number >= ACTORS_MAX + OWN_ACTORS.length) return undefined
     this.#actors[number] = actor
     this.#tags[number] = digestTag(actorName(actor))
     this.#rowCounts[number] = 0
@@ -68,6 +76,12 @@ export class ActorTable {
   /** The number of this node's credits; undefined if there are none. */
   get creditNumber(): number | undefined {
     return this.#creditNumber
+  }
+
+  /** Whether only this node writes the counts of an actor. */
+  isOwn({ node, incarnation }: Actor): boolean {
+    if (node !== this.self.node) return false
+    return OWN_ACTORS.some((own) => this.get(own).incarnation === incarnation)
   }
 
   isCredit(number: number): boolean {
@@ -103,6 +117,14 @@ export class ActorTable {
     this.#actors[number] = undefined
     this.#freeNumbers.push(number)
   }
+}
+
+/** Differs from `self` only in the highest random bits. A node does not start twice in a millisecond. */
+function ownActor({ node, incarnation }: Actor, part: number): Actor {
+  const span = 2 ** INCARNATION_RANDOM_BITS
+  const random = incarnation % span
+  const other = (random + (part * span) / OWN_ACTORS.length) % span
+  return { node, incarnation: incarnation - random + other }
 }
 
 function actorName({ node, incarnation, credit }: Actor): string {

@@ -3,7 +3,7 @@ import { oldestLive, sliceAt } from '../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../crdt/window-fold.ts'
 import { countedSince } from '../algorithms/counted-level.ts'
 import type { Limit } from '../limit.ts'
-import { ELSEWHERE, SELF } from './actor-table.ts'
+import { ELSEWHERE } from './actor-table.ts'
 import type { KeyStore } from './key-store.ts'
 import { ACTING, NO_ROW } from './key-table.ts'
 
@@ -210,25 +210,6 @@ export function allCreditedTokens(store: KeyStore, key: number, nowMs: number): 
     return tokens
   })
   return Math.max(...byLimit)
-}
-
-/**
- * Tokens of a penalty that this node can still count in the current slice without exceeding the
- * maximum of a valid count. A window that opens on its first use may end in this slice; the rest is
- * reserved for the next window.
- */
-export function countableTokens(store: KeyStore, key: number, nowMs: number): number {
-  const row = store.table.findActorRow(key, SELF)
-  return store.limits.reduce((room, limit, index) => {
-    const counters = store.counters[index] as SlicedCounters
-    const slice = sliceAt(limit, nowMs)
-    const counted = row === NO_ROW ? 0 : counters.count(row, slice)
-    const { algorithm, sliceCountMax, policy } = limit
-    const most =
-      (algorithm.opensOnFirstHit ? policy.burst : sliceCountMax) +
-      creditedTokens(store, key, index, slice)
-    return Math.min(room, Math.max(0, most - counted))
-  }, Number.MAX_SAFE_INTEGER)
 }
 
 function addCredit(

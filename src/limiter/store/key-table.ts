@@ -22,7 +22,7 @@ const FLAGS = 3
 export const ROW_HEADER_WORDS = 4
 
 /**
- * The part of the flags word that holds the number of the row's actor, which is below `ACTORS_MAX`.
+ * The part of the flags word that holds the number of the row's actor, which is below 2^16.
  */
 const ACTOR_MASK = 0xffff
 /** Flags of a row, one bit each. `HEAD` is set on the first row of a key. */

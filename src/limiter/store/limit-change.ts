@@ -10,6 +10,7 @@ import { ACTING, NO_ROW } from './key-table.ts'
 import {
   lastChargedMs,
   lastUseMs,
+  ringFor,
   type TableRow,
   tokensInUse,
   usedElsewhere,
@@ -188,12 +189,12 @@ function addUncounted(
     const known = inUse ? Math.max(counted, inUse.here + inUse.elsewhere) : counted
     return Math.round((store.level(row, index, nowMs) - known) / tokenUnits)
   })
-  const tokens = Math.max(...uncounted)
-  if (tokens <= 0) return
   const usedMs = lastChargedMs(store, row, nowMs)
   for (const [index, used] of elsewhere.entries()) {
-    const at = sliceAt(limits[index] as Limit, usedMs) - used.first
-    if (at >= 0) used.tokens[at] = (used.tokens[at] as number) + tokens
+    const limit = limits[index] as Limit
+    const tokens = uncounted[ringFor(limit, store.limits)] as number
+    const at = sliceAt(limit, usedMs) - used.first
+    if (at >= 0 && tokens > 0) used.tokens[at] = (used.tokens[at] as number) + tokens
   }
 }
 

@@ -63,12 +63,11 @@ export class CountsMerger {
    * actors whose entries are not merged.
    */
   #retainActors(counts: Counts, author: NodeId | undefined): number[] {
-    const self = this.#actors.self
     return counts.actors.map((actor) => {
       if (author !== undefined && actor.node !== author) return FORGED
       // Only this node writes the counts of its current incarnation. Counts of an earlier
       // incarnation are merged.
-      if (actor.node === self.node && actor.incarnation === self.incarnation) return OWN
+      if (this.#actors.isOwn(actor)) return OWN
       const number = this.#actors.register(actor)
       if (number === undefined) return UNTRACKED
       this.#actors.retain(number)

@@ -1,0 +1,45 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { RealCluster } from '../../support/real-cluster.ts'
+import { endNode, type RealNode, within } from '../../support/real-node.ts'
+import { PREVIOUS_RELEASE, releasedCommand, releaseMissing } from './released-build.ts'
+
+const RULES = `version: 1
+rules:
+  - name: tokens
+    limits: [{ rate: 100/d, algorithm: fixed-window }]
+`
+const KEYS = Array.from({ length: 20 }, (_, at) => `user-${at}`)
+
+interface Answer {
+  readonly allowed: boolean
+  readonly owner: string
+}
+
+async function post({ url }: RealNode, path: string, key: string, cost: number): Promise<Answer> {
+  const body = JSON.stringify({ rule: 'tokens', key, cost })
+  const headers = { 'content-type': 'application/json' }
+  return (await (await fetch(`${url}${path}`, { method: 'POST', headers, body })).json()) as Answer
+}
+
+test('a node of the previous release knows the debts of a dead owner', async ({ skip }) => {
+  const missing = releaseMissing(PREVIOUS_RELEASE)
+  skip(missing !== undefined, missing)
+  const cluster = new RealCluster()
+  onTestFinished(() => cluster.stop())
+  await cluster.prepare(RULES)
+  const old = await cluster.launch('n1', [], [], releasedCommand())
+  const owner = await cluster.launch('n2', old.peer)
+  await cluster.settled(2)
+  const owned: string[] = []
+  for (const key of KEYS) {
+    if ((await post(owner, '/v1/penalty', key, 250)).owner === 'n2') owned.push(key)
+  }
+  expect(owned.length).toBeGreaterThan(0)
+  // The old node gets the counts of a key with the answer to a check.
+  for (const key of owned) await post(old, '/v1/check', key, 1)
+
+  await endNode(owner, 'SIGKILL')
+  const [first = ''] = owned
+  await within(20_000, async () => (await post(old, '/v1/check', first, 0)).owner === 'n1')
+  for (const key of owned) expect((await post(old, '/v1/check', key, 0)).allowed).toBe(false)
+}, 600_000)
