@@ -1,6 +1,6 @@
 // Compiles the validators of rules and checks, so that a node need not do it at each start.
 
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -8,10 +8,12 @@ import { Ajv } from 'ajv'
 import standaloneCode from 'ajv/dist/standalone/index.js'
 import { build } from 'rolldown'
 
-const SOURCES = /\/src\/(rules\/validation\/validators|http\/routes\/check-validators)\.ts$/
+const SOURCES = ['src/rules/validation/validators.ts', 'src/http/client-validators.ts']
 
 /** A plugin that replaces `SOURCES` by the compiled validators. */
 export function compiledValidators(options) {
+  // Throws if a file has moved. Otherwise nodes would only start more slowly.
+  for (const source of SOURCES) statSync(join(options.cwd, source))
   const codes = new Map()
   const handler = (path) => {
     if (!codes.has(path)) codes.set(path, compile(options, path))
@@ -19,7 +21,7 @@ export function compiledValidators(options) {
   }
   return {
     name: 'validators',
-    load: { filter: { id: SOURCES }, handler },
+    load: { filter: { id: SOURCES.map((source) => new RegExp(`/${source}$`)) }, handler },
   }
 }
 

@@ -3,6 +3,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import { otherDecisionOf, traceparentOf } from '../../rules/matching/field-readers.ts'
 import type { ClientAddressReader } from '../../server/auth/client-address.ts'
 import { problem } from '../../server/problem.ts'
+import { validatorOf } from '../client-validators.ts'
 import { sendProblem } from '../errors/send-problem.ts'
 import { sendStatusResponse } from './answers/status-response.ts'
 import { ForwardAuthQuery } from './check/check-schema.ts'
@@ -44,6 +45,7 @@ export const forwardAuthRoutes: FastifyPluginCallbackTypebox<ForwardAuthOptions>
       ...summary('Check a request that a reverse proxy describes'),
       querystring: ForwardAuthQuery,
     },
+    validatorCompiler: () => validatorOf('forwardAuth'),
     handler: (request, reply) => {
       if (hasClientQuery(request)) {
         return sendProblem(reply, problem('invalid_request', CLIENT_QUERY_DETAIL))

@@ -1,5 +1,6 @@
 import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
 import { otherDecisionOf, traceparentOf } from '../../rules/matching/field-readers.ts'
+import { validatorOf } from '../client-validators.ts'
 import type { InstrumentedChecks } from '../instrumented-checks.ts'
 import type { RateLimitHeaders } from '../rate-limit-headers.ts'
 import { sendStatusResponse } from './answers/status-response.ts'
@@ -21,6 +22,7 @@ export const gateRoute: FastifyPluginCallbackTypebox<StatusRouteOptions> = (app,
     method: app.supportedMethods,
     url: '/v1/gate',
     schema: { ...summary('Check a key; the status is the answer'), querystring: GateQuery },
+    validatorCompiler: () => validatorOf('gate'),
     handler: (request, reply) => {
       const { rule, key, cost } = request.query
       const outcome = checks.check({

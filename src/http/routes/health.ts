@@ -1,11 +1,13 @@
 import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
-import { type Static, Type } from 'typebox'
+import type { Static } from 'typebox'
 import type { Metrics } from '../../metrics/metrics.ts'
 import type { RunningNode } from '../../runtime/node-api.ts'
 import type { Openings } from '../../server/openings.ts'
 import { problem } from '../../server/problem.ts'
+import { validatorOf } from '../client-validators.ts'
 import type { Draining } from '../draining.ts'
 import { sendProblem } from '../errors/send-problem.ts'
+import { LiveBody, ReadyBody, ReadyQuery } from './health-schema.ts'
 import { summary } from './summary.ts'
 
 export interface HealthRouteOptions {
@@ -26,19 +28,8 @@ const SHARED_METRICS_PROBLEM = problem(
   'Several processes share this address and each has its own metrics: read them at the admin address of each process.',
 )
 
-const LiveBody = Type.Object({ live: Type.Boolean() })
-
-const ReadyQuery = Type.Object(
-  { verbose: Type.Optional(Type.String()) },
-  { additionalProperties: false },
-)
-
-const ReadyBody = Type.Object({
-  ready: Type.Boolean(),
-  checks: Type.Optional(
-    Type.Array(Type.Object({ name: Type.String(), passed: Type.Boolean(), detail: Type.String() })),
-  ),
-})
+/** Compiling a serializer would delay the first probe, and the answers are short. */
+const serializerCompiler = () => (body: unknown) => JSON.stringify(body)
 
 /**
  * Health for process supervisors, load balancers and Prometheus, on every server.
@@ -61,6 +52,7 @@ export const healthRoutes: FastifyPluginCallbackTypebox<HealthRouteOptions> = (
     method,
     url: '/livez',
     schema: { ...summary('Whether the process responds'), response: { 200: LiveBody } },
+    serializerCompiler,
     handler: (_request, reply) => {
       reply.send({ live: true })
     },
@@ -74,6 +66,8 @@ export const healthRoutes: FastifyPluginCallbackTypebox<HealthRouteOptions> = (
       querystring: ReadyQuery,
       response: { 200: ReadyBody, 503: ReadyBody },
     },
+    validatorCompiler: () => validatorOf('ready'),
+    serializerCompiler,
     handler: (request, reply) => {
       const checks = readinessChecks(options)
       const ready = checks.every(isPassed)

@@ -5,6 +5,7 @@ import type { RunningNode } from '../../../runtime/node-api.ts'
 import { type Explanation, explain } from '../../../runtime/status/explanation.ts'
 import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
+import { validatorOf } from '../../client-validators.ts'
 import { atEndOfTurn } from '../../end-of-turn.ts'
 import { type FieldError, fieldErrorsProblem } from '../../errors/field-error.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
@@ -27,7 +28,6 @@ import {
   RejectionBody,
   type SingleCheck,
 } from './check-schema.ts'
-import { validatorOf } from './check-validators.ts'
 
 export interface CheckRouteOptions {
   readonly node: Pick<RunningNode, 'book' | 'cluster' | 'inspect'>

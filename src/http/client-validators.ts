@@ -1,14 +1,26 @@
 import { Ajv, type ValidateFunction } from 'ajv'
-import { VALIDATOR_OPTIONS } from '../../validator-options.ts'
-import { AnyCheckBody, CheckHeaders } from './check-schema.ts'
+import {
+  AnyCheckBody,
+  CheckHeaders,
+  ForwardAuthQuery,
+  GateQuery,
+} from './routes/check/check-schema.ts'
+import { ReadyQuery } from './routes/health-schema.ts'
+import { VALIDATOR_OPTIONS } from './validator-options.ts'
 
 // The bundle contains the compiled validators in place of this file (`scripts/bundle-validators.mjs`).
 // To compile them takes half of the time for the first answer of a node.
 
 export const OPTIONS = VALIDATOR_OPTIONS
 
-/** The parts of a check request, by their names in Fastify. */
-export const SCHEMAS = { body: AnyCheckBody, headers: CheckHeaders }
+/** What a new node is asked first. The parts of a check request have their names in Fastify. */
+export const SCHEMAS = {
+  body: AnyCheckBody,
+  headers: CheckHeaders,
+  gate: GateQuery,
+  forwardAuth: ForwardAuthQuery,
+  ready: ReadyQuery,
+}
 
 const ajv = new Ajv(OPTIONS)
 const validators: { [name in keyof typeof SCHEMAS]?: ValidateFunction } = {}
