@@ -11,6 +11,7 @@ import { overrides } from './overrides.ts'
 import { redisRoute } from './redis-route.ts'
 import { sizing } from './sizing/sizing.ts'
 import { stall } from './stall.ts'
+import { weight } from './weight/weight.ts'
 import { workers } from './workers.ts'
 
 /** All there is to measure, in the order of the report. */
@@ -27,5 +28,6 @@ export const BENCHMARKS: readonly Benchmark[] = [
   fleet,
   limits,
   workers,
+  weight,
   sizing,
 ]

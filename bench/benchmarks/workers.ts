@@ -24,7 +24,7 @@ const TWO: Row = {
   name: 'workers-2',
   measures: `POST /v1/check, --workers ${WORKERS} on two cores, half of the keys forwarded / one worker on one core, all keys its own`,
   unit: '×',
-  target: { atLeast: 1.7 },
+  target: { atLeast: 1.8 },
 }
 
 /** What a host gains by using its cores. */

@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
 
 const NS_PER_SECOND = 1e9
 
@@ -21,6 +22,14 @@ export function cpuSeconds(pid: number): number | undefined {
 /** The sum for several processes. NaN where the system does not tell. */
 export function totalCpuSeconds(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + (cpuSeconds(pid) ?? Number.NaN), 0)
+}
+
+/** The share of a core that these processes use while the caller waits. */
+export async function idleShareOf(pids: readonly number[], forMs: number): Promise<number> {
+  const before = totalCpuSeconds(pids)
+  const startMs = performance.now()
+  await delay(forMs)
+  return ((totalCpuSeconds(pids) - before) * 1_000) / (performance.now() - startMs)
 }
 
 /** `schedstat` is three numbers: nanoseconds run, nanoseconds waited, times run. */

@@ -60,14 +60,15 @@ export class TestBed {
     )
   }
 
-  /** A real node: `weir serve` with the bench's rule. */
+  /** A real node: `weir serve` with the bench's rule. `prefix` is as in `startWeir`. */
   node(
     name: string,
     core: Core,
     flags: readonly string[],
     limit: Limit = NEVER_REFUSED,
+    prefix: readonly string[] = [],
   ): Promise<ServedNode> {
-    return this.#serve(name, core, flags, limit)
+    return this.#serve(name, [...prefix, ...this.#cores.before(core)], flags, limit)
   }
 
   /** So many workers behind one address, the same otherwise. */
@@ -77,12 +78,13 @@ export class TestBed {
     count: number,
     flags: readonly string[],
   ): Promise<ServedWorkers> {
-    return this.#serve(name, core, ['--workers', `${count}`, ...flags], NEVER_REFUSED)
+    const prefix = this.#cores.before(core)
+    return this.#serve(name, prefix, ['--workers', `${count}`, ...flags], NEVER_REFUSED)
   }
 
   async #serve<Announcement extends ServeAnnouncement | WorkersAnnouncement>(
     name: string,
-    core: Core,
+    prefix: readonly string[],
     flags: readonly string[],
     limit: Limit,
   ): Promise<Announcement & ServedUrl> {
@@ -94,7 +96,7 @@ export class TestBed {
       ...['serve', '--json', '--name', name, '--rules', rules],
       ...['--admin', '127.0.0.1:0', '--log-level', 'warn', ...flags],
     ]
-    const started = await startWeir<Announcement>(args, this.#cores.before(core))
+    const started = await startWeir<Announcement>(args, prefix)
     const { announcement, process: child } = started
     this.#running.push(child)
     child.stderr?.pipe(process.stderr)
@@ -126,6 +128,12 @@ export class TestBed {
     const [code] = await once(child, 'close')
     if (code !== 0) throw new Error(`${words[0]} ended with ${code}`)
     return Buffer.concat(chunks).toString()
+  }
+
+  /** Resolves when a process of this stand has ended. */
+  async end(pid: number, signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
+    const child = this.#running.find((one) => one.pid === pid && isRunning(one))
+    if (child?.kill(signal)) await once(child, 'exit')
   }
 
   async close(): Promise<void> {

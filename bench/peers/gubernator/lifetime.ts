@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { totalCpuSeconds } from '../../harness/cpu-time.ts'
+import { idleShareOf } from '../../harness/cpu-time.ts'
 import { megabytesOf } from '../../harness/process-memory.ts'
 import { TestBed } from '../../harness/test-bed.ts'
 import type { ClusterLoadJob, ClusterLoadResult } from '../../processes/cluster-load.ts'
@@ -48,13 +48,6 @@ export function measureLifetime(limiter: ClusterLimiter, scale: AccuracyScale): 
     const death = await killOwner(stand, limiter, started, scale)
     return { firstAnswerMs, cpuSeconds, idleShare, megabytes, death }
   })
-}
-
-async function idleShareOf(pids: readonly number[], forMs: number): Promise<number> {
-  const before = totalCpuSeconds(pids)
-  const startMs = performance.now()
-  await delay(forMs)
-  return ((totalCpuSeconds(pids) - before) * 1_000) / (performance.now() - startMs)
 }
 
 async function killOwner(

@@ -1,0 +1,61 @@
+import { cpuSeconds } from '../../harness/cpu-time.ts'
+import { TestBed } from '../../harness/test-bed.ts'
+import { type Benchmark, type Row, type RowResult, type Scale, skipped } from '../../results/row.ts'
+import { measureIdle } from './idle.ts'
+import { measureRestart, measureTenth } from './join.ts'
+import { measureFirstSeconds, measureStart } from './start.ts'
+
+/** Rows that one function measures, in the order of its results. */
+type Part = readonly [
+  measure: (stand: TestBed, scale: Scale) => Promise<readonly RowResult[] | string>,
+  ...rows: Row[],
+]
+
+function row(name: string, measures: string, unit: Row['unit'], target: Row['target']): Row {
+  return { name: `weight-${name}`, measures, unit, ...(target && { target }) }
+}
+
+const PARTS: readonly Part[] = [
+  [
+    measureStart,
+    row('start', 'processor time until the first answer / an empty process', '×', { atMost: 5 }),
+  ],
+  [
+    measureFirstSeconds,
+    row('first-seconds', 'checks/s in the first 5 s / the same node, warm', '×', { atLeast: 0.7 }),
+  ],
+  [
+    measureIdle,
+    row('idle', 'an idle node in a cluster of three, of a core', '%', { atMost: 0.4 }),
+    row('memory', 'its memory / a process that has loaded libp2p', '×', { atMost: 1.2 }),
+  ],
+  [
+    measureRestart,
+    row('restart', 'until a node is ready again, under load', 'ms', { atMost: 2_000 }),
+  ],
+  [
+    measureTenth,
+    row('tenth-ready', 'until a node with a tenth of a core is ready', 'ms', { atMost: 5_000 }),
+    row('tenth-p99', 'its p99 of 20 checks/s right after', 'ms', { atMost: 100 }),
+  ],
+]
+
+/** What a node costs beside an application, apart from its checks. */
+export const weight: Benchmark = {
+  name: 'weight',
+  rows: PARTS.flatMap(([, ...rows]) => rows),
+  async measure(scale, wanted) {
+    const results = new Map<string, RowResult>()
+    for (const [measure, ...rows] of PARTS) {
+      if (!rows.some(({ name }) => wanted.has(name))) continue
+      const found =
+        cpuSeconds(process.pid) === undefined
+          ? 'this system does not tell processor times'
+          : await TestBed.with((stand) => measure(stand, scale))
+      for (const [at, { name }] of rows.entries()) {
+        results.set(name, typeof found === 'string' ? skipped(found) : (found[at] as RowResult))
+      }
+    }
+    return results
+  },
+}
