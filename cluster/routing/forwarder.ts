@@ -216,6 +216,7 @@ export class Forwarder {
     if (circuitBreaker.onSuccess()) this.#outbox.emit({ type: 'breaker', peer: from, open: false })
     if (pending !== undefined) {
       this.#pending.take(id)
+      if (this.#pending.size === 0) this.nextHedgeMs = Number.POSITIVE_INFINITY
       const durationMs = nowMs - pending.sentMs
       if (!pending.isRelayed) latencies.record(durationMs)
       if (isAwaited(pending.check)) {

@@ -40,7 +40,9 @@ export class PendingChecks {
   }
 
   take(id: number): CountedCheck | undefined {
-    return this.#checks.take(id)
+    const check = this.#checks.take(id)
+    if (this.#checks.size === 0) this.nextDeadlineMs = Number.POSITIVE_INFINITY
+    return check
   }
 
   /** Removes the checks that must be answered now. */

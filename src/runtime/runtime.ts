@@ -349,13 +349,12 @@ export class Runtime implements CountingNode {
 
   /** Carries out all effects since the last flush. */
   #flushEffects(): void {
-    const effects = this.#node.drain(this.timeMs())
+    const nowMs = this.timeMs()
+    const effects = this.#node.drain(nowMs)
     for (const outbound of effects.messages) this.#peerMessages?.send(outbound)
     for (const event of effects.events) this.#onClusterEvent(event)
     for (const { id, answer } of effects.answers) this.#pendingAnswers.take(id)?.(answer)
-    const { nextDeadlineMs } = this.#node
-    if (nextDeadlineMs < Number.POSITIVE_INFINITY)
-      this.#flushScheduler.scheduleWithin(Math.max(1, Math.ceil(nextDeadlineMs - this.timeMs())))
+    this.#flushScheduler.scheduleWithin(Math.max(1, Math.ceil(this.#node.nextDeadlineMs - nowMs)))
     if (this.#tickTimer.isAsleep) this.#planTick()
   }
 

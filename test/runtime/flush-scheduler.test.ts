@@ -55,3 +55,13 @@ test('a flush within a time comes at the earliest of these times', async () => {
   expect(flushes).toBe(1)
   vi.useRealTimers()
 })
+
+test('no timer is left when no flush is due any more', () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  const turn = new FlushScheduler(() => undefined)
+  for (const ms of [30, 5]) turn.scheduleWithin(ms)
+  expect(vi.getTimerCount()).toBe(1)
+  turn.scheduleWithin(Number.POSITIVE_INFINITY)
+  expect(vi.getTimerCount()).toBe(0)
+  vi.useRealTimers()
+})

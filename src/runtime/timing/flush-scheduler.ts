@@ -1,5 +1,6 @@
 /** Maximum time a frame is delayed so that others can be sent with it. */
 const BATCH_DELAY_MS_MAX = 1
+const NEVER = Number.POSITIVE_INFINITY
 
 /**
  * Calls `flush` once for several events, so that their messages share a frame. A frame to a peer
@@ -14,7 +15,8 @@ export class FlushScheduler {
   #events = 0
   #isScheduled = false
   #scheduledMs = 0
-  #timerMs = Number.POSITIVE_INFINITY
+  #timer: NodeJS.Timeout | undefined
+  #timerMs = NEVER
 
   constructor(flush: () => void) {
     this.#flush = flush
@@ -29,16 +31,19 @@ export class FlushScheduler {
     setImmediate(this.#onEventLoopRound)
   }
 
-  /** Flushes after this time at the latest. */
+  /** Flushes after this time at the latest. Infinite: no flush is due any more. */
   scheduleWithin(ms: number): void {
-    const dueMs = performance.now() + ms
-    if (dueMs >= this.#timerMs) return
+    const dueMs = ms === NEVER ? NEVER : performance.now() + ms
+    // A timer that fires for nothing costs as much as a check.
+    const isNeeded = dueMs === NEVER ? this.#timerMs !== NEVER : dueMs < this.#timerMs
+    if (!isNeeded) return
+    clearTimeout(this.#timer)
     this.#timerMs = dueMs
-    setTimeout(this.#onTimer, ms).unref()
+    if (dueMs !== NEVER) this.#timer = setTimeout(this.#onTimer, ms).unref()
   }
 
   readonly #onTimer = () => {
-    this.#timerMs = Number.POSITIVE_INFINITY
+    this.#timerMs = NEVER
     // After a stall, timers run before the sockets are read. This reads waiting answers first.
     setImmediate(this.#flush)
   }
