@@ -55,5 +55,11 @@ spec:
             # While no node answers, requests pass. To refuse them with 500 instead:
             # failure_mode_deny: true
             rate_limit_service:
-              grpc_service: { envoy_grpc: { cluster_name: weir } }
+              grpc_service:
+                envoy_grpc: { cluster_name: weir }
+                # If a node has died, asks the next one. No call can take longer than max_interval.
+                retry_policy:
+                  retry_on: connect-failure
+                  num_retries: 2
+                  retry_back_off: { base_interval: 0.002s, max_interval: 10s }
               transport_api_version: V3

@@ -42,7 +42,7 @@ export function envoyConfig(
         listener('clients', clients, [budgeted, limited], [rateLimitFilter(timeout), COST_FILTER]),
         listener('upstream', upstream, [answerWithCost, answerWith200], []),
       ],
-      clusters: [app, { ...clusterOfManual(), load_assignment: assignment('weir', nodes) }],
+      clusters: [app, { ...ofManual('weir'), load_assignment: assignment('weir', nodes) }],
     },
   }
 }
@@ -90,26 +90,15 @@ const answerWithCost = {
   response_headers_to_add: [{ header: { key: 'x-cost', value: '%REQ(x-cost)%' } }],
 }
 
-/** The cluster that docs/envoy.md recommends. */
-function clusterOfManual(): object {
-  const [, yaml = ''] = /```yaml\n(name: weir\n.*?)```/s.exec(readFileSync(MANUAL, 'utf8')) ?? []
-  return parse(yaml) as object
+/** What docs/envoy.md recommends under this name. */
+function ofManual(name: string) {
+  const blocks = readFileSync(MANUAL, 'utf8').split('```yaml\n')
+  return parse(blocks.find((text) => text.startsWith(`name: ${name}\n`))?.split('```')[0] ?? '')
 }
 
 function rateLimitFilter(timeout: string | undefined): object {
-  return {
-    name: 'envoy.filters.http.ratelimit',
-    typed_config: {
-      '@type': `${FILTERS}.http.ratelimit.v3.RateLimit`,
-      domain: 'shop',
-      ...(timeout !== undefined && { timeout }),
-      enable_x_ratelimit_headers: 'DRAFT_VERSION_03',
-      rate_limit_service: {
-        grpc_service: { envoy_grpc: { cluster_name: 'weir' } },
-        transport_api_version: 'V3',
-      },
-    },
-  }
+  const { name, typed_config } = ofManual('envoy.filters.http.ratelimit')
+  return { name, typed_config: { ...typed_config, domain: 'shop', rate_limits: [], timeout } }
 }
 
 export const answerWith200 = { match: { prefix: '/' }, direct_response: { status: 200 } }

@@ -17,9 +17,6 @@ export interface Endpoint {
   readonly port: number
   /** Whether it passes its health check. */
   readonly isHealthy: boolean
-  readonly calls: number
-  /** Calls without an answer. */
-  readonly failed: number
 }
 
 /** A real Envoy that asks nodes at the given ports. */
@@ -65,15 +62,10 @@ export class Envoy {
     const response = await fetch(`${this.#admin}/clusters?format=json`)
     const { cluster_statuses } = (await response.json()) as Clusters
     const hosts = cluster_statuses.find(({ name }) => name === 'weir')?.host_statuses ?? []
-    return hosts.map(({ address, stats, health_status }) => {
-      const stat = (name: string) => Number(stats.find((one) => one.name === name)?.value ?? 0)
-      return {
-        port: address.socket_address.port_value,
-        isHealthy: health_status.failed_active_health_check !== true,
-        calls: stat('rq_total'),
-        failed: stat('rq_error'),
-      }
-    })
+    return hosts.map(({ address, health_status }) => ({
+      port: address.socket_address.port_value,
+      isHealthy: health_status.failed_active_health_check !== true,
+    }))
   }
 
   stop(): Promise<void> {
@@ -87,7 +79,6 @@ interface Clusters {
     readonly name: string
     readonly host_statuses?: readonly {
       readonly address: { readonly socket_address: { readonly port_value: number } }
-      readonly stats: readonly { readonly name: string; readonly value?: string }[]
       readonly health_status: { readonly failed_active_health_check?: boolean }
     }[]
   }[]

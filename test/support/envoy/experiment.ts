@@ -23,22 +23,14 @@ const OTHER_USERS = Array.from({ length: 60 }, (_, index) => `user-${index}`)
 /** Busy users send 30 requests a second, the others one. */
 const USERS = [...OTHER_USERS, ...BUSY_USERS.flatMap((user) => Array<string>(30).fill(user))]
 
-const LEAD_MS = 1_000
-const TAIL_MS = 2_000
-/** Longer than Envoy waits for an answer. */
-const ANSWER_MS = 50
+/** A fault begins at the start of a phase. */
+export const PHASE_MS = 15_000
 
-/** The requests during one fault. */
-export interface FaultResult {
+/** The requests of one phase. */
+export interface Phase {
   readonly requests: number
-  /** Requests that passed without an answer because Envoy had asked the silent node. */
-  readonly lostAtNode: number
-  /** All others that passed without an answer. */
-  readonly lostElsewhere: number
-  /** When requests without an answer were sent: milliseconds after the fault began. */
-  readonly lostAtMs: readonly number[]
-  /** Decisions of nodes other than the key's owner. */
-  readonly fallbacks: number
+  /** Requests that passed without an answer of a node. */
+  readonly lost: number
   /** The highest overshoot of all users, in tokens. */
   readonly overshoot: number
   readonly bound: number
@@ -48,35 +40,22 @@ export function startLoad({ envoy: { url } }: GatewayCluster): OpenLoop {
   return new OpenLoop({ url, users: USERS, requestsPerS: REQUESTS_PER_S })
 }
 
-/** Injects a fault into a loaded cluster. */
-export async function runFault(
+/** Injects a fault into a loaded cluster. The phase lasts until the cluster has recovered. */
+export async function runPhase(
   fault: Fault,
   cluster: GatewayCluster,
   node: string,
   load: OpenLoop,
-): Promise<FaultResult> {
-  await load.takeLog()
-  await after(LEAD_MS)
-  const startMs = performance.timeOrigin + performance.now()
-  const failedBefore = (await cluster.endpoint(node)).failed
-  await fault.inject(cluster, node)
-  await after(ANSWER_MS)
-  const failedAfter = (await cluster.endpoint(node)).failed
-  await after(TAIL_MS)
+): Promise<Phase> {
+  await Promise.all([after(PHASE_MS), fault.inject(cluster, node).then(() => cluster.healed())])
   const log = await load.takeLog()
-  const lost = log.filter(({ isDecided }) => !isDecided)
-  const lostAtNode = fault.isSilent ? failedAfter - failedBefore : 0
-  const fallbacks = log.filter(({ decision }) => decision?.includes('degraded')).length
   // If the owner is slow for a moment, a fallback decides, as in a fault.
-  const bound = Math.max(fault.bound(), fallbacks > 0 ? gossipDelayBound.bound() : 0)
+  const hasFallback = log.some(({ decision }) => decision?.includes('degraded'))
   return {
     requests: log.length,
-    lostAtNode,
-    lostElsewhere: lost.length - lostAtNode,
-    lostAtMs: lost.map(({ sentMs }) => Math.round(sentMs - startMs)),
-    fallbacks,
+    lost: log.filter(({ isDecided }) => !isDecided).length,
     overshoot: Math.max(...BUSY_USERS.map((user) => overshootOf(user, log))),
-    bound: bound * BOUND_SCALE,
+    bound: BOUND_SCALE * Math.max(fault.bound(), hasFallback ? gossipDelayBound.bound() : 0),
   }
 }
 

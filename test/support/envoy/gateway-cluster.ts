@@ -1,7 +1,6 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as after } from 'node:timers/promises'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
 import {
   type Environment,
@@ -63,13 +62,6 @@ export class GatewayCluster {
     return this.#nodes.get(name) as RealNode
   }
 
-  /** Restarts nodes that were killed. */
-  async repair(): Promise<void> {
-    const dead = NAMES.filter((name) => !isAlive(this.node(name)))
-    await Promise.all(dead.map((name) => this.launch(name)))
-    await this.healed()
-  }
-
   async launch(name: string): Promise<void> {
     const { setups } = this.#environment as Environment
     const seeds = NAMES.filter((other) => other !== name).map((other) => setups.get(other)?.seed)
@@ -90,18 +82,6 @@ export class GatewayCluster {
       await this.end(name, 'SIGTERM')
       await this.launch(name)
       await this.healed()
-    }
-  }
-
-  /** Starts and stops as many nodes as `restartAll`, but none of them belongs to this cluster. */
-  async startSeparateNodes(): Promise<void> {
-    const addresses = ['--listen', '--admin', '--peer-listen', '--rls'].flatMap((flag) => {
-      return [flag, '127.0.0.1:0']
-    })
-    for (const _ of NAMES) {
-      const node = await this.#start('separate', [...addresses, '--seeds', 'none'])
-      await after(HEALED_POLL_MS)
-      await endNode(node, 'SIGTERM')
     }
   }
 

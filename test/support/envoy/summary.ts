@@ -1,48 +1,25 @@
+import { markdownTable } from '../../../bench/benchmarks/sizing/markdown-table.ts'
 import { median } from '../../../bench/results/interleave.ts'
-import type { FaultResult } from './experiment.ts'
+import type { Phase } from './experiment.ts'
 
-/** Sums of all runs of a fault. */
-export interface Summary {
-  readonly runs: number
-  readonly requests: number
-  readonly lostAtNode: number
-  readonly lostElsewhere: number
-  /**
-   * `lostElsewhere` as a share of all requests: the median of the runs. Sums would say how often the
-   * machine has stalled.
-   */
-  readonly lostShare: number
-  readonly fallbacks: number
-  /** The highest overshoot and the highest bound of all runs, in tokens. */
-  readonly overshoot: number
-  readonly bound: number
+/** The phases of one minute. */
+export type Run = readonly Phase[]
+
+/** The share of the requests that passed without an answer, in percent. */
+export function lostPercent(run: Run): number {
+  return (100 * sum(run, 'lost')) / sum(run, 'requests')
 }
 
-export function summarize(runs: readonly FaultResult[]): Summary {
-  const sum = (field: 'requests' | 'lostAtNode' | 'lostElsewhere' | 'fallbacks') =>
-    runs.reduce((total, run) => total + run[field], 0)
-  return {
-    runs: runs.length,
-    requests: sum('requests'),
-    lostAtNode: sum('lostAtNode'),
-    lostElsewhere: sum('lostElsewhere'),
-    lostShare: median(runs.map(({ lostElsewhere, requests }) => lostElsewhere / requests)),
-    fallbacks: sum('fallbacks'),
-    overshoot: Math.max(...runs.map(({ overshoot }) => overshoot)),
-    bound: Math.max(...runs.map(({ bound }) => bound)),
-  }
-}
-
-export function tableOf(summaries: ReadonlyMap<string, Summary>): string {
-  const rows = [...summaries].map(([fault, all]) => {
-    const share = `${(100 * all.lostShare).toFixed(2)} %`
-    const counts = [all.runs, all.requests, all.lostAtNode, all.lostElsewhere, share, all.fallbacks]
-    const tokens = [all.overshoot.toFixed(1), all.bound.toFixed(1)]
-    return `| ${[fault, ...counts, ...tokens].join(' | ')} |`
+export function tableOf(timeout: string, runsByFault: ReadonlyMap<string, readonly Run[]>): string {
+  const head = [`timeout ${timeout}`, 'runs', 'requests', 'lost', 'median', 'worst run']
+  const rows = [...runsByFault].map(([fault, runs]) => {
+    const counts = [runs.length, sum(runs.flat(), 'requests'), sum(runs.flat(), 'lost')]
+    const percents = [median(runs.map(lostPercent)), Math.max(...runs.map(lostPercent))]
+    return [fault, ...counts.map(String), ...percents.map((value) => `${value.toFixed(2)} %`)]
   })
-  return [
-    '| fault | runs | requests | lost at the node | other lost | median | fallbacks | overshoot | bound |',
-    '| --- | --: | --: | --: | --: | --: | --: | --: | --: |',
-    ...rows,
-  ].join('\n')
+  return markdownTable(head, rows).join('\n')
+}
+
+function sum(phases: readonly Phase[], field: 'requests' | 'lost'): number {
+  return phases.reduce((total, phase) => total + phase[field], 0)
 }
