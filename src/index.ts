@@ -195,7 +195,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
     isFirstNode: !joinsCluster,
   })
   const reservationIds = new ReservationIds(clusterSecret)
-  const shedding = new Shedding(metrics.rejectedRequests)
+  const shedding = new Shedding(metrics.rejectedRequests, options.tenantKey)
   const observed = { node, limits, rollouts, metrics, transport, log }
   const observers = await openObservers(observed, options, nowMs)
   const { queries, limitedKeys, recorder, timeline } = observers

@@ -52,8 +52,9 @@ export interface NodeOptions {
    */
   readonly clientAddressHeader?: string
   /**
-   * A template such as `{header.x-tenant}`, which gives the tenant of each request to the data
-   * listeners. An overloaded node first rejects tenants that use more than their share of its time.
+   * A template such as `{header.x-tenant}`, which gives the tenant of each request, call of a
+   * gateway and Redis command. An overloaded node first rejects tenants that use more than their
+   * share of its time.
    * Default: tenants are not distinguished.
    */
   readonly tenantKey?: string

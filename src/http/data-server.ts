@@ -8,7 +8,6 @@ import {
   LOOPBACK_NETWORKS,
   type TrustedProxies,
 } from '../server/auth/trusted-proxies.ts'
-import { createTenantReader, parseTenantKey } from '../server/overload/tenant-key.ts'
 import type { RequestOutcome, Tracing } from '../tracing/tracing.ts'
 import { toProblem } from './errors/error-handler.ts'
 import { buildHttpServer, type HttpServer, type HttpServerDependencies } from './http-server.ts'
@@ -28,8 +27,6 @@ export interface DataServerOptions {
   /** The header in which trusted proxies give the client's address. Default: the standard ones. */
   readonly clientAddressHeader?: string | undefined
   readonly certificate?: Certificate | undefined
-  /** The template for the tenant of a request. Default: an overloaded node knows no tenants. */
-  readonly tenantKey?: string | undefined
   /** Whether other processes listen on the same addresses. */
   readonly sharesDoors?: boolean | undefined
 }
@@ -74,9 +71,7 @@ export function buildDataServer(
     },
   )
   server.addHook('onReady', async () => openings.onDataServerReady())
-  const { tenantKey } = options
-  const tenantOf = tenantKey && createTenantReader(parseTenantKey(tenantKey), clientAddress)
-  shedding.addServer(server.server, tenantOf || undefined)
+  shedding.addServer(server.server, clientAddress)
   return server
 }
 

@@ -1,4 +1,5 @@
 import type { RuleCheck } from '../rules/evaluation/rule-answer.ts'
+import type { TenantHash } from '../server/overload/tenant-usage.ts'
 import type {
   ClientState,
   CommandContext,
@@ -29,11 +30,16 @@ export class Session {
   readonly client: ClientState
   readonly #context: SessionContext
   #transaction: Transaction | undefined
+  readonly #address: string | undefined
+  #tenant: TenantHash | undefined
 
-  constructor(id: number, context: SessionContext) {
+  /** `address`: that of the client. A Unix socket has none. */
+  constructor(id: number, context: SessionContext, address: string | undefined) {
     const isAuthenticated = context.tokens() === undefined
     this.client = { id, version: 2, name: '', isAuthenticated, isEnding: false }
     this.#context = context
+    this.#address = address
+    this.#tenant = context.throttle.tenantOf('', address)
   }
 
   /** Adds the reply to a command. That of a transaction has several parts. */
@@ -41,7 +47,7 @@ export class Session {
     const runsChecks = this.client.isAuthenticated && this.#transaction === undefined
     if (!runsChecks || !command.isWord(0, THROTTLE)) {
       this.#executeNamed(command.bytes(0).toUpperCase(), command, replies)
-    } else if (this.#context.throttle.isShed()) replies.push(OVERLOADED)
+    } else if (this.#context.throttle.isShed(this.#tenant)) replies.push(OVERLOADED)
     else replies.push(this.#context.throttle.prepare(command))
   }
 
@@ -93,7 +99,13 @@ export class Session {
   }
 
   #run(name: string, words: readonly string[]): string {
-    return (findCommand(name) as CommandDefinition).run(this.client, words, this.#context)
+    const { client } = this
+    const formerName = client.name
+    const reply = (findCommand(name) as CommandDefinition).run(client, words, this.#context)
+    if (client.name !== formerName) {
+      this.#tenant = this.#context.throttle.tenantOf(client.name, this.#address)
+    }
+    return reply
   }
 }
 

@@ -13,6 +13,8 @@ import type { RuleBook } from '../rules/rule-book.ts'
 import { renderRate } from '../rules/values/rate.ts'
 import type { CountingNode } from '../runtime/node-api.ts'
 import type { RequestShedding } from '../server/overload/shedding.ts'
+import { tenantFacts } from '../server/overload/tenant-key.ts'
+import { TENANT_CHECK_TIME } from '../server/resource-limits.ts'
 import type { Tracing } from '../tracing/tracing.ts'
 import {
   chargeExcess,
@@ -95,7 +97,7 @@ export class GatewayLimits implements RateLimitService {
     timeoutMs?: number,
     priority: Priority = 'normal',
   ): RateLimitResponse | RateLimitError | Promise<RateLimitResponse | RateLimitError> {
-    if (this.#shedding.rejects(priority)) return OVERLOADED
+    if (this.#rejects(request, priority)) return OVERLOADED
     const checks = this.#prepare(request)
     if ('error' in checks) {
       this.#metrics.gateways.countError()
@@ -105,6 +107,17 @@ export class GatewayLimits implements RateLimitService {
     return checks.length === 1
       ? this.#answer(request, checks, timeoutMs)
       : this.#node.atOnce(() => this.#answer(request, checks, timeoutMs))
+  }
+
+  /** Whether the node has no time for the call. If it has, the call counts for its tenant. */
+  #rejects(request: RateLimitRequest, priority: Priority): boolean {
+    const shedding = this.#shedding
+    const { tenants } = shedding
+    if (tenants === undefined) return shedding.rejects(priority)
+    const tenant = tenants.identify(tenantFactsOf(request))
+    if (shedding.rejects(priority, tenants.usage.isAboveShare(tenant))) return true
+    tenants.usage.add(tenant, 1 + request.descriptors.length * TENANT_CHECK_TIME)
+    return false
   }
 
   #isShed({ check, facts }: DescriptorCheck): boolean {
@@ -227,6 +240,17 @@ export class GatewayLimits implements RateLimitService {
     const decision = describeDecisions(decisions, isDescribed)
     return createResponse(settings, { request, checks, statuses: answered }, isRefused, decision)
   }
+}
+
+/** A gateway passes on headers and the client's address as entries. The first of a name counts. */
+function tenantFactsOf({ descriptors }: RateLimitRequest): RequestFacts {
+  const value = (name: string) => {
+    for (const { entries } of descriptors) {
+      for (const entry of entries) if (entry.key === name) return entry.value
+    }
+    return undefined
+  }
+  return tenantFacts(value, value('remote_address'))
 }
 
 /** Whether rules of a rules file select the descriptor. */

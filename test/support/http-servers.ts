@@ -64,7 +64,7 @@ export function buildServers({
   const changes = (count: number) => changeEvents(limits, rollouts.records, count)
   const draining = new Draining()
   const openings = new Openings()
-  const shedding = new Shedding(metrics.rejectedRequests)
+  const shedding = new Shedding(metrics.rejectedRequests, tenantKey)
   const internalErrors: unknown[] = []
   const dependencies = {
     node,
@@ -84,7 +84,6 @@ export function buildServers({
     headers,
     sharesDoors,
     clientAddressHeader,
-    tenantKey,
   })
   const admin = buildAdminServer(dependencies)
   return {

@@ -13,6 +13,7 @@ export async function startRedisServer(node: RunningNode, tokens?: BearerTokens)
     get active() {
       return state.isOverloaded
     },
+    tenants: undefined,
     rejects: () => true,
     rejectsByRule: () => true,
   }

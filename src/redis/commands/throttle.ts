@@ -3,6 +3,9 @@ import type { LimitsInput, RuleAnswer, RuleCheck } from '../../rules/evaluation/
 import type { RuleBook } from '../../rules/rule-book.ts'
 import type { RunningNode } from '../../runtime/node-api.ts'
 import type { RequestShedding } from '../../server/overload/shedding.ts'
+import { tenantFacts } from '../../server/overload/tenant-key.ts'
+import type { TenantHash } from '../../server/overload/tenant-usage.ts'
+import { TENANT_CHECK_TIME } from '../../server/resource-limits.ts'
 import type { CommandParser } from '../protocol/command-parser.ts'
 import { error } from '../protocol/reply.ts'
 import { LIMITS_KEPT_MAX } from '../resource-limits.ts'
@@ -44,8 +47,26 @@ export class Throttle {
     return this.#rule
   }
 
-  /** Whether the node has no time for one more check. If so, counts it as refused. */
-  isShed(): boolean {
+  /**
+   * The tenant of a client, if the node has tenants. Its name, with one character for each byte,
+   * stands for every header.
+   */
+  tenantOf(name: string, address: string | undefined): TenantHash | undefined {
+    return this.#shedding.tenants?.identify(tenantFacts(() => name || undefined, address))
+  }
+
+  /** Whether the node has no time for one more check. Counts it as refused, or for its tenant. */
+  isShed(tenant: TenantHash | undefined): boolean {
+    if (tenant === undefined) return this.#isShedByPriority()
+    const shedding = this.#shedding
+    const usage = shedding.tenants?.usage
+    if (usage?.isAboveShare(tenant) && shedding.rejects('normal', true)) return true
+    if (this.#isShedByPriority()) return true
+    usage?.add(tenant, TENANT_CHECK_TIME)
+    return false
+  }
+
+  #isShedByPriority(): boolean {
     const shedding = this.#shedding
     if (!shedding.active) return false
     const { rule } = this

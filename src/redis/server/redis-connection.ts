@@ -49,7 +49,7 @@ export class RedisConnection {
   constructor(id: number, socket: Socket, context: ConnectionContext, nowMs: number) {
     this.#socket = socket
     this.#context = context
-    this.#session = new Session(id, context)
+    this.#session = new Session(id, context, socket.remoteAddress)
     this.#openedMs = nowMs
     this.#activeMs = nowMs
     this.#waitsSinceMs = nowMs

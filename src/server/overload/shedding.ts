@@ -4,6 +4,7 @@ import type { RejectedRequests } from '../../metrics/rejected-requests.ts'
 import { priorityByRules, type RuledCheck } from '../../rules/evaluation/priority-by-rules.ts'
 import { PRIORITIES, PRIORITY_HEADER, type Priority, parsePriority } from '../../rules/priority.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
+import type { ClientAddressReader } from '../auth/client-address.ts'
 import { PROBLEM_MEDIA_TYPE, problem } from '../problem.ts'
 import {
   LOW_OVERLOAD_INTERVAL_MS,
@@ -14,9 +15,8 @@ import {
   OVERLOADED_RETRY_AFTER_S,
   SHED_SHARE_MIN,
 } from '../resource-limits.ts'
-import type { TenantReader } from './tenant-key.ts'
+import { Tenants } from './tenant-key.ts'
 import { TenantRequests } from './tenant-requests.ts'
-import { TenantUsage } from './tenant-usage.ts'
 
 /**
  * Paths that are always answered: a busy node is not dead and must not lose its place in a load
@@ -29,7 +29,7 @@ const OVERLOADED_PROBLEM = problem('overloaded', OVERLOADED_DETAIL)
 const OVERLOADED_BODY = JSON.stringify(OVERLOADED_PROBLEM)
 
 /** What listeners need to know of it. */
-export type RequestShedding = Pick<Shedding, 'active' | 'rejects' | 'rejectsByRule'>
+export type RequestShedding = Pick<Shedding, 'active' | 'rejects' | 'rejectsByRule' | 'tenants'>
 
 /** The result of a check that is rejected because of its rule. */
 export const OVERLOADED_REJECTION: Rejection = {
@@ -57,10 +57,13 @@ export class Shedding {
   readonly #levels = new SheddingLevels()
   /** Whether requests with a low priority are rejected, and perhaps others. */
   active = false
-  /** Absent if no server knows the tenants of its requests. */
-  #tenantUsage: TenantUsage | undefined
+  /** Undefined without `tenantKey`. Each listener adds the time of what it answers. */
+  readonly tenants: Tenants | undefined
 
-  constructor(rejectedRequests: Pick<RejectedRequests, 'countOverload'>) {
+  /** `tenantKey`: if given, tenants that use more than their share are rejected first. */
+  constructor(rejectedRequests: Pick<RejectedRequests, 'countOverload'>, tenantKey?: string) {
+    this.tenants = tenantKey ? new Tenants(tenantKey) : undefined
+    if (this.tenants !== undefined) this.#levels.expectTenants()
     this.#rejectedRequests = rejectedRequests
   }
 
@@ -84,14 +87,11 @@ export class Shedding {
     return priority !== 'high' && this.rejects(priority)
   }
 
-  /**
-   * Adds a server whose only `request` listener is its router. `tenantOf`: if given, tenants that use
-   * more than their share are rejected first, and each request is counted for its tenant.
-   */
-  addServer(server: Server, tenantOf?: TenantReader): void {
+  /** Adds a server whose only `request` listener is its router. */
+  addServer(server: Server, clientAddress: ClientAddressReader = peerAddress): void {
     const [plainRouter] = server.listeners('request') as RequestListener[]
     if (plainRouter === undefined) return
-    const tenants = tenantOf && new TenantRequests(this.#trackTenants(), tenantOf)
+    const tenants = this.tenants && new TenantRequests(this.tenants, clientAddress)
     const router = tenants === undefined ? plainRouter : countTenants(plainRouter, tenants)
     if (router !== plainRouter) replaceHandler(server, plainRouter, router)
     const sheddingHandler: RequestListener = (request, response) => {
@@ -105,19 +105,13 @@ export class Shedding {
     if (this.active) replaceHandler(server, router, sheddingHandler)
   }
 
-  #trackTenants(): TenantUsage {
-    this.#levels.expectTenants()
-    this.#tenantUsage ??= new TenantUsage()
-    return this.#tenantUsage
-  }
-
   /** Call at every tick with its lag: how much later than scheduled it came. */
   observeLag(lagMs: number, nowMs: number): void {
     const wasActive = this.active
     this.#levels.observeLag(lagMs, nowMs)
     this.active = this.#levels.active
-    this.#tenantUsage?.tick(nowMs)
-    if (this.active) this.#tenantUsage?.updateShares()
+    this.tenants?.usage.tick(nowMs)
+    if (this.active) this.tenants?.usage.updateShares()
     if (this.active === wasActive) return
     for (const { server, router, sheddingHandler } of this.#servers) {
       if (wasActive) replaceHandler(server, sheddingHandler, router)
@@ -125,6 +119,8 @@ export class Shedding {
     }
   }
 }
+
+const peerAddress: ClientAddressReader = ({ socket }) => socket.remoteAddress
 
 function countTenants(router: RequestListener, tenants: TenantRequests): RequestListener {
   return (request, response) => {

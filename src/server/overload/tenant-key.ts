@@ -13,9 +13,7 @@ import {
 } from '../../rules/matching/key-template.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { ClientAddressReader } from '../auth/client-address.ts'
-
-/** Returns the tenant that sent a request. */
-export type TenantReader = (request: IncomingMessage) => string
+import { type TenantHash, TenantUsage } from './tenant-usage.ts'
 
 /**
  * Reads the option `tenantKey`, a template like the keys of rules.
@@ -39,19 +37,32 @@ export function parseTenantKey(text: string): KeyTemplate {
   return template
 }
 
-/** Requests without a value for the template are those of one tenant. */
-export function createTenantReader(
-  template: KeyTemplate,
-  clientAddress: ClientAddressReader,
-): TenantReader {
-  return (request) => {
-    const expansion = expandText(template, '', new RequestHead(request, clientAddress))
-    return expansion.type === 'key' ? expansion.key : ''
+/** The tenants of a node, for all protocols: who sent a request, and how much each has used. */
+export class Tenants {
+  readonly usage = new TenantUsage()
+  readonly #template: KeyTemplate
+
+  /** @throws Error like `parseTenantKey` */
+  constructor(tenantKey: string) {
+    this.#template = parseTenantKey(tenantKey)
+  }
+
+  /** Requests without a value for the template are those of one tenant. */
+  identify(facts: RequestFacts): TenantHash {
+    const expansion = expandText(this.#template, '', facts)
+    return this.usage.hashOf(expansion.type === 'key' ? expansion.key : '')
   }
 }
 
+const noValue = (): undefined => undefined
+
+/** The facts for the template in a protocol that has no HTTP request. */
+export function tenantFacts(header: RequestFacts['header'], ip: string | undefined): RequestFacts {
+  return { header, ip, query: noValue, cookie: noValue, descriptor: noValue }
+}
+
 /** What the head of a request says. Each value is read when the template needs it. */
-class RequestHead implements RequestFacts {
+export class RequestHead implements RequestFacts {
   readonly header: RequestFacts['header']
   readonly #request: IncomingMessage
   readonly #clientAddress: ClientAddressReader

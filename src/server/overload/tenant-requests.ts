@@ -1,7 +1,8 @@
 import type { IncomingMessage } from 'node:http'
+import type { ClientAddressReader } from '../auth/client-address.ts'
 import { BATCH_BODY_BYTES_MAX, BODY_BYTES_PER_REQUEST } from '../resource-limits.ts'
-import type { TenantReader } from './tenant-key.ts'
-import type { TenantUsage } from './tenant-usage.ts'
+import { RequestHead, type Tenants } from './tenant-key.ts'
+import type { TenantHash, TenantUsage } from './tenant-usage.ts'
 
 /**
  * Counts the requests of one server for their tenants. The time of a request is estimated from the
@@ -9,21 +10,21 @@ import type { TenantUsage } from './tenant-usage.ts'
  */
 export class TenantRequests {
   readonly #usage: TenantUsage
-  readonly #tenantOf: TenantReader
+  readonly #tenantOf: (request: IncomingMessage) => TenantHash
 
-  constructor(usage: TenantUsage, tenantOf: TenantReader) {
-    this.#usage = usage
-    this.#tenantOf = tenantOf
+  constructor(tenants: Tenants, clientAddress: ClientAddressReader) {
+    this.#usage = tenants.usage
+    this.#tenantOf = (request) => tenants.identify(new RequestHead(request, clientAddress))
   }
 
   isAboveShare(request: IncomingMessage): boolean {
-    return this.#usage.isAboveShare(this.#usage.hashOf(this.#tenantOf(request)))
+    return this.#usage.isAboveShare(this.#tenantOf(request))
   }
 
   /** Call it when a request is going to be answered. */
   count(request: IncomingMessage): void {
     const { headers } = request
-    const tenant = this.#usage.hashOf(this.#tenantOf(request))
+    const tenant = this.#tenantOf(request)
     this.#usage.add(tenant, 1 + timeOf(Number(headers['content-length'] ?? 0)))
     if (headers['transfer-encoding'] === undefined) return
     // A listener for the data would start to read, and the router could miss the beginning.
