@@ -91,6 +91,15 @@ export const BODY_BYTES_PER_REQUEST = 256
 export const TENANT_CHECK_TIME = 0.1
 /** `Retry-After` of a shed request, in seconds. */
 export const OVERLOADED_RETRY_AFTER_S = 1
+/**
+ * Time that early retries get in one turn of the event loop, in requests without a body. Lower:
+ * more turns for the same work. Higher: all other requests wait longer.
+ */
+export const EARLY_RETRY_TIME_PER_TURN = 8
+/** An early retry that has waited this long is rejected. Lower: its client asks more often. */
+export const EARLY_RETRY_WAIT_MS_MAX = 1_000
+/** Early retries that wait on one server. Further ones are rejected at once. */
+export const EARLY_RETRIES_MAX = CONNECTIONS_MAX
 
 /** How often the certificate and token files are checked for changes. */
 export const CREDENTIALS_POLL_INTERVAL_MS = 1_000

@@ -1,8 +1,8 @@
-import type { RequestListener, Server, ServerResponse } from 'node:http'
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
 import type { Rejection } from '../../limiter/check.ts'
 import type { RejectedRequests } from '../../metrics/rejected-requests.ts'
 import { priorityByRules, type RuledCheck } from '../../rules/evaluation/priority-by-rules.ts'
-import { PRIORITIES, PRIORITY_HEADER, type Priority, parsePriority } from '../../rules/priority.ts'
+import { PRIORITIES, PRIORITY_HEADER, type Priority } from '../../rules/priority.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import type { ClientAddressReader } from '../auth/client-address.ts'
 import { PROBLEM_MEDIA_TYPE, problem } from '../problem.ts'
@@ -15,8 +15,10 @@ import {
   OVERLOADED_RETRY_AFTER_S,
   SHED_SHARE_MIN,
 } from '../resource-limits.ts'
-import { Tenants } from './tenant-key.ts'
-import { TenantRequests } from './tenant-requests.ts'
+import { EarlyRetries } from './early-retries.ts'
+import { priorityOf } from './request-head.ts'
+import { RequestHead, Tenants } from './tenant-key.ts'
+import { countRequest } from './tenant-requests.ts'
 
 /**
  * Paths that are always answered: a busy node is not dead and must not lose its place in a load
@@ -49,7 +51,8 @@ interface ShedServer {
  * Rejects requests while the event loop lags, the least important ones first; see
  * `SheddingLevels`. Only their headers are read.
  *
- * It replaces the router of each data server, so that a node in time pays nothing.
+ * It replaces the router of each data server, so that a node in time and without tenants pays
+ * nothing.
  */
 export class Shedding {
   readonly #rejectedRequests: Pick<RejectedRequests, 'countOverload'>
@@ -89,20 +92,53 @@ export class Shedding {
 
   /** Adds a server whose only `request` listener is its router. */
   addServer(server: Server, clientAddress: ClientAddressReader = peerAddress): void {
-    const [plainRouter] = server.listeners('request') as RequestListener[]
-    if (plainRouter === undefined) return
-    const tenants = this.tenants && new TenantRequests(this.tenants, clientAddress)
-    const router = tenants === undefined ? plainRouter : countTenants(plainRouter, tenants)
-    if (router !== plainRouter) replaceHandler(server, plainRouter, router)
+    const [router] = server.listeners('request') as RequestListener[]
+    if (router === undefined) return
+    if (this.tenants !== undefined) {
+      replaceHandler(server, router, this.#tenantHandler(router, this.tenants, clientAddress))
+      return
+    }
     const sheddingHandler: RequestListener = (request, response) => {
-      const isExempt = EXEMPT_PATHS.test(request.url ?? '')
-      const isRejected =
-        !isExempt && this.rejects(priorityOf(request), tenants?.isAboveShare(request))
+      const isRejected = !isExempt(request) && this.rejects(priorityOf(request))
       if (isRejected) rejectRequest(response, priorityOf(request))
       else router(request, response)
     }
     this.#servers.push({ server, router, sheddingHandler })
     if (this.active) replaceHandler(server, router, sheddingHandler)
+  }
+
+  /** Also runs while the node is in time, because shares depend on earlier requests. */
+  #tenantHandler(
+    router: RequestListener,
+    tenants: Tenants,
+    clientAddress: ClientAddressReader,
+  ): RequestListener {
+    const { usage } = tenants
+    const retries: EarlyRetries = new EarlyRetries({
+      handle: (request, response, tenant) => {
+        if (this.active && this.rejects(priorityOf(request), usage.isAboveShare(tenant))) {
+          if (usage.isAboveShare(tenant)) retries.noteRejection(request)
+          rejectRequest(response, priorityOf(request))
+          return
+        }
+        countRequest(usage, tenant, request)
+        router(request, response)
+      },
+      reject: (request, response) => {
+        this.#rejectedRequests.countOverload(priorityOf(request), true)
+        retries.noteRejection(request)
+        rejectRequest(response, priorityOf(request))
+      },
+    })
+    return (request, response) => {
+      if (isExempt(request)) router(request, response)
+      else
+        retries.receive(
+          request,
+          response,
+          tenants.identify(new RequestHead(request, clientAddress)),
+        )
+    }
   }
 
   /** Call at every tick with its lag: how much later than scheduled it came. */
@@ -122,16 +158,8 @@ export class Shedding {
 
 const peerAddress: ClientAddressReader = ({ socket }) => socket.remoteAddress
 
-function countTenants(router: RequestListener, tenants: TenantRequests): RequestListener {
-  return (request, response) => {
-    tenants.count(request)
-    router(request, response)
-  }
-}
-
-function priorityOf({ headers }: Parameters<RequestListener>[0]): Priority {
-  // Node joins a header that was sent several times to one text, which is no known word.
-  return parsePriority(headers[PRIORITY_HEADER] as string | undefined)
+function isExempt({ url }: IncomingMessage): boolean {
+  return EXEMPT_PATHS.test(url ?? '')
 }
 
 function rejectRequest(response: ServerResponse, priority: Priority): void {
