@@ -112,6 +112,13 @@ export interface TraceContext {
   readonly spanId: string
 }
 
+/** What a client has asked for besides tokens. Release 0.2.0 ignores it. */
+export interface CheckTerms {
+  /** How long the check may wait for a slot. */
+  readonly maxWaitMs: number | undefined
+  readonly isLowPriority: boolean
+}
+
 /** A check on its way to the node that should decide it. */
 export interface ForwardedCheck extends KeyRef {
   readonly id: number
@@ -128,6 +135,7 @@ export interface ForwardedCheck extends KeyRef {
   readonly requestedLeaseTokens?: number | undefined
   /** The span that waits for the decision. Undefined if the check is not traced. */
   readonly trace?: TraceContext | undefined
+  readonly terms?: CheckTerms | undefined
 }
 
 /** Checks of one event loop turn for one peer, and what the sender knows about their keys. */

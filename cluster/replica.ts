@@ -185,8 +185,8 @@ export class Replica {
   ): number {
     const id = ++this.#lastCheckId
     // No spread: copying an object and adding properties takes V8 some microseconds.
-    const { rule, hashHi, hashLo, action, cost, ageMs, requestedLeaseTokens, trace, triedNodes } =
-      check
+    const { rule, hashHi, hashLo, action, cost, ageMs } = check
+    const { requestedLeaseTokens, trace, terms, triedNodes } = check
     this.#requestRouter.dispatch(
       {
         rule,
@@ -199,6 +199,7 @@ export class Replica {
         hops: 0,
         requestedLeaseTokens,
         trace,
+        terms,
         forwardedBy: undefined,
         triedNodes,
         deadline,

@@ -74,6 +74,9 @@ export const TICK_MS = 10
  */
 export const IDLE_TICK_MS = 100
 
+/** How long a forwarded check may wait for its slot; as `MAX_WAIT_MS` of the limiter. */
+export const SLOT_WAIT_MS_MAX = 60_000
+
 /**
  * Default gossip interval. Each interval has a jitter of ±10 % so that the nodes do not send at the
  * same time.

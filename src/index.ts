@@ -3,6 +3,7 @@ import type { FastifyInstance } from 'fastify'
 import { type Logger, pino } from 'pino'
 import type { Libp2pTransport } from '../cluster/libp2p/transport.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../cluster/resource-limits.ts'
+import type { LoadReport } from './adaptive-limits/load-totals.ts'
 import { assertCopies, assertNameAndKeysMax, KEYS_MAX } from './config/assert-node-options.ts'
 import { assertOptions } from './config/assert-options.ts'
 import { CLUSTER_OPTIONS, type ClusterOptions } from './config/cluster-options.ts'
@@ -10,6 +11,7 @@ import { FieldWarnings } from './config/field-warnings.ts'
 import { createCoreNode } from './core-node.ts'
 import { Draining } from './http/draining.ts'
 import { Listeners } from './http/listeners.ts'
+import type { Rejection } from './limiter/check.ts'
 import { convertEntries } from './managed-limits/converted-entries.ts'
 import { LimitIds } from './managed-limits/limit-ids.ts'
 import type { ManagedLimits } from './managed-limits/managed-limits.ts'
@@ -86,6 +88,8 @@ export interface WeirNode extends ListeningNode {
    * @throws RulesError if the rules are invalid. The old rules then stay in force.
    */
   reload(rules?: RulesSource): Promise<Reloaded>
+  /** Says how a service has answered, for a rule with `adapt`. Rejects only an unknown rule. */
+  report(report: LoadReport): Rejection | undefined
   /** Reloads tokens and certificates. This also happens when their files change. Logs errors. */
   renewCredentials(): Promise<void>
   /**
@@ -198,7 +202,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const shedding = new Shedding(metrics.rejectedRequests, options.tenantKey)
   const observed = { node, limits, rollouts, metrics, transport, log }
   const observers = await openObservers(observed, options, nowMs)
-  const { queries, limitedKeys, recorder, timeline } = observers
+  const { queries, limitedKeys, adaptiveLimits, recorder, timeline } = observers
   metrics.comparisons.source = () => limitedKeys.nodeComparison.totals
   const runtime = new Runtime({
     ...{ node, book, clock, metrics, log, reservationIds, tracing },
@@ -212,7 +216,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
     requiresJoin: cluster.requireJoin === true,
   })
   const { replica } = node
-  const overview = new ClusterOverview({ node: runtime, replica, limits, queries, metrics })
+  const overview = new ClusterOverview({ node: runtime, ...observers, replica, limits, metrics })
   const draining = new Draining()
   const openings = new Openings(options.sharesDoors)
   const onInternalError = (error: unknown) => log.error({ event: 'internal_error', err: error })
@@ -220,7 +224,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const servers = new Listeners(
     {
       ...{ node: runtime, metrics, draining, openings, shedding, onInternalError, tracing },
-      ...{ limits, rollouts, limitedKeys, overview, timeline, gateways: service },
+      ...{ limits, rollouts, limitedKeys, adaptiveLimits, overview, timeline, gateways: service },
     },
     options,
     credentials,
@@ -276,6 +280,7 @@ async function openTransport(
 
 const CHECK_FIELDS = [
   ...['rule', 'key', 'cost', 'descriptor', 'limits', 'timeoutMs', 'traceparent', 'compare'],
+  ...['maxWaitMs', 'priority'],
 ]
 
 const CHECK_WORDS = new Map([['compare', OTHER_DECISIONS]])
@@ -344,6 +349,7 @@ function toWeirNode({
       fieldWarnings.examine(check)
       return runtime.check(check)
     },
+    report: (report) => observers.adaptiveLimits.report(report),
     mistake: (check) => runtime.mistake(check),
     atOnce: (ask) => runtime.atOnce(ask),
     checkRequest: (facts, cost) => runtime.checkRequest(facts, cost),

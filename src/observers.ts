@@ -1,5 +1,6 @@
 import type { Logger } from 'pino'
 import type { Transport } from '../cluster/transport.ts'
+import { AdaptiveLimits } from './adaptive-limits/adaptive-limits.ts'
 import { USAGE_MB } from './config/assert-node-options.ts'
 import { LimitedKeys } from './limited-keys/limited-keys.ts'
 import { parseEntry } from './managed-limits/limit-entry.ts'
@@ -20,15 +21,16 @@ interface ObservedNode {
   readonly node: Node
   readonly limits: ManagedLimits
   readonly rollouts: Rollouts
-  readonly metrics: Pick<Metrics, 'addEventCounters'>
+  readonly metrics: Pick<Metrics, 'addEventCounters' | 'adaptiveLimits'>
   readonly transport: Transport | undefined
   readonly log: Logger
 }
 
-/** What records for operators what happens at a node. */
+/** What watches a node: for operators, and for adaptive limits. */
 export interface Observers {
   readonly queries: ClusterQueries
   readonly limitedKeys: LimitedKeys
+  readonly adaptiveLimits: AdaptiveLimits
   readonly recorder: TimelineRecorder
   readonly timeline: ClusterTimeline
   /** Call it at every tick. */
@@ -38,7 +40,7 @@ export interface Observers {
 }
 
 export async function openObservers(
-  { node: { replica, limiter }, limits, rollouts, metrics, transport, log }: ObservedNode,
+  { node: { replica, limiter, terms }, limits, rollouts, metrics, transport, log }: ObservedNode,
   { timelineFile: path, usageFolder: folder, usageMb = USAGE_MB, logKeys }: NodeOptions,
   nowMs: number,
 ): Promise<Observers> {
@@ -72,10 +74,17 @@ export async function openObservers(
     changes,
     nowMs: limits.nowMs,
   })
+  const adaptiveLimits = new AdaptiveLimits({
+    ...{ membership: replica.membership, queries, timeline, nowMs: limits.nowMs },
+    book: () => limits.book,
+    apply: (adaptations) => terms.adapt(adaptations),
+  })
+  metrics.adaptiveLimits.source = () => adaptiveLimits.list()
   return {
-    ...{ queries, limitedKeys, recorder, timeline: clusterTimeline },
+    ...{ queries, limitedKeys, adaptiveLimits, recorder, timeline: clusterTimeline },
     tick(tickMs, isOverloaded) {
       limitedKeys.tick(tickMs)
+      adaptiveLimits.tick(tickMs)
       recorder.tick(tickMs, isOverloaded)
       clusterTimeline.tick(tickMs)
     },

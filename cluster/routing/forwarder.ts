@@ -175,11 +175,11 @@ export class Forwarder {
     this.nextHedgeMs = Math.min(this.nextHedgeMs, hedgeMs)
     // After a failed attempt the next node decides as a fallback and does not forward.
     const hops = check.triedNodes.length > 0 ? HOPS_MAX : check.hops + 1
-    const { rule, hashHi, hashLo, action, cost, ageMs } = check
+    const { rule, hashHi, hashLo, action, cost, ageMs, terms } = check
     const requestedLeaseTokens = hops === 1 ? check.requestedLeaseTokens : undefined
     this.#batches.addCheck(
       target,
-      { rule, hashHi, hashLo, id, action, cost, ageMs, hops, requestedLeaseTokens, trace },
+      { rule, hashHi, hashLo, id, action, cost, ageMs, hops, requestedLeaseTokens, trace, terms },
       nowMs,
     )
   }

@@ -74,7 +74,7 @@ export class RequestRouter {
     const { self } = this.#membership
     for (const forwarded of checks) {
       const { id, action, rule, hashHi, hashLo, cost, ageMs, hops } = forwarded
-      const { requestedLeaseTokens, trace } = forwarded
+      const { requestedLeaseTokens, trace, terms } = forwarded
       const check: InFlightCheck = {
         rule,
         hashHi,
@@ -86,6 +86,7 @@ export class RequestRouter {
         hops,
         requestedLeaseTokens,
         trace,
+        terms,
         forwardedBy: from,
         triedNodes: NO_TRIED_NODES,
         deadline: undefined,

@@ -7,6 +7,7 @@ import {
   LEASE_MS,
   LEASE_TOKENS_MAX,
   RULE_LIMITS_MAX,
+  SLOT_WAIT_MS_MAX,
 } from '../resource-limits.ts'
 import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
 
@@ -65,6 +66,7 @@ export function decodeCheck(item: FrameReader, rules: readonly string[]): Forwar
     ageMs: undefined,
     requestedLeaseTokens: undefined,
     trace: undefined,
+    terms: undefined,
   }
   return check.action === 'undo' ? { ...check, ageMs: item.uint() } : check
 }
@@ -94,7 +96,16 @@ export function encodeLeaseRequests(checks: readonly ForwardedCheck[]): number[]
   return flat
 }
 
-/** Adds the requested leases and the traces to the checks. */
+/** The index of a check, its wait plus 1 or else 0, and 1 for a low priority. */
+export function encodeTerms(checks: readonly ForwardedCheck[]): number[] {
+  const flat: number[] = []
+  checks.forEach(({ terms }, at) => {
+    if (terms !== undefined) flat.push(at, (terms.maxWaitMs ?? -1) + 1, +terms.isLowPriority)
+  })
+  return flat
+}
+
+/** Adds the requested leases, the traces and the terms to the checks. */
 export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[]): ForwardedCheck[] {
   const requests = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeLeaseRequest))
   for (const { at, tokens } of requests ?? []) {
@@ -102,6 +113,8 @@ export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[])
   }
   const traces = frame.optional((item) => item.list(FRAME_TRACES_MAX, decodeTrace))
   for (const { at, trace } of traces ?? []) checks[at] = { ...itemAt(checks, at), trace }
+  const allTerms = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeTerms))
+  for (const { at, terms } of allTerms ?? []) checks[at] = { ...itemAt(checks, at), terms }
   return checks
 }
 
@@ -137,6 +150,13 @@ export function decodeLeases(
 
 function decodeLeaseRequest(item: FrameReader) {
   return { at: item.uint(FRAME_CHECKS_MAX - 1), tokens: item.uint(LEASE_TOKENS_MAX) }
+}
+
+function decodeTerms(item: FrameReader) {
+  const at = item.uint(FRAME_CHECKS_MAX - 1)
+  const wait = item.uint(SLOT_WAIT_MS_MAX + 1)
+  const maxWaitMs = wait === 0 ? undefined : wait - 1
+  return { at, terms: { maxWaitMs, isLowPriority: item.uint(1) === 1 } }
 }
 
 function decodeTrace(item: FrameReader) {

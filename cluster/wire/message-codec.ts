@@ -30,6 +30,7 @@ import {
   encodeDecisions,
   encodeLeaseRequests,
   encodeLeases,
+  encodeTerms,
   encodeTraces,
 } from './check-codec.ts'
 import {
@@ -164,6 +165,8 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
       const head = [version, kind, sentMs, view, rules, flat, encodeCounts(counts, sender)]
       const leaseRequests = encodeLeaseRequests(checks)
       const traces = encodeTraces(checks)
+      const terms = encodeTerms(checks)
+      if (terms.length > 0) return [...head, leaseRequests, traces, terms]
       if (traces.length > 0) return [...head, leaseRequests, traces]
       return withOptionalField(head, leaseRequests)
     }

@@ -51,6 +51,7 @@ const ANSWER_NUMBERS: Readonly<Record<Reason | RejectionCode, number>> = {
   too_many_limits: 409,
   limits_not_accepted: 410,
   invalid_limits: 411,
+  invalid_wait: 412,
 }
 
 const FAULT_NUMBERS: Readonly<Record<FaultAction['type'], number>> = {

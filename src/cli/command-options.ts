@@ -1,7 +1,23 @@
-import { InvalidArgumentError, Option } from 'commander'
+import { type Argument, InvalidArgumentError, Option } from 'commander'
 import type { LimitsInput } from '../rules/limits-input.ts'
 import { PRIORITIES } from '../rules/priority.ts'
+import type { ExitCode } from '../terminal/exit-code.ts'
 import { OUTPUT_FORMATS } from '../terminal/output.ts'
+import type { Terminal } from '../terminal/terminal.ts'
+
+/** A command, or a group of commands. The usage text and the reference follow from this. */
+export interface CommandDefinition {
+  readonly description: string
+  readonly parameters?: readonly Argument[]
+  readonly options?: readonly Option[]
+  /** For a command that parses its own arguments, including `--help`. */
+  readonly usage?: string
+  /**
+   * Loads the implementation when the command runs. It receives the arguments and the options by
+   * name.
+   */
+  readonly load?: () => Promise<(values: never, terminal: Terminal) => Promise<ExitCode>>
+}
 
 // Options that several commands have.
 

@@ -1,12 +1,11 @@
 import { Argument, Option } from 'commander'
-import type { ExitCode } from '../terminal/exit-code.ts'
-import type { Terminal } from '../terminal/terminal.ts'
 import {
   ADMIN,
   AUTHOR,
   BURST,
   CHECKED_KEY,
   COST,
+  type CommandDefinition,
   DESCRIPTOR,
   DRY_RUN,
   LIMITS,
@@ -21,20 +20,7 @@ import {
   URL,
   wholeNumber,
 } from './command-options.ts'
-
-/** A command, or a group of commands. The usage text and the reference follow from this. */
-export interface CommandDefinition {
-  readonly description: string
-  readonly parameters?: readonly Argument[]
-  readonly options?: readonly Option[]
-  /** For a command that parses its own arguments, including `--help`. */
-  readonly usage?: string
-  /**
-   * Loads the implementation when the command runs. It receives the arguments and the options by
-   * name.
-   */
-  readonly load?: () => Promise<(values: never, terminal: Terminal) => Promise<ExitCode>>
-}
+import { RULES_COMMANDS } from './rules-commands.ts'
 
 const REQUEST_LIMITS = new Option(
   '--limits <limits>',
@@ -303,6 +289,23 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     options: [...ROLLOUT, ...AUTHOR],
     load: async () => (await import('./commands/rollout.ts')).abortRollout,
   },
+  adapt: {
+    description: 'show the adaptive limits, or freeze, end or resume one',
+    parameters: [
+      new Argument('[order]', 'freeze: the percent stays; end: the full limit applies').choices([
+        'freeze',
+        'end',
+        'resume',
+      ]),
+    ],
+    options: [
+      ...ADMIN,
+      new Option('--rule <name>', 'the rule'),
+      new Option('--for <time>', 'how long the order lasts, at most 1d (default: 1h)'),
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/limits/adapt.ts')).adapt,
+  },
   cluster: {
     description: 'show a cluster, and forget or join members',
   },
@@ -332,51 +335,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     ],
     load: async () => (await import('./commands/doctor.ts')).doctor,
   },
-  rules: {
-    description: 'check, compare and test rules files',
-  },
-  'rules check': {
-    description: 'show all errors in a rules file',
-    parameters: [new Argument('<file>')],
-    options: [new Option('--strict', 'fail if there are warnings')],
-    load: async () => (await import('./commands/rules/rules.ts')).checkRules,
-  },
-  'rules diff': {
-    description: 'show what changes for clients between two rules files',
-    parameters: [new Argument('<before>'), new Argument('<after>')],
-    load: async () => (await import('./commands/rules/rules.ts')).diffRules,
-  },
-  'rules test': {
-    description: 'test rules with a list of requests at virtual times and their expected results',
-    parameters: [
-      new Argument('<file>', 'the rules'),
-      new Argument('<requests>', 'the requests, in YAML'),
-    ],
-    load: async () => (await import('./commands/rules/rules-test.ts')).testRules,
-  },
-  'rules replay': {
-    description: 'show which requests of an access log the rules would have denied',
-    parameters: [
-      new Argument('<file>', 'the rules'),
-      new Argument('<log>', 'access log of nginx, Apache, Caddy, Traefik, Envoy, HAProxy or AWS'),
-    ],
-    options: [
-      new Option(
-        '--denied-status <status>',
-        'compare with the requests that have this status in the log (default: 429, if there are any)',
-      ).argParser(wholeNumber(400, 599)),
-    ],
-    load: async () => (await import('./commands/rules/rules-replay.ts')).replayLog,
-  },
-  'rules convert': {
-    description: 'print the configuration of envoyproxy/ratelimit as a rules file',
-    parameters: [new Argument('<path>', 'its file or folder')],
-    load: async () => (await import('./commands/rules/rules-convert.ts')).convertRules,
-  },
-  'rules schema': {
-    description: 'print the JSON Schema of rules files, for editors',
-    load: async () => (await import('./commands/rules/rules.ts')).printSchema,
-  },
+  ...RULES_COMMANDS,
   keygen: {
     description: 'create the key that all nodes of a cluster share',
     options: [

@@ -27,6 +27,7 @@ const ANSWER_FIELDS = [
 /** The fields of a node's answer that commands use. */
 export interface CheckAnswer extends Readonly<Record<(typeof ANSWER_FIELDS)[number], unknown>> {
   readonly allowed: boolean
+  readonly adapt?: { readonly text?: string }
 }
 
 /**
@@ -61,6 +62,7 @@ export function printAnswer(
     const value = answer[field]
     if (value !== undefined) terminal.print(`  ${field.padEnd(width)}  ${value}`)
   }
+  if (answer.adapt?.text) terminal.print(`  ${'adapt'.padEnd(width)}  ${answer.adapt.text}`)
 }
 
 /** The remaining tokens of a key as text. */

@@ -4,8 +4,8 @@ import { currentRelease } from '../config/release.ts'
 import { CommandError, type ExitCode } from '../terminal/exit-code.ts'
 import { commanderLines } from '../terminal/output.ts'
 import type { Terminal } from '../terminal/terminal.ts'
-import { ADMIN, JSON_OUTPUT, OUTPUT, URL } from './command-options.ts'
-import { COMMANDS, type CommandDefinition } from './command-table.ts'
+import { ADMIN, type CommandDefinition, JSON_OUTPUT, OUTPUT, URL } from './command-options.ts'
+import { COMMANDS } from './command-table.ts'
 
 /**
  * Runs the command line. The module of a command is loaded only when the command runs. Only `serve`

@@ -1,3 +1,4 @@
+import type { LoadReport } from '../adaptive-limits/load-totals.ts'
 import type { LimitsInput, OtherDecision } from '../rules/evaluation/rule-answer.ts'
 import type {
   BatchAnswer,
@@ -29,16 +30,21 @@ export interface Check {
   readonly limits?: LimitsInput | undefined
   /** What another limiter decided, for a trial beside it. Only for `check` and `checkAll`. */
   readonly compare?: OtherDecision | undefined
+  /**
+   * How long the work may wait, 0 to 60,000. It then starts after `delayMs` of the answer. Only for
+   * `slot`, `check` and `checkAll`.
+   */
+  readonly maxWaitMs?: number | undefined
 }
 
 /** The same check for many keys of one rule. */
-export interface KeysCheck extends Omit<Check, 'key' | 'compare'> {
+export interface KeysCheck extends Omit<Check, 'key' | 'compare' | 'maxWaitMs'> {
   /** 1 to 1,000 keys. */
   readonly keys: readonly string[]
 }
 
 /** A check whose cost is an estimate. */
-export interface ReserveCheck extends Omit<Check, 'compare'> {
+export interface ReserveCheck extends Omit<Check, 'compare' | 'maxWaitMs'> {
   /** Milliseconds in which you will settle it, 1 to 3,600,000. Default: 60,000. */
   readonly forMs?: number | undefined
 }
@@ -72,6 +78,11 @@ export interface Client {
   /** Decides one check. Answers within `deadlineMs`, with `onFailure` if no node responds. */
   check(check: Check, options?: CallOptions): Promise<ClientAnswer>
   /**
+   * Like `check`, but resolves when the work may start. It is denied at once if that is later than
+   * `maxWaitMs`, and then takes nothing.
+   */
+  slot(check: Check & { readonly maxWaitMs: number }, options?: CallOptions): Promise<ClientAnswer>
+  /**
    * Decides up to 1,000 checks in one call, independently. The answers have the same order. An
    * invalid check has an error in place of its answer.
    */
@@ -100,6 +111,8 @@ export interface Client {
   refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment>
   /** Takes tokens, even above the limit. The answer is the state of the key afterwards. */
   penalty(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment>
+  /** Says how a service has answered, for a rule with `adapt`. Returns whether a node has it. */
+  report(report: LoadReport, options?: CallOptions): Promise<boolean>
   /**
    * Waits for the calls in progress, at most until their deadline, and closes the connections. Can
    * be called twice.

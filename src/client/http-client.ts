@@ -1,3 +1,4 @@
+import type { LoadReport } from '../adaptive-limits/load-totals.ts'
 import { FieldWarnings } from '../config/field-warnings.ts'
 import type { RejectionCode } from '../limiter/check.ts'
 import {
@@ -23,6 +24,7 @@ import { CIRCUIT_PROBE_MS } from './routing/circuit-breaker.ts'
 import { type NodeRequest, sendWithFailover } from './routing/failover.ts'
 import { Router } from './routing/router.ts'
 import type { Upstream } from './routing/upstream.ts'
+import { waitForSlot } from './wait-for-slot.ts'
 
 export interface HttpClientOptions {
   readonly onFailure: 'open' | 'closed'
@@ -48,7 +50,7 @@ type ProbeRequest = Pick<NodeRequest<unknown>, 'path' | 'body'>
 
 const CHECK_PATH = '/v1/check'
 const CHECK_FIELDS = [
-  ...['rule', 'key', 'keys', 'cost', 'descriptors', 'limits', 'forMs', 'compare'],
+  ...['rule', 'key', 'keys', 'cost', 'descriptors', 'limits', 'forMs', 'compare', 'maxWaitMs'],
 ]
 
 export class HttpClient implements Client {
@@ -76,6 +78,18 @@ export class HttpClient implements Client {
       },
       options,
     )
+  }
+
+  async slot(check: Check, options?: CallOptions): Promise<ClientAnswer> {
+    if (check.maxWaitMs === undefined) {
+      throw new Error('slot: missing "maxWaitMs": say how long the work may wait')
+    }
+    return waitForSlot({
+      maxWaitMs: check.maxWaitMs,
+      ask: (maxWaitMs) => this.check({ ...check, maxWaitMs }, options),
+      answerOf: (answer) => answer,
+      signal: options?.signal,
+    })
   }
 
   async checkAll(checks: readonly Check[], options?: CallOptions): Promise<BatchAnswer[]> {
@@ -156,6 +170,20 @@ export class HttpClient implements Client {
   async penalty(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
     return this.#callForKey<FailedAdjustment>(
       { ...ADJUSTMENT, path: '/v1/penalty', check: this.#toBody(check) },
+      options,
+    )
+  }
+
+  async report({ rule, requests }: LoadReport, options?: CallOptions): Promise<boolean> {
+    return this.#call<boolean>(
+      {
+        path: '/v1/report',
+        body: JSON.stringify({ rule, requests }),
+        isRepeatable: false,
+        parse: () => true,
+        probe: () => probeOf({ rule, key: rule }),
+        fallback: () => false,
+      },
       options,
     )
   }
@@ -295,8 +323,9 @@ function toFailedAdjustment(failure: LimiterFailure): FailedAdjustment {
 const ADJUSTMENT = { isRepeatable: false, fallback: toFailedAdjustment }
 
 /** Copies only the known fields. Undefined fields are not sent. */
-function toRequestBody({ rule, key, cost, descriptors, limits, compare }: Check): Check {
-  return { rule, key, cost, descriptors, limits, compare }
+function toRequestBody(check: Check): Check {
+  const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = check
+  return { rule, key, cost, descriptors, limits, compare, maxWaitMs }
 }
 
 /** The same check, without taking tokens. It is not compared. */

@@ -1,3 +1,4 @@
+export type { LoadReport } from '../adaptive-limits/load-totals.ts'
 export type {
   BatchAnswer,
   ClientAnswer,

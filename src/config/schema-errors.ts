@@ -66,6 +66,7 @@ const CODES_BY_KEYWORD: Readonly<Record<string, DiagnosticCode>> = {
   exclusiveMinimum: 'out_of_range',
   minLength: 'empty_value',
   minItems: 'empty_value',
+  minProperties: 'empty_value',
   maxLength: 'too_long',
   maxItems: 'too_long',
 }

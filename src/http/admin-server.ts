@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import type { FastifyInstance } from 'fastify'
+import type { AdaptiveLimits } from '../adaptive-limits/adaptive-limits.ts'
 import type { BearerTokens } from '../config/bearer-token.ts'
 import type { LimitedKeys } from '../limited-keys/limited-keys.ts'
 import { LimitEditor } from '../managed-limits/limit-editor.ts'
@@ -24,6 +25,7 @@ import { limitedKeysRoutes } from './routes/limited-keys.ts'
 import { livePageRoutes } from './routes/live-page.ts'
 import { metricsRoute } from './routes/metrics.ts'
 import { overviewRoute } from './routes/overview.ts'
+import { adaptiveLimitRoutes } from './routes/rate-limits/adaptive-limits.ts'
 import { IMPORT_PATH, limitFileRoutes } from './routes/rate-limits/limit-files.ts'
 import { limitHistoryRoutes } from './routes/rate-limits/limit-history.ts'
 import { limitRoutes } from './routes/rate-limits/limits.ts'
@@ -39,6 +41,7 @@ export interface AdminServerDependencies extends HttpServerDependencies {
     LimitedKeys,
     'top' | 'refusals' | 'usage' | 'peaks' | 'keyRefusals' | 'search' | 'comparison'
   >
+  readonly adaptiveLimits: AdaptiveLimits
   readonly overview: ClusterOverview
   readonly timeline: Pick<ClusterTimeline, 'list'>
 }
@@ -79,6 +82,7 @@ export function buildAdminServer(
         guarded.register(limitFileRoutes, { limits, editor })
         guarded.register(rolloutRoutes, { editor: new RolloutEditor(limits, rollouts) })
         guarded.register(limitedKeysRoutes, { node, limitedKeys })
+        guarded.register(adaptiveLimitRoutes, { adaptiveLimits: dependencies.adaptiveLimits })
         guarded.register(timelineRoute, { timeline })
         guarded.register(comparisonRoute, { node, limitedKeys })
         guarded.register(metricsRoute, { metrics })

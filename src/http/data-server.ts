@@ -1,4 +1,5 @@
 import type { FastifyError, FastifyInstance, RouteHandlerMethod } from 'fastify'
+import type { AdaptiveLimits } from '../adaptive-limits/adaptive-limits.ts'
 import type { LimitedKeys } from '../limited-keys/limited-keys.ts'
 import type { HeaderFamily } from '../rules/definition.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
@@ -17,6 +18,7 @@ import { adjustmentRoutes } from './routes/adjustments.ts'
 import { checkRoute } from './routes/check/check.ts'
 import { forwardAuthRoutes, respondToMalformedPath } from './routes/forward-auth.ts'
 import { gateRoute } from './routes/gate.ts'
+import { reportRoute } from './routes/rate-limits/adaptive-limits.ts'
 import { reservationRoutes } from './routes/reservations.ts'
 
 export interface DataServerOptions {
@@ -36,10 +38,11 @@ export function buildDataServer(
   dependencies: HttpServerDependencies & {
     /** Absent: explanations do not say how often a key was refused. */
     readonly limitedKeys?: Pick<LimitedKeys, 'keyRefusals'>
+    readonly adaptiveLimits?: Pick<AdaptiveLimits, 'report'>
   },
   options: DataServerOptions,
 ): HttpServer {
-  const { node, metrics, tracing, openings, shedding } = dependencies
+  const { node, metrics, tracing, openings, shedding, adaptiveLimits } = dependencies
   const { trustedProxies = LOOPBACK_NETWORKS, certificate, sharesDoors } = options
   const checks = new InstrumentedChecks(node, metrics, tracing, shedding)
   const headers = new RateLimitHeaders(node, options.headers ?? 'draft-11')
@@ -61,6 +64,7 @@ export function buildDataServer(
       app.register(forwardAuthRoutes, proxyOptions)
       app.register(adjustmentRoutes, { checks })
       app.register(reservationRoutes, { checks, headers })
+      if (adaptiveLimits !== undefined) app.register(reportRoute, { adaptiveLimits })
     },
     {
       serverDescription: 'the data server (inspection and administration are on the admin server)',

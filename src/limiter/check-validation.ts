@@ -1,12 +1,23 @@
 import { COUNT_MAX } from '../../crdt/sliced-counter.ts'
 import { utf8Length } from '../../crdt/utf8.ts'
-import { type CheckRequest, KEY_BYTES_MAX, type Rejection, type RejectionCode } from './check.ts'
+import {
+  type CheckRequest,
+  KEY_BYTES_MAX,
+  MAX_WAIT_MS,
+  type Rejection,
+  type RejectionCode,
+} from './check.ts'
 
 /**
  * Returns what is wrong with a check of a rule whose checks cost at most `costMax`; undefined if it
  * is valid.
  */
 export function validateCheck(request: CheckRequest, costMax: number): Rejection | undefined {
+  const { maxWaitMs } = request
+  if (maxWaitMs !== undefined && !isWholeNumber(maxWaitMs, MAX_WAIT_MS)) {
+    const detail = `maxWaitMs ${costText(maxWaitMs)} must be a whole number from 0 to ${MAX_WAIT_MS}`
+    return createRejection('invalid_wait', detail)
+  }
   return isWholeNumber(request.cost, costMax)
     ? validateKey(request)
     : costRejection(request, costMax)

@@ -23,6 +23,23 @@ export interface CheckRequest {
   readonly limits?: readonly LimitPolicy[] | undefined
   /** How long the caller waits for the answer to a check, in milliseconds. Default: no limit. */
   readonly timeoutMs?: number | undefined
+  /**
+   * How long the work may wait for its slot, up to `MAX_WAIT_MS`. The answer then has `delayMs`.
+   * Default: it starts now or never.
+   */
+  readonly maxWaitMs?: number | undefined
+  /** While an adaptive limit is lowered, `low` is refused first. */
+  readonly priority?: 'low' | 'normal' | 'high' | undefined
+}
+
+export const MAX_WAIT_MS = 60_000
+
+/** How much of an adaptive limit applies. */
+export interface Adaptation {
+  /** From 1 to 100. */
+  readonly percent: number
+  /** Such as "70 % of the limit since 14:02: p95 is 900 ms, wanted 500 ms". Absent if all is well. */
+  readonly text?: string
 }
 
 /** A check that the evaluation of rules sends to the node. */
@@ -92,10 +109,12 @@ export interface Answer {
    */
   readonly limitIndex: number
   /**
-   * For a rule with a leaky bucket: milliseconds to wait before starting the work, so that it runs
-   * at the rate.
+   * For a leaky bucket, or a check with `maxWaitMs`: milliseconds to wait before starting the work, so
+   * that it runs at the rate.
    */
   readonly delayMs?: number | undefined
+  /** Only for a rule with `adapt`. */
+  readonly adapt?: Adaptation | undefined
 }
 
 /**
@@ -109,6 +128,7 @@ export type RejectionCode =
   | 'overloaded'
   | 'invalid_cost'
   | 'invalid_key'
+  | 'invalid_wait'
   | 'limits_not_accepted'
   | 'invalid_limits'
   | 'too_many_limits'

@@ -7,16 +7,16 @@ import type {
 } from '../../crdt/counts.ts'
 import { NO_COUNTS } from '../../crdt/counts.ts'
 import type { LevelsBlock } from '../../crdt/levels.ts'
-import type { Actor, NodeId } from '../../crdt/node-id.ts'
+import type { Actor } from '../../crdt/node-id.ts'
 import type { Rejection } from './check.ts'
 import { unknownRuleRejection } from './check-validation.ts'
 import type { LimiterOptions } from './limiter-options.ts'
 import type { LimitPolicy, Rule } from './policy.ts'
-import { ActorTable, OWN_ACTORS } from './store/actor-table.ts'
+import { ActorTable } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
-import { HEAD, NO_ROW } from './store/key-table.ts'
+import { HEAD } from './store/key-table.ts'
 import { RemovedTables } from './store/removed-tables.ts'
-import { CountsWriter } from './sync/counts-writer.ts'
+import { type CountsAuthor, CountsWriter } from './sync/counts-writer.ts'
 import {
   differingBuckets,
   hasEqualTable,
@@ -28,7 +28,6 @@ import { applyLevels, type KeyExport, LevelsWriter } from './sync/levels-transfe
 import { LocalModeRules, type WriteOwnCounts } from './sync/local-mode-rules.ts'
 import { CountsMerger } from './sync/merge-counts.ts'
 import {
-  creditRowsFirst,
   type EntryFilter,
   nextRepairBatch,
   type ScanCursor,
@@ -38,6 +37,7 @@ import { ruleOfLimitsName } from './tables/limits-name.ts'
 import type { RuleState } from './tables/rule-state.ts'
 import { RuleTables } from './tables/rule-tables.ts'
 import { ruleOfSharedTable } from './tables/shared-table.ts'
+import { SLOTS_RULE } from './terms/slots.ts'
 
 /**
  * All rules of one node, and the replicated counts of their keys. The limiter decides every check
@@ -62,6 +62,8 @@ export class Limiter {
   #mayRequestFlush = false
   /** The rules that every node decides locally, and the counts to sync for them. */
   readonly localMode: LocalModeRules
+  /** The table of `SLOTS_RULE`, if this is one of the rules. */
+  slots: KeyStore | undefined
 
   constructor(rules: readonly Rule[], self: Actor, options: LimiterOptions) {
     this.actors = new ActorTable(self)
@@ -116,6 +118,7 @@ export class Limiter {
     this.#ruleStates = rules.flatMap(({ own, shared }) => [own, ...shared])
     this.#formerStates = rules.flatMap(({ former }) => [...former])
     this.#tables = new Map(this.tables.map((state) => [state.rule.name, state]))
+    this.slots = this.#findStore(SLOTS_RULE.name)
     this.#localModeStates = this.#ruleStates.filter(({ isLocalMode }) => isLocalMode)
   }
 
@@ -173,7 +176,7 @@ export class Limiter {
    */
   takeDelta(sinceMs: number, nowMs: number, keysMax = Number.POSITIVE_INFINITY): Counts[] {
     const writer = new CountsWriter(this.actors, this.#options, nowMs)
-    this.#takeDirtyKeys(keysMax, (store, key) => this.#writeOwnCounts(writer, store, key, sinceMs))
+    this.#takeDirtyKeys(keysMax, (store, key) => writer.addOwnRows(store, key, sinceMs))
     return writer.finish()
   }
 
@@ -209,7 +212,7 @@ export class Limiter {
           writer = new CountsWriter(this.actors, this.#options, nowMs)
           writers.set(recipient, writer)
         }
-        this.#writeOwnCounts(writer, store, key, sinceMs)
+        writer.addOwnRows(store, key, sinceMs)
       }
     })
     return new Map([...writers].map(([recipient, writer]) => [recipient, writer.finish()]))
@@ -228,19 +231,8 @@ export class Limiter {
   /** Own counts of some keys, in messages that each fit into a frame. */
   #collectCounts(nowMs: number, writeCounts: (write: WriteOwnCounts) => void): Counts[] {
     const writer = new CountsWriter(this.actors, this.#options, nowMs)
-    writeCounts(({ store }, key, sinceMs) => this.#writeOwnCounts(writer, store, key, sinceMs))
+    writeCounts(({ store }, key, sinceMs) => writer.addOwnRows(store, key, sinceMs))
     return writer.finish()
-  }
-
-  #writeOwnCounts(writer: CountsWriter, store: KeyStore, key: number, sinceMs: number) {
-    // Credits may belong to any slice. Without them, the admissions may exceed the valid maximum.
-    const { table } = store
-    const credit = this.actors.creditNumber
-    const creditRow = credit === undefined ? NO_ROW : table.findActorRow(key, credit)
-    if (creditRow !== NO_ROW) writer.addRow(store, creditRow, 0)
-    for (let row = key; row !== NO_ROW; row = table.next(row)) {
-      if (OWN_ACTORS.includes(table.actor(row))) writer.addRow(store, row, sinceMs)
-    }
   }
 
   /**
@@ -256,7 +248,7 @@ export class Limiter {
       const { table } = store
       for (const key of store.dirtyKeys.recentKeys()) {
         if (!table.hasFlag(key, HEAD) || !isMoved(table.hi(key))) continue
-        this.#writeOwnCounts(counts, store, key, 0)
+        counts.addOwnRows(store, key, 0)
         levels.addKey(store.ofKey(key), key)
       }
     }
@@ -284,22 +276,11 @@ export class Limiter {
    */
   countsOf(keys: readonly KeyRef[], by: CountsAuthor, nowMs: number): Counts {
     const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    const slots = this.slots?.table.keyCount ? this.slots : undefined
     for (const key of keys) {
       const store = this.rule(key.rule)?.store
-      if (store === undefined) continue
-      const { table, limits } = store
-      let sliceMs = 0
-      for (const limit of limits) sliceMs = Math.max(sliceMs, limit.sliceMs)
-      const recentMs = nowMs - sliceMs
-      const head = table.find(key.hashHi, key.hashLo)
-      if (by.type === 'self') {
-        this.#writeOwnCounts(writer, store, head, recentMs)
-        continue
-      }
-      for (const row of creditRowsFirst(store, head)) {
-        const { node } = this.actors.get(table.actor(row))
-        if (node !== by.except) writer.addRow(store, row, recentMs)
-      }
+      if (store !== undefined) writer.addRecentRows(store, key, by)
+      if (slots !== undefined) writer.addRecentRows(slots, key, by)
     }
     return writer.finish()[0] ?? NO_COUNTS
   }
@@ -384,5 +365,3 @@ export class Limiter {
     this.#removedTables.sweep(rowsMax, nowMs)
   }
 }
-
-type CountsAuthor = { readonly type: 'self' } | { readonly type: 'all'; readonly except: NodeId }

@@ -1,5 +1,6 @@
 import type { KeyHash } from './key-hash.ts'
 import type { Rule } from './policy.ts'
+import { SLOTS_RULE } from './terms/slots.ts'
 
 /**
  * Maximum time between reservation and settlement, in milliseconds. A settlement is remembered for
@@ -45,7 +46,7 @@ export const RESET_RULE: Rule = {
 
 /** All rules that a node must enforce for the configured rules. */
 export function withSettlementRule(rules: readonly Rule[]): readonly Rule[] {
-  return [...rules, SETTLEMENT_RULE, RESET_RULE]
+  return [...rules, SETTLEMENT_RULE, RESET_RULE, SLOTS_RULE]
 }
 
 /** The key that a settlement uses up. Its owner is the owner of the reservation's key. */

@@ -1,6 +1,7 @@
 import { Counter, Registry } from 'prom-client'
 import type { FallbackReason, ForwardResult } from '../../cluster/event.ts'
 import type { MalformedReason } from '../../cluster/wire/message-codec.ts'
+import { AdaptiveMetrics } from './adaptive-metrics.ts'
 import { CheckCounters, type CountedRules } from './check-counters.ts'
 import { registerCheckMetrics } from './check-metrics.ts'
 import { ComparisonMetrics } from './comparison-metrics.ts'
@@ -108,6 +109,7 @@ export class Metrics {
   /** Metrics of the file with the counts of slow limits. */
   readonly snapshots: SnapshotMetrics
   readonly rollouts: RolloutMetrics
+  readonly adaptiveLimits: AdaptiveMetrics
   readonly comparisons: ComparisonMetrics
   readonly gateways: GatewayMetrics
 
@@ -156,6 +158,7 @@ export class Metrics {
     })
     this.snapshots = new SnapshotMetrics(registers)
     this.rollouts = new RolloutMetrics(registers)
+    this.adaptiveLimits = new AdaptiveMetrics(registers)
     this.comparisons = new ComparisonMetrics(registers)
     this.gateways = new GatewayMetrics(registers)
     this.#config = new ConfigMetrics(book.version, registers)

@@ -76,6 +76,7 @@ export function rateLimit<
         runHandler(() => deny(request, response, result), next)
         return
       }
+      guard.measure(result, response)
       const { settle } = result
       if (settle !== undefined) {
         settleAfterResponse(response, { request, response, count, settle }, warnings)

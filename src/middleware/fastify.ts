@@ -154,6 +154,7 @@ function applyResult(exchange: Exchange, routeGuard: RouteGuard, result: GuardRe
     )
     return
   }
+  routeGuard.guard.measure(result, reply.raw)
   const { settle } = result
   if (settle !== undefined) {
     const { count } = routeGuard

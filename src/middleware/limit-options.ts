@@ -28,10 +28,17 @@ export interface LimitOptions<Request> {
    */
   readonly limits?: LimitsInput | ((request: Request) => KeyLimits | Promise<KeyLimits>)
   /**
-   * How important the checks are while the node of the client is overloaded. Default: `normal`. It has
-   * no effect with a node in this process.
+   * How important the checks are while the node of the client is overloaded. Default: `normal`. A
+   * lowered adaptive limit refuses `low` ones first.
    */
   readonly priority?: Priority
+  /**
+   * How long a request above the limit may wait for its turn, 0 to 60,000. Default: it is denied at
+   * once.
+   */
+  readonly maxWaitMs?: number
+  /** How many requests may wait at a time. Further ones do not wait. Default: 1,000. */
+  readonly maxWaiting?: number
   /** Returns `true` for requests that are not limited. */
   readonly skip?: (request: Request) => boolean | Promise<boolean>
   /**

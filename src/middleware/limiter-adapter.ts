@@ -1,4 +1,5 @@
 import { type List, parseList } from 'structured-headers'
+import type { LoadReport } from '../adaptive-limits/load-totals.ts'
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
 import type { Check, Client } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
@@ -15,12 +16,16 @@ import { RESERVATION_MS_MAX } from '../limiter/settlement.ts'
 import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { RunningNode } from '../runtime/node-api.ts'
 
+interface Reporting {
+  report(report: LoadReport): unknown
+}
+
 /** The part of a node that limits requests. `reserve` and `settle` are for the option `count`. */
 type LimiterNode = Pick<RunningNode, 'check' | 'book'> &
-  Partial<Pick<RunningNode, 'reserve' | 'settle'>>
+  Partial<Pick<RunningNode, 'reserve' | 'settle'> & Reporting>
 
 /** The part of a client that limits requests. */
-type LimiterClient = Pick<Client, 'check'> & Partial<Pick<Client, 'reserve' | 'settle'>>
+type LimiterClient = Pick<Client, 'check'> & Partial<Pick<Client, 'reserve' | 'settle'> & Reporting>
 
 /** What decides checks: a sidecar over HTTP, or a node in this process, from `createNode`. */
 export type Source =
@@ -54,7 +59,6 @@ export interface AdapterOptions {
    * a node in this process uses the draft.
    */
   readonly headers?: HeaderFamily | undefined
-  /** That of the calls to a sidecar. A node in this process rejects no checks. */
   readonly priority?: Priority | undefined
 }
 
@@ -63,7 +67,7 @@ export function createLimiterAdapter(
   { headers: family, priority }: AdapterOptions,
 ): LimiterAdapter {
   const { client, node } = source
-  if (client === undefined) return createNodeAdapter(node, family ?? 'draft-11')
+  if (client === undefined) return createNodeAdapter(node, family ?? 'draft-11', priority)
   const callOptions = priority === undefined ? undefined : { priority }
   return {
     check: async (check) => fromClientAnswer(await client.check(check, callOptions), family),
@@ -83,7 +87,11 @@ export function createLimiterAdapter(
   }
 }
 
-function createNodeAdapter(node: LimiterNode, family: HeaderFamily): LimiterAdapter {
+function createNodeAdapter(
+  node: LimiterNode,
+  family: HeaderFamily,
+  priority: Priority | undefined,
+): LimiterAdapter {
   const headers = new RateLimitHeaders(node, family)
   const toLimiterResult = (result: RuleAnswer | Rejection): LimiterResult => {
     if (result.type === 'rejected') {
@@ -98,11 +106,11 @@ function createNodeAdapter(node: LimiterNode, family: HeaderFamily): LimiterAdap
   }
   return {
     check(check) {
-      const result = node.check(toRuleCheck(check))
+      const result = node.check(toRuleCheck(check, priority))
       return result instanceof Promise ? result.then(toLimiterResult) : toLimiterResult(result)
     },
     async reserve(check) {
-      const result = await node.reserve?.(toRuleCheck(check), RESERVATION_MS_MAX)
+      const result = await node.reserve?.(toRuleCheck(check, priority), RESERVATION_MS_MAX)
       if (result === undefined) throw missingMethod('node')
       if (result.type === 'rejected') return toLimiterResult(result)
       const { answer, id } = result
@@ -116,11 +124,12 @@ function createNodeAdapter(node: LimiterNode, family: HeaderFamily): LimiterAdap
 }
 
 /** Converts a check for a node in this process. */
-function toRuleCheck(check: Check): RuleCheck {
-  const { rule, key, cost, descriptors, limits, compare } = check
-  if (descriptors === undefined) return check
-  const values = new Map(Object.entries(descriptors))
-  return { rule, key, cost, descriptor: (name) => values.get(name), limits, compare }
+function toRuleCheck(check: Check, priority: Priority | undefined): RuleCheck {
+  const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = check
+  if (descriptors === undefined && priority === undefined) return check
+  const values = new Map(Object.entries(descriptors ?? {}))
+  const descriptor = (name: string) => values.get(name)
+  return { rule, key, cost, descriptor, limits, compare, maxWaitMs, priority }
 }
 
 function fromClientAnswer(

@@ -1,4 +1,5 @@
 import { suggestion } from '../config/suggestion.ts'
+import { MAX_WAIT_MS } from '../limiter/check.ts'
 import { parseNetwork } from '../rules/matching/ip-network.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -19,6 +20,14 @@ const FUNCTION: OptionCheck = { expected: 'a function', accepts: isFunction }
 function oneOf(...values: readonly string[]): OptionCheck {
   const expected = values.map((value) => `"${value}"`).join(' or ')
   return { expected, accepts: (value) => values.includes(value as string), isIgnored: true }
+}
+
+const WAITING_MAX = 1_000_000
+
+function wholeNumber(max: number): OptionCheck {
+  const accepts = (value: unknown) =>
+    Number.isInteger(value) && Number(value) >= 0 && Number(value) <= max
+  return { expected: `a whole number from 0 to ${max}`, accepts }
 }
 
 function hasMethod(name: string) {
@@ -44,6 +53,8 @@ export const LIMIT_OPTIONS = {
     accepts: (value) => isFunction(value) || Array.isArray(value) || value === 'unlimited',
   },
   priority: oneOf('low', 'normal', 'high'),
+  maxWaitMs: wholeNumber(MAX_WAIT_MS),
+  maxWaiting: wholeNumber(WAITING_MAX),
   skip: FUNCTION,
   allowList: {
     expected: 'a list of addresses and networks, such as "10.0.0.0/8" (for other conditions: skip)',
@@ -150,8 +161,8 @@ export const OTHER_LIBRARIES: Readonly<Record<string, string>> = {
   limit: LIMIT,
   max: LIMIT,
   points: LIMIT,
-  execEvenly: 'use `algorithm: leaky-bucket` in the rules file',
-  execEvenlyMinDelayMs: 'use `algorithm: leaky-bucket` in the rules file',
+  execEvenly: 'use `maxWaitMs`, with `algorithm: leaky-bucket` in the rules file',
+  execEvenlyMinDelayMs: 'use `maxWaitMs`, with `algorithm: leaky-bucket` in the rules file',
   ban: 'set `block` of the rule in the rules file',
   blockDuration: 'set `block` of the rule in the rules file',
   blockOnConsumed: 'set `block` of the rule in the rules file',

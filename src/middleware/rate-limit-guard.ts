@@ -1,5 +1,6 @@
 import type { FallbackAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
+import { waitForSlot } from '../client/wait-for-slot.ts'
 import { deniedCheckProblem } from '../http/errors/denial-problem.ts'
 import type { OtherDecision } from '../rules/evaluation/rule-answer.ts'
 import { containsNetwork, networkOf, parseNetwork } from '../rules/matching/ip-network.ts'
@@ -12,6 +13,7 @@ import {
   type LimiterResult,
   type Source,
 } from './limiter-adapter.ts'
+import { LoadReporter, type SentResponse } from './load-reporter.ts'
 import { type AddressedRequest, ProxyTrust } from './proxy-trust.ts'
 import { clientNetworkKey, isPreflightRequest, normalizeKey } from './request-key.ts'
 import { Warnings } from './warnings.ts'
@@ -40,6 +42,7 @@ interface AllowedRequest {
 
 export type GuardResult = AllowedRequest | Denial
 
+const WAITING_DEFAULT = 1_000
 const NOT_LIMITED: AllowedRequest = { allowed: true, headers: {} }
 
 /** Decides whether requests are allowed, independent of the framework. */
@@ -52,6 +55,9 @@ export class RateLimitGuard<Request extends object> {
   readonly #allowList: AllowList
   readonly #warnings: Warnings
   readonly #proxyTrust: ProxyTrust
+  readonly #loadReporter: LoadReporter
+  /** Requests that wait for their turn, or may have to. */
+  #waiting = 0
 
   constructor(
     source: Source,
@@ -68,6 +74,8 @@ export class RateLimitGuard<Request extends object> {
     this.#allowList = new AllowList(options.allowList ?? [])
     this.#warnings = warnings
     this.#proxyTrust = new ProxyTrust(warnings)
+    const limiter = source.client ?? source.node
+    this.#loadReporter = new LoadReporter(options.rule, (report) => limiter.report?.(report))
   }
 
   /** @throws WeirRequestError for an invalid rule or cost, directly or through the promise. */
@@ -93,12 +101,38 @@ export class RateLimitGuard<Request extends object> {
   /** Asks the limiter, if `prepare` returned a check. */
   check(request: Request, prepared: Check | GuardResult): Awaitable<GuardResult> {
     if ('allowed' in prepared) return prepared
-    const { count = 'all' } = this.#options
+    const { maxWaitMs, maxWaiting = WAITING_DEFAULT } = this.#options
     const ask = () =>
-      count === 'all' ? this.#limiter.check(prepared) : this.#limiter.reserve(prepared)
+      maxWaitMs === undefined
+        ? this.#ask(prepared)
+        : this.#wait(prepared, this.#waiting < maxWaiting ? maxWaitMs : 0)
     return whenKnown(whenKnown(this.#limiterState.settlements.ofKey(prepared), ask), (result) =>
       this.#toGuardResult(request, prepared, result),
     )
+  }
+
+  /** Call it with each result that lets a request through. Only adaptive limits need the response. */
+  measure({ answer }: AllowedRequest, response: SentResponse): void {
+    const isAdaptive = answer?.failure === undefined && answer?.adapt !== undefined
+    if (isAdaptive) this.#loadReporter.measure(response)
+  }
+
+  #ask(check: Check, maxWaitMs?: number): Awaitable<LimiterResult> {
+    const { count = 'all' } = this.#options
+    // A reservation of an estimate has no slot: it is asked for again.
+    if (count !== 'all') return this.#limiter.reserve(check)
+    return this.#limiter.check(maxWaitMs === undefined ? check : { ...check, maxWaitMs })
+  }
+
+  async #wait(check: Check, maxWaitMs: number): Promise<LimiterResult> {
+    const waiting = maxWaitMs > 0 ? 1 : 0
+    this.#waiting += waiting
+    try {
+      const ask = (leftMs: number) => this.#ask(check, leftMs)
+      return await waitForSlot({ maxWaitMs, ask, answerOf: ({ answer }) => answer })
+    } finally {
+      this.#waiting -= waiting
+    }
   }
 
   /** Says what another limiter decided, if `prepare` returned a check. */

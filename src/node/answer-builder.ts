@@ -49,6 +49,7 @@ export class AnswerBuilder {
   ): Answer {
     const consistency = this.#consistency(state, decision, decidedBy, owner, nowMs, share)
     const policy = state.rule.limits[decision.limit] as LimitPolicy
+    const isDelayed = decision.type === 'allowed' && (state.isShaping || decision.delayMs > 0)
     return {
       type: 'answer',
       allowed: decision.type === 'allowed',
@@ -65,7 +66,7 @@ export class AnswerBuilder {
       owner: owner === this.#self.id ? this.#self.name : this.#nodeName(owner),
       node: this.#self.name,
       limitIndex: decision.limit,
-      delayMs: decision.type === 'allowed' && state.isShaping ? decision.delayMs : undefined,
+      delayMs: isDelayed ? decision.delayMs : undefined,
     }
   }
 

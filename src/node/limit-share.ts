@@ -14,6 +14,7 @@ import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { LocalModePeers } from '../limiter/local-mode.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
+import { decideOnTerms, type Terms } from '../limiter/terms/terms.ts'
 
 /** The part of a rule's limits that this node may admit for a key. */
 export interface LimitShare {
@@ -22,6 +23,8 @@ export interface LimitShare {
   /** Whether this node reaches every member that may be alive. */
   readonly allMembersReachable: boolean
   readonly limit: PartitionLimit
+  /** Whether members are missing for so short a time that they may just have died. */
+  readonly isRecent?: boolean
 }
 
 /**
@@ -49,7 +52,8 @@ export function limitShare(
   const { onPartition = 'majority', partitionWeights } = state.rule
   const reachable = reachability.reachableFor(owner, nowMs, partitionWeights)
   const limit = partitionLimit(onPartition, reachable)
-  return { localModePeers, allMembersReachable, limit }
+  const isRecent = limit.type !== 'unpartitioned' && reachable.partitionedForMs < RECENT_MS
+  return { localModePeers, allMembersReachable, limit, isRecent }
 }
 
 /** Decides a check within the share of this node. */
@@ -59,8 +63,12 @@ export function decideWithShare(
   cost: number,
   { localModePeers, limit }: LimitShare,
   nowMs: number,
+  terms?: Terms,
 ): Decision {
   if (localModePeers !== undefined) return state.decideInLocalMode(key, cost, localModePeers, nowMs)
+  if (terms !== undefined && limit.type !== 'closed') {
+    return decideOnTerms(state, key, cost, limit, terms, nowMs)
+  }
   return limit.type === 'closed' ? partitionClosedDecision() : state.decide(key, cost, nowMs, limit)
 }
 
@@ -75,12 +83,13 @@ export function adjustWithShare(
   { cost, ageMs }: Pick<CheckRequest, 'cost' | 'ageMs'>,
   share: LimitShare,
   nowMs: number,
+  terms?: Terms,
 ): Decision {
   const decision = state.adjust(action, key, cost, nowMs, ageMs)
   const isLost = decision.type === 'refused' && decision.reason === 'overloaded'
   // A check with cost 0 would give the key the limits of this adjustment.
   if (isLost || !state.isDeciding(key)) return decision
-  return decideWithShare(state, key, 0, share, nowMs)
+  return decideWithShare(state, key, 0, share, nowMs, terms)
 }
 
 /**
@@ -112,6 +121,8 @@ export function grantLease(
   return state.grantLease({ hi, lo }, request, nowMs)
 }
 
+/** A node learns within this time that the host of a dead member refuses connections. */
+const RECENT_MS = 1_000
 const FULL_LIMIT: PartitionLimit = { type: 'unpartitioned' }
 const FULL_SHARE: LimitShare = {
   localModePeers: undefined,

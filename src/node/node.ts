@@ -32,6 +32,7 @@ import { Limiter } from '../limiter/limiter.ts'
 import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { AnswerBuilder } from './answer-builder.ts'
+import { TermsSource } from './check-terms.ts'
 import type { DisciplinedClock } from './disciplined-clock.ts'
 import {
   fromForwardedDecision,
@@ -56,6 +57,7 @@ import { RemoteDecisionCache } from './remote-decision-cache.ts'
  * the effects. The server and the simulator run the same class.
  */
 export class Node {
+  readonly terms: TermsSource
   readonly #self: { readonly id: NodeId; readonly name: string }
   readonly #limiter: Limiter
   readonly #replica: Replica
@@ -83,6 +85,7 @@ export class Node {
         onCredit: (...credit) => this.#remoteDecisions.removeRefusal(...credit),
       },
     )
+    this.terms = new TermsSource(this.#limiter)
     const decide = (check: InFlightCheck, atMs: number) => this.#decideForwarded(check, atMs)
     const dependencies = { state: this.#limiter, decide, random, isCongested: options.isCongested }
     this.#replica = new Replica(self, dependencies, options, nowMs)
@@ -170,14 +173,16 @@ export class Node {
     action: Action,
     state: RuleState,
     key: KeyHash,
-    { cost, ageMs, needsOwner }: Pick<BackendCheck, 'cost' | 'ageMs' | 'needsOwner'>,
+    request: Omit<BackendCheck, 'rule' | 'key'>,
     nowMs: number,
     deadline?: Deadline,
     trace?: TraceContext,
   ): Answer | PendingAnswer {
     const { placement } = this.#replica.membership
     const owner = placement.owner(key.hi) ?? this.#self.id
-    const check = { action, state, key, cost, owner, ageMs, askedMs: nowMs, deadline, trace }
+    const { cost, ageMs, needsOwner } = request
+    const terms = action === 'check' ? this.terms.ofRequest(state, request) : undefined
+    const check = { action, state, key, cost, owner, ageMs, askedMs: nowMs, deadline, trace, terms }
     const mayDecideHere = owner === this.#self.id || this.#isDecidedByAll(check)
     if (mayDecideHere && this.#replica.canDecide(nowMs) && placement.members.length > 0) {
       return this.#decideHere(check, 'owner')
@@ -186,7 +191,7 @@ export class Node {
       this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
       return this.#forwardOrFallBack(check)
     }
-    const cached = this.#remoteDecisions.get(check, nowMs, needsOwner)
+    const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!terms?.maxWaitMs)
     if (cached === undefined) return this.#forwardOrFallBack(check)
     return this.#buildAnswer(check, cached.decision, cached.decidedBy, nowMs)
   }
@@ -201,13 +206,23 @@ export class Node {
   }
 
   #decideHere(check: CountedCheck, decidedBy: DecidedBy): Answer {
-    const { action, state, key, cost, owner, askedMs: nowMs } = check
+    const { state, key, owner, askedMs: nowMs } = check
     const share = limitShare(this.#replica, state, owner, nowMs)
-    const decision =
-      action === 'check'
-        ? decideWithShare(state, key, cost, share, nowMs)
-        : adjustWithShare(state, action, key, check, share, nowMs)
+    const decision = this.#decide(state, key, check, share, nowMs)
     return this.#buildAnswer(check, decision, decidedBy, nowMs, share)
+  }
+
+  #decide(
+    state: RuleState,
+    key: KeyHash,
+    check: CountedCheck | InFlightCheck,
+    share: LimitShare,
+    nowMs: number,
+  ): Decision {
+    const terms = this.terms.ofDecision(state, check.terms, share)
+    return check.action === 'check'
+      ? decideWithShare(state, key, check.cost, share, nowMs, terms)
+      : adjustWithShare(state, check.action, key, check, share, nowMs, terms)
   }
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
@@ -288,7 +303,7 @@ export class Node {
   }
 
   #forwardOrFallBack(check: CountedCheck): Answer | PendingAnswer {
-    const { action, state, key, cost, owner, ageMs, askedMs: nowMs, deadline, trace } = check
+    const { action, state, key, cost, owner, ageMs, askedMs: nowMs, deadline, trace, terms } = check
     const triedNodes =
       deadline === undefined ? NO_TRIED_NODES : this.#replica.latePeers(owner, nowMs)
     const route = this.#replica.route(key.hi, triedNodes, nowMs)
@@ -302,7 +317,7 @@ export class Node {
     const rule = state.rule.name
     const id = this.#replica.forward(
       route,
-      { rule, hashHi, hashLo, action, cost, ageMs, requestedLeaseTokens, trace, triedNodes },
+      { rule, hashHi, hashLo, action, cost, ageMs, requestedLeaseTokens, trace, terms, triedNodes },
       nowMs,
       deadline,
     )
@@ -326,7 +341,9 @@ export class Node {
     const isDemand = action === 'check' && cost > 0 && decision.type === 'allowed'
     if (isDemand && state.rule.partitionWeights === 'demand')
       this.#replica.weightTables.recordDemand()
-    return this.#answerBuilder.build(state, decision, decidedBy, owner, nowMs, share)
+    const answer = this.#answerBuilder.build(state, decision, decidedBy, owner, nowMs, share)
+    const adapt = this.terms.adaptationOf(state)
+    return adapt === undefined ? answer : Object.assign(answer, { adapt })
   }
 
   #decideForwarded(check: InFlightCheck, nowMs: number): ForwardedDecision {
@@ -338,11 +355,11 @@ export class Node {
     const key = { hi: check.hashHi, lo: check.hashLo }
     const owner = this.#replica.membership.placement.owner(key.hi) ?? this.#self.id
     const share = limitShare(this.#replica, state, owner, nowMs)
-    const decision =
-      action === 'check'
-        ? decideWithShare(state, key, cost, share, nowMs)
-        : adjustWithShare(state, action, key, check, share, nowMs)
-    const lease = grantLease(this.#replica, state, check, decision, owner, nowMs)
+    const decision = this.#decide(state, key, check, share, nowMs)
+    const isFull = this.terms.percentOf(state) === 100
+    const lease = isFull
+      ? grantLease(this.#replica, state, check, decision, owner, nowMs)
+      : undefined
     const forwarded = toForwardedDecision(id, decision, lease)
     if (check.forwardedBy === undefined) this.#ownDecisions.set(forwarded, { owner, share })
     return forwarded
@@ -363,8 +380,11 @@ export class Node {
     const { action, state, key, owner, askedMs } = pending
     const decision = fromForwardedDecision(forwarded, state.rule.limits)
     const decidedBy = this.#answerBuilder.decidedBy(decidedByNode, owner)
-    if (action === 'check') this.#remoteDecisions.addRefusal(pending, decision, askedMs, nowMs)
-    else this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
+    if (action !== 'check')
+      this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
+    // A refusal on special terms says nothing about other checks.
+    else if (!check.terms) this.#remoteDecisions.addRefusal(pending, decision, askedMs, nowMs)
+    else this.terms.onDecided(key, nowMs)
     // Ignores a lease that is not from the owner, or that was requested before the rules changed.
     const isValidLease = decidedByNode === owner && state === this.#limiter.rule(state.rule.name)
     if (forwarded.lease !== undefined && isValidLease) {

@@ -1,4 +1,4 @@
-import type { Action, TraceContext } from '../../cluster/message.ts'
+import type { Action, CheckTerms, TraceContext } from '../../cluster/message.ts'
 import type { Deadline } from '../../cluster/routing/forwarder.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { RemoteCheck } from './remote-decision-cache.ts'
@@ -12,6 +12,7 @@ export interface CountedCheck extends RemoteCheck {
   readonly deadline: Deadline | undefined
   /** Undefined if the check is not traced. */
   readonly trace: TraceContext | undefined
+  readonly terms: CheckTerms | undefined
 }
 
 /** The part of a client's timeout that is reserved for sending the answer, and its maximum. */

@@ -1,5 +1,6 @@
 import type { Algorithm, LimitPolicy, OnPartition, PartitionWeights } from '../limiter/policy.ts'
 import type {
+  AdaptDefinition,
   HeaderFamily,
   LimitSet,
   Mode,
@@ -103,6 +104,7 @@ function compileRule(
     ...(rule.limits_from_request && { limitsFromRequest: { algorithm: defaults.algorithm } }),
     drainOnDeny: rule.drain_on_deny ?? false,
     ...(block !== undefined && { blockMs: required(parseDuration(block)) }),
+    ...(rule.adapt !== undefined && { adapt: compileAdapt(rule.adapt) }),
     ...(match !== undefined && { match: compilePattern(match, hasLoosePaths) }),
     ...(key !== undefined && { key: compileKey(key, hasLoosePaths) }),
     onMissingKey:
@@ -111,6 +113,16 @@ function compileRule(
       rule.tier === undefined
         ? compile(required(rule.limits))
         : { template: compileTemplate(rule.tier), fallback: required(rule.tier_default) },
+  }
+}
+
+function compileAdapt({ down_to, when, mode }: NonNullable<RuleShape['adapt']>): AdaptDefinition {
+  const { latency_p95: latency, errors } = when
+  return {
+    downToPercent: Number.parseFloat(down_to),
+    latencyP95Ms: latency === undefined ? undefined : required(parseDuration(latency)),
+    errorsPercent: errors === undefined ? undefined : Number.parseFloat(errors),
+    isShadow: mode === 'shadow',
   }
 }
 

@@ -37,6 +37,15 @@ export interface TierChoice {
   readonly fallback: string
 }
 
+/** When the limits of a rule are lowered, and how far. */
+export interface AdaptDefinition {
+  readonly downToPercent: number
+  readonly latencyP95Ms?: number | undefined
+  readonly errorsPercent?: number | undefined
+  /** Whether nodes only show what they would do. */
+  readonly isShadow: boolean
+}
+
 export interface RuleDefinition {
   readonly name: string
   readonly description?: string
@@ -65,6 +74,8 @@ export interface RuleDefinition {
   readonly blockMs?: number
   /** The highest priority that checks of the rule can have. Absent: that of the request. */
   readonly priority?: RulePriority
+  /** Absent: the limits apply as they are written. */
+  readonly adapt?: AdaptDefinition
   /** Requests to which the rule applies. Absent: all that have a key. */
   readonly match?: RequestPattern
   /** Absent: the rule only applies to checks that name it. */

@@ -17,3 +17,9 @@ export function parsePriority(text: string | undefined): Priority {
   const word = text.trim().toLowerCase()
   return PRIORITIES.find((priority) => priority === word) ?? 'normal'
 }
+
+/** The priority in the header fields of a request. Undefined if they have none. */
+export function priorityIn(headers: Readonly<Record<string, unknown>>): Priority | undefined {
+  const text = headers[PRIORITY_HEADER]
+  return typeof text === 'string' ? parsePriority(text) : undefined
+}

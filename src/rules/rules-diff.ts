@@ -111,7 +111,18 @@ function describeRule(rule: RuleDefinition): Description {
     'decided by': rule.local ? 'local' : 'owner',
     'drain on deny': `${rule.drainOnDeny}`,
     block: rule.blockMs === undefined ? undefined : renderDuration(rule.blockMs),
+    adapt: rule.adapt && describeAdapt(rule.adapt),
   })
+}
+
+function describeAdapt(adapt: NonNullable<RuleDefinition['adapt']>): string {
+  const { downToPercent, latencyP95Ms, errorsPercent, isShadow } = adapt
+  return [
+    `down to ${downToPercent}%`,
+    ...(latencyP95Ms === undefined ? [] : [`p95 ${renderDuration(latencyP95Ms)}`]),
+    ...(errorsPercent === undefined ? [] : [`errors ${errorsPercent}%`]),
+    ...(isShadow ? ['in shadow mode'] : []),
+  ].join(', ')
 }
 
 function describeLimits({ limits }: TierDefinition): Description {

@@ -1,5 +1,5 @@
 import type { MemberState, Settings } from '../../cluster/message.ts'
-import type { Adjustment, Rejection } from '../limiter/check.ts'
+import type { Adaptation, Adjustment, Rejection } from '../limiter/check.ts'
 import type { OnPartition, PartitionWeights, Rule } from '../limiter/policy.ts'
 import type { CheckObserver } from '../rules/evaluation/check-observer.ts'
 import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
@@ -159,6 +159,8 @@ export interface NodeStatus extends Readiness {
   readonly overloaded?: number
   /** Members that have failed, until they return or an operator forgets them. */
   readonly missing?: readonly MissingMember[]
+  /** The rules with `adapt`; only the admin listener has them. */
+  readonly adaptiveLimits?: readonly (Adaptation & { readonly rule: string })[]
   /** What other nodes report about themselves; only the admin listener has it. */
   readonly nodeProblems?: readonly (DoctorResult & { readonly node: string })[]
   /**

@@ -197,7 +197,7 @@ export class RuleEvaluator {
     const ofRequest = source?.isFromRequest ? limits : undefined
     const matched =
       source && this.#book.named(name, source.key, noDescriptor, this.#nowMs(), ofRequest, source)
-    return matched && this.#prepare(matched, 0, undefined)
+    return matched && this.#prepare(matched, 0, {})
   }
 
   /** Describes the key like a check with cost 0, by the limits that it has now. */
@@ -231,11 +231,14 @@ export class RuleEvaluator {
     if (matched.length + missing.length === 0) {
       return this.#report(this.#uncountedAnswer('', 'no_rule'), facts, cost)
     }
+    // With several rules, a slot of one would be lost if another refuses.
+    const isOneRule = matched.length + missing.length === 1
+    const terms = isOneRule ? facts : { timeoutMs: facts.timeoutMs, priority: facts.priority }
     const checks = [
       ...missing.map(
         (one): PreparedCheck => ({ type: 'answered', answer: this.#missingKeyAnswer(one) }),
       ),
-      ...matched.map((one) => this.#prepare(one, cost, facts.timeoutMs)),
+      ...matched.map((one) => this.#prepare(one, cost, terms)),
     ]
     const result = this.#book.hasCanaries
       ? observeGroups(() => checkAllRules(this.#backend, checks, this.#nowMs))
@@ -262,21 +265,14 @@ export class RuleEvaluator {
   }
 
   /** Prepares a check that names its rule and key. */
-  #prepareNamed({
-    rule,
-    key,
-    cost,
-    descriptor = noDescriptor,
-    limits: requestLimits,
-    timeoutMs,
-    configured,
-  }: ConfiguredCheck): PreparedCheck | Rejection {
+  #prepareNamed(check: ConfiguredCheck): PreparedCheck | Rejection {
+    const { rule, key, cost, descriptor = noDescriptor, limits: requestLimits, configured } = check
     const limits = this.#book.readLimits(rule, requestLimits)
     if (isRejection(limits)) return limits
     const known = configured === undefined ? undefined : { configured }
     const matched = this.#book.named(rule, key, descriptor, this.#nowMs(), limits, known)
     if (matched === undefined) return this.unknownRuleRejection(rule)
-    const prepared = this.#prepare(matched, cost, timeoutMs)
+    const prepared = this.#prepare(matched, cost, check)
     if (prepared.type === 'counted') return prepared
     return validateAdjustment({ rule, key, cost: cost ?? matched.rule.cost }) ?? prepared
   }
@@ -284,14 +280,23 @@ export class RuleEvaluator {
   #prepare(
     matched: Matched,
     cost: number | undefined,
-    timeoutMs: number | undefined,
+    { timeoutMs, maxWaitMs, priority }: Pick<CheckRequest, 'timeoutMs' | 'maxWaitMs' | 'priority'>,
   ): PreparedCheck {
     const { counter, key, rule, limits, isBlocked } = matched
     if (counter === undefined) {
       const answer = isBlocked ? this.#blockedAnswer(matched) : this.#unlimitedAnswer(matched)
       return { type: 'answered', answer }
     }
-    const request = { rule: counter, key, cost: cost ?? rule.cost, limits, timeoutMs }
+    const request = {
+      rule: counter,
+      key,
+      cost: cost ?? rule.cost,
+      limits,
+      timeoutMs,
+      // Shadow mode delays no request.
+      maxWaitMs: rule.mode === 'shadow' ? undefined : maxWaitMs,
+      priority: rule.priority === 'low' ? rule.priority : priority,
+    }
     return { type: 'counted', matched, request }
   }
 
@@ -357,8 +362,9 @@ function smallestBurst({ limits, rule }: Matched): number {
 
 /** Does not copy a check that has a cost, because most checks come this way. */
 function withDefaultCost(check: RuleCheck, defaultCost: number): CheckRequest {
-  const { rule, key, cost, timeoutMs } = check
-  return cost === undefined ? { rule, key, cost: defaultCost, timeoutMs } : (check as CheckRequest)
+  const { rule, key, cost, timeoutMs, maxWaitMs, priority } = check
+  if (cost !== undefined) return check as CheckRequest
+  return { rule, key, cost: defaultCost, timeoutMs, maxWaitMs, priority }
 }
 
 function isRejection(limits: LimitSet | Rejection | undefined): limits is Rejection {

@@ -44,6 +44,7 @@ import { changeRulesOfNode } from './overridden-keys.ts'
 import { Reservations, type Reserved, type Settled, type Unsettled } from './reservations.ts'
 import { RuleEvaluator } from './rule-evaluator.ts'
 import type { RuntimeDependencies } from './runtime-dependencies.ts'
+import { withSlotRetries } from './slot-retries.ts'
 import { clusterStatus } from './status/cluster-status.ts'
 import { createGaugeSource } from './status/gauge-source.ts'
 import { inspectKeyOfRule } from './status/key-inspection.ts'
@@ -188,7 +189,7 @@ export class Runtime implements CountingNode {
       book,
       nodeName: this.name,
       nowMs: () => this.timeMs(),
-      backend: this.backend,
+      backend: withSlotRetries(this.backend),
       resets: this.#resets,
       validate: (request) => this.#node.validate(request),
       areRulesDiffering: () => this.#node.replica.peerMetadata.areRulesDiffering,

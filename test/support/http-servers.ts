@@ -1,4 +1,5 @@
 import { pino } from 'pino'
+import { AdaptiveLimits } from '../../src/adaptive-limits/adaptive-limits.ts'
 import { buildAdminServer } from '../../src/http/admin-server.ts'
 import { buildDataServer } from '../../src/http/data-server.ts'
 import { Draining } from '../../src/http/draining.ts'
@@ -60,7 +61,13 @@ export function buildServers({
   const limitedKeys = new LimitedKeys({ limits, queries, self, log, timeline, keysOf: () => 0 })
   metrics.comparisons.source = () => limitedKeys.nodeComparison.totals
   const rollouts = memoryRollouts(node, limits)
-  const overview = new ClusterOverview({ node, replica: node.replica, limits, queries, metrics })
+  const adaptiveLimits = new AdaptiveLimits({
+    ...{ membership: node.membership, queries, timeline, nowMs: limits.nowMs },
+    book: () => node.book,
+    apply: (adaptations) => node.terms.adapt(adaptations),
+  })
+  const { replica } = node
+  const overview = new ClusterOverview({ node, replica, limits, queries, metrics, adaptiveLimits })
   const changes = (count: number) => changeEvents(limits, rollouts.records, count)
   const draining = new Draining()
   const openings = new Openings()
@@ -77,6 +84,7 @@ export function buildServers({
     limits,
     rollouts,
     limitedKeys,
+    adaptiveLimits,
     overview,
     onInternalError: (error: unknown) => internalErrors.push(error),
   }

@@ -69,6 +69,10 @@ export class MemoryNode extends Runtime {
     this.membership = core.replica.membership
   }
 
+  get terms(): Node['terms'] {
+    return this.#core.terms
+  }
+
   get replica(): Replica {
     return this.#core.replica
   }

@@ -9,7 +9,7 @@ import type { TimeRange } from '../dom/time-range.ts'
 
 /** The maximum of the API. */
 const EVENTS = 500
-const BAD = ['failed', 'overload', 'refused', 'rules_refused', 'split']
+const BAD = ['adapted', 'failed', 'overload', 'refused', 'rules_refused', 'split']
 
 /** What has happened in the cluster, the latest first. */
 export class EventsView {

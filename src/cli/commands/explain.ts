@@ -84,6 +84,7 @@ function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
   return [
     terminal.bold(`rule ${rule.rule}   MATCH   ${subject}   ${owner}`),
     ...(details.length === 0 ? [] : [`  ${details.join(', ')}`]),
+    ...(rule.adapt?.text === undefined ? [] : [`  ${rule.adapt.text}`]),
     ...(rule.refusals === undefined ? [] : refusalLines(rule.refusals, rule.mode)),
     ...limits.map((limit) => `  ${limitText(limit)}`),
     ...(partition === undefined || partition.weight === 1 ? [] : [`  ${partitionText(partition)}`]),

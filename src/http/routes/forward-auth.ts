@@ -1,6 +1,7 @@
 import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { otherDecisionOf, traceparentOf } from '../../rules/matching/field-readers.ts'
+import { priorityIn } from '../../rules/priority.ts'
 import type { ClientAddressReader } from '../../server/auth/client-address.ts'
 import { problem } from '../../server/problem.ts'
 import { validatorOf } from '../client-validators.ts'
@@ -64,6 +65,7 @@ export const forwardAuthRoutes: FastifyPluginCallbackTypebox<ForwardAuthOptions>
               cost,
               traceparent: traceparentOf(request.headers),
               compare: otherDecisionOf(request.headers),
+              priority: priorityIn(request.headers),
             })
       const deniedStatus = status === undefined ? undefined : Number(status)
       return sendStatusResponse(reply, outcome, { headers, allowedStatus: 204, deniedStatus })

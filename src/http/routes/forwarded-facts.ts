@@ -8,6 +8,7 @@ import {
   traceparentOf,
 } from '../../rules/matching/field-readers.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
+import { priorityIn } from '../../rules/priority.ts'
 import { ProblemError, problem } from '../../server/problem.ts'
 
 /** Reads the requests that reverse proxies describe. */
@@ -112,6 +113,7 @@ function factsFromRequest(
     descriptor: () => undefined,
     traceparent: traceparentOf(request.headers),
     compare: otherDecisionOf(request.headers),
+    priority: priorityIn(request.headers),
   }
 }
 

@@ -1,5 +1,6 @@
 import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
 import { otherDecisionOf, traceparentOf } from '../../rules/matching/field-readers.ts'
+import { priorityIn } from '../../rules/priority.ts'
 import { validatorOf } from '../client-validators.ts'
 import type { InstrumentedChecks } from '../instrumented-checks.ts'
 import type { RateLimitHeaders } from '../rate-limit-headers.ts'
@@ -31,6 +32,7 @@ export const gateRoute: FastifyPluginCallbackTypebox<StatusRouteOptions> = (app,
         cost: parseCost(cost),
         traceparent: traceparentOf(request.headers),
         compare: otherDecisionOf(request.headers),
+        priority: priorityIn(request.headers),
       })
       return sendStatusResponse(reply, outcome, { headers, allowedStatus: 204 })
     },

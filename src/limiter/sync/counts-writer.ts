@@ -1,9 +1,14 @@
-import type { Counts, CountsBlock } from '../../../crdt/counts.ts'
-import type { Actor } from '../../../crdt/node-id.ts'
+import type { Counts, CountsBlock, KeyRef } from '../../../crdt/counts.ts'
+import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
 import type { Limit } from '../limit.ts'
-import { type ActorTable, ELSEWHERE } from '../store/actor-table.ts'
+import { type ActorTable, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
+import { NO_ROW } from '../store/key-table.ts'
+
+export type CountsAuthor =
+  | { readonly type: 'self' }
+  | { readonly type: 'all'; readonly except: NodeId }
 
 interface OpenBlock extends CountsBlock {
   readonly entries: number[]
@@ -57,6 +62,33 @@ export class CountsWriter {
     entries.push(store.table.hi(row), store.table.lo(row), this.#actorIndex(row, store))
     for (const count of counts) entries.push(count)
     this.#numbersWritten += size
+  }
+
+  /** Adds the rows of a key that this node writes. */
+  addOwnRows(store: KeyStore, key: number, sinceMs: number): void {
+    // Credits may belong to any slice. Without them, the admissions may exceed the valid maximum.
+    const { table } = store
+    const credit = this.#actors.creditNumber
+    const creditRow = credit === undefined ? NO_ROW : table.findActorRow(key, credit)
+    if (creditRow !== NO_ROW) this.addRow(store, creditRow, 0)
+    for (let row = key; row !== NO_ROW; row = table.next(row)) {
+      if (OWN_ACTORS.includes(table.actor(row))) this.addRow(store, row, sinceMs)
+    }
+  }
+
+  /** Adds the counts of a key in the current and the previous slice. */
+  addRecentRows(store: KeyStore, { hashHi, hashLo }: KeyRef, by: CountsAuthor): void {
+    let sliceMs = 0
+    for (const limit of store.limits) sliceMs = Math.max(sliceMs, limit.sliceMs)
+    const key = store.table.find(hashHi, hashLo)
+    if (by.type === 'self') {
+      this.addOwnRows(store, key, this.#nowMs - sliceMs)
+      return
+    }
+    for (const row of creditRowsFirst(store, key)) {
+      const { node } = this.#actors.get(store.table.actor(row))
+      if (node !== by.except) this.addRow(store, row, this.#nowMs - sliceMs)
+    }
   }
 
   finish(): Counts[] {
@@ -137,4 +169,11 @@ export class CountsWriter {
     this.#actorNumbers = []
     this.#numbersWritten = 0
   }
+}
+
+/** The rows of a key, credits first: without them, the admissions may exceed the valid maximum. */
+export function creditRowsFirst(store: KeyStore, key: number): readonly number[] {
+  if (key === NO_ROW) return []
+  const { debits, credits } = store.rows(key)
+  return credits.length === 0 ? debits : [...credits, ...debits]
 }

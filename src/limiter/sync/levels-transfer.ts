@@ -60,7 +60,7 @@ export class LevelsWriter {
     const { entries } = this.#blockFor(store, size)
     entries.push(store.table.hi(key), store.table.lo(key))
     for (let limit = 0; limit < store.limits.length; limit++) {
-      const level = store.level(key, limit, this.#nowMs)
+      const level = Math.ceil(store.level(key, limit, this.#nowMs))
       const folded = countedUnits(store, key, limit, this.#nowMs)
       const ageMs = windowAgeMs(store, key, limit, this.#nowMs)
       entries.push(Math.min(level, LEVEL_MAX), Math.min(folded, LEVEL_MAX), ageMs)

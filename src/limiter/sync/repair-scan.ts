@@ -3,8 +3,8 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { digestBucketOf } from '../../../crdt/slice-digest.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { HEAD, NO_ROW } from '../store/key-table.ts'
-import type { CountsWriter } from './counts-writer.ts'
+import { HEAD } from '../store/key-table.ts'
+import { type CountsWriter, creditRowsFirst } from './counts-writer.ts'
 
 /** Where a scan continues: an index into the rules, and a row. */
 export interface ScanCursor {
@@ -59,13 +59,6 @@ export function nextRepairBatch(
     }
   }
   return { counts: writer.finish(), next: undefined }
-}
-
-/** The rows of a key, credits first: without them, the admissions may exceed the valid maximum. */
-export function creditRowsFirst(store: KeyStore, key: number): readonly number[] {
-  if (key === NO_ROW) return []
-  const { debits, credits } = store.rows(key)
-  return credits.length === 0 ? debits : [...credits, ...debits]
 }
 
 /** Whether the peer requested the digest bucket that contains this key. */

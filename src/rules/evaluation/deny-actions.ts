@@ -86,8 +86,10 @@ export class DenyActions implements LimiterBackend {
     return this.#backend.check({ rule: block, key, cost: 0 })
   }
 
-  #askOwner({ rule, key, cost, limits, timeoutMs }: CheckRequest): CheckResult | Promise<Answer> {
-    return this.#backend.check({ rule, key, cost, limits, timeoutMs, needsOwner: true })
+  #askOwner(request: CheckRequest): CheckResult | Promise<Answer> {
+    const { rule, key, cost, limits, timeoutMs, maxWaitMs, priority } = request
+    const check = { rule, key, cost, limits, timeoutMs, maxWaitMs, priority, needsOwner: true }
+    return this.#backend.check(check)
   }
 
   /**
@@ -166,7 +168,9 @@ export class DenyActions implements LimiterBackend {
    * If tokens have returned in the meantime, gives them back and returns `former`.
    */
   #refuseAgain(request: CheckRequest, former: Answer): CheckResult | Promise<Answer> {
-    return mapResult(this.#backend.check(request), (result) => {
+    // No `undo` frees a slot.
+    const again = request.maxWaitMs === undefined ? request : { ...request, maxWaitMs: undefined }
+    return mapResult(this.#backend.check(again), (result) => {
       if (result.type === 'rejected' || !result.allowed) return result
       void this.#backend.adjust('undo', { ...request, ageMs: 0 })
       return former

@@ -1,4 +1,5 @@
 import type { LimitsInput } from '../limits-input.ts'
+import type { Priority } from '../priority.ts'
 import { canonicalMethod } from './http-method.ts'
 
 /**
@@ -28,6 +29,10 @@ export interface RequestFacts {
   readonly limits?: LimitsInput | undefined
   /** See `CheckRequest.timeoutMs`. */
   readonly timeoutMs?: number | undefined
+  /** See `CheckRequest.maxWaitMs`. It has no effect if several rules match. */
+  readonly maxWaitMs?: number | undefined
+  /** See `CheckRequest.priority`. */
+  readonly priority?: Priority | undefined
   /** See `RuleCheck.traceparent`. */
   readonly traceparent?: string | undefined
   /** See `RuleCheck.compare`. */

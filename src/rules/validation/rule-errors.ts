@@ -67,9 +67,14 @@ function locateTiers(tiers: unknown): LocatedMapping[] {
 }
 
 function validateRule([path, rule]: LocatedMapping): UnlocatedError[] {
+  const when = isMapping(rule.adapt) ? rule.adapt.when : undefined
   const errors = [
     ...validateTemplates(path, rule),
     ...validateDuration([...path, 'block'], rule.block),
+    ...validateDuration(
+      [...path, 'adapt', 'when', 'latency_p95'],
+      isMapping(when) && when.latency_p95,
+    ),
     ...validateNetworks([...path, 'match', 'ip'], isMapping(rule.match) ? rule.match.ip : []),
   ]
   if (rule.key === undefined) {

@@ -7,6 +7,7 @@ import {
 } from '../../../cluster/resource-limits.ts'
 import { HEADER_FAMILIES, MODES, RULE_PRIORITIES } from '../definition.ts'
 import { DURATION_PATTERN } from '../values/duration.ts'
+import { AdaptSchema } from './adapt-schema.ts'
 import { limitSchema, RateTextSchema, RateValueSchema } from './limit-schema.ts'
 
 /**
@@ -242,6 +243,7 @@ function ruleSchema<L extends TSchema>(limits: L) {
           default: 1,
         }),
       ),
+      adapt: Type.Optional(AdaptSchema),
       mode: Type.Optional(ModeSchema),
       headers: Type.Optional(HeadersSchema),
       priority: Type.Optional(PrioritySchema),

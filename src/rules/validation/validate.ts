@@ -58,6 +58,7 @@ function validateLocalRules({ rules, tiers, overrides }: RulesDefinition): Unloc
     const { leases, drainOnDeny, blockMs, limitsFromRequest } = rule
     const fields = {
       leases,
+      adapt: rule.adapt !== undefined,
       drain_on_deny: drainOnDeny,
       block: blockMs !== undefined,
       limits_from_request: limitsFromRequest !== undefined,

@@ -40,7 +40,7 @@ interface Waiting {
 }
 
 /**
- * Collects what all nodes know, for operators. Nothing that decides checks depends on it: a node may
+ * Collects what all nodes know, for operators and adaptive limits. No check waits for it: a node may
  * answer late or not at all.
  */
 export class ClusterQueries {

@@ -20,6 +20,7 @@ export interface ClusterHealthDependencies {
   }
   readonly limits: Pick<ManagedLimits, 'problems' | 'size'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly adaptiveLimits: { list(): NonNullable<NodeStatus['adaptiveLimits']> }
 }
 
 /** What a node says about itself to others. */
@@ -61,6 +62,7 @@ export class ClusterHealth {
       nodeProblems: others.flatMap(({ name, problems }) => {
         return problems.map((problem) => ({ node: name, ...problem }))
       }),
+      adaptiveLimits: this.#dependencies.adaptiveLimits.list(),
       // The node also counts entries that are no limits, such as rollouts.
       managedLimits: { count: limits.size, complete, withoutEffect },
     }

@@ -48,6 +48,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['reload', checkReload],
   ['rules', checkRules],
   ['limits', checkManagedLimits],
+  ['adapt', checkAdaptiveLimits],
   ['members', checkMembers],
   ['heard', checkHeartbeats],
   ['views', checkRingViews],
@@ -121,6 +122,13 @@ function checkManagedLimits({ managedLimits }: NodeStatus): ReturnType<DoctorChe
   const fix =
     'wait until it has received them; if it does not, check its links in "weir cluster status"'
   return warn(detail, fix)
+}
+
+function checkAdaptiveLimits({ adaptiveLimits = [] }: NodeStatus): ReturnType<DoctorCheck> {
+  const texts = adaptiveLimits.flatMap(({ rule, text }) => (text ? [`${rule}: ${text}`] : []))
+  if (texts.length === 0) return pass('no adaptive limit is lowered')
+  const fix = 'look at the service behind the rule; "weir adapt" can freeze, end or resume this'
+  return warn(texts.join('; '), fix)
 }
 
 function checkMembers(status: NodeStatus): ReturnType<DoctorCheck> {

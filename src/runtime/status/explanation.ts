@@ -41,6 +41,8 @@ export interface RuleExplanation {
   readonly change?: Change
   /** Present while the limits of the rule or tier change for some keys first. */
   readonly rollout?: RolloutOfKey
+  /** Only for a rule with `adapt`. */
+  readonly adapt?: RuleAnswer['adapt']
   /** Node names in preference order, the owner first. Empty if nothing is counted. */
   readonly owners: readonly string[]
   /** Absent if nothing is counted. */
@@ -112,6 +114,7 @@ function ruleExplanation(
     ...(matched?.override !== undefined && { override: overrideExplanation(matched.override) }),
     ...(change !== undefined && { change }),
     ...(matched?.group !== undefined && { rollout: rolloutOfKey(matched.group) }),
+    ...(answer.adapt !== undefined && { adapt: answer.adapt }),
     owners: counted?.owners ?? [],
     ...(counted?.partition !== undefined && { partition: counted.partition }),
     limits: counted === undefined ? [] : limitExplanations(counted, node.cluster().members, answer),
@@ -149,6 +152,7 @@ function limitExplanations(
  * `remaining` comes from the decider and is exact. But it does not show debts, and in a split it
  * belongs to a share of the limit. Then `level`, this node's own value, is used.
  */
-function tokensInUse({ limit, remaining, weight }: RuleAnswer, level: number): number {
-  return remaining > 0 && weight === 1 ? limit - remaining : level
+function tokensInUse({ limit, remaining, weight, adapt }: RuleAnswer, level: number): number {
+  const burst = Math.max(1, Math.floor((limit * (adapt?.percent ?? 100)) / 100))
+  return remaining > 0 && weight === 1 ? Math.max(0, burst - remaining) : level
 }

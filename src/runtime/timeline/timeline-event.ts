@@ -26,6 +26,8 @@ const TEXTS = {
   split_ended: () => 'all nodes that may be alive can be reached',
   overload: (name) => `${name} is overloaded`,
   overload_ended: (name) => `${name} is no longer overloaded`,
+  adapted: (name, state) => `${name} adapts: ${state}`,
+  adapted_ended: (name) => `${name} has its full limit again`,
   refused: (name) => `${name} is refused again and again`,
   refused_ended: (name) => `${name} is no longer refused`,
 } as const satisfies Readonly<Record<string, Describe>>
@@ -37,6 +39,7 @@ export const EVENT_TYPES = Object.keys(TEXTS) as readonly EventType[]
 export const LASTING = {
   split: { atLeastMs: 3_000, pauseMs: 5_000 },
   overload: { atLeastMs: 5_000, pauseMs: 60_000 },
+  adapted: { atLeastMs: 0, pauseMs: 30_000 },
   refused: { atLeastMs: 120_000, pauseMs: 300_000 },
 } as const
 export type LastingType = keyof typeof LASTING

@@ -103,14 +103,17 @@ export class Timeline {
     else if (state === 'left') this.add({ type: hasFailed ? 'forgotten' : 'left', id, name }, nowMs)
   }
 
-  /** Call it as long as something lasts, more often than its pause. */
-  observe(type: LastingType, name: string, nowMs: number): void {
+  /** Call it as long as something lasts, more often than its pause. The event has the first `detail`. */
+  observe(type: LastingType, name: string, nowMs: number, detail?: string): void {
     const subject = subjectOf({ type, name })
     const lasting = this.#lasting.get(subject) ?? { type, name, sinceMs: nowMs, lastMs: nowMs }
     lasting.lastMs = nowMs
     if (type !== 'refused' || this.#lasting.size < REFUSED_MAX) this.#lasting.set(subject, lasting)
     const { sinceMs } = lasting
-    if (nowMs - sinceMs >= LASTING[type].atLeastMs) this.add({ type, name }, sinceMs)
+    const isNew = this.#states.get(subject)?.type !== type
+    if (isNew && nowMs - sinceMs >= LASTING[type].atLeastMs) {
+      this.add({ type, name, ...(detail !== undefined && { detail }) }, sinceMs)
+    }
   }
 
   /** When something began that still lasts, also in an earlier run. */

@@ -41,6 +41,7 @@ const OTHER: Record<keyof typeof AnswerBody.properties, unknown> = {
   owner: 'n2',
   node: 'n3',
   delayMs: 5,
+  adapt: { percent: 70, text: 'why' },
   explain: { rules: [], unmatched: [] },
 }
 

@@ -42,8 +42,18 @@ interface AnswerFrame {
 
 function frameOf(answer: RuleAnswer): AnswerFrame {
   const { allowed, rule, limit, reason, decidedBy, consistency } = answer
-  const { overshootBound, weight, owner, node, delayMs } = answer
-  const end = { reason, decidedBy, consistency, overshootBound, weight, owner, node, delayMs }
+  const { overshootBound, weight, owner, node, delayMs, adapt } = answer
+  const end = {
+    reason,
+    decidedBy,
+    consistency,
+    overshootBound,
+    weight,
+    owner,
+    node,
+    delayMs,
+    adapt,
+  }
   return {
     answer,
     start: `{"allowed":${allowed},"rule":${JSON.stringify(rule)},"limit":${limit},"remaining":`,
@@ -63,7 +73,8 @@ function hasFrame(one: RuleAnswer, other: RuleAnswer): boolean {
     one.overshootBound === other.overshootBound &&
     one.weight === other.weight &&
     one.node === other.node &&
-    one.delayMs === other.delayMs
+    one.delayMs === other.delayMs &&
+    one.adapt === other.adapt
   )
 }
 

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import type { OtherDecision, RuleCheck } from '../../../rules/evaluation/rule-answer.ts'
+import type { RuleCheck } from '../../../rules/evaluation/rule-answer.ts'
 import {
   cookieReader,
   headerReader,
@@ -7,6 +7,7 @@ import {
   traceparentOf,
 } from '../../../rules/matching/field-readers.ts'
 import type { RequestFacts } from '../../../rules/matching/request-facts.ts'
+import { type Priority, priorityIn } from '../../../rules/priority.ts'
 import type { CheckInput } from '../../instrumented-checks.ts'
 import { type CheckBody, type KeysBody, type RequestBody, TIMEOUT_HEADER } from './check-schema.ts'
 
@@ -16,6 +17,7 @@ import { type CheckBody, type KeysBody, type RequestBody, TIMEOUT_HEADER } from 
 export interface CheckContext {
   readonly timeoutMs?: number | undefined
   readonly traceparent?: string | undefined
+  readonly priority?: Priority | undefined
 }
 
 /** Reads header fields that `CheckHeaders` has validated. */
@@ -24,6 +26,7 @@ export function checkContext(headers: IncomingHttpHeaders): CheckContext {
   return {
     timeoutMs: timeout === undefined ? undefined : Number(timeout),
     traceparent: traceparentOf(headers),
+    priority: priorityIn(headers),
   }
 }
 
@@ -36,27 +39,47 @@ export function toCheckInput(body: CheckBody | RequestBody, context?: CheckConte
 
 /** A check that names its rule. */
 export function toRuleCheck(
-  body: CheckBody & { readonly compare?: OtherDecision },
-  { timeoutMs, traceparent }: CheckContext = {},
+  body: CheckBody & Pick<RuleCheck, 'compare' | 'maxWaitMs'>,
+  { timeoutMs, traceparent, priority }: CheckContext = {},
 ): RuleCheck {
-  const { rule, key, cost, descriptors, limits, compare } = body
-  if ((descriptors ?? timeoutMs ?? traceparent) === undefined) return body
+  const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = body
+  if ((descriptors ?? timeoutMs ?? traceparent ?? priority) === undefined) return body
   const descriptor = descriptors && ownPropertyReader(descriptors)
-  return { rule, key, cost, descriptor, limits, timeoutMs, traceparent, compare }
+  return {
+    rule,
+    key,
+    cost,
+    descriptor,
+    limits,
+    timeoutMs,
+    traceparent,
+    compare,
+    maxWaitMs,
+    priority,
+  }
 }
 
 /** One check for each key. */
 export function toRuleChecks(
   { rule, keys, cost, descriptors, limits }: KeysBody,
-  { timeoutMs, traceparent }: CheckContext = {},
+  { timeoutMs, traceparent, priority }: CheckContext = {},
 ): RuleCheck[] {
   const descriptor = descriptors && ownPropertyReader(descriptors)
-  return keys.map((key) => ({ rule, key, cost, descriptor, limits, timeoutMs, traceparent }))
+  return keys.map((key) => ({
+    rule,
+    key,
+    cost,
+    descriptor,
+    limits,
+    timeoutMs,
+    traceparent,
+    priority,
+  }))
 }
 
 function factsFromBody(
   body: RequestBody,
-  { timeoutMs, traceparent }: CheckContext = {},
+  { timeoutMs, traceparent, priority }: CheckContext = {},
 ): RequestFacts {
   const { descriptors, method, path, host, ip, headers = {}, domain, limits, compare } = body
   const header = headerReader(lowerCaseNames(headers))
@@ -69,6 +92,8 @@ function factsFromBody(
     descriptorKeys: domain === undefined ? undefined : Object.keys(descriptors),
     limits,
     timeoutMs,
+    maxWaitMs: body.maxWaitMs,
+    priority,
     traceparent,
     compare,
     header,

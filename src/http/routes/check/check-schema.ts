@@ -1,8 +1,10 @@
 import { type Static, Type } from 'typebox'
 import {
+  type Adaptation,
   type Consistency,
   type DecidedBy,
   KEY_BYTES_MAX,
+  MAX_WAIT_MS,
   type RejectionCode,
 } from '../../../limiter/check.ts'
 import type { OnPartition, PartitionWeights } from '../../../limiter/policy.ts'
@@ -38,6 +40,11 @@ const Cost = Type.Integer({
   description:
     "tokens to take, a whole number from 0 (take none, only check) to the rule's smallest burst",
 })
+const MaxWait = Type.Integer({
+  minimum: 0,
+  maximum: MAX_WAIT_MS,
+  description: `how long the work may wait for its slot, a whole number of milliseconds from 0 to ${MAX_WAIT_MS}`,
+})
 const Explain = Type.Boolean({ description: 'whether the answer explains the decision' })
 const Descriptors = StringMap('names and values for the rules')
 const Compare = Type.Unsafe<OtherDecision>({
@@ -67,6 +74,7 @@ export type CheckBody = Static<typeof CheckBody>
 const ExplainableCheckBody = Type.Object(
   {
     ...CheckBody.properties,
+    maxWaitMs: Type.Optional(MaxWait),
     explain: Type.Optional(Explain),
     compare: Type.Optional(Compare),
   },
@@ -90,6 +98,7 @@ const RequestBody = Type.Object(
     ),
     cost: Type.Optional(Cost),
     limits: Type.Optional(Limits),
+    maxWaitMs: Type.Optional(MaxWait),
     explain: Type.Optional(Explain),
     compare: Type.Optional(Compare),
   },
@@ -227,6 +236,10 @@ const Reason = oneOf<AnswerReason>(
   'blocked',
 )
 
+const AdaptBody = Type.Unsafe<Adaptation | undefined>(
+  Type.Object({ percent: Type.Integer(), text: Type.Optional(Type.String()) }),
+)
+
 const ExplanationBody = Type.Object({
   rules: Type.Array(
     Type.Object({
@@ -256,6 +269,7 @@ const ExplanationBody = Type.Object({
         Type.Object({ author: Type.String(), reason: Type.String(), changed: Type.String() }),
       ),
       rollout: Type.Optional(Type.Object({ id: Type.String(), canary: Type.Boolean() })),
+      adapt: Type.Optional(AdaptBody),
       owners: Type.Array(Type.String()),
       partition: Type.Optional(
         Type.Object({
@@ -300,6 +314,7 @@ export const AnswerBody = Type.Object({
   owner: Type.String(),
   node: Type.String(),
   delayMs: Type.Optional(Type.Unsafe<number | undefined>({ type: 'integer' })),
+  adapt: Type.Optional(AdaptBody),
   explain: Type.Optional(ExplanationBody),
 })
 
@@ -312,6 +327,7 @@ export const RejectionBody = Type.Object({
       'overloaded',
       'invalid_cost',
       'invalid_key',
+      'invalid_wait',
       'limits_not_accepted',
       'invalid_limits',
       'too_many_limits',

@@ -158,6 +158,7 @@ function toFieldError({ index, rejection }: IndexedRejection): FieldError {
     case 'rule_not_loaded':
     case 'overloaded':
       return { in: 'body', pointer: '/rule', detail }
+    case 'invalid_wait':
     case 'invalid_cost':
       // The limits of this key may differ from the limits of the rule.
       return { in: 'body', pointer: '/cost', detail: `${detail} (for ${key})` }

@@ -1,0 +1,67 @@
+import { decide, type PartitionLimit } from '../admission.ts'
+import type { Decision } from '../decision.ts'
+import type { KeyHash } from '../key-hash.ts'
+import type { Limit } from '../limit.ts'
+import { SELF } from '../store/actor-table.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, NO_ROW } from '../store/key-table.ts'
+import { decideFromNowOn } from '../store/limit-change.ts'
+import type { RuleState } from '../tables/rule-state.ts'
+import { loweredStore } from './lowered-limits.ts'
+import { fillUntil, lastSlotMs, reserveSlot, tooLate, UNSURE_RETRY_MS } from './slots.ts'
+
+/** What decides a check besides its cost and its limits. Most checks have none of it. */
+export interface Terms {
+  /** How much of the limits applies, from 1 to 100. */
+  readonly percent: number
+  /** Whether the check is refused first while the limits are lowered. */
+  readonly isLowPriority: boolean
+  /** Undefined: the check does not wait for a slot. */
+  readonly maxWaitMs: number | undefined
+  /** The table of `SLOTS_RULE`. Without it, no slot is reserved. */
+  readonly slots: KeyStore | undefined
+  /** Whether members have just vanished. Others may know later slots, so none is reserved yet. */
+  readonly isUnsure?: boolean | undefined
+}
+
+/** Like `decide`, with lowered limits and reserved slots. */
+export function decideOnTerms(
+  state: RuleState,
+  key: KeyHash,
+  cost: number,
+  partitionLimit: PartitionLimit,
+  { percent, isLowPriority, maxWaitMs, slots: allSlots, isUnsure }: Terms,
+  nowMs: number,
+): Decision {
+  const full = state.claim(key, nowMs)
+  const slots = isOneTokenBucket(state) ? allSlots : undefined
+  const lastMs = slots === undefined ? 0 : lastSlotMs(slots, key, nowMs)
+  const row =
+    lastMs > nowMs ? full.ensureKey(key.hi, key.lo, SELF, nowMs) : full.table.find(key.hi, key.lo)
+  const store = loweredStore(full, percent, isLowPriority)
+  if (row !== NO_ROW) {
+    const isNewDecider = !full.table.hasFlag(row, ACTING)
+    // By lowered limits, what the full ones have admitted would look like a debt.
+    decideFromNowOn(full, row, nowMs)
+    if (partitionLimit.type === 'unpartitioned') full.clearPartitionMultiplier(row, nowMs)
+    const hasSlots = lastMs > nowMs || (lastMs > 0 && isNewDecider)
+    if (hasSlots) fillUntil(loweredStore(full, percent, false), row, lastMs, nowMs)
+  }
+  if (maxWaitMs === undefined || cost === 0) return decide(store, key, cost, partitionLimit, nowMs)
+  const turn = state.isShaping ? decide(store, key, 0, partitionLimit, nowMs) : undefined
+  if (turn?.type === 'allowed' && turn.delayMs > maxWaitMs) return tooLate(turn, maxWaitMs)
+  const decision = decide(store, key, cost, partitionLimit, nowMs)
+  if (decision.type === 'allowed' || decision.reason === 'overloaded') return decision
+  const mayWait = decision.retryAfterMs <= maxWaitMs && !(isLowPriority && percent < 100)
+  if (slots === undefined || !mayWait) return decision
+  if (isUnsure) return { ...decision, reason: 'partition_share', retryAfterMs: UNSURE_RETRY_MS }
+  return reserveSlot(store, slots, key, cost, decision, nowMs)
+}
+
+/**
+ * Only then a slot is exact. A second limit would count the check before its time, and windows count
+ * no future use.
+ */
+function isOneTokenBucket({ rule, store, isShaping }: RuleState): boolean {
+  return rule.limits.length === 1 && (store.limits[0] as Limit).drainPerMs > 0 && !isShaping
+}

@@ -1,0 +1,53 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Answer, BackendCheck } from '../limiter/check.ts'
+import { UNSURE_RETRY_MS } from '../limiter/terms/slots.ts'
+import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
+
+const RETRIES_MAX = 10
+
+/**
+ * Asks again for a slot that a fallback has refused because the owner has just vanished. The check may
+ * wait anyway, and in a moment the next owner knows which slots are taken.
+ */
+export function withSlotRetries(backend: LimiterBackend): LimiterBackend {
+  return {
+    adjust: (action, request) => backend.adjust(action, request),
+    check(request) {
+      if (!request.maxWaitMs) return backend.check(request)
+      const startMs = performance.now()
+      const result = backend.check(request)
+      const isFinal =
+        !(result instanceof Promise) && (result.type !== 'answer' || !isUnsure(result))
+      return isFinal
+        ? result
+        : askAgain(backend, request, result as Answer | Promise<Answer>, startMs)
+    },
+  }
+}
+
+async function askAgain(
+  backend: LimiterBackend,
+  request: BackendCheck,
+  first: Answer | Promise<Answer>,
+  startMs: number,
+): Promise<Answer> {
+  const { maxWaitMs = 0, timeoutMs } = request
+  const leftOf = (ms: number) => Math.floor(startMs + ms - performance.now())
+  let answer = await first
+  for (let retries = 0; retries < RETRIES_MAX && isUnsure(answer); retries++) {
+    if (leftOf(Math.min(maxWaitMs, timeoutMs ?? maxWaitMs)) < 2 * UNSURE_RETRY_MS) break
+    await delay(UNSURE_RETRY_MS)
+    const again = await backend.check({
+      ...request,
+      maxWaitMs: Math.max(0, leftOf(maxWaitMs)),
+      timeoutMs: timeoutMs && Math.max(1, leftOf(timeoutMs)),
+    })
+    if (again.type === 'rejected') break
+    answer = again
+  }
+  return answer
+}
+
+function isUnsure({ reason, retryAfterMs }: Answer): boolean {
+  return reason === 'partition_share' && retryAfterMs === UNSURE_RETRY_MS
+}

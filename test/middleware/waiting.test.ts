@@ -1,0 +1,102 @@
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import Fastify from 'fastify'
+import { expect, onTestFinished, test } from 'vitest'
+import { createClient } from '../../src/client/index.ts'
+import { createNode, type WeirNode } from '../../src/index.ts'
+import { rateLimit } from '../../src/middleware/express.ts'
+import { rateLimit as plugin } from '../../src/middleware/fastify.ts'
+import { within } from '../support/real-node.ts'
+
+const RULES = [
+  { name: 'bucket', limits: [{ rate: '10/s', burst: 1 }] },
+  { name: 'window', limits: [{ rate: '1/200ms', algorithm: 'sliding-window' }] },
+  { name: 'hourly', limits: [{ rate: '1/h' }] },
+  { name: 'shop', limits: [{ rate: '30/h' }], adapt: { down_to: '50%', when: { errors: '5%' } } },
+]
+
+async function startNode(): Promise<WeirNode> {
+  const node = await createNode({ rules: { version: 1, rules: RULES } })
+  onTestFinished(() => node.close())
+  return node
+}
+
+async function startClient(node: WeirNode) {
+  const url = await node.listen('127.0.0.1:0')
+  const client = createClient({ url, onFailure: 'closed', deadlineMs: 5_000 })
+  onTestFinished(() => client.close())
+  return client
+}
+
+/** Returns a function that sends a request. The app answers with `status`. */
+async function serve(framework: string, options: object, status = 200) {
+  const limit = { key: () => 'ann', ...options } as never
+  if (framework === 'fastify') {
+    const app = Fastify()
+    await app.register(plugin, limit)
+    app.get('/', (_request, reply) => reply.code(status).send())
+    onTestFinished(() => app.close())
+    const url = await app.listen({ host: '127.0.0.1', port: 0 })
+    return async () => (await fetch(url)).status
+  }
+  const middleware = rateLimit(limit)
+  const server = createServer((request, response) => {
+    middleware(request, response, () => response.writeHead(status).end())
+  })
+  onTestFinished(() => server.close().closeAllConnections())
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const { port } = server.address() as AddressInfo
+  return async () => (await fetch(`http://127.0.0.1:${port}`)).status
+}
+
+function times<Result>(count: number, run: () => Promise<Result>): Promise<Result[]> {
+  return Promise.all(Array.from({ length: count }, run))
+}
+
+test.for([
+  ['bucket', 200],
+  ['window', 400],
+] as const)('client.slot resolves when the work may start: %s', async ([rule, lastMs]) => {
+  const client = await startClient(await startNode())
+  const startMs = performance.now()
+  const answers = await times(3, () => client.slot({ rule, key: 'ann', maxWaitMs: 20_000 }))
+  expect(answers.map(({ allowed }) => allowed)).toEqual([true, true, true])
+  expect(performance.now() - startMs).toBeGreaterThan(lastMs - 5)
+})
+
+test('client.slot is denied at once if its turn is too late, and can be aborted', async () => {
+  const client = await startClient(await startNode())
+  const hourly = { rule: 'hourly', key: 'ann', maxWaitMs: 60_000 }
+  expect((await client.slot(hourly)).allowed).toBe(true)
+  expect((await client.slot(hourly)).allowed).toBe(false)
+  const check = { rule: 'bucket', key: 'ann', maxWaitMs: 60_000 }
+  await client.checkAll(Array.from({ length: 500 }, () => check))
+  const signal = AbortSignal.timeout(200)
+  await expect(client.slot(check, { signal })).rejects.toMatchObject({ name: 'TimeoutError' })
+})
+
+test.for(['fastify', 'express'])('%s delays requests, up to maxWaiting', async (framework) => {
+  const node = await startNode()
+  const request = await serve(framework, { node, rule: 'bucket', maxWaitMs: 20_000, maxWaiting: 2 })
+  const ahead = { rule: 'bucket', key: 'ann', maxWaitMs: 20_000 }
+  const startMs = performance.now()
+  for (let check = 0; check < 15; check++) await node.check(ahead)
+  expect((await times(4, request)).sort()).toEqual([200, 200, 429, 429])
+  expect(performance.now() - startMs).toBeGreaterThan(1_590)
+})
+
+test.for([
+  ['fastify', 'client'],
+  ['express', 'node'],
+] as const)('%s reports errors to a %s, without denied requests', async ([framework, source]) => {
+  const node = await startNode()
+  const limiter = source === 'node' ? { node } : { client: await startClient(node) }
+  const request = await serve(framework, { ...limiter, rule: 'shop' }, 500)
+  await times(60, request)
+  const metrics = async () => (await node.admin.inject('/metrics')).body
+  await within(10_000, async () =>
+    /adaptive_ratio\{rule="shop",mode="applied"\} 0\./.test(await metrics()),
+  )
+  const answer = await node.check({ rule: 'shop', key: 'bob' })
+  expect(answer).toMatchObject({ adapt: { text: expect.stringContaining('errors are 100 %') } })
+})

@@ -1,0 +1,106 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import type { NodeId } from '../../crdt/node-id.ts'
+import { UNPARTITIONED } from '../../src/limiter/admission.ts'
+import type { Algorithm, LimitPolicy } from '../../src/limiter/policy.ts'
+import { decideOnTerms } from '../../src/limiter/terms/terms.ts'
+import { check, limiterOf, NOW_MS, ruleOf, sendCounts, stateOf } from '../support/limiters.ts'
+import { VirtualCluster } from '../support/virtual-cluster.ts'
+
+const ALGORITHMS: readonly Algorithm[] = [
+  { type: 'token-bucket' },
+  { type: 'sliding-window' },
+  { type: 'fixed-window', opens: 'aligned' },
+  { type: 'fixed-window', opens: 'first-hit' },
+]
+
+function policyOf(algorithm: Algorithm, count = 1_000): LimitPolicy {
+  return { rate: { count, periodMs: 1_000 }, burst: count, algorithm }
+}
+
+function loweredLimiter(policy: LimitPolicy) {
+  const limiter = limiterOf([ruleOf(policy)])
+  const state = stateOf(limiter)
+  const isAllowed = (percent: number, atMs: number, cost = 1, isLowPriority = false) => {
+    const terms = { percent, isLowPriority, maxWaitMs: undefined, slots: undefined }
+    const { type } = decideOnTerms(state, state.hash('key'), cost, UNPARTITIONED, terms, atMs)
+    return type === 'allowed'
+  }
+  return { limiter, isAllowed }
+}
+
+test.for(ALGORITHMS)(
+  'a limit that is lowered to 70 admits 700 of 1,000 tokens: %j',
+  (algorithm) => {
+    const { isAllowed } = loweredLimiter(policyOf(algorithm))
+    let admitted = 0
+    for (let ms = 0; ms < 21_000; ms++) if (isAllowed(70, NOW_MS + ms) && ms >= 3_000) admitted++
+    // A sliding window counts its oldest slice in full.
+    expect(admitted / 18).toBeGreaterThan(650)
+    expect(admitted / 18).toBeLessThanOrEqual(701)
+  },
+)
+
+test.for(ALGORITHMS.slice(0, 3))(
+  'the full limit has room for all that is admitted: %j',
+  (algorithm) => {
+    const step = fc.record({
+      percent: fc.integer({ min: 1, max: 100 }),
+      afterMs: fc.integer({ min: 0, max: 300 }),
+      cost: fc.integer({ min: 1, max: 10 }),
+      isLow: fc.boolean(),
+    })
+    const property = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
+      const policy = policyOf(algorithm, 10)
+      const { limiter, isAllowed } = loweredLimiter(policy)
+      const [full, peer] = [limiterOf([ruleOf(policy)]), limiterOf([ruleOf(policy)], 'n2')]
+      let atMs = NOW_MS
+      for (const { percent, afterMs, cost, isLow } of steps) {
+        atMs += afterMs
+        if (isAllowed(percent, atMs, cost, isLow))
+          expect(check(full, cost, atMs).type).toBe('allowed')
+        sendCounts(limiter, peer, atMs)
+      }
+    })
+    fc.assert(property, { numRuns: 50 })
+  },
+)
+
+function loweredCluster(percent: number) {
+  const limits = [{ rate: { count: 100, periodMs: 1_000 }, burst: 20 }]
+  const cluster = new VirtualCluster({ rules: [{ name: 'demo', limits }] })
+  cluster.settle()
+  for (const id of cluster.ids) cluster.node(id).terms.adapt(new Map([['demo', { percent }]]))
+  return cluster
+}
+
+/** Tokens per second for two clients that ask all nodes in turn, 40 times a second each. */
+function admittedByPriority(cluster: VirtualCluster) {
+  const admitted = { low: 0, normal: 0 }
+  for (let turn = 0; turn < 800; turn++) {
+    const node = cluster.ids[turn % cluster.ids.length] as NodeId
+    const priorities = ['low', 'normal'] as const
+    const answers = priorities.map((priority) => cluster.ask(node, { key: 'ann', priority }))
+    cluster.advance(25)
+    for (const [at, priority] of priorities.entries())
+      if (answers[at]?.()?.allowed) admitted[priority]++
+  }
+  return { low: Math.round(admitted.low / 20), normal: Math.round(admitted.normal / 20) }
+}
+
+test('a lowered limit refuses checks with a low priority first', () => {
+  expect(admittedByPriority(loweredCluster(100))).toEqual({ low: 40, normal: 40 })
+  expect(admittedByPriority(loweredCluster(50))).toEqual({ low: 10, normal: 40 })
+})
+
+test('a node leaves with levels that are no whole numbers', () => {
+  const cluster = loweredCluster(37)
+  admittedByPriority(cluster)
+  const [asked] = cluster.ids as [NodeId]
+  const { owner } = cluster.check(asked, { key: 'ann' })
+  cluster.node(owner as NodeId).leave(cluster.nowMs)
+  cluster.advance(10)
+  const answer = cluster.check(asked, { key: 'ann', cost: 0 })
+  expect(answer).toMatchObject({ adapt: { percent: 37 }, consistency: 'exact' })
+  expect(answer.owner).not.toBe(owner)
+})
