@@ -55,10 +55,10 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'a node resets its own counts after it has gossiped them',
     edits: [
       {
-        file: 'src/limiter/limiter.ts',
-        find: 'if (row !== NO_ROW) writer.addRow(store, row, sinceMs)',
-        replace: `if (row !== NO_ROW) {
-      writer.addRow(store, row, sinceMs)
+        file: 'src/limiter/sync/counts-writer.ts',
+        find: 'if (OWN_ACTORS.includes(table.actor(row))) this.addRow(store, row, sinceMs)',
+        replace: `if (OWN_ACTORS.includes(table.actor(row))) {
+      this.addRow(store, row, sinceMs)
       for (const counters of store.counters) counters.clear(row)
     }`,
       },
