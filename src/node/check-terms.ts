@@ -2,6 +2,7 @@ import type { CheckTerms } from '../../cluster/message.ts'
 import type { Adaptation, CheckRequest } from '../limiter/check.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { Limiter } from '../limiter/limiter.ts'
+import { NO_ROW } from '../limiter/store/key-table.ts'
 import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { repeatLastSlot } from '../limiter/terms/slots.ts'
@@ -38,12 +39,14 @@ export class TermsSource {
 
   ofDecision(
     state: RuleState,
+    { hi, lo }: KeyHash,
     asked: CheckTerms | undefined,
     share: LimitShare,
   ): Terms | undefined {
     const { slots } = this.#limiter
     const percent = this.percentOf(state)
-    const hasSlots = slots !== undefined && slots.table.keyCount > 0
+    const hasSlots =
+      slots !== undefined && slots.table.keyCount > 0 && slots.table.find(hi, lo) !== NO_ROW
     if ((asked === undefined && percent === 100 && !hasSlots) || state.isLocalMode) return undefined
     const isLowPriority = asked?.isLowPriority === true
     return {

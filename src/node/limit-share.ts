@@ -14,6 +14,7 @@ import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { LocalModePeers } from '../limiter/local-mode.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
+import { adjustLowered } from '../limiter/terms/lowered-limits.ts'
 import { decideOnTerms, type Terms } from '../limiter/terms/terms.ts'
 
 /** The part of a rule's limits that this node may admit for a key. */
@@ -80,12 +81,12 @@ export function adjustWithShare(
   state: RuleState,
   action: Adjustment,
   key: KeyHash,
-  { cost, ageMs }: Pick<CheckRequest, 'cost' | 'ageMs'>,
+  request: Pick<CheckRequest, 'cost' | 'ageMs'>,
   share: LimitShare,
   nowMs: number,
   terms?: Terms,
 ): Decision {
-  const decision = state.adjust(action, key, cost, nowMs, ageMs)
+  const decision = adjustLowered(state, action, key, request, terms?.percent ?? 100, nowMs)
   const isLost = decision.type === 'refused' && decision.reason === 'overloaded'
   // A check with cost 0 would give the key the limits of this adjustment.
   if (isLost || !state.isDeciding(key)) return decision

@@ -219,7 +219,7 @@ export class Node {
     share: LimitShare,
     nowMs: number,
   ): Decision {
-    const terms = this.terms.ofDecision(state, check.terms, share)
+    const terms = this.terms.ofDecision(state, key, check.terms, share)
     return check.action === 'check'
       ? decideWithShare(state, key, check.cost, share, nowMs, terms)
       : adjustWithShare(state, check.action, key, check, share, nowMs, terms)

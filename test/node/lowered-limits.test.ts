@@ -2,7 +2,9 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { UNPARTITIONED } from '../../src/limiter/admission.ts'
+import type { Adjustment } from '../../src/limiter/check.ts'
 import type { Algorithm, LimitPolicy } from '../../src/limiter/policy.ts'
+import { adjustLowered } from '../../src/limiter/terms/lowered-limits.ts'
 import { decideOnTerms } from '../../src/limiter/terms/terms.ts'
 import { check, limiterOf, NOW_MS, ruleOf, sendCounts, stateOf } from '../support/limiters.ts'
 import { VirtualCluster } from '../support/virtual-cluster.ts'
@@ -26,8 +28,64 @@ function loweredLimiter(policy: LimitPolicy) {
     const { type } = decideOnTerms(state, state.hash('key'), cost, UNPARTITIONED, terms, atMs)
     return type === 'allowed'
   }
-  return { limiter, isAllowed }
+  const adjust = (action: Adjustment, percent: number, atMs: number, cost = 1) => {
+    adjustLowered(state, action, state.hash('key'), { cost }, percent, atMs)
+  }
+  /** How many checks are admitted at once. */
+  const room = (percent: number, atMs: number) => {
+    let admitted = 0
+    while (isAllowed(percent, atMs)) admitted++
+    return admitted
+  }
+  return { limiter, isAllowed, adjust, room }
 }
+
+const BUCKET: Algorithm = { type: 'token-bucket' }
+
+test.for([2, 10, 37, 70])('a new key has %i per cent of the burst', (percent) => {
+  expect(loweredLimiter(policyOf(BUCKET)).room(percent, NOW_MS)).toBe(10 * percent)
+})
+
+test('a bucket that is lowered while it is empty continues without a pause', () => {
+  const { room } = loweredLimiter(policyOf(BUCKET))
+  expect([room(100, NOW_MS), room(10, NOW_MS + 10), room(10, NOW_MS + 110)]).toEqual([1_000, 1, 10])
+})
+
+test('a burst of one token is lowered, too', () => {
+  const { limiter, isAllowed } = loweredLimiter(policyOf(BUCKET, 1))
+  const seconds = Array.from({ length: 31 }, (_, second) => second)
+  const admitted = seconds.filter((second) => {
+    limiter.sweep(100, NOW_MS + 1_000 * second)
+    return isAllowed(10, NOW_MS + 1_000 * second)
+  })
+  expect(admitted).toEqual([0, 10, 20, 30])
+})
+
+test('checks that are undone leave the lowered limit to others', () => {
+  const { limiter, isAllowed, adjust, room } = loweredLimiter(policyOf(BUCKET))
+  for (let checks = 0; checks < 50; checks++) isAllowed(10, NOW_MS)
+  for (let checks = 0; checks < 5_000; checks++) {
+    expect(isAllowed(10, NOW_MS)).toBe(true)
+    adjust('undo', 10, NOW_MS)
+  }
+  const peer = limiterOf([ruleOf(policyOf(BUCKET))], 'n2')
+  sendCounts(limiter, peer, NOW_MS)
+  expect(check(peer, 0, NOW_MS).remaining).toBe(950)
+  expect(room(10, NOW_MS)).toBe(50)
+})
+
+test('a refund returns no more than the full limit has room for', () => {
+  const { adjust, room } = loweredLimiter(policyOf(BUCKET))
+  room(100, NOW_MS)
+  adjust('refund', 10, NOW_MS, 5)
+  expect(room(100, NOW_MS)).toBe(5)
+})
+
+test('a penalty counts like checks', () => {
+  const { adjust, room } = loweredLimiter(policyOf(BUCKET))
+  adjust('penalise', 10, NOW_MS, 30)
+  expect(room(10, NOW_MS)).toBe(70)
+})
 
 test.for(ALGORITHMS)(
   'a limit that is lowered to 70 admits 700 of 1,000 tokens: %j',

@@ -58,6 +58,36 @@ test('a check whose slot would be too late takes nothing', () => {
   expect(check(60)).toMatchObject({ allowed: true, delayMs: 60 })
 })
 
+test('a lowered limit keeps the reserved slots, and spaces new ones further', () => {
+  const { cluster, owner } = clusterWith(PER_20_MS)
+  const delaysMs = () => [1, 2, 3].map(() => cluster.check(owner, WAITING).delayMs)
+  expect(delaysMs()).toEqual([undefined, 20, 40])
+  cluster.node(owner).terms.adapt(new Map([['demo', { percent: 10 }]]))
+  expect(delaysMs()).toEqual([60, 260, 460])
+})
+
+test('refunds and resets shorten the queue', () => {
+  const { cluster, owner, others } = clusterWith(PER_20_MS)
+  startsOf(cluster, others, 100)
+  const before = cluster.check(owner, WAITING).delayMs as number
+  cluster.node(owner).adjust('refund', { rule: 'demo', key: 'ann', cost: 51 }, cluster.nowMs)
+  expect(cluster.check(owner, WAITING).delayMs).toBe(before - 1_000)
+  cluster.node(owner).adjust('reset', { rule: 'demo', key: 'ann', cost: 0 }, cluster.nowMs)
+  expect(cluster.check(others[0], { key: 'ann' }).allowed).toBe(true)
+})
+
+test('the successor of an owner knows that a slow bucket was reset after its last slot', () => {
+  const { cluster, owner, others } = clusterWith({ rate: { count: 1, periodMs: 1_000 }, burst: 99 })
+  cluster.check(others[0], { key: 'ann', cost: 99 })
+  expect(cluster.check(others[0], WAITING).delayMs).toBeGreaterThan(900)
+  cluster.advance(2_000)
+  cluster.node(owner).adjust('reset', { rule: 'demo', key: 'ann', cost: 0 }, cluster.nowMs)
+  cluster.advance(2_000)
+  cluster.kill(owner)
+  cluster.advance(2_000)
+  expect(cluster.check(others[0], { key: 'ann', cost: 50 }).allowed).toBe(true)
+})
+
 test('a refusal that a node remembers does not keep a check from waiting', () => {
   const { cluster, others } = clusterWith({ rate: { count: 1, periodMs: 1_000 }, burst: 1 })
   const plain = [1, 2, 3].map(() => cluster.check(others[0], { key: 'ann' }))

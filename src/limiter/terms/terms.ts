@@ -2,13 +2,12 @@ import { decide, type PartitionLimit } from '../admission.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
-import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, NO_ROW } from '../store/key-table.ts'
+import { NO_ROW, PARTITION_MULTIPLIED } from '../store/key-table.ts'
 import { decideFromNowOn } from '../store/limit-change.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import { loweredStore } from './lowered-limits.ts'
-import { fillUntil, lastSlotMs, reserveSlot, tooLate, UNSURE_RETRY_MS } from './slots.ts'
+import { addMissingSlots, reserveSlot, tooLate, UNSURE_RETRY_MS } from './slots.ts'
 
 /** What decides a check besides its cost and its limits. Most checks have none of it. */
 export interface Terms {
@@ -33,20 +32,20 @@ export function decideOnTerms(
   { percent, isLowPriority, maxWaitMs, slots: allSlots, isUnsure }: Terms,
   nowMs: number,
 ): Decision {
-  const full = state.claim(key, nowMs)
   const slots = isOneTokenBucket(state) ? allSlots : undefined
-  const lastMs = slots === undefined ? 0 : lastSlotMs(slots, key, nowMs)
-  const row =
-    lastMs > nowMs ? full.ensureKey(key.hi, key.lo, SELF, nowMs) : full.table.find(key.hi, key.lo)
-  const store = loweredStore(full, percent, isLowPriority)
+  let isFromCounts = !state.isDeciding(key)
+  const full = state.claim(key, nowMs)
+  const row = full.table.find(key.hi, key.lo)
   if (row !== NO_ROW) {
-    const isNewDecider = !full.table.hasFlag(row, ACTING)
     // By lowered limits, what the full ones have admitted would look like a debt.
     decideFromNowOn(full, row, nowMs)
-    if (partitionLimit.type === 'unpartitioned') full.clearPartitionMultiplier(row, nowMs)
-    const hasSlots = lastMs > nowMs || (lastMs > 0 && isNewDecider)
-    if (hasSlots) fillUntil(loweredStore(full, percent, false), row, lastMs, nowMs)
+    if (partitionLimit.type === 'unpartitioned') {
+      isFromCounts ||= full.table.hasFlag(row, PARTITION_MULTIPLIED)
+      full.clearPartitionMultiplier(row, nowMs)
+    }
   }
+  if (slots !== undefined) addMissingSlots(full, slots, key, isFromCounts, nowMs)
+  const store = loweredStore(full, percent, isLowPriority)
   if (maxWaitMs === undefined || cost === 0) return decide(store, key, cost, partitionLimit, nowMs)
   const turn = state.isShaping ? decide(store, key, 0, partitionLimit, nowMs) : undefined
   if (turn?.type === 'allowed' && turn.delayMs > maxWaitMs) return tooLate(turn, maxWaitMs)
