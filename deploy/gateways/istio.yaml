@@ -59,7 +59,7 @@ spec:
             rate_limit_service:
               grpc_service:
                 envoy_grpc: { cluster_name: weir }
-                # If a node has died, asks the next one. No call can take longer than max_interval.
+                # If a node has died, asks the next one. Keep max_interval above the filter's timeout.
                 retry_policy:
                   retry_on: connect-failure
                   num_retries: 2

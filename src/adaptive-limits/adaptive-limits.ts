@@ -3,17 +3,18 @@ import type { Membership } from '../../cluster/membership/membership.ts'
 import type { Adaptation, Rejection } from '../limiter/check.ts'
 import { ruleNameOf } from '../rules/counter-name.ts'
 import type { AdaptDefinition } from '../rules/definition.ts'
-import { findUnknownRule, type RuleBook } from '../rules/rule-book.ts'
+import type { RuleBook } from '../rules/rule-book.ts'
 import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
 import type { Timeline } from '../runtime/timeline/timeline.ts'
-import { nextFactor } from './factor.ts'
-import { type LoadReport, LoadTotals, REQUEST_GROUPS_MAX } from './load-totals.ts'
+import { nextFactor, SILENCE_MS } from './factor.ts'
+import { LATENCIES_MAX, type LoadReport, LoadTotals } from './load-totals.ts'
 import {
   adaptationOf,
   FACTOR_EXPIRY_MS,
   factorOf,
   type Hold,
   holdOf,
+  holdText,
   loweredText,
   mergeState,
   NO_STATE,
@@ -28,7 +29,7 @@ const TIMEOUT_MS = 500
 export interface AdaptiveLimitsDependencies {
   readonly membership: Pick<Membership, 'self' | 'placement' | 'unreachable'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
-  readonly timeline: Pick<Timeline, 'observe'>
+  readonly timeline: Pick<Timeline, 'observe' | 'add'>
   readonly book: () => RuleBook
   readonly nowMs: () => number
   /** Gets the adaptation of each core rule. */
@@ -71,19 +72,27 @@ export class AdaptiveLimits {
     dependencies.queries.report(SUBJECT, (question) => this.#answer(question))
   }
 
-  /** A report for a rule without `adapt` has no effect. */
   report({ rule, requests }: LoadReport): Rejection | undefined {
     const totals = this.#presentRules().get(rule)?.totals
-    if (totals === undefined) return findUnknownRule(this.#dependencies.book(), rule)
+    if (totals === undefined) return this.unknownRuleRejection(rule)
     for (const group of requests) totals.add(group)
     return undefined
+  }
+
+  unknownRuleRejection(rule: string): Rejection {
+    const known = [...this.#presentRules().keys()].join(', ') || 'none'
+    const detail = `there is no rule ${JSON.stringify(rule)} with adapt (known: ${known})`
+    return { type: 'rejected', code: 'unknown_rule', detail }
   }
 
   list(): readonly AdaptiveRuleStatus[] {
     const nowMs = this.#dependencies.nowMs()
     return [...this.#presentRules().values()].map(({ name, adapt, state }) => {
-      const wantedPercent = Math.round(factorOf(adapt, state, nowMs).percent)
-      return { rule: name, ...adaptationOf(adapt, state, nowMs), wantedPercent }
+      const { percent, decidedMs } = factorOf(adapt, state, nowMs)
+      const adaptation = adaptationOf(adapt, state, nowMs)
+      const isSilent = adaptation.text === undefined && nowMs - decidedMs > SILENCE_MS
+      const silence = isSilent && { text: 'the full limit: too few requests are reported' }
+      return { rule: name, ...adaptation, ...silence, wantedPercent: Math.round(percent) }
     })
   }
 
@@ -102,6 +111,8 @@ export class AdaptiveLimits {
     const atMs = Math.max(nowMs, rule.state.hold.atMs + 1)
     const hold = { type, atMs, untilMs: forMs === 0 ? 0 : nowMs + forMs }
     this.#setState(rule, { ...rule.state, hold })
+    const detail = forMs === 0 ? 'resumed' : holdText(hold)
+    this.#dependencies.timeline.add({ type: 'adapt_order', name, detail }, nowMs)
     return (await this.#ask(rule, false)).missing
   }
 
@@ -135,7 +146,7 @@ export class AdaptiveLimits {
       const { state, requests } = Object(value) as { state?: unknown; requests?: unknown }
       rule.state = mergeState(rule.state, state, nowMs)
       if (!Array.isArray(requests)) continue
-      for (const group of requests.slice(0, REQUEST_GROUPS_MAX)) rule.totals.add(group)
+      for (const group of requests.slice(0, LATENCIES_MAX)) rule.totals.add(group)
     }
     const last = factorOf(rule.adapt, rule.state, nowMs)
     const isHeld = holdOf(rule.state, nowMs) !== undefined

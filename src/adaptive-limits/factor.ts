@@ -57,8 +57,8 @@ const SERVED_SHARE = 0.93
 /** Decisions for which a rising latency is predicted. */
 const LOOK_AHEAD = 8
 const SLOW_RISE = 0.01
-/** The slow rise doubles after so many good decisions. */
-const PATIENCE = 12
+/** The slow rise doubles after so many good decisions, and then twice more, after 4 each. */
+const PATIENCE = 10
 
 /** Call it about once a second. Undefined: too little is known yet, so keep the reports. */
 export function nextFactor(
@@ -145,7 +145,8 @@ function whileGood({ latencyP95Ms: wantedMs }: AdaptDefinition, last: Factor, tr
     return { percent: percent * (1 - cut), formerPercent, servedPerS: 0, streak: 0 }
   }
   const streak = Math.max(0, last.streak) + 1
-  const slow = 1 + SLOW_RISE * 2 ** Math.min(2, Math.floor(streak / PATIENCE))
+  const doublings = Math.max(0, Math.min(3, Math.floor((streak - PATIENCE) / 4) + 1))
+  const slow = 1 + SLOW_RISE * 2 ** doublings
   const served = streak <= FAST_DECISIONS ? (SERVED_SHARE * servedPerS) / trend.perS : 0
   const fast = Math.min(
     percent * Math.min(1 + FAST_RISE, served || 0),

@@ -1,7 +1,7 @@
 /** How a service has answered the requests that a rule has let through, since its last report. */
 export interface LoadReport {
   readonly rule: string
-  /** Up to 1,000 groups. */
+  /** Up to 300 groups. */
   readonly requests: readonly RequestGroup[]
 }
 
@@ -14,10 +14,12 @@ export interface RequestGroup {
   readonly errors?: number | undefined
 }
 
-export const REQUEST_GROUPS_MAX = 1_000
+/** So many fit into the body of a request. */
+export const REQUEST_GROUPS_MAX = 300
 export const GROUP_COUNT_MAX = 1_000_000_000
-/** Longer requests count as this long. With two digits, there are fewer than 500 latencies. */
+/** Longer requests count as this long. With two digits, there are then 461 latencies. */
 const LATENCY_MS_MAX = 1_000_000
+export const LATENCIES_MAX = 461
 
 /** Adds up reports. */
 export class LoadTotals {

@@ -75,12 +75,16 @@ export function adaptationOf(
   const hold = holdOf(state, nowMs)
   const texts = [
     ...(percent < 100 ? [loweredText(adapt, factor)] : []),
-    ...(hold === undefined ? [] : [`${hold} until ${timeText(state.hold.untilMs)}`]),
+    ...(hold === undefined ? [] : [holdText(state.hold)]),
   ]
   return {
     percent: adapt.isShadow ? 100 : percent,
     ...(texts.length > 0 && { text: texts.join('; ') }),
   }
+}
+
+export function holdText({ type, untilMs }: Hold): string {
+  return `${type} until ${timeText(untilMs)}`
 }
 
 export function loweredText(adapt: AdaptDefinition, factor: Factor): string {

@@ -292,11 +292,10 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   adapt: {
     description: 'show the adaptive limits, or freeze, end or resume one',
     parameters: [
-      new Argument('[order]', 'freeze: the percent stays; end: the full limit applies').choices([
-        'freeze',
-        'end',
-        'resume',
-      ]),
+      new Argument(
+        '[order]',
+        'freeze: the percent stays; end: the full limit applies; resume: it adapts again',
+      ).choices(['freeze', 'end', 'resume']),
     ],
     options: [
       ...ADMIN,

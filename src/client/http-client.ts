@@ -84,12 +84,13 @@ export class HttpClient implements Client {
     if (check.maxWaitMs === undefined) {
       throw new Error('slot: missing "maxWaitMs": say how long the work may wait')
     }
-    return waitForSlot({
+    const last = await waitForSlot({
       maxWaitMs: check.maxWaitMs,
       ask: (maxWaitMs) => this.check({ ...check, maxWaitMs }, options),
       answerOf: (answer) => answer,
       signal: options?.signal,
     })
+    return last.failure === undefined && last.delayMs ? { ...last, delayMs: 0 } : last
   }
 
   async checkAll(checks: readonly Check[], options?: CallOptions): Promise<BatchAnswer[]> {

@@ -29,7 +29,10 @@ export async function waitForSlot<Result>(request: SlotRequest<Result>): Promise
     const waitMs = allowed ? delayMs : retryAfterMs
     const isTooLate = !allowed && performance.now() + waitMs > endMs
     if (waitMs === 0 || isTooLate || failure !== undefined) return result
-    await delay(waitMs, undefined, { signal }).catch(() => signal?.throwIfAborted())
+    // A leaky bucket delays a check without `maxWaitMs` for any time: a reservation has none.
+    await delay(Math.min(waitMs, leftMs), undefined, { signal }).catch(() =>
+      signal?.throwIfAborted(),
+    )
     if (allowed) return result
   }
 }

@@ -93,7 +93,7 @@ export function describeValue(value: unknown): string {
   if (value === undefined || value === null) return 'empty'
   if (Array.isArray(value)) return `a list of ${value.length}`
   if (typeof value === 'string') return quote(value)
-  if (typeof value === 'object') return 'a mapping'
+  if (typeof value === 'object') return Object.keys(value).length === 0 ? 'empty' : 'a mapping'
   return String(value)
 }
 

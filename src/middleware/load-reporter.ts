@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import { type LoadReport, LoadTotals } from '../adaptive-limits/load-totals.ts'
+import { type LoadReport, LoadTotals, REQUEST_GROUPS_MAX } from '../adaptive-limits/load-totals.ts'
 
 /** Nodes decide each second. */
 const REPORT_MS = 250
@@ -34,7 +34,12 @@ export class LoadReporter {
     const requests = this.#totals?.groups ?? []
     this.#totals = undefined
     try {
-      await this.#send({ rule: this.#rule, requests })
+      for (let at = 0; at < requests.length; at += REQUEST_GROUPS_MAX) {
+        await this.#send({
+          rule: this.#rule,
+          requests: requests.slice(at, at + REQUEST_GROUPS_MAX),
+        })
+      }
     } catch {
       // The client is closed, or the rule is gone. Without reports, the full limit applies.
     }

@@ -105,8 +105,8 @@ export class GatewayLimits implements RateLimitService {
     }
     if (this.#shedding.active && checks.some((check) => this.#isShed(check))) return OVERLOADED
     return checks.length === 1
-      ? this.#answer(request, checks, timeoutMs)
-      : this.#node.atOnce(() => this.#answer(request, checks, timeoutMs))
+      ? this.#answer(request, checks, timeoutMs, priority)
+      : this.#node.atOnce(() => this.#answer(request, checks, timeoutMs, priority))
   }
 
   /** Whether the node has no time for the call. If it has, the call counts for its tenant. */
@@ -180,10 +180,11 @@ export class GatewayLimits implements RateLimitService {
     request: RateLimitRequest,
     checks: readonly DescriptorCheck[],
     timeoutMs: number | undefined,
+    priority: Priority,
   ): RateLimitResponse | RateLimitError | Promise<RateLimitResponse | RateLimitError> {
     const startMs = performance.now()
     const tracing = this.#tracing
-    const decide = (check: DescriptorCheck) => this.#decide(check, timeoutMs)
+    const decide = (check: DescriptorCheck) => this.#decide(check, timeoutMs, priority)
     const decisions = checks.map(
       tracing === undefined ? decide : (check) => tracing.traceCheck(() => decide(check)),
     )
@@ -198,17 +199,18 @@ export class GatewayLimits implements RateLimitService {
   #decide(
     { check, facts, hits, isRefund }: DescriptorCheck,
     timeoutMs: number | undefined,
+    priority: Priority,
   ): DescriptorDecision | Promise<DescriptorDecision> {
     const { unobserved } = this.#node
     if (facts !== undefined) {
       return isRefund
         ? refundRules(this.#node, facts, hits)
-        : unobserved.checkRequest({ ...facts, timeoutMs }, hits)
+        : unobserved.checkRequest({ ...facts, timeoutMs, priority }, hits)
     }
     if (check === undefined) return undefined
     if (isRefund) return unobserved.adjust('refund', check)
     const { rule, key, cost, configured } = check
-    return unobserved.check({ rule, key, cost, configured, timeoutMs })
+    return unobserved.check({ rule, key, cost, configured, timeoutMs, priority })
   }
 
   #respond(

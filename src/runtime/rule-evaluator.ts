@@ -259,9 +259,9 @@ export class RuleEvaluator {
     if (prepared.type === 'answered') return prepared.answer
     const { matched, request } = prepared
     const result = act(request)
-    if (!(result instanceof Promise)) return toRuleAnswer(result, matched)
+    if (!(result instanceof Promise)) return toRuleAnswer(result, matched, request)
     // A promise always resolves to an answer: rejections are synchronous.
-    return result.then((answer) => toRuleAnswer(answer, matched) as RuleAnswer)
+    return result.then((answer) => toRuleAnswer(answer, matched, request) as RuleAnswer)
   }
 
   /** Prepares a check that names its rule and key. */
@@ -293,8 +293,7 @@ export class RuleEvaluator {
       cost: cost ?? rule.cost,
       limits,
       timeoutMs,
-      // Shadow mode delays no request.
-      maxWaitMs: rule.mode === 'shadow' ? undefined : maxWaitMs,
+      maxWaitMs,
       priority: rule.priority === 'low' ? rule.priority : priority,
     }
     return { type: 'counted', matched, request }

@@ -118,7 +118,7 @@ test.for(['recovers', 'reports no more'])(
     await cluster.run(31)
     expect(cluster.lives.get(N2)?.timeline.events.map(describeEvent)).toEqual([
       expect.stringMatching(
-        /^demo adapts: 95 % of the limit since \d\d:\d\d UTC: p95 is \d+ ms, wanted 500 ms$/,
+        /^demo adapts: \d+ % of the limit since \d\d:\d\d UTC: p95 is \d+ ms, wanted 500 ms$/,
       ),
       'demo has its full limit again',
     ])

@@ -13,6 +13,7 @@ describe('the OpenAPI description', () => {
   test('has every path of the HTTP reference', async () => {
     const { paths } = JSON.parse(await readFile(REFERENCE, 'utf8'))
     expect(Object.keys(paths).sort()).toEqual([
+      '/api/v1/adaptive-limits',
       '/api/v1/cluster',
       '/api/v1/cluster/forget',
       '/api/v1/cluster/join',
@@ -51,6 +52,7 @@ describe('the OpenAPI description', () => {
       '/v1/gate',
       '/v1/penalty',
       '/v1/refund',
+      '/v1/report',
       '/v1/reserve',
       '/v1/reset',
       '/v1/settle',

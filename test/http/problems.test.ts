@@ -89,6 +89,7 @@ describe('a path', () => {
       'POST /v1/penalty',
       'POST /v1/reserve',
       'POST /v1/settle',
+      'POST /v1/report',
       'GET, HEAD /livez',
       'GET, HEAD /readyz',
       'GET, HEAD /healthcheck',

@@ -11,6 +11,7 @@ import { within } from '../support/real-node.ts'
 const RULES = [
   { name: 'bucket', limits: [{ rate: '10/s', burst: 1 }] },
   { name: 'window', limits: [{ rate: '1/200ms', algorithm: 'sliding-window' }] },
+  { name: 'trial', limits: [{ rate: '2/m', burst: 1 }], mode: 'shadow' },
   { name: 'hourly', limits: [{ rate: '1/h' }] },
   { name: 'shop', limits: [{ rate: '30/h' }], adapt: { down_to: '50%', when: { errors: '5%' } } },
 ]
@@ -60,8 +61,15 @@ test.for([
   const client = await startClient(await startNode())
   const startMs = performance.now()
   const answers = await times(3, () => client.slot({ rule, key: 'ann', maxWaitMs: 20_000 }))
-  expect(answers.map(({ allowed }) => allowed)).toEqual([true, true, true])
+  expect(answers.filter((one) => !one.allowed || ('delayMs' in one && one.delayMs))).toEqual([])
   expect(performance.now() - startMs).toBeGreaterThan(lastMs - 5)
+})
+
+test('a rule in shadow mode delays nothing, and reports only what could not wait', async () => {
+  const client = await startClient(await startNode())
+  const check = { rule: 'trial', key: 'ann', maxWaitMs: 40_000 }
+  const answers = [await client.slot(check), await client.slot(check), await client.slot(check)]
+  expect(answers.map(({ reason }) => reason)).toEqual(['under_limit', 'under_limit', 'shadow'])
 })
 
 test('client.slot is denied at once if its turn is too late, and can be aborted', async () => {

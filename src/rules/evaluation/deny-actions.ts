@@ -71,13 +71,13 @@ export class DenyActions implements LimiterBackend {
     const { block } = actions
     if (block === undefined) {
       return mapResult(this.#backend.check(request), (result) => {
-        return isOverLimit(result) && actions.drains ? this.#drain(request, result) : result
+        return isAtFault(request, result) && actions.drains ? this.#drain(request, result) : result
       })
     }
     return mapResult(this.#blockState(block, request), (state) => {
       if (isBlocked(state)) return this.#refuseBlocked(request, state)
       return mapResult(this.#askOwner(request), (result) => {
-        return isOverLimit(result) ? this.#apply(actions, block, request, result) : result
+        return isAtFault(request, result) ? this.#apply(actions, block, request, result) : result
       })
     })
   }
@@ -182,6 +182,12 @@ type CheckResult = Answer | Rejection
 
 function isOverLimit(result: CheckResult): result is Answer {
   return result.type === 'answer' && !result.allowed && result.reason === 'over_limit'
+}
+
+/** A key is not punished while its limit is lowered, or because it could not wait for its turn. */
+function isAtFault({ cost, maxWaitMs }: CheckRequest, result: CheckResult): result is Answer {
+  if (!isOverLimit(result) || (result.adapt?.percent ?? 100) < 100) return false
+  return maxWaitMs === undefined || result.remaining < Math.max(1, cost)
 }
 
 /**

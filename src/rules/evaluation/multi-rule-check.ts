@@ -60,7 +60,7 @@ function combineResults(
 ): RuleCheckResult {
   const ruleResults = results.map((result, index) => {
     const check = checks[index]
-    return check?.type === 'counted' ? toRuleAnswer(result, check.matched) : result
+    return check?.type === 'counted' ? toRuleAnswer(result, check.matched, check.request) : result
   })
   const rejection = ruleResults.find((result) => result.type === 'rejected')
   const each = ruleResults.filter((result) => result.type === 'answer')
@@ -113,9 +113,11 @@ function maxBy(
 }
 
 /** Converts the result of a core rule to that of the rule in the rules file. */
-export function toRuleAnswer(result: Answer | Rejection, matched: Matched): RuleCheckResult
-export function toRuleAnswer(result: RuleCheckResult, matched: Matched): RuleCheckResult
-export function toRuleAnswer(result: RuleCheckResult, matched: Matched): RuleCheckResult {
+export function toRuleAnswer(
+  result: Answer | RuleCheckResult,
+  matched: Matched,
+  request?: CheckRequest,
+): RuleCheckResult {
   const { name, mode } = matched.rule
   if (result.type === 'rejected') {
     const detail = result.detail.replaceAll(`"${matched.counter}"`, `"${name}"`)
@@ -124,7 +126,10 @@ export function toRuleAnswer(result: RuleCheckResult, matched: Matched): RuleChe
   // Changes `result` itself, which has no other reader. A copy takes V8 as long as the check
   // itself.
   const answer: RuleAnswer = Object.assign(result, { rule: name, matched })
-  return mode === 'shadow' && !result.allowed ? applyShadowMode(answer) : answer
+  if (mode !== 'shadow') return answer
+  if (!result.allowed) return applyShadowMode(answer)
+  // Its slot is reserved, but no request waits for it.
+  return request?.maxWaitMs === undefined ? answer : { ...answer, delayMs: undefined }
 }
 
 /** Allows a request that a rule in shadow mode has refused. */

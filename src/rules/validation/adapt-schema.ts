@@ -32,7 +32,7 @@ const WhenSchema = Type.Object(
 export const AdaptSchema = Type.Object(
   {
     down_to: Type.String({
-      title: 'a share from 1% to 99%, such as 40%',
+      title: 'a whole percent from 1% to 99%, such as 40%',
       description: 'The least share of the limits that applies.',
       pattern: '^[1-9][0-9]? ?%$',
       examples: ['40%'],

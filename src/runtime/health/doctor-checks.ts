@@ -125,7 +125,9 @@ function checkManagedLimits({ managedLimits }: NodeStatus): ReturnType<DoctorChe
 }
 
 function checkAdaptiveLimits({ adaptiveLimits = [] }: NodeStatus): ReturnType<DoctorCheck> {
-  const texts = adaptiveLimits.flatMap(({ rule, text }) => (text ? [`${rule}: ${text}`] : []))
+  const texts = adaptiveLimits
+    .filter(({ percent }) => percent < 100)
+    .map(({ rule, text }) => `${rule}: ${text}`)
   if (texts.length === 0) return pass('no adaptive limit is lowered')
   const fix = 'look at the service behind the rule; "weir adapt" can freeze, end or resume this'
   return warn(texts.join('; '), fix)

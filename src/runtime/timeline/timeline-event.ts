@@ -28,6 +28,8 @@ const TEXTS = {
   overload_ended: (name) => `${name} is no longer overloaded`,
   adapted: (name, state) => `${name} adapts: ${state}`,
   adapted_ended: (name) => `${name} has its full limit again`,
+  adapt_order: (name, order) =>
+    `an operator has given the adaptive limit ${name} an order: ${order}`,
   refused: (name) => `${name} is refused again and again`,
   refused_ended: (name) => `${name} is no longer refused`,
 } as const satisfies Readonly<Record<string, Describe>>
@@ -39,7 +41,7 @@ export const EVENT_TYPES = Object.keys(TEXTS) as readonly EventType[]
 export const LASTING = {
   split: { atLeastMs: 3_000, pauseMs: 5_000 },
   overload: { atLeastMs: 5_000, pauseMs: 60_000 },
-  adapted: { atLeastMs: 0, pauseMs: 30_000 },
+  adapted: { atLeastMs: 5_000, pauseMs: 30_000 },
   refused: { atLeastMs: 120_000, pauseMs: 300_000 },
 } as const
 export type LastingType = keyof typeof LASTING

@@ -1,14 +1,15 @@
 import { expect, test } from 'vitest'
+import { REQUEST_GROUPS_MAX } from '../../../src/adaptive-limits/load-totals.ts'
 import { buildServers, postCheck } from '../../support/http-servers.ts'
 
 const ADAPT = { down_to: '40%', when: { latency_p95: '500ms', errors: '5%' } }
 const PATH = '/api/v1/adaptive-limits'
 const SLOW = [{ latencyMs: 900, count: 100 }]
 
-function shop(adapt: object = ADAPT) {
+function shop(adapt: object = ADAPT, more: object = {}) {
   const limits = [{ rate: '100/m' }]
   const rules = [
-    { name: 'shop', limits, adapt },
+    { name: 'shop', limits, adapt, ...more },
     { name: 'plain', limits },
   ]
   const servers = buildServers({ rules: { version: 1, rules } })
@@ -50,6 +51,27 @@ test('answers, explanations and the status say how far a limit is lowered, and w
   expect(problems).toContainEqual(expect.objectContaining({ check: 'adapt', result: 'warn' }))
 })
 
+test('the list says that nothing is reported', async () => {
+  const { admin, decideBy } = shop()
+  const text = async () => (await admin.inject(PATH)).json().rules[0].text
+  expect(await text()).toBe('the full limit: too few requests are reported')
+  await decideBy([{ latencyMs: 20, count: 100 }])
+  expect(await text()).toBeUndefined()
+})
+
+test('the largest report fits into a request', async () => {
+  const group = { latencyMs: 990_000, count: 1_000_000, errors: 100_000 }
+  const requests = Array.from({ length: REQUEST_GROUPS_MAX }, () => group)
+  expect((await shop().report(requests)).statusCode).toBe(204)
+})
+
+test('a lowered limit blocks no key', async () => {
+  const { decideBy, check } = shop(ADAPT, { block: '1h' })
+  await decideBy(SLOW)
+  await check({ cost: 95 })
+  expect((await check()).retryAfterMs).toBeLessThan(1_000)
+})
+
 test('errors lower a limit, too', async () => {
   const { decideBy, check } = shop()
   await decideBy([{ latencyMs: 20, count: 100, errors: 9 }])
@@ -77,7 +99,7 @@ test('checks with a low priority get half of a lowered burst', async () => {
 })
 
 test('an operator ends it for a time', async () => {
-  const { decideBy, check, order } = shop()
+  const { node, decideBy, check, order } = shop()
   await decideBy(SLOW)
   const ended = await order({ rule: 'shop', order: 'end', for: '10m' })
   const rules = [{ percent: 100, text: expect.stringMatching(/^ended until \d\d:\d\d UTC$/) }]
@@ -87,6 +109,8 @@ test('an operator ends it for a time', async () => {
   await order({ rule: 'shop', order: 'resume' })
   await decideBy(SLOW)
   expect((await check()).adapt.percent).toBe(95)
+  const orders = node.timeline.events.filter(({ type }) => type === 'adapt_order')
+  expect(orders.map(({ detail }) => detail)).toEqual([expect.stringMatching(/^ended/), 'resumed'])
 })
 
 test('wrong orders and reports say what is wrong', async () => {
@@ -96,18 +120,20 @@ test('wrong orders and reports say what is wrong', async () => {
     await order({ rule: 'shop', order: 'freeze', for: '2d' }),
     await report(SLOW, 'shpo'),
     await report([{ latencyMs: -1 }]),
+    await report([{ latencyMs: 1, errors: 2 }]),
   ]
   expect(responses.map((response) => response.json().detail)).toEqual([
     'there is no rule "plain" with adapt (known: shop)',
     expect.stringContaining('at most 1d'),
-    expect.stringContaining('"shpo" is not defined'),
+    'there is no rule "shpo" with adapt (known: shop)',
     expect.stringContaining('latencyMs'),
+    expect.stringContaining('requests[0]: errors is above count'),
   ])
 })
 
 test.for([
-  [{ ...ADAPT, down_to: 0.4 }, 'down_to must be a share from 1% to 99%'],
-  [{ ...ADAPT, when: {} }, 'when must be a mapping with latency_p95, errors or both'],
+  [{ ...ADAPT, down_to: 0.4 }, 'down_to must be a whole percent from 1% to 99%'],
+  [{ ...ADAPT, when: {} }, 'when must be a mapping with latency_p95, errors or both, not empty'],
   [{ ...ADAPT, when: { latency_p95: '999d' } }, 'is longer than 366d'],
 ] as const)('a rule with adapt %j is refused', ([adapt, message]) => {
   expect(() => shop(adapt)).toThrow(message)

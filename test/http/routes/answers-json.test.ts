@@ -4,7 +4,7 @@ import { AnswerBody } from '../../../src/http/routes/check/check-schema.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 
 const FIELDS = Object.keys(AnswerBody.properties) as (keyof typeof AnswerBody.properties)[]
-const answerJson = (answer: object) => JSON.stringify(answer, FIELDS)
+const answerJson = (answer: object) => JSON.stringify(answer, [...FIELDS, 'percent', 'text'])
 const json = { answer: answerJson, rejected: JSON.stringify }
 
 const ANSWER: RuleAnswer = {

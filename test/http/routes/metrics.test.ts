@@ -83,11 +83,11 @@ describe('the reference of metrics', () => {
     ]
     const pairs = { bothAllow: 1, bothDeny: 0, onlyWeirDenies: 0, onlyOtherDenies: 0 }
     metrics.comparisons.source = () => new Map([['per-user', pairs]])
+    metrics.adaptiveLimits.source = () => [{ rule: 'per-user', percent: 70, wantedPercent: 70 }]
     metrics.addEventCounters(EVENT_TYPES)
     const exported = (await registry.getMetricsAsJSON()).map(({ name, type, values }) => {
-      const labels = values.flatMap((value) => Object.keys(value.labels))
-      const own = [...new Set(labels)].filter((label) => label !== 'le').sort()
-      return `${name} ${type} ${own}`
+      const labels = new Set(values.flatMap((value) => Object.keys(value.labels)))
+      return `${name} ${type} ${[...labels].filter((label) => label !== 'le').sort()}`
     })
 
     const page = await readFile(PAGE, 'utf8')

@@ -30,6 +30,15 @@ describe('a rule that blocks', () => {
     expect(check()).toMatchObject({ allowed: true, remaining: 4 })
   })
 
+  test('blocks no key that has room, but cannot wait for its turn', () => {
+    const check = start({ block: '10m', limits: [{ rate: '5/m', algorithm: 'leaky-bucket' }] })
+    check()
+    expect(node.check({ rule: 'login', key: 'alice', maxWaitMs: 0 })).toMatchObject({
+      allowed: false,
+    })
+    expect(check()).toMatchObject({ allowed: true })
+  })
+
   test('is not prolonged by trying, and blocks no other client', () => {
     const check = start({ block: '1m' })
     check(5)

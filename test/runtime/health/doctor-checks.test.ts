@@ -40,6 +40,12 @@ const PROBLEMS: [
   change: Partial<NodeStatus>,
 ][] = [
   ['ready', 'warn', 'n1 is joining', { ready: false, state: 'joining' }],
+  [
+    'adapt',
+    'warn',
+    'shop: 70 %',
+    { adaptiveLimits: [{ rule: 'shop', percent: 70, text: '70 %' }] },
+  ],
   ['ready', 'fail', 'n1 is leaving', { ready: false, state: 'leaving' }],
   [
     'reload',

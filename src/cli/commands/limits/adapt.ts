@@ -27,6 +27,9 @@ export async function adapt(options: AdaptOptions, terminal: Terminal): Promise<
   if (order !== undefined && rule === undefined) {
     throw new CommandError(`${order} needs --rule`, { exit: 'usage' })
   }
+  if (options.for !== undefined && (order === undefined || order === 'resume')) {
+    throw new CommandError('--for needs the order freeze or end', { exit: 'usage' })
+  }
   const request =
     order === undefined
       ? ({ method: 'GET', path: PATH } as const)
@@ -35,8 +38,13 @@ export async function adapt(options: AdaptOptions, terminal: Terminal): Promise<
   const { missing = [] } = answer
   const rules = answer.rules?.filter((one) => rule === undefined || one.rule === rule)
   if (rules === undefined) throw unexpectedResponseError(admin)
+  if (rule !== undefined && rules.length === 0) {
+    const known = answer.rules?.map((one) => one.rule).join(', ') || 'none'
+    const message = `there is no rule ${JSON.stringify(rule)} with adapt (known: ${known})`
+    throw new CommandError(message, { exit: 'usage' })
+  }
   if (output === 'json') terminal.print(JSON.stringify({ ...answer, rules }))
-  else if (rules.length === 0) terminal.print(`no rule${rule ? ' of this name' : ''} has adapt`)
+  else if (rules.length === 0) terminal.print('no rule has adapt')
   else {
     const rows = rules.map((one) => [one.rule, `${one.percent} %`, one.text ?? 'the full limit'])
     for (const line of renderTable(['RULE', 'LIMIT', 'STATE'], rows, terminal)) terminal.print(line)

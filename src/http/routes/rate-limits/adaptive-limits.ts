@@ -35,6 +35,11 @@ export const reportRoute: FastifyPluginCallbackTypebox<{
   addJsonParser(app)
   const schema = { ...summary('Report latency and errors for adaptive limits'), body: ReportBody }
   app.post('/v1/report', { schema }, ({ body }, reply) => {
+    const wrong = body.requests.findIndex(({ count = 1, errors = 0 }) => errors > count)
+    if (wrong >= 0) {
+      const detail = `requests[${wrong}]: errors is above count: count includes the failed requests`
+      return void sendProblem(reply, problem('invalid_request', detail))
+    }
     const rejection = adaptiveLimits.report(body)
     if (rejection === undefined) reply.code(204).send()
     else sendRejection(reply, rejection)
@@ -80,7 +85,7 @@ const ListBody = Type.Object({
 
 /** Adaptive limits, for operators. */
 export const adaptiveLimitRoutes: FastifyPluginCallbackTypebox<{
-  readonly adaptiveLimits: Pick<AdaptiveLimits, 'list' | 'hold'>
+  readonly adaptiveLimits: Pick<AdaptiveLimits, 'list' | 'hold' | 'unknownRuleRejection'>
 }> = (app, { adaptiveLimits }, done) => {
   addJsonParser(app)
   const response = { 200: ListBody }
@@ -104,13 +109,10 @@ export const adaptiveLimitRoutes: FastifyPluginCallbackTypebox<{
     }
     const type = order === 'freeze' ? 'frozen' : 'ended'
     const missing = await adaptiveLimits.hold(rule, type, order === 'resume' ? 0 : forMs)
-    const rules = adaptiveLimits.list()
-    if (missing !== undefined) {
-      return reply.send({ rules: rules.filter((one) => one.rule === rule), missing: [...missing] })
-    }
-    const known = rules.map((one) => one.rule).join(', ') || 'none'
-    const detail = `there is no rule ${JSON.stringify(rule)} with adapt (known: ${known})`
-    return sendProblem(reply, problem('unknown_rule', detail))
+    if (missing === undefined)
+      return sendRejection(reply, adaptiveLimits.unknownRuleRejection(rule))
+    const rules = adaptiveLimits.list().filter((one) => one.rule === rule)
+    return reply.send({ rules, missing: [...missing] })
   })
   done()
 }
