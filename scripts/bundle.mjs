@@ -41,9 +41,13 @@ const forNode = {
 
 const validators = compiledValidators(forNode)
 
+/** Nodes keep their source text in memory, and editors read the comments of the types. */
+const comments = { jsdoc: false }
+
 const program = await build({
   ...forNode,
   input: { main: 'src/cli/main.ts', ...libraryEntries() },
+  output: { comments },
   plugins: [
     http,
     validators,
@@ -60,7 +64,12 @@ const threads = [
 ]
 const workers = await Promise.all(
   threads.map((input) =>
-    build({ ...forNode, input, plugins: [http, validators], output: { codeSplitting: false } }),
+    build({
+      ...forNode,
+      input,
+      plugins: [http, validators],
+      output: { codeSplitting: false, comments },
+    }),
   ),
 )
 
