@@ -65,6 +65,7 @@ async function measure(connections: number, keys: number, isQueued: boolean): Pr
     process.stdout.write(
       `${connections} connections, ${keys} keys, ${isQueued ? 'queued' : 'not queued'}: others p99 ${p99Ms.toFixed(1)} ms, ${rejected} rejected; greedy ${answers} answers/s, ${rejections} rejections/s\n`,
     )
+    if (!isQueued) expect(rejections, 'the load must overload the node').toBeGreaterThan(0)
     return p99Ms
   } finally {
     await worker.terminate()
@@ -74,7 +75,7 @@ async function measure(connections: number, keys: number, isQueued: boolean): Pr
 }
 
 test.each([
-  [500, 200],
+  [1_500, 200],
   [3_000, 1],
 ])('%i connections that ignore Retry-After (%i keys) delay others less', async (count, keys) => {
   const beforeMs = await measure(count, keys, false)

@@ -80,6 +80,10 @@ test('the limits of a policy apply while it changes, the stream breaks, and a no
   const relay = gateway.run(process.execPath, '-e', RELAY)
   const [first] = NODES.map(startNode)
   await untilNodesHave(3)
+  // Like the probe of Kubernetes. A node that is still joining admits only a share.
+  for (const { http } of NODES) {
+    await within(PATIENCE_MS, async () => /OK\s*$/.test(await gateway.get(http, '/healthcheck')))
+  }
   await statuses('first', 3)
   expect(await statuses('ann', 5)).toBe('200 200 200 429 429')
 
