@@ -35,8 +35,8 @@ export const OFFERED_TIMES = 10
 const PER_SECOND = KEYS * TIMES_THE_LIMIT * LIMIT.perSecond
 /** Without a failure for so long, a cluster has recovered. */
 const RECOVERED_MS = 1_000
-/** Enough for the last node to own a third of them. */
-const KEYS_EXAMINED = 4 * KEYS * (SETTLINGS_MAX + 1)
+/** The hash of gubernator may give one node hundreds of similar keys in a row. */
+const KEYS_EXAMINED = 10_000
 
 export function measureLifetime(limiter: ClusterLimiter, scale: AccuracyScale): Promise<Lifetime> {
   return TestBed.with(async (stand) => {
