@@ -25,6 +25,7 @@ import type {
 } from './message.ts'
 import type { Outbox } from './outbox.ts'
 import type { PartitionWeightTables } from './partition/weight-tables.ts'
+import type { PartHandler } from './regions/part-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { FORWARD_STALE_MS } from './resource-limits.ts'
 import { EMPTY_RING_VIEW } from './ring/placement.ts'
@@ -44,6 +45,7 @@ export interface MessageHandlerDependencies {
   readonly weightTables: PartitionWeightTables
   readonly localModeSync: LocalModeSync
   readonly entries: EntryReplication
+  readonly parts?: PartHandler | undefined
   readonly outbox: Outbox
   /** If given, only these peers may be members. */
   readonly allowedPeers?: ReadonlySet<NodeId> | undefined
@@ -69,6 +71,7 @@ export class MessageHandler {
   readonly #weightTables: PartitionWeightTables
   readonly #localModeSync: LocalModeSync
   readonly #entries: EntryReplication
+  readonly #parts: PartHandler | undefined
   readonly #outbox: Outbox
   readonly #allowedPeers: ReadonlySet<NodeId> | undefined
   readonly #expel: MessageHandlerDependencies['expel']
@@ -86,6 +89,7 @@ export class MessageHandler {
     this.#weightTables = dependencies.weightTables
     this.#localModeSync = dependencies.localModeSync
     this.#entries = dependencies.entries
+    this.#parts = dependencies.parts
     this.#outbox = dependencies.outbox
     this.#allowedPeers = dependencies.allowedPeers
     this.#expel = dependencies.expel
@@ -130,6 +134,14 @@ export class MessageHandler {
         break
       case 'local-sync':
         this.#onLocalSync(from, message, nowMs)
+        break
+      case 'part-request':
+        this.#mergeCounts(message.counts, from, from, nowMs)
+        this.#parts?.receive(from, message, nowMs)
+        break
+      case 'part-grant':
+      case 'part-transfer':
+        this.#parts?.receive(from, message, nowMs)
         break
       case 'question':
       case 'report':
@@ -226,6 +238,7 @@ export class MessageHandler {
   #onSettings(from: NodeId, { type: _, ...description }: SettingsMessage, nowMs: number): void {
     this.#peerMetadata.setDescription(from, description)
     this.#membership.failureDetector.setInterval(from, description.gossipIntervalMs)
+    this.#membership.ring.setCapacity(from, description.capacity, nowMs)
     if (this.#peerMetadata.placesKeysDifferently(from)) this.#expel(from, nowMs)
   }
 

@@ -4,6 +4,7 @@ import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryMessage } from './entries/entry-message.ts'
 import type { TableId, WeightTable } from './partition/weight-table.ts'
 import type { QueryMessage } from './query/query-message.ts'
+import type { PartMessage } from './regions/part-messages.ts'
 
 /**
  * Every message between nodes. `wire/message-codec.ts` encodes and decodes them; nothing else
@@ -24,6 +25,7 @@ export type Message =
   | LocalSyncMessage
   | EntryMessage
   | QueryMessage
+  | PartMessage
 
 /**
  * The state of a node as members see it. Among records with the same incarnation and refutation, a
@@ -128,7 +130,7 @@ export interface ForwardedCheck extends KeyRef {
   readonly ageMs?: number | undefined
   /**
    * How often the check has been forwarded already. At the hop limit, the node that it has reached
-   * decides it.
+   * decides it. 0 on the wire: it is for the holder in the sender's region, which never forwards it.
    */
   readonly hops: number
   /** Number of tokens that the sender would accept as a lease. */
@@ -154,7 +156,7 @@ export interface ForwardMessage {
 /**
  * How a forwarded check was decided, or why it was not, in which case the sender decides it itself.
  * `unknown_rule`: the receiver does not have this rule. `moved`: the ring has changed, and the
- * receiver has sent the change before this answer.
+ * receiver has sent the change before this answer; or the receiver's part has no tokens for it.
  */
 export const VERDICTS = [
   'allowed',
@@ -255,6 +257,9 @@ export interface NodeDescription extends Settings {
   readonly release?: string | undefined
   /** Fingerprint of everything that determines the owner of a key. */
   readonly keyPlacement?: string | undefined
+  /** How many times the usual number of keys it owns. Release 0.2.0 has neither this nor regions. */
+  readonly capacity?: number | undefined
+  readonly region?: string | undefined
 }
 
 /** The sender's description. Sent first on a new link, and when a setting changes. */

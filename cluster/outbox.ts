@@ -12,6 +12,8 @@ export interface CompletedCheck {
   readonly decision: ForwardedDecision
   /** The node that decided. */
   readonly decidedByNode: NodeId
+  /** Whether it has decided as the holder in this node's region. */
+  readonly isInRegion: boolean
 }
 
 /** What the node wants to have done since the last call: the only output of the core. */

@@ -1,6 +1,7 @@
 import type { NodeId } from '../crdt/node-id.ts'
 import type { NodeDescription } from './message.ts'
 import type { Random } from './random.ts'
+import type { PartHandler } from './regions/part-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import type { CopiesWanted } from './ring/replica-sets.ts'
 import type { RequestRouterDependencies } from './routing/request-router.ts'
@@ -9,6 +10,8 @@ export interface ReplicaDependencies {
   readonly state: ReplicatedState
   /** Decides a check immediately and records its admission. */
   readonly decide: RequestRouterDependencies['decide']
+  /** Default: this node neither grants nor holds parts. */
+  readonly parts?: PartHandler | undefined
   readonly random: Random
   /** Whether messages still wait to be sent to this peer. Default: never. */
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined

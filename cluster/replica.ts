@@ -11,19 +11,23 @@ import { JoinBarrier } from './membership/join-barrier.ts'
 import { Membership } from './membership/membership.ts'
 import { MembershipSync } from './membership/membership-sync.ts'
 import { PeerMetadataTable } from './membership/peer-metadata.ts'
-import type { ForwardedCheck, MemberRecord, Message } from './message.ts'
+import type { MemberRecord, Message } from './message.ts'
 import { MessageHandler } from './message-handler.ts'
 import { type Effects, Outbox } from './outbox.ts'
 import { Reachability } from './partition/reachability.ts'
 import { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { PeerObserver } from './peer-observer.ts'
+import type { PartMessage } from './regions/part-messages.ts'
+import { Regions } from './regions/regions.ts'
 import type { ReplicaDependencies, ReplicaOptions } from './replica-options.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK } from './resource-limits.ts'
 import { ReplicaSets } from './ring/replica-sets.ts'
-import { type Deadline, Forwarder, type InFlightCheck } from './routing/forwarder.ts'
+import { Forwarder } from './routing/forwarder.ts'
+import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
 import { OwnershipTransfer } from './routing/ownership-transfer.ts'
-import { type CheckRoute, RequestRouter, RouteSelector } from './routing/request-router.ts'
+import { type CheckRoute, RequestRouter } from './routing/request-router.ts'
+import { type Decider, RouteSelector } from './routing/route-selector.ts'
 import { TickSchedule } from './tick-schedule.ts'
 
 /** A change of the link to a peer, as the transport reports it. */
@@ -43,6 +47,7 @@ export type LinkChange =
 export class Replica {
   readonly membership: Membership
   readonly reachability: Reachability
+  readonly regions: Regions
   readonly clockOffsets = new ClockOffsets()
   readonly peerMetadata: PeerMetadataTable
   readonly weightTables: PartitionWeightTables
@@ -58,12 +63,12 @@ export class Replica {
   readonly #joinBarrier: JoinBarrier
   readonly #gossiper: Gossiper
   readonly #ownershipTransfer: OwnershipTransfer
+  readonly #routeSelector: RouteSelector
   readonly #requestRouter: RequestRouter
   readonly #messageHandler: MessageHandler
   /** In the order of notification: membership comes before the components that query it. */
   readonly #peerObservers: readonly PeerObserver[]
   readonly #tickSchedule: TickSchedule
-  #lastCheckId = 0
 
   constructor(
     self: MemberRecord,
@@ -72,43 +77,36 @@ export class Replica {
     nowMs: number,
   ) {
     const { state, decide, random } = dependencies
-    const { gossipIntervalMs, forwardTimeoutMs, forgetAfterMs, allowedPeers } = options
+    const { gossipIntervalMs, forwardTimeoutMs: timeoutMs, forgetAfterMs, allowedPeers } = options
     const outbox = this.#outbox
     const membership = new Membership(self, gossipIntervalMs, nowMs, forgetAfterMs)
     const replicaSets = new ReplicaSets(membership, options.copies ?? 'auto', gossipIntervalMs)
     const gossipSchedule = new GossipSchedule(state, random, gossipIntervalMs, nowMs)
     const syncDependencies = { ...dependencies, membership, replicaSets, outbox }
     const antiEntropy = new AntiEntropy(self.id, syncDependencies, nowMs)
-    const forwarder = new Forwarder(state, outbox, random, forwardTimeoutMs, self.incarnation)
+    const peerMetadata = new PeerMetadataTable(options.description, membership, outbox)
+    const regions = new Regions(membership, peerMetadata)
+    const forwarder = new Forwarder(state, outbox, random, timeoutMs, self.incarnation, regions)
     const weightTables = new PartitionWeightTables(membership, outbox)
     const membershipSync = new MembershipSync(membership, random, outbox, gossipIntervalMs)
     const heartbeats = new Heartbeats(membership, weightTables, outbox)
-    const peerMetadata = new PeerMetadataTable(options.description, membership, outbox)
     const joinBarrier = new JoinBarrier(nowMs, options.isLookupPending)
+    membership.ring.setCapacity(self.id, options.description?.capacity ?? 1, nowMs)
     if (!options.joinsCluster) membership.setOwnState('active', nowMs)
-    const ownershipTransfer = new OwnershipTransfer(membership, state, outbox)
-    const routeSelector = new RouteSelector(membership, forwarder)
+    const ownershipTransfer = new OwnershipTransfer({ ...syncDependencies, regions })
+    const routeSelector = new RouteSelector(membership, regions, forwarder)
     const routing = { membership, routeSelector, forwarder, ownershipTransfer, outbox, decide }
     const requestRouter = new RequestRouter(routing)
     const syncing = { ...syncDependencies, antiEntropy }
     const localModeSync = new LocalModeSync(syncing, nowMs)
     const entries = new EntryReplication(syncing, options.entriesWaitMs)
-    this.#messageHandler = new MessageHandler({
-      ...syncing,
-      membershipSync,
-      ownershipTransfer,
-      requestRouter,
-      heartbeats,
-      clockOffsets: this.clockOffsets,
-      peerMetadata,
-      weightTables,
-      localModeSync,
-      entries,
-      allowedPeers,
-      expel: (peer, atMs) => this.#expel(peer, atMs),
-    })
+    const { clockOffsets } = this
+    const members = { membershipSync, heartbeats, clockOffsets, peerMetadata, allowedPeers }
+    const keys = { ownershipTransfer, requestRouter, weightTables, localModeSync, entries }
+    const expel = (peer: NodeId, atMs: number) => this.#expel(peer, atMs)
+    this.#messageHandler = new MessageHandler({ ...syncing, ...members, ...keys, expel })
     this.#peerObservers = [
-      this.clockOffsets,
+      clockOffsets,
       membership,
       joinBarrier,
       heartbeats,
@@ -142,6 +140,8 @@ export class Replica {
     this.#forwarder = forwarder
     this.#joinBarrier = joinBarrier
     this.#ownershipTransfer = ownershipTransfer
+    this.regions = regions
+    this.#routeSelector = routeSelector
     this.#requestRouter = requestRouter
   }
 
@@ -173,41 +173,21 @@ export class Replica {
     return this.#forwarder.latePeers(owner, nowMs)
   }
 
+  /** The node of this region that decides for it; see `RouteSelector.selectInRegion`. */
+  holder(hashHi: number, nowMs: number): Decider {
+    return this.#routeSelector.selectInRegion(hashHi, NO_TRIED_NODES, nowMs)
+  }
+
   /**
-   * Sends a client's check to a peer, or holds it. Returns the id of its decision in `Effects`.
-   * There is no decision after `deadline.isAnswered` is set.
+   * Sends a client's check to a peer, or holds it. Its decision in `Effects` has its id. There is
+   * none after `deadline.isAnswered` is set.
    */
-  forward(
-    route: NodeId | 'wait',
-    check: Omit<ForwardedCheck, 'id' | 'hops'> & Pick<InFlightCheck, 'triedNodes'>,
-    nowMs: number,
-    deadline?: Deadline,
-  ): number {
-    const id = ++this.#lastCheckId
-    // No spread: copying an object and adding properties takes V8 some microseconds.
-    const { rule, hashHi, hashLo, action, cost, ageMs } = check
-    const { requestedLeaseTokens, trace, terms, triedNodes } = check
-    this.#requestRouter.dispatch(
-      {
-        rule,
-        hashHi,
-        hashLo,
-        id,
-        action,
-        cost,
-        ageMs,
-        hops: 0,
-        requestedLeaseTokens,
-        trace,
-        terms,
-        forwardedBy: undefined,
-        triedNodes,
-        deadline,
-      },
-      route,
-      nowMs,
-    )
-    return id
+  forward(route: NodeId | 'wait', check: InFlightCheck, nowMs: number): void {
+    this.#requestRouter.dispatch(check, route, nowMs)
+  }
+
+  send(peer: NodeId, message: PartMessage): void {
+    this.#outbox.send(peer, message)
   }
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
@@ -344,6 +324,7 @@ export class Replica {
   }
 
   #forget(peer: NodeId): void {
+    this.membership.ring.forget(peer)
     for (const observer of this.#peerObservers) observer.forget?.(peer)
   }
 

@@ -4,7 +4,12 @@ import { type Logger, pino } from 'pino'
 import type { Libp2pTransport } from '../cluster/libp2p/transport.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../cluster/resource-limits.ts'
 import type { LoadReport } from './adaptive-limits/load-totals.ts'
-import { assertCopies, assertNameAndKeysMax, KEYS_MAX } from './config/assert-node-options.ts'
+import {
+  assertCopies,
+  assertNameAndKeysMax,
+  assertRegionAndCapacity,
+  KEYS_MAX,
+} from './config/assert-node-options.ts'
 import { assertOptions } from './config/assert-options.ts'
 import { CLUSTER_OPTIONS, type ClusterOptions } from './config/cluster-options.ts'
 import { FieldWarnings } from './config/field-warnings.ts'
@@ -122,6 +127,7 @@ export async function createNode(options: NodeOptions): Promise<WeirNode> {
   if (cluster !== false) {
     assertOptions('cluster', cluster, CLUSTER_OPTIONS)
     assertCopies(cluster.copies)
+    assertRegionAndCapacity(cluster)
   }
   const log = options.log ?? pino({ level: 'silent' })
   const settings = readNodeSettings(options)

@@ -1,6 +1,7 @@
 import { utf8Length } from '../../crdt/utf8.ts'
-import { ENTRY_BATCH_BYTES_MAX, FRAME_BYTES_MAX, FRAME_ENTRIES_MAX } from '../resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../resource-limits.ts'
 import { type EntryWrite, hasSameOrigin } from './entry.ts'
+import { ENTRY_BATCH_BYTES_MAX, FRAME_ENTRIES_MAX } from './resource-limits.ts'
 
 /** Room for the head of a message. */
 const HEAD_BYTES = 64

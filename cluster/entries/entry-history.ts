@@ -1,6 +1,6 @@
 import { compareStamps, type Stamp } from '../../crdt/lww-map.ts'
-import { ENTRY_HISTORY_LENGTH_MAX, ENTRY_HISTORY_MAX } from '../resource-limits.ts'
 import type { EntryWrite } from './entry.ts'
+import { ENTRY_HISTORY_LENGTH_MAX, ENTRY_HISTORY_MAX } from './resource-limits.ts'
 
 export interface HistoryItem {
   readonly write: EntryWrite

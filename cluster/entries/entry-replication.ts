@@ -8,20 +8,20 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Outbox } from '../outbox.ts'
 import type { PeerObserver } from '../peer-observer.ts'
+import { ANTI_ENTROPY_INTERVAL_MS } from '../resource-limits.ts'
+import type { ChangeDescription, EntryChange, EntryWrite } from './entry.ts'
+import { splitIntoFrames, takeFrame } from './entry-frames.ts'
+import type { EntryMessage } from './entry-message.ts'
+import { EntrySync } from './entry-sync.ts'
+import { EntryVersions } from './entry-versions.ts'
 import {
-  ANTI_ENTROPY_INTERVAL_MS,
   ENTRIES_WAIT_MS,
   ENTRY_AHEAD_MS_MAX,
   ENTRY_ROOT_DELAY_MS,
   ENTRY_ROOT_PEERS,
   ENTRY_ROWS_MAX,
   ENTRY_TOMBSTONE_MS,
-} from '../resource-limits.ts'
-import type { ChangeDescription, EntryChange, EntryWrite } from './entry.ts'
-import { splitIntoFrames, takeFrame } from './entry-frames.ts'
-import type { EntryMessage } from './entry-message.ts'
-import { EntrySync } from './entry-sync.ts'
-import { EntryVersions } from './entry-versions.ts'
+} from './resource-limits.ts'
 import { UnacknowledgedWrites } from './unacknowledged-writes.ts'
 
 export interface EntryReplicationDependencies {

@@ -1,13 +1,6 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Outbox } from '../outbox.ts'
-import {
-  ENTRY_ANSWER_MS,
-  ENTRY_ANSWERS_PER_TICK,
-  ENTRY_DIRECT_MAX,
-  ENTRY_REQUESTS_MAX,
-  JOINER_ENTRY_REQUESTS_MAX,
-} from '../resource-limits.ts'
 import type { EntryDigest } from './entry-digest.ts'
 import { takeFrame } from './entry-frames.ts'
 import { ID_RADIX, idCharacter } from './entry-id.ts'
@@ -18,6 +11,13 @@ import type {
 } from './entry-message.ts'
 import type { EntryTable } from './entry-table.ts'
 import type { EntryVersions } from './entry-versions.ts'
+import {
+  ENTRY_ANSWER_MS,
+  ENTRY_ANSWERS_PER_TICK,
+  ENTRY_DIRECT_MAX,
+  ENTRY_REQUESTS_MAX,
+  JOINER_ENTRY_REQUESTS_MAX,
+} from './resource-limits.ts'
 
 const PREFIX_LENGTH_MAX = 3
 

@@ -1,8 +1,8 @@
 import { compareStamps } from '../../crdt/lww-map.ts'
-import { ENTRY_HISTORY_MAX, ENTRY_LOSERS_MAX } from '../resource-limits.ts'
 import type { EntryWrite } from './entry.ts'
 import { type HistoryItem, historyOf, isConflict, ReplacedWrites } from './entry-history.ts'
 import { EntryTable } from './entry-table.ts'
+import { ENTRY_HISTORY_MAX, ENTRY_LOSERS_MAX } from './resource-limits.ts'
 
 /**
  * - `applied`: the write is the current one of its entry now. `loser` is the write that it has

@@ -1,11 +1,11 @@
 import type { NodeId } from '../../crdt/node-id.ts'
+import type { EntryWrite } from './entry.ts'
+import type { EntryWritesMessage } from './entry-message.ts'
 import {
   ENTRY_RESEND_FRAMES_MAX,
   ENTRY_RESEND_MS,
   ENTRY_UNACKNOWLEDGED_MAX,
-} from '../resource-limits.ts'
-import type { EntryWrite } from './entry.ts'
-import type { EntryWritesMessage } from './entry-message.ts'
+} from './resource-limits.ts'
 
 interface OverdueWrites {
   readonly message: EntryWritesMessage

@@ -9,7 +9,8 @@ import {
   MEMBERS_MAX,
   REFUTATION_MAX,
 } from '../resource-limits.ts'
-import { EMPTY_RING_VIEW, Placement } from '../ring/placement.ts'
+import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
+import { Ring } from '../ring/ring.ts'
 import { FailureDetector } from './failure-detector.ts'
 import type { Member } from './member.ts'
 import { deathAsSuspicion, isNewerRecord, isRingState } from './member-record.ts'
@@ -34,10 +35,7 @@ export class Membership {
   readonly #links = new Set<NodeId>()
   readonly rumours = new RumourQueue()
   readonly #events: ClusterEvent[] = []
-  /** The ring members. Replaced when one of them changes. */
-  placement = new Placement([])
-  /** When a ring member was last added or removed. */
-  ringChangedMs = Number.NEGATIVE_INFINITY
+  readonly ring = new Ring()
   #reportedView = EMPTY_RING_VIEW
   readonly #possiblyAlive = new Set<NodeId>()
   readonly #unreachable = new Map<NodeId, number>()
@@ -64,6 +62,14 @@ export class Membership {
 
   get self(): MemberRecord {
     return this.#self
+  }
+
+  get placement(): Placement {
+    return this.ring.placement
+  }
+
+  get ringChangedMs(): number {
+    return this.ring.changedMs
   }
 
   get records(): MemberRecord[] {
@@ -192,7 +198,7 @@ export class Membership {
 
   /** Removes a member that does not belong to this cluster. Its link stays open. */
   expel(id: NodeId, nowMs: number): void {
-    this.#setRingMember(id, false, nowMs)
+    this.ring.setMember(id, false, nowMs)
     this.#forget(id)
   }
 
@@ -322,15 +328,8 @@ export class Membership {
     if (!changed) return
     const { id, name, state } = record
     this.#events.push({ type: 'member', id, name, state })
-    if (hasRestarted) this.#setRingMember(id, false, nowMs)
-    this.#setRingMember(id, isRingState(state), nowMs)
-  }
-
-  #setRingMember(member: NodeId, isIn: boolean, nowMs: number): void {
-    if (this.placement.has(member) === isIn) return
-    const others = this.placement.members.filter((id) => id !== member)
-    this.placement = new Placement(isIn ? [...others, member] : others)
-    this.ringChangedMs = nowMs
+    if (hasRestarted) this.ring.setMember(id, false, nowMs)
+    this.ring.setMember(id, isRingState(state), nowMs)
   }
 
   #resetPeerLists(): void {

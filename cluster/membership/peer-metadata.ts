@@ -28,6 +28,8 @@ export class PeerMetadataTable {
   /** Updated in place: every gossip frame contains a view. */
   readonly #entries = new Map<NodeId, PeerMetadata>()
   #own: NodeDescription | undefined
+  /** Rises with each description that a peer sends. */
+  revision = 0
 
   constructor(own: NodeDescription | undefined, membership: LinkedPeers, outbox: Outbox) {
     this.#own = own
@@ -134,6 +136,7 @@ export class PeerMetadataTable {
   setDescription(peer: NodeId, description: NodeDescription): void {
     const wasReported = this.placesKeysDifferently(peer)
     this.#entryOf(peer).description = description
+    this.revision += 1
     if (wasReported || !this.placesKeysDifferently(peer)) return
     this.#outbox.emit({ type: 'peer_incompatible', peer, release: description.release })
   }

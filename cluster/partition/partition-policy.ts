@@ -1,5 +1,6 @@
 import {
   HEARTBEAT_TIMEOUT_INTERVALS,
+  PART_MS,
   PARTITION_HOLD_MS,
   SUSPECT_MISSED_HEARTBEATS,
 } from '../resource-limits.ts'
@@ -119,4 +120,9 @@ export function overshootBound(
     beyondOwner * (burst + tokensPerMs * suspectMs) + unreached * tokensPerMs * silentMs
   const heldMs = policy === 'majority' ? Math.max(0, partitionedForMs - PARTITION_HOLD_MS) : 0
   return Math.ceil(unnoticed + (tokensPerMs / 2) * heldMs)
+}
+
+/** What the parts of regions add to any fault: unknown holders use them until they end. */
+export function partsOvershoot({ tokensPerMs, burst }: TokenRate): number {
+  return Math.ceil(burst + tokensPerMs * PART_MS)
 }

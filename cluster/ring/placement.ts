@@ -24,11 +24,29 @@ export class Placement {
    */
   readonly view: number
   readonly members: readonly NodeId[]
+  readonly #capacities: ReadonlyMap<NodeId, number> | undefined
+  /** A member has one seat on the ring for each unit of its capacity. Sorted. */
+  readonly #seats: readonly NodeId[]
+  readonly #memberOfSeat: readonly NodeId[]
   #index: RingIndex | undefined
 
-  constructor(members: Iterable<NodeId>) {
+  /** `capacities`: how many times the usual number of keys a member gets. Default: 1. */
+  constructor(members: Iterable<NodeId>, capacities?: ReadonlyMap<NodeId, number>) {
     this.members = [...new Set(members)].sort()
-    this.view = this.members.reduce((sum, member) => (sum + memberHash(member)) >>> 0, 0)
+    this.#capacities = capacities
+    const seats = capacities && seatsOf(this.members, capacities)
+    this.#seats = seats ? [...seats.keys()].sort() : this.members
+    this.#memberOfSeat = seats ? this.#seats.map((seat) => seats.get(seat) as NodeId) : this.members
+    this.view = this.#seats.reduce((sum, seat) => (sum + memberHash(seat)) >>> 0, 0)
+  }
+
+  /** Other members with the same capacities. Those in both keep their order for every key. */
+  withMembers(members: Iterable<NodeId>): Placement {
+    return new Placement(members, this.#capacities)
+  }
+
+  capacityOf(member: NodeId): number {
+    return this.#capacities?.get(member) ?? 1
   }
 
   has(member: NodeId): boolean {
@@ -38,7 +56,7 @@ export class Placement {
   /** The owner of a key; undefined while the ring is empty. */
   owner(hashHi: number): NodeId | undefined {
     const ring = this.#ringIndex()
-    return this.members[ring.owners[pointIndexAt(ring, hashHi)] as number]
+    return this.#memberOfSeat[ring.owners[pointIndexAt(ring, hashHi)] as number]
   }
 
   /**
@@ -50,14 +68,15 @@ export class Placement {
     const { owners } = ring
     let wanted = Math.min(count, this.members.length)
     const list: NodeId[] = []
-    const isListed = new Uint8Array(this.members.length)
+    const isListed = new Uint8Array(this.#seats.length)
     const start = pointIndexAt(ring, hashHi)
     for (let step = 0; list.length < wanted && step < owners.length; step++) {
       const point = (start + step) % owners.length
-      const member = owners[point] as number
-      if (isListed[member] === 1) continue
-      isListed[member] = 1
-      const id = this.members[member] as NodeId
+      const seat = owners[point] as number
+      if (isListed[seat] === 1) continue
+      isListed[seat] = 1
+      const id = this.#memberOfSeat[seat] as NodeId
+      if (this.#capacities !== undefined && list.includes(id)) continue
       list.push(id)
       if (extra.length > 0 && extra.includes(id)) wanted += 1
     }
@@ -68,9 +87,23 @@ export class Placement {
    * Computed for the first key, so that a ring that is replaced before any lookup costs nothing.
    */
   #ringIndex(): RingIndex {
-    this.#index ??= ringIndexOf(this.members)
+    this.#index ??= ringIndexOf(this.#seats)
     return this.#index
   }
+}
+
+/** The member of each seat. Its first seat has its id, so a higher capacity only adds keys. */
+function seatsOf(
+  members: readonly NodeId[],
+  capacities: ReadonlyMap<NodeId, number>,
+): Map<NodeId, NodeId> {
+  const seats = new Map(members.map((id) => [id, id]))
+  for (const id of members) {
+    for (let seat = 2; seat <= (capacities.get(id) ?? 1); seat++) {
+      seats.set(`${id}#${seat}` as NodeId, id)
+    }
+  }
+  return seats
 }
 
 /**

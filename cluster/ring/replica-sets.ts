@@ -105,14 +105,14 @@ export class ReplicaSets {
 
   /** The ring as it will be when the joining nodes have joined. */
   #withJoiners() {
-    const { self, placement } = this.#membership
+    const { self, placement, ring } = this.#membership
     const { view } = placement
     const others = this.#membership.joiningPeers()
     const joining = self.state === 'joining' ? [...others, self.id] : others
     const cached = this.#ringWithJoiners
     if (cached.view === view && isSameList(cached.joining, joining)) return cached
     const members =
-      joining.length === 0 ? placement : new Placement([...placement.members, ...joining])
+      joining.length === 0 ? placement : ring.placementOf([...placement.members, ...joining])
     this.#ringWithJoiners = { view, joining, placement: members }
     return this.#ringWithJoiners
   }

@@ -1,52 +1,22 @@
 import type { KeyRef } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { ForwardResult } from '../event.ts'
-import type { ForwardedCheck, ForwardedDecision, TraceContext } from '../message.ts'
+import type { ForwardedDecision, TraceContext } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import type { Random } from '../random.ts'
+import type { Regions } from '../regions/regions.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
-import { FORWARDS_PENDING_MAX, HOPS_MAX, LATE_PEER_MS } from '../resource-limits.ts'
+import { FORWARDS_PENDING_MAX, HOPS_MAX, LATE_PEER_MS, REGION_WAIT_MS } from '../resource-limits.ts'
 import { AbandonedChecks } from './abandoned-checks.ts'
 import { childSpan } from './child-span.ts'
 import { CircuitBreaker } from './circuit-breaker.ts'
 import { ForwardBatches } from './forward-batches.ts'
+import { type InFlightCheck, isAwaited, NO_TRIED_NODES, withTriedNode } from './in-flight-check.ts'
 import { InFlightTable } from './in-flight-table.ts'
 import { LatencyHistogram } from './latency-histogram.ts'
 
-/** For a check whose client has a timeout. */
-export interface Deadline {
-  /** The latest time for the answer. */
-  readonly atMs: number
-  /** If true, further decisions of other nodes are undone. */
-  isAnswered: boolean
-  /** Whether a node was asked. Further ones have less time, so they can be late without being slow. */
-  isForwarded?: boolean
-}
-
-/** A check that waits for its decision. `id` is that of its client or of the forwarding peer. */
-export interface InFlightCheck extends ForwardedCheck {
-  /** The peer that forwarded it here; undefined if it came from a client of this node. */
-  readonly forwardedBy: NodeId | undefined
-  /** Nodes that received the check and did not decide it. */
-  readonly triedNodes: readonly NodeId[]
-  /** Undefined if its client has no timeout. */
-  readonly deadline: Deadline | undefined
-}
-
 /** Ids of checks start below it. Larger ones need more bytes. */
 const FIRST_ID_MAX = 2 ** 31
-
-/** `triedNodes` of a check that is sent for the first time. */
-export const NO_TRIED_NODES: readonly NodeId[] = []
-
-export function isAwaited({ deadline }: InFlightCheck): boolean {
-  return deadline?.isAnswered !== true
-}
-
-/** The same check after `target` did not decide it. */
-export function withTriedNode(check: InFlightCheck, target: NodeId): InFlightCheck {
-  return { ...check, triedNodes: [...check.triedNodes, target] }
-}
 
 interface PendingForward {
   readonly check: InFlightCheck
@@ -91,6 +61,7 @@ export class Forwarder {
   readonly #outbox: Outbox
   readonly #random: Random
   readonly #timeoutMsMax: number
+  readonly #regions: Regions | undefined
   readonly #peerHealth = new Map<NodeId, PeerHealth>()
   readonly #batches: ForwardBatches
   readonly #pending = new InFlightTable<PendingForward>()
@@ -107,7 +78,9 @@ export class Forwarder {
     random: Random,
     timeoutMsMax: number,
     incarnation = 0,
+    regions?: Regions,
   ) {
+    this.#regions = regions
     this.#nextId = incarnation % FIRST_ID_MAX
     this.#batches = new ForwardBatches(state, outbox)
     this.#outbox = outbox
@@ -156,7 +129,7 @@ export class Forwarder {
   /** `owner`: the owner of the key, if it is known. */
   forward(target: NodeId, check: InFlightCheck, owner: NodeId | undefined, nowMs: number): void {
     const id = ++this.#nextId
-    const deadlineMs = nowMs + this.#healthOf(target).latencies.timeoutMs(this.#timeoutMsMax)
+    const deadlineMs = nowMs + this.#timeoutMs(target, nowMs)
     const hedgeMs = hedgeTimeMs(check, deadlineMs, nowMs)
     const trace = check.trace && this.#startTrace(target, check.rule, check.trace)
     this.#pending.add(id, {
@@ -167,14 +140,13 @@ export class Forwarder {
       hedgeMs,
       isHedged: false,
       isSecond: check.deadline?.isForwarded === true,
-      isRelayed: target !== owner && check.triedNodes.length === 0,
+      isRelayed: target !== owner && check.triedNodes.length === 0 && !check.inRegion,
       trace,
     })
     if (check.deadline !== undefined) check.deadline.isForwarded = true
     this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
     this.nextHedgeMs = Math.min(this.nextHedgeMs, hedgeMs)
-    // After a failed attempt the next node decides as a fallback and does not forward.
-    const hops = check.triedNodes.length > 0 ? HOPS_MAX : check.hops + 1
+    const hops = hopsAtTarget(check)
     const { rule, hashHi, hashLo, action, cost, ageMs, terms } = check
     const requestedLeaseTokens = hops === 1 ? check.requestedLeaseTokens : undefined
     this.#batches.addCheck(
@@ -182,6 +154,14 @@ export class Forwarder {
       { rule, hashHi, hashLo, id, action, cost, ageMs, hops, requestedLeaseTokens, trace, terms },
       nowMs,
     )
+  }
+
+  #timeoutMs(target: NodeId, nowMs: number): number {
+    const regions = this.#regions
+    const longestMs = this.#timeoutMsMax + REGION_WAIT_MS
+    if (regions?.mayAwaitTransfer(nowMs)) return longestMs
+    const { latencies } = this.#healthOf(target)
+    return latencies.timeoutMs(regions?.isRemote(target) ? longestMs : this.#timeoutMsMax)
   }
 
   /** Returns the span of this attempt, which is the parent of the peer's. */
@@ -353,6 +333,12 @@ export class Forwarder {
     }
     return health
   }
+}
+
+/** After a failed attempt the next node decides as a fallback and does not forward. */
+function hopsAtTarget({ inRegion, triedNodes, hops }: InFlightCheck): number {
+  if (inRegion !== undefined) return 0
+  return triedNodes.length > 0 ? HOPS_MAX : hops + 1
 }
 
 function deadlineOf({ deadline }: InFlightCheck): number {

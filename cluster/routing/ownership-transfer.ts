@@ -3,13 +3,19 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isGone, type OwnershipTransferMessage } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
+import type { PartHandler } from '../regions/part-messages.ts'
+import type { Regions } from '../regions/regions.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
-import {
-  FORWARD_TIMEOUT_MS_MAX,
-  FORWARDS_PENDING_MAX,
-  OWNERSHIP_TRANSFER_MS_MAX,
-} from '../resource-limits.ts'
-import { type InFlightCheck, isAwaited } from './forwarder.ts'
+import { FORWARD_TIMEOUT_MS_MAX, FORWARDS_PENDING_MAX } from '../resource-limits.ts'
+import { type InFlightCheck, isAwaited } from './in-flight-check.ts'
+
+export interface OwnershipTransferDependencies {
+  readonly membership: Membership
+  readonly regions: Regions
+  readonly state: ReplicatedState
+  readonly parts?: PartHandler | undefined
+  readonly outbox: Outbox
+}
 
 /**
  * Moves keys to a new owner without admitting tokens twice: the old owner stops deciding before the
@@ -42,12 +48,14 @@ import { type InFlightCheck, isAwaited } from './forwarder.ts'
  * - It is joining and knows no other node yet. It has no owner to forward to, and does not know how
  *   many other joiners share the limit.
  *
- * It does not wait for a peer that disconnects, and never longer than `OWNERSHIP_TRANSFER_MS_MAX`.
+ * It does not wait for a peer that disconnects, and never longer than `Regions.transferMsMax`.
  * Then it decides with the counts it has, as after a crash.
  */
 export class OwnershipTransfer {
   readonly #membership: Membership
+  readonly #regions: Regions
   readonly #state: ReplicatedState
+  readonly #parts: PartHandler | undefined
   readonly #outbox: Outbox
   /** Peers whose counts are still missing, and the message that will complete them. */
   readonly #pendingPeers = new Map<NodeId, 'ownership-transfer' | 'repair'>()
@@ -57,7 +65,9 @@ export class OwnershipTransfer {
   /** While true, this node decides neither the keys it owns nor keys without a known owner. */
   isPending: boolean
 
-  constructor(membership: Membership, state: ReplicatedState, outbox: Outbox) {
+  constructor({ membership, regions, state, parts, outbox }: OwnershipTransferDependencies) {
+    this.#regions = regions
+    this.#parts = parts
     this.#membership = membership
     this.#state = state
     this.#outbox = outbox
@@ -112,6 +122,9 @@ export class OwnershipTransfer {
       this.#outbox.send(peer, { ...EMPTY_TRANSFER, ...part })
     for (const part of [...finalDelta, ...counts]) send({ counts: part })
     for (const part of levels) send({ levels: part })
+    for (const parts of this.#parts?.transfer(isOwnedByPeer, nowMs) ?? []) {
+      this.#outbox.send(peer, parts)
+    }
     send({ members: [self] })
   }
 
@@ -151,7 +164,7 @@ export class OwnershipTransfer {
     const waitedMs = check.triedNodes.length * FORWARD_TIMEOUT_MS_MAX
     this.#deadlineMs = Math.min(
       this.#deadlineMs,
-      nowMs + Math.max(0, OWNERSHIP_TRANSFER_MS_MAX - waitedMs),
+      nowMs + Math.max(0, this.#regions.transferMsMax - waitedMs),
     )
     this.#heldChecks.push(check)
   }
@@ -177,7 +190,7 @@ export class OwnershipTransfer {
   }
 
   #startWaiting(nowMs: number): void {
-    this.#deadlineMs = nowMs + OWNERSHIP_TRANSFER_MS_MAX
+    this.#deadlineMs = nowMs + this.#regions.transferMsMax
     this.isPending = this.#pendingPeers.size > 0
   }
 

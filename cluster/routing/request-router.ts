@@ -9,8 +9,10 @@ import {
   OWNERSHIP_TRANSFER_MS_MAX,
   RETRY_MS_MIN,
 } from '../resource-limits.ts'
-import { type Forwarder, type InFlightCheck, NO_TRIED_NODES, withTriedNode } from './forwarder.ts'
+import type { Forwarder } from './forwarder.ts'
+import { type InFlightCheck, NO_TRIED_NODES, withTriedNode } from './in-flight-check.ts'
 import type { OwnershipTransfer } from './ownership-transfer.ts'
+import type { Decider, RouteSelector } from './route-selector.ts'
 
 /** The peer that decides; `self`: this node; `wait`: hold until the ownership transfer ends. */
 export type CheckRoute = Decider | 'wait'
@@ -90,9 +92,11 @@ export class RequestRouter {
         forwardedBy: from,
         triedNodes: NO_TRIED_NODES,
         deadline: undefined,
+        inRegion: undefined,
       }
-      const hasMoved = this.#hasMoved(check, from, view, nowMs)
-      if (hasMoved) this.#complete(check, movedDecision(id), self.id, nowMs)
+      if (hops === 0) this.#decideLocally(check, nowMs)
+      else if (this.#hasMoved(check, from, view, nowMs))
+        this.#complete(check, movedDecision(id), self.id, nowMs)
       else this.#routeAndDispatch(check, nowMs)
     }
   }
@@ -102,8 +106,11 @@ export class RequestRouter {
     for (const decision of decisions) {
       const check = this.#forwarder.onReply(from, decision, nowMs)
       if (check === undefined) continue
-      if (decision.verdict === 'unknown_rule') this.#decideAsFallback(check, 'unknown_rule', nowMs)
-      else if (decision.verdict === 'moved') this.reroute(withTriedNode(check, from), nowMs)
+      const { verdict } = decision
+      if (verdict === 'unknown_rule' && !check.inRegion)
+        this.#decideAsFallback(check, verdict, nowMs)
+      else if (verdict === 'moved' || verdict === 'unknown_rule')
+        this.reroute(withTriedNode(check, from), nowMs)
       else this.#complete(check, decision, from, nowMs)
     }
   }
@@ -132,7 +139,7 @@ export class RequestRouter {
    */
   hedge(nowMs: number): void {
     for (const check of this.#forwarder.takeHedged(nowMs)) {
-      if (!mayRetry(check, nowMs) || this.#forwarder.isFull) continue
+      if (check.inRegion || !mayRetry(check, nowMs) || this.#forwarder.isFull) continue
       const route = this.route(check.hashHi, check.triedNodes, nowMs)
       if (route !== 'self' && route !== 'wait') this.#forward(route, check, nowMs)
     }
@@ -149,6 +156,16 @@ export class RequestRouter {
    * by now, it gets `moved` and decides the check itself.
    */
   reroute(check: InFlightCheck, nowMs: number): void {
+    if (check.inRegion === undefined) this.#rerouteOnRing(check, nowMs)
+    else if (check.inRegion === 'part') {
+      this.#routeAndDispatch({ ...check, inRegion: undefined, triedNodes: NO_TRIED_NODES }, nowMs)
+    } else {
+      const next = this.#routeSelector.selectInRegion(check.hashHi, check.triedNodes, nowMs)
+      this.dispatch(check, mayRetry(check, nowMs) ? next : 'self', nowMs)
+    }
+  }
+
+  #rerouteOnRing(check: InFlightCheck, nowMs: number): void {
     const { placement, self } = this.#membership
     const { hashHi, triedNodes } = check
     const senders = forwardingPeers(check)
@@ -227,10 +244,10 @@ export class RequestRouter {
     decidedByNode: NodeId,
     nowMs: number,
   ): void {
-    const { id, forwardedBy, deadline } = check
+    const { id, forwardedBy, deadline, inRegion } = check
     if (deadline !== undefined) deadline.isAnswered = true
     if (forwardedBy === undefined) {
-      this.#outbox.complete({ id, decision, decidedByNode })
+      this.#outbox.complete({ id, decision, decidedByNode, isInRegion: inRegion !== undefined })
       return
     }
     const { trace, rule, hashHi } = check
@@ -255,7 +272,7 @@ function withId(id: number, decision: ForwardedDecision): ForwardedDecision {
   return decision.id === id ? decision : { ...decision, id }
 }
 
-function movedDecision(id: number): ForwardedDecision {
+export function movedDecision(id: number): ForwardedDecision {
   const verdict = 'moved'
   return { id, verdict, limit: 0, remaining: 0, retryAfterMs: 0, resetMs: 0, delayMs: 0 }
 }
@@ -263,42 +280,4 @@ function movedDecision(id: number): ForwardedDecision {
 /** The peer that forwarded a check here, if any. */
 function forwardingPeers({ forwardedBy }: InFlightCheck): readonly NodeId[] {
   return forwardedBy === undefined ? [] : [forwardedBy]
-}
-
-/** The node that should decide a check: a peer, or this node. */
-type Decider = NodeId | 'self'
-
-/**
- * Selects the node that decides a check: the key's owner or, if the owner is not available, the
- * next available node of the key's preference list. Each node selects by its own view, so the
- * better the nodes agree on who is available, the fewer of them decide the same key.
- */
-export class RouteSelector {
-  readonly #membership: Membership
-  readonly #forwarder: Forwarder
-
-  constructor(membership: Membership, forwarder: Forwarder) {
-    this.#membership = membership
-    this.#forwarder = forwarder
-  }
-
-  /** `tried`: nodes to skip, because they did not decide this check. */
-  select(hashHi: number, tried: readonly NodeId[], nowMs: number): Decider {
-    const { placement, self } = this.#membership
-    const owner = placement.owner(hashHi)
-    if (owner === self.id) return 'self'
-    if (tried.length === 0 && owner !== undefined && this.#isAvailable(owner, nowMs)) return owner
-    for (const candidate of placement.preferenceList(hashHi, placement.members.length)) {
-      if (candidate === self.id) return 'self'
-      if (candidate === owner && tried.length === 0) continue
-      if (tried.includes(candidate) || this.#membership.hasMissedHeartbeat(candidate, nowMs))
-        continue
-      if (this.#isAvailable(candidate, nowMs)) return candidate
-    }
-    return 'self'
-  }
-
-  #isAvailable(peer: NodeId, nowMs: number): boolean {
-    return this.#membership.isLinked(peer) && this.#forwarder.allowRequest(peer, nowMs)
-  }
 }

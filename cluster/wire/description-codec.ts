@@ -1,7 +1,9 @@
 import type { NodeDescription } from '../message.ts'
 import {
+  CAPACITY_MAX,
   COPIES_BYTES_MAX,
   KEY_PLACEMENT_BYTES_MAX,
+  REGION_BYTES_MAX,
   RELEASE_BYTES_MAX,
   RULES_VERSION_BYTES_MAX,
 } from '../resource-limits.ts'
@@ -9,9 +11,10 @@ import type { FrameReader } from './frame-reader.ts'
 
 export function encodeDescription(description: NodeDescription): unknown[] {
   const { rules, gossipIntervalMs, fanout } = description
-  const { release, keyPlacement, copies, forgetAfterMs } = description
-  const optional = [release, keyPlacement, copies, forgetAfterMs].map((field) => field ?? null)
-  return [rules, gossipIntervalMs, fanout, ...optional]
+  const { release, keyPlacement, copies, forgetAfterMs, capacity, region } = description
+  const later = capacity === undefined ? [] : [capacity, region]
+  const optional = [release, keyPlacement, copies, forgetAfterMs, ...later]
+  return [rules, gossipIntervalMs, fanout, ...optional.map((field) => field ?? null)]
 }
 
 export function decodeDescription(frame: FrameReader): NodeDescription {
@@ -23,5 +26,7 @@ export function decodeDescription(frame: FrameReader): NodeDescription {
     keyPlacement: frame.optional((item) => item.string(KEY_PLACEMENT_BYTES_MAX)),
     copies: frame.optional((item) => item.string(COPIES_BYTES_MAX)),
     forgetAfterMs: frame.optional((item) => item.uint()),
+    capacity: frame.optional((item) => item.uint(CAPACITY_MAX)),
+    region: frame.optional((item) => item.string(REGION_BYTES_MAX)),
   }
 }

@@ -11,8 +11,8 @@ import {
   ENTRY_TIME_MS_MAX,
   ENTRY_VALUE_BYTES_MAX,
   FRAME_ENTRIES_MAX,
-  NODE_ID_BYTES_MAX,
-} from '../resource-limits.ts'
+} from '../entries/resource-limits.ts'
+import { NODE_ID_BYTES_MAX } from '../resource-limits.ts'
 import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
 
 const PREFIX_LENGTH_MAX = 3

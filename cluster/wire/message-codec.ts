@@ -2,6 +2,7 @@ import { Packr, Unpackr } from 'msgpackr'
 import { type Counts, KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import {
+  type ForwardMessage,
   MEMBER_STATES,
   type MemberRecord,
   type Message,
@@ -45,6 +46,7 @@ import { decodeDescription, encodeDescription } from './description-codec.ts'
 import { decodeEntryMessage, encodeEntryMessage } from './entry-codec.ts'
 import { FrameReader, MalformedFrameError } from './frame-reader.ts'
 import { internRecord } from './intern-pool.ts'
+import { decodePartMessage, encodePartMessage } from './part-codec.ts'
 import {
   OLDEST_PROTOCOL_VERSION,
   SNAPSHOT_PROTOCOL_VERSION,
@@ -87,6 +89,9 @@ const MESSAGE_KINDS = [
   'entry-range',
   'question',
   'report',
+  'part-request',
+  'part-grant',
+  'part-transfer',
 ] as const
 
 const packr = new Packr({ useRecords: false })
@@ -159,17 +164,8 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     }
     case 'membership-sync':
       return [version, kind, message.view, message.members.map(encodeMember)]
-    case 'forward': {
-      const { sentMs, view, checks, counts } = message
-      const { rules, flat } = encodeChecks(checks)
-      const head = [version, kind, sentMs, view, rules, flat, encodeCounts(counts, sender)]
-      const leaseRequests = encodeLeaseRequests(checks)
-      const traces = encodeTraces(checks)
-      const terms = encodeTerms(checks)
-      if (terms.length > 0) return [...head, leaseRequests, traces, terms]
-      if (traces.length > 0) return [...head, leaseRequests, traces]
-      return withOptionalField(head, leaseRequests)
-    }
+    case 'forward':
+      return encodeForward(message, sender, version, kind)
     case 'reply': {
       const { view, decisions, counts } = message
       const head = [version, kind, view, encodeDecisions(decisions), encodeCounts(counts, sender)]
@@ -223,9 +219,38 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'question':
     case 'report':
       return [version, kind, ...encodeQueryMessage(message)]
+    case 'part-request':
+    case 'part-grant':
+    case 'part-transfer':
+      return [version, kind, ...encodePartMessage(message, sender)]
     default:
       return [version, kind, ...encodeEntryMessage(message)]
   }
+}
+
+function encodeForward(
+  { sentMs, view, checks, counts }: ForwardMessage,
+  sender: NodeId | undefined,
+  version: number,
+  kind: number,
+): unknown[] {
+  const { rules, flat } = encodeChecks(checks)
+  const head = [version, kind, sentMs, view, rules, flat, encodeCounts(counts, sender)]
+  const leaseRequests = encodeLeaseRequests(checks)
+  const traces = encodeTraces(checks)
+  const terms = encodeTerms(checks)
+  if (terms.length > 0) return [...head, leaseRequests, traces, terms]
+  if (traces.length > 0) return [...head, leaseRequests, traces]
+  return withOptionalField(head, leaseRequests)
+}
+
+function decodeForward(frame: FrameReader, readCounts: (item: FrameReader) => Counts): Message {
+  const sentMs = frame.uint()
+  const view = frame.uint32()
+  const rules = frame.strings(MESSAGE_RULES_MAX, KEY_RULE_BYTES_MAX)
+  const checks = frame.tuples(FRAME_CHECKS_MAX, (item) => decodeCheck(item, rules))
+  const counts = frame.nested(readCounts)
+  return { type: 'forward', sentMs, view, checks: decodeCheckOptions(frame, checks), counts }
 }
 
 /** Omits an optional field that would be empty. */
@@ -257,14 +282,8 @@ function decodeFields(
       }
     case 'membership-sync':
       return { type, view: frame.uint32(), members: frame.list(FRAME_MEMBERS_MAX, decodeMember) }
-    case 'forward': {
-      const sentMs = frame.uint()
-      const view = frame.uint32()
-      const rules = frame.strings(MESSAGE_RULES_MAX, KEY_RULE_BYTES_MAX)
-      const checks = frame.tuples(FRAME_CHECKS_MAX, (item) => decodeCheck(item, rules))
-      const counts = frame.nested(decodeSenderCounts)
-      return { type, sentMs, view, checks: decodeCheckOptions(frame, checks), counts }
-    }
+    case 'forward':
+      return decodeForward(frame, decodeSenderCounts)
     case 'reply': {
       const view = frame.uint32()
       const decisions = frame.tuples(FRAME_CHECKS_MAX, decodeDecision)
@@ -318,6 +337,10 @@ function decodeFields(
     case 'question':
     case 'report':
       return decodeQueryMessage(type, frame)
+    case 'part-request':
+    case 'part-grant':
+    case 'part-transfer':
+      return decodePartMessage(type, frame, decodeSenderCounts)
     default:
       return decodeEntryMessage(type, frame)
   }

@@ -9,6 +9,8 @@ import type { Simulation } from '../engine/simulation.ts'
 export interface Oracle {
   readonly invariant: number
   readonly name: string
+  /** Whether it only holds while no region decides by a part. */
+  readonly needsOneDecider?: true
   watch(watch: OracleContext): Observer
 }
 

@@ -103,6 +103,7 @@ const rules = list(
     onPartition: Optional(words('majority', 'share', 'open', 'closed')),
     partitionWeights: Optional(words('nodes', 'demand')),
     leases: Optional(flag),
+    regions: Optional(words('lease')),
     local: Optional(flag),
     isInternal: Optional(flag),
   } satisfies FieldSchemas<Rule>),
@@ -228,6 +229,10 @@ export const ExperimentSchema = mapping(
         minimum: 1,
       }),
     ),
+    regions: Optional(
+      mapping('a mapping with names and delay', { names: list('a list of names', text), delay }),
+    ),
+    capacities: Optional(list('a list of whole numbers', positive)),
     clockOffsetsMs: Optional(list('a list of milliseconds', signedMs)),
     clockDriftsPpm: Optional(list('a list of numbers', Type.Number({ title: 'a number' }))),
     faults: list('a list of faults', fault),
@@ -235,6 +240,7 @@ export const ExperimentSchema = mapping(
     limitChanges: Optional(list('a list of changes of limits', limitChange)),
     entryChanges: Optional(list('a list of changes of entries', entryChange)),
     rollouts: Optional(list('a list of rollouts', rollout)),
+    hasAutomaticLeases: Optional(flag),
     safetyMs: ms,
   } satisfies FieldSchemas<Experiment>,
 )

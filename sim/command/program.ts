@@ -169,6 +169,7 @@ interface TableFlags extends Flags {
 }
 
 interface SwarmFlags extends Flags {
+  readonly regions?: boolean
   readonly minutes?: number
   readonly seconds?: number
   readonly save?: string
@@ -191,11 +192,12 @@ function addSwarm(program: Command, context: ContextFactory, finish: Finish): vo
     )
     .option('--save <folder>', 'directory for failing experiments, which are shrunk first')
     .addOption(untilOption())
+    .option('--regions', 'put the nodes into 2 to 5 regions that divide the limits')
     .addOption(threadsOption())
     .action((flags: SwarmFlags) => {
       const { seed, seeds = 100, minutes, nodes, seconds, json = false, save, threads } = flags
       const { until } = flags
-      const size = { nodes, seconds }
+      const size = { nodes, seconds, regions: flags.regions }
       if (until !== undefined) {
         return finish(showState(drawExperiment(seed, drawOptionsOf(size)), until, context(threads)))
       }

@@ -18,11 +18,14 @@ export interface SwarmSize {
   readonly nodes: number | undefined
   /** Virtual time of each run. */
   readonly seconds: number | undefined
+  readonly regions?: boolean | undefined
 }
 
-export function swarmCommand(caller: string, seed: number, { nodes, seconds }: SwarmSize): string {
+export function swarmCommand(caller: string, seed: number, size: SwarmSize): string {
+  const { nodes, seconds, regions } = size
   const parts = [caller, 'swarm', '--seed', seed, '--seeds', 1]
   if (nodes !== undefined) parts.push('--nodes', nodes)
   if (seconds !== undefined) parts.push('--seconds', seconds)
+  if (regions) parts.push('--regions')
   return parts.join(' ')
 }

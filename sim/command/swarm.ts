@@ -61,7 +61,7 @@ export async function runSwarm(
     }
     const violating = rows.filter(({ violations }) => violations.length > 0)
     await shrinkAndSave(violating, options, context, pool)
-    const missing = missingCoverage(rows.length, coverage)
+    const missing = options.regions ? [] : missingCoverage(rows.length, coverage)
     if (missing.length > 0) {
       terminal.printError(`no run of ${rows.length} seeds reached: ${missing.join(', ')}`)
     }
@@ -72,8 +72,9 @@ export async function runSwarm(
   }
 }
 
-export function drawOptionsOf({ nodes, seconds }: SwarmSize): DrawOptions {
-  return { nodes, safetyMs: seconds === undefined ? undefined : safetyMsIn(seconds * 1_000) }
+export function drawOptionsOf({ nodes, seconds, regions }: SwarmSize): DrawOptions {
+  const safetyMs = seconds === undefined ? undefined : safetyMsIn(seconds * 1_000)
+  return { nodes, safetyMs, regions }
 }
 
 /** Returns rows in order of seeds. */

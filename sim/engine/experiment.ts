@@ -24,6 +24,8 @@ export interface Experiment
     | 'keysMax'
     | 'gossipIntervalMs'
     | 'copies'
+    | 'regions'
+    | 'capacities'
     | 'rollouts'
     | 'clockOffsetsMs'
     | 'clockDriftsPpm'
@@ -34,6 +36,8 @@ export interface Experiment
   readonly limitChanges?: readonly LimitChange[]
   /** What operators change at run time, in order of time. Default: nothing. */
   readonly entryChanges?: readonly EntryChange[]
+  /** Whether rules without `leases` get automatic ones, as in production. Default: no. */
+  readonly hasAutomaticLeases?: boolean
   /**
    * Duration of the phase with faults and load. Then all faults end and the cluster has to recover.
    */
@@ -47,6 +51,11 @@ export const READY_MS = 4_000
  * Time to converge after all faults have ended: two gossip intervals and one round of anti-entropy.
  */
 export const RECOVERY_MS = 2 * GOSSIP_INTERVAL_MS + ANTI_ENTROPY_INTERVAL_MS
+
+/** The names of the rules whose keys may be leased. */
+export function leasedRulesOf({ rules, hasAutomaticLeases }: Experiment): Set<string> {
+  return new Set(rules.filter(({ leases }) => leases ?? hasAutomaticLeases).map(({ name }) => name))
+}
 
 /** The ids of an experiment's nodes. */
 export function nodesOf({ nodes }: Pick<Experiment, 'nodes'>): NodeId[] {

@@ -69,7 +69,10 @@ export function runExperiment(
   })
   world.addObserver(coverage.observer)
   world.runUntil(READY_MS)
-  for (const oracle of oracles) world.addObserver(observerOf(oracle, world, experiment, violations))
+  const hasParts = experiment.rules.some(({ regions }) => regions !== undefined)
+  for (const oracle of oracles.filter(({ needsOneDecider }) => !(needsOneDecider && hasParts))) {
+    world.addObserver(observerOf(oracle, world, experiment, violations))
+  }
   startFaultsAndLoad(world, experiment)
   world.runUntil(READY_MS + experiment.safetyMs)
   world.recoverAll()

@@ -27,6 +27,7 @@ import {
   withAnswer,
 } from './observer.ts'
 import { ObserverList } from './observer-list.ts'
+import { delayBetweenRegions, descriptionOf } from './regions.ts'
 import { hashKeyOf, nodeName, randomStream } from './seeded-values.ts'
 import type { SimulationOptions } from './simulation-options.ts'
 import { TraceHash } from './trace-hash.ts'
@@ -74,6 +75,7 @@ export class Simulation implements HostObserver, FaultTarget {
       ...options.network,
       random: this.randomStream('network'),
     })
+    delayBetweenRegions(this.network, options)
     this.network.runUntil(START_MS)
     this.nodeIds = Array.from({ length: options.nodes }, (_, index) => nodeName(index))
     for (const id of this.nodeIds) this.#startNode(id)
@@ -286,6 +288,7 @@ export class Simulation implements HostObserver, FaultTarget {
         forwardTimeoutMs: options.forwardTimeoutMs ?? 150,
         joinsCluster: options.nodes > 1,
         copies: options.copies,
+        ...descriptionOf(options, this.nodeIds.indexOf(id)),
       },
       random,
       nowMs,

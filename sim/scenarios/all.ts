@@ -10,6 +10,7 @@ import { LARGE_CLUSTER_SCENARIOS } from './large-clusters.ts'
 import { LEASE_SCENARIOS } from './leases.ts'
 import { LOCAL_MODE_SCENARIOS } from './local-mode.ts'
 import { OWNER_FAILURE_SCENARIOS } from './owner-failure.ts'
+import { REGION_SCENARIOS } from './regions.ts'
 import { ROLLOUT_SCENARIOS } from './rollouts.ts'
 import type { Scenario } from './scenario.ts'
 import { SPLIT_SCENARIOS } from './splits.ts'
@@ -29,6 +30,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...ALGORITHM_SCENARIOS,
   ...LEASE_SCENARIOS,
   ...LOCAL_MODE_SCENARIOS,
+  ...REGION_SCENARIOS,
   ...INDIVIDUAL_LIMIT_SCENARIOS,
   ...ROLLOUT_SCENARIOS,
   ...LARGE_CLUSTER_SCENARIOS,

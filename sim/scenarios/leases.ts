@@ -44,6 +44,7 @@ interface LeaseScenarioOptions {
   /** When the flood begins. */
   readonly floodFromMs?: number
   readonly safetyMs?: number
+  readonly isAutomatic?: boolean
 }
 
 /**
@@ -79,9 +80,11 @@ function leasedKeyExperiment(
     ...(faultPlan !== undefined && { faultPlan: faultPlan }),
     workload,
   })
+  const leases = !options.isAutomatic && { leases: true }
   return {
     ...experiment,
-    rules: experiment.rules.map((rule) => ({ ...rule, limits: [limit], leases: true })),
+    rules: experiment.rules.map((rule) => ({ ...rule, limits: [limit], ...leases })),
+    hasAutomaticLeases: true,
   }
 }
 
@@ -151,6 +154,15 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
       faultPlan: (owner, others) => {
         return [owner, ...others].map((node) => ({ atMs: FAULT_AT_MS, type: 'reload', node }))
       },
+    },
+  ),
+  healthyLeaseScenario(
+    'leases-automatic',
+    'automatic leases; the owner leaves, and a flood begins',
+    {
+      isAutomatic: true,
+      floodFromMs: INITIAL_BURST_MS,
+      faultPlan: (node) => [{ atMs: INITIAL_BURST_MS, type: 'leave', node, drainMs: 1_000 }],
     },
   ),
   {

@@ -1,5 +1,7 @@
 import type { Random } from '../../cluster/random.ts'
 import { ANTI_ENTROPY_INTERVAL_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { AUTOMATIC_TOKENS_MIN, automaticTokensMax } from '../../src/limiter/lease-grant.ts'
+import { createLimit } from '../../src/limiter/limit.ts'
 import type { Rule } from '../../src/limiter/policy.ts'
 import { SETTLEMENT_RULE } from '../../src/limiter/settlement.ts'
 import { type Experiment, READY_MS } from '../engine/experiment.ts'
@@ -9,6 +11,7 @@ import { randomStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 import { drawFaults } from './draw-faults.ts'
 import { drawEntryChanges, drawLimitChanges, withIndividualLimits } from './draw-limit-changes.ts'
+import { drawRegionExperiment } from './draw-regions.ts'
 import { drawRules } from './draw-rules.ts'
 import { drawWorkload } from './draw-workload.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
@@ -18,10 +21,12 @@ export interface DrawOptions {
   readonly nodes?: number | undefined
   /** Duration of the fault phase. By default a whole run takes one minute of virtual time. */
   readonly safetyMs?: number | undefined
+  /** Whether the nodes are in several regions. Default: no. */
+  readonly regions?: boolean | undefined
 }
 
 const DEFAULT_NODES = 5
-/** The runs of the first seeds are recorded, so these draw no limits of keys, timeouts, changes or disks. */
+/** The runs of the first seeds are recorded, so these draw no limits of keys, timeouts, changes, disks or automatic leases. */
 const RECORDED_SEEDS = 100
 const RUN_MS = 60_000
 const DEFAULT_SAFETY_MS = safetyMsIn(RUN_MS)
@@ -43,6 +48,7 @@ export function safetyMsIn(runMs: number): number {
  */
 export function drawExperiment(seed: number, options: DrawOptions = {}): Experiment {
   const { nodes = DEFAULT_NODES, safetyMs = DEFAULT_SAFETY_MS } = options
+  if (options.regions) return drawRegionExperiment(seed, nodes, safetyMs)
   const drawn = drawRules(randomStream(seed, 'draw rules'))
   const rules = withLeases(
     withDemandWeights(drawn, randomStream(seed, 'draw weights')),
@@ -75,6 +81,7 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
     faults:
       seed > RECORDED_SEEDS ? withTornSnapshots(faults, randomStream(seed, 'draw disks')) : faults,
     workload,
+    ...(seed > RECORDED_SEEDS && { hasAutomaticLeases: true }),
     ...(limitChanges.length > 0 ? { limitChanges } : {}),
     ...(entryChanges.length > 0 ? { entryChanges } : {}),
   }
@@ -102,9 +109,16 @@ function withDemandWeights(rules: readonly Rule[], random: Random): Rule[] {
   )
 }
 
-/** Half of all rules have leases, if their limits support them. */
+/** Half of all rules have leases, if their limits support them. Checkers are more lenient
+ * with them, so only fast rules may get automatic ones. */
 function withLeases(rules: readonly Rule[], random: Random): Rule[] {
-  return rules.map((rule) => (chanceOneIn(2, random) ? { ...rule, leases: true } : rule))
+  return rules.map((rule) => {
+    if (chanceOneIn(2, random)) return { ...rule, leases: true }
+    const isFast = rule.limits.every((limit) => {
+      return automaticTokensMax(createLimit(limit, GOSSIP_INTERVAL_MS)) >= AUTOMATIC_TOKENS_MIN
+    })
+    return isFast ? rule : { ...rule, leases: false }
+  })
 }
 
 /**

@@ -1,4 +1,4 @@
-import { overshootBound } from '../../cluster/partition/partition-policy.ts'
+import { overshootBound, partsOvershoot } from '../../cluster/partition/partition-policy.ts'
 import { GOSSIP_INTERVAL_MS, GOSSIP_JITTER, TICK_MS } from '../../cluster/resource-limits.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -8,6 +8,7 @@ import { drainedInLease } from '../checkers/limits/lease-limits.ts'
 import { isDraining, isSliding, opensOnFirstHit } from '../checkers/model/meter.ts'
 import { keyHashHex } from '../engine/admission-ledger.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
+import type { Fault } from '../engine/faults/fault.ts'
 import { getOrCreate } from '../engine/maps.ts'
 import { hashKeyOf } from '../engine/seeded-values.ts'
 import type { RepeatingCalendar } from '../engine/workload/repeating-calendar.ts'
@@ -46,6 +47,8 @@ export type BoundOf = (rule: string, key: string, limit: number) => number
  *
  * A rule with leases adds the maximum of leased tokens, B/2, for each of these faults. The next
  * decider may not know of the leases, or may consider them drained when they are spent.
+ *
+ * With parts for regions, every fault affects every key, and adds what docs/proofs.md says.
  *
  * A fault affects a key if it affects the key's owner, or a fallback because a node before it in
  * the preference list has, or recently had, a fault. A slow node and a node that others cannot
@@ -86,14 +89,14 @@ export function overshootBoundOf(experiment: Experiment): BoundOf {
       })
       const highest = (tokensOf: (cost: FaultCost) => number) => Math.max(...costs.map(tokensOf))
       const faultTokens = windows
-        .filter((window) => affectsKey(window, order, windows))
+        .filter((window) => rule.regions !== undefined || affectsKey(window, order, windows))
         .reduce(
           (sum, window) => sum + highest((cost) => cost.tokensMax(window, windows)),
           highest((cost) => cost.lateAnswerTokens),
         )
       const windowPhaseTokens = faultTokens > 0 ? highest((cost) => cost.windowPhaseTokens) : 0
       const lateLeaseTokens = costs.length > 1 ? highest((cost) => cost.lateLeaseTokens) : 0
-      const clockWindowTokens = highest((cost) => cost.clockWindowTokens)
+      const clockWindowTokens = highest((cost) => cost.clockWindowTokens + cost.clockPartTokens)
       return faultTokens + clockWindowTokens + windowPhaseTokens + lateLeaseTokens
     })
   }
@@ -190,6 +193,18 @@ class FaultCost {
     return this.#rule.leases === true ? drainedInLease(this.#policy) : 0
   }
 
+  /** The owner reads the counts of holders by its own clock. */
+  get clockPartTokens(): number {
+    return this.#rule.regions === undefined ? 0 : this.#clockSkewTokens
+  }
+
+  /** What parts add to a fault. Those of living nodes can be unknown until they end. */
+  #partTokens({ type }: Fault): number {
+    if (this.#rule.regions === undefined || type === 'leave' || type === 'start') return 0
+    if (type === 'kill' || type === 'power-off') return this.#burst + this.#unreplicatedTokens
+    return partsOvershoot({ tokensPerMs: this.#perMs, burst: this.#burst })
+  }
+
   /** The cost of clock differences for windows that start at fixed times. */
   get clockWindowTokens(): number {
     const { algorithm, rate, burst } = this.#policy
@@ -228,7 +243,7 @@ class FaultCost {
       untilMs + this.#staleMs + RECOVERY_GRACE_MS,
     )
     const mayLoseRefunds = window.fault.type === 'slow' && this.#demand.hasRefunds
-    const cost = this.#faultTokens(window, windows)
+    const cost = this.#faultTokens(window, windows) + this.#partTokens(window.fault)
     return mayLoseRefunds
       ? requested
       : Math.min(requested, cost > 0 ? cost + this.#leasedTokensMax : 0)
@@ -323,9 +338,11 @@ class FaultCost {
 /** Δ: a gossip interval for each frame that may be lost in a row, plus one, and the latency. */
 function propagationMsMax({
   network = {},
+  regions,
   gossipIntervalMs = GOSSIP_INTERVAL_MS,
 }: Experiment): number {
-  const { gossipLoss = 0, copyLoss = 0, gossipLate, delay } = network
+  const { gossipLoss = 0, copyLoss = 0, gossipLate } = network
+  const delay = regions?.delay ?? network.delay
   const lost = 1 - (1 - gossipLoss) * (1 - copyLoss)
   const frames = lost === 0 ? 1 : 1 + Math.ceil(Math.log(NEGLIGIBLE_PROBABILITY) / Math.log(lost))
   const latencyMs =

@@ -1,10 +1,13 @@
 import {
   ADDRESS_BYTES_MAX,
+  CAPACITY_MAX,
   NODE_NAME_BYTES_MAX,
+  REGION_BYTES_MAX,
   REPLICATION_FACTOR_MAX,
   REPLICATION_FACTOR_MIN,
 } from '../../cluster/resource-limits.ts'
 import type { CopiesWanted } from '../../cluster/ring/replica-sets.ts'
+import type { ClusterOptions } from './cluster-options.ts'
 
 export const KEYS_MAX = 1_000_000
 /** Default size of the stored usage. */
@@ -23,6 +26,19 @@ export function assertCopies(copies: CopiesWanted = 'auto'): void {
   throw new Error(
     `copies is ${copies}: use "auto", "all" or a whole number from ${REPLICATION_FACTOR_MIN} to ${REPLICATION_FACTOR_MAX}`,
   )
+}
+
+/** Peers would reject the description of this node. */
+export function assertRegionAndCapacity({ region, capacity = 1 }: ClusterOptions): void {
+  const bytes = typeof region === 'string' ? Buffer.byteLength(region) : 0
+  if (region !== undefined && (bytes < 1 || bytes > REGION_BYTES_MAX)) {
+    throw new Error(
+      `region is ${JSON.stringify(region)}: use a text of 1 to ${REGION_BYTES_MAX} bytes`,
+    )
+  }
+  if (!Number.isInteger(capacity) || capacity < 1 || capacity > CAPACITY_MAX) {
+    throw new Error(`capacity is ${capacity}: use a whole number from 1 to ${CAPACITY_MAX}`)
+  }
 }
 
 /** Peers reject names that are too long, so this node reports the error at its start. */

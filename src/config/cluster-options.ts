@@ -51,6 +51,10 @@ export interface ClusterOptions {
    * members. Must be the same on all nodes. Default `auto`.
    */
   readonly copies?: CopiesWanted
+  /** Where the node is, such as `eu`. Default: no region. */
+  readonly region?: string
+  /** How many times the usual number of keys the node owns, from 1 to 16. Default 1. */
+  readonly capacity?: number
 }
 
 export const CLUSTER_OPTIONS: OptionSpec<ClusterOptions> = {
@@ -68,4 +72,6 @@ export const CLUSTER_OPTIONS: OptionSpec<ClusterOptions> = {
   forgetAfterMs: undefined,
   limitsWaitMs: undefined,
   copies: undefined,
+  region: undefined,
+  capacity: undefined,
 }

@@ -1,7 +1,7 @@
 import { isAscii, type List, serializeList, serializeString } from 'structured-headers'
 import type { Answer } from '../limiter/check.ts'
 import type { LimitPolicy, Rule } from '../limiter/policy.ts'
-import { ruleNameOf } from '../rules/counter-name.ts'
+import { regionCounterName, ruleNameOf } from '../rules/counter-name.ts'
 import type { HeaderFamily, RuleDefinition } from '../rules/definition.ts'
 import type { RuleAnswer } from '../rules/evaluation/rule-answer.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
@@ -209,8 +209,10 @@ function fieldsByCounter(
   const definitionsByName = new Map(definitions.map((definition) => [definition.name, definition]))
   return new Map(
     coreRules.map((counter) => {
-      const rule = { ...counter, name: ruleNameOf(counter.name) }
-      const ruleFamily = familyOf(definitionsByName.get(rule.name), family)
+      const name = ruleNameOf(counter.name)
+      const isOfRegion = counter.name === regionCounterName(name)
+      const rule = { ...counter, name: isOfRegion ? `${name}/region` : name }
+      const ruleFamily = familyOf(definitionsByName.get(name), family)
       return [counter.name, createRuleFields(rule, ruleFamily)]
     }),
   )

@@ -59,10 +59,10 @@ export interface HashedCheckRequest {
 
 /**
  * Who decided: the key's owner (`owner`), this node with a lease from the owner (`lease`), a
- * fallback for the owner (`replica`), this node's cache of refusals (`cache`), or this node in
- * local mode (`local`).
+ * fallback for the owner (`replica`), this node's cache of refusals (`cache`), this node in
+ * local mode (`local`), or the holder in this node's region (`region`).
  */
-export type DecidedBy = 'owner' | 'lease' | 'replica' | 'cache' | 'local'
+export type DecidedBy = 'owner' | 'lease' | 'replica' | 'cache' | 'local' | 'region'
 
 /**
  * How reliable the answer is: `exact` from the owner; `degraded` from a fallback while the owner is

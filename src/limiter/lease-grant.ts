@@ -1,6 +1,8 @@
 import { sliceAt } from '../../crdt/sliced-counter.ts'
+import { isHistory } from './algorithms/history.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
+import type { LimitPolicy } from './policy.ts'
 import { SELF } from './store/actor-table.ts'
 import { lastExpiryMs } from './store/granted-leases.ts'
 import type { KeyStore } from './store/key-store.ts'
@@ -29,6 +31,34 @@ export function isLeasable({ algorithm, isShaping, policy }: Limit): boolean {
   return !isShaping && !algorithm.opensOnFirstHit && policy.algorithm?.type !== 'concurrency'
 }
 
+/** A smaller burst leaves too few whole tokens for several regions. */
+export const PART_BURST_MIN = 10
+
+/** Whether regions can hold parts of a limit. Tokens of a sliding window return one by one. */
+export function isDivisible({ burst, algorithm }: LimitPolicy): boolean {
+  const { type } = algorithm ?? { type: 'token-bucket' }
+  const isAligned = algorithm?.type === 'fixed-window' && algorithm.opens === 'aligned'
+  return (
+    burst >= PART_BURST_MIN && (isAligned || type === 'token-bucket' || type === 'calendar-window')
+  )
+}
+
+/** All automatic leases of a key have at most this share of its burst ... */
+const AUTOMATIC_BURST_SHARE = 0.1
+/** ... and are only granted while this share is free. */
+const AUTOMATIC_ROOM_SHARE = 0.5
+
+/** They also have at most what refills in this time, so that unused tokens are soon back. */
+const AUTOMATIC_REFILL_MS = 100
+/** A limit with less gets none: two nodes could not both have a useful lease. */
+export const AUTOMATIC_TOKENS_MIN = 20
+
+/** The tokens in all automatic leases of a key. 0 for windows, where unused ones would be lost. */
+export function automaticTokensMax({ drainPerMs, tokenUnits, policy }: Limit): number {
+  const refilled = (drainPerMs * AUTOMATIC_REFILL_MS) / tokenUnits
+  return Math.floor(Math.min(AUTOMATIC_BURST_SHARE * policy.burst, refilled))
+}
+
 export interface LeaseRequest {
   /** The requesting node's demand within `forMs`. */
   readonly tokens: number
@@ -38,6 +68,8 @@ export interface LeaseRequest {
   readonly tokensMin: number
   /** Number of nodes that may request leases of the same key. */
   readonly members: number
+  /** Whether the rule has not asked for leases. */
+  readonly isAutomatic?: boolean
 }
 
 /**
@@ -61,7 +93,7 @@ export function grantLease(
     return Math.min(least, leaseDurationMs(limit, request.forMs, nowMs))
   }, request.forMs)
   const share = Math.ceil((request.tokens * forMs) / request.forMs)
-  const tokens = Math.min(share, leasableTokens(store, key, request.members, nowMs))
+  const tokens = Math.min(share, leasableTokens(store, key, request, nowMs))
   if (forMs <= 0 || tokens < request.tokensMin) return undefined
   const levels = store.levels(key, nowMs)
   store.recordAdmission(key, tokens, nowMs)
@@ -77,7 +109,7 @@ export function grantLease(
  * With windows, the lease must expire before the current slice ends, so that its tokens are used in
  * this slice.
  */
-function leaseDurationMs(limit: Limit, forMs: number, nowMs: number): number {
+export function leaseDurationMs(limit: Limit, forMs: number, nowMs: number): number {
   if (limit.drainPerMs > 0) return forMs
   const { calendar, sliceMs } = limit
   const endMs =
@@ -85,11 +117,19 @@ function leaseDurationMs(limit: Limit, forMs: number, nowMs: number): number {
   return lastExpiryMs(endMs) - nowMs
 }
 
-function leasableTokens(store: KeyStore, key: number, members: number, nowMs: number): number {
+function leasableTokens(
+  store: KeyStore,
+  key: number,
+  request: LeaseRequest,
+  nowMs: number,
+): number {
   const levels = store.levels(key, nowMs)
   const leased = store.grantedLeases.tokens(key)
-  return store.limits.reduce((least, { capacityUnits, tokenUnits }, index) => {
-    const room = (capacityUnits - (levels[index] as number)) / tokenUnits
-    return Math.min(least, Math.floor(room / (2 * members)), Math.floor((room - leased) / 2))
+  return store.limits.reduce((least, limit, index) => {
+    const room = (limit.capacityUnits - (levels[index] as number)) / limit.tokenUnits
+    const most = Math.floor(Math.min(least, room / (2 * request.members), (room - leased) / 2))
+    if (request.isAutomatic !== true || isHistory(limit)) return most
+    const hasRoom = room >= AUTOMATIC_ROOM_SHARE * limit.policy.burst
+    return Math.min(most, hasRoom ? automaticTokensMax(limit) - leased : 0)
   }, Number.POSITIVE_INFINITY)
 }

@@ -14,7 +14,7 @@ import type { LimiterOptions } from './limiter-options.ts'
 import type { LimitPolicy, Rule } from './policy.ts'
 import { ActorTable } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
-import { HEAD } from './store/key-table.ts'
+import { HEAD, NO_ROW } from './store/key-table.ts'
 import { RemovedTables } from './store/removed-tables.ts'
 import { type CountsAuthor, CountsWriter } from './sync/counts-writer.ts'
 import {
@@ -283,6 +283,18 @@ export class Limiter {
       if (slots !== undefined) writer.addRecentRows(slots, key, by)
     }
     return writer.finish()[0] ?? NO_COUNTS
+  }
+
+  /** Own counts of these keys from the slice of `sinceMs` on, in messages that each fit into a frame. */
+  ownCountsSince(keys: readonly KeyRef[], sinceMs: number, nowMs: number): Counts[] {
+    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    for (const { rule, hashHi, hashLo } of keys) {
+      for (const store of this.#rules.get(ruleOfLimitsName(rule))?.stores ?? []) {
+        const row = store.table.find(hashHi, hashLo)
+        if (row !== NO_ROW) writer.addOwnRows(store, row, sinceMs)
+      }
+    }
+    return writer.finish()
   }
 
   /** Arguments: see `CountsMerger.merge`. */

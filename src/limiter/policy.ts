@@ -61,8 +61,16 @@ export interface Rule {
   readonly onPartition?: OnPartition
   /** Default: `nodes`. */
   readonly partitionWeights?: PartitionWeights
-  /** Whether the owner of a hot key grants leases to other nodes. Default: no. */
+  /**
+   * Whether the owner of a hot key grants leases to other nodes. Default: automatic ones, which are
+   * small, while a fast limit is far from being reached.
+   */
   readonly leases?: boolean
+  /**
+   * `lease`: each region holds a part of a key's limits. `each`: each region has all of them, and
+   * counts by itself. Default: one owner decides for all regions.
+   */
+  readonly regions?: 'lease' | 'each'
   /**
    * Whether every node decides by its own counts without forwarding checks; see `local-mode.ts`.
    * Default: no.

@@ -1,5 +1,6 @@
 import { errorAt, quote, renderPath, type UnlocatedError } from '../config/diagnostic.ts'
 import { suggestion } from '../config/suggestion.ts'
+import { byReach } from '../rules/compile.ts'
 import type { RulesDefinition } from '../rules/definition.ts'
 import type { RuleShape, RulesShape } from '../rules/validation/schema.ts'
 import { validateRules } from '../rules/validation/validate.ts'
@@ -98,12 +99,15 @@ function mergeShapes(file: FileShape, changes: readonly RuleChange[]): MergedSha
 export const NEEDS_TEXT =
   'only hashes of keys are stored, and this needs the text: set patterns, networks, keys of rules with "decided_by: local" and keys with many long limits in the rules file'
 
-/** The limits replace the tiers of the rule. */
+/** The limits replace the tiers of the rule, but limits per region only if it has no others. */
 export function withLimits(
   { tier: _tier, tier_default: _default, ...rule }: RuleShape,
   { limits }: RuleLimitsEntry,
 ): RuleShape {
-  return { ...rule, limits }
+  const { everywhere, perRegion } = byReach(rule.limits)
+  if (perRegion.length === 0 || typeof limits === 'string') return { ...rule, limits }
+  if (everywhere.length > 0) return { ...rule, limits: [...limits, ...perRegion] }
+  return { ...rule, limits: limits.map((limit) => ({ ...limit, per: 'region' })) }
 }
 
 function unknownRule({ rule }: RuleLimitsEntry, known: readonly string[]): UnlocatedError {

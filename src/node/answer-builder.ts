@@ -1,4 +1,9 @@
-import { limitFraction, overshootBound } from '../../cluster/partition/partition-policy.ts'
+import {
+  limitFraction,
+  overshootBound,
+  partsOvershoot,
+  type TokenRate,
+} from '../../cluster/partition/partition-policy.ts'
 import type { Replica } from '../../cluster/replica.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Answer, DecidedBy } from '../limiter/check.ts'
@@ -90,18 +95,20 @@ export class AnswerBuilder {
     const policy = state.rule.limits[limit] as LimitPolicy
     // The counts of a fallback may be one gossip interval old.
     const fallbackOvershoot = isFallback ? policy.burst : 0
+    const hasParts = state.hasParts && this.#replica.regions.areKnown
+    const ofParts = hasParts ? partsOvershoot(tokenRate(policy)) : 0
     if (share.allMembersReachable) {
       return {
         decidedBy,
         consistency: isFallback ? 'degraded' : 'exact',
-        overshootBound: fallbackOvershoot,
+        overshootBound: isFallback ? fallbackOvershoot + ofParts : 0,
         weight: isFallback ? limitFraction(share.limit) : 1,
       }
     }
     return {
       decidedBy,
       consistency: 'partitioned',
-      overshootBound: fallbackOvershoot + this.#partitionOvershoot(state, policy, nowMs),
+      overshootBound: fallbackOvershoot + ofParts + this.#partitionOvershoot(state, policy, nowMs),
       weight: limitFraction(share.limit),
     }
   }
@@ -111,12 +118,15 @@ export class AnswerBuilder {
   }
 
   /** Tokens above the limit that all sides of a split together may admit, by the rule's policy. */
-  #partitionOvershoot({ rule }: RuleState, { rate, burst }: LimitPolicy, nowMs: number): number {
-    const flow = { tokensPerMs: rate.count / rate.periodMs, burst }
+  #partitionOvershoot({ rule }: RuleState, limit: LimitPolicy, nowMs: number): number {
     const policy = rule.onPartition ?? 'majority'
     const reachable = this.#replica.reachability.reachableAsOwner(nowMs, rule.partitionWeights)
-    return overshootBound(policy, reachable, flow, this.#gossipIntervalMs)
+    return overshootBound(policy, reachable, tokenRate(limit), this.#gossipIntervalMs)
   }
+}
+
+function tokenRate({ rate, burst }: LimitPolicy): TokenRate {
+  return { tokensPerMs: rate.count / rate.periodMs, burst }
 }
 
 /**

@@ -8,7 +8,7 @@ import {
 } from '../../cluster/resource-limits.ts'
 
 export interface SpendResult {
-  /** Tokens that are left in the leases. This node does not know the tokens at the owner. */
+  /** Tokens that are left in the leases, and `atOwner` of the last one. */
   readonly remaining: number
   readonly limit: number
   readonly fullAtMs: number
@@ -18,6 +18,8 @@ export interface SpendResult {
 export interface GrantedLimit {
   readonly limit: number
   readonly fullAtMs: number
+  /** Tokens outside of leases, as far as answers should show them. Default: none. */
+  readonly atOwner?: number | undefined
 }
 
 interface HeldLease extends GrantedLimit {
@@ -91,8 +93,8 @@ export class LeaseCache {
     const fromCurrent = Math.min(current.remaining, cost)
     current.remaining -= fromCurrent
     if (next !== undefined) next.remaining -= cost - fromCurrent
-    const { limit, fullAtMs } = next ?? current
-    return { limit, fullAtMs, remaining: remainingTokens(slot) }
+    const { limit, fullAtMs, atOwner = 0 } = next ?? current
+    return { limit, fullAtMs, remaining: remainingTokens(slot) + atOwner }
   }
 
   /** Size of the lease to request with a check that is forwarded now. Undefined: request none. */
@@ -119,8 +121,8 @@ export class LeaseCache {
     if (slot?.lastRequestMs === askedMs) slot.isRequestPending = false
     if (slot === undefined || expiresAtMs <= nowMs || askedMs > nowMs) return
     dropExpired(slot, nowMs)
-    const { tokens: remaining, limit, fullAtMs, owner } = lease
-    const added: HeldLease = { remaining, expiresAtMs, limit, fullAtMs, owner }
+    const { tokens: remaining, limit, fullAtMs, atOwner, owner } = lease
+    const added: HeldLease = { remaining, expiresAtMs, limit, fullAtMs, atOwner, owner }
     if (slot.current === undefined) slot.current = added
     else {
       // A slot has room for two leases. A third one replaces the oldest, whose tokens are lost.

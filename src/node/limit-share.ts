@@ -6,7 +6,7 @@ import {
   LEASE_TOKENS_MIN,
   OWNERSHIP_TRANSFER_MS_MAX,
 } from '../../cluster/resource-limits.ts'
-import type { InFlightCheck } from '../../cluster/routing/forwarder.ts'
+import type { InFlightCheck } from '../../cluster/routing/in-flight-check.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { partitionClosedDecision } from '../limiter/admission.ts'
 import type { Adjustment, CheckRequest } from '../limiter/check.ts'
@@ -46,6 +46,7 @@ export function limitShare(
   if (localModePeers !== undefined) {
     return { localModePeers, allMembersReachable: true, limit: FULL_LIMIT }
   }
+  if (state.isPerRegion) return FULL_SHARE
   const { reachability, membership } = replica
   const { self } = membership
   const allMembersReachable = membership.unreachable(nowMs).size === 0
@@ -118,6 +119,7 @@ export function grantLease(
     forMs: LEASE_MS,
     tokensMin: LEASE_TOKENS_MIN,
     members: placement.members.length,
+    isAutomatic: state.rule.leases === undefined,
   }
   return state.grantLease({ hi, lo }, request, nowMs)
 }

@@ -1,8 +1,9 @@
 import type { ClusterEvent, FallbackReason } from '../../cluster/event.ts'
-import type { Action, ForwardedDecision, Message, TraceContext } from '../../cluster/message.ts'
+import type { Action, Message, TraceContext } from '../../cluster/message.ts'
 import { type CompletedCheck, NO_EFFECTS } from '../../cluster/outbox.ts'
 import type { Random } from '../../cluster/random.ts'
 import { type LinkChange, Replica } from '../../cluster/replica.ts'
+import type { ReplicaDependencies } from '../../cluster/replica-options.ts'
 import {
   CLOCK_AHEAD_MS_MAX,
   COUNT_NUMBERS_MAX,
@@ -15,7 +16,7 @@ import {
   type Deadline,
   type InFlightCheck,
   NO_TRIED_NODES,
-} from '../../cluster/routing/forwarder.ts'
+} from '../../cluster/routing/in-flight-check.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type {
   Adjustment,
@@ -33,22 +34,19 @@ import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { AnswerBuilder } from './answer-builder.ts'
 import { TermsSource } from './check-terms.ts'
+import { Decider } from './decider.ts'
 import type { DisciplinedClock } from './disciplined-clock.ts'
-import {
-  fromForwardedDecision,
-  toForwardedDecision,
-  unknownRuleDecision,
-} from './forwarded-decision.ts'
-import {
-  adjustWithShare,
-  decideWithShare,
-  grantLease,
-  type LimitShare,
-  limitShare,
-} from './limit-share.ts'
+import { fromForwardedDecision } from './forwarded-decision.ts'
+import { type LimitShare, limitShare } from './limit-share.ts'
 import type { CoreNodeOptions, NodeEffects, PendingAnswer } from './node-contract.ts'
 import { NO_NODE_EFFECTS } from './node-contract.ts'
-import { answerDeadline, type CountedCheck, PendingChecks } from './pending-checks.ts'
+import { Parts } from './parts/parts.ts'
+import {
+  answerDeadline,
+  type CountedCheck,
+  PendingChecks,
+  toInFlightCheck,
+} from './pending-checks.ts'
 import { RemoteDecisionCache } from './remote-decision-cache.ts'
 
 /**
@@ -58,6 +56,7 @@ import { RemoteDecisionCache } from './remote-decision-cache.ts'
  */
 export class Node {
   readonly terms: TermsSource
+  readonly parts: Parts
   readonly #self: { readonly id: NodeId; readonly name: string }
   readonly #limiter: Limiter
   readonly #replica: Replica
@@ -65,8 +64,8 @@ export class Node {
   readonly #answerBuilder: AnswerBuilder
   readonly #pendingChecks = new PendingChecks()
   readonly #fallbacks: FallbackReason[] = []
-  /** How this node has decided checks that had waited. Their answers are built later. */
-  readonly #ownDecisions = new WeakMap<ForwardedDecision, { owner: NodeId; share: LimitShare }>()
+  readonly #decider: Decider
+  #lastCheckId = 0
 
   constructor(options: CoreNodeOptions, random: Random, nowMs: number) {
     const { self, rules } = options
@@ -76,6 +75,7 @@ export class Node {
       { node: self.id, incarnation: self.incarnation },
       {
         ...options,
+        region: options.description?.region,
         earlyFlushBurstShare: EARLY_FLUSH_BURST_SHARE,
         aheadMsMax: CLOCK_AHEAD_MS_MAX,
         numbersMax: COUNT_NUMBERS_MAX,
@@ -86,9 +86,19 @@ export class Node {
       },
     )
     this.terms = new TermsSource(this.#limiter)
-    const decide = (check: InFlightCheck, atMs: number) => this.#decideForwarded(check, atMs)
-    const dependencies = { state: this.#limiter, decide, random, isCongested: options.isCongested }
+    const dependencies: ReplicaDependencies = {
+      state: this.#limiter,
+      decide: (check, atMs) => this.#decider.decideInFlight(check, atMs),
+      parts: {
+        receive: (...message) => this.parts.receive(...message),
+        transfer: (...keys) => this.parts.transfer(...keys),
+      },
+      random,
+      isCongested: options.isCongested,
+    }
     this.#replica = new Replica(self, dependencies, options, nowMs)
+    this.parts = new Parts(this.#limiter, this.#replica)
+    this.#decider = new Decider(this.#limiter, this.#replica, this.terms, this.parts)
     this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs)
     this.#answerBuilder = new AnswerBuilder(self, this.#replica, options.gossipIntervalMs)
   }
@@ -178,11 +188,13 @@ export class Node {
     deadline?: Deadline,
     trace?: TraceContext,
   ): Answer | PendingAnswer {
-    const { placement } = this.#replica.membership
+    const { placement } = state.isPerRegion ? this.#replica.regions : this.#replica.membership
     const owner = placement.owner(key.hi) ?? this.#self.id
     const { cost, ageMs, needsOwner } = request
     const terms = action === 'check' ? this.terms.ofRequest(state, request) : undefined
     const check = { action, state, key, cost, owner, ageMs, askedMs: nowMs, deadline, trace, terms }
+    const inRegion = state.rule.regions && this.#decideInRegion(check)
+    if (inRegion !== undefined) return inRegion
     const mayDecideHere = owner === this.#self.id || this.#isDecidedByAll(check)
     if (mayDecideHere && this.#replica.canDecide(nowMs) && placement.members.length > 0) {
       return this.#decideHere(check, 'owner')
@@ -194,6 +206,18 @@ export class Node {
     const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!terms?.maxWaitMs)
     if (cached === undefined) return this.#forwardOrFallBack(check)
     return this.#buildAnswer(check, cached.decision, cached.decidedBy, nowMs)
+  }
+
+  /** Lets the holder in this node's region decide. Undefined if the owner of the key decides. */
+  #decideInRegion(check: CountedCheck): Answer | PendingAnswer | undefined {
+    const { state, key, cost, owner, askedMs: nowMs } = check
+    const isForPart = this.#decider.isForPart(state, check) && this.#replica.regions.isRemote(owner)
+    if (!isForPart && !state.isPerRegion) return undefined
+    const holder = this.#replica.isFull ? 'self' : this.#replica.holder(key.hi, nowMs)
+    if (holder !== 'self') return this.#forward(holder, check, [], isForPart ? 'part' : 'counter')
+    if (!isForPart) return this.#decideHere(check, 'region')
+    const decision = this.parts.decide(state, key, cost, nowMs)
+    return decision && this.#buildAnswer(check, decision, 'region', nowMs)
   }
 
   /**
@@ -208,21 +232,8 @@ export class Node {
   #decideHere(check: CountedCheck, decidedBy: DecidedBy): Answer {
     const { state, key, owner, askedMs: nowMs } = check
     const share = limitShare(this.#replica, state, owner, nowMs)
-    const decision = this.#decide(state, key, check, share, nowMs)
+    const decision = this.#decider.decide(state, key, check, share, nowMs)
     return this.#buildAnswer(check, decision, decidedBy, nowMs, share)
-  }
-
-  #decide(
-    state: RuleState,
-    key: KeyHash,
-    check: CountedCheck | InFlightCheck,
-    share: LimitShare,
-    nowMs: number,
-  ): Decision {
-    const terms = this.terms.ofDecision(state, key, check.terms, share)
-    return check.action === 'check'
-      ? decideWithShare(state, key, check.cost, share, nowMs, terms)
-      : adjustWithShare(state, check.action, key, check, share, nowMs, terms)
   }
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
@@ -267,6 +278,7 @@ export class Node {
    * at the latest at `nextDeadlineMs`.
    */
   drain(nowMs: number): NodeEffects {
+    this.parts.flush(nowMs)
     const effects = this.#replica.takeEffects(nowMs)
     const { messages, completedChecks } = effects
     const answers =
@@ -289,10 +301,11 @@ export class Node {
 
   #buildAnswers(completed: readonly CompletedCheck[], nowMs: number): NodeEffects['answers'] {
     const answers: { readonly id: number; readonly answer: Answer }[] = []
-    for (const { id, decision, decidedByNode } of completed) {
+    for (const outcome of completed) {
+      const { id } = outcome
       const pending = this.#pendingChecks.take(id)
       if (pending === undefined) continue
-      answers.push({ id, answer: this.#completeCheck(pending, decision, decidedByNode, nowMs) })
+      answers.push({ id, answer: this.#completeCheck(pending, outcome, nowMs) })
     }
     for (const { id, check } of this.#pendingChecks.takeOverdue(nowMs)) {
       this.#fallbacks.push('deadline')
@@ -303,7 +316,7 @@ export class Node {
   }
 
   #forwardOrFallBack(check: CountedCheck): Answer | PendingAnswer {
-    const { action, state, key, cost, owner, ageMs, askedMs: nowMs, deadline, trace, terms } = check
+    const { key, owner, askedMs: nowMs, deadline } = check
     const triedNodes =
       deadline === undefined ? NO_TRIED_NODES : this.#replica.latePeers(owner, nowMs)
     const route = this.#replica.route(key.hi, triedNodes, nowMs)
@@ -311,16 +324,19 @@ export class Node {
       this.#fallbacks.push(triedNodes.length > 0 ? 'deadline' : this.#missingOwnerReason())
       return this.#decideHere(check, this.#answerBuilder.fallbackDecidedBy())
     }
-    const requestedLeaseTokens =
-      action === 'check' ? this.#remoteDecisions.leaseTokensToRequest(check, nowMs) : undefined
-    const { hi: hashHi, lo: hashLo } = key
-    const rule = state.rule.name
-    const id = this.#replica.forward(
-      route,
-      { rule, hashHi, hashLo, action, cost, ageMs, requestedLeaseTokens, trace, terms, triedNodes },
-      nowMs,
-      deadline,
-    )
+    return this.#forward(route, check, triedNodes)
+  }
+
+  #forward(
+    route: NodeId | 'wait',
+    check: CountedCheck,
+    triedNodes: readonly NodeId[],
+    inRegion?: InFlightCheck['inRegion'],
+  ): PendingAnswer {
+    const id = ++this.#lastCheckId
+    const leaseTokens = this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
+    const inFlight = toInFlightCheck(id, check, leaseTokens, triedNodes, inRegion)
+    this.#replica.forward(route, inFlight, check.askedMs)
     this.#pendingChecks.add(id, check)
     return { type: 'pending', id }
   }
@@ -346,45 +362,28 @@ export class Node {
     return adapt === undefined ? answer : Object.assign(answer, { adapt })
   }
 
-  #decideForwarded(check: InFlightCheck, nowMs: number): ForwardedDecision {
-    const { id, action, cost } = check
-    const state = this.#limiter.rule(check.rule)
-    if (state === undefined || (action === 'check' && cost > state.costMax)) {
-      return unknownRuleDecision(id)
-    }
-    const key = { hi: check.hashHi, lo: check.hashLo }
-    const owner = this.#replica.membership.placement.owner(key.hi) ?? this.#self.id
-    const share = limitShare(this.#replica, state, owner, nowMs)
-    const decision = this.#decide(state, key, check, share, nowMs)
-    const isFull = this.terms.percentOf(state) === 100
-    const lease = isFull
-      ? grantLease(this.#replica, state, check, decision, owner, nowMs)
-      : undefined
-    const forwarded = toForwardedDecision(id, decision, lease)
-    if (check.forwardedBy === undefined) this.#ownDecisions.set(forwarded, { owner, share })
-    return forwarded
-  }
-
   #completeCheck(
     check: CountedCheck,
-    forwarded: ForwardedDecision,
-    decidedByNode: NodeId,
+    { decision: forwarded, decidedByNode, isInRegion }: CompletedCheck,
     nowMs: number,
   ): Answer {
+    const decision = fromForwardedDecision(forwarded, check.state.rule.limits)
+    // A holder measures the demand of its region, so its refusals are not cached.
+    if (isInRegion) return this.#buildAnswer(check, decision, 'region', nowMs)
     // A joining node knows no owner at first. It holds the check until it does, and asks the owner.
     const wasHeld = check.owner === this.#self.id && decidedByNode !== this.#self.id
     const present = wasHeld ? this.#replica.membership.placement.owner(check.key.hi) : undefined
-    const ownDecision = this.#ownDecisions.get(forwarded)
+    const ownDecision = this.#decider.ownDecisions.get(forwarded)
     const known = ownDecision?.owner ?? present
     const pending = known === undefined ? check : { ...check, owner: known }
     const { action, state, key, owner, askedMs } = pending
-    const decision = fromForwardedDecision(forwarded, state.rule.limits)
     const decidedBy = this.#answerBuilder.decidedBy(decidedByNode, owner)
     if (action !== 'check')
       this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
     // A refusal on special terms says nothing about other checks.
-    else if (!check.terms) this.#remoteDecisions.addRefusal(pending, decision, askedMs, nowMs)
-    else this.terms.onDecided(key, nowMs)
+    else if (check.terms) this.terms.onDecided(key, nowMs)
+    else if (!this.#decider.isForPart(state, check))
+      this.#remoteDecisions.addRefusal(pending, decision, askedMs, nowMs)
     // Ignores a lease that is not from the owner, or that was requested before the rules changed.
     const isValidLease = decidedByNode === owner && state === this.#limiter.rule(state.rule.name)
     if (forwarded.lease !== undefined && isValidLease) {

@@ -1,11 +1,11 @@
-import type { Action, CheckTerms, TraceContext } from '../../cluster/message.ts'
-import type { Deadline } from '../../cluster/routing/forwarder.ts'
+import type { CheckTerms, TraceContext } from '../../cluster/message.ts'
+import type { Deadline, InFlightCheck } from '../../cluster/routing/in-flight-check.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
 import type { RemoteCheck } from './remote-decision-cache.ts'
 
 /** A check after its rule was looked up and its key was hashed. */
 export interface CountedCheck extends RemoteCheck {
-  readonly action: Action
   readonly ageMs: number | undefined
   readonly askedMs: number
   /** Undefined if the client has no timeout. */
@@ -13,6 +13,33 @@ export interface CountedCheck extends RemoteCheck {
   /** Undefined if the check is not traced. */
   readonly trace: TraceContext | undefined
   readonly terms: CheckTerms | undefined
+}
+
+/** No spread: copying an object and adding properties takes V8 some microseconds. */
+export function toInFlightCheck(
+  id: number,
+  { state, key, action, cost, ageMs, trace, terms, deadline }: CountedCheck,
+  leaseTokens: number | undefined,
+  triedNodes: readonly NodeId[],
+  inRegion: InFlightCheck['inRegion'],
+): InFlightCheck {
+  return {
+    rule: state.rule.name,
+    hashHi: key.hi,
+    hashLo: key.lo,
+    id,
+    action,
+    cost,
+    ageMs,
+    hops: 0,
+    requestedLeaseTokens: leaseTokens,
+    trace,
+    terms,
+    forwardedBy: undefined,
+    triedNodes,
+    deadline,
+    inRegion,
+  }
 }
 
 /** The part of a client's timeout that is reserved for sending the answer, and its maximum. */

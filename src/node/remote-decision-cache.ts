@@ -1,4 +1,4 @@
-import type { Lease } from '../../cluster/message.ts'
+import type { Action, Lease } from '../../cluster/message.ts'
 import { LEASE_CACHE_SLOTS, REFUSAL_CACHE_SLOTS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { DecidedBy } from '../limiter/check.ts'
@@ -11,6 +11,7 @@ import { LeaseCache } from './lease-cache.ts'
 
 /** A check of a key that another node decides. */
 export interface RemoteCheck {
+  readonly action: Action
   readonly state: RuleState
   readonly key: KeyHash
   readonly cost: number
@@ -42,8 +43,11 @@ export class RemoteDecisionCache {
   }
 
   /** Size of the lease to request with a check that is forwarded now. Undefined: request none. */
-  leaseTokensToRequest({ state, key, cost }: RemoteCheck, nowMs: number): number | undefined {
-    if (!state.allowsLeases || cost === 0) return undefined
+  leaseTokensToRequest(
+    { action, state, key, cost }: RemoteCheck,
+    nowMs: number,
+  ): number | undefined {
+    if (!state.allowsLeases || cost === 0 || action !== 'check') return undefined
     return this.#leases.tokensToRequest(state.rule.name, key.hi, key.lo, nowMs)
   }
 
@@ -74,7 +78,8 @@ export class RemoteDecisionCache {
     const { limit, resetMs } = decision
     const { tokens, forMs } = lease
     const fullAtMs = askedMs + resetMs + forMs + extraResetMs(state.rule, limit, tokens)
-    const granted = { tokens, forMs, owner, limit, fullAtMs }
+    const atOwner = state.rule.leases === undefined ? Math.max(0, decision.remaining - tokens) : 0
+    const granted = { tokens, forMs, owner, limit, fullAtMs, atOwner }
     this.#leases.add(state.rule.name, key.hi, key.lo, granted, askedMs, nowMs)
   }
 

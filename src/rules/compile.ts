@@ -109,10 +109,34 @@ function compileRule(
     ...(key !== undefined && { key: compileKey(key, hasLoosePaths) }),
     onMissingKey:
       missing === 'deny' || missing === 'skip' ? missing : compileKey(missing, hasLoosePaths),
-    limits:
-      rule.tier === undefined
-        ? compile(required(rule.limits))
-        : { template: compileTemplate(rule.tier), fallback: required(rule.tier_default) },
+    ...(rule.regions === 'lease' && { regions: rule.regions }),
+    ...(rule.tier === undefined
+      ? compileOwnLimits(required(rule.limits), compile)
+      : {
+          limits: { template: compileTemplate(rule.tier), fallback: required(rule.tier_default) },
+        }),
+  }
+}
+
+function compileOwnLimits(
+  limits: NonNullable<RuleShape['limits']>,
+  compile: LimitsCompiler,
+): Pick<RuleDefinition, 'limits' | 'regions' | 'regionLimits'> {
+  const { everywhere, perRegion } = byReach(limits)
+  if (perRegion.length === 0) return { limits: compile(limits) }
+  if (everywhere.length === 0) return { limits: compile(perRegion), regions: 'each' }
+  const regionLimits = compile(perRegion)
+  return regionLimits === 'blocked'
+    ? { limits: regionLimits }
+    : { limits: compile(everywhere), regionLimits }
+}
+
+/** Sorts the limits of a rule into those for all regions together and those for each. */
+export function byReach(limits: RuleShape['limits']) {
+  const list = typeof limits === 'object' ? limits : []
+  return {
+    everywhere: list.filter(({ per }) => per === undefined),
+    perRegion: list.filter(({ per }) => per !== undefined),
   }
 }
 

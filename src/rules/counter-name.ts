@@ -18,6 +18,11 @@ export function overrideCounterName(rule: string, key: string): string {
   return `${rule}!${hash.slice(0, OVERRIDE_HASH_LENGTH)}`
 }
 
+/** The table of the limits per region, if a rule also has others. No tier has an empty name. */
+export function regionCounterName(rule: string): string {
+  return tierCounterName(rule, '')
+}
+
 /** The table of blocked keys of a rule, shared by its tiers and overrides. */
 export function blockCounterName(rule: string): string {
   return overrideCounterName('~block', rule)

@@ -54,8 +54,12 @@ export interface RuleDefinition {
   readonly headers?: HeaderFamily
   readonly onPartition?: OnPartition
   readonly partitionWeights?: PartitionWeights
-  /** Whether other nodes can hold leases of hot keys. Absent: no. */
+  /** Whether other nodes can hold leases of hot keys. Absent: small ones, far below the limit. */
   readonly leases?: boolean
+  /** See `Rule.regions`. `each`: all limits of the rule are per region. */
+  readonly regions?: 'lease' | 'each'
+  /** The limits per region, if `limits` has others. They apply to all keys that are counted. */
+  readonly regionLimits?: LimitSet
   /** Whether every node decides checks itself. Absent: no, the owner decides. */
   readonly local?: boolean
   /** How a check can contain the limits of its key. Absent: it cannot. */
@@ -121,6 +125,10 @@ export interface DescriptorLimits {
 
 export function isTiered(limits: RuleDefinition['limits']): limits is TierChoice {
   return typeof limits === 'object' && 'template' in limits
+}
+
+export function hasDenyActions({ drainOnDeny, blockMs }: RuleDefinition): boolean {
+  return drainOnDeny || blockMs !== undefined
 }
 
 /** Where the tokens of a key are counted, and by which limits. */

@@ -1,7 +1,14 @@
 import type { Rejection } from '../limiter/check.ts'
 import { unknownRuleRejection } from '../limiter/check-validation.ts'
 import type { Rule } from '../limiter/policy.ts'
-import type { Consequence, LimitSet, Mode, RuleDefinition, RulesDefinition } from './definition.ts'
+import {
+  type Consequence,
+  hasDenyActions,
+  type LimitSet,
+  type Mode,
+  type RuleDefinition,
+  type RulesDefinition,
+} from './definition.ts'
 import { definitionHash } from './definition-hash.ts'
 import { findLimits, type KnownLimits, type Matched } from './find-limits.ts'
 import { expandKey } from './matching/key-template.ts'
@@ -17,6 +24,7 @@ import {
   type CountedRule,
   canCountOverridesAsRules,
   createDenyActions,
+  createRegionCounters,
   createRuleEntries,
   NO_TIER,
 } from './rule-counters.ts'
@@ -68,6 +76,8 @@ export class RuleBook {
   readonly coreRules: readonly Rule[]
   /** What happens after a denial, by core rule. Most rules have no entry. */
   readonly consequences: ReadonlyMap<string, Consequence>
+  /** By core rule: that with the limits per region which apply besides. */
+  readonly regionCounters: ReadonlyMap<string, string>
   /** 16 hexadecimal digits. Equal for files with the same definitions. */
   readonly version: string
   readonly hasOverridesAsRules: boolean
@@ -92,6 +102,7 @@ export class RuleBook {
       entries.filter(isSimple).map(({ rule }) => [rule.name, rule.cost] as const),
     )
     this.consequences = createDenyActions(definition.rules, coreRules)
+    this.regionCounters = createRegionCounters(definition.rules, coreRules)
     this.coreRules = [...coreRules.values()]
     this.version = version ?? definitionHash(definition)
   }
@@ -283,7 +294,7 @@ function distinct(found: readonly RuleResolution[]): readonly RuleResolution[] {
 
 function isSimple({ rule, tiers, overrides, runTimeKeys, canaries }: CountedRule): boolean {
   if ((overrides ?? runTimeKeys ?? canaries) !== undefined) return false
-  if (rule.drainOnDeny || rule.blockMs !== undefined) return false
+  if (hasDenyActions(rule) || rule.regionLimits !== undefined) return false
   if (rule.adapt !== undefined && rule.priority === 'low') return false
   return rule.mode === 'enforce' && tiers.get(NO_TIER)?.counter === rule.name
 }

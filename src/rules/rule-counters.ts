@@ -5,6 +5,7 @@ import { limitsName } from '../limiter/tables/limits-name.ts'
 import {
   blockCounterName,
   overrideCounterName,
+  regionCounterName,
   ruleNameOf,
   tierCounterName,
 } from './counter-name.ts'
@@ -12,6 +13,7 @@ import {
   BLOCKED,
   type Consequence,
   type Counting,
+  hasDenyActions,
   isTiered,
   type LimitSet,
   type OverrideDefinition,
@@ -194,12 +196,36 @@ function partitionFields({ onPartition, partitionWeights }: RuleDefinition) {
 }
 
 /** The settings of who decides keys, for all its key tables. */
-function decisionFields({ leases, local }: RuleDefinition) {
-  return { ...(leases && LEASES_ENABLED), ...(local && LOCAL_MODE) }
+function decisionFields(rule: RuleDefinition): Pick<Rule, 'leases' | 'local' | 'regions'> {
+  const { local, regions } = rule
+  if (local) return { local }
+  const isDivided = regions === 'lease' && !hasDenyActions(rule)
+  // A key that is blocked or drained must not go on with a lease that no rule has asked for.
+  const leases = rule.leases ?? (hasDenyActions(rule) ? false : undefined)
+  return {
+    ...(leases !== undefined && { leases }),
+    ...((isDivided || regions === 'each') && { regions }),
+  }
 }
 
-const LEASES_ENABLED = { leases: true } as const
-const LOCAL_MODE = { local: true } as const
+/**
+ * Adds a core rule for the limits per region of each rule that also has others. Returns it for each
+ * counter of the rule.
+ */
+export function createRegionCounters(
+  rules: readonly RuleDefinition[],
+  coreRules: CoreRules,
+): Map<string, string> {
+  const regionCounters = new Map<string, string>()
+  for (const { name: rule, regionLimits: limits } of rules) {
+    if (typeof limits !== 'object') continue
+    const name = regionCounterName(rule)
+    const counters = [...coreRules.keys()].filter((counter) => ruleNameOf(counter) === rule)
+    for (const counter of counters) regionCounters.set(counter, name)
+    if (counters.length > 0) coreRules.set(name, { name, limits, regions: 'each' })
+  }
+  return regionCounters
+}
 
 /**
  * Adds a core rule for each rule with a block. It has one token, which is back when the block ends.
@@ -221,7 +247,8 @@ export function createDenyActions(
     const limits = [
       { rate: { count: 1, periodMs: blockMs }, burst: 1, algorithm: FIRST_HIT_WINDOW },
     ]
-    coreRules.set(block, { name: block, limits, ...partitionFields(rule) })
+    const reach = rule.regions === 'each' && { regions: rule.regions }
+    coreRules.set(block, { name: block, limits, ...partitionFields(rule), ...reach })
   }
   return consequences
 }

@@ -18,6 +18,7 @@ import {
   toRuleAnswer,
 } from '../rules/evaluation/multi-rule-check.ts'
 import { observeGroups, reportToGroups } from '../rules/evaluation/observed-groups.ts'
+import { RegionLimits } from '../rules/evaluation/region-limits.ts'
 import type {
   AnswerReason,
   ConfiguredCheck,
@@ -83,7 +84,8 @@ export class RuleEvaluator {
     this.#areRulesDiffering = dependencies.areRulesDiffering ?? (() => false)
     this.#book = book
     this.#plainBackend = backend
-    this.#backend = new DenyActions(backend, book.consequences, dependencies.resets)
+    const inRegions = new RegionLimits(backend, book.regionCounters, validate)
+    this.#backend = new DenyActions(inRegions, book.consequences, dependencies.resets)
     this.#validateRequest = validate
     this.#nodeName = nodeName
     this.#nowMs = nowMs

@@ -334,6 +334,7 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     `${AT}:4:42`,
     ': remove it, or lower its rate or burst',
   ],
+  ['regions_not_leased', rule(`${ONE}\n    regions: lease`), `${AT}:5:14`, ', or remove regions'],
   [
     'tier_unused',
     rule(

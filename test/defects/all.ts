@@ -2,6 +2,7 @@ import { CHANGED_LIMITS } from './changed-limits.ts'
 import { COUNTING } from './counting.ts'
 import { DECIDING } from './deciding.ts'
 import type { Defect } from './defect.ts'
+import { REGIONS } from './regions.ts'
 import { REPLICATING } from './replicating.ts'
 
 /** All defects that the simulator must detect. */
@@ -10,4 +11,5 @@ export const DEFECTS: readonly Defect[] = [
   ...CHANGED_LIMITS,
   ...DECIDING,
   ...REPLICATING,
+  ...REGIONS,
 ]

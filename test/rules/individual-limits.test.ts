@@ -60,7 +60,7 @@ describe('keys with individual limits', () => {
   it('add one core rule to a rule that has none with its name', () => {
     const individualLimits = [[policy(7)]]
     expect(book.coreRules).toEqual([
-      { name: 'plain', limits: [policy(5)], individualLimits },
+      { name: 'plain', limits: [policy(5)], individualLimits, leases: false },
       { name: 'tiered@free', limits: [policy(1)] },
       { name: 'tiered@paid', limits: [policy(2)] },
       { name: 'tiered', limits: [policy(1)], individualLimits },

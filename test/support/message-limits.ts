@@ -1,6 +1,14 @@
 import type { EntryWrite } from '../../cluster/entries/entry.ts'
 import type { EntryMessage } from '../../cluster/entries/entry-message.ts'
 import {
+  ENTRY_AUTHOR_BYTES_MAX,
+  ENTRY_BATCH_BYTES_MAX,
+  ENTRY_REASON_BYTES_MAX,
+  ENTRY_TIME_MS_MAX,
+  ENTRY_VALUE_BYTES_MAX,
+  FRAME_ENTRIES_MAX,
+} from '../../cluster/entries/resource-limits.ts'
+import {
   type ForwardedCheck,
   type ForwardedDecision,
   MEMBER_STATES,
@@ -11,19 +19,20 @@ import {
 } from '../../cluster/message.ts'
 import type { WeightTable } from '../../cluster/partition/weight-table.ts'
 import {
+  type PartGrant,
+  type PartMessage,
+  type PartReport,
+  WHOLE_SHARE,
+} from '../../cluster/regions/part-messages.ts'
+import {
   ADDRESS_BYTES_MAX,
   COST_MAX,
   COUNT_NUMBERS_MAX,
-  ENTRY_AUTHOR_BYTES_MAX,
-  ENTRY_BATCH_BYTES_MAX,
-  ENTRY_REASON_BYTES_MAX,
-  ENTRY_TIME_MS_MAX,
-  ENTRY_VALUE_BYTES_MAX,
   FRAME_ACTORS_MAX,
   FRAME_CHECKS_MAX,
   FRAME_DIGESTS_MAX,
-  FRAME_ENTRIES_MAX,
   FRAME_MEMBERS_MAX,
+  FRAME_PARTS_MAX,
   HOPS_MAX,
   LEASE_MS,
   LEASE_TOKENS_MAX,
@@ -32,6 +41,7 @@ import {
   MESSAGE_RULES_MAX,
   NODE_ID_BYTES_MAX,
   NODE_NAME_BYTES_MAX,
+  PART_MS,
   QUERY_BODY_BYTES_MAX,
   QUESTION_SUBJECT_BYTES_MAX,
   REFUTATION_MAX,
@@ -151,7 +161,23 @@ function judgeOwnFields(message: Message, found: Findings): void {
       found.text(message.body, 'body', QUERY_BODY_BYTES_MAX)
       break
     default:
-      judgeEntryMessage(message, found)
+      if (isPartMessage(message)) judgeParts(message, found)
+      else judgeEntryMessage(message, found)
+  }
+}
+
+function isPartMessage(message: Message): message is PartMessage {
+  return message.type.startsWith('part-')
+}
+
+function judgeParts(message: PartMessage, found: Findings): void {
+  const parts: readonly (PartReport | PartGrant | undefined)[] =
+    'reports' in message ? message.reports : 'grants' in message ? message.grants : message.parts
+  found.list(parts, 'parts', FRAME_PARTS_MAX)
+  for (const part of parts.filter((one) => one !== undefined)) {
+    found.must(part.share <= WHOLE_SHARE && (!('forMs' in part) || part.forMs <= PART_MS), 'part')
+    const tokens = 'tokens' in part ? part.tokens : [...part.added, ...part.tokensMax]
+    for (const number of [part.share, ...tokens]) found.whole(number, 'tokens')
   }
 }
 

@@ -2,6 +2,12 @@ import fc from 'fast-check'
 import type { EntryWrite } from '../../cluster/entries/entry.ts'
 import { ENTRY_ID_LENGTH } from '../../cluster/entries/entry-id.ts'
 import {
+  ENTRY_AUTHOR_BYTES_MAX,
+  ENTRY_BATCH_BYTES_MAX,
+  ENTRY_REASON_BYTES_MAX,
+  ENTRY_TIME_MS_MAX,
+} from '../../cluster/entries/resource-limits.ts'
+import {
   ACTIONS,
   type ForwardedCheck,
   type ForwardedDecision,
@@ -15,22 +21,21 @@ import {
   type WeightReport,
 } from '../../cluster/message.ts'
 import { type WeightTable, weightsByDemand } from '../../cluster/partition/weight-table.ts'
+import { WHOLE_SHARE } from '../../cluster/regions/part-messages.ts'
 import {
   ADDRESS_BYTES_MAX,
   COST_MAX,
-  ENTRY_AUTHOR_BYTES_MAX,
-  ENTRY_BATCH_BYTES_MAX,
-  ENTRY_REASON_BYTES_MAX,
-  ENTRY_TIME_MS_MAX,
   FRAME_CHECKS_MAX,
   FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
+  FRAME_PARTS_MAX,
   HOPS_MAX,
   LEASE_MS,
   LEASE_TOKENS_MAX,
   MEMBER_ADDRESSES_MAX,
   NODE_ID_BYTES_MAX,
   NODE_NAME_BYTES_MAX,
+  PART_MS,
   QUERY_BODY_BYTES_MAX,
   QUESTION_SUBJECT_BYTES_MAX,
   REFUTATION_MAX,
@@ -229,6 +234,20 @@ const writes: fc.Arbitrary<EntryWrite[]> = upTo(
     .map(({ replaces, ...write }) => (replaces === undefined ? write : { ...write, replaces })),
 )
 
+const share = fc.nat(WHOLE_SHARE)
+const tokens = fc.array(whole, { minLength: 1, maxLength: RULE_LIMITS_MAX })
+const forMs = fc.nat(PART_MS)
+const partFields = { rule: text(256), hashHi: word, hashLo: word, proxy: whole, share, tokens }
+const partReport = { ...partFields, demand: whole, shareMin: share }
+const grant = fc.record({
+  share,
+  forMs,
+  added: tokens,
+  tokensMax: tokens,
+  spare: whole,
+  holders: whole,
+})
+
 export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Message> } = {
   gossip: fc.record({
     type: fc.constant('gossip' as const),
@@ -329,6 +348,21 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     prefix: idText(0, 3),
     writes,
     isLast: fc.boolean(),
+  }),
+  'part-request': fc.record({
+    type: fc.constant('part-request' as const),
+    id: whole,
+    counts,
+    reports: upTo(FRAME_PARTS_MAX, fc.record(partReport)),
+  }),
+  'part-grant': fc.record({
+    type: fc.constant('part-grant' as const),
+    id: whole,
+    grants: upTo(FRAME_PARTS_MAX, fc.option(grant, { nil: undefined })),
+  }),
+  'part-transfer': fc.record({
+    type: fc.constant('part-transfer' as const),
+    parts: upTo(FRAME_PARTS_MAX, fc.record({ ...partReport, node: nodeId, forMs })),
   }),
   question: fc.record({
     type: fc.constant('question' as const),

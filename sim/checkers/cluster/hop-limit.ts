@@ -16,7 +16,9 @@ import type { Oracle } from '../oracle.ts'
 export const hopLimit: Oracle = {
   invariant: 12,
   name: 'hop limit and no circles',
-  watch({ world, report }) {
+  watch({ world, experiment, report }) {
+    // The way to the holder in a region is no hop.
+    const hopsMin = experiment.regions === undefined ? 1 : 0
     const inFlight = new InFlightChecks()
     const clientChecks = new Map<number, { readonly node: NodeId; readonly key: string }>()
     const isLoop = (from: NodeId, to: NodeId, check: ForwardedCheck) => {
@@ -54,7 +56,7 @@ export const hopLimit: Oracle = {
           const { action, hops, rule } = check
           const description = `${from} forwards a check of ${rule} to ${to}`
           if (to === from) report(`${description}, itself`)
-          if (hops < 1 || hops > HOPS_MAX) report(`${description} as hop ${hops}`)
+          if (hops < hopsMin || hops > HOPS_MAX) report(`${description} as hop ${hops}`)
           // Only the node that forwarded a check undoes it, without another hop.
           if (action !== 'undo' && hops > 1 && isLoop(from, to, check))
             report(`${description}, which had forwarded it`)

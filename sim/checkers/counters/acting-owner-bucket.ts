@@ -1,5 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from '../../../src/limiter/store/key-table.ts'
+import { leasedRulesOf } from '../../engine/experiment.ts'
 import { drainedInLease } from '../limits/lease-limits.ts'
 import { FaultTimeline } from '../model/fault-timeline.ts'
 import { heldEvents } from '../model/held-events.ts'
@@ -88,9 +89,7 @@ export const bucketTightness: Oracle = {
     const { report, world, experiment } = context
     const sample = KeySample.of(context)
     const timeline = FaultTimeline.of(context)
-    const leaseRules = new Set(
-      experiment.rules.filter(({ leases }) => leases).map(({ name }) => name),
-    )
+    const leaseRules = leasedRulesOf(experiment)
     let before: readonly BucketSample[] = []
     return {
       onInterval() {

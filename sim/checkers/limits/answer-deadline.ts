@@ -2,6 +2,7 @@ import {
   FORWARD_ATTEMPTS_MAX,
   FORWARD_TIMEOUT_MS_MAX,
   OWNERSHIP_TRANSFER_MS_MAX,
+  REGION_WAIT_MS,
   TICK_MS,
 } from '../../../cluster/resource-limits.ts'
 import type { ClientRequest } from '../../engine/observer.ts'
@@ -23,6 +24,8 @@ export const ANSWER_DEADLINE_MS =
   Math.max(FORWARDING_MS_MAX, OWNERSHIP_TRANSFER_MS_MAX) + LATE_TICKS_MS_MAX
 /** A joining node waits for a link to a member, and then for the answers of members. */
 const JOINING_DEADLINE_MS = FORWARDING_MS_MAX + OWNERSHIP_TRANSFER_MS_MAX + LATE_TICKS_MS_MAX
+/** Each attempt waits longer for other regions, and so does one more for the holder. */
+const REGIONS_WAIT_MS = (FORWARD_ATTEMPTS_MAX + 1) * REGION_WAIT_MS + FORWARD_TIMEOUT_MS_MAX
 
 /**
  * Invariant 13: every check is answered within `ANSWER_DEADLINE_MS`, and before the timeout of its
@@ -39,7 +42,8 @@ export const answerDeadline: Oracle = {
     const startCounts = new Map<number, number>()
     const askedWhileJoining = new Set<number>()
     const allowedMs = ({ id, request, action = 'check' }: ClientRequest) => {
-      const nodeMs = askedWhileJoining.has(id) ? JOINING_DEADLINE_MS : ANSWER_DEADLINE_MS
+      const nearMs = askedWhileJoining.has(id) ? JOINING_DEADLINE_MS : ANSWER_DEADLINE_MS
+      const nodeMs = nearMs + (context.experiment.regions === undefined ? 0 : REGIONS_WAIT_MS)
       // Refunds and penalties have no timeout, because a second node would count them twice.
       return action === 'check' ? Math.min(nodeMs, request.timeoutMs ?? nodeMs) : nodeMs
     }

@@ -1,7 +1,8 @@
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import { createLimit } from '../../../src/limiter/limit.ts'
-import type { LimitPolicy, Rule } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
+import { leasedRulesOf } from '../../engine/experiment.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
 import { START_MS } from '../../engine/simulation.ts'
 import { isSliding, type Meter, meterOf, slicedMeterOf } from '../model/meter.ts'
@@ -39,12 +40,13 @@ const ROUNDING = 1e-6
 export const healthyExactness: Oracle = {
   invariant: 2,
   name: 'exact while healthy',
+  needsOneDecider: true,
   watch(context) {
     const { world, report, experiment } = context
     const model = ReferenceModel.of(context)
     const steady = new SteadyPeriod(context)
-    const { gossipIntervalMs = GOSSIP_INTERVAL_MS, rules } = experiment
-    const sliceMeters = new SliceMeters(gossipIntervalMs, rules)
+    const { gossipIntervalMs = GOSSIP_INTERVAL_MS } = experiment
+    const sliceMeters = new SliceMeters(gossipIntervalMs, leasedRulesOf(experiment))
     let longestMs = 0
     let canBeExact = true
     return {
@@ -126,9 +128,9 @@ class SliceMeters {
   readonly #keyMeters = new Map<ReferenceKey, readonly Meter[]>()
   readonly #leaseRules: ReadonlySet<string>
 
-  constructor(gossipIntervalMs: number, rules: readonly Rule[]) {
+  constructor(gossipIntervalMs: number, leaseRules: ReadonlySet<string>) {
     this.gossipIntervalMs = gossipIntervalMs
-    this.#leaseRules = new Set(rules.filter(({ leases }) => leases).map(({ name }) => name))
+    this.#leaseRules = leaseRules
   }
 
   admit(key: ReferenceKey, atMs: number, cost: number): void {

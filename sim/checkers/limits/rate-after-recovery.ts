@@ -54,6 +54,7 @@ interface KeyTally {
 export const rateAfterRecovery: Oracle = {
   invariant: 16,
   name: 'full rate after healing',
+  needsOneDecider: true,
   watch(context) {
     const { world, experiment, report } = context
     const timeline = FaultTimeline.of(context)

@@ -16,11 +16,12 @@ const ROUNDING = 1e-6
  * instant may follow the decision. Therefore replies have a tolerance of these admissions, and of
  * refunds in the same reply or instant. In an unhealthy cluster `remaining` must not exceed the
  * burst. This is not checked if nodes have different rules, because their bursts differ, nor for the
- * answer that gives a key other limits.
+ * answer that gives a key other limits. An automatic lease repeats what the owner had left at its grant.
  */
 export const remainingTokens: Oracle = {
   invariant: 21,
   name: 'remaining is available',
+  needsOneDecider: true,
   watch(context) {
     const { world, report } = context
     const model = ReferenceModel.of(context)
@@ -66,7 +67,8 @@ export const remainingTokens: Oracle = {
         const { remaining, limit, decidedBy, limitIndex } = answer
         if (remaining > limit && !timeline.rulesDiffer)
           report(`${node} returned remaining ${remaining} for a burst of ${limit}`)
-        if (decider !== node || decidedBy === 'cache') return
+        const isFromEarlier = decidedBy === 'lease' && hasAutomaticLeases(context, request.rule)
+        if (decider !== node || decidedBy === 'cache' || isFromEarlier) return
         const key = model.findByText(request.rule, request.key)
         if (key === undefined || remaining === 0 || request.limits !== key.limits) return
         checkRemaining(node, key, limitIndex, remaining)
@@ -117,4 +119,8 @@ class InstantAdmissions {
 function roomOf({ world }: OracleContext, key: ReferenceKey, limitIndex: number): number {
   const level = key.meters[limitIndex]?.levelAt(Math.floor(world.nowMs)) ?? 0
   return (key.policies[limitIndex]?.burst ?? 0) - level + ROUNDING
+}
+
+function hasAutomaticLeases({ experiment }: OracleContext, rule: string): boolean {
+  return experiment.rules.some(({ name, leases }) => name === rule && leases === undefined)
 }

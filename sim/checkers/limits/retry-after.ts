@@ -18,6 +18,7 @@ const SETTLE_MS = 200
 export const retryAfter: Oracle = {
   invariant: 20,
   name: 'retryAfter is exact',
+  needsOneDecider: true,
   watch(context) {
     const { world, experiment } = context
     const timeline = FaultTimeline.of(context)

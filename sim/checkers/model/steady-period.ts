@@ -1,6 +1,7 @@
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import { createLimit } from '../../../src/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import { leasedRulesOf } from '../../engine/experiment.ts'
 import type { OracleContext } from '../oracle.ts'
 import { countRetentionMs } from './count-retention.ts'
 import { FaultTimeline, STEADY_AFTER_MS } from './fault-timeline.ts'
@@ -62,7 +63,7 @@ export class SteadyPeriod {
     this.#timeline = FaultTimeline.of(context)
     const { rules } = context.experiment
     this.#localModeRules = new Set(rules.filter(({ local }) => local).map(({ name }) => name))
-    this.#leaseRules = new Set(rules.filter(({ leases }) => leases).map(({ name }) => name))
+    this.#leaseRules = leasedRulesOf(context.experiment)
   }
 
   /** Whether a decider can be exact in this experiment at all. */

@@ -38,13 +38,14 @@ export class RepeatingCalendar implements Calendar {
 
 /** Returns the same experiment, ready for a run. See `restoreRules`. */
 export function restoreExperiment(experiment: Experiment): Experiment {
+  const { hasAutomaticLeases } = experiment
   return {
     ...experiment,
-    rules: restoreRules(experiment.rules),
+    rules: restoreRules(experiment.rules, hasAutomaticLeases),
     limitChanges: restoreLimitChanges(experiment.limitChanges),
     faults: experiment.faults.map((fault) => {
       return fault.type === 'start' && fault.rules !== undefined
-        ? { ...fault, rules: restoreRules(fault.rules) }
+        ? { ...fault, rules: restoreRules(fault.rules, hasAutomaticLeases) }
         : fault
     }),
   }
@@ -55,14 +56,15 @@ export function restoreExperiment(experiment: Experiment): Experiment {
  * data, and all rules and limits have the same properties in the same order. V8 compiles the
  * functions that read them again for each other set.
  */
-export function restoreRules(rules: readonly Rule[]): Rule[] {
+export function restoreRules(rules: readonly Rule[], hasAutomaticLeases = false): Rule[] {
   return rules.map((rule) => ({
     name: rule.name,
     limits: rule.limits.map(restoreLimit),
     onPartition: rule.onPartition ?? 'majority',
     partitionWeights: rule.partitionWeights ?? 'nodes',
-    leases: rule.leases ?? false,
+    ...((rule.leases !== undefined || !hasAutomaticLeases) && { leases: rule.leases ?? false }),
     local: rule.local ?? false,
+    ...(rule.regions && { regions: rule.regions }),
     acceptsLimits: rule.acceptsLimits ?? false,
     individualLimits: (rule.individualLimits ?? []).map((limits) => limits.map(restoreLimit)),
   }))

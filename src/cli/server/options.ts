@@ -1,11 +1,12 @@
 import { hostname } from 'node:os'
+import { ENTRIES_WAIT_MS } from '../../../cluster/entries/resource-limits.ts'
 import {
   normalizePeerAddress,
   parsePeerId,
 } from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { parseSeedAddress } from '../../../cluster/libp2p/discovery/seed-address.ts'
 import {
-  ENTRIES_WAIT_MS,
+  CAPACITY_MAX,
   FANOUT,
   FORGET_AFTER_MS,
   FORWARD_TIMEOUT_MS_MAX,
@@ -13,6 +14,7 @@ import {
   GOSSIP_INTERVAL_MS,
   GOSSIP_INTERVAL_MS_MAX,
   NODE_NAME_BYTES_MAX,
+  REGION_BYTES_MAX,
   REPLICATION_FACTOR_MAX,
   REPLICATION_FACTOR_MIN,
   RULE_NAME_BYTES_MAX,
@@ -218,6 +220,17 @@ export const OPTIONS = defineOptions({
     summary:
       'number of nodes that hold each key: auto (all up to 16 nodes, otherwise 3), all, or a number',
     defaultText: 'auto',
+  },
+  region: {
+    parse: noneOr(identifier(REGION_BYTES_MAX)),
+    placeholder: 'name',
+    summary: 'where the node is, such as eu; for rules with regions: lease or per: region',
+  },
+  capacity: {
+    parse: parseWholeNumber(1, CAPACITY_MAX),
+    placeholder: 'times',
+    summary: 'how many times the usual number of keys the node owns',
+    defaultText: '1',
   },
   forwardTimeoutMs: {
     // A check waits at most about three times as long. The maximum is enough for links around the

@@ -5,7 +5,14 @@ import type { Adjustment, CheckRequest, Rejection } from '../check.ts'
 import { validateCheck, validateQuota } from '../check-validation.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash, KeyHasher } from '../key-hash.ts'
-import { grantLease, isLeasable, type LeaseRequest } from '../lease-grant.ts'
+import {
+  AUTOMATIC_TOKENS_MIN,
+  automaticTokensMax,
+  grantLease,
+  isDivisible,
+  isLeasable,
+  type LeaseRequest,
+} from '../lease-grant.ts'
 import type { Limit } from '../limit.ts'
 import {
   decideInLocalMode,
@@ -24,6 +31,8 @@ import { type TableRow, usedElsewhere } from '../store/use-elsewhere.ts'
 export interface RuleStateOptions extends KeyMemoryOptions, CalendarSource {
   /** Secret key of the key hashes; the same on all nodes of a cluster. */
   readonly hashKey: KeyHash
+  /** The region of this node. */
+  readonly region?: string | undefined
 }
 
 /** Knows whether and how this node may decide in local mode. */
@@ -57,6 +66,9 @@ export class RuleState {
   readonly allowsLeases: boolean
   /** Whether every node decides the rule's keys locally. */
   readonly isLocalMode: boolean
+  /** Whether regions hold parts of the keys, or each counts them by itself. */
+  readonly hasParts: boolean
+  readonly isPerRegion: boolean
   /** Undefined while the rule has only one table. */
   tables: KeyTables | undefined
   readonly #hasher: KeyHasher
@@ -67,7 +79,11 @@ export class RuleState {
     this.store = store
     this.isLocalMode = rule.local === true && limits.every(supportsLocalMode)
     this.isShaping = limits.some((limit) => limit.isShaping)
-    this.allowsLeases = rule.leases === true && rule.local !== true && limits.every(isLeasable)
+    this.isPerRegion = rule.regions === 'each'
+    this.hasParts = rule.regions === 'lease' && !rule.local && rule.limits.every(isDivisible)
+    const hasOneDecider = !rule.local && !this.isPerRegion
+    const wantsLeases = rule.leases ?? (!rule.isInternal && isFast(rule, limits))
+    this.allowsLeases = wantsLeases && hasOneDecider && limits.every(isLeasable)
     this.costMax = smallestBurst(rule.limits)
     this.#hasher = hasher
   }
@@ -194,6 +210,10 @@ export class RuleState {
    * key.
    */
   useOf(key: KeyHash, nowMs: number): readonly number[] {
+    return this.exactUseOf(key, nowMs).map(Math.ceil)
+  }
+
+  exactUseOf(key: KeyHash, nowMs: number): readonly number[] {
     const present = this.#presentStore(key)
     const store = present ?? this.store
     const row = store.table.find(key.hi, key.lo)
@@ -204,9 +224,16 @@ export class RuleState {
         present === undefined
           ? store.replicatedLevel(row, index, nowMs, usedElsewhere(limit, others, nowMs))
           : present.level(row, index, nowMs)
-      return Math.ceil(level / limit.tokenUnits)
+      return level / limit.tokenUnits
     })
   }
+}
+
+/** Whether automatic leases can be large enough to save forwards. */
+function isFast(rule: Rule, limits: readonly Limit[]): boolean {
+  return rule.limits.every((_, index) => {
+    return automaticTokensMax(limits[index] as Limit) >= AUTOMATIC_TOKENS_MIN
+  })
 }
 
 function smallestBurst(limits: Rule['limits']): number {

@@ -61,7 +61,7 @@ export class RuleTables implements KeyTables {
   readonly #actors: ActorTable
   readonly #options: RuleStateOptions
   readonly #onTablesChanged: () => void
-  readonly #hasher: KeyHasher
+  readonly #hashers: { readonly everywhere: KeyHasher; readonly inRegion: KeyHasher }
   /** The state with the limits of the rule itself. */
   own: RuleState
   /** The tables for keys with limits of their own, by name. */
@@ -90,7 +90,9 @@ export class RuleTables implements KeyTables {
     this.#actors = actors
     this.#options = options
     this.#onTablesChanged = onTablesChanged
-    this.#hasher = createRuleHasher(options.hashKey, rule.name)
+    const { hashKey, region = '' } = options
+    const inRegion = createRuleHasher(hashKey, `${rule.name} in ${region}`)
+    this.#hashers = { everywhere: createRuleHasher(hashKey, rule.name), inRegion }
     const sinceMs = startOfIncarnation(actors.self.incarnation)
     const limits = limitsOfRule(rule, options.gossipIntervalMs, sinceMs)
     this.own = this.#stateWith(rule, this.#createStore(rule, limits))
@@ -359,7 +361,8 @@ export class RuleTables implements KeyTables {
   }
 
   #stateWith(rule: Rule, store: KeyStore): RuleState {
-    return new RuleState(rule, store, this.#hasher)
+    const { everywhere, inRegion } = this.#hashers
+    return new RuleState(rule, store, rule.regions === 'each' ? inRegion : everywhere)
   }
 
   #internalState(name: string, store: KeyStore): RuleState {

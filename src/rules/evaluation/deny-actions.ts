@@ -1,7 +1,7 @@
 import type { Adjustment, Answer, CheckRequest, Rejection } from '../../limiter/check.ts'
 import { DRAIN_AGE_MS } from '../../limiter/drain.ts'
 import type { Consequence } from '../definition.ts'
-import type { LimiterBackend } from './multi-rule-check.ts'
+import { type BackendResult, type LimiterBackend, mapResult } from './multi-rule-check.ts'
 
 /** Counts how often each key was reset in the last day. */
 export interface ResetCounter {
@@ -39,7 +39,7 @@ export class DenyActions implements LimiterBackend {
   }
 
   /** The answer is that of a check with cost 0, also while the key is blocked. */
-  adjust(action: Adjustment, request: CheckRequest): CheckResult | Promise<Answer> {
+  adjust(action: Adjustment, request: CheckRequest): BackendResult {
     const block = this.#actions.get(request.rule)?.block
     if (action === 'reset') return this.#reset(request, block)
     const adjusted = this.#backend.adjust(action, request)
@@ -54,7 +54,7 @@ export class DenyActions implements LimiterBackend {
   }
 
   /** Also ends the block of the key, but last: until then no refusal can start another one. */
-  #reset(request: CheckRequest, block: string | undefined): CheckResult | Promise<Answer> {
+  #reset(request: CheckRequest, block: string | undefined): BackendResult {
     this.#resets?.add(request)
     const reset = this.#backend.adjust('reset', request)
     if (block === undefined) return reset
@@ -65,7 +65,7 @@ export class DenyActions implements LimiterBackend {
     })
   }
 
-  check(request: CheckRequest): CheckResult | Promise<Answer> {
+  check(request: CheckRequest): BackendResult {
     const actions = this.#actions.get(request.rule)
     if (actions === undefined) return this.#backend.check(request)
     const { block } = actions
@@ -82,11 +82,11 @@ export class DenyActions implements LimiterBackend {
     })
   }
 
-  #blockState(block: string, { key }: CheckRequest): CheckResult | Promise<Answer> {
+  #blockState(block: string, { key }: CheckRequest): BackendResult {
     return this.#backend.check({ rule: block, key, cost: 0 })
   }
 
-  #askOwner(request: CheckRequest): CheckResult | Promise<Answer> {
+  #askOwner(request: CheckRequest): BackendResult {
     const { rule, key, cost, limits, timeoutMs, maxWaitMs, priority } = request
     const check = { rule, key, cost, limits, timeoutMs, maxWaitMs, priority, needsOwner: true }
     return this.#backend.check(check)
@@ -101,7 +101,7 @@ export class DenyActions implements LimiterBackend {
     block: string,
     request: CheckRequest,
     refusal: Answer,
-  ): CheckResult | Promise<Answer> {
+  ): BackendResult {
     const lastRefusal = drains ? this.#drain(request, refusal) : refusal
     // A fallback may not know yet that the key was reset.
     if (refusal.decidedBy === 'replica') return lastRefusal
@@ -117,7 +117,7 @@ export class DenyActions implements LimiterBackend {
   }
 
   /** Takes what is left in each limit. A repeated refusal has done this before. */
-  #drain(request: CheckRequest, refusal: Answer): CheckResult | Promise<Answer> {
+  #drain(request: CheckRequest, refusal: Answer): BackendResult {
     if (refusal.decidedBy === 'cache') return refusal
     void this.#backend.adjust('undo', { ...request, cost: 0, ageMs: DRAIN_AGE_MS + request.cost })
     return mapResult(this.#refuseAgain(request, refusal), (last) => {
@@ -132,12 +132,8 @@ export class DenyActions implements LimiterBackend {
    * Asks again after a block has started if the key was reset lately: the refusal may be older than
    * the reset. Then the check is allowed now, and the block ends.
    */
-  #confirmBlock(
-    block: string,
-    request: CheckRequest,
-    refusal: Answer,
-  ): CheckResult | Promise<Answer> {
-    const confirm = (resets: number): CheckResult | Promise<Answer> => {
+  #confirmBlock(block: string, request: CheckRequest, refusal: Answer): BackendResult {
+    const confirm = (resets: number): BackendResult => {
       if (resets === 0) return refusal
       return mapResult(this.#askOwner(request), (result) => {
         if (result.type === 'rejected' || !result.allowed) return refusal
@@ -152,7 +148,7 @@ export class DenyActions implements LimiterBackend {
   }
 
   /** A blocked check takes no tokens, but after the block it also needs room in the limits. */
-  #refuseBlocked(request: CheckRequest, block: Answer): CheckResult | Promise<Answer> {
+  #refuseBlocked(request: CheckRequest, block: Answer): BackendResult {
     return mapResult(this.#backend.check({ ...request, cost: 0 }), (state) => {
       if (state.type === 'rejected') return state
       const hasRoom = state.allowed && state.remaining >= request.cost
@@ -167,7 +163,7 @@ export class DenyActions implements LimiterBackend {
    * Repeats a check for which there is no room, because only its refusal has the exact waiting time.
    * If tokens have returned in the meantime, gives them back and returns `former`.
    */
-  #refuseAgain(request: CheckRequest, former: Answer): CheckResult | Promise<Answer> {
+  #refuseAgain(request: CheckRequest, former: Answer): BackendResult {
     // No `undo` frees a slot.
     const again = request.maxWaitMs === undefined ? request : { ...request, maxWaitMs: undefined }
     return mapResult(this.#backend.check(again), (result) => {
@@ -208,13 +204,4 @@ function blockedAnswer(answer: Answer, block: Answer): Answer {
     resetMs: Math.max(answer.resetMs, block.resetMs),
     delayMs: undefined,
   } as const)
-}
-
-/** Stays synchronous if the result is. */
-function mapResult(
-  result: CheckResult | Promise<Answer>,
-  next: (result: CheckResult) => CheckResult | Promise<Answer>,
-): CheckResult | Promise<Answer> {
-  if (!(result instanceof Promise)) return next(result)
-  return result.then((answer) => next(answer) as Answer | Promise<Answer>)
 }

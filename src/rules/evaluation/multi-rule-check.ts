@@ -5,13 +5,25 @@ import type {
   CheckRequest,
   Rejection,
 } from '../../limiter/check.ts'
+import { regionCounterName } from '../counter-name.ts'
 import type { Matched } from '../find-limits.ts'
 import type { RuleAnswer } from './rule-answer.ts'
 
+export type BackendResult = Answer | Rejection | Promise<Answer>
+
 /** Decides and counts by core rules. A node implements it. */
 export interface LimiterBackend {
-  check(request: BackendCheck): Answer | Rejection | Promise<Answer>
-  adjust(action: Adjustment, request: CheckRequest): Answer | Rejection | Promise<Answer>
+  check(request: BackendCheck): BackendResult
+  adjust(action: Adjustment, request: CheckRequest): BackendResult
+}
+
+/** Stays synchronous if the result is. */
+export function mapResult(
+  result: BackendResult,
+  next: (result: Answer | Rejection) => BackendResult,
+): BackendResult {
+  if (!(result instanceof Promise)) return next(result)
+  return result.then((answer) => next(answer) as Answer | Promise<Answer>)
 }
 
 /** The check of one of the rules that match a request. */
@@ -118,14 +130,20 @@ export function toRuleAnswer(
   matched: Matched,
   request?: CheckRequest,
 ): RuleCheckResult {
-  const { name, mode } = matched.rule
+  const { name, mode, regionLimits } = matched.rule
   if (result.type === 'rejected') {
-    const detail = result.detail.replaceAll(`"${matched.counter}"`, `"${name}"`)
+    const counters = [matched.counter, ...(regionLimits ? [regionCounterName(name)] : [])]
+    const detail = counters.reduce<string>(
+      (text, one) => text.replaceAll(`"${one}"`, `"${name}"`),
+      result.detail,
+    )
     return { ...result, detail }
   }
   // Changes `result` itself, which has no other reader. A copy takes V8 as long as the check
   // itself.
-  const answer: RuleAnswer = Object.assign(result, { rule: name, matched })
+  const isOfRegion = regionLimits !== undefined && result.rule === regionCounterName(name)
+  const counted = isOfRegion ? { ...matched, counter: result.rule, limits: undefined } : matched
+  const answer: RuleAnswer = Object.assign(result, { rule: name, matched: counted })
   if (mode !== 'shadow') return answer
   if (!result.allowed) return applyShadowMode(answer)
   // Its slot is reserved, but no request waits for it.

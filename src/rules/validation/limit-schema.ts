@@ -1,5 +1,5 @@
-import { type TSchema, Type } from 'typebox'
-import { COST_MAX } from '../../../cluster/resource-limits.ts'
+import { type TProperties, type TSchema, Type } from 'typebox'
+import { COST_MAX, RULE_LIMITS_MAX } from '../../../cluster/resource-limits.ts'
 import type { Rate } from '../../limiter/policy.ts'
 import { DURATION_PATTERN } from '../values/duration.ts'
 import { RATE_NUMBER_MAX, RATE_PATTERN } from '../values/rate.ts'
@@ -51,8 +51,36 @@ const countSchema = (description: string) =>
     maximum: BURST_MAX,
   })
 
+/** Only the limits of a rule itself have this field. */
+export const PER_REGION = {
+  per: Type.Optional(
+    Type.Enum(['region'], {
+      type: 'string',
+      title: 'the word region',
+      description:
+        'Each region has this limit and counts by itself. Default: all regions together.',
+    }),
+  ),
+}
+
+/** A list of limits, or `unlimited`. Each keyword of JSON Schema applies only to its own type. */
+export function limitsSchema<R extends TSchema, More extends TProperties>(rate: R, more: More) {
+  const list = Type.Array(limitSchema(rate, more), {
+    minItems: 1,
+    maxItems: RULE_LIMITS_MAX,
+    examples: [[{ rate: '100/s' }]],
+  })
+  return Type.Unsafe<Type.Static<typeof list> | string>({
+    ...list,
+    type: ['array', 'string'],
+    pattern: '^unlimited$',
+    title: `a list of 1 to ${RULE_LIMITS_MAX} limits, or the word unlimited`,
+    description: 'All limits must allow a check, which then takes tokens from each.',
+  })
+}
+
 /** `limit-errors.ts` checks which fields can be combined. */
-export function limitSchema<R extends TSchema>(rate: R) {
+function limitSchema<R extends TSchema, More extends TProperties>(rate: R, more: More) {
   return Type.Object(
     {
       rate: Type.Optional(rate),
@@ -96,6 +124,7 @@ export function limitSchema<R extends TSchema>(rate: R) {
           examples: ['30s'],
         }),
       ),
+      ...more,
     },
     {
       title: 'a mapping with rate and burst',

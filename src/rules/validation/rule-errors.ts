@@ -77,6 +77,7 @@ function validateRule([path, rule]: LocatedMapping): UnlocatedError[] {
     ),
     ...validateNetworks([...path, 'match', 'ip'], isMapping(rule.match) ? rule.match.ip : []),
   ]
+  if (hasLimitPerRegion(rule)) errors.push(...validateNameLength([path, rule], 0, 'per: region'))
   if (rule.key === undefined) {
     if (rule.match !== undefined) {
       const fix =
@@ -94,6 +95,10 @@ function validateRule([path, rule]: LocatedMapping): UnlocatedError[] {
     errors.push(errorAt('missing_property', path, 'value', message))
   }
   return errors
+}
+
+function hasLimitPerRegion({ limits }: Mapping): boolean {
+  return [limits].flat().some((limit) => isMapping(limit) && limit.per !== undefined)
 }
 
 function validateNetworks(path: Path, networks: unknown): UnlocatedError[] {
@@ -283,7 +288,7 @@ function validateTableCount(
       const own = overrides.filter((override) => override.rule === rule.name)
       return sum + own.length + (rule.tier === undefined ? 1 : tiers)
     }
-    if (rule.tier === undefined) return sum + 1
+    if (rule.tier === undefined) return sum + (hasLimitPerRegion(rule) ? 2 : 1)
     const hasIndividualLimits = overridden.has(rule.name) || rule.limits_from_request === true
     return sum + tiers + (hasIndividualLimits ? 1 : 0)
   }, 0)
@@ -300,7 +305,7 @@ export function validateCosts({ rules, tiers, overrides }: RulesDefinition): Unl
     const smallestRuleBurst =
       typeof rule.limits === 'object' && 'template' in rule.limits
         ? Math.min(...tierBursts)
-        : smallestBurst(rule.limits)
+        : Math.min(smallestBurst(rule.limits), smallestBurst(rule.regionLimits ?? 'unlimited'))
     const errors: UnlocatedError[] = []
     const reason = (burst: number) =>
       `of ${rule.cost} is above the burst of ${burst} and would never be allowed: lower the cost, or raise the limit`

@@ -1,9 +1,12 @@
 import { type Path, quote, type UnlocatedError } from '../../config/diagnostic.ts'
+import { isDivisible, PART_BURST_MIN } from '../../limiter/lease-grant.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import {
+  hasDenyActions,
   isTiered,
   type LimitSet,
   type OverrideDefinition,
+  type RuleDefinition,
   type RulesDefinition,
 } from '../definition.ts'
 import type { KeyTemplate } from '../matching/key-template.ts'
@@ -18,9 +21,11 @@ import { renderLimit } from '../render-limit.ts'
 export function findWarnings(definition: RulesDefinition, nowMs: number): UnlocatedError[] {
   const { rules, tiers, overrides } = definition
   return [
-    ...rules.flatMap(({ limits }, index) => {
-      return isTiered(limits) ? [] : warnAboutRedundantLimits(['rules', `${index}`], limits)
+    ...rules.flatMap(({ limits, regionLimits }, index) => {
+      const isWholeList = !isTiered(limits) && regionLimits === undefined
+      return isWholeList ? warnAboutRedundantLimits(['rules', `${index}`], limits) : []
     }),
+    ...rules.flatMap((rule, index) => warnAboutOneOwner(['rules', `${index}`, 'regions'], rule)),
     ...tiers.flatMap(({ name, limits }) => warnAboutRedundantLimits(['tiers', name], limits)),
     ...overrides.flatMap(({ limits }, index) =>
       warnAboutRedundantLimits(['overrides', `${index}`], limits),
@@ -67,6 +72,19 @@ function isStricter(strict: LimitPolicy, loose: LimitPolicy): boolean {
 
 function isTokenBucket({ algorithm }: LimitPolicy): boolean {
   return algorithm === undefined || algorithm.type === 'token-bucket'
+}
+
+function warnAboutOneOwner(path: Path, rule: RuleDefinition): UnlocatedError[] {
+  if (rule.regions !== 'lease' || rule.mode === 'off') return []
+  const limits = Array.isArray(rule.limits) ? (rule.limits as readonly LimitPolicy[]) : []
+  const whole = limits.find((limit) => !isDivisible(limit))
+  if (whole === undefined && !hasDenyActions(rule)) return []
+  const fix =
+    whole === undefined
+      ? 'block and drain_on_deny need one owner: remove them'
+      : `${renderLimit(whole)} needs one owner: choose a token bucket or an aligned window with at least ${PART_BURST_MIN} tokens`
+  const message = `regions: lease has no effect, because ${fix}, or remove regions`
+  return [{ path, at: 'value', code: 'regions_not_leased', message }]
 }
 
 function warnAboutUnusedTiers({ rules, tiers }: RulesDefinition): UnlocatedError[] {

@@ -1,14 +1,9 @@
 import { type TSchema, Type } from 'typebox'
-import {
-  COST_MAX,
-  RULE_LIMITS_MAX,
-  RULE_NAME_BYTES_MAX,
-  RULES_MAX,
-} from '../../../cluster/resource-limits.ts'
+import { COST_MAX, RULE_NAME_BYTES_MAX, RULES_MAX } from '../../../cluster/resource-limits.ts'
 import { HEADER_FAMILIES, MODES, RULE_PRIORITIES } from '../definition.ts'
 import { DURATION_PATTERN } from '../values/duration.ts'
 import { AdaptSchema } from './adapt-schema.ts'
-import { limitSchema, RateTextSchema, RateValueSchema } from './limit-schema.ts'
+import { limitsSchema, PER_REGION, RateTextSchema, RateValueSchema } from './limit-schema.ts'
 
 /**
  * The schema of rules files, for the loader, for editors and for the reference.
@@ -33,8 +28,16 @@ const OnPartitionSchema = Type.Enum(['majority', 'share', 'open', 'closed'], {
 const LeasesSchema = Type.Boolean({
   title: 'true or false',
   description:
-    'Whether the owner of a hot key grants leases of tokens to other nodes, so that they do not forward each check. Default: false.',
+    'Whether the owner of a hot key grants leases of tokens to other nodes, so that they do not forward each check. Without the property there are only small ones, while a fast limit is far from being reached.',
   default: false,
+})
+
+const RegionsSchema = Type.Enum(['owner', 'lease'], {
+  type: 'string',
+  title: 'one of owner and lease',
+  description:
+    'owner (the default): one node decides a key for all regions. lease: each region decides by a part of the limits.',
+  default: 'owner',
 })
 
 const DecidedBySchema = Type.Enum(['owner', 'local'], {
@@ -179,22 +182,6 @@ const durationSchema = (description: string, examples: readonly string[]) =>
     examples: [...examples],
   })
 
-/** A list of limits, or `unlimited`. Each keyword of JSON Schema applies only to its own type. */
-export function limitsSchema<R extends TSchema>(rate: R) {
-  const list = Type.Array(limitSchema(rate), {
-    minItems: 1,
-    maxItems: RULE_LIMITS_MAX,
-    examples: [[{ rate: '100/s' }]],
-  })
-  return Type.Unsafe<Type.Static<typeof list> | string>({
-    ...list,
-    type: ['array', 'string'],
-    pattern: '^unlimited$',
-    title: `a list of 1 to ${RULE_LIMITS_MAX} limits, or the word unlimited`,
-    description: 'All limits must allow a check, which then takes tokens from each.',
-  })
-}
-
 function ruleSchema<L extends TSchema>(limits: L) {
   return Type.Object(
     {
@@ -250,6 +237,7 @@ function ruleSchema<L extends TSchema>(limits: L) {
       on_partition: Type.Optional(OnPartitionSchema),
       partition_weights: Type.Optional(PartitionWeightsSchema),
       leases: Type.Optional(LeasesSchema),
+      regions: Type.Optional(RegionsSchema),
       decided_by: Type.Optional(DecidedBySchema),
       drain_on_deny: Type.Optional(
         Type.Boolean({
@@ -275,7 +263,7 @@ function ruleSchema<L extends TSchema>(limits: L) {
 }
 
 function rulesSchema<R extends TSchema>(rate: R) {
-  const limits = limitsSchema(rate)
+  const limits = limitsSchema(rate, {})
   return Type.Object(
     {
       version: Type.Literal(1, {
@@ -285,7 +273,7 @@ function rulesSchema<R extends TSchema>(rate: R) {
       }),
       defaults: Type.Optional(defaultsSchema()),
       tiers: Type.Optional(tiersSchema(limits)),
-      rules: Type.Array(ruleSchema(limits), {
+      rules: Type.Array(ruleSchema(limitsSchema(rate, PER_REGION)), {
         title: `a list of 1 to ${RULES_MAX} rules`,
         description: 'Names are unique.',
         minItems: 1,
@@ -376,7 +364,7 @@ export const RulesValueSchema = rulesSchema(RateValueSchema)
 export type RulesShape = Type.Static<typeof RulesValueSchema>
 export type RuleShape = RulesShape['rules'][number]
 export type OverrideShape = NonNullable<RulesShape['overrides']>[number]
-export type LimitsShape = NonNullable<RuleShape['limits']>
+export type LimitsShape = OverrideShape['limits']
 
 /** The schema for editors: that of the file, with the keywords of a published schema. */
 export function editorSchema(): object {

@@ -58,6 +58,8 @@ function validateLocalRules({ rules, tiers, overrides }: RulesDefinition): Unloc
     const { leases, drainOnDeny, blockMs, limitsFromRequest } = rule
     const fields = {
       leases,
+      regions: rule.regions === 'lease',
+      limits: rule.regions === 'each' || rule.regionLimits !== undefined,
       adapt: rule.adapt !== undefined,
       drain_on_deny: drainOnDeny,
       block: blockMs !== undefined,
@@ -72,7 +74,8 @@ function validateLocalRules({ rules, tiers, overrides }: RulesDefinition): Unloc
     }
     return [
       ...Object.entries(fields).flatMap(([field, isSet]): UnlocatedError[] => {
-        return isSet ? [ownerRequiredError([...path, field], 'key', `${field} needs an owner`)] : []
+        const problem = `${field === 'limits' ? 'per: region' : field} needs an owner`
+        return isSet ? [ownerRequiredError([...path, field], 'key', problem)] : []
       }),
       ...tables.flatMap(([owner, limits]) => validateLocalLimits(owner, limits, rule.name)),
     ]

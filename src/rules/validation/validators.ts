@@ -1,8 +1,8 @@
 import { Ajv, type ValidateFunction } from 'ajv'
 import { Type } from 'typebox'
 import { TRUSTED_SCHEMAS } from '../../config/schema-errors.ts'
-import { RateValueSchema } from './limit-schema.ts'
-import { limitsSchema, RulesFileSchema, RulesValueSchema } from './schema.ts'
+import { limitsSchema, RateValueSchema } from './limit-schema.ts'
+import { RulesFileSchema, RulesValueSchema } from './schema.ts'
 
 // The bundle contains the compiled validators in place of this file (`scripts/bundle-validators.mjs`).
 // To compile them takes a sixth of the processor time of a start.
@@ -18,7 +18,7 @@ export const OPTIONS = {
 export const SCHEMAS = {
   file: RulesFileSchema,
   value: RulesValueSchema,
-  limits: Type.Object({ limits: limitsSchema(RateValueSchema) }),
+  limits: Type.Object({ limits: limitsSchema(RateValueSchema, {}) }),
 }
 
 const ajv = new Ajv(OPTIONS)

@@ -10,7 +10,7 @@ import { createRuleHasher, hashHex, type KeyHash } from '../../limiter/key-hash.
 /** What a node says about itself to its peers. `rules`: the version of its rules. */
 export function describeNode(
   rules: string,
-  { copies = 'auto', forgetAfterMs = FORGET_AFTER_MS }: ClusterOptions,
+  { copies = 'auto', forgetAfterMs = FORGET_AFTER_MS, region, capacity = 1 }: ClusterOptions,
   gossip: Pick<NodeDescription, 'gossipIntervalMs' | 'fanout'>,
   hashKey: KeyHash,
 ): NodeDescription {
@@ -19,6 +19,8 @@ export function describeNode(
     ...gossip,
     copies: String(copies),
     forgetAfterMs,
+    region,
+    capacity,
     release: currentRelease(),
     keyPlacement: keyPlacementFingerprint(hashKey),
   }

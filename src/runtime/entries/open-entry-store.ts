@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import { ENTRY_TOMBSTONE_MS } from '../../../cluster/resource-limits.ts'
+import { ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
 import type { Node } from '../../node/node.ts'
 import { DataFile } from '../storage/data-file.ts'
 import type { Clock } from '../timing/clock.ts'

@@ -1,14 +1,14 @@
 import type { Logger } from 'pino'
 import { isEntryId } from '../../../cluster/entries/entry-id.ts'
-import type { ClusterEvent } from '../../../cluster/event.ts'
-import { isGone, type MemberRecord } from '../../../cluster/message.ts'
-import type { Replica } from '../../../cluster/replica.ts'
 import {
   ENTRIES_MAX,
   ENTRY_AUTHOR_BYTES_MAX,
   ENTRY_REASON_BYTES_MAX,
   ENTRY_VALUE_BYTES_MAX,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/entries/resource-limits.ts'
+import type { ClusterEvent } from '../../../cluster/event.ts'
+import { isGone, type MemberRecord } from '../../../cluster/message.ts'
+import type { Replica } from '../../../cluster/replica.ts'
 import { compareStamps, type Stamp } from '../../../crdt/lww-map.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { EntryLog } from './entry-log.ts'

@@ -74,6 +74,8 @@ const DEFAULTS = {
   gossipIntervalMs: 500,
   fanout: 3,
   copies: 'auto',
+  region: null,
+  capacity: 1,
   forwardTimeoutMs: 150,
   forgetAfterMs: 600_000,
   limitsWaitMs: 30_000,

@@ -7,7 +7,7 @@ import {
   ENTRY_HISTORY_LENGTH_MAX,
   ENTRY_HISTORY_MAX,
   ENTRY_VALUE_BYTES_MAX,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/entries/resource-limits.ts'
 import { entryId, entryWrite } from '../../support/entries.ts'
 
 describe('the history of entries', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
-import { ENTRIES_WAIT_MS, ENTRY_TOMBSTONE_MS } from '../../../cluster/resource-limits.ts'
+import { ENTRIES_WAIT_MS, ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { entryId, entryWrite } from '../../support/entries.ts'
 import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
 import { EntrySync } from '../../../cluster/entries/entry-sync.ts'
 import { EntryVersions } from '../../../cluster/entries/entry-versions.ts'
-import { Outbox } from '../../../cluster/outbox.ts'
 import {
   ENTRY_ANSWERS_PER_TICK,
   JOINER_ENTRY_REQUESTS_MAX,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/entries/resource-limits.ts'
+import { Outbox } from '../../../cluster/outbox.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { entryId, entryWrite } from '../../support/entries.ts'
 import { memberRecord } from '../../support/nodes.ts'

@@ -10,7 +10,8 @@ import {
   HOPS_MAX,
   MESSAGE_RULES_MAX,
 } from '../../../cluster/resource-limits.ts'
-import { Forwarder, type InFlightCheck } from '../../../cluster/routing/forwarder.ts'
+import { Forwarder } from '../../../cluster/routing/forwarder.ts'
+import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import { encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { limiterOf, NOW_MS, policyOf, ruleOf, stateOf } from '../../support/limiters.ts'

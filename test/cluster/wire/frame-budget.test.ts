@@ -2,16 +2,18 @@ import { describe, expect, it } from 'vitest'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { takeFrame } from '../../../cluster/entries/entry-frames.ts'
 import { ENTRY_ID_LENGTH } from '../../../cluster/entries/entry-id.ts'
-import type { MemberRecord, Message } from '../../../cluster/message.ts'
 import {
-  ADDRESS_BYTES_MAX,
-  COST_MAX,
-  COUNT_NUMBERS_MAX,
   ENTRY_AUTHOR_BYTES_MAX,
   ENTRY_BATCH_BYTES_MAX,
   ENTRY_REASON_BYTES_MAX,
   ENTRY_TIME_MS_MAX,
   ENTRY_VALUE_BYTES_MAX,
+} from '../../../cluster/entries/resource-limits.ts'
+import type { MemberRecord, Message } from '../../../cluster/message.ts'
+import {
+  ADDRESS_BYTES_MAX,
+  COST_MAX,
+  COUNT_NUMBERS_MAX,
   FRAME_ACTORS_MAX,
   FRAME_BYTES_MAX,
   FRAME_CHECKS_MAX,

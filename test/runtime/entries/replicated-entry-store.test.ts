@@ -4,7 +4,10 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pino } from 'pino'
 import { afterEach, expect, it, vi } from 'vitest'
-import { ENTRY_REASON_BYTES_MAX, ENTRY_VALUE_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import {
+  ENTRY_REASON_BYTES_MAX,
+  ENTRY_VALUE_BYTES_MAX,
+} from '../../../cluster/entries/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { openEntryStore } from '../../../src/runtime/entries/open-entry-store.ts'
 import type { ReplicatedEntryStore } from '../../../src/runtime/entries/replicated-entry-store.ts'

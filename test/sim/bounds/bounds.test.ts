@@ -26,6 +26,8 @@ const RUNS: readonly (readonly [scenario: string, seed: number])[] = [
   // Other nodes than the owner decide.
   ['leases-steady', 1],
   ['leases-late', 1],
+  ['regions-demand-moves', 1],
+  ['regions-restart', 1],
   ['local-bursts', 1],
   ['local-split-2-1', 1],
   // The node that ends a rollout fails.

@@ -307,7 +307,7 @@ export const AnswerBody = Type.Object({
   retryAfterMs: Type.Integer(),
   resetMs: Type.Integer(),
   reason: Reason,
-  decidedBy: oneOf<DecidedBy>('owner', 'lease', 'replica', 'cache', 'local'),
+  decidedBy: oneOf<DecidedBy>('owner', 'lease', 'replica', 'cache', 'local', 'region'),
   consistency: oneOf<Consistency>('exact', 'degraded', 'partitioned'),
   overshootBound: Type.Integer(),
   weight: Type.Number(),

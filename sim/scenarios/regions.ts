@@ -1,0 +1,198 @@
+import { overshootBound } from '../../cluster/partition/partition-policy.ts'
+import { GOSSIP_INTERVAL_MS, PART_MS } from '../../cluster/resource-limits.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
+import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import { type Experiment, nodesOf, preferenceListOf } from '../engine/experiment.ts'
+import type { Fault } from '../engine/faults/fault.ts'
+import type { Flow } from '../engine/workload/workload.ts'
+import { B, type ClusterSetting, demoRule, flood, R, type Scenario } from './scenario.ts'
+
+/** The first parts are granted 6 s after the ring has changed. By now they are steady. */
+const FAULT_AT_MS = 7_000
+const CUT_MS = 15_000
+const CLOCK_OFFSET_MS = 100
+/** Δ with two hops between regions. */
+const GOSSIP_DELAY_S = 0.85
+/** Every region has checks below the rate, and then a burst that shows what parts have saved. */
+const QUIET_DEMAND = 0.1
+
+/** The members of each region, in the order of the key's preference list. The owner is first. */
+type Regions = readonly [readonly NodeId[], readonly NodeId[], ...(readonly NodeId[])[]]
+
+interface RegionOptions {
+  readonly regions?: number
+  /** One way. */
+  readonly delayMs?: number
+  readonly safetyMs: number
+  readonly limit?: LimitPolicy
+  readonly faults?: (regions: Regions) => readonly Fault[]
+  /** Default: every region asks for the whole rate. */
+  readonly workload?: (regions: Regions) => readonly Flow[]
+  readonly hasClockOffsets?: boolean
+}
+
+function regionExperiment(
+  seed: number,
+  setting: ClusterSetting,
+  options: RegionOptions,
+): Experiment {
+  const { nodes, onPartition } = setting
+  const { delayMs = 40, safetyMs, limit } = options
+  const count = Math.max(1, Math.min(nodes, options.regions ?? 2))
+  const rule: Rule = {
+    ...demoRule(onPartition),
+    ...(limit && { limits: [limit] }),
+    regions: 'lease',
+  }
+  const ids = nodesOf({ nodes })
+  const regionOf = (id: NodeId) => `r${ids.indexOf(id) % count}`
+  const order = preferenceListOf({ seed, nodes }, rule, 'hot')
+  const names = [...new Set(order.map(regionOf))]
+  const members = names.map((name) => order.filter((id) => regionOf(id) === name))
+  const regions = [members[0], members[1] ?? members[0], ...members.slice(2)] as unknown as Regions
+  const offsetsMs = ids.map((_, index) => (index % 2 === 0 ? CLOCK_OFFSET_MS : -CLOCK_OFFSET_MS))
+  return {
+    seed,
+    nodes,
+    rules: [rule],
+    regions: { names: ids.map(regionOf), delay: { minMs: delayMs, maxMs: delayMs + 2 } },
+    ...(options.hasClockOffsets && { clockOffsetsMs: offsetsMs }),
+    faults: options.faults?.(regions) ?? [],
+    workload:
+      options.workload?.(regions) ?? regions.map((region) => demand(region, 1, 0, safetyMs)),
+    safetyMs,
+  }
+}
+
+/** `perRate`: how many times the rate the clients of a region ask for. */
+function demand(
+  origins: readonly NodeId[],
+  perRate: number,
+  fromMs: number,
+  untilMs: number,
+): Flow {
+  const arrivals = { type: 'steady', everyMs: 1_000 / (perRate * R) } as const
+  return { ...flood('hot', fromMs, untilMs), origins, arrivals }
+}
+
+/** Parts are full when the faults begin. Then each region asks for a burst, again and again. */
+function burstsFrom(fromMs: number, untilMs: number): (regions: Regions) => Flow[] {
+  const arrivals = { type: 'bursts', checks: B / 2, everyMs: 300 } as const
+  return (regions) =>
+    regions.flatMap((origins) => [
+      demand(origins, QUIET_DEMAND, 0, untilMs),
+      { ...flood('hot', fromMs, untilMs), origins, arrivals },
+    ])
+}
+
+type Bound = Pick<Scenario, 'formula' | 'bound'>
+
+const NONE: Bound = { formula: '0', bound: () => 0 }
+const UNKNOWN_PARTS: Bound = { formula: 'B + R·Δ', bound: () => B + R * GOSSIP_DELAY_S }
+
+/** The bound of a split, and what parts add. */
+function cutBound(cutMs: number): Bound {
+  return {
+    formula: 'as a split + B + R·L',
+    bound: ({ nodes, onPartition }) => {
+      const side = {
+        reached: nodes - Math.ceil(nodes / 2),
+        members: nodes,
+        partitionedForMs: cutMs,
+      }
+      const rate = { tokensPerMs: R / 1_000, burst: B }
+      return overshootBound(onPartition, side, rate, GOSSIP_INTERVAL_MS) + B + (R * PART_MS) / 1_000
+    },
+  }
+}
+
+function scenario(
+  name: string,
+  description: string,
+  bound: Bound,
+  options: RegionOptions,
+): Scenario {
+  return {
+    name: `regions-${name}`,
+    description,
+    setting: { nodes: Math.max(4, options.regions ?? 0), onPartition: 'majority' },
+    ...bound,
+    experiment: (seed, setting) => regionExperiment(seed, setting, options),
+  }
+}
+
+function faultOf(type: 'kill' | 'power-off', nodes: readonly NodeId[]): Fault[] {
+  return nodes.map((node) => ({ atMs: FAULT_AT_MS, type, node }))
+}
+
+function cut([near, ...others]: Regions, atMs: number, forMs: number): Fault[] {
+  return [
+    { atMs, type: 'split', sides: [near, others.flat()] },
+    { atMs: atMs + forMs, type: 'heal' },
+  ]
+}
+
+const AFTER_FAULT = { safetyMs: 16_000, workload: burstsFrom(FAULT_AT_MS, 16_000) }
+
+/** One key whose limit regions divide. Delays are one way. */
+export const REGION_SCENARIOS: readonly Scenario[] = [
+  scenario('steady', '5 regions, 150 ms apart; demands from 0.1 to 1 × R', NONE, {
+    regions: 5,
+    delayMs: 150,
+    safetyMs: 20_000,
+    workload: (regions) => {
+      return regions.map((region, at) => demand(region, [0.1, 1, 0.5, 0.2][at % 4] ?? 0, 0, 20_000))
+    },
+  }),
+  scenario('demand-moves', '2 regions, 40 ms apart; all demand moves to the other one', NONE, {
+    safetyMs: 20_000,
+    workload: ([near, far]) => [demand(far, 2, 0, 10_000), demand(near, 2, 10_000, 20_000)],
+  }),
+  scenario('window', '3 regions, 80 ms apart, share a window of 5 s', NONE, {
+    regions: 3,
+    delayMs: 80,
+    safetyMs: 12_000,
+    limit: {
+      rate: { count: 5 * R, periodMs: 5_000 },
+      burst: 5 * R,
+      algorithm: { type: 'fixed-window', opens: 'aligned' },
+    },
+  }),
+  scenario('restart', '150 ms apart; the owner leaves and joins again while parts are full', NONE, {
+    delayMs: 150,
+    safetyMs: 16_000,
+    faults: ([[node]]) => [
+      { atMs: FAULT_AT_MS, type: 'leave', node: node as NodeId, drainMs: 1_000 },
+      { atMs: FAULT_AT_MS + 3_000, type: 'start', node: node as NodeId },
+    ],
+    workload: burstsFrom(FAULT_AT_MS, 16_000),
+  }),
+  scenario('holder-dies', 'the holder in the far region loses power', UNKNOWN_PARTS, {
+    ...AFTER_FAULT,
+    faults: ([, far]) => faultOf('power-off', far.slice(0, 1)),
+  }),
+  scenario('owner-dies', '3 regions; the owner is killed while parts are full', UNKNOWN_PARTS, {
+    ...AFTER_FAULT,
+    regions: 3,
+    faults: ([near]) => faultOf('kill', near.slice(0, 1)),
+  }),
+  scenario('vanishes', '4 regions; that of the owner loses power', UNKNOWN_PARTS, {
+    ...AFTER_FAULT,
+    regions: 4,
+    faults: ([near]) => faultOf('power-off', near),
+  }),
+  scenario('cut', '2 regions are cut off from each other for 15 s', cutBound(CUT_MS), {
+    safetyMs: FAULT_AT_MS + CUT_MS + 2_000,
+    faults: (regions) => cut(regions, FAULT_AT_MS, CUT_MS),
+  }),
+  scenario('flapping', 'their link is cut for 2 s, three times', cutBound(2_000), {
+    ...AFTER_FAULT,
+    faults: (regions) => [0, 3_000, 6_000].flatMap((ms) => cut(regions, FAULT_AT_MS + ms, 2_000)),
+  }),
+  scenario(
+    'clocks',
+    'the clocks of the regions differ by 200 ms',
+    { formula: 'min(B, 2·e·R)', bound: () => Math.min(B, (4 * CLOCK_OFFSET_MS * R) / 1_000) },
+    { ...AFTER_FAULT, hasClockOffsets: true },
+  ),
+]

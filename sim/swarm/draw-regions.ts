@@ -1,0 +1,129 @@
+import type { Random } from '../../cluster/random.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
+import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import { type Experiment, nodesOf } from '../engine/experiment.ts'
+import type { Fault } from '../engine/faults/fault.ts'
+import { randomStream } from '../engine/seeded-values.ts'
+import type { Flow } from '../engine/workload/workload.ts'
+import { chanceOneIn, pick, randomInt } from './random-choice.ts'
+
+const RULE = 'regional'
+/** A fault begins only after the former one has ended, and this much later at least. */
+const FAULT_GAP_MS = 500
+
+/** Draws a cluster in 2 to 5 regions that divide the limits of one rule. */
+export function drawRegionExperiment(seed: number, nodes: number, safetyMs: number): Experiment {
+  const random = randomStream(seed, 'draw regions')
+  const ids = nodesOf({ nodes })
+  const count = Math.min(nodes, randomInt(2, 5, random))
+  const names = ids.map((_, index) => `r${index % count}`)
+  const regions = [...new Set(names)].map((name) => ids.filter((_, at) => names[at] === name))
+  const rule = drawRule(random)
+  const minMs = randomInt(40, 140, random)
+  const offsetMs = pick([0, 0, 5, 100], random)
+  return {
+    seed,
+    nodes,
+    rules: [rule],
+    regions: { names, delay: { minMs, maxMs: minMs + pick([1, 10], random) } },
+    ...(chanceOneIn(3, random) && { capacities: ids.map(() => randomInt(1, 3, random)) }),
+    ...(chanceOneIn(3, random) && { network: { gossipLoss: 0.05, gossipDuplicates: 0.05 } }),
+    ...(offsetMs > 0 && { clockOffsetsMs: ids.map(() => randomInt(-offsetMs, offsetMs, random)) }),
+    faults: chanceOneIn(4, random) ? [] : drawFaults(regions, safetyMs, random),
+    workload: drawWorkload(rule, regions, safetyMs, random),
+    safetyMs,
+  }
+}
+
+function drawRule(random: Random): Rule {
+  const count = pick([20, 50, 100], random)
+  const bucket = { rate: { count, periodMs: 1_000 }, burst: count * pick([0.5, 1, 10], random) }
+  const seconds = pick([1, 10, 60], random)
+  const inWindow = count * seconds
+  const window: LimitPolicy = {
+    rate: { count: inWindow, periodMs: seconds * 1_000 },
+    burst: inWindow,
+    algorithm: { type: 'fixed-window', opens: 'aligned' },
+  }
+  return {
+    name: RULE,
+    limits: pick([[bucket], [bucket], [window], [bucket, window]], random),
+    onPartition: pick(['majority', 'share', 'open', 'closed'], random),
+    regions: 'lease',
+  }
+}
+
+/** The demand of each region changes once. */
+function drawWorkload(
+  { limits }: Rule,
+  regions: readonly (readonly NodeId[])[],
+  safetyMs: number,
+  random: Random,
+): Flow[] {
+  const { rate } = limits[0] as LimitPolicy
+  const isSteady = chanceOneIn(2, random)
+  const moveMs = randomInt(1, safetyMs - 1, random)
+  const flowOf = (origins: readonly NodeId[], fromMs: number, untilMs: number): Flow[] => {
+    const perRate = pick([0, 0.05, 0.5, 2], random)
+    const everyMs = rate.periodMs / rate.count / perRate
+    const checks = isSteady ? 1 : pick([1, 10, 100], random)
+    const flow: Flow = {
+      rule: RULE,
+      keys: { name: 'key', count: isSteady ? 1 : pick([1, 3], random) },
+      fromMs,
+      untilMs,
+      arrivals:
+        checks === 1
+          ? { type: 'steady', everyMs }
+          : { type: 'bursts', checks, everyMs: checks * everyMs },
+      origins,
+      ...(!isSteady && chanceOneIn(3, random) && { cost: { min: 1, max: 5 } }),
+    }
+    return perRate === 0 ? [] : [flow]
+  }
+  return regions.flatMap((region) => [
+    ...flowOf(region, 0, moveMs),
+    ...flowOf(region, moveMs, safetyMs),
+  ])
+}
+
+function drawFaults(
+  regions: readonly (readonly NodeId[])[],
+  safetyMs: number,
+  random: Random,
+): Fault[] {
+  const faults: Fault[] = []
+  let atMs = randomInt(0, 15_000, random)
+  for (let left = randomInt(1, 4, random); left > 0; left--) {
+    const forMs = pick([1_500, 4_000, 8_000, 20_000], random)
+    if (atMs + forMs >= safetyMs) break
+    faults.push(...drawFault(regions, atMs, forMs, random))
+    atMs += forMs + randomInt(FAULT_GAP_MS, 8_000, random)
+  }
+  return faults
+}
+
+/** A fault and its end. */
+function drawFault(
+  regions: readonly (readonly NodeId[])[],
+  atMs: number,
+  forMs: number,
+  random: Random,
+): Fault[] {
+  const region = pick(regions, random)
+  const others = regions.filter((other) => other !== region).flat()
+  const node = pick(region, random)
+  const start = (id: NodeId): Fault => ({ atMs: atMs + forMs, type: 'start', node: id })
+  const powerOff = (id: NodeId): Fault => ({ atMs, type: 'power-off', node: id })
+  const heal: Fault = { atMs: atMs + forMs, type: 'heal' }
+  const choices: readonly Fault[][] = [
+    [{ atMs, type: 'kill', node }, start(node)],
+    [{ atMs, type: 'leave', node, drainMs: 1_000 }, start(node)],
+    [powerOff(node), start(node)],
+    [...region.map(powerOff), ...region.map(start)],
+    [{ atMs, type: 'pause', node, forMs }],
+    [{ atMs, type: 'split', sides: [region, others] }, heal],
+    [{ atMs, type: 'cut', a: node, b: pick(others, random) }, heal],
+  ]
+  return pick(choices, random)
+}

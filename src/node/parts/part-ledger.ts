@@ -1,0 +1,243 @@
+import { limitFraction } from '../../../cluster/partition/partition-policy.ts'
+import {
+  NO_PROXY,
+  type PartGrant,
+  type PartReport,
+  TOKEN_PARTS,
+  type TransferredPart,
+  WHOLE_SHARE,
+} from '../../../cluster/regions/part-messages.ts'
+import type { Replica } from '../../../cluster/replica.ts'
+import {
+  KEY_PARTS_MAX,
+  PART_MS,
+  PART_RENEWAL_MS,
+  PART_TRANSIT_MS,
+  PARTS_MAX,
+} from '../../../cluster/resource-limits.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { KeyHash } from '../../limiter/key-hash.ts'
+import { leaseDurationMs } from '../../limiter/lease-grant.ts'
+import type { Limit } from '../../limiter/limit.ts'
+import type { LimitPolicy } from '../../limiter/policy.ts'
+import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { decideWithShare, type LimitShare, limitShare } from '../limit-share.ts'
+import { sumOf, targetShare } from './division.ts'
+import { keyNumber, refillPerMs } from './held-part.ts'
+
+/** The most that a holder can have. `tokens`: at `reportedMs`. */
+export interface GrantedPart extends PartReport {
+  readonly node: NodeId
+  readonly reportedMs: number
+  readonly untilMs: number
+}
+
+interface PartsOfKey {
+  readonly hashHi: number
+  parts: readonly GrantedPart[]
+  /** Until then there may be parts that this node does not know, so no share grows. */
+  growsFromMs: number
+}
+
+/** Counts arrive late, so a level may be too high by what refills in this time. */
+const LATE_COUNTS_MS = 2 * PART_RENEWAL_MS
+
+/** The owner keeps this share of the tokens that are left, for checks of regions without any. */
+const RESERVE_SHARE = 0.25
+
+/**
+ * The parts that the owner of a key has granted. Holders count their admissions like every node, so
+ * a part that ends needs no return. For each limit the ledger keeps this true:
+ *
+ *     Σ shares ≤ 1        level + Σ tokens that holders can have taken since their reports ≤ B
+ */
+export class PartLedger {
+  readonly #replica: Replica
+  readonly #keys = new Map<number, PartsOfKey>()
+
+  constructor(replica: Replica) {
+    this.#replica = replica
+  }
+
+  get keyCount(): number {
+    return this.#keys.size
+  }
+
+  partsOf(key: KeyHash, nowMs: number): readonly GrantedPart[] {
+    const parts = this.#keys.get(keyNumber(key))?.parts ?? []
+    return parts.filter((part) => this.#mayBeInUse(part, nowMs))
+  }
+
+  /** Tokens that this node may admit beside the parts of the key. */
+  spareTokens(state: RuleState, key: KeyHash, share: LimitShare, nowMs: number): number {
+    const left = tokensLeft(state, key, share, nowMs)
+    return wholeTokens(roomBeside(this.partsOf(key, nowMs), state, left, nowMs))
+  }
+
+  /** No part of the key is in use any more. */
+  clear(key: KeyHash): void {
+    const known = this.#keys.get(keyNumber(key))
+    if (known !== undefined) known.parts = []
+  }
+
+  /** Answers the report of a holder. Undefined if this node cannot grant parts of the key. */
+  grant(node: NodeId, report: PartReport, state: RuleState, nowMs: number): PartGrant | undefined {
+    const { membership } = this.#replica
+    const key = { hi: report.hashHi, lo: report.hashLo }
+    const isOwner = membership.placement.owner(key.hi) === membership.self.id
+    const known = isOwner && this.#replica.canDecide(nowMs) ? this.#ensureKey(key) : undefined
+    const others = this.partsOf(key, nowMs).filter(
+      (part) => !this.#yieldsTo(part, node, report, nowMs),
+    )
+    if (known === undefined || others.length >= KEY_PARTS_MAX) return undefined
+    const sideShare = limitShare(this.#replica, state, membership.self.id, nowMs)
+    const left = tokensLeft(state, key, sideShare, nowMs)
+    const isOwing =
+      report.proxy === NO_PROXY && left.some((tokens, at) => tokens + lateTokens(state, at) < 0)
+    const pool = isOwing ? 0 : Math.floor(limitFraction(sideShare.limit) * WHOLE_SHARE)
+    const share = this.#shareFor(report, others, pool, nowMs >= known.growsFromMs, nowMs)
+    // The holder uses its former share until it has the answer.
+    const held = { ...report, node, reportedMs: nowMs - PART_TRANSIT_MS, untilMs: nowMs + PART_MS }
+    held.share = Math.max(report.share, share)
+    const room = roomBeside([...others, held], state, left, nowMs)
+    const tokensMax = left.map((tokens, at) => mostTokens(state, at, share, tokens))
+    const added = tokensMax.map((most, at) => {
+      const wanted = most - (report.tokens[at] ?? 0) / TOKEN_PARTS
+      const reserve = RESERVE_SHARE * Math.max(0, left[at] as number)
+      return report.proxy === NO_PROXY ? wholeTokens([wanted, (room[at] as number) - reserve]) : 0
+    })
+    held.tokens = added.map((tokens, at) => tokens * TOKEN_PARTS + (report.tokens[at] ?? 0))
+    known.parts = [...others, held]
+    const spare = wholeTokens(room.map((tokens, at) => tokens - (added[at] as number)))
+    const forMs = report.proxy === NO_PROXY ? untilWindowsEndMs(state, nowMs) : PART_MS
+    return { share, forMs, added, tokensMax, spare, holders: known.parts.length }
+  }
+
+  /** `pool`: for this side of a split. Holders on other sides keep their shares until these end. */
+  #shareFor(
+    report: PartReport,
+    others: readonly GrantedPart[],
+    pool: number,
+    mayGrow: boolean,
+    nowMs: number,
+  ): number {
+    const unreachable = this.#replica.membership.unreachable(nowMs)
+    const reached = others.filter(({ node }) => !unreachable.has(node))
+    const sharesOf = (parts: readonly GrantedPart[]) => sumOf(parts, ({ share }) => share)
+    const free = Math.min(pool - sharesOf(reached), WHOLE_SHARE - sharesOf(others))
+    // With some holders still unknown, a fair share is too large and changes nothing.
+    const target = targetShare(report, [...reached, report], pool)
+    return Math.max(0, Math.min(target, free, mayGrow ? WHOLE_SHARE : report.share))
+  }
+
+  /** A report replaces the former one, and that of a silent holder in the same region. */
+  #yieldsTo(part: GrantedPart, node: NodeId, { proxy }: PartReport, nowMs: number): boolean {
+    if (part.proxy !== proxy) return false
+    if (part.node === node) return true
+    const { regions, membership } = this.#replica
+    const isNeighbour = proxy === NO_PROXY && regions.of(part.node) === regions.of(node)
+    return isNeighbour && membership.hasMissedHeartbeat(part.node, nowMs)
+  }
+
+  /** A proxy continues without its node. */
+  #mayBeInUse({ node, proxy, untilMs }: GrantedPart, nowMs: number): boolean {
+    if (nowMs >= untilMs) return false
+    const { membership } = this.#replica
+    return proxy !== NO_PROXY || membership.possiblyAlive().has(node) || !membership.record(node)
+  }
+
+  #ensureKey(key: KeyHash): PartsOfKey | undefined {
+    let known = this.#keys.get(keyNumber(key))
+    if (known === undefined && this.#keys.size < PARTS_MAX) {
+      const { ringChangedMs } = this.#replica.membership
+      known = { hashHi: key.hi, parts: [], growsFromMs: ringChangedMs + PART_MS }
+      this.#keys.set(keyNumber(key), known)
+    }
+    return known
+  }
+
+  /** Removes parts that have ended. */
+  sweep(nowMs: number): void {
+    const { placement, self } = this.#replica.membership
+    for (const [number, known] of this.#keys) {
+      if (known.parts.every(({ untilMs }) => nowMs >= untilMs)) this.#keys.delete(number)
+      else if (placement.owner(known.hashHi) !== self.id) known.growsFromMs = nowMs + PART_MS
+    }
+  }
+
+  /** The parts of the keys that `isMoved` selects, with all tokens that they can have by now. */
+  exportParts(
+    isMoved: (hashHi: number) => boolean,
+    stateOf: (rule: string) => RuleState | undefined,
+    nowMs: number,
+  ): TransferredPart[] {
+    const parts = [...this.#keys.values()].flatMap((key) => (isMoved(key.hashHi) ? key.parts : []))
+    return parts
+      .filter((part) => this.#mayBeInUse(part, nowMs))
+      .map((part) => {
+        const limits = stateOf(part.rule)?.rule.limits ?? []
+        const tokens = limits.map((limit, at) =>
+          Math.ceil(tokensOf(part, limit, at, nowMs) * TOKEN_PARTS),
+        )
+        return { ...part, tokens, forMs: Math.min(PART_MS, part.untilMs - nowMs) }
+      })
+  }
+
+  importPart({ forMs, ...transferred }: TransferredPart, nowMs: number): void {
+    const known = this.#ensureKey({ hi: transferred.hashHi, lo: transferred.hashLo })
+    if (known === undefined) return
+    const part = { ...transferred, reportedMs: nowMs - PART_TRANSIT_MS, untilMs: nowMs + forMs }
+    const same = known.parts.find(({ node, proxy }) => node === part.node && proxy === part.proxy)
+    if (same !== undefined && same.untilMs > part.untilMs) return
+    known.parts = [...known.parts.filter((other) => other !== same), part].slice(-KEY_PARTS_MAX)
+  }
+}
+
+/** For each limit, the tokens that counts leave for this side of a split. Negative for a debt. */
+function tokensLeft(state: RuleState, key: KeyHash, share: LimitShare, nowMs: number): number[] {
+  // From now on this node keeps the exact level, also when other nodes admit the tokens.
+  decideWithShare(state, key, 0, share, nowMs)
+  const used = state.exactUseOf(key, nowMs)
+  const fraction = limitFraction(share.limit)
+  return state.rule.limits.map(({ burst }, at) => fraction * (burst - (used[at] as number)))
+}
+
+function roomBeside(
+  parts: readonly GrantedPart[],
+  { rule }: RuleState,
+  left: readonly number[],
+  nowMs: number,
+): number[] {
+  return rule.limits.map((limit, at) => {
+    return (left[at] as number) - sumOf(parts, (part) => tokensOf(part, limit, at, nowMs))
+  })
+}
+
+/** What a holder has, or has admitted since its report. */
+function tokensOf(part: GrantedPart, limit: LimitPolicy, at: number, nowMs: number): number {
+  const refilled = refillPerMs(limit, part.share) * Math.max(0, nowMs - part.reportedMs)
+  return (part.tokens[at] ?? Math.max(0, ...part.tokens)) / TOKEN_PARTS + refilled
+}
+
+/** A holder has at most its share of what is left. It returns the rest. */
+function mostTokens(state: RuleState, at: number, share: number, left: number): number {
+  const { burst } = state.rule.limits[at] as LimitPolicy
+  return wholeTokens([(Math.min(burst, left + lateTokens(state, at)) * share) / WHOLE_SHARE])
+}
+
+function lateTokens({ rule }: RuleState, at: number): number {
+  return refillPerMs(rule.limits[at] as LimitPolicy, WHOLE_SHARE) * LATE_COUNTS_MS
+}
+
+/** Tokens of a window must be used in it. */
+function untilWindowsEndMs({ rule, store }: RuleState, nowMs: number): number {
+  const durations = rule.limits.map((_, at) => {
+    return leaseDurationMs(store.limits[at] as Limit, PART_MS, nowMs)
+  })
+  return Math.max(0, Math.min(PART_MS, ...durations))
+}
+
+/** The smallest of some amounts. */
+function wholeTokens(amounts: readonly number[]): number {
+  return Math.max(0, Math.floor(Math.min(...amounts)))
+}

@@ -1,0 +1,83 @@
+import type { Defect } from './defect.ts'
+
+const LEDGER = 'src/node/parts/part-ledger.ts'
+const PART = 'src/node/parts/region-part.ts'
+
+/** Defects in the parts that regions hold. */
+export const REGIONS: readonly Defect[] = [
+  {
+    name: 'parts-not-reserved',
+    breaks: 'the owner admits tokens that are in the parts of regions',
+    edits: [
+      {
+        file: 'src/node/decider.ts',
+        find: 'if (cost > spare) return',
+        replace: 'if (spare < 0) return',
+      },
+    ],
+    scenarios: ['regions-restart', 'regions-window'],
+  },
+  {
+    name: 'share-moved-early',
+    breaks: 'the owner gives a share to a region before the former holder has stopped',
+    edits: [{ file: LEDGER, find: 'Math.max(report.share, share)', replace: 'share' }],
+    scenarios: ['regions-demand-moves', 'regions-steady'],
+  },
+  {
+    name: 'parts-not-transferred',
+    breaks: 'an owner that leaves does not pass on which parts it has granted',
+    edits: [
+      {
+        file: LEDGER,
+        find: '(isMoved(key.hashHi) ? key.parts : [])',
+        replace: '(isMoved(key.hashHi) ? [] : [])',
+      },
+    ],
+    scenarios: ['regions-restart'],
+  },
+  {
+    name: 'parts-granted-at-once',
+    breaks: 'the successor of a dead owner grants shares before it knows the former ones',
+    edits: [
+      {
+        file: LEDGER,
+        find: 'growsFromMs: ringChangedMs + PART_MS',
+        replace: 'growsFromMs: ringChangedMs',
+      },
+    ],
+    scenarios: ['regions-owner-dies'],
+  },
+  {
+    name: 'part-not-counted',
+    breaks: 'a holder does not count what it admits, so the owner grants it again',
+    edits: [
+      { file: PART, find: "'penalise', this.key, cost,", replace: "'penalise', this.key, 0," },
+    ],
+    scenarios: ['regions-window'],
+  },
+  {
+    name: 'part-ignores-split',
+    breaks: 'each side of a split divides the whole limit among its regions',
+    edits: [
+      {
+        file: LEDGER,
+        find: 'limitShare(this.#replica, state, membership.self.id, nowMs)',
+        replace:
+          "{ ...limitShare(this.#replica, state, membership.self.id, nowMs), limit: { type: 'full' as const } }",
+      },
+    ],
+    scenarios: ['regions-cut'],
+  },
+  {
+    name: 'parts-stay',
+    breaks: 'a region keeps its share when its demand has gone',
+    edits: [
+      {
+        file: 'src/node/parts/division.ts',
+        find: 'own.demand >= own.share && !claims.some(isInNeed)',
+        replace: 'claims.some(isInNeed) || own.share > 0',
+      },
+    ],
+    scenarios: ['regions-demand-moves'],
+  },
+]
