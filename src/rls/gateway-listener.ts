@@ -3,9 +3,12 @@ import type { InternalErrorListener } from '../http/errors/error-handler.ts'
 import type { Listeners } from '../http/listeners.ts'
 import type { Tracing } from '../tracing/tracing.ts'
 import type { RateLimitService } from './protocol.ts'
+import type { QuotaService } from './quota-protocol.ts'
 
 export interface GatewayListenerDependencies {
   readonly service: RateLimitService
+  /** Absent: the quota protocol is answered with UNIMPLEMENTED. */
+  readonly quotas?: QuotaService | undefined
   readonly draining: Draining
   readonly onInternalError: InternalErrorListener
   /** Absent: nothing is traced. */
@@ -16,11 +19,12 @@ export interface GatewayListenerDependencies {
 export async function listenForGateways(
   listeners: Listeners,
   address: string,
-  { service, draining, onInternalError, tracing }: GatewayListenerDependencies,
+  { service, quotas, draining, onInternalError, tracing }: GatewayListenerDependencies,
 ): Promise<string> {
   // Loaded on demand, because most nodes have no gateway.
   const { RateLimitServer } = await import('./server/rate-limit-server.ts')
-  const dependencies = { service, isDraining: () => draining.active, onInternalError, tracing }
+  const isDraining = () => draining.active
+  const dependencies = { service, quotas, isDraining, onInternalError, tracing }
   return listeners.listenWith(
     'rls',
     (certificate) => new RateLimitServer(dependencies, certificate),

@@ -4,6 +4,7 @@ import type {
   RateLimitResponse,
   RateLimitService,
 } from '../../src/rls/protocol.ts'
+import type { QuotaService } from '../../src/rls/quota-protocol.ts'
 import { RateLimitServer } from '../../src/rls/server/rate-limit-server.ts'
 import type { Priority } from '../../src/rules/priority.ts'
 import type { Certificate } from '../../src/server/auth/certificate.ts'
@@ -51,13 +52,18 @@ export class ScriptedService implements RateLimitService {
 }
 
 /** A server on a free port of this machine. */
-export async function startRateLimitServer(certificate?: Certificate, address = '127.0.0.1:0') {
+export async function startRateLimitServer(
+  certificate?: Certificate,
+  address = '127.0.0.1:0',
+  quotas?: QuotaService,
+) {
   const service = new ScriptedService()
   const draining = { active: false }
   const defects: unknown[] = []
   const server = new RateLimitServer(
     {
       service,
+      quotas,
       isDraining: () => draining.active,
       onInternalError: (error) => defects.push(error),
     },

@@ -15,13 +15,17 @@ import {
 } from '../../server/resource-limits.ts'
 import type { Tracing } from '../../tracing/tracing.ts'
 import type { RateLimitService } from '../protocol.ts'
+import type { QuotaService } from '../quota-protocol.ts'
 import { HealthChecks } from './health-checks.ts'
 import { answerHttp } from './http/endpoints.ts'
 import { Http2Connections } from './http2/http2-connections.ts'
+import { QuotaStreams } from './quota-streams.ts'
 import { StreamHandler } from './stream-handler.ts'
 
 export interface RateLimitServerDependencies {
   readonly service: RateLimitService
+  /** Absent: the quota protocol is answered with UNIMPLEMENTED. */
+  readonly quotas?: QuotaService | undefined
   /** Whether the node is being taken out of service. It still answers. */
   readonly isDraining: () => boolean
   /** Called for every error that is a bug in this program. */
@@ -46,6 +50,7 @@ export class RateLimitServer {
   readonly server: Server
   readonly #dependencies: RateLimitServerDependencies
   readonly #health: HealthChecks
+  readonly #quotaStreams: QuotaStreams
   readonly #http2Connections: Http2Connections
   /** Connections that have not sent anything. */
   readonly #silentSockets = new Set<Socket>()
@@ -53,7 +58,7 @@ export class RateLimitServer {
   constructor(dependencies: RateLimitServerDependencies, certificate: Certificate | undefined) {
     this.#dependencies = dependencies
     this.#health = new HealthChecks(this.#isServing)
-    const { service, onInternalError, tracing } = dependencies
+    const { service, quotas, onInternalError, tracing } = dependencies
     const streams = new StreamHandler({
       service,
       health: this.#health,
@@ -61,7 +66,11 @@ export class RateLimitServer {
       onInternalError,
       tracing,
     })
-    this.#http2Connections = new Http2Connections(streams.onRequest)
+    this.#quotaStreams = new QuotaStreams(quotas, onInternalError)
+    this.#http2Connections = new Http2Connections({
+      onOpen: this.#quotaStreams.onOpen,
+      onRequest: streams.onRequest,
+    })
     this.server = certificate === undefined ? createServer(HTTP1_OPTIONS) : tlsServer(certificate)
     this.server.maxConnections = CONNECTIONS_MAX
     this.server.on('request', (request, response) => {
@@ -88,6 +97,7 @@ export class RateLimitServer {
     const closed = new Promise((resolve) => this.server.close(resolve))
     for (const socket of this.#silentSockets) socket.destroy()
     this.#health.close()
+    this.#quotaStreams.close()
     const deadline = setTimeout(() => this.server.closeAllConnections(), SERVER_CLOSE_TIMEOUT_MS)
     await this.#http2Connections.close(SERVER_CLOSE_TIMEOUT_MS)
     await closed

@@ -25,3 +25,18 @@ export const HEALTH_WATCH_INTERVAL_MS = 100
  * sent before it read the announcement arrive in this time.
  */
 export const GOAWAY_NOTICE_MS = 300
+
+/** Open streams of the quota protocol. Each Envoy has one for each configuration of its filter. */
+export const QUOTA_STREAMS_MAX = 1_024
+/** Bytes of a usage report. Envoy puts all its buckets into one message, about 50 bytes each. */
+export const QUOTA_REPORT_BYTES_MAX = 16 * 1024 * 1024
+/** Buckets of a usage report. The others are skipped. */
+export const QUOTA_USAGES_MAX = 100_000
+/** Entries of a bucket id. A bucket with more is skipped. */
+export const BUCKET_ENTRIES_MAX = 30
+/** Actions in one message. More are sent in several messages. */
+export const QUOTA_ACTIONS_MAX = 500
+/** A message with actions ends after the action that reaches this size. */
+export const QUOTA_ANSWER_BYTES_MAX = 64 * 1024
+/** Bytes that a client has not read. With more, its quota stream is reset. */
+export const QUOTA_UNSENT_BYTES_MAX = 32 * 1024 * 1024

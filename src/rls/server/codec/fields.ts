@@ -49,6 +49,12 @@ export function readTextField(reader: Reader): string {
   return text
 }
 
+/** The fields of `google.protobuf.Duration`. */
+export const DURATION: Readonly<Record<'seconds' | 'nanos', number>> = {
+  seconds: tagOf(1, VARINT),
+  nanos: tagOf(2, VARINT),
+}
+
 /** The field of `google.protobuf.UInt32Value` and `UInt64Value`. */
 export const WRAPPED_NUMBER: number = tagOf(1, VARINT)
 

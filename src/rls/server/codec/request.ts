@@ -26,7 +26,10 @@ const DESCRIPTOR = {
   hits: tagOf(3, BYTES),
   isNegativeHits: tagOf(4, VARINT),
 }
-const ENTRY = { key: tagOf(1, BYTES), value: tagOf(2, BYTES) }
+export const ENTRY: Readonly<Record<'key' | 'value', number>> = {
+  key: tagOf(1, BYTES),
+  value: tagOf(2, BYTES),
+}
 const LIMIT = {
   requestsPerUnit: tagOf(1, VARINT),
   unit: tagOf(2, VARINT),
@@ -91,7 +94,8 @@ function readDescriptor(reader: Reader, end: number): Descriptor {
   return { entries, limit, hitsAddend, isNegativeHits }
 }
 
-function readEntry(reader: Reader, end: number): DescriptorEntry {
+/** Reads an entry of a descriptor, or of a map of texts: they have the same fields. */
+export function readEntry(reader: Reader, end: number): DescriptorEntry {
   let key = ''
   let value = ''
   while (reader.pos < end) {

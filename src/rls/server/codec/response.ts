@@ -5,7 +5,7 @@ import {
   type RateLimitResponse,
   type ResponseHeader,
 } from '../../protocol.ts'
-import { BYTES, tagOf, VARINT, WRAPPED_NUMBER } from './fields.ts'
+import { BYTES, DURATION, tagOf, VARINT, WRAPPED_NUMBER } from './fields.ts'
 import { writeStruct } from './struct.ts'
 
 const CODES = { OK: 1, OVER_LIMIT: 2 } as const
@@ -28,7 +28,6 @@ const LIMIT = {
   name: tagOf(3, BYTES),
   unitMultiplier: tagOf(4, BYTES),
 }
-const DURATION = { seconds: tagOf(1, VARINT), nanos: tagOf(2, VARINT) }
 const HEADER = { key: tagOf(1, BYTES), value: tagOf(2, BYTES) }
 
 /** Encodes a `RateLimitResponse`. Zero and the empty text are the defaults and stay out. */

@@ -8,7 +8,7 @@ const CONTENT_TYPE = { ':status': 200, 'content-type': 'application/grpc' }
 const HEADERS = encodeHeaders(CONTENT_TYPE)
 const OK_TRAILERS = encodeHeaders({ 'grpc-status': GRPC_STATUSES.OK })
 
-const BODY_FAILURES = {
+export const BODY_FAILURES = {
   no_memory: {
     error: 'RESOURCE_EXHAUSTED',
     message: 'the messages of all calls need too much memory: try again',
@@ -34,17 +34,19 @@ export function startMessages(stream: Http2Stream): void {
   stream.start(HEADERS)
 }
 
-export function endMessages(stream: Http2Stream): void {
-  stream.end(OK_TRAILERS)
+export function endMessages(stream: Http2Stream, error?: GrpcError): void {
+  stream.end(error === undefined ? OK_TRAILERS : encodeHeaders(statusFields(error)))
 }
 
 /** Ends a call without a message. */
-export function sendError(stream: Http2Stream, { error, message }: GrpcError): void {
-  const headers = encodeHeaders({
-    ...CONTENT_TYPE,
+export function sendError(stream: Http2Stream, error: GrpcError): void {
+  stream.respondWithHeaders(encodeHeaders({ ...CONTENT_TYPE, ...statusFields(error) }))
+}
+
+function statusFields({ error, message }: GrpcError) {
+  return {
     'grpc-status': GRPC_STATUSES[error],
     'grpc-message': encodeStatusMessage(message),
     'grpc-accept-encoding': 'identity',
-  })
-  stream.respondWithHeaders(headers)
+  }
 }

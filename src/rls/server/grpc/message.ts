@@ -12,7 +12,7 @@ const CARDINALITY: GrpcError = {
   error: 'UNIMPLEMENTED',
   message: 'the method takes exactly one message',
 }
-const TRUNCATED: GrpcError = { error: 'INTERNAL', message: 'the message is not complete' }
+export const TRUNCATED: GrpcError = { error: 'INTERNAL', message: 'the message is not complete' }
 
 /** Returns the only message in the body of a call. */
 export function unpackMessage(
@@ -28,7 +28,7 @@ export function unpackMessage(
   return end === body.length ? body.subarray(PREFIX_BYTES) : CARDINALITY
 }
 
-function compressionError(encoding: string | undefined): GrpcError {
+export function compressionError(encoding: string | undefined): GrpcError {
   if (encoding === undefined || encoding === 'identity') {
     return { error: 'INTERNAL', message: 'the message is compressed, but grpc-encoding is missing' }
   }

@@ -109,3 +109,15 @@ export class FrameParser {
     return this.#isStarted ? length : 0
   }
 }
+
+/** Throws if the content of the frame has another length. */
+export function assertLength({ content }: Frame, length: number): void {
+  if (content.length !== length) throw new ProtocolError('FRAME_SIZE_ERROR')
+}
+
+export function withoutPadding({ flags, content }: Frame): Buffer {
+  if ((flags & FRAME_FLAGS.PADDED) === 0) return content
+  const length = content[0]
+  if (length === undefined || length >= content.length) throw new ProtocolError('PROTOCOL_ERROR')
+  return content.subarray(1, content.length - length)
+}

@@ -2,6 +2,7 @@ import { HEADER_BYTES_MAX } from '../../../server/resource-limits.ts'
 import { PREFIX_BYTES } from '../grpc/message.ts'
 import { CONCURRENT_STREAMS_MAX, MESSAGE_BYTES_MAX } from '../resource-limits.ts'
 import {
+  assertLength,
   encodeFrame,
   FRAME_FLAGS,
   FRAME_TYPES,
@@ -9,6 +10,7 @@ import {
   FrameParser,
   UINT31_MAX,
   uint32,
+  withoutPadding,
 } from './frame.ts'
 import { HeaderDecoder } from './hpack/header-decoder.ts'
 import { type BodyFailure, Http2Stream, type StreamConnection } from './http2-stream.ts'
@@ -26,7 +28,7 @@ const CONNECTION_WINDOW_BYTES = 4 * STREAM_WINDOW_BYTES
 const PING_BYTES = 8
 const PRIORITY_BYTES = 5
 
-const { ACK, END_HEADERS, END_STREAM, PADDED, PRIORITY } = FRAME_FLAGS
+const { ACK, END_HEADERS, END_STREAM, PRIORITY } = FRAME_FLAGS
 const NOTHING = Buffer.alloc(0)
 
 export interface ConnectionHost {
@@ -34,6 +36,8 @@ export interface ConnectionHost {
   readonly send: (bytes: Buffer) => void
   /** Closes the connection after everything is sent. */
   readonly end: () => void
+  /** Called when the headers of a request have arrived. It may call `readParts`. */
+  readonly onOpen?: (stream: Http2Stream) => void
   /** Called with each request as soon as it has arrived. */
   readonly onRequest: (stream: Http2Stream) => void
   readonly incomplete: IncompleteBodies
@@ -76,6 +80,7 @@ export class Http2Connection {
       send: host.send,
       awaitWindow: (stream) => this.#blocked.add(stream),
       onAnswered: (stream) => this.#onAnswered(stream),
+      reset: (stream, code) => this.#resetStream(stream.id, code),
     }
     const settings = encodeSettings({
       [SETTINGS.MAX_CONCURRENT_STREAMS]: CONCURRENT_STREAMS_MAX,
@@ -245,6 +250,7 @@ export class Http2Connection {
       this.#shared,
     )
     this.#streams.set(streamId, stream)
+    this.#host.onOpen?.(stream)
     if (isEnd) this.#onEnd(stream)
     else this.#arriving.push(stream)
   }
@@ -272,6 +278,7 @@ export class Http2Connection {
     if (stream === undefined) return
     if (stream.isReceived) throw new ProtocolError('STREAM_CLOSED', streamId)
     if (!stream.isDelivered) stream.body.add(data)
+    else stream.receivePart(data, content.length)
     if ((flags & END_STREAM) !== 0) this.#onEnd(stream)
     // The rest would not change the answer.
     else if (stream.body.length > BODY_BYTES_MAX) this.#deliver(stream)
@@ -283,6 +290,7 @@ export class Http2Connection {
     if (!isDelivered && length !== undefined && Number(length) !== body.length)
       throw new ProtocolError('PROTOCOL_ERROR', id)
     stream.isReceived = true
+    stream.reader?.onEnd()
     this.#deliver(stream)
   }
 
@@ -386,15 +394,4 @@ export class Http2Connection {
 
 function isArriving({ isDelivered, isClosed }: Http2Stream): boolean {
   return !isDelivered && !isClosed
-}
-
-function assertLength({ content }: Frame, length: number): void {
-  if (content.length !== length) throw new ProtocolError('FRAME_SIZE_ERROR')
-}
-
-function withoutPadding({ flags, content }: Frame): Buffer {
-  if ((flags & PADDED) === 0) return content
-  const length = content[0]
-  if (length === undefined || length >= content.length) throw new ProtocolError('PROTOCOL_ERROR')
-  return content.subarray(1, content.length - length)
 }

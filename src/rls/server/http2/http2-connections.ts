@@ -5,15 +5,22 @@ import { Http2Connection } from './http2-connection.ts'
 import type { Http2Stream } from './http2-stream.ts'
 import type { IncompleteBodies } from './request-body.ts'
 
+export interface RequestListener {
+  /** Called when the headers of a request have arrived. */
+  readonly onOpen: (stream: Http2Stream, socket: Socket) => void
+  /** Called when its body has arrived, unless `onOpen` has called `readParts`. */
+  readonly onRequest: (stream: Http2Stream) => void
+}
+
 /** The HTTP/2 connections of a server. */
 export class Http2Connections {
-  readonly #onRequest: (stream: Http2Stream) => void
+  readonly #listener: RequestListener
   readonly #incomplete: IncompleteBodies = { bytes: 0 }
   readonly #connections = new Map<Http2Connection, Socket>()
   #timers: readonly NodeJS.Timeout[] = []
 
-  constructor(onRequest: (stream: Http2Stream) => void) {
-    this.#onRequest = onRequest
+  constructor(listener: RequestListener) {
+    this.#listener = listener
   }
 
   add(socket: Socket): void {
@@ -21,7 +28,8 @@ export class Http2Connections {
     const connection = new Http2Connection({
       send: writer.send,
       end: writer.end,
-      onRequest: this.#onRequest,
+      onOpen: (stream) => this.#listener.onOpen(stream, socket),
+      onRequest: this.#listener.onRequest,
       incomplete: this.#incomplete,
     })
     this.#connections.set(connection, socket)

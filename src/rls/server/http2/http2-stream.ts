@@ -3,13 +3,17 @@ import {
   FRAME_CONTENT_BYTES_MAX,
   FRAME_FLAGS,
   FRAME_HEAD_BYTES,
+  uint32,
   writeFrameHead,
 } from './frame.ts'
 import { TABLE_SIZE_0 } from './hpack/encode-headers.ts'
+import type { ErrorCode } from './protocol-error.ts'
 import type { StreamBody } from './request-body.ts'
 
 const { END_HEADERS, END_STREAM } = FRAME_FLAGS
 const EMPTY = Buffer.alloc(0)
+/** The window of a stream is extended after this many bytes: long before it is used up. */
+const WINDOW_STEP_BYTES = 1024 * 1024
 
 /** The part of a connection that its streams share. */
 export interface StreamConnection {
@@ -21,6 +25,14 @@ export interface StreamConnection {
   /** Calls `resume` when the client accepts more. */
   readonly awaitWindow: (stream: Http2Stream) => void
   readonly onAnswered: (stream: Http2Stream) => void
+  readonly reset: (stream: Http2Stream, code: ErrorCode) => void
+}
+
+/** Reads a body that has no limit of size or time. */
+export interface PartReader {
+  /** `part` shares its memory with everything that was read with it. */
+  onPart(part: Buffer): void
+  onEnd(): void
 }
 
 /** Why the body of a request is missing. */
@@ -42,11 +54,18 @@ export class Http2Stream {
   isClosed = false
   /** Called when the stream closes. */
   onClose: (() => void) | undefined
+  /** Set by `readParts`. */
+  reader: PartReader | undefined
+  /** Bytes of the answer that wait for a larger window. */
+  unsentBytes = 0
   /** Bytes of the answer that the client still accepts. */
   sendWindow: number
   readonly #connection: StreamConnection
   /** Data that waits for a larger window. */
   #waiting: Buffer = EMPTY
+  /** Data after `#waiting`. A list, so that a write does not copy all earlier ones. */
+  #queued: Buffer[] | undefined
+  #unacknowledgedBytes = 0
   #isEnding = false
   #trailers: Buffer | undefined
 
@@ -62,6 +81,32 @@ export class Http2Stream {
     this.body = body
     this.sendWindow = sendWindow
     this.#connection = connection
+  }
+
+  /** Passes the body to `reader` while it arrives. The request is not delivered as a whole. */
+  readParts(reader: PartReader): void {
+    this.reader = reader
+    this.isDelivered = true
+  }
+
+  /** `frameBytes` includes the padding, which also uses the window. */
+  receivePart(part: Buffer, frameBytes: number): void {
+    if (this.reader === undefined) return
+    this.#unacknowledgedBytes += frameBytes
+    if (this.#unacknowledgedBytes >= WINDOW_STEP_BYTES) {
+      const bytes = uint32(this.#unacknowledgedBytes)
+      this.#connection.send(encodeFrame('WINDOW_UPDATE', 0, this.id, bytes))
+      this.#unacknowledgedBytes = 0
+    }
+    this.reader.onPart(part)
+  }
+
+  /** Closes the stream at once, and drops what is not sent. */
+  reset(code: ErrorCode): void {
+    if (this.isClosed) return
+    this.#waiting = EMPTY
+    this.#queued = undefined
+    this.#connection.reset(this, code)
   }
 
   /** Sends a whole answer. */
@@ -101,7 +146,10 @@ export class Http2Stream {
 
   write(data: Buffer): void {
     if (this.isClosed) return
-    this.#waiting = this.#waiting.length === 0 ? data : Buffer.concat([this.#waiting, data])
+    if (this.unsentBytes === 0) this.#waiting = data
+    else if (this.#queued === undefined) this.#queued = [data]
+    else this.#queued.push(data)
+    this.unsentBytes += data.length
     this.resume()
   }
 
@@ -114,13 +162,18 @@ export class Http2Stream {
   /** Sends as much as the client accepts. */
   resume(): void {
     if (this.isClosed) return
-    while (this.#waiting.length > 0) {
+    while (this.unsentBytes > 0) {
+      if (this.#waiting.length === 0) {
+        this.#waiting = Buffer.concat(this.#queued ?? [])
+        this.#queued = undefined
+      }
       const length = Math.min(this.#waiting.length, this.#sendableBytes)
       if (length <= 0) {
         this.#connection.awaitWindow(this)
         return
       }
       this.#takeWindow(length)
+      this.unsentBytes -= length
       const data = this.#waiting.subarray(0, length)
       this.#waiting = this.#waiting.subarray(length)
       this.#connection.send(encodeFrame('DATA', 0, this.id, data))
