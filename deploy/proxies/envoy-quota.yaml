@@ -1,0 +1,100 @@
+# Envoy reports its usage to Weir, and enforces its share of each limit without a call.
+# Explained in docs/envoy.md.
+
+static_resources:
+  listeners:
+    - name: clients
+      address: { socket_address: { address: 127.0.0.1, port_value: 8000 } }
+      filter_chains:
+        - filters:
+            - name: envoy.filters.network.http_connection_manager
+              typed_config:
+                "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+                stat_prefix: clients
+                route_config:
+                  virtual_hosts:
+                    - name: app
+                      domains: ["*"]
+                      routes: [{ match: { prefix: / }, route: { cluster: app } }]
+                http_filters:
+                  - name: envoy.filters.http.rate_limit_quota
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.rate_limit_quota.v3.RateLimitQuotaFilterConfig
+                      domain: shop
+                      rlqs_server: { envoy_grpc: { cluster_name: weir } }
+                      bucket_matchers:
+                        matcher_list:
+                          matchers:
+                            # Requests without x-user have no limit. Your authentication must set it.
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: user
+                                    typed_config:
+                                      "@type": type.googleapis.com/envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                      header_name: x-user
+                                  value_match: { safe_regex: { google_re2: {}, regex: .+ } }
+                              on_match:
+                                action:
+                                  name: bucket
+                                  typed_config:
+                                    "@type": type.googleapis.com/envoy.extensions.filters.http.rate_limit_quota.v3.RateLimitQuotaBucketSettings
+                                    bucket_id_builder:
+                                      bucket_id_builder:
+                                        user:
+                                          custom_value:
+                                            name: user
+                                            typed_config:
+                                              "@type": type.googleapis.com/envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                              header_name: x-user
+                                    # Required, but Envoy 1.40 always reports every 5 s.
+                                    reporting_interval: 5s
+                                    # Until a node has answered the first request of a user. DENY_ALL
+                                    # refuses that request. Never use a token_bucket here: Envoy 1.40.2
+                                    # then crashes at the second request without an assignment.
+                                    no_assignment_behavior:
+                                      fallback_rate_limit: { blanket_rule: ALLOW_ALL }
+                                    # While no node answers: the limit of each user at each Envoy. After
+                                    # the timeout, no_assignment_behavior applies again.
+                                    # reuse_last_assignment has no effect in Envoy 1.40.2.
+                                    expired_assignment_behavior:
+                                      expired_assignment_behavior_timeout: 86400s
+                                      fallback_rate_limit:
+                                        token_bucket: { max_tokens: 10, tokens_per_fill: 1, fill_interval: 1s }
+                  - name: envoy.filters.http.router
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
+  clusters:
+    - name: weir
+      type: STRICT_DNS
+      connect_timeout: 1s
+      typed_extension_protocol_options:
+        envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+          "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+          explicit_http_config:
+            # Without pings, the stream stays with a node that no longer answers.
+            http2_protocol_options: { connection_keepalive: { interval: 2s, timeout: 3s } }
+      # Envoy tries one node every 5 s. With health checks, it is a node that runs.
+      health_checks:
+        - timeout: 1s
+          interval: 1s
+          no_traffic_interval: 1s
+          unhealthy_threshold: 1
+          healthy_threshold: 1
+          grpc_health_check: { service_name: ratelimit }
+      # By default, Envoy applies health checks a second later, and ignores them if most nodes fail.
+      common_lb_config: { update_merge_window: 0s, healthy_panic_threshold: { value: 0 } }
+      load_assignment:
+        cluster_name: weir
+        endpoints:
+          - lb_endpoints:
+              - endpoint:
+                  address: { socket_address: { address: 127.0.0.1, port_value: 8081 } }
+    - name: app
+      type: STRICT_DNS
+      load_assignment:
+        cluster_name: app
+        endpoints:
+          - lb_endpoints:
+              - endpoint:
+                  address: { socket_address: { address: 127.0.0.1, port_value: 3000 } }

@@ -1,0 +1,141 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import type { TokenBucket } from '../../src/rls/quota-protocol.ts'
+import { envoyPackage } from '../support/envoy/envoy.ts'
+import { bucketOf } from '../support/envoy/quota-client.ts'
+import { QuotaEnvoy } from '../support/envoy/quota-envoy.ts'
+import { RecordingQuotas } from '../support/envoy/recording-quotas.ts'
+import { startRateLimitServer } from '../support/rate-limit-servers.ts'
+
+// Envoy confirms no assignment and has its own clock, so these tests wait for fixed times.
+const DELIVERY_MS = 200
+const WAITING = { timeout: 15_000 }
+
+const found = envoyPackage.install()
+const folder = mkdtempSync(join(tmpdir(), 'weir-quota-'))
+const quotas = new RecordingQuotas()
+const otherQuotas = new RecordingQuotas()
+const node = await startRateLimitServer(undefined, undefined, quotas)
+const other = await startRateLimitServer(undefined, undefined, otherQuotas)
+let envoy: QuotaEnvoy
+
+beforeAll(async () => {
+  if (found !== true) return
+  envoy = await QuotaEnvoy.start(folder, { nodes: [other.url, node.url], preferred: 1 })
+})
+beforeEach(({ skip }) => {
+  if (found !== true) skip(found)
+})
+afterAll(async () => {
+  await envoy?.kill()
+  await Promise.all([node.server.close(), other.server.close()])
+  envoyPackage.remove()
+  rmSync(folder, { recursive: true })
+})
+
+/** A bucket that gains no whole token during a test. */
+function slow(burst: number): TokenBucket {
+  return { burst, tokensPerFill: 1, fillSeconds: 10_000 }
+}
+
+function hasReport({ reports }: RecordingQuotas, user: string): boolean {
+  return reports.some(({ usages }) => usages.some(({ bucket }) => bucket[0]?.value === user))
+}
+
+/** Sends the first request of a user, and waits for its report. */
+async function newUser(user: string, through = envoy) {
+  await through.admitted(user)
+  await expect.poll(() => hasReport(quotas, user), WAITING).toBe(true)
+  const stream = quotas.streams.at(-1)
+  return {
+    admitted: (requests: number) => through.admitted(user, requests),
+    assign: (limit: TokenBucket | 'deny', forSeconds = 60) => {
+      stream?.send([{ type: 'assign', bucket: bucketOf(user), forSeconds, limit }])
+      return delay(DELIVERY_MS)
+    },
+  }
+}
+
+describe("Envoy's quota filter", () => {
+  test('admits everything before the first assignment, which starts full', async () => {
+    const user = await newUser('first')
+    expect(await user.admitted(20)).toBe(20)
+    await user.assign(slow(5))
+    expect(await user.admitted(8)).toBe(5)
+  })
+
+  test('keeps the ratio of remaining tokens when a bucket changes', async () => {
+    const user = await newUser('ratio')
+    await user.assign(slow(10))
+    expect(await user.admitted(6)).toBe(6)
+    await user.assign(slow(20))
+    expect(await user.admitted(12)).toBe(8)
+  })
+
+  test('loses the fraction of a token at each change', async () => {
+    const user = await newUser('fraction')
+    await user.assign(slow(10))
+    await user.admitted(10)
+    for (let change = 0; change < 15; change++)
+      await user.assign({ burst: 10, tokensPerFill: 10_000 + change, fillSeconds: 10_000 })
+    expect(await user.admitted(3)).toBe(0)
+  })
+
+  test.each([10_000, 30_000_000])('refills continuously in %i s', async (fillSeconds) => {
+    const user = await newUser(`refill-${fillSeconds}`)
+    await user.assign({ burst: 10, tokensPerFill: 4 * fillSeconds, fillSeconds })
+    const startMs = performance.now()
+    let admitted = await user.admitted(12)
+    await delay(1_100)
+    admitted += await user.admitted(12)
+    expect(admitted).toBeGreaterThanOrEqual(14)
+    expect(admitted).toBeLessThanOrEqual(10 + (4 * (performance.now() - startMs)) / 1_000)
+  })
+
+  test('extends an assignment that is sent again, and keeps its tokens', async () => {
+    const user = await newUser('again')
+    const admitted: number[] = []
+    for (let second = 0; second < 6; second++) {
+      await user.assign(slow(5), 3)
+      admitted.push(await user.admitted(2))
+      await delay(1_000 - DELIVERY_MS)
+    }
+    expect(admitted).toEqual([2, 2, 1, 0, 0, 0])
+  })
+
+  test("limits with the recipe's bucket after the expiry, and keeps the ratio", async () => {
+    const user = await newUser('fallback')
+    await user.assign(slow(100), 1)
+    expect(await user.admitted(50)).toBe(50)
+    await delay(1_000)
+    // Half of 10 tokens, and 1 each second.
+    expect(await user.admitted(10)).toBeOneOf([5, 6])
+    await user.assign(slow(100))
+    expect(await user.admitted(30)).toBeLessThanOrEqual(15)
+  })
+
+  test('starts full after an expiry if the fallback is no bucket', async ({ onTestFinished }) => {
+    const strict = await QuotaEnvoy.start(folder, { nodes: [node.url], afterExpiry: 'deny' })
+    onTestFinished(() => strict.kill())
+    const user = await newUser('expiry', strict)
+    await user.assign(slow(10), 1)
+    expect(await user.admitted(12)).toBe(10)
+    await delay(1_000)
+    await user.assign(slow(10))
+    expect(await user.admitted(12)).toBe(10)
+  })
+
+  test('forgets its buckets in a restart, and leaves a node that stops', async () => {
+    await envoy.restart()
+    const user = await newUser('moved')
+    expect(await envoy.admitted('first', 8)).toBe(8)
+    await user.assign('deny')
+    expect(otherQuotas.streams).toEqual([])
+    await node.server.close()
+    await expect.poll(() => hasReport(otherQuotas, 'moved'), WAITING).toBe(true)
+    expect(await user.admitted(1)).toBe(0)
+  })
+})
