@@ -28,6 +28,7 @@ import { listenForRedisClients, type RedisListenerDependencies } from './redis/r
 import { followGatewayConfig, openGatewayConfig, readNodeSettings } from './rls/gateway-config.ts'
 import { GatewayLimits } from './rls/gateway-limits.ts'
 import { type GatewayListenerDependencies, listenForGateways } from './rls/gateway-listener.ts'
+import { openQuotas, type Quotas } from './rls/quotas/quotas.ts'
 import type { GatewaySettings } from './rls/settings.ts'
 import { Rollouts } from './rollouts/rollouts.ts'
 import { OTHER_DECISIONS } from './rules/evaluation/rule-answer.ts'
@@ -215,6 +216,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
     onTick(lateMs, tickMs) {
       shedding.observeLag(lateMs, tickMs)
       observers.tick(tickMs, shedding.active)
+      quotas.tick(tickMs)
     },
     observer: limitedKeys,
     ...(transport && { transport, discovery: transport }),
@@ -227,6 +229,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const openings = new Openings(options.sharesDoors)
   const onInternalError = (error: unknown) => log.error({ event: 'internal_error', err: error })
   const service = new GatewayLimits(runtime, metrics, parts.settings, shedding, tracing)
+  const quotas: Quotas = openQuotas(node, runtime, metrics.quotas, parts.settings)
   const servers = new Listeners(
     {
       ...{ node: runtime, metrics, draining, openings, shedding, onInternalError, tracing },
@@ -239,22 +242,30 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   await limits.useCanaries(rollouts)
   snapshotStore?.start()
   const reloader = new RulesReloader({ runtime, metrics, limits }, options.rules, readOptions)
-  const gateways = { service, draining, onInternalError, tracing }
+  const gateways = { service, quotas, draining, onInternalError, tracing }
   const redis = { node: runtime, rule: options.redisRule, metrics, shedding, onInternalError }
   const following = followGatewayConfig(options, reloader, log)
   const weirNode = toWeirNode({
     ...{ runtime, servers, openings, gateways, redis, reloader, following, transport },
     ...{ snapshotStore, entryStore, observers, limits, rollouts },
   })
+  return startNode(weirNode, runtime, options)
+}
+
+async function startNode(
+  node: WeirNode,
+  runtime: Runtime,
+  options: NodeOptions,
+): Promise<WeirNode> {
   try {
-    await options.beforeJoin?.(weirNode)
+    await options.beforeJoin?.(node)
   } catch (error) {
-    await weirNode.close()
+    await node.close()
     throw error
   }
   loneNodeWarning.examine(options)
   runtime.start()
-  return weirNode
+  return node
 }
 
 async function openTransport(

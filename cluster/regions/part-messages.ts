@@ -16,7 +16,7 @@ export const TOKEN_PARTS = 1_000
 /** `PartReport.proxy` of a part that the sender holds for its region. */
 export const NO_PROXY = 0
 
-/** What a holder has and needs. */
+/** What a holder has and needs. If that is nothing, it returns its part. */
 export interface PartReport extends KeyRef {
   /** The sender's number for the proxy that uses the part. */
   readonly proxy: number
@@ -38,9 +38,14 @@ export interface PartRequestMessage {
 
 export interface PartGrant {
   readonly share: number
+  /** What it should be. The rest comes when other holders have returned it. */
+  readonly target: number
   /** Counts from when the holder has asked. */
   readonly forMs: number
-  /** For each limit, the tokens that the holder gets, and how many it may have then. */
+  /**
+   * For each limit, the tokens that the holder gets, and how many it may have then. A proxy gets
+   * none, and learns how many the key has left.
+   */
   readonly added: readonly number[]
   readonly tokensMax: readonly number[]
   /** Tokens that are in no part. The owner admits them itself. */

@@ -60,14 +60,15 @@ function decodePart(item: FrameReader): TransferredPart {
 
 function encodeGrant(grant: PartGrant | undefined): unknown[] {
   if (grant === undefined) return [null]
-  const { share, forMs, added, tokensMax, spare, holders } = grant
-  return [share, forMs, added, tokensMax, spare, holders]
+  const { share, target, forMs, added, tokensMax, spare, holders } = grant
+  return [share, target, forMs, added, tokensMax, spare, holders]
 }
 
 function decodeGrant(fields: FrameReader): PartGrant | undefined {
   if (fields.skipIf(null)) return undefined
   return {
     share: fields.uint(WHOLE_SHARE),
+    target: fields.uint(WHOLE_SHARE),
     forMs: fields.uint(PART_MS),
     added: fields.uints(RULE_LIMITS_MAX),
     tokensMax: fields.uints(RULE_LIMITS_MAX),

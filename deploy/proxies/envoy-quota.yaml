@@ -17,6 +17,14 @@ static_resources:
                       domains: ["*"]
                       routes: [{ match: { prefix: / }, route: { cluster: app } }]
                 http_filters:
+                  # All that this Envoy admits, also before the first assignment of a user.
+                  - name: envoy.filters.http.local_ratelimit
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                      stat_prefix: all_users
+                      token_bucket: { max_tokens: 10000, tokens_per_fill: 10000, fill_interval: 1s }
+                      filter_enabled: { default_value: { numerator: 100 } }
+                      filter_enforced: { default_value: { numerator: 100 } }
                   - name: envoy.filters.http.rate_limit_quota
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.rate_limit_quota.v3.RateLimitQuotaFilterConfig
@@ -60,7 +68,8 @@ static_resources:
                                     expired_assignment_behavior:
                                       expired_assignment_behavior_timeout: 86400s
                                       fallback_rate_limit:
-                                        token_bucket: { max_tokens: 10, tokens_per_fill: 1, fill_interval: 1s }
+                                        token_bucket:
+                                          { max_tokens: 10, tokens_per_fill: 1, fill_interval: 1s }
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router

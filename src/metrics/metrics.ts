@@ -10,6 +10,7 @@ import { GatewayMetrics } from './gateway-metrics.ts'
 import { type GaugeSource, registerGauges } from './gauges.ts'
 import { Histogram, type Observations } from './histogram.ts'
 import { type LabelCounter, labelledCounters, labelValues } from './labelled-counters.ts'
+import { QuotaMetrics } from './quota-metrics.ts'
 import { RejectedRequests } from './rejected-requests.ts'
 import { RolloutMetrics } from './rollout-metrics.ts'
 import { SnapshotMetrics } from './snapshot-metrics.ts'
@@ -110,6 +111,7 @@ export class Metrics {
   readonly snapshots: SnapshotMetrics
   readonly rollouts: RolloutMetrics
   readonly adaptiveLimits: AdaptiveMetrics
+  readonly quotas: QuotaMetrics
   readonly comparisons: ComparisonMetrics
   readonly gateways: GatewayMetrics
 
@@ -159,6 +161,7 @@ export class Metrics {
     this.snapshots = new SnapshotMetrics(registers)
     this.rollouts = new RolloutMetrics(registers)
     this.adaptiveLimits = new AdaptiveMetrics(registers)
+    this.quotas = new QuotaMetrics(registers)
     this.comparisons = new ComparisonMetrics(registers)
     this.gateways = new GatewayMetrics(registers)
     this.#config = new ConfigMetrics(book.version, registers)

@@ -23,7 +23,7 @@ export class TermsSource {
     this.#adaptations = adaptations
   }
 
-  adaptationOf({ rule }: RuleState): Adaptation | undefined {
+  adaptationOf({ rule }: Pick<RuleState, 'rule'>): Adaptation | undefined {
     const adaptations = this.#adaptations
     return adaptations.size === 0 ? undefined : adaptations.get(ruleOfLimitsName(rule.name))
   }
@@ -64,7 +64,7 @@ export class TermsSource {
     if (slots !== undefined) repeatLastSlot(slots, key, nowMs)
   }
 
-  percentOf(state: RuleState): number {
+  percentOf(state: Pick<RuleState, 'rule'>): number {
     return this.adaptationOf(state)?.percent ?? 100
   }
 }

@@ -6,6 +6,7 @@ import { movedDecision } from '../../cluster/routing/request-router.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
+import { isDivisible } from '../limiter/lease-grant.ts'
 import type { Limiter } from '../limiter/limiter.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import type { TermsSource } from './check-terms.ts'
@@ -53,18 +54,24 @@ export class Decider {
   /** Decides as the owner of the key, or in its place. */
   decide(state: RuleState, key: KeyHash, check: Check, share: LimitShare, nowMs: number): Decision {
     const terms = this.#terms.ofDecision(state, key, check.terms, share)
-    const { action, cost, forwardedBy } = check
+    const { action, cost } = check
     if (action !== 'check') return adjustWithShare(state, action, key, check, share, nowMs, terms)
     const isDivided = cost > 0 && this.#parts.isDivided(key, nowMs) && !state.isLocalMode
     if (!isDivided) return decideWithShare(state, key, cost, share, nowMs, terms)
-    // Beside other regions, that of the owner needs a part, too.
-    const isNear = forwardedBy === undefined || !this.#replica.regions.isRemote(forwardedBy)
-    const byPart =
-      isNear && this.isForPart(state, check) && this.#parts.decide(state, key, cost, nowMs)
+    const byPart = this.#usesOwnPart(state, check) && this.#parts.decide(state, key, cost, nowMs)
     if (byPart) return byPart
     const spare = this.#parts.ledger.spareTokens(state, key, share, nowMs)
     if (cost > spare) return refuseBesideParts(state, key, cost, spare, share, nowMs)
     return decideWithShare(state, key, cost, share, nowMs, terms)
+  }
+
+  /** Beside other holders the owner needs a part, too: for its region, or else for all checks. */
+  #usesOwnPart(state: RuleState, check: Check): boolean {
+    const { forwardedBy, terms } = check
+    const isNear = forwardedBy === undefined || !this.#replica.regions.isRemote(forwardedBy)
+    if (this.isForPart(state, check)) return isNear
+    const isPlain = terms === undefined && this.#terms.percentOf(state) === 100
+    return isPlain && state.rule.limits.every(isDivisible)
   }
 
   /** Decides a check that a peer has forwarded, or that has waited at this node. */

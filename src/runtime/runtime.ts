@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
-import type { Action, MemberRecord } from '../../cluster/message.ts'
+import type { Action } from '../../cluster/message.ts'
 import type { LinkChange } from '../../cluster/replica.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { Discovery, Transport } from '../../cluster/transport.ts'
@@ -30,6 +30,7 @@ import {
 } from './cluster/cluster-admin.ts'
 import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import { JoinProblems } from './cluster/join-problems.ts'
+import { maintainLinks } from './cluster/member-links.ts'
 import { PeerMessages } from './cluster/peer-messages.ts'
 import { createHashedBackend } from './hashed-backend.ts'
 import { KeyResets } from './key-resets.ts'
@@ -227,6 +228,10 @@ export class Runtime implements CountingNode {
     return this.#evaluator.adjust(action, check)
   }
 
+  flushSoon(): void {
+    this.#flushScheduler.schedule()
+  }
+
   #adjust(action: Adjustment, request: CheckRequest): Answer | Rejection | Promise<Answer> {
     const answer = this.#awaitAnswer(this.#node.adjust(action, request, this.timeMs()))
     // Peers may need the new counts immediately, as after an admission.
@@ -368,27 +373,8 @@ export class Runtime implements CountingNode {
     recordClusterEvent(event, this.#metrics, this.#log, this.#tracing)
     this.#entryStore?.onClusterEvent(event)
     this.timeline.onClusterEvent(event, this.timeMs())
-    if (event.type === 'member') this.#maintainLink(event.id)
-    if (event.type === 'link' && !event.up) this.#closeLinkIfLeft(event.peer)
-    if (event.type === 'member_forgotten') {
-      this.#transport?.removePeer(event.id)
-      this.#peerMessages?.forget(event.id)
-    }
-  }
-
-  /** Keeps a link to each member that has not left. */
-  #maintainLink(id: NodeId): void {
-    const { membership } = this.#node.replica
-    const record: MemberRecord | undefined = membership.record(id)
-    if (record === undefined || id === membership.self.id || record.state === 'left') return
-    this.#transport?.addPeer(id, record.addresses)
-  }
-
-  /**
-   * A member that has left still forwards checks. So its link is kept until the member closes it.
-   */
-  #closeLinkIfLeft(id: NodeId): void {
-    if (this.#node.replica.membership.record(id)?.state === 'left') this.#transport?.removePeer(id)
+    if (this.#transport) maintainLinks(this.#transport, this.#node.replica.membership, event)
+    if (event.type === 'member_forgotten') this.#peerMessages?.forget(event.id)
   }
 
   #countEvictions(): void {

@@ -241,6 +241,7 @@ const partFields = { rule: text(256), hashHi: word, hashLo: word, proxy: whole, 
 const partReport = { ...partFields, demand: whole, shareMin: share }
 const grant = fc.record({
   share,
+  target: share,
   forMs,
   added: tokens,
   tokensMax: tokens,

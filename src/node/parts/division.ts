@@ -3,7 +3,7 @@ import { type PartReport, WHOLE_SHARE } from '../../../cluster/regions/part-mess
 export type Claim = Pick<PartReport, 'share' | 'demand' | 'shareMin'>
 
 /** A holder with less than this part of its fair share gets more from the others. */
-const TOLERANCE = 0.8
+export const TOLERANCE = 0.9
 
 /**
  * The share that a holder should have of `pool`. `claims` are those of all holders.

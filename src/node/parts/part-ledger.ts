@@ -92,42 +92,45 @@ export class PartLedger {
     if (known === undefined || others.length >= KEY_PARTS_MAX) return undefined
     const sideShare = limitShare(this.#replica, state, membership.self.id, nowMs)
     const left = tokensLeft(state, key, sideShare, nowMs)
-    const isOwing =
-      report.proxy === NO_PROXY && left.some((tokens, at) => tokens + lateTokens(state, at) < 0)
+    const isProxy = report.proxy !== NO_PROXY
+    const isOwing = !isProxy && left.some((tokens, at) => tokens + lateTokens(state, at) < 0)
     const pool = isOwing ? 0 : Math.floor(limitFraction(sideShare.limit) * WHOLE_SHARE)
-    const share = this.#shareFor(report, others, pool, nowMs >= known.growsFromMs, nowMs)
+    const { target, free } = this.#divide(report, others, pool, nowMs)
+    const share = Math.min(target, free, nowMs < known.growsFromMs ? report.share : WHOLE_SHARE)
     // The holder uses its former share until it has the answer.
-    const held = { ...report, node, reportedMs: nowMs - PART_TRANSIT_MS, untilMs: nowMs + PART_MS }
-    held.share = Math.max(report.share, share)
+    const times = { reportedMs: nowMs - PART_TRANSIT_MS, untilMs: nowMs + PART_MS }
+    const held = { ...report, ...times, node, share: Math.max(report.share, share) }
     const room = roomBeside([...others, held], state, left, nowMs)
-    const tokensMax = left.map((tokens, at) => mostTokens(state, at, share, tokens))
+    const tokensMax = left.map((tokens, at) => {
+      return mostTokens(state, at, isProxy ? WHOLE_SHARE : share, tokens)
+    })
     const added = tokensMax.map((most, at) => {
       const wanted = most - (report.tokens[at] ?? 0) / TOKEN_PARTS
       const reserve = RESERVE_SHARE * Math.max(0, left[at] as number)
-      return report.proxy === NO_PROXY ? wholeTokens([wanted, (room[at] as number) - reserve]) : 0
+      return isProxy ? 0 : wholeTokens([wanted, (room[at] as number) - reserve])
     })
     held.tokens = added.map((tokens, at) => tokens * TOKEN_PARTS + (report.tokens[at] ?? 0))
-    known.parts = [...others, held]
+    known.parts = isEnding(report) && report.share === 0 ? others : [...others, held]
     const spare = wholeTokens(room.map((tokens, at) => tokens - (added[at] as number)))
-    const forMs = report.proxy === NO_PROXY ? untilWindowsEndMs(state, nowMs) : PART_MS
-    return { share, forMs, added, tokensMax, spare, holders: known.parts.length }
+    const forMs = isProxy ? PART_MS : untilWindowsEndMs(state, nowMs)
+    const holders = known.parts.filter((part) => !isEnding(part)).length
+    return { share, target, forMs, added, tokensMax, spare, holders }
   }
 
-  /** `pool`: for this side of a split. Holders on other sides keep their shares until these end. */
-  #shareFor(
-    report: PartReport,
-    others: readonly GrantedPart[],
-    pool: number,
-    mayGrow: boolean,
-    nowMs: number,
-  ): number {
+  /**
+   * What the holder should have, and what no other one has. `pool`: for this side of a split. Holders
+   * on other sides keep their shares until these end.
+   */
+  #divide(report: PartReport, others: readonly GrantedPart[], pool: number, nowMs: number) {
     const unreachable = this.#replica.membership.unreachable(nowMs)
     const reached = others.filter(({ node }) => !unreachable.has(node))
     const sharesOf = (parts: readonly GrantedPart[]) => sumOf(parts, ({ share }) => share)
     const free = Math.min(pool - sharesOf(reached), WHOLE_SHARE - sharesOf(others))
-    // With some holders still unknown, a fair share is too large and changes nothing.
-    const target = targetShare(report, [...reached, report], pool)
-    return Math.max(0, Math.min(target, free, mayGrow ? WHOLE_SHARE : report.share))
+    const claims = [...reached, report].filter((claim) => !isEnding(claim))
+    return {
+      target: isEnding(report) ? 0 : targetShare(report, claims, pool),
+      free: Math.max(0, free),
+    }
   }
 
   /** A report replaces the former one, and that of a silent holder in the same region. */
@@ -191,6 +194,11 @@ export class PartLedger {
     if (same !== undefined && same.untilMs > part.untilMs) return
     known.parts = [...known.parts.filter((other) => other !== same), part].slice(-KEY_PARTS_MAX)
   }
+}
+
+/** Whether the holder wants no further share. */
+function isEnding({ demand, shareMin }: PartReport): boolean {
+  return demand === 0 && shareMin === 0
 }
 
 /** For each limit, the tokens that counts leave for this side of a split. Negative for a debt. */

@@ -46,7 +46,7 @@ export class Parts implements PartHandler {
   /** Parts without a first report. */
   #added: HeldPart[] = []
   readonly #requests = new Map<number, Request>()
-  #lastRequestId: number
+  #lastId: number
   #renewedMs = Number.NEGATIVE_INFINITY
 
   constructor(limiter: Limiter, replica: Replica) {
@@ -54,7 +54,7 @@ export class Parts implements PartHandler {
     this.#replica = replica
     this.ledger = new PartLedger(replica)
     // Grants for an earlier process of this node may still arrive.
-    this.#lastRequestId = replica.membership.self.incarnation % 2 ** 31
+    this.#lastId = replica.membership.self.incarnation % 2 ** 31
   }
 
   get heldCount(): number {
@@ -67,6 +67,11 @@ export class Parts implements PartHandler {
     this.#held.add(part)
     this.#added.push(part)
     return true
+  }
+
+  /** A number for `PartReport.proxy` that no earlier process of this node is likely to have used. */
+  nextProxy(): number {
+    return ++this.#lastId
   }
 
   regionPart(key: KeyHash): RegionPart | undefined {
@@ -145,7 +150,7 @@ export class Parts implements PartHandler {
 
   #request(owner: NodeId, some: readonly Report[], nowMs: number): void {
     const { membership } = this.#replica
-    const id = ++this.#lastRequestId
+    const id = ++this.#lastId
     const reports = some.map(({ report }) => report)
     for (const { part } of some) part.requestId = id
     this.#requests.set(id, { owner, askedMs: nowMs, parts: some.map(({ part }) => part) })

@@ -20,6 +20,8 @@ export interface RequestFacts {
   readonly domain?: string | undefined
   /** The keys of a gateway's descriptor in their order. */
   readonly descriptorKeys?: readonly string[] | undefined
+  /** Whether their order means nothing, as in a bucket of Envoy's quota protocol. */
+  readonly hasUnorderedKeys?: boolean | undefined
   /**
    * The same request with another method and path, if headers contradict each other. The client may
    * have added one of them, so the rules for all apply.

@@ -120,7 +120,9 @@ function findDomainMismatch(
   const expected = [...descriptors.keys()]
   const isEqual =
     descriptorKeys.length === expected.length &&
-    expected.every((key, index) => key === descriptorKeys[index])
+    expected.every((key, index) => {
+      return facts.hasUnorderedKeys ? descriptorKeys.includes(key) : key === descriptorKeys[index]
+    })
   if (isEqual) return undefined
   const detail = `the descriptor has ${descriptorKeys.join(', ') || 'no keys'}, not ${expected.join(', ')}`
   return { why: 'descriptor', detail }

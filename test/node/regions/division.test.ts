@@ -26,7 +26,7 @@ describe('the division of a limit', () => {
   })
 
   test('takes nothing from a busy holder for a small difference', () => {
-    expect(targets([55, 100], [45, 100])[0]).toBe(55)
+    expect(targets([54, 100], [46, 100])[0]).toBe(54)
     expect(targets([65, 100], [35, 100])[0]).toBe(50)
   })
 

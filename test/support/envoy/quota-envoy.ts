@@ -88,7 +88,7 @@ function quotaConfig(port: number, options: QuotaEnvoyOptions): object {
     route_config.virtual_hosts[0].routes = [route]
     config.static_resources.clusters = [weir]
   } else app.load_assignment.endpoints = [{ lb_endpoints: [endpointOf(upstream)] }]
-  const [matcher] = http_filters[0].typed_config.bucket_matchers.matcher_list.matchers
+  const [matcher] = http_filters[1].typed_config.bucket_matchers.matcher_list.matchers
   const bucket = matcher.on_match.action.typed_config
   if (beforeAssignment !== undefined)
     bucket.no_assignment_behavior.fallback_rate_limit = strategyOf(beforeAssignment)

@@ -1,0 +1,113 @@
+import { PART_MS } from '../../../cluster/resource-limits.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import { overshootOf } from '../../../sim/checkers/model/overshoot.ts'
+import { READY_MS } from '../../../sim/engine/experiment.ts'
+import { Simulation, START_MS } from '../../../sim/engine/simulation.ts'
+import type { Answer } from '../../../src/limiter/check.ts'
+import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import { Quotas } from '../../../src/rls/quotas/quotas.ts'
+import type { LimitInput } from '../../../src/rules/limits-input.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
+import type { RuleBook } from '../../../src/rules/rule-book.ts'
+import { ProxyModel } from './proxy-model.ts'
+
+const ignore = () => undefined
+const NO_METRICS = { countRequests: ignore, observeFollowed: ignore, countDropped: ignore }
+
+/** Three production nodes and some modelled proxies with one key, in virtual time. */
+export class ProxyCluster {
+  readonly world: Simulation
+  readonly proxies: readonly ProxyModel[]
+  readonly limit: LimitPolicy
+  /** Since the start of the proxies. */
+  readonly admittedMs: number[] = []
+  /** Tokens of buckets that have started, and requests that have passed without an assignment. */
+  startTokens = 0
+  /** The highest sum of all rates, as a multiple of the limit. */
+  ratesMax = 0
+  readonly #book: RuleBook
+  readonly #quotas = new Map<NodeId, Quotas>()
+  readonly #startMs: number
+
+  constructor(seed: number, limit: LimitInput, proxies: number, loss = 0) {
+    const match = { domain: 'shop', descriptor: { user: '*' } }
+    this.#book = parseRulesValue([
+      { name: 'demo', match, key: '{descriptor.user}', limits: [limit] },
+    ])
+    const rules = this.#book.coreRules
+    this.limit = rules[0]?.limits[0] as LimitPolicy
+    const world = new Simulation({ seed, nodes: 3, rules, capacities: [1, 1, 1] })
+    this.world = world
+    for (const id of world.nodeIds) this.#open(id)
+    world.addObserver({ onNodeStart: (id) => this.#open(id), onInterval: () => this.#tick() })
+    world.runUntil(READY_MS + PART_MS)
+    this.#startMs = world.nowMs
+    const context = {
+      world,
+      random: world.randomStream('proxies'),
+      quotasOf: (id: NodeId) => (world.host(id).isAlive ? this.#quotas.get(id) : undefined),
+      loss,
+      onAdmitted: (isAssigned: boolean) => {
+        this.admittedMs.push(world.nowMs - this.#startMs)
+        if (!isAssigned) this.startTokens += 1
+      },
+      onNewTokens: (tokens: number) => {
+        this.startTokens += tokens
+      },
+    }
+    this.proxies = Array.from({ length: proxies }, () => new ProxyModel(context))
+  }
+
+  /** Tokens per second. */
+  get rate(): number {
+    return (1_000 * this.limit.rate.count) / this.limit.rate.periodMs
+  }
+
+  /** By a token bucket with the rate and the burst of the limit. */
+  get overshoot(): number {
+    const { rate, burst } = this.limit
+    return overshootOf(
+      this.admittedMs.map((atMs) => ({ atMs, cost: 1 })),
+      { rate, burst },
+    )
+  }
+
+  /** `perRate`: for each proxy, how many times the rate its clients ask for. */
+  demand(...perRate: readonly number[]): void {
+    for (const [at, proxy] of this.proxies.entries()) proxy.demand = this.rate * (perRate[at] ?? 0)
+  }
+
+  /** Returns how many requests are admitted meanwhile. */
+  run(forMs: number): number {
+    const before = this.admittedMs.length
+    this.world.runUntil(this.world.nowMs - START_MS + forMs)
+    return this.admittedMs.length - before
+  }
+
+  /** The rate of each proxy, as a share of the limit. */
+  shares(): number[] {
+    return this.proxies.map(({ limit }) => {
+      return limit === undefined ? 0 : limit.tokensPerFill / limit.fillSeconds / this.rate
+    })
+  }
+
+  #open(id: NodeId): void {
+    const host = this.world.host(id)
+    const { node: core } = host
+    const backend = {
+      check: (request) => core.check(request, host.nowMs) as Answer,
+      adjust: (action, request) => core.adjust(action, request, host.nowMs) as Answer,
+    } satisfies ConstructorParameters<typeof Quotas>[0]['node']['backend']
+    const node = { book: this.#book, backend, timeMs: () => host.nowMs, flushSoon: ignore }
+    this.#quotas.set(id, new Quotas({ core, node, metrics: NO_METRICS, isShadow: false }))
+  }
+
+  #tick(): void {
+    for (const id of this.world.liveNodes) this.#quotas.get(id)?.tick(this.world.host(id).nowMs)
+    const shares = this.proxies === undefined ? [] : this.shares()
+    this.ratesMax = Math.max(
+      this.ratesMax,
+      shares.reduce((sum, share) => sum + share, 0),
+    )
+  }
+}

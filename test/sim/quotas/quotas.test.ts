@@ -1,0 +1,59 @@
+import { describe, expect, test } from 'vitest'
+import { TOLERANCE } from '../../../src/node/parts/division.ts'
+import { ProxyCluster } from './proxy-cluster.ts'
+import { expectRandomRunWithinBound } from './random-runs.ts'
+
+const MINUTE_MS = 60_000
+
+describe('proxies that share a limit', () => {
+  test.each([1, 2, 3])('use all of it, and follow the demand within 15 s (seed %d)', (seed) => {
+    const cluster = new ProxyCluster(seed, { rate: '100/s' }, 2)
+    cluster.demand(1.5, 0.5)
+    cluster.run(20_000)
+    expect(cluster.run(20_000) / 2_000).toBeGreaterThan(0.97)
+    expect(cluster.shares()[0]).toBeGreaterThan(TOLERANCE * 0.73)
+    cluster.demand(0.5, 1.5)
+    cluster.run(15_000)
+    expect(cluster.shares()[1]).toBeGreaterThan(TOLERANCE * 0.73)
+    expect(cluster.run(5_000) / 500).toBeGreaterThan(0.9)
+  })
+
+  test('have bursts that add up to that of the limit', () => {
+    const cluster = new ProxyCluster(1, { rate: '100/s' }, 4)
+    cluster.demand(1, 1, 1, 1)
+    cluster.run(10_000)
+    expect(cluster.proxies.map(({ limit }) => limit?.burst)).toEqual([25, 25, 25, 25])
+  })
+
+  test('return their parts and buckets when the requests have ended', () => {
+    const cluster = new ProxyCluster(1, { rate: '100/s' }, 2)
+    cluster.demand(1, 1)
+    cluster.run(10_000)
+    cluster.demand(0, 0)
+    cluster.run(50_000)
+    const parts = cluster.world.nodeIds.map((id) => cluster.world.host(id).node.parts)
+    expect(parts.map(({ heldCount, ledger }) => heldCount + ledger.keyCount)).toEqual([0, 0, 0])
+    expect(cluster.shares()).toEqual([0, 0])
+  })
+
+  test('of 2 per minute each admit one request, and then take turns', () => {
+    const cluster = new ProxyCluster(1, { rate: '2/m' }, 4)
+    cluster.demand(30, 30, 30, 30)
+    // One request before its first assignment, and one or two of its bucket.
+    expect(cluster.run(MINUTE_MS)).toBeLessThanOrEqual(4 + 5)
+    expect(cluster.shares().map((share) => Math.round(100 * share))).toEqual([25, 25, 25, 25])
+    expect(cluster.run(20 * MINUTE_MS)).toBe(40)
+  })
+
+  test('do not get a slow limit again after a restart', () => {
+    const cluster = new ProxyCluster(1, { rate: '100/d' }, 1)
+    cluster.demand(10_000)
+    expect(cluster.run(30_000)).toBeGreaterThanOrEqual(100)
+    cluster.proxies[0]?.restart()
+    expect(cluster.run(30_000)).toBeLessThanOrEqual(5)
+  })
+
+  test.each([1, 2, 3, 4, 5, 6])('stay within the bound with random faults (seed %d)', (seed) => {
+    expectRandomRunWithinBound(seed)
+  })
+})
