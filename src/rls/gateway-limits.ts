@@ -112,12 +112,9 @@ export class GatewayLimits implements RateLimitService {
   /** Whether the node has no time for the call. If it has, the call counts for its tenant. */
   #rejects(request: RateLimitRequest, priority: Priority): boolean {
     const shedding = this.#shedding
-    const { tenants } = shedding
-    if (tenants === undefined) return shedding.rejects(priority)
-    const tenant = tenants.identify(tenantFactsOf(request))
-    if (shedding.rejects(priority, tenants.usage.isAboveShare(tenant))) return true
-    tenants.usage.add(tenant, 1 + request.descriptors.length * TENANT_CHECK_TIME)
-    return false
+    const tenant = shedding.tenants?.identify(tenantFactsOf(request))
+    const time = 1 + request.descriptors.length * TENANT_CHECK_TIME
+    return shedding.rejectsOrCharges(priority, tenant, time)
   }
 
   #isShed({ check, facts }: DescriptorCheck): boolean {

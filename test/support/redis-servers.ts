@@ -15,6 +15,7 @@ export async function startRedisServer(node: RunningNode, tokens?: BearerTokens)
     },
     tenants: undefined,
     rejects: () => true,
+    rejectsOrCharges: () => state.isOverloaded,
     rejectsByRule: () => true,
   }
   const defects: unknown[] = []

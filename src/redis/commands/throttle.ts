@@ -57,21 +57,10 @@ export class Throttle {
 
   /** Whether the node has no time for one more check. Counts it as refused, or for its tenant. */
   isShed(tenant: TenantHash | undefined): boolean {
-    if (tenant === undefined) return this.#isShedByPriority()
     const shedding = this.#shedding
-    const usage = shedding.tenants?.usage
-    if (usage?.isAboveShare(tenant) && shedding.rejects('normal', true)) return true
-    if (this.#isShedByPriority()) return true
-    usage?.add(tenant, TENANT_CHECK_TIME)
-    return false
-  }
-
-  #isShedByPriority(): boolean {
-    const shedding = this.#shedding
-    if (!shedding.active) return false
-    const { rule } = this
+    const rule = shedding.active ? this.rule : undefined
     const isOfRule = typeof rule === 'string' && shedding.rejectsByRule(this.#node.book, { rule })
-    return isOfRule || shedding.rejects('normal')
+    return isOfRule || shedding.rejectsOrCharges('normal', tenant, TENANT_CHECK_TIME)
   }
 
   /** Returns the check for a command, or the reply to one that is not valid. */

@@ -19,6 +19,7 @@ import { EarlyRetries } from './early-retries.ts'
 import { priorityOf } from './request-head.ts'
 import { RequestHead, Tenants } from './tenant-key.ts'
 import { countRequest } from './tenant-requests.ts'
+import type { TenantHash } from './tenant-usage.ts'
 
 /**
  * Paths that are always answered: a busy node is not dead and must not lose its place in a load
@@ -31,7 +32,10 @@ const OVERLOADED_PROBLEM = problem('overloaded', OVERLOADED_DETAIL)
 const OVERLOADED_BODY = JSON.stringify(OVERLOADED_PROBLEM)
 
 /** What listeners need to know of it. */
-export type RequestShedding = Pick<Shedding, 'active' | 'rejects' | 'rejectsByRule' | 'tenants'>
+export type RequestShedding = Pick<
+  Shedding,
+  'active' | 'rejects' | 'rejectsOrCharges' | 'rejectsByRule' | 'tenants'
+>
 
 /** The result of a check that is rejected because of its rule. */
 export const OVERLOADED_REJECTION: Rejection = {
@@ -78,6 +82,15 @@ export class Shedding {
     if (!this.active || !this.#levels.rejects(priority, isAboveShare)) return false
     this.#rejectedRequests.countOverload(priority, isAboveShare)
     return true
+  }
+
+  /** Like `rejects`. What is not rejected counts for its tenant with this much time. */
+  rejectsOrCharges(priority: Priority, tenant: TenantHash | undefined, time: number): boolean {
+    const usage = this.tenants?.usage
+    if (usage === undefined || tenant === undefined) return this.rejects(priority)
+    if (this.rejects(priority, usage.isAboveShare(tenant))) return true
+    usage.add(tenant, time)
+    return false
   }
 
   /**

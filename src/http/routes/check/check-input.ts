@@ -60,21 +60,11 @@ export function toRuleCheck(
 }
 
 /** One check for each key. */
-export function toRuleChecks(
-  { rule, keys, cost, descriptors, limits }: KeysBody,
-  { timeoutMs, traceparent, priority }: CheckContext = {},
-): RuleCheck[] {
-  const descriptor = descriptors && ownPropertyReader(descriptors)
-  return keys.map((key) => ({
-    rule,
-    key,
-    cost,
-    descriptor,
-    limits,
-    timeoutMs,
-    traceparent,
-    priority,
-  }))
+export function toRuleChecks(body: KeysBody, context?: CheckContext): RuleCheck[] {
+  const { rule, keys, cost, descriptors, limits } = body
+  return keys.map((key) =>
+    toRuleCheck({ rule, key, cost, descriptors, limits } as CheckBody, context),
+  )
 }
 
 function factsFromBody(
