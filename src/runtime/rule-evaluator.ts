@@ -86,7 +86,7 @@ export class RuleEvaluator {
     this.#plainBackend = backend
     const inRegions = new RegionLimits(backend, book.regionCounters, validate)
     this.#backend = new DenyActions(inRegions, book.consequences, dependencies.resets)
-    this.#validateRequest = validate
+    this.#validateRequest = (request) => inRegions.validate(request)
     this.#nodeName = nodeName
     this.#nowMs = nowMs
     this.#observer = dependencies.observer

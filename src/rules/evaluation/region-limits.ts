@@ -1,4 +1,10 @@
-import type { Adjustment, BackendCheck, CheckRequest, Rejection } from '../../limiter/check.ts'
+import type {
+  Adjustment,
+  Answer,
+  BackendCheck,
+  CheckRequest,
+  Rejection,
+} from '../../limiter/check.ts'
 import { type BackendResult, type LimiterBackend, mapResult } from './multi-rule-check.ts'
 
 /**
@@ -30,11 +36,17 @@ export class RegionLimits implements LimiterBackend {
     return mapResult(this.#backend.check(inRegion), (near) => {
       if (near.type === 'rejected' || !near.allowed) return near
       return mapResult(this.#backend.check(request), (all) => {
-        if (all.type === 'answer' && all.allowed) return near.remaining < all.remaining ? near : all
+        if (all.type === 'answer' && all.allowed) return combine(near, all)
         if (request.cost > 0) void this.#backend.adjust('undo', { ...inRegion, ageMs: 0 })
         return all
       })
     })
+  }
+
+  /** Returns the rejection that `check` would return. */
+  validate(request: CheckRequest): Rejection | undefined {
+    const inRegion = this.#inRegion(request)
+    return this.#validate(request) ?? (inRegion && this.#validate(inRegion))
   }
 
   /** Also changes the counter of this node's region, and no other. */
@@ -45,9 +57,7 @@ export class RegionLimits implements LimiterBackend {
       return adjusted
     return mapResult(this.#backend.adjust(action, inRegion), (near) => {
       return mapResult(adjusted, (all) => {
-        const isTighter =
-          near.type === 'answer' && all.type === 'answer' && near.remaining < all.remaining
-        return isTighter ? near : all
+        return near.type === 'answer' && all.type === 'answer' ? combine(near, all) : all
       })
     })
   }
@@ -62,4 +72,18 @@ export class RegionLimits implements LimiterBackend {
     const rule = this.#counters.get(counter)
     return rule === undefined ? undefined : { rule, key, cost, ageMs, timeoutMs }
   }
+}
+
+/**
+ * The numbers are those of the limit with fewer tokens. The check has waited for both deciders, so
+ * the answer names that of all regions, unless the other one is less exact.
+ */
+function combine(near: Answer, all: Answer): Answer {
+  const isNearLessExact = near.consistency !== 'exact' && all.consistency === 'exact'
+  const { decidedBy, consistency, overshootBound, weight, owner } = isNearLessExact ? near : all
+  const delays = [near.delayMs, all.delayMs].filter((ms) => ms !== undefined)
+  const delayMs = delays.length === 0 ? undefined : Math.max(...delays)
+  const decider = { decidedBy, consistency, overshootBound, weight, owner, delayMs }
+  const tighter = near.remaining < all.remaining ? near : all
+  return Object.assign(tighter, decider, all.adapt && { adapt: all.adapt })
 }
