@@ -234,6 +234,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
     {
       ...{ node: runtime, metrics, draining, openings, shedding, onInternalError, tracing },
       ...{ limits, rollouts, limitedKeys, adaptiveLimits, overview, timeline, gateways: service },
+      keyParts: observers.keyParts,
     },
     options,
     credentials,

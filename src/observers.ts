@@ -11,6 +11,7 @@ import type { NodeOptions } from './node-options.ts'
 import { changeEvents } from './rollouts/change-events.ts'
 import type { Rollouts } from './rollouts/rollouts.ts'
 import { ClusterQueries } from './runtime/cluster/cluster-queries.ts'
+import { KeyParts } from './runtime/status/key-parts.ts'
 import { ClusterTimeline } from './runtime/timeline/cluster-timeline.ts'
 import { EVENT_TYPES, type EventType } from './runtime/timeline/timeline-event.ts'
 import { TimelineRecorder } from './runtime/timeline/timeline-recorder.ts'
@@ -30,6 +31,7 @@ interface ObservedNode {
 export interface Observers {
   readonly queries: ClusterQueries
   readonly limitedKeys: LimitedKeys
+  readonly keyParts: KeyParts
   readonly adaptiveLimits: AdaptiveLimits
   readonly recorder: TimelineRecorder
   readonly timeline: ClusterTimeline
@@ -40,10 +42,11 @@ export interface Observers {
 }
 
 export async function openObservers(
-  { node: { replica, limiter, terms }, limits, rollouts, metrics, transport, log }: ObservedNode,
+  { node, limits, rollouts, metrics, transport, log }: ObservedNode,
   { timelineFile: path, usageFolder: folder, usageMb = USAGE_MB, logKeys }: NodeOptions,
   nowMs: number,
 ): Promise<Observers> {
+  const { replica, limiter, terms } = node
   const rulesVersion = limits.file.version
   const counters = metrics.addEventCounters([...EVENT_TYPES, 'limits'])
   limits.store.subscribe((writes) => {
@@ -82,6 +85,7 @@ export async function openObservers(
   metrics.adaptiveLimits.source = () => adaptiveLimits.list()
   return {
     ...{ queries, limitedKeys, adaptiveLimits, recorder, timeline: clusterTimeline },
+    keyParts: new KeyParts(node, queries, limits.nowMs),
     tick(tickMs, isOverloaded) {
       limitedKeys.tick(tickMs)
       adaptiveLimits.tick(tickMs)

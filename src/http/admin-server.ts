@@ -9,6 +9,7 @@ import type { ManagedLimits } from '../managed-limits/managed-limits.ts'
 import { RolloutEditor } from '../rollouts/rollout-editor.ts'
 import type { Rollouts } from '../rollouts/rollouts.ts'
 import type { ClusterOverview } from '../runtime/status/cluster-overview.ts'
+import type { KeyParts } from '../runtime/status/key-parts.ts'
 import type { ClusterTimeline } from '../runtime/timeline/cluster-timeline.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
 import { problem } from '../server/problem.ts'
@@ -41,6 +42,8 @@ export interface AdminServerDependencies extends HttpServerDependencies {
     LimitedKeys,
     'top' | 'refusals' | 'usage' | 'peaks' | 'keyRefusals' | 'search' | 'comparison'
   >
+  /** Absent: inspections do not say who holds parts of a key. */
+  readonly keyParts?: Pick<KeyParts, 'find'>
   readonly adaptiveLimits: AdaptiveLimits
   readonly overview: ClusterOverview
   readonly timeline: Pick<ClusterTimeline, 'list'>
@@ -61,10 +64,12 @@ export function buildAdminServer(
   dependencies: AdminServerDependencies,
   { tokens, certificate }: AdminServerOptions = {},
 ): HttpServer {
-  const { node, metrics, limits, rollouts, limitedKeys, overview, timeline } = dependencies
+  const { node, metrics, limits, rollouts, limitedKeys, overview, timeline, keyParts } =
+    dependencies
   const editor = new LimitEditor(limits)
   const { rejectedRequests } = metrics
   const { health } = overview
+  const { keyRefusals } = limitedKeys
   return buildHttpServer(
     dependencies,
     (app) => {
@@ -74,7 +79,7 @@ export function buildAdminServer(
         escapeControlCharacters(guarded)
         if (tokens === undefined) refuseRedirectedNames(guarded)
         else requireBearerToken(guarded, { tokens, rejectedRequests })
-        guarded.register(inspectionRoutes, { node, health, keyRefusals: limitedKeys.keyRefusals })
+        guarded.register(inspectionRoutes, { node, health, keyRefusals, keyParts })
         guarded.register(overviewRoute, { overview })
         guarded.register(clusterAdminRoutes, { node, health })
         guarded.register(limitRoutes, { limits, editor, top: limitedKeys.top })

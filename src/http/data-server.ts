@@ -2,6 +2,7 @@ import type { FastifyError, FastifyInstance, RouteHandlerMethod } from 'fastify'
 import type { AdaptiveLimits } from '../adaptive-limits/adaptive-limits.ts'
 import type { LimitedKeys } from '../limited-keys/limited-keys.ts'
 import type { HeaderFamily } from '../rules/definition.ts'
+import type { KeyParts } from '../runtime/status/key-parts.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
 import { createClientAddressReader } from '../server/auth/client-address.ts'
 import {
@@ -38,6 +39,8 @@ export function buildDataServer(
   dependencies: HttpServerDependencies & {
     /** Absent: explanations do not say how often a key was refused. */
     readonly limitedKeys?: Pick<LimitedKeys, 'keyRefusals'>
+    /** Absent: explanations do not say who holds parts of a key. */
+    readonly keyParts?: Pick<KeyParts, 'find'>
     readonly adaptiveLimits?: Pick<AdaptiveLimits, 'report'>
   },
   options: DataServerOptions,
@@ -59,6 +62,7 @@ export function buildDataServer(
       app.register(checkRoute, {
         ...{ node, checks, headers },
         keyRefusals: dependencies.limitedKeys?.keyRefusals,
+        keyParts: dependencies.keyParts,
       })
       app.register(gateRoute, { checks, headers })
       app.register(forwardAuthRoutes, proxyOptions)

@@ -8,6 +8,7 @@ import {
   limitViewOf,
   problemOfMode,
   versionOf,
+  withRegions,
 } from './limit-view.ts'
 import type { ManagedLimits } from './managed-limits.ts'
 
@@ -58,7 +59,8 @@ export function listLimits(
     const id = managed.idOf(subject)
     const inFile = origin === 'all' ? findFileLimit(managed, subject) : undefined
     const found = [inFile && fileLimitView(managed, inFile), readLimit(managed, editor, id, origin)]
-    return { limits: found.filter((one) => one !== undefined), total, id }
+    const limits = found.filter((one) => one !== undefined).map((one) => withRegions(managed, one))
+    return { limits, total, id }
   }
   const limits: LimitView[] = []
   let scanned = 0
@@ -72,7 +74,7 @@ export function listLimits(
       (rule === undefined || (target?.kind !== 'tier' && target?.name === rule)) &&
       (key === undefined || id === managed.idOf({ kind: 'key', name: target?.name ?? '', key }))
     const found = isWanted ? read() : undefined
-    if (found !== undefined) limits.push(found)
+    if (found !== undefined) limits.push(withRegions(managed, found))
   }
   return { limits, total }
 }

@@ -1,9 +1,11 @@
 import type { EntryWrite } from '../../cluster/entries/entry.ts'
 import type { Stamp } from '../../crdt/lww-map.ts'
 import { isTiered } from '../rules/definition.ts'
+import { writtenLimits } from '../rules/render-limit.ts'
 import { findCharacterWarnings } from '../rules/validation/character-warnings.ts'
 import type { HistoryItem } from '../runtime/entries/entry-store.ts'
 import { isKeyEntry, isOfOneKey, type LimitEntry, type Target, targetOf } from './limit-entry.ts'
+import { defaultAlgorithm } from './limit-index.ts'
 import type { ManagedLimits } from './managed-limits.ts'
 
 /** An entry as the API and the command line show it: its part of a rules file, and its last change. */
@@ -27,6 +29,10 @@ export interface LimitView {
   readonly problem?: string
   /** Only in a list of all limits. `file`: the rules file, or that of `--rls-config`. */
   readonly origin?: 'file' | 'run_time'
+  /** Only in a list. Whether each region has `limits` by itself. */
+  readonly per?: 'region'
+  /** Only in a list. The limits per region of the rule, which apply besides `limits`. */
+  readonly limits_per_region?: unknown
 }
 
 /** A change that was made. */
@@ -48,6 +54,15 @@ export function limitViewOf(write: EntryWrite, entry: LimitEntry | undefined): L
 
 export function versionOf({ timestamp: { wallMs, logical }, node }: Stamp): string {
   return `${wallMs}-${logical}-${node}`
+}
+
+/** Adds what the rule counts in each region. */
+export function withRegions({ book }: ManagedLimits, view: LimitView): LimitView {
+  const rule = book.definitions.find(({ name }) => name === view.rule)
+  if (rule === undefined || !Array.isArray(view.limits)) return view
+  if (rule.regions === 'each') return { ...view, per: 'region' }
+  if (rule.regionLimits === undefined) return view
+  return { ...view, limits_per_region: writtenLimits(rule.regionLimits, defaultAlgorithm(book)) }
 }
 
 /** Why an entry has no effect. */

@@ -72,6 +72,9 @@ export class RuleCounters {
   /** Counters for every strategy of its limits, tiers and overrides. */
   readonly strategies = new Map<Strategy, StrategyCounters>([['none', this.uncounted]])
   rejections = 0
+  /** Checks by where they were decided. Only a node with a region counts them. */
+  decidedInRegion = 0
+  decidedElsewhere = 0
   readonly adjustments: Record<AdjustmentLabel, number> = {
     refund: 0,
     penalty: 0,
@@ -112,6 +115,8 @@ export class CheckCounters {
   /** Requests that match no rule, and checks of rules that do not exist. */
   noRuleChecks = 0
   unknownRuleChecks = 0
+  /** See `GaugeSource.isRemote`. */
+  isRemote: ((name: string) => boolean) | undefined
   /** For the live page. Monitoring systems compute the same from the counters. */
   readonly recentAnswers = new RecentAnswers()
   readonly #latency: Record<RequestStrategy, Record<DecisionPath, Observations>>
@@ -162,6 +167,7 @@ export class CheckCounters {
    */
   countAnswer(answer: RuleAnswer): Strategy {
     this.#countRecent(answer)
+    if (this.isRemote !== undefined) this.#countRegions(answer, this.isRemote)
     const counters = this.#countersFor(answer)
     if (answer.each !== undefined) {
       for (const ruleAnswer of answer.each) {
@@ -207,6 +213,17 @@ export class CheckCounters {
     if (!allowed) present.refused++
     if (consistency !== 'exact') present[consistency]++
     present.overshootBound = Math.max(present.overshootBound, overshootBound)
+  }
+
+  /** A fallback decides after a wait for the owner, or for the next node of the ring. */
+  #countRegions(answer: RuleAnswer, isRemote: (name: string) => boolean): void {
+    for (const { rule, decidedBy, owner } of answer.each ?? [answer]) {
+      const counters = this.#rules.get(rule)
+      if (counters === undefined) continue
+      const isForOwner = decidedBy === 'owner' || decidedBy === 'replica'
+      if (isForOwner && isRemote(owner)) counters.decidedElsewhere++
+      else counters.decidedInRegion++
+    }
   }
 
   #countInexact(rule: string, { consistency = 'exact', overshootBound = 0 }: CheckOutcome): void {

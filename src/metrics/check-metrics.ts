@@ -76,6 +76,24 @@ export function registerCheckMetrics(counters: CheckCounters, registers: Registr
     },
   })
   registerAccuracy(rules, registers)
+  registerRegions(counters, registers)
+}
+
+function registerRegions(counters: CheckCounters, registers: Registry[]): void {
+  new Counter({
+    name: 'rate_limiter_region_checks_total',
+    help: 'Number of checks, by whether they had to wait for another region.',
+    labelNames: ['decided', 'rule'],
+    registers,
+    collect() {
+      this.reset()
+      if (counters.isRemote === undefined) return
+      for (const [rule, { decidedInRegion, decidedElsewhere }] of counters.rules) {
+        this.inc({ decided: 'in_region', rule }, decidedInRegion)
+        this.inc({ decided: 'elsewhere', rule }, decidedElsewhere)
+      }
+    },
+  })
 }
 
 function registerAccuracy(rules: CheckCounters['rules'], registers: Registry[]): void {

@@ -6,6 +6,7 @@ interface MemberVersion {
   readonly name: string
   readonly release?: string | null
   readonly protocolVersion?: number | null
+  readonly region?: string
 }
 
 /** Values that are read when the metrics are collected. */
@@ -24,6 +25,10 @@ export interface GaugeSource {
   clockOffsetsMs(): ReadonlyMap<string, number>
   /** The members in the ring. */
   members(): readonly MemberVersion[]
+  /** The parts that this node holds, and the keys of which it has granted parts. */
+  parts(): { readonly held: number; readonly keys: number }
+  /** Whether the member with this name is in another region. Absent if this node has no region. */
+  readonly isRemote?: ((name: string) => boolean) | undefined
 }
 
 type ReadGauge = (gauge: Gauge, source: GaugeSource) => void
@@ -65,6 +70,17 @@ export function registerGauges(source: () => GaugeSource | undefined, registers:
       info.set({ node: name, release: release ?? '', protocol: protocolVersion ?? '' }, 1)
     }
   })
+  const regions = 'The region of each node in the ring that has one; always 1.'
+  add('rate_limiter_member_region_info', regions, ['node', 'region'], (info, values) => {
+    for (const { name, region } of values.members()) {
+      if (region !== undefined) info.set({ node: name, region }, 1)
+    }
+  })
+  add('rate_limiter_held_parts', 'Number of parts that this node holds.', [], (parts, values) =>
+    parts.set(values.parts().held),
+  )
+  const divided = 'Number of keys of which this node has granted parts.'
+  add('rate_limiter_divided_keys', divided, [], (keys, values) => keys.set(values.parts().keys))
   const error = "How far this node's time is behind its wall clock; negative if it is ahead."
   add('rate_limiter_clock_error_seconds', error, [], (seconds, values) =>
     seconds.set(values.clockErrorMs() / 1_000),

@@ -250,6 +250,7 @@ export class Metrics {
   /** Sets the source of the gauges. */
   setGaugeSource(source: GaugeSource): void {
     this.#gaugeSource = source
+    this.checks.isRemote = source.isRemote
   }
 
   /** All metrics in the text format of Prometheus. */

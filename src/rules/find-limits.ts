@@ -18,6 +18,8 @@ export interface Matched extends Counting {
   readonly override?: OverrideDefinition | undefined
   /** Present if the limits that apply to the key are being changed for some keys first. */
   readonly group?: KeyGroup
+  /** In an answer that describes a limit per region: how all regions together count the key. */
+  readonly everywhere?: Matched
 }
 
 /** What is known about the limits of a key before they are searched. */

@@ -123,6 +123,10 @@ export interface MemberStatus {
   readonly release?: string | null
   /** The version of the protocol on the link to it. Null without a link. */
   readonly protocolVersion?: number | null
+  /** Absent if it has none. */
+  readonly region?: string
+  /** How many times the usual number of keys it asks for. Absent: 1. */
+  readonly capacity?: number
 }
 
 /** The health of a node and of its cluster. `weir doctor` evaluates it. */
@@ -159,6 +163,8 @@ export interface NodeStatus extends Readiness {
   readonly overloaded?: number
   /** Members that have failed, until they return or an operator forgets them. */
   readonly missing?: readonly MissingMember[]
+  /** The names of the rules whose keys regions should divide. Absent if there are none. */
+  readonly leasedRules?: readonly string[]
   /** The rules with `adapt`; only the admin listener has them. */
   readonly adaptiveLimits?: readonly (Adaptation & { readonly rule: string })[]
   /** What other nodes report about themselves; only the admin listener has it. */
@@ -206,6 +212,13 @@ export interface KeyInspection {
   /** Absent if the key is not counted. */
   readonly partition?: PartitionInspection
   readonly limits: readonly LimitInspection[]
+  /** Whether each region counts by itself. Then `owners` and `limits` are those of this region. */
+  readonly perRegion?: true
+  /** The limits per region that apply besides `limits`, and who decides them in this region. */
+  readonly inRegion?: {
+    readonly owners: readonly string[]
+    readonly limits: readonly LimitInspection[]
+  }
 }
 
 /** What a rollout means for a key. */

@@ -1,5 +1,6 @@
 import type { OverviewMember } from '../../src/runtime/status/cluster-overview.ts'
 import { CONDITION_TEXTS, conditionOf, isShown } from '../../src/runtime/status/member-condition.ts'
+import { printable } from '../../src/terminal/printable.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'
@@ -33,7 +34,10 @@ export class MembersView {
 
   update(members: readonly OverviewMember[]): void {
     this.#shares = keyShares(members)
-    this.#rows.show(worstFirst(members.filter(isShown)))
+    const shown = members.filter(isShown)
+    byId('region-heading').hidden = shown.every(({ region }) => region === undefined)
+    byId('capacity-heading').hidden = shown.every(({ capacity }) => capacity === undefined)
+    this.#rows.show(worstFirst(shown))
   }
 
   #createRow({ id, name }: OverviewMember) {
@@ -45,9 +49,11 @@ export class MembersView {
     forget.addEventListener('click', () => void this.#forget(id, forget))
     const cells = ['number share', 'number', 'number'].map((name) => element('td', { class: name }))
     const release = element('td', { class: 'release' })
+    const region = element('td')
+    const capacity = element('td', { class: 'number share' })
     const heading = element('th', { scope: 'row' }, swatch, label)
     const state = element('td', { class: 'condition' }, condition, ' ', forget)
-    const root = element('tr', {}, heading, state, ...cells, release)
+    const root = element('tr', {}, heading, state, region, capacity, ...cells, release)
     return {
       root,
       update: (member: OverviewMember) => {
@@ -65,6 +71,8 @@ export class MembersView {
         ]
         for (const [index, cell] of cells.entries()) setText(cell, texts[index] ?? '')
         setText(release, member.release ?? '–')
+        showOptional(region, 'region-heading', printable(member.region ?? '–'))
+        showOptional(capacity, 'capacity-heading', `${member.capacity ?? 1}`)
       },
     }
   }
@@ -79,6 +87,12 @@ export class MembersView {
       setText(button, `Not forgotten: ${errorText(error)}`)
     }
   }
+}
+
+/** Fills the cell of a column that most clusters do not have. */
+function showOptional(cell: HTMLElement, heading: string, text: string): void {
+  cell.hidden = byId(heading).hidden
+  setText(cell, cell.hidden ? '' : text)
 }
 
 /** The order of the table: what has failed comes first. */

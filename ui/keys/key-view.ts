@@ -1,5 +1,6 @@
 import type { RefusalsOfKey } from '../../src/limited-keys/refusals/key-refusals.ts'
 import type { KeyInspection, LimitInspection } from '../../src/runtime/node-api.ts'
+import { type PartOfKey, partText } from '../../src/runtime/status/part-of-key.ts'
 import { tokensByNode } from '../../src/runtime/status/tokens-by-node.ts'
 import { printable } from '../../src/terminal/printable.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
@@ -11,6 +12,7 @@ import type { UsageView } from './usage-view.ts'
 
 interface InspectedKey extends KeyInspection {
   readonly refusals: RefusalsOfKey
+  readonly parts?: readonly PartOfKey[]
   /** Present if the limits were set at run time. */
   readonly change?: { readonly author: string; readonly reason: string; readonly changed: string }
 }
@@ -75,7 +77,7 @@ export class KeyView {
   }
 
   #show(inspection: InspectedKey): void {
-    const { key, rule, limits } = inspection
+    const { key, rule } = inspection
     setText(byId('key-error'), '')
     byId('key-result').hidden = false
     setText(byId('key-name'), printable(key))
@@ -84,7 +86,7 @@ export class KeyView {
     setText(byId('key-refusals'), refusalsText(inspection))
     setText(byId('key-decider'), deciderText(inspection))
     setText(byId('key-source'), ...sourceParts(inspection))
-    byId('key-limits').replaceChildren(...limits.map((limit) => this.#limit(limit)))
+    byId('key-limits').replaceChildren(...allLimits(inspection).map((limit) => this.#limit(limit)))
   }
 
   #limit({ limit, level, counts }: LimitInspection): Element {
@@ -119,6 +121,12 @@ export class KeyView {
   }
 }
 
+/** Also the limits per region, which say so in their text. */
+function allLimits({ limits, perRegion, inRegion }: InspectedKey): readonly LimitInspection[] {
+  const marked = (one: LimitInspection) => ({ ...one, limit: `${one.limit} per region` })
+  return perRegion ? limits.map(marked) : [...limits, ...(inRegion?.limits ?? []).map(marked)]
+}
+
 /** The tokens that a limit allows at once, from its text: `100/m burst 20`, `30/h sliding-window`. */
 function capacityOf(limit: string): number {
   const [, burst] = / burst (\d+)/.exec(limit) ?? []
@@ -126,7 +134,9 @@ function capacityOf(limit: string): number {
 }
 
 /** Why the key is refused, or is not. */
-function whyText({ blocked, shadow, expires, limits }: InspectedKey): string {
+function whyText(inspection: InspectedKey): string {
+  const { blocked, shadow, expires } = inspection
+  const limits = allLimits(inspection)
   if (shadow) return 'The rule is in shadow mode: it refuses nothing.'
   const until = expires === undefined ? '' : ` until ${dateAndTime(expires)}`
   if (blocked) return `Blocked${until}: every check is refused.`
@@ -143,7 +153,7 @@ function refusalsText({ refusals, shadow }: InspectedKey): string {
   return `${what} ${plural(count, 'check')} in the last ${minutes} minutes${start}.`
 }
 
-function deciderText({ owners, partition }: InspectedKey): string {
+function deciderText({ owners, partition, perRegion, inRegion, parts }: InspectedKey): string {
   const [owner, ...others] = owners
   if (owner === undefined) return ''
   const next = others.slice(0, 2)
@@ -151,7 +161,11 @@ function deciderText({ owners, partition }: InspectedKey): string {
   const weight = partition?.weight ?? 1
   const share =
     weight === 1 ? '' : ` Because of the split, this side admits ${percent(weight)} of the limit.`
-  return `${owner} decides.${successors}${share}`
+  const holders = parts === undefined ? '' : ` Parts: ${listed(parts.map(partText))}.`
+  const [near] = inRegion?.owners ?? []
+  const besides = near === undefined ? '' : ` ${near} decides the limits of this region.`
+  const where = perRegion ? ' in this region' : ''
+  return `${owner} decides${where}.${successors}${printable(holders)}${besides}${share}`
 }
 
 function sourceParts({ tier, override, change, rollout }: InspectedKey): Child[] {

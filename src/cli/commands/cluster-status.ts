@@ -32,19 +32,25 @@ function renderClusterStatus(
   status: ClusterStatus,
   terminal: Pick<Terminal, 'bold' | 'columns'>,
 ): string[] {
+  const hasRegions = status.members.some(({ region }) => region !== undefined)
+  const hasCapacities = status.members.some(({ capacity }) => capacity !== undefined)
   const rows = status.members.map((member) => [
     member.self ? `${member.name} *` : member.name,
     CONDITION_TEXTS[conditionOf(member)],
     member.self ? '-' : member.linked ? 'yes' : 'no',
     lastHeardText(member),
     member.release ?? '-',
+    ...(hasRegions ? [member.region ?? '-'] : []),
+    ...(hasCapacities ? [`${member.capacity ?? 1}`] : []),
     member.id,
     member.addresses.join(' '),
   ])
-  const heading = ['NAME', 'STATE', 'LINKED', 'HEARD', 'RELEASE', 'ID', 'ADDRESSES']
+  const heading = ['NAME', 'STATE', 'LINKED', 'HEARD', 'RELEASE']
+  if (hasRegions) heading.push('REGION')
+  if (hasCapacities) heading.push('CAPACITY')
   const running = status.members.filter((member) => conditionOf(member) === 'running').length
   return [
-    ...renderTable(heading, rows, terminal),
+    ...renderTable([...heading, 'ID', 'ADDRESSES'], rows, terminal),
     '',
     `${running} of ${status.members.length} running; view ${status.view.toString(16)}; as seen by ${status.node} (*)`,
   ]

@@ -7,6 +7,7 @@ import type {
   LimitExplanation,
   RuleExplanation,
 } from '../../runtime/status/explanation.ts'
+import { partText } from '../../runtime/status/part-of-key.ts'
 import { countText } from '../../terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
 import type { OutputFormat } from '../../terminal/output.ts'
@@ -70,8 +71,8 @@ function requestBody(options: ExplainCommandOptions): object {
 }
 
 function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
-  const { tier, override, change, rollout, owners, partition, limits } = rule
-  const owner = owners.length === 0 ? 'not counted' : `owner ${owners[0]}`
+  const { tier, override, change, rollout, owners, partition, limits, inRegion, parts } = rule
+  const owner = owners.length === 0 ? 'not counted' : ownerText(owners, rule.perRegion)
   const subject =
     rule.missing === undefined ? `key ${JSON.stringify(rule.key ?? '')}` : `no ${rule.missing}`
   const details = [
@@ -86,12 +87,19 @@ function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
     ...(details.length === 0 ? [] : [`  ${details.join(', ')}`]),
     ...(rule.adapt?.text === undefined ? [] : [`  ${rule.adapt.text}`]),
     ...(rule.refusals === undefined ? [] : refusalLines(rule.refusals, rule.mode)),
-    ...limits.map((limit) => `  ${limitText(limit)}`),
+    ...limits.map((limit) => `  ${limitText(limit, rule.perRegion)}`),
+    ...(parts === undefined ? [] : [`  parts: ${parts.map(partText).join(', ')}`]),
+    ...(inRegion?.limits ?? []).map((limit) => `  ${limitText(limit, true)}`),
+    ...(inRegion?.owners.length ? [`  ${ownerText(inRegion.owners, true)}`] : []),
     ...(partition === undefined || partition.weight === 1 ? [] : [`  ${partitionText(partition)}`]),
     // With cost 0 a rule normally allows the request, and the remaining tokens say more than the
     // reason.
     ...(rule.reason === 'under_limit' ? [] : [`  reason ${rule.reason}`]),
   ]
+}
+
+function ownerText([owner]: readonly string[], isPerRegion = false): string {
+  return isPerRegion ? `owner in this region ${owner}` : `owner ${owner}`
 }
 
 function refusalLines({ count, minutes, since, last }: RefusalsOfKey, mode: Mode): string[] {
@@ -114,14 +122,14 @@ function changeText({ author, reason, changed }: NonNullable<RuleExplanation['ch
   return `set at run time${by}, ${changed}${reason === '' ? '' : `: ${JSON.stringify(reason)}`}`
 }
 
-function limitText({ limit, inUse, nodes }: LimitExplanation): string {
+function limitText({ limit, inUse, nodes }: LimitExplanation, isPerRegion = false): string {
   const shares = nodes.map(({ node, tokens, heardMsAgo }) => {
     if (heardMsAgo === 0) return `${node} ${tokens}`
     const age = heardMsAgo === null ? 'no message yet' : `heard ${heardMsAgo} ms ago`
     return `${node} ${tokens} (${age})`
   })
   const admitted = shares.length === 0 ? '' : `   recently admitted: ${shares.join(' + ')}`
-  return `limit ${limit}   in use ${inUse}${admitted}`
+  return `limit ${limit}${isPerRegion ? ' per region' : ''}   in use ${inUse}${admitted}`
 }
 
 function decisionLines(answer: ExplainedAnswer): string[] {

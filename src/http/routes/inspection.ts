@@ -4,6 +4,7 @@ import { Type } from 'typebox'
 import type { KeyRefusals } from '../../limited-keys/refusals/key-refusals.ts'
 import type { ClusterHealth } from '../../runtime/health/cluster-health.ts'
 import type { RunningNode } from '../../runtime/node-api.ts'
+import type { KeyParts } from '../../runtime/status/key-parts.ts'
 import { problem } from '../../server/problem.ts'
 import { sendProblem } from '../errors/send-problem.ts'
 import { summary } from './summary.ts'
@@ -20,12 +21,13 @@ export interface InspectionOptions {
   readonly node: RunningNode
   readonly health: Pick<ClusterHealth, 'status'>
   readonly keyRefusals: Pick<KeyRefusals, 'find'>
+  readonly keyParts: Pick<KeyParts, 'find'> | undefined
 }
 
 /** What a node knows about a key, its cluster and itself. */
 export const inspectionRoutes: FastifyPluginCallbackTypebox<InspectionOptions> = (
   app,
-  { node, health, keyRefusals },
+  { node, health, keyRefusals, keyParts },
   done,
 ) => {
   const inspect = async (reply: FastifyReply, ruleName: string, key: string) => {
@@ -36,9 +38,12 @@ export const inspectionRoutes: FastifyPluginCallbackTypebox<InspectionOptions> =
     const { rule: name, tier, override, rollout } = inspection
     const source = override === undefined ? undefined : { key: override }
     const change = node.book.changeOf({ rule: { name }, tier, override: source })
-    const refusals = await keyRefusals.find(name, key)
+    const [refusals, parts] = await Promise.all([
+      keyRefusals.find(name, key),
+      keyParts?.find(inspection.hash),
+    ])
     // The change is not about the new limits, which the rollout describes.
-    return reply.send({ ...inspection, ...(!rollout?.canary && { change }), refusals })
+    return reply.send({ ...inspection, ...(!rollout?.canary && { change }), refusals, parts })
   }
 
   app.route({

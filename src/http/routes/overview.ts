@@ -54,6 +54,8 @@ const Member = Type.Object({
   heardMsAgo: Type.Union([Type.Number(), Type.Null()]),
   release: Type.Optional(Type.Union([Type.String(), Type.Null()])),
   protocolVersion: Type.Optional(Type.Union([Type.Integer(), Type.Null()])),
+  region: Type.Optional(Type.String()),
+  capacity: Type.Optional(Type.Integer({ description: 'absent if it is 1' })),
   share: Type.Number({ description: 'the fraction of all keys that it owns' }),
   report: Type.Union([Report, Type.Null()], { description: 'null if it has not answered' }),
 })

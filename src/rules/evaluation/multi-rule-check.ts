@@ -142,7 +142,9 @@ export function toRuleAnswer(
   // Changes `result` itself, which has no other reader. A copy takes V8 as long as the check
   // itself.
   const isOfRegion = regionLimits !== undefined && result.rule === regionCounterName(name)
-  const counted = isOfRegion ? { ...matched, counter: result.rule, limits: undefined } : matched
+  const counted = isOfRegion
+    ? { ...matched, counter: result.rule, limits: undefined, everywhere: matched }
+    : matched
   const answer: RuleAnswer = Object.assign(result, { rule: name, matched: counted })
   if (mode !== 'shadow') return answer
   if (!result.allowed) return applyShadowMode(answer)

@@ -63,12 +63,18 @@ export class ClusterQueries {
     this.#reporters.set(subject, reporter)
   }
 
-  /** Asks all nodes, and waits for them at most `timeoutMs`. */
-  async ask(subject: string, question: unknown, timeoutMs = QUERY_TIMEOUT_MS): Promise<Reports> {
+  /** Asks all nodes, or `only` this one, and waits for them at most `timeoutMs`. */
+  async ask(
+    subject: string,
+    question: unknown,
+    timeoutMs = QUERY_TIMEOUT_MS,
+    only?: NodeId,
+  ): Promise<Reports> {
     const { membership } = this.#replica
     const reports: Report[] = []
-    const own = this.#reporters.get(subject)?.(question)
-    const others = membership.otherActiveMembers()
+    const isAsked = (id: NodeId) => only === undefined || id === only
+    const own = isAsked(membership.self.id) ? this.#reporters.get(subject)?.(question) : undefined
+    const others = membership.otherActiveMembers().filter(isAsked)
     const missing = new Map(others.map((id) => [id, membership.record(id)?.name ?? id]))
     if (this.#waiting.size < WAITING_MAX) {
       this.#lastId += 1

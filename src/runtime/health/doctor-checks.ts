@@ -1,6 +1,7 @@
 import type { MemberReport, NodeStatus } from '../node-api.ts'
 import type { MissingMember } from '../timeline/timeline.ts'
 import type { DoctorResult } from './doctor-result.ts'
+import { checkCapacities, checkRegions } from './region-checks.ts'
 
 /**
  * Health checks of a node and its cluster. Each is a function of the status that the node reports.
@@ -60,6 +61,8 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['gossip', checkGossipSettings],
   ['settings', checkClusterSettings],
   ['releases', checkReleases],
+  ['regions', checkRegions],
+  ['capacity', checkCapacities],
   ['nodes', checkOtherNodes],
 ])
 

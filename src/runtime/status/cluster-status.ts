@@ -7,7 +7,7 @@ import type { ClusterStatus, MemberStatus } from '../node-api.ts'
 
 /** The members as one node sees them, for operators. */
 
-type Members = Pick<Replica, 'membership' | 'peerMetadata'>
+type Members = Pick<Replica, 'membership' | 'peerMetadata' | 'regions'>
 
 export function clusterStatus(replica: Members, nowMs: number): ClusterStatus {
   const { self, placement } = replica.membership
@@ -20,11 +20,17 @@ export function clusterStatus(replica: Members, nowMs: number): ClusterStatus {
 }
 
 /** Sorted by name, then by id. */
-function memberStatuses({ membership, peerMetadata }: Members, nowMs: number): MemberStatus[] {
+function memberStatuses(
+  { membership, peerMetadata, regions }: Members,
+  nowMs: number,
+): MemberStatus[] {
   const members = membership.records.map((record) => {
     const self = record.id === membership.self.id
     const heardAtMs = membership.failureDetector.lastContactMs(record.id)
     const heardMsAgo = heardAtMs === undefined ? null : Math.max(0, nowMs - heardAtMs)
+    const region = regions.of(record.id)
+    const description = self ? peerMetadata.own : peerMetadata.get(record.id)?.description
+    const capacity = description?.capacity ?? 1
     return {
       id: record.id,
       name: record.name,
@@ -37,6 +43,8 @@ function memberStatuses({ membership, peerMetadata }: Members, nowMs: number): M
       release: (self ? currentRelease() : peerMetadata.release(record.id)) ?? null,
       protocolVersion:
         (self ? PROTOCOL_VERSION : peerMetadata.get(record.id)?.protocolVersion) ?? null,
+      ...(region !== undefined && { region }),
+      ...(capacity > 1 && { capacity }),
     }
   })
   return members.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : a.id < b.id ? -1 : 1))

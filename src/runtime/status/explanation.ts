@@ -8,6 +8,7 @@ import type { Unmatched } from '../../rules/rule-book.ts'
 import type { Change } from '../../rules/run-time-limits.ts'
 import type { KeyInspection, PartitionInspection, RolloutOfKey, RunningNode } from '../node-api.ts'
 import { rolloutOfKey } from './key-inspection.ts'
+import type { PartOfKey } from './part-of-key.ts'
 import { tokensByNode } from './tokens-by-node.ts'
 
 /** Explains an answer: the decision of each rule, and the counts behind it. */
@@ -48,8 +49,16 @@ export interface RuleExplanation {
   /** Absent if nothing is counted. */
   readonly partition?: PartitionInspection
   readonly limits: readonly LimitExplanation[]
+  /** Whether each region counts by itself. Then `owners` and `limits` are those of this region. */
+  readonly perRegion?: true
+  /** The limits per region that apply besides `limits`, and who decides them in this region. */
+  readonly inRegion?: Pick<RuleExplanation, 'owners' | 'limits'>
   /** Only in the answer to a check without cost. */
   readonly refusals?: RefusalsOfKey
+  /** Only in the answer to a check without cost, and if the key has some. */
+  readonly parts?: readonly PartOfKey[]
+  /** See `KeyInspection`. Not part of the JSON. */
+  readonly hash?: string
 }
 
 export interface LimitExplanation {
@@ -98,7 +107,7 @@ function ruleExplanation(
   key: string | undefined,
 ): RuleExplanation {
   const { rule, allowed, reason, missing, matched } = answer
-  const counter = matched === undefined ? rule : counterName(matched)
+  const counter = matched === undefined ? rule : counterName(matched.everywhere ?? matched)
   const isCounted = missing === undefined && counter !== undefined && key !== undefined
   const inspection = isCounted ? node.inspect(counter, key) : undefined
   const counted = inspection === undefined || 'type' in inspection ? undefined : inspection
@@ -117,7 +126,27 @@ function ruleExplanation(
     ...(answer.adapt !== undefined && { adapt: answer.adapt }),
     owners: counted?.owners ?? [],
     ...(counted?.partition !== undefined && { partition: counted.partition }),
-    limits: counted === undefined ? [] : limitExplanations(counted, node.cluster().members, answer),
+    ...(counted === undefined ? { limits: [] } : countExplanations(node, counted, answer)),
+  }
+}
+
+function countExplanations(
+  node: ExplainableNode,
+  { hash, limits, perRegion, inRegion }: KeyInspection,
+  answer: RuleAnswer,
+): Pick<RuleExplanation, 'hash' | 'limits' | 'perRegion' | 'inRegion'> {
+  const { members } = node.cluster()
+  const isOfRegion = answer.matched?.everywhere !== undefined
+  return {
+    hash,
+    limits: limitExplanations(limits, members, isOfRegion ? undefined : answer),
+    ...(perRegion && { perRegion }),
+    ...(inRegion && {
+      inRegion: {
+        owners: inRegion.owners,
+        limits: limitExplanations(inRegion.limits, members, isOfRegion ? answer : undefined),
+      },
+    }),
   }
 }
 
@@ -133,17 +162,18 @@ function overrideExplanation({ key, expiresMs, reason }: OverrideDefinition) {
   }
 }
 
+/** `answer`: absent if its numbers describe none of these limits. */
 function limitExplanations(
-  { limits }: KeyInspection,
+  limits: KeyInspection['limits'],
   members: ReturnType<RunningNode['cluster']>['members'],
-  answer: RuleAnswer,
+  answer: RuleAnswer | undefined,
 ): LimitExplanation[] {
   const heardMsAgoOf = new Map(members.map(({ name, heardMsAgo }) => [name, heardMsAgo]))
   return limits.map(({ limit, level, counts }, index) => {
     const nodes = tokensByNode(counts).map(([node, tokens]) => {
       return { node, tokens, heardMsAgo: heardMsAgoOf.get(node) ?? null }
     })
-    const inUse = index === answer.limitIndex ? tokensInUse(answer, level) : level
+    const inUse = index === answer?.limitIndex ? tokensInUse(answer, level) : level
     return { limit, inUse, nodes }
   })
 }

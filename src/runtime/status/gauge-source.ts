@@ -7,7 +7,7 @@ import { usedRatios } from './used-ratios.ts'
 
 /** The gauges of a node. */
 export function createGaugeSource(
-  { replica, limiter }: Node,
+  { replica, limiter, parts }: Node,
   nowMs: () => number,
   clockErrorMs: () => number,
 ): GaugeSource {
@@ -23,5 +23,23 @@ export function createGaugeSource(
       clusterStatus(replica, nowMs()).members.filter(({ id }) =>
         membership.placement.has(id as NodeId),
       ),
+    parts: () => ({ held: parts.heldCount, keys: parts.ledger.keyCount }),
+    isRemote: replica.regions.own === undefined ? undefined : remoteNameMatcher(replica),
+  }
+}
+
+/** Runs for every check, so it reads the members only when the ring or a description has changed. */
+function remoteNameMatcher({ membership, peerMetadata, regions }: Node['replica']) {
+  let placement: unknown
+  let revision = -1
+  let names = new Set<string | undefined>()
+  return (name: string): boolean => {
+    if (placement !== membership.placement || revision !== peerMetadata.revision) {
+      placement = membership.placement
+      revision = peerMetadata.revision
+      const remote = membership.placement.members.filter((id) => regions.isRemote(id))
+      names = new Set(remote.map((id) => membership.record(id)?.name))
+    }
+    return names.has(name)
   }
 }

@@ -3,6 +3,8 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { inspectKey } from '../../limiter/inspect-key.ts'
 import { hashHex } from '../../limiter/key-hash.ts'
 import type { Rule } from '../../limiter/policy.ts'
+import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
+import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import type { Node } from '../../node/node.ts'
 import { ruleNameOf } from '../../rules/counter-name.ts'
 import type { Matched } from '../../rules/find-limits.ts'
@@ -24,10 +26,10 @@ export function inspectKeyOfRule(
   nowMs: number,
 ): KeyInspection | undefined {
   const matched = book.named(rule, key, descriptor, nowMs)
-  if (matched !== undefined) return createKeyInspection(node, matched, nowMs)
+  if (matched !== undefined) return createKeyInspection(node, book, matched, nowMs)
   if (node.limiter.rule(rule) === undefined) return undefined
   const counted = { rule: { name: ruleNameOf(rule) }, key, counter: rule }
-  return createKeyInspection(node, counted, nowMs)
+  return createKeyInspection(node, book, counted, nowMs)
 }
 
 export interface DescribedKey {
@@ -37,10 +39,12 @@ export interface DescribedKey {
 }
 
 function createKeyInspection(
-  { limiter, replica }: Node,
+  node: Node,
+  book: RuleBook,
   matched: InspectedKey,
   nowMs: number,
 ): KeyInspection {
+  const { limiter, replica } = node
   const { rule, key, counter, limits: individualLimits, tier, override, group } = matched
   const expiresMs = override?.expiresMs
   const identity = {
@@ -58,8 +62,28 @@ function createKeyInspection(
       ? limiter.ruleWithLimits(counter, individualLimits)
       : limiter.rule(counter ?? '')
   if (state === undefined) return { ...identity, hash: '', owners: [], limits: [] }
+  const regionCounter = book.regionCounters.get(ruleOfLimitsName(counter ?? ''))
+  const ofRegion = regionCounter === undefined ? undefined : limiter.rule(regionCounter)
+  const { owners, limits } = inspectCounter(node, state, key, nowMs)
+  return {
+    ...identity,
+    hash: hashHex(state.hash(key)),
+    owners,
+    partition: partitionInspection(state.rule, replica, nowMs),
+    limits,
+    ...(state.isPerRegion && { perRegion: true }),
+    ...(ofRegion !== undefined && { inRegion: inspectCounter(node, ofRegion, key, nowMs) }),
+  }
+}
+
+function inspectCounter(
+  { limiter, replica }: Node,
+  state: RuleState,
+  key: string,
+  nowMs: number,
+): Pick<KeyInspection, 'owners' | 'limits'> {
   const hash = state.hash(key)
-  const { placement } = replica.membership
+  const { placement } = state.isPerRegion ? replica.regions : replica.membership
   const nameOf = (id: NodeId) => replica.membership.record(id)?.name ?? id
   const owners = placement.preferenceList(hash.hi, placement.members.length).map(nameOf)
   const limits = inspectKey(state, limiter.actors, hash, nowMs).map((view) => ({
@@ -75,8 +99,7 @@ function createKeyInspection(
       ...(isReturned && { returned: true }),
     })),
   }))
-  const partition = partitionInspection(state.rule, replica, nowMs)
-  return { ...identity, hash: hashHex(hash), owners, partition, limits }
+  return { owners, limits }
 }
 
 export function rolloutOfKey({ rollout, isCanary }: KeyGroup): RolloutOfKey {

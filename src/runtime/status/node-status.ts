@@ -9,6 +9,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import { ruleOfSharedTable } from '../../limiter/tables/shared-table.ts'
 import type { Node } from '../../node/node.ts'
+import { ruleNameOf } from '../../rules/counter-name.ts'
 import type { JoinProblem } from '../cluster/join-problems.ts'
 import type { MemberReport, MemberStatus, NodeStatus, Readiness } from '../node-api.ts'
 import type { MissingMember } from '../timeline/timeline.ts'
@@ -30,6 +31,7 @@ export function nodeStatus(
   nowMs: number,
 ): NodeStatus {
   const { node, id, view, members } = clusterStatus(replica, nowMs)
+  const leasedRules = leasedRulesOf(limiter)
   return {
     node,
     id,
@@ -49,6 +51,7 @@ export function nodeStatus(
     joinProblems: runtime.joinProblems,
     overloaded: runtime.overloaded,
     missing: runtime.missing,
+    ...(leasedRules.length > 0 && { leasedRules }),
     managedLimits: {
       count: replica.entries.versions.table.size,
       complete: !replica.entries.isIncomplete,
@@ -107,8 +110,13 @@ function memberReport(
 
 function settingsOf(description: NodeDescription | undefined): Settings | null {
   if (description === undefined) return null
-  const { release, keyPlacement, ...settings } = description
+  const { release, keyPlacement, region, capacity, ...settings } = description
   return settings
+}
+
+function leasedRulesOf({ rules }: Limiter): string[] {
+  const leased = [...rules].filter(({ rule }) => rule.regions === 'lease' && !rule.isInternal)
+  return [...new Set(leased.map(({ rule }) => ruleNameOf(rule.name)))]
 }
 
 function fullestTable(limiter: Limiter): NodeStatus['keys'] {

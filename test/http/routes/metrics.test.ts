@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { Registry } from 'prom-client'
 import { describe, expect, test, vi } from 'vitest'
 import { createNode } from '../../../src/index.ts'
+import type { GaugeSource } from '../../../src/metrics/gauges.ts'
 import { createMetrics, type Metrics } from '../../../src/metrics/metrics.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
 import { EVENT_TYPES } from '../../../src/runtime/timeline/timeline-event.ts'
@@ -37,6 +38,25 @@ const EVERY_WAY = {
   overrides: [{ rule: 'month', key: 'boss', limits: 'unlimited' }],
 }
 
+const GAUGES: GaugeSource = {
+  keyCount: () => 42,
+  usedRatios: () => new Map([['per-user', 1.2]]),
+  peersByState: () =>
+    new Map([
+      ['active', 2],
+      ['dead', 0],
+    ]),
+  partitionWeight: (weights) => (weights === 'nodes' ? 2 / 3 : 0.1),
+  members: () => [{ name: 'n2', release: '0.1.0', protocolVersion: 1, region: 'eu' }],
+  parts: () => ({ held: 0, keys: 0 }),
+  clockErrorMs: () => -1_500,
+  clockOffsetsMs: () =>
+    new Map([
+      ['n2', -12],
+      ['n3', 250],
+    ]),
+}
+
 const PAGE = new URL('../../../docs/reference/metrics.md', import.meta.url)
 
 /** The values of an exposition by `name{labels}`. */
@@ -68,15 +88,7 @@ describe('the reference of metrics', () => {
   test('lists every metric with its type and labels', async () => {
     const registry = new Registry()
     const metrics = createMetrics({ book: BOOK, registry })
-    metrics.setGaugeSource({
-      keyCount: () => 1,
-      usedRatios: () => new Map([['per-user', 1]]),
-      peersByState: () => new Map([['active', 1]]),
-      partitionWeight: () => 1,
-      clockOffsetsMs: () => new Map([['n2', 0]]),
-      members: () => [{ name: 'n2', release: '0.1.0', protocolVersion: 1 }],
-      clockErrorMs: () => -1_500,
-    })
+    metrics.setGaugeSource({ ...GAUGES, isRemote: () => false })
     const counts = { checks: 1, refused: 0, failed: 0, slow: 0 }
     metrics.rollouts.source = () => [
       { of: 'rule per-user', state: 'running', canaries: counts, others: counts },
@@ -359,23 +371,7 @@ test('cluster events are counted', async () => {
   metrics.countEvictedKeys(3)
   metrics.countRingChange()
   metrics.observeTick(0.3, 0)
-  metrics.setGaugeSource({
-    keyCount: () => 42,
-    usedRatios: () => new Map([['per-user', 1.2]]),
-    peersByState: () =>
-      new Map([
-        ['active', 2],
-        ['dead', 0],
-      ]),
-    partitionWeight: (weights) => (weights === 'nodes' ? 2 / 3 : 0.1),
-    members: () => [{ name: 'n2', release: '0.1.0', protocolVersion: 1 }],
-    clockErrorMs: () => -1_500,
-    clockOffsetsMs: () =>
-      new Map([
-        ['n2', -12],
-        ['n3', 250],
-      ]),
-  })
+  metrics.setGaugeSource(GAUGES)
   expect(Object.fromEntries(samples(await metrics.exposition()))).toMatchObject({
     'rate_limiter_member_info{node="n2",release="0.1.0",protocol="1"}': 1,
     'rate_limiter_gossip_messages_total{direction="sent"}': 2,

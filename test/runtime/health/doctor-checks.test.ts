@@ -46,6 +46,29 @@ const PROBLEMS: [
     'shop: 70 %',
     { adaptiveLimits: [{ rule: 'shop', percent: 70, text: '70 %' }] },
   ],
+  [
+    'regions',
+    'warn',
+    'each key of api keeps one owner despite regions: lease: no region on n2',
+    { leasedRules: ['api'], members: [{ ...SELF, region: 'eu' }, PEER] },
+  ],
+  [
+    'regions',
+    'warn',
+    'regions: lease: release 0.2.0 runs on n2; no region on n1',
+    { leasedRules: ['api'], members: [SELF, { ...PEER, release: '0.2.0' }] },
+  ],
+  [
+    'capacity',
+    'warn',
+    'the capacity of n1 has no effect yet: release 0.2.0 runs on n2',
+    {
+      members: [
+        { ...SELF, capacity: 2 },
+        { ...PEER, release: '0.2.0' },
+      ],
+    },
+  ],
   ['ready', 'fail', 'n1 is leaving', { ready: false, state: 'leaving' }],
   [
     'reload',

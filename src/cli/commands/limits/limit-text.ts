@@ -15,13 +15,18 @@ export function rowOf(limit: LimitView): string[] {
     target ?? '(unknown)',
     key ?? (target === undefined ? '(unknown)' : '*'),
     // A removal has the properties of what it removed.
-    removed ? '-' : limitsText(limits),
+    removed ? '-' : limitsText(limits) + regionsText(limit),
     (removed ? undefined : expires) ?? '-',
     changed || '-',
     origin === 'file' ? 'rules file' : author || '-',
     notes.join('; ') || '-',
     id,
   ]
+}
+
+function regionsText({ per, limits_per_region: besides }: LimitView): string {
+  if (per !== undefined) return ' per region'
+  return besides === undefined ? '' : `; ${limitsText(besides)} per region`
 }
 
 export function impactText({ keys, refused }: LimitImpact): string {

@@ -76,10 +76,11 @@ export async function checkRules(
 }
 
 function printRules({ definitions, definition }: RuleBook, terminal: Terminal): void {
-  const rows = definitions.flatMap(({ name, mode, limits }) => {
+  const rows = definitions.flatMap(({ name, mode, limits, regions, regionLimits }) => {
     const texts = isTiered(limits)
       ? [`tier ${limits.template.text}, otherwise ${limits.fallback}`]
-      : limitTexts(limits)
+      : limitTexts(limits, regions === 'each' ? ' per region' : '')
+    if (regionLimits !== undefined) texts.push(...limitTexts(regionLimits, ' per region'))
     return texts.map((text, index) => (index === 0 ? [name, text, mode] : ['', text]))
   })
   for (const line of renderTable(['RULE', 'LIMIT', 'MODE'], rows, terminal)) terminal.print(line)
@@ -106,8 +107,8 @@ export async function diffRules(
   return 'ok'
 }
 
-function limitTexts(limits: LimitSet): readonly string[] {
-  return typeof limits === 'string' ? [limits] : limits.map(renderLimit)
+function limitTexts(limits: LimitSet, reach: string): string[] {
+  return typeof limits === 'string' ? [limits] : limits.map((one) => renderLimit(one) + reach)
 }
 
 /** `weir rules schema`: the JSON Schema of rules files, for editors. */

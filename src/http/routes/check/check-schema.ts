@@ -240,6 +240,20 @@ const AdaptBody = Type.Unsafe<Adaptation | undefined>(
   Type.Object({ percent: Type.Integer(), text: Type.Optional(Type.String()) }),
 )
 
+const LimitsBody = Type.Array(
+  Type.Object({
+    limit: Type.String(),
+    inUse: Type.Integer(),
+    nodes: Type.Array(
+      Type.Object({
+        node: Type.String(),
+        tokens: Type.Integer(),
+        heardMsAgo: Type.Unsafe<number | null>({ type: ['integer', 'null'] }),
+      }),
+    ),
+  }),
+)
+
 const ExplanationBody = Type.Object({
   rules: Type.Array(
     Type.Object({
@@ -278,18 +292,20 @@ const ExplanationBody = Type.Object({
           weight: Type.Number(),
         }),
       ),
-      limits: Type.Array(
-        Type.Object({
-          limit: Type.String(),
-          inUse: Type.Integer(),
-          nodes: Type.Array(
-            Type.Object({
-              node: Type.String(),
-              tokens: Type.Integer(),
-              heardMsAgo: Type.Unsafe<number | null>({ type: ['integer', 'null'] }),
-            }),
-          ),
-        }),
+      limits: LimitsBody,
+      perRegion: Type.Optional(Type.Boolean()),
+      inRegion: Type.Optional(
+        Type.Object({ owners: Type.Array(Type.String()), limits: LimitsBody }),
+      ),
+      parts: Type.Optional(
+        Type.Array(
+          Type.Object({
+            region: Type.Optional(Type.String()),
+            node: Type.String(),
+            percent: Type.Number(),
+            proxy: Type.Optional(Type.Integer()),
+          }),
+        ),
       ),
     }),
   ),

@@ -3,6 +3,7 @@ import type { FastifyReply } from 'fastify'
 import type { KeyRefusals } from '../../../limited-keys/refusals/key-refusals.ts'
 import type { RunningNode } from '../../../runtime/node-api.ts'
 import { type Explanation, explain } from '../../../runtime/status/explanation.ts'
+import type { KeyParts } from '../../../runtime/status/key-parts.ts'
 import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
 import { validatorOf } from '../../client-validators.ts'
@@ -34,6 +35,7 @@ export interface CheckRouteOptions {
   readonly checks: InstrumentedChecks
   readonly headers: RateLimitHeaders
   readonly keyRefusals: Pick<KeyRefusals, 'find'> | undefined
+  readonly keyParts: Pick<KeyParts, 'find'> | undefined
 }
 
 /**
@@ -45,7 +47,7 @@ export interface CheckRouteOptions {
  * headers.
  */
 export const checkRoute: FastifyPluginCallbackTypebox<CheckRouteOptions> = (app, options, done) => {
-  const { node, checks, headers, keyRefusals } = options
+  const { node, checks, headers } = options
   addJsonParser(app)
 
   app.post(
@@ -79,7 +81,7 @@ export const checkRoute: FastifyPluginCallbackTypebox<CheckRouteOptions> = (app,
       const result = await atEndOfTurn(checks.check(toCheckInput(body, context)))
       const explained = withExplanation(body, result)
       // A question that takes no tokens. Checks do not wait for other nodes because of it.
-      if (body.explain && body.cost === 0) await addRefusals(explained, keyRefusals)
+      if (body.explain && body.cost === 0) await addReports(explained, options)
       sendAnswer(reply, explained)
     },
   )
@@ -111,16 +113,20 @@ export const checkRoute: FastifyPluginCallbackTypebox<CheckRouteOptions> = (app,
   }
 }
 
-/** Adds to each explained rule how often it has refused the key. */
-async function addRefusals(
+/** Adds to each explained rule how often it has refused the key, and who holds parts of it. */
+async function addReports(
   explained: RuleCheckResult & { explain?: Explanation },
-  keyRefusals: Pick<KeyRefusals, 'find'> | undefined,
+  { keyRefusals, keyParts }: CheckRouteOptions,
 ): Promise<void> {
   const rules = explained.explain?.rules ?? []
   await Promise.all(
     rules.map(async (one) => {
-      if (one.key === undefined || keyRefusals === undefined) return
-      Object.assign(one, { refusals: await keyRefusals.find(one.rule, one.key) })
+      if (one.key === undefined) return
+      const [refusals, parts] = await Promise.all([
+        keyRefusals?.find(one.rule, one.key),
+        keyParts?.find(one.hash),
+      ])
+      Object.assign(one, { refusals, parts })
     }),
   )
 }

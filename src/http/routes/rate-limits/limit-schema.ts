@@ -127,6 +127,12 @@ const LISTED_LIMIT = {
       description: 'a rule of the file with tiers has its tier and tier_default here',
     }),
   ),
+  per: Type.Optional(
+    Type.Enum(['region'], { type: 'string', description: 'each region has `limits` by itself' }),
+  ),
+  limits_per_region: Type.Optional(
+    Type.Unknown({ description: 'the limits per region of the rule, which apply besides' }),
+  ),
   origin: Type.Optional(
     Type.Enum(['file', 'run_time'], {
       type: 'string',

@@ -1,0 +1,51 @@
+import { run } from '../../../src/cli/program.ts'
+import type { ClusterOptions } from '../../../src/config/cluster-options.ts'
+import { createNode, type WeirNode } from '../../../src/index.ts'
+import type { NodeOptions } from '../../../src/node-options.ts'
+import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
+import { within } from '../../support/real-node.ts'
+
+export interface RegionalNode {
+  readonly node: WeirNode
+  readonly url: string
+  readonly admin: string
+}
+
+/** Starts the nodes n1, n2 ... on loopback, and waits until they agree on the ring. */
+export async function startNodes(
+  rules: NodeOptions['rules'],
+  options: readonly ClusterOptions[],
+): Promise<RegionalNode[]> {
+  const nodes: RegionalNode[] = []
+  for (const [at, own] of options.entries()) {
+    const seeds = nodes[0]?.node.peerAddresses ?? []
+    const cluster = { listen: ['127.0.0.1:0'], seeds, ...own }
+    const node = await createNode({ name: `n${at + 1}`, rules, cluster })
+    const [url, admin] = [await node.listen('127.0.0.1:0'), await node.listenAdmin('127.0.0.1:0')]
+    nodes.push({ node, url, admin })
+  }
+  await within(15_000, async () => {
+    return nodes.every(({ node }) => {
+      const { members, view } = node.status()
+      const agreeing = members.filter((one) => one.state === 'active' && one.view === view)
+      return agreeing.length === options.length
+    })
+  })
+  return nodes
+}
+
+export function closeNodes(nodes: readonly RegionalNode[]): Promise<unknown> {
+  return Promise.all(nodes.map(({ node }) => node.close()))
+}
+
+export function post(address: string, body: object): Promise<Response> {
+  const headers = { 'content-type': 'application/json' }
+  return fetch(address, { method: 'POST', headers, body: JSON.stringify(body) })
+}
+
+/** Runs a command, and returns all that it prints. */
+export async function weir(...words: readonly string[]): Promise<string> {
+  const terminal = new RecordedTerminal()
+  await run([...words], terminal)
+  return [...terminal.printed, ...terminal.errors].join('\n')
+}
