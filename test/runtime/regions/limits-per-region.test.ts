@@ -1,0 +1,136 @@
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import type { Answer } from '../../../src/limiter/check.ts'
+import { closeNodes, post, type RegionalNode, startNodes, weir } from './regional-nodes.ts'
+
+const EACH = [{ rate: '3/d', per: 'region' }]
+const BOTH = [{ rate: '5/d' }, ...EACH]
+const RULES = {
+  rules: [
+    { name: 'each', limits: EACH },
+    { name: 'both', limits: BOTH },
+    { name: 'set-each', limits: EACH },
+    { name: 'set-both', limits: BOTH },
+    { name: 'paced', limits: [{ rate: '10/m', algorithm: 'leaky-bucket' }, ...EACH] },
+  ],
+  overrides: [
+    { rule: 'each', key: 'small', limits: [{ rate: '2/d' }] },
+    { rule: 'both', key: 'small', limits: [{ rate: '4/d' }] },
+    { rule: 'both', key: 'free', limits: 'unlimited' },
+  ],
+}
+
+let eu: RegionalNode
+let us: RegionalNode
+
+beforeAll(async () => {
+  const nodes = await startNodes(RULES, [{ region: 'eu' }, { region: 'us' }])
+  ;[eu, us] = nodes as [RegionalNode, RegionalNode]
+}, 30_000)
+afterAll(() => closeNodes([eu, us]))
+
+async function ask(address: string, rule: string, key: string, cost?: number): Promise<Answer> {
+  return (await (await post(address, { rule, key, cost })).json()) as Answer
+}
+
+/** How many of eight checks each node admits, one node after the other. */
+async function admitted(rule: string, key: string, nodes = [eu, us]): Promise<number[]> {
+  const counts: number[] = []
+  for (const { url } of nodes) {
+    let count = 0
+    for (let turn = 0; turn < 8; turn++) {
+      if ((await ask(`${url}/v1/check`, rule, key)).allowed) count++
+    }
+    counts.push(count)
+  }
+  return counts
+}
+
+function inUseInRegion({ node }: RegionalNode, key: string): number | undefined {
+  const inspection = node.inspect('both', key)
+  return 'type' in inspection ? undefined : inspection.inRegion?.limits[0]?.level
+}
+
+test('each region admits a limit per region by itself', async () => {
+  expect(await admitted('each', 'a')).toEqual([3, 3])
+  const answer = await ask(`${us.url}/v1/check`, 'each', 'b')
+  expect(answer).toMatchObject({ decidedBy: 'region', owner: 'n2', consistency: 'exact' })
+})
+
+test('a refusal by either kind of limit takes nothing from the other', async () => {
+  expect(await admitted('both', 'a')).toEqual([3, 2])
+  expect([inUseInRegion(eu, 'a'), inUseInRegion(us, 'a')]).toEqual([3, 2])
+})
+
+test('an answer names the owner for which it has waited', async () => {
+  const answers = [
+    await ask(`${eu.url}/v1/check`, 'both', 'b'),
+    await ask(`${us.url}/v1/check`, 'both', 'b'),
+  ]
+  const ofRegion = { limit: 3, remaining: 2, decidedBy: 'owner', owner: answers[0]?.owner }
+  expect(answers).toMatchObject([ofRegion, ofRegion])
+})
+
+test('an answer keeps the delay of a leaky bucket', async () => {
+  await ask(`${eu.url}/v1/check`, 'paced', 'a')
+  const { limit, delayMs } = await ask(`${eu.url}/v1/check`, 'paced', 'a')
+  expect(limit).toBe(3)
+  expect(delayMs).toBeGreaterThan(1_000)
+})
+
+test('headers name the policy with fewer tokens', async () => {
+  const headerAt = async ({ url }: RegionalNode, rule: string) => {
+    return (await post(`${url}/v1/check`, { rule, key: 'c', cost: 2 })).headers.get('ratelimit')
+  }
+  expect(await headerAt(eu, 'each')).toMatch(/^"each";r=1;/)
+  expect(await headerAt(eu, 'both')).toMatch(/^"both\/region";r=1;/)
+  expect(await headerAt(us, 'both')).toMatch(/^"both";r=1;/)
+})
+
+test.each([
+  ['each', 'refund', 1],
+  ['each', 'reset', 3],
+  ['both', 'refund', 1],
+  ['both', 'reset', 3],
+])('rule %s: a %s changes only the region that receives it', async (rule, action, tokens) => {
+  await admitted(rule, action)
+  if (action === 'refund') await ask(`${eu.url}/v1/refund`, rule, action, 1)
+  else await ask(`${eu.admin}/v1/reset`, rule, action)
+  expect(await admitted(rule, action, [eu])).toEqual([tokens])
+  if (rule === 'each') expect(await admitted(rule, action, [us])).toEqual([0])
+  else expect(inUseInRegion(us, action)).toBe(2)
+})
+
+test('overrides are per region, or have the limits per region besides', async () => {
+  expect(await admitted('each', 'small')).toEqual([2, 2])
+  expect(await admitted('both', 'small')).toEqual([3, 1])
+  expect(await admitted('both', 'free')).toEqual([8, 8])
+})
+
+test('limits that are set for a rule keep its limits per region', async () => {
+  const set = (rule: string, limits: string) =>
+    weir('limits', 'set', '--admin', eu.admin, '--rule', rule, '--limits', limits)
+  const { version } = eu.node.book
+  await set('set-each', '2/d')
+  await set('set-both', '4/d')
+  expect(eu.node.book.version).not.toBe(version)
+  await expect.poll(() => us.node.book.version).toBe(eu.node.book.version)
+  expect(await admitted('set-each', 'a')).toEqual([2, 2])
+  expect(await admitted('set-both', 'a')).toEqual([3, 1])
+  const list = await weir('limits', 'list', '--all', '--admin', us.admin)
+  expect(list).toMatch(/^each +\* +3\/d per region /m)
+  expect(list).toMatch(/^both +\* +5\/d; 3\/d per region /m)
+  expect(list).toMatch(/^both +free +unlimited +-/m)
+  expect(list).toMatch(/^set-each +\* +2\/d per region /m)
+  expect(list).toMatch(/^set-both +\* +4\/d; 3\/d per region /m)
+})
+
+test('a cost above the burst of the region is rejected, and takes nothing', async () => {
+  for (const keys of [{ key: 'd' }, { keys: ['d', 'e'] }]) {
+    const response = await post(`${eu.url}/v1/check`, { rule: 'both', cost: 4, ...keys })
+    expect(await response.json()).toMatchObject({
+      code: 'invalid_cost',
+      detail: expect.stringContaining('"both"'),
+    })
+  }
+  expect(await admitted('both', 'd')).toEqual([3, 2])
+})
