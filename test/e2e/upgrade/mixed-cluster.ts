@@ -18,6 +18,12 @@ export interface Life {
   blockedPeers: number
 }
 
+/** What only nodes of this build get. */
+export interface NewSettings {
+  readonly rules: string
+  readonly flagsOf: (name: string) => readonly string[]
+}
+
 const READY_MS_MAX = 20_000
 const POLL_MS = 50
 
@@ -30,8 +36,10 @@ export class MixedCluster {
   #addressCount = 0
   readonly #keepsData: boolean
   readonly #running = new Map<string, Life>()
+  readonly #ofNew: NewSettings | undefined
 
-  private constructor(keepsData: boolean, firstPort: number) {
+  private constructor(keepsData: boolean, firstPort: number, ofNew?: NewSettings) {
+    this.#ofNew = ofNew
     this.#keepsData = keepsData
     this.#firstPort = firstPort
     this.#host = firstPort === 0 ? loopbackHost() : '127.0.0.1'
@@ -44,11 +52,13 @@ export class MixedCluster {
     rules: string,
     keepsData: boolean,
     firstPort: number,
+    ofNew?: NewSettings,
   ): Promise<MixedCluster> {
-    const cluster = new MixedCluster(keepsData, firstPort)
+    const cluster = new MixedCluster(keepsData, firstPort, ofNew)
     try {
       await writePreSharedKey(cluster.#path('secret.key'))
-      writeFileSync(cluster.#path('rules.yaml'), rules)
+      writeFileSync(cluster.#path('old.yaml'), rules)
+      writeFileSync(cluster.#path('new.yaml'), ofNew?.rules ?? rules)
       const [first, ...others] = versions.map((version, at) => [`n${at + 1}`, version] as const)
       if (first !== undefined) await cluster.#launch(...first)
       await Promise.all(others.map((other) => cluster.#launch(...other)))
@@ -66,6 +76,10 @@ export class MixedCluster {
 
   get doors(): readonly string[] {
     return this.names.map((name) => this.#life(name).node.url)
+  }
+
+  get running(): readonly Life[] {
+    return this.names.map((name) => this.#life(name))
   }
 
   /** Stops a node in order, starts a version in its place, and waits until that is ready. */
@@ -100,8 +114,9 @@ export class MixedCluster {
     const flags = [
       ...['--listen', addresses.listen, '--admin', addresses.admin],
       ...['--peer-listen', addresses.peer, '--seeds', seeds.join(',') || 'none'],
-      ...['--rules', this.#path('rules.yaml'), '--secret-file', this.#path('secret.key')],
+      ...['--rules', this.#path(`${version}.yaml`), '--secret-file', this.#path('secret.key')],
       ...(this.#keepsData ? ['--data-dir', this.#path(name)] : []),
+      ...(version === 'new' ? (this.#ofNew?.flagsOf(name) ?? []) : []),
     ]
     const program = version === 'old' ? releasedCommand() : WEIR_COMMAND
     const life = { version, node: await startNode(name, flags, [], program), blockedPeers: 0 }
