@@ -27,6 +27,17 @@ const http = {
     }),
 }
 
+/** V8 keeps the source text of a file, and needs two bytes for each character if one of them does. */
+const oneByte = {
+  name: 'one-byte',
+  generateBundle(_options, bundle) {
+    const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+    for (const file of Object.values(bundle)) {
+      if (file.type === 'chunk') file.code = file.code.replace(/[\u0100-\uffff]/g, escaped)
+    }
+  },
+}
+
 const forNode = {
   cwd: root,
   platform: 'node',
@@ -51,6 +62,7 @@ const program = await build({
   plugins: [
     http,
     validators,
+    oneByte,
     { name: 'assets', generateBundle: addAssets },
     // Its CommonJS modules would add a megabyte, because unused code in them cannot be removed.
     { name: 'opentelemetry', resolveId: { filter: { id: OPENTELEMETRY }, handler: moduleOf } },
