@@ -23,6 +23,21 @@ test.each([
     { rules: [{ ...BOTH, name: 'a'.repeat(64) }] },
     /too long by 1 together with per: region/,
   ],
+  [
+    'of permits beside other limits',
+    {
+      rules: [
+        {
+          ...PLAIN,
+          limits: [
+            ...PLAIN.limits,
+            { algorithm: 'concurrency', count: 3, expires: '1m', per: 'region' },
+          ],
+        },
+      ],
+    },
+    /needs a rule of its own/,
+  ],
   ['with a cost above its burst', { rules: [{ ...BOTH, cost: 4 }] }, /above the burst of 3/],
 ])('a limit per region %s is an error', async (_, rules, message) => {
   await expect(createNode({ rules })).rejects.toThrow(message)

@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest'
+import type { Oracle } from '../../../sim/checkers/oracle.ts'
+import { READY_MS } from '../../../sim/engine/experiment.ts'
+import { runExperiment } from '../../../sim/engine/run-experiment.ts'
+import { START_MS } from '../../../sim/engine/simulation.ts'
+import { findScenario } from '../../../sim/scenarios/all.ts'
+import { R } from '../../../sim/scenarios/scenario.ts'
+
+/** Runs a scenario, and returns the tokens that each region admits per second in this time. */
+function ratesOf(name: string, fromMs: number, untilMs: number): number[] {
+  const scenario = findScenario(name)
+  const experiment = scenario.experiment(1, scenario.setting)
+  const rates = new Map<string | undefined, number>()
+  const meter: Oracle = {
+    invariant: 0,
+    name: 'meter',
+    watch: ({ world }) => ({
+      onAnswer({ node, answer, answeredMs }) {
+        const atMs = answeredMs - START_MS - READY_MS
+        if (atMs < fromMs || atMs >= untilMs || answer.type !== 'answer' || !answer.allowed) return
+        const region = experiment.regions?.names[world.nodeIds.indexOf(node)]
+        rates.set(region, (rates.get(region) ?? 0) + 1_000 / (untilMs - fromMs))
+      },
+    }),
+  }
+  runExperiment(experiment, [meter])
+  return [...rates.values()]
+}
+
+test('regions that are cut off keep their parts, and then each has the share of its side', () => {
+  for (const [fromMs, untilMs] of [
+    [7_000, 11_000],
+    [15_000, 22_000],
+  ] as const) {
+    const rates = ratesOf('regions-cut', fromMs, untilMs)
+    expect(rates).toHaveLength(2)
+    for (const rate of rates) expect(Math.abs(rate / R - 0.5)).toBeLessThan(0.06)
+  }
+})
+
+test('the region of a holder without power has its share again after 2 s', () => {
+  // The others count the silent node as one of four on another side.
+  const rates = ratesOf('regions-holder-dies', 9_000, 12_000)
+  expect(rates).toHaveLength(2)
+  for (const rate of rates) expect(rate).toBeGreaterThan(0.3 * R)
+})
