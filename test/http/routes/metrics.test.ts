@@ -90,18 +90,18 @@ describe('the reference of metrics', () => {
     const metrics = createMetrics({ book: BOOK, registry })
     metrics.setGaugeSource({ ...GAUGES, isRemote: () => false })
     const counts = { checks: 1, refused: 0, failed: 0, slow: 0 }
-    metrics.rollouts.source = () => [
-      { of: 'rule per-user', state: 'running', canaries: counts, others: counts },
-    ]
+    const groups = { canaries: counts, others: counts }
+    metrics.rollouts.source = () => [{ of: 'rule per-user', state: 'running', ...groups }]
     const pairs = { bothAllow: 1, bothDeny: 0, onlyWeirDenies: 0, onlyOtherDenies: 0 }
     metrics.comparisons.source = () => new Map([['per-user', pairs]])
     metrics.adaptiveLimits.source = () => [{ rule: 'per-user', percent: 70, wantedPercent: 70 }]
+    metrics.quotas.source = () => [{ rule: 'per-user', rate: 2, allowed: 1 }]
+    metrics.quotas.countRequests('per-user', 1, 0)
     metrics.addEventCounters(EVENT_TYPES)
     const exported = (await registry.getMetricsAsJSON()).map(({ name, type, values }) => {
       const labels = new Set(values.flatMap((value) => Object.keys(value.labels)))
       return `${name} ${type} ${[...labels].filter((label) => label !== 'le').sort()}`
     })
-
     const page = await readFile(PAGE, 'utf8')
     const documented = [...page.matchAll(/^\| `(\w+)` \| (\w+) \| (.*?) ?\| .+ \|$/gm)].map(
       ([, name, type, labels = '']) => {
