@@ -12,6 +12,7 @@ import { UsageView } from './keys/usage-view.ts'
 import { LimitChanges } from './limits/limit-changes.ts'
 import { LimitForm } from './limits/limit-form.ts'
 import { LimitsView } from './limits/limits-view.ts'
+import { QuotasView } from './limits/quotas-view.ts'
 import { RolloutsView } from './limits/rollouts-view.ts'
 
 const INTERVAL_MS = 1_000
@@ -32,13 +33,14 @@ const top = new TopView(api, key)
 const changes = new LimitChanges(api, () => void refreshLists())
 const limits = new LimitsView(api, changes)
 const rollouts = new RolloutsView(api, changes)
+const quotas = new QuotasView(api)
 const form = new LimitForm(api, changes)
 
 let lastAnswerMs: number | undefined
 let rounds = 0
 
 async function refreshLists(): Promise<void> {
-  await Promise.all([events.refresh(), top.refresh(), limits.refresh(), rollouts.refresh()])
+  await Promise.all([events, top, limits, rollouts, quotas].map((view) => view.refresh()))
 }
 
 /** The seconds since the last answer. A browser slows down pages that nobody sees. */

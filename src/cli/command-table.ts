@@ -305,6 +305,17 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     ],
     load: async () => (await import('./commands/limits/adapt.ts')).adapt,
   },
+  quotas: {
+    description: 'list the quotas of Envoys and their use, on all nodes',
+    options: [
+      ...ADMIN,
+      new Option('--rule <name>', 'only the keys of this rule'),
+      new Option('--key <key>', 'only this key'),
+      limitOption('the busiest keys', 100, 10),
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/limits/quotas.ts')).showQuotas,
+  },
   cluster: {
     description: 'show a cluster, and forget or join members',
   },

@@ -30,6 +30,7 @@ import { adaptiveLimitRoutes } from './routes/rate-limits/adaptive-limits.ts'
 import { IMPORT_PATH, limitFileRoutes } from './routes/rate-limits/limit-files.ts'
 import { limitHistoryRoutes } from './routes/rate-limits/limit-history.ts'
 import { limitRoutes } from './routes/rate-limits/limits.ts'
+import { quotasRoute } from './routes/rate-limits/quotas.ts'
 import { resetRoute } from './routes/reset.ts'
 import { rolloutRoutes } from './routes/rollouts.ts'
 import { timelineRoute } from './routes/timeline.ts'
@@ -40,7 +41,7 @@ export interface AdminServerDependencies extends HttpServerDependencies {
   readonly rollouts: Rollouts
   readonly limitedKeys: Pick<
     LimitedKeys,
-    'top' | 'refusals' | 'usage' | 'peaks' | 'keyRefusals' | 'search' | 'comparison'
+    'top' | 'refusals' | 'usage' | 'peaks' | 'keyRefusals' | 'search' | 'comparison' | 'quotas'
   >
   /** Absent: inspections do not say who holds parts of a key. */
   readonly keyParts?: Pick<KeyParts, 'find'>
@@ -90,6 +91,7 @@ export function buildAdminServer(
         guarded.register(adaptiveLimitRoutes, { adaptiveLimits: dependencies.adaptiveLimits })
         guarded.register(timelineRoute, { timeline })
         guarded.register(comparisonRoute, { node, limitedKeys })
+        guarded.register(quotasRoute, { node, quotas: limitedKeys.quotas })
         guarded.register(metricsRoute, { metrics })
         guarded.register(gatewayConfigRoute, { node })
         const checks = new InstrumentedChecks(node, metrics)

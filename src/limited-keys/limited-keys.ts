@@ -4,6 +4,7 @@ import type { CheckObserver, ObservedCheck } from '../rules/evaluation/check-obs
 import { OTHER_DECISIONS, type RuleAnswer } from '../rules/evaluation/rule-answer.ts'
 import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
 import type { Timeline } from '../runtime/timeline/timeline.ts'
+import { ClusterQuotas } from './cluster-quotas.ts'
 import { ClusterComparison } from './comparison/cluster-comparison.ts'
 import { NodeComparison } from './comparison/node-comparison.ts'
 import { KeySearch } from './key-search.ts'
@@ -51,6 +52,8 @@ export class LimitedKeys implements CheckObserver {
   readonly nodeComparison: NodeComparison
   /** The same of the whole cluster. */
   readonly comparison: ClusterComparison
+  /** What the gateways of the whole cluster may admit by themselves. */
+  readonly quotas: ClusterQuotas
 
   constructor(dependencies: LimitedKeysDependencies) {
     const { limits, queries, self, log, timeline, usage, keysOf, logsKeys = false } = dependencies
@@ -73,10 +76,9 @@ export class LimitedKeys implements CheckObserver {
     this.peaks = new ClusterPeaks({
       ...{ history, queries, goneWithin, top: this.top, hashOf, keysOf, nowMs },
     })
-    this.nodeComparison = new NodeComparison({
-      ...{ nodeName: self.name, nowMs, book },
-      nameOf: hashesKeys ? hashOf : (_rule, key) => key,
-    })
+    const shownKey = hashesKeys ? hashOf : (_rule: string, key: string) => key
+    this.quotas = new ClusterQuotas({ queries, nameOf: shownKey, isHash })
+    this.nodeComparison = new NodeComparison({ nodeName: self.name, nowMs, book, nameOf: shownKey })
     this.comparison = new ClusterComparison({
       ...{ comparison: this.nodeComparison, queries, book, isHash },
     })

@@ -23,6 +23,7 @@ describe('the OpenAPI description', () => {
       '/api/v1/events',
       '/api/v1/metrics',
       '/api/v1/overview',
+      '/api/v1/quotas',
       '/api/v1/rate-limits',
       '/api/v1/rate-limits/export',
       '/api/v1/rate-limits/history',

@@ -1,0 +1,124 @@
+import { QUERY_BODY_BYTES_MAX } from '../../cluster/resource-limits.ts'
+import type { Quota } from '../rls/quotas/quotas.ts'
+import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
+
+const SUBJECT = 'quotas'
+export const QUOTA_KEYS_MAX = 100
+/** For the fields of a report around its quotas. */
+const FRAME_BYTES = 64
+
+export interface QuotaSelection {
+  readonly rule?: string | undefined
+  /** Its text, or its hash if the nodes hash keys. */
+  readonly key?: string | undefined
+}
+
+export interface ListedQuota extends Omit<Quota, 'key'> {
+  readonly key?: string
+  /** Instead of the key, if the node hashes keys. */
+  readonly key_hash?: string
+  /** The node that has the stream of the gateway. */
+  readonly node: string
+}
+
+export interface QuotaList {
+  /** The busiest key comes first, and its largest share. */
+  readonly quotas: readonly ListedQuota[]
+  /** Whether the nodes have further quotas of the selection. */
+  readonly more: boolean
+  /** The nodes that have not answered. */
+  readonly missing: readonly string[]
+}
+
+interface QuotaReport {
+  readonly quotas: readonly Quota[]
+  readonly more: boolean
+}
+
+export interface ClusterQuotasDependencies {
+  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  /** The text of a key, or its hash. */
+  readonly nameOf: (rule: string, key: string) => string
+  readonly isHash: (key: string) => boolean
+}
+
+/** Collects the quotas that all nodes have assigned to their gateways. */
+export class ClusterQuotas {
+  /** The quotas of this node. */
+  source: () => readonly Quota[] = () => []
+  readonly #dependencies: ClusterQuotasDependencies
+
+  constructor(dependencies: ClusterQuotasDependencies) {
+    this.#dependencies = dependencies
+    dependencies.queries.report(SUBJECT, (question) => {
+      return isSelection(question) ? this.#report(question) : undefined
+    })
+  }
+
+  /** The quotas of the `length` busiest keys. */
+  async list(selection: QuotaSelection, length: number): Promise<QuotaList> {
+    const { queries, isHash } = this.#dependencies
+    const { reports, missing } = await queries.ask(SUBJECT, selection)
+    const valid = reports.flatMap(({ node, value }) =>
+      isReport(value) ? [{ ...value, node }] : [],
+    )
+    const keys = groupByKey(
+      valid.flatMap(({ node, quotas }) => quotas.map((one) => ({ ...one, node }))),
+    )
+    const quotas = keys
+      .slice(0, length)
+      .flatMap((ofKey) => ofKey.sort((a, b) => b.share - a.share))
+      .map(({ key, ...quota }) => ({ ...quota, ...(isHash(key) ? { key_hash: key } : { key }) }))
+    return { quotas, more: keys.length > length || valid.some(({ more }) => more), missing }
+  }
+
+  /** As many as fit into a message: the busiest key of the cluster may be a quiet one here. */
+  #report({ rule, key }: QuotaSelection): QuotaReport {
+    const { nameOf, isHash } = this.#dependencies
+    const isByHash = key !== undefined && isHash(key)
+    const selected = this.source().filter((one) => {
+      if (rule !== undefined && one.rule !== rule) return false
+      return key === undefined || one.key === key || (isByHash && nameOf(one.rule, one.key) === key)
+    })
+    const quotas: Quota[] = []
+    let bytesLeft = QUERY_BODY_BYTES_MAX - FRAME_BYTES
+    for (const one of groupByKey(selected).flat()) {
+      const quota = { ...one, key: nameOf(one.rule, one.key) }
+      bytesLeft -= Buffer.byteLength(JSON.stringify(quota)) + 1
+      if (bytesLeft < 0) break
+      quotas.push(quota)
+    }
+    return { quotas, more: quotas.length < selected.length }
+  }
+}
+
+/** The key with most requests comes first. */
+function groupByKey<One extends Quota>(quotas: readonly One[]): One[][] {
+  const groups = new Map<string, { requests: number; quotas: One[] }>()
+  for (const quota of quotas) {
+    const name = `${quota.rule}\n${quota.key}`
+    const group = groups.get(name) ?? { requests: 0, quotas: [] }
+    group.requests += quota.allowed + quota.denied
+    group.quotas.push(quota)
+    groups.set(name, group)
+  }
+  return [...groups.values()].sort((a, b) => b.requests - a.requests).map((one) => one.quotas)
+}
+
+function isSelection(question: unknown): question is QuotaSelection {
+  if (typeof question !== 'object' || question === null) return false
+  const { rule = '', key = '' } = question as Readonly<Record<string, unknown>>
+  return typeof rule === 'string' && typeof key === 'string'
+}
+
+/** Nodes of later releases may report something else. */
+function isReport(value: unknown): value is QuotaReport {
+  const { quotas, more } = Object(value) as Readonly<Record<string, unknown>>
+  return typeof more === 'boolean' && Array.isArray(quotas) && quotas.every(isQuota)
+}
+
+function isQuota(value: unknown): boolean {
+  const { rule, key, gateway, share, rate, burst, allowed, denied } = Object(value) as Quota
+  const hasTexts = [rule, key, gateway].every((text) => typeof text === 'string')
+  return hasTexts && [share, rate, burst, allowed, denied].every(Number.isFinite)
+}

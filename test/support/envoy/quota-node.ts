@@ -1,0 +1,76 @@
+import { expect, onTestFinished } from 'vitest'
+import { PART_MS } from '../../../cluster/resource-limits.ts'
+import { run } from '../../../src/cli/program.ts'
+import { createNode, type NodeOptions } from '../../../src/index.ts'
+import type { BucketAction, BucketId } from '../../../src/rls/quota-protocol.ts'
+import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
+import { QuotaClient, type ReportedUsage } from './quota-client.ts'
+
+export const SOON = { interval: 5, timeout: 10_000 }
+
+/** A clock that runs, and that tests put forward instead of waiting. */
+export class SkippingClock {
+  #skippedMs = 0
+
+  nowMs(): number {
+    return performance.timeOrigin + performance.now() + this.#skippedMs
+  }
+
+  skip(ms: number): void {
+    this.#skippedMs += ms
+  }
+}
+
+/** A bucket id from `name=value` texts. */
+export function bucketWith(...texts: readonly string[]): BucketId {
+  return texts.map((text) => {
+    const at = text.indexOf('=')
+    return { key: text.slice(0, at), value: text.slice(at + 1) }
+  })
+}
+
+/** A node in this process that grants shares at once. The caller closes `node`. */
+export async function startQuotaNode(options: NodeOptions) {
+  const clock = new SkippingClock()
+  const node = await createNode({ name: 'solo', clock, ...options })
+  const any = '127.0.0.1:0'
+  const [rls, url, admin] = [
+    await node.listenRls(any),
+    await node.listen(any),
+    await node.listenAdmin(any),
+  ]
+  // No share grows for this time after the start.
+  clock.skip(PART_MS)
+  return {
+    ...{ node, clock, admin, url },
+    /** Opens a stream, which ends with the test. */
+    connect(): QuotaClient {
+      const client = new QuotaClient(rls)
+      onTestFinished(() => client.close())
+      return client
+    },
+    /** Runs a command. Returns its exit and its lines. */
+    async weir(...words: readonly string[]): Promise<string[]> {
+      const terminal = new RecordedTerminal()
+      const address = words[0] === 'explain' ? ['--url', url] : ['--admin', admin]
+      const exit = await run([...words, ...address], terminal)
+      return [exit, ...terminal.printed, ...terminal.errors]
+    },
+  }
+}
+
+/** Sends a report, and returns the next action. Rates are per second. */
+export async function exchange(client: QuotaClient, usage: ReportedUsage, domain?: string) {
+  const known = client.actions.length
+  client.report([usage], domain)
+  await expect.poll(() => client.actions.length, SOON).toBeGreaterThan(known)
+  return limitOf(client.actions[known])
+}
+
+/** The limit of an action, with its rate per second. */
+export function limitOf(action: BucketAction | undefined) {
+  if (action?.type !== 'assign') return action?.type
+  if (typeof action.limit === 'string') return action.limit
+  const { burst, tokensPerFill, fillSeconds } = action.limit
+  return { rate: tokensPerFill / fillSeconds, burst }
+}
