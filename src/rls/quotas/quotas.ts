@@ -63,7 +63,9 @@ export class Quotas implements QuotaService {
       return [...limited.values()].flatMap(({ keys, bucket, allowed, denied }) => {
         const { rate, assignment, parts } = bucket
         const used = { gateway, rate, burst: assignment?.limit.burst ?? 0, allowed, denied }
-        return keys.map(({ name: rule, key }, at) => {
+        return keys.flatMap(({ name: rule, key }, at) => {
+          // The limits of a region are a second part of the same rule.
+          if (keys[at - 1]?.name === rule) return []
           return { rule, key, share: (parts[at]?.grant?.share ?? 0) / WHOLE_SHARE, ...used }
         })
       })
