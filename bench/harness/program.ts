@@ -6,14 +6,15 @@ import { type AddressInfo, connect, createServer } from 'node:net'
 
 /**
  * Whether there is such a program to run; installs Debian's package where that is possible. Else
- * says why not.
+ * says why not. `exitCode` is that of the program with `versionFlag`.
  */
 export function findProgram(
   name: string,
   versionFlag: string,
   debianPackage = name,
+  exitCode = 0,
 ): true | string {
-  const isInstalled = () => spawnSync(name, [versionFlag]).status === 0
+  const isInstalled = () => spawnSync(name, [versionFlag]).status === exitCode
   if (isInstalled()) return true
   if (process.getuid?.() !== 0) return `${name} is not on the path, and only root can install it`
   console.error(`${name} is not on the path: installing it with apt-get ...`)
