@@ -5,6 +5,7 @@ import { eviction } from './eviction.ts'
 import { fleet } from './fleet.ts'
 import { forward } from './forward.ts'
 import { http } from './http.ts'
+import { leases } from './leases.ts'
 import { limits } from './limits.ts'
 import { memory } from './memory.ts'
 import { overrides } from './overrides.ts'
@@ -25,6 +26,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   redisRoute,
   forward,
   batch,
+  leases,
   fleet,
   limits,
   workers,

@@ -9,6 +9,8 @@ export interface Limit {
   readonly burst: number
   /** Whether every node decides by itself, and none waits for another. */
   readonly isLocal?: boolean
+  /** Absent: busy keys get automatic leases. */
+  readonly leases?: boolean
 }
 
 /**
@@ -17,13 +19,13 @@ export interface Limit {
  */
 export const NEVER_REFUSED: Limit = { perSecond: 1_000, burst: 1_000 }
 
-export function rulesYaml({ perSecond, burst, isLocal = false }: Limit): string {
+export function rulesYaml({ perSecond, burst, isLocal = false, leases }: Limit): string {
   return `version: 1
 rules:
   - name: ${RULE}
     decided_by: ${isLocal ? 'local' : 'owner'}
     limits: [{ rate: ${perSecond}/s, burst: ${burst} }]
-`
+${leases === undefined ? '' : `    leases: ${leases}\n`}`
 }
 
 /** Those of the rule, or of their own: a hundred different ones in total, or as many as keys. */

@@ -13,7 +13,7 @@ rules:
   - { name: demo, limits: [${limitText(DEMO)}] }
   - { name: shared, on_partition: share, limits: [${limitText(DEMO)}] }
   - { name: changing, limits: [${limitText(changing)}] }
-  - { name: plenty, limits: [{ rate: 1000000/s, burst: 1000000 }] }
+  - { name: plenty, leases: false, limits: [{ rate: 1000000/s, burst: 1000000 }] }
 `
 }
 
