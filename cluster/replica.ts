@@ -90,7 +90,7 @@ export class Replica {
     const weightTables = new PartitionWeightTables(membership, outbox)
     const membershipSync = new MembershipSync(membership, random, outbox, gossipIntervalMs)
     const heartbeats = new Heartbeats(membership, weightTables, outbox)
-    const joinBarrier = new JoinBarrier(nowMs, options.isLookupPending)
+    const joinBarrier = new JoinBarrier(nowMs, options.isLookupPending, regions.own !== undefined)
     membership.ring.setCapacity(self.id, options.description?.capacity ?? 1, nowMs)
     if (!options.joinsCluster) membership.setOwnState('active', nowMs)
     const ownershipTransfer = new OwnershipTransfer({ ...syncDependencies, regions })

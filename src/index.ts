@@ -2,7 +2,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { FastifyInstance } from 'fastify'
 import { type Logger, pino } from 'pino'
 import type { Libp2pTransport } from '../cluster/libp2p/transport.ts'
-import { FANOUT, GOSSIP_INTERVAL_MS } from '../cluster/resource-limits.ts'
 import type { LoadReport } from './adaptive-limits/load-totals.ts'
 import {
   assertCopies,
@@ -35,7 +34,7 @@ import { OTHER_DECISIONS } from './rules/evaluation/rule-answer.ts'
 import { CLUSTER_NAME, deriveHashKey, readSecret } from './runtime/cluster/cluster-secret.ts'
 import { JoinProblems } from './runtime/cluster/join-problems.ts'
 import { LoneNodeWarning } from './runtime/cluster/lone-node.ts'
-import { createFaultLog } from './runtime/cluster/transport-fault-log.ts'
+import { openTransport } from './runtime/cluster/open-transport.ts'
 import { openEntryStore } from './runtime/entries/open-entry-store.ts'
 import type { ReplicatedEntryStore } from './runtime/entries/replicated-entry-store.ts'
 import type { ListeningNode } from './runtime/node-api.ts'
@@ -268,33 +267,6 @@ async function startNode(
   loneNodeWarning.examine(options)
   runtime.start()
   return node
-}
-
-async function openTransport(
-  cluster: ClusterOptions,
-  secret: Uint8Array | undefined,
-  { log, joinProblems }: Pick<NodeResources, 'joinProblems'> & { readonly log: Logger },
-): Promise<Libp2pTransport> {
-  // Loaded on demand: a single node, and all commands except `serve`, do not need libp2p.
-  const { createLibp2pTransport } = await import('../cluster/libp2p/transport.ts')
-  const { parsePeerId } = await import('../cluster/libp2p/discovery/peer-address.ts')
-  const { allowPeers = [] } = cluster
-  const logFault = createFaultLog(log)
-  return createLibp2pTransport({
-    ...(cluster.identityFile !== undefined && { identityFile: cluster.identityFile }),
-    ...(secret !== undefined && { preSharedKey: secret }),
-    listen: cluster.listen ?? ['127.0.0.1:0'],
-    announce: cluster.advertise ?? [],
-    topic: `/${cluster.name ?? CLUSTER_NAME}/rl/1/delta`,
-    fanout: cluster.fanout ?? FANOUT,
-    gossipIntervalMs: cluster.gossipIntervalMs ?? GOSSIP_INTERVAL_MS,
-    seeds: cluster.seeds ?? [],
-    ...(allowPeers.length > 0 && { allow: allowPeers.map(parsePeerId) }),
-    onFault(fault) {
-      logFault(fault)
-      joinProblems.onFault(fault)
-    },
-  })
 }
 
 const CHECK_FIELDS = [

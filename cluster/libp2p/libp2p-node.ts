@@ -20,10 +20,10 @@ import { MEMBER_ADDRESSES_MAX, MEMBERS_MAX } from '../resource-limits.ts'
 import { createGossipsub } from './gossipsub.ts'
 import { SharedPort } from './link/shared-port.ts'
 import {
-  DIAL_TIMEOUT_MS,
   INBOUND_UPGRADE_TIMEOUT_MS,
   LINK_OPEN_TIMEOUT_MS,
   PING_INTERVAL_MS,
+  REGION_DIAL_TIMEOUT_MS,
 } from './resource-limits.ts'
 
 /**
@@ -91,7 +91,8 @@ export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNo
       maxParallelDials: 100,
       maxDialQueueLength: MEMBERS_MAX,
       maxPeerAddrsToDial: MEMBER_ADDRESSES_MAX,
-      dialTimeout: DIAL_TIMEOUT_MS,
+      // `Dialler` ends most attempts sooner.
+      dialTimeout: REGION_DIAL_TIMEOUT_MS,
       inboundUpgradeTimeout: INBOUND_UPGRADE_TIMEOUT_MS,
       inboundStreamProtocolNegotiationTimeout: LINK_OPEN_TIMEOUT_MS,
       outboundStreamProtocolNegotiationTimeout: LINK_OPEN_TIMEOUT_MS,

@@ -5,9 +5,10 @@
 
 /**
  * One attempt to connect to one IP address, until the connection is authenticated and multiplexed.
- * That takes several round trips, and one between regions may take 300 ms.
  */
-export const DIAL_TIMEOUT_MS = 3_000
+export const DIAL_TIMEOUT_MS = 1_000
+/** The same for a node with a region: it takes several round trips, each up to 300 ms. */
+export const REGION_DIAL_TIMEOUT_MS = 3_000
 /** An accepted connection that is not authenticated by then is closed. */
 export const INBOUND_UPGRADE_TIMEOUT_MS = 3_000
 /** Time to negotiate the frame stream on a new connection. */

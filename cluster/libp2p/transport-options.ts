@@ -41,6 +41,8 @@ export interface Libp2pTransportOptions {
   readonly nameServers?: readonly string[]
   /** How often names are resolved again, in milliseconds. Default: `DISCOVERY_INTERVAL_MS`. */
   readonly discoveryPollMs?: number
+  /** Default: `DIAL_TIMEOUT_MS`. */
+  readonly dialTimeoutMs?: number
   /** Only these peers may connect and be heard. Default: all peers. */
   readonly allow?: readonly NodeId[]
   /**

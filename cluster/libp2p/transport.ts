@@ -146,7 +146,10 @@ class Libp2pAdapter implements Libp2pTransport {
       readonly duplicateIdentity: DuplicateIdentity
       readonly onFault: OnFault
     },
-    options: Pick<Libp2pTransportOptions, 'topic' | 'nameServers' | 'discoveryPollMs'> & {
+    options: Pick<
+      Libp2pTransportOptions,
+      'topic' | 'nameServers' | 'discoveryPollMs' | 'dialTimeoutMs'
+    > & {
       readonly announce: readonly PeerAddress[]
       readonly seeds: readonly SeedAddress[]
     },
@@ -171,7 +174,8 @@ class Libp2pAdapter implements Libp2pTransport {
         },
       },
     )
-    this.#dialler = new Dialler(node, createNameResolver(options.nameServers), onFault)
+    const resolver = createNameResolver(options.nameServers)
+    this.#dialler = new Dialler(node, resolver, onFault, options.dialTimeoutMs)
     this.#redialLoop = new RedialLoop((thrown) => {
       const error = asError(thrown)
       onFault({ type: 'internal', reason: errorCodeOf(error), error })

@@ -20,8 +20,11 @@ export class JoinBarrier {
   #lookupMs: number
   #firstLinkMs: number | undefined
   readonly #isLookupPending: () => boolean
+  readonly #timeoutMs: number
 
-  constructor(nowMs: number, isLookupPending = () => false) {
+  /** `hasRegion`: links to other regions take longer to open, so the timeout is twice as long. */
+  constructor(nowMs: number, isLookupPending = () => false, hasRegion = false) {
+    this.#timeoutMs = (hasRegion ? 2 : 1) * JOIN_TIMEOUT_MS
     this.#startMs = nowMs
     this.#lookupMs = nowMs
     this.#isLookupPending = isLookupPending
@@ -49,13 +52,13 @@ export class JoinBarrier {
     if (this.#firstLinkMs === undefined) return this.#hasSearchedEnough(nowMs)
     const waitedMs = nowMs - this.#firstLinkMs
     const stuckMs = nowMs - Math.max(this.#firstLinkMs, progressMs)
-    if (stuckMs >= JOIN_TIMEOUT_MS || waitedMs >= JOIN_MS_MAX) return true
+    if (stuckMs >= this.#timeoutMs || waitedMs >= JOIN_MS_MAX) return true
     if (active.length === 0) return waitedMs >= JOIN_SETTLE_MS
     return active.every(hasBeenPulled)
   }
 
   #hasSearchedEnough(nowMs: number): boolean {
     if (this.#isLookupPending()) this.#lookupMs = nowMs
-    return nowMs - this.#lookupMs >= JOIN_TIMEOUT_MS || nowMs - this.#startMs >= JOIN_MS_MAX
+    return nowMs - this.#lookupMs >= this.#timeoutMs || nowMs - this.#startMs >= JOIN_MS_MAX
   }
 }

@@ -1,7 +1,7 @@
 import { overshootBound } from '../../cluster/partition/partition-policy.ts'
 import { GOSSIP_INTERVAL_MS, PART_MS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import type { LimitPolicy, OnPartition, Rule } from '../../src/limiter/policy.ts'
 import { type Experiment, nodesOf, preferenceListOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { Flow } from '../engine/workload/workload.ts'
@@ -9,7 +9,7 @@ import { B, type ClusterSetting, demoRule, flood, R, type Scenario } from './sce
 
 /** The first parts are granted 6 s after the ring has changed. By now they are steady. */
 const FAULT_AT_MS = 7_000
-const CUT_MS = 15_000
+const CUT_MS = 20_000
 const CLOCK_OFFSET_MS = 100
 /** Δ with two hops between regions. */
 const GOSSIP_DELAY_S = 0.85
@@ -28,6 +28,8 @@ interface RegionOptions {
   readonly faults?: (regions: Regions) => readonly Fault[]
   /** Default: every region asks for the whole rate. */
   readonly workload?: (regions: Regions) => readonly Flow[]
+  /** Default: `majority`. */
+  readonly onPartition?: OnPartition
   readonly hasClockOffsets?: boolean
 }
 
@@ -115,7 +117,10 @@ function scenario(
   return {
     name: `regions-${name}`,
     description,
-    setting: { nodes: Math.max(4, options.regions ?? 0), onPartition: 'majority' },
+    setting: {
+      nodes: Math.max(4, options.regions ?? 0),
+      onPartition: options.onPartition ?? 'majority',
+    },
     ...bound,
     experiment: (seed, setting) => regionExperiment(seed, setting, options),
   }
@@ -181,10 +186,16 @@ export const REGION_SCENARIOS: readonly Scenario[] = [
     regions: 4,
     faults: ([near]) => faultOf('power-off', near),
   }),
-  scenario('cut', '2 regions are cut off from each other for 15 s', cutBound(CUT_MS), {
-    safetyMs: FAULT_AT_MS + CUT_MS + 2_000,
-    faults: (regions) => cut(regions, FAULT_AT_MS, CUT_MS),
-  }),
+  scenario(
+    'cut',
+    '2 regions are cut off from each other for 20 s, policy share',
+    cutBound(CUT_MS),
+    {
+      onPartition: 'share',
+      safetyMs: FAULT_AT_MS + CUT_MS + 2_000,
+      faults: (regions) => cut(regions, FAULT_AT_MS, CUT_MS),
+    },
+  ),
   scenario('flapping', 'their link is cut for 2 s, three times', cutBound(2_000), {
     ...AFTER_FAULT,
     faults: (regions) => [0, 3_000, 6_000].flatMap((ms) => cut(regions, FAULT_AT_MS + ms, 2_000)),

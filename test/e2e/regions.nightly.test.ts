@@ -66,7 +66,7 @@ test('accuracy: both regions together admit 97 to 100 % of the limit', async () 
   const cluster = await start(ROUND_TRIP_MS)
   await warmUp(cluster)
   // More than half of the burst stays in reserve. A short run would mostly measure that.
-  const answers = await offer(cluster, { rule: 'lease', keys: 1, perSecond: 400, forMs: 30_000 })
+  const answers = await offer(cluster, { rule: 'lease', keys: 1, perSecond: 400, forMs: 60_000 })
   const spanMs =
     Math.max(...answers.map(({ doneMs }) => doneMs)) - (answers[0] as TimedAnswer).sentMs
   const limit = RATE.burst + RATE.tokensPerMs * spanMs

@@ -22,13 +22,20 @@ export class Dialler {
   readonly #node: Libp2pNode
   readonly #nameResolver: NameResolver
   readonly #onFault: OnFault
+  readonly #timeoutMs: number
   /**
    * Addresses that are being dialled. A second dial would open a second connection or break the
    * first.
    */
   readonly #activeDials = new Set<string>()
 
-  constructor(node: Libp2pNode, nameResolver: NameResolver, onFault: OnFault) {
+  constructor(
+    node: Libp2pNode,
+    nameResolver: NameResolver,
+    onFault: OnFault,
+    timeoutMs = DIAL_TIMEOUT_MS,
+  ) {
+    this.#timeoutMs = timeoutMs
     this.#node = node
     this.#nameResolver = nameResolver
     this.#onFault = onFault
@@ -91,7 +98,7 @@ export class Dialler {
     try {
       const target = multiaddr(peer === undefined ? ip : `${ip}/p2p/${peer}`)
       const connection = await this.#node.dial(target, {
-        signal: AbortSignal.any([signal, AbortSignal.timeout(DIAL_TIMEOUT_MS)]),
+        signal: AbortSignal.any([signal, AbortSignal.timeout(this.#timeoutMs)]),
       })
       if (signal.aborted) connection.abort(new Error('this dial was cancelled'))
       return { type: 'connected', peer: connection.remotePeer.toString() as NodeId }

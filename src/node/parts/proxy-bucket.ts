@@ -46,7 +46,7 @@ export class ProxyBucket {
     for (const [at, part] of this.parts.entries()) {
       const { burst } = part
       part.rule = rules[at] ?? part.rule
-      if (part.burst !== burst) this.#burstMax = undefined
+      if (part.burst !== burst) this.#burstMax &&= Number.POSITIVE_INFINITY
     }
   }
 
@@ -97,7 +97,7 @@ export class ProxyBucket {
   }
 
   /**
-   * An equal part of the burst, and at first of what the key has left. It never grows: Envoy keeps the
+   * An equal part of the burst, and at first of what the key has left. It grows only with the limit: Envoy keeps the
    * ratio of its tokens, so it would get new ones.
    */
   #burst(): number {
@@ -111,6 +111,9 @@ export class ProxyBucket {
 
   /** Returns the parts when the last assignment has ended. */
   close(): void {
-    for (const part of this.parts) part.isClosed = true
+    for (const part of this.parts) {
+      part.isClosed = true
+      part.dueMs = 0
+    }
   }
 }

@@ -156,7 +156,7 @@ describe('a limit that is set at run time', () => {
     await set('20/s', '10')
     await expect.poll(() => lastLimit(envoy), SOON).toEqual(limit(20, 10))
     await set('300/s', '90')
-    await expect.poll(() => lastLimit(envoy), SOON).toMatchObject({ rate: expect.closeTo(300) })
+    await expect.poll(() => lastLimit(envoy), SOON).toEqual(limit(300, 90))
   })
 
   test('blocks a key until it is removed', async () => {

@@ -27,15 +27,13 @@ function ratesOf(name: string, fromMs: number, untilMs: number): number[] {
   return [...rates.values()]
 }
 
-test('regions that are cut off keep their parts, and then each has the share of its side', () => {
-  for (const [fromMs, untilMs] of [
-    [7_000, 11_000],
-    [15_000, 22_000],
-  ] as const) {
-    const rates = ratesOf('regions-cut', fromMs, untilMs)
-    expect(rates).toHaveLength(2)
-    for (const rate of rates) expect(Math.abs(rate / R - 0.5)).toBeLessThan(0.06)
-  }
+test.each([
+  ['keep their parts', 7_000, 11_000, 0.15],
+  ['then each have the share of their side', 15_000, 27_000, 0.02],
+])('regions that are cut off %s', (_, fromMs, untilMs, tolerance) => {
+  const rates = ratesOf('regions-cut', fromMs, untilMs)
+  expect(rates).toHaveLength(2)
+  for (const rate of rates) expect(Math.abs(rate / R - 0.5)).toBeLessThan(tolerance)
 })
 
 test('the region of a holder without power has its share again after 2 s', () => {

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
-import { DIAL_DELAY_MS, DIAL_TIMEOUT_MS } from '../../../../cluster/libp2p/resource-limits.ts'
+import { DIAL_DELAY_MS } from '../../../../cluster/libp2p/resource-limits.ts'
 import { Libp2pTransports, until } from '../../../support/libp2p-transports.ts'
 import { Recorder } from '../../../support/transport-recorder.ts'
 
@@ -75,7 +75,7 @@ describe('seeds', () => {
     const { port } = silent.address() as { port: number }
     const a = await transports.start('a', { seeds: [`127.0.0.1:${port}`] })
     new Recorder(a)
-    await until('it has failed', () => transports.faults('a').length > 0, DIAL_TIMEOUT_MS + 1_500)
+    await until('it has failed', () => transports.faults('a').length > 0, 2_500)
     expect(transports.faults('a')[0]).toMatchObject({ type: 'dial-failed' })
     silent.close()
   })
