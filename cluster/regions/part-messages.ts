@@ -42,12 +42,9 @@ export interface PartGrant {
   readonly target: number
   /** Counts from when the holder has asked. */
   readonly forMs: number
-  /**
-   * For each limit, the tokens that the holder gets, and how many it may have then. A proxy gets
-   * none, and learns how many the key has left.
-   */
+  /** For each limit, the tokens that the holder gets, and those that the key has left by its counts. */
   readonly added: readonly number[]
-  readonly tokensMax: readonly number[]
+  readonly left: readonly number[]
   /** Tokens that are in no part. The owner admits them itself. */
   readonly spare: number
   /** Number of parts of the key. */

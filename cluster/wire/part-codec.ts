@@ -37,7 +37,8 @@ export function decodePartMessage(
 
 function encodeReport(report: PartReport): unknown[] {
   const { rule, hashHi, hashLo, proxy, share, tokens, demand, shareMin } = report
-  return [rule, hashHi, hashLo, proxy, share, tokens, demand, shareMin]
+  const exact = tokens.map((number) => Math.min(number, Number.MAX_SAFE_INTEGER))
+  return [rule, hashHi, hashLo, proxy, share, exact, demand, shareMin]
 }
 
 function decodeReport(item: FrameReader): PartReport {
@@ -60,8 +61,8 @@ function decodePart(item: FrameReader): TransferredPart {
 
 function encodeGrant(grant: PartGrant | undefined): unknown[] {
   if (grant === undefined) return [null]
-  const { share, target, forMs, added, tokensMax, spare, holders } = grant
-  return [share, target, forMs, added, tokensMax, spare, holders]
+  const { share, target, forMs, added, left, spare, holders } = grant
+  return [share, target, forMs, added, left, spare, holders]
 }
 
 function decodeGrant(fields: FrameReader): PartGrant | undefined {
@@ -71,7 +72,7 @@ function decodeGrant(fields: FrameReader): PartGrant | undefined {
     target: fields.uint(WHOLE_SHARE),
     forMs: fields.uint(PART_MS),
     added: fields.uints(RULE_LIMITS_MAX),
-    tokensMax: fields.uints(RULE_LIMITS_MAX),
+    left: fields.uints(RULE_LIMITS_MAX),
     spare: fields.uint(),
     holders: fields.uint(),
   }

@@ -12,6 +12,7 @@ import type { LocalModePeers } from '../limiter/local-mode.ts'
 import type { LimitPolicy } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { type LimitShare, limitShare } from './limit-share.ts'
+import type { RemoteCheck } from './remote-decision-cache.ts'
 
 type AnswerConsistency = Pick<Answer, 'decidedBy' | 'consistency' | 'overshootBound' | 'weight'>
 
@@ -119,10 +120,15 @@ export class AnswerBuilder {
 
   /** Tokens above the limit that all sides of a split together may admit, by the rule's policy. */
   #partitionOvershoot({ rule }: RuleState, limit: LimitPolicy, nowMs: number): number {
-    const policy = rule.onPartition ?? 'majority'
+    const policy = rule.regions === 'each' ? 'open' : (rule.onPartition ?? 'majority')
     const reachable = this.#replica.reachability.reachableAsOwner(nowMs, rule.partitionWeights)
     return overshootBound(policy, reachable, tokenRate(limit), this.#gossipIntervalMs)
   }
+}
+
+/** Any node may hold a part, but a counter per region has one owner there. */
+export function inRegionBy(decider: NodeId, { state, owner }: RemoteCheck): DecidedBy {
+  return state.isPerRegion && decider !== owner ? 'replica' : 'region'
 }
 
 function tokenRate({ rate, burst }: LimitPolicy): TokenRate {

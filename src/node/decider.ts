@@ -1,12 +1,11 @@
 import type { ForwardedDecision } from '../../cluster/message.ts'
+import { NO_PROXY } from '../../cluster/regions/part-messages.ts'
 import type { Replica } from '../../cluster/replica.ts'
-import { PART_RENEWAL_MS } from '../../cluster/resource-limits.ts'
 import type { InFlightCheck } from '../../cluster/routing/in-flight-check.ts'
 import { movedDecision } from '../../cluster/routing/request-router.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
-import { isDivisible } from '../limiter/lease-grant.ts'
 import type { Limiter } from '../limiter/limiter.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import type { TermsSource } from './check-terms.ts'
@@ -18,6 +17,7 @@ import {
   type LimitShare,
   limitShare,
 } from './limit-share.ts'
+import { refusal } from './parts/held-part.ts'
 import type { Parts } from './parts/parts.ts'
 
 type Check = Pick<InFlightCheck, 'action' | 'cost' | 'ageMs' | 'terms'> & {
@@ -56,22 +56,41 @@ export class Decider {
     const terms = this.#terms.ofDecision(state, key, check.terms, share)
     const { action, cost } = check
     if (action !== 'check') return adjustWithShare(state, action, key, check, share, nowMs, terms)
-    const isDivided = cost > 0 && this.#parts.isDivided(key, nowMs) && !state.isLocalMode
-    if (!isDivided) return decideWithShare(state, key, cost, share, nowMs, terms)
-    const byPart = this.#usesOwnPart(state, check) && this.#parts.decide(state, key, cost, nowMs)
-    if (byPart) return byPart
-    const spare = this.#parts.ledger.spareTokens(state, key, share, nowMs)
-    if (cost > spare) return refuseBesideParts(state, key, cost, spare, share, nowMs)
+    const { ledger } = this.#parts
+    if (ledger.keyCount > 0 && cost > 0 && !state.isLocalMode) {
+      ledger.recallFor(state, key, check, share, nowMs)
+      const decision = this.#decideBesideParts(state, key, check, share, nowMs)
+      if (decision !== undefined) return decision
+    }
     return decideWithShare(state, key, cost, share, nowMs, terms)
   }
 
-  /** Beside other holders the owner needs a part, too: for its region, or else for all checks. */
-  #usesOwnPart(state: RuleState, check: Check): boolean {
-    const { forwardedBy, terms } = check
+  /** Undefined if the parts of the key, if it has any, leave room for the check. */
+  #decideBesideParts(
+    state: RuleState,
+    key: KeyHash,
+    check: Check,
+    share: LimitShare,
+    nowMs: number,
+  ): Decision | undefined {
+    const others = this.#parts.otherParts(key, nowMs)
+    if (others.length === 0) return undefined
+    const { cost, forwardedBy, terms } = check
+    // The owner needs a part, too: beside proxies for all checks, and otherwise for those of its region.
+    const hasProxies = others.some(({ proxy }) => proxy !== NO_PROXY)
     const isNear = forwardedBy === undefined || !this.#replica.regions.isRemote(forwardedBy)
-    if (this.isForPart(state, check)) return isNear
+    const isForPart = this.isForPart(state, check)
     const isPlain = terms === undefined && this.#terms.percentOf(state) === 100
-    return isPlain && state.rule.limits.every(isDivisible)
+    const usesPart = isForPart ? isNear : hasProxies && isPlain
+    const byPart = usesPart && this.#parts.decide(state, key, cost, nowMs, !isForPart)
+    if (byPart) return byPart
+    const { ledger } = this.#parts
+    const spare = ledger.spareTokens(state, key, share, nowMs)
+    if (cost <= spare) return undefined
+    const { limit, remaining, resetMs } = decideWithShare(state, key, 0, share, nowMs)
+    const isUsedUp = remaining < cost && share.limit.type !== 'share'
+    if (isUsedUp) return decideWithShare(state, key, cost, share, nowMs)
+    return refusal({ limit, remaining: spare, resetMs }, ledger.retryAfterMs(key, nowMs))
   }
 
   /** Decides a check that a peer has forwarded, or that has waited at this node. */
@@ -101,22 +120,6 @@ export class Decider {
 
   #mayLease(state: RuleState, key: KeyHash, nowMs: number): boolean {
     const isLowered = this.#terms.percentOf(state) < 100
-    return !isLowered && !this.#parts.isDivided(key, nowMs)
+    return !isLowered && this.#parts.ledger.partsOf(key, nowMs).length === 0
   }
-}
-
-/** If only the parts leave no room for the check, their next renewal may return some. */
-function refuseBesideParts(
-  state: RuleState,
-  key: KeyHash,
-  cost: number,
-  spare: number,
-  share: LimitShare,
-  nowMs: number,
-): Decision {
-  const { limit, remaining, resetMs } = decideWithShare(state, key, 0, share, nowMs)
-  const isUsedUp = remaining < cost && share.limit.type !== 'share'
-  if (isUsedUp) return decideWithShare(state, key, cost, share, nowMs)
-  const numbers = { limit, remaining: spare, resetMs, retryAfterMs: PART_RENEWAL_MS }
-  return { type: 'refused', reason: 'over_limit', ...numbers }
 }

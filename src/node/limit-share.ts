@@ -46,8 +46,13 @@ export function limitShare(
   if (localModePeers !== undefined) {
     return { localModePeers, allMembersReachable: true, limit: FULL_LIMIT }
   }
-  if (state.isPerRegion) return FULL_SHARE
-  const { reachability, membership } = replica
+  const { reachability, membership, regions } = replica
+  if (state.isPerRegion) {
+    const unreachable = membership.unreachable(nowMs)
+    const isSplit =
+      unreachable.size > 0 && [...unreachable.keys()].some((id) => !regions.isRemote(id))
+    return isSplit ? { ...FULL_SHARE, allMembersReachable: false } : FULL_SHARE
+  }
   const { self } = membership
   const allMembersReachable = membership.unreachable(nowMs).size === 0
   if (allMembersReachable && owner === self.id && self.state !== 'joining') return FULL_SHARE

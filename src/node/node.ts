@@ -32,7 +32,7 @@ import type { KeyHash } from '../limiter/key-hash.ts'
 import { Limiter } from '../limiter/limiter.ts'
 import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
-import { AnswerBuilder } from './answer-builder.ts'
+import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
 import { TermsSource } from './check-terms.ts'
 import { Decider } from './decider.ts'
 import type { DisciplinedClock } from './disciplined-clock.ts'
@@ -215,7 +215,7 @@ export class Node {
     if (!isForPart && !state.isPerRegion) return undefined
     const holder = this.#replica.isFull ? 'self' : this.#replica.holder(key.hi, nowMs)
     if (holder !== 'self') return this.#forward(holder, check, [], isForPart ? 'part' : 'counter')
-    if (!isForPart) return this.#decideHere(check, 'region')
+    if (!isForPart) return this.#decideHere(check, inRegionBy(this.#self.id, check))
     const decision = this.parts.decide(state, key, cost, nowMs)
     return decision && this.#buildAnswer(check, decision, 'region', nowMs)
   }
@@ -369,7 +369,8 @@ export class Node {
   ): Answer {
     const decision = fromForwardedDecision(forwarded, check.state.rule.limits)
     // A holder measures the demand of its region, so its refusals are not cached.
-    if (isInRegion) return this.#buildAnswer(check, decision, 'region', nowMs)
+    if (isInRegion)
+      return this.#buildAnswer(check, decision, inRegionBy(decidedByNode, check), nowMs)
     // A joining node knows no owner at first. It holds the check until it does, and asks the owner.
     const wasHeld = check.owner === this.#self.id && decidedByNode !== this.#self.id
     const present = wasHeld ? this.#replica.membership.placement.owner(check.key.hi) : undefined

@@ -29,8 +29,8 @@ export const REGIONS: readonly Defect[] = [
     edits: [
       {
         file: LEDGER,
-        find: '(isMoved(key.hashHi) ? key.parts : [])',
-        replace: '(isMoved(key.hashHi) ? [] : [])',
+        find: '!isPerRegion && isMoved(hashHi)',
+        replace: 'isPerRegion && isMoved(hashHi)',
       },
     ],
     scenarios: ['regions-restart'],

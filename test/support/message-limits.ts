@@ -176,7 +176,7 @@ function judgeParts(message: PartMessage, found: Findings): void {
   found.list(parts, 'parts', FRAME_PARTS_MAX)
   for (const part of parts.filter((one) => one !== undefined)) {
     found.must(part.share <= WHOLE_SHARE && (!('forMs' in part) || part.forMs <= PART_MS), 'part')
-    const tokens = 'tokens' in part ? part.tokens : [...part.added, ...part.tokensMax]
+    const tokens = 'tokens' in part ? part.tokens : [...part.added, ...part.left]
     for (const number of [part.share, ...tokens]) found.whole(number, 'tokens')
   }
 }

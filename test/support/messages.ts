@@ -244,7 +244,7 @@ const grant = fc.record({
   target: share,
   forMs,
   added: tokens,
-  tokensMax: tokens,
+  left: tokens,
   spare: whole,
   holders: whole,
 })

@@ -1,3 +1,4 @@
+import type { ForwardedCheck } from '../../../cluster/message.ts'
 import { limitFraction } from '../../../cluster/partition/partition-policy.ts'
 import {
   NO_PROXY,
@@ -23,7 +24,14 @@ import type { LimitPolicy } from '../../limiter/policy.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { decideWithShare, type LimitShare, limitShare } from '../limit-share.ts'
 import { sumOf, targetShare } from './division.ts'
-import { keyNumber, refillPerMs } from './held-part.ts'
+import {
+  IDLE_RENEWAL_MS,
+  keyNumber,
+  lateTokens,
+  mostTokens,
+  needsWholeKey,
+  refillPerMs,
+} from './held-part.ts'
 
 /** The most that a holder can have. `tokens`: at `reportedMs`. */
 export interface GrantedPart extends PartReport {
@@ -32,15 +40,17 @@ export interface GrantedPart extends PartReport {
   readonly untilMs: number
 }
 
+type Check = Pick<ForwardedCheck, 'cost' | 'terms'>
+
 interface PartsOfKey {
   readonly hashHi: number
+  readonly isPerRegion: boolean
   parts: readonly GrantedPart[]
   /** Until then there may be parts that this node does not know, so no share grows. */
   growsFromMs: number
+  /** Until then regions get no share, because some checks need the whole key. */
+  recalledUntilMs: number
 }
-
-/** Counts arrive late, so a level may be too high by what refills in this time. */
-const LATE_COUNTS_MS = 2 * PART_RENEWAL_MS
 
 /** The owner keeps this share of the tokens that are left, for checks of regions without any. */
 const RESERVE_SHARE = 0.25
@@ -74,18 +84,49 @@ export class PartLedger {
     return wholeTokens(roomBeside(this.partsOf(key, nowMs), state, left, nowMs))
   }
 
-  /** No part of the key is in use any more. */
-  clear(key: KeyHash): void {
+  /** Takes the parts back from the regions if the check waits for a slot, or no part can have its cost. */
+  recallFor(
+    state: RuleState,
+    key: KeyHash,
+    { cost, terms }: Check,
+    share: LimitShare,
+    nowMs: number,
+  ): void {
     const known = this.#keys.get(keyNumber(key))
-    if (known !== undefined) known.parts = []
+    if (known === undefined || (cost <= 1 && !terms?.maxWaitMs)) return
+    const parts = {
+      left: tokensLeft(state, key, share, nowMs),
+      holders: Math.max(1, known.parts.length),
+    }
+    const isNeeded = terms?.maxWaitMs || needsWholeKey(state.rule.limits, parts, cost)
+    if (isNeeded) known.recalledUntilMs = nowMs + PART_MS
+  }
+
+  /** When a check that only the parts leave no room for may pass. */
+  retryAfterMs(key: KeyHash, nowMs: number): number {
+    const untilMs = this.#keys.get(keyNumber(key))?.recalledUntilMs ?? 0
+    return PART_RENEWAL_MS + (nowMs < untilMs ? IDLE_RENEWAL_MS : 0)
+  }
+
+  /** This node has stopped using its own part. */
+  remove(key: KeyHash, own: GrantedPart): void {
+    const known = this.#keys.get(keyNumber(key))
+    if (known !== undefined) known.parts = known.parts.filter((part) => part !== own)
+  }
+
+  /** The node that grants the parts of a key. */
+  ownerOf(hashHi: number, isPerRegion: boolean): NodeId | undefined {
+    const { membership, regions } = this.#replica
+    return (isPerRegion ? regions : membership).placement.owner(hashHi)
   }
 
   /** Answers the report of a holder. Undefined if this node cannot grant parts of the key. */
   grant(node: NodeId, report: PartReport, state: RuleState, nowMs: number): PartGrant | undefined {
     const { membership } = this.#replica
     const key = { hi: report.hashHi, lo: report.hashLo }
-    const isOwner = membership.placement.owner(key.hi) === membership.self.id
-    const known = isOwner && this.#replica.canDecide(nowMs) ? this.#ensureKey(key) : undefined
+    const isOwner = this.ownerOf(key.hi, state.isPerRegion) === membership.self.id
+    const mayGrant = isOwner && this.#replica.canDecide(nowMs)
+    const known = mayGrant ? this.#ensureKey(key, state.isPerRegion) : undefined
     const others = this.partsOf(key, nowMs).filter(
       (part) => !this.#yieldsTo(part, node, report, nowMs),
     )
@@ -93,18 +134,16 @@ export class PartLedger {
     const sideShare = limitShare(this.#replica, state, membership.self.id, nowMs)
     const left = tokensLeft(state, key, sideShare, nowMs)
     const isProxy = report.proxy !== NO_PROXY
-    const isOwing = !isProxy && left.some((tokens, at) => tokens + lateTokens(state, at) < 0)
-    const pool = isOwing ? 0 : Math.floor(limitFraction(sideShare.limit) * WHOLE_SHARE)
+    const ofRegions = nowMs < known.recalledUntilMs ? 0 : fractionBesideDebt(state, left, report)
+    const fraction = limitFraction(sideShare.limit) * (isProxy ? 1 : ofRegions)
+    const pool = Math.floor(fraction * WHOLE_SHARE)
     const { target, free } = this.#divide(report, others, pool, nowMs)
     const share = Math.min(target, free, nowMs < known.growsFromMs ? report.share : WHOLE_SHARE)
     // The holder uses its former share until it has the answer.
     const times = { reportedMs: nowMs - PART_TRANSIT_MS, untilMs: nowMs + PART_MS }
     const held = { ...report, ...times, node, share: Math.max(report.share, share) }
     const room = roomBeside([...others, held], state, left, nowMs)
-    const tokensMax = left.map((tokens, at) => {
-      return mostTokens(state, at, isProxy ? WHOLE_SHARE : share, tokens)
-    })
-    const added = tokensMax.map((most, at) => {
+    const added = mostTokens(state.rule.limits, left, share).map((most, at) => {
       const wanted = most - (report.tokens[at] ?? 0) / TOKEN_PARTS
       const reserve = RESERVE_SHARE * Math.max(0, left[at] as number)
       return isProxy ? 0 : wholeTokens([wanted, (room[at] as number) - reserve])
@@ -114,7 +153,8 @@ export class PartLedger {
     const spare = wholeTokens(room.map((tokens, at) => tokens - (added[at] as number)))
     const forMs = isProxy ? PART_MS : untilWindowsEndMs(state, nowMs)
     const holders = known.parts.filter((part) => !isEnding(part)).length
-    return { share, target, forMs, added, tokensMax, spare, holders }
+    const wholeLeft = left.map((tokens) => wholeTokens([tokens]))
+    return { share, target, forMs, added, left: wholeLeft, spare, holders }
   }
 
   /**
@@ -149,11 +189,12 @@ export class PartLedger {
     return proxy !== NO_PROXY || membership.possiblyAlive().has(node) || !membership.record(node)
   }
 
-  #ensureKey(key: KeyHash): PartsOfKey | undefined {
+  #ensureKey(key: KeyHash, isPerRegion: boolean): PartsOfKey | undefined {
     let known = this.#keys.get(keyNumber(key))
     if (known === undefined && this.#keys.size < PARTS_MAX) {
       const { ringChangedMs } = this.#replica.membership
-      known = { hashHi: key.hi, parts: [], growsFromMs: ringChangedMs + PART_MS }
+      const times = { growsFromMs: ringChangedMs + PART_MS, recalledUntilMs: 0 }
+      known = { hashHi: key.hi, isPerRegion, parts: [], ...times }
       this.#keys.set(keyNumber(key), known)
     }
     return known
@@ -161,10 +202,12 @@ export class PartLedger {
 
   /** Removes parts that have ended. */
   sweep(nowMs: number): void {
-    const { placement, self } = this.#replica.membership
+    const { self } = this.#replica.membership
     for (const [number, known] of this.#keys) {
-      if (known.parts.every(({ untilMs }) => nowMs >= untilMs)) this.#keys.delete(number)
-      else if (placement.owner(known.hashHi) !== self.id) known.growsFromMs = nowMs + PART_MS
+      const isOver = known.parts.every(({ untilMs }) => nowMs >= untilMs)
+      if (isOver && nowMs >= known.recalledUntilMs) this.#keys.delete(number)
+      else if (this.ownerOf(known.hashHi, known.isPerRegion) !== self.id)
+        known.growsFromMs = nowMs + PART_MS
     }
   }
 
@@ -174,8 +217,9 @@ export class PartLedger {
     stateOf: (rule: string) => RuleState | undefined,
     nowMs: number,
   ): TransferredPart[] {
-    const parts = [...this.#keys.values()].flatMap((key) => (isMoved(key.hashHi) ? key.parts : []))
-    return parts
+    return [...this.#keys.values()]
+      .filter(({ hashHi, isPerRegion }) => !isPerRegion && isMoved(hashHi))
+      .flatMap(({ parts }) => parts)
       .filter((part) => this.#mayBeInUse(part, nowMs))
       .map((part) => {
         const limits = stateOf(part.rule)?.rule.limits ?? []
@@ -187,7 +231,7 @@ export class PartLedger {
   }
 
   importPart({ forMs, ...transferred }: TransferredPart, nowMs: number): void {
-    const known = this.#ensureKey({ hi: transferred.hashHi, lo: transferred.hashLo })
+    const known = this.#ensureKey({ hi: transferred.hashHi, lo: transferred.hashLo }, false)
     if (known === undefined) return
     const part = { ...transferred, reportedMs: nowMs - PART_TRANSIT_MS, untilMs: nowMs + forMs }
     const same = known.parts.find(({ node, proxy }) => node === part.node && proxy === part.proxy)
@@ -227,14 +271,21 @@ function tokensOf(part: GrantedPart, limit: LimitPolicy, at: number, nowMs: numb
   return (part.tokens[at] ?? Math.max(0, ...part.tokens)) / TOKEN_PARTS + refilled
 }
 
-/** A holder has at most its share of what is left. It returns the rest. */
-function mostTokens(state: RuleState, at: number, share: number, left: number): number {
-  const { burst } = state.rule.limits[at] as LimitPolicy
-  return wholeTokens([(Math.min(burst, left + lateTokens(state, at)) * share) / WHOLE_SHARE])
-}
-
-function lateTokens({ rule }: RuleState, at: number): number {
-  return refillPerMs(rule.limits[at] as LimitPolicy, WHOLE_SHARE) * LATE_COUNTS_MS
+/**
+ * How much of the rate regions get while the key owes tokens, so that the debt is paid. A level that
+ * only late counts have raised then falls, too. A region without a share waits until it is paid.
+ */
+function fractionBesideDebt(
+  { rule }: RuleState,
+  left: readonly number[],
+  { share }: PartReport,
+): number {
+  const fractions = rule.limits.map((limit, at) => {
+    const debt = -(left[at] as number)
+    if (debt <= 0) return 1
+    return share === 0 ? 0 : Math.max(0, 1 - debt / lateTokens(limit))
+  })
+  return Math.min(...fractions)
 }
 
 /** Tokens of a window must be used in it. */

@@ -22,7 +22,7 @@ import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { type HeldPart, keyNumber } from './held-part.ts'
-import { PartLedger } from './part-ledger.ts'
+import { type GrantedPart, PartLedger } from './part-ledger.ts'
 import { RegionPart } from './region-part.ts'
 
 interface Report {
@@ -47,6 +47,7 @@ export class Parts implements PartHandler {
   #added: HeldPart[] = []
   readonly #requests = new Map<number, Request>()
   #lastId: number
+  readonly #ownProxy: number
   #renewedMs = Number.NEGATIVE_INFINITY
 
   constructor(limiter: Limiter, replica: Replica) {
@@ -55,6 +56,7 @@ export class Parts implements PartHandler {
     this.ledger = new PartLedger(replica)
     // Grants for an earlier process of this node may still arrive.
     this.#lastId = replica.membership.self.incarnation % 2 ** 31
+    this.#ownProxy = this.nextProxy()
   }
 
   get heldCount(): number {
@@ -78,29 +80,46 @@ export class Parts implements PartHandler {
     return this.#ofRegion.get(keyNumber(key))
   }
 
-  /** Decides a check of this node's region by its part. Undefined if the owner must decide it. */
-  decide(state: RuleState, key: KeyHash, cost: number, nowMs: number): Decision | undefined {
+  /**
+   * Decides a check by the part of this node. Undefined if the owner must decide it. `isLikeProxy`: the
+   * part is not for a region, but for the checks of a key that proxies share.
+   */
+  decide(
+    state: RuleState,
+    key: KeyHash,
+    cost: number,
+    nowMs: number,
+    isLikeProxy = false,
+  ): Decision | undefined {
     if (this.#replica.membership.self.state !== 'active') return undefined
     let part = this.regionPart(key)
-    if (part?.state !== state) {
+    if (part?.state !== state || (part.proxy !== NO_PROXY) !== isLikeProxy) {
       if (part !== undefined) this.#release(part)
-      part = new RegionPart(state, key, nowMs)
+      part = new RegionPart(state, key, isLikeProxy ? this.#ownProxy : NO_PROXY, nowMs)
       if (!this.hold(part)) return undefined
       this.#ofRegion.set(keyNumber(key), part)
     }
     return part.decide(cost, nowMs)
   }
 
-  /** Whether other nodes or proxies hold parts of the key. An owner that is alone needs none. */
-  isDivided(key: KeyHash, nowMs: number): boolean {
-    if (this.ledger.keyCount === 0) return false
+  /**
+   * The parts of the key that other nodes and proxies may be using. An owner that is alone needs no part,
+   * and returns its own.
+   */
+  otherParts(key: KeyHash, nowMs: number): readonly GrantedPart[] {
     const parts = this.ledger.partsOf(key, nowMs)
     const { id } = this.#replica.membership.self
-    if (parts.some(({ node, proxy }) => node !== id || proxy !== NO_PROXY)) return true
-    const own = parts.length > 0 ? this.regionPart(key) : undefined
-    if (own !== undefined) this.#release(own)
-    this.ledger.clear(key)
-    return false
+    const own = parts.filter(
+      ({ node, proxy }) => node === id && [NO_PROXY, this.#ownProxy].includes(proxy),
+    )
+    const others = parts.filter(
+      (part) => !own.includes(part) && (part.share > 0 || part.tokens.some(Boolean)),
+    )
+    if (others.length > 0 || own.length === 0) return others
+    const held = this.regionPart(key)
+    if (held !== undefined) this.#release(held)
+    for (const part of own) this.ledger.remove(key, part)
+    return others
   }
 
   #release(part: HeldPart): void {
@@ -131,7 +150,7 @@ export class Parts implements PartHandler {
   }
 
   #takeReports(parts: Iterable<HeldPart>, nowMs: number): Map<NodeId, Report[]> {
-    const { membership, regions } = this.#replica
+    const { regions } = this.#replica
     const byOwner = new Map<NodeId, Report[]>()
     for (const part of parts) {
       if (nowMs < part.dueMs || !this.#held.has(part)) continue
@@ -139,7 +158,9 @@ export class Parts implements PartHandler {
       part.requestId = undefined
       const report = part.report(nowMs)
       if (report === undefined) this.#release(part)
-      const owner = membership.placement.owner(part.key.hi)
+      const isPerRegion =
+        report !== undefined && this.#limiter.rule(report.rule)?.isPerRegion === true
+      const owner = this.ledger.ownerOf(part.key.hi, isPerRegion)
       if (report === undefined || owner === undefined || !regions.knowsRegions(owner)) continue
       const reports = byOwner.get(owner) ?? []
       reports.push({ part, report })

@@ -57,8 +57,7 @@ export class ProxyBucket {
 
   /** A new bucket starts full, so the key must have refilled before the proxy may forget this one. */
   isIdle(nowMs: number): boolean {
-    const hasRoom = ({ grant, burst }: ProxyPart) =>
-      Math.min(...(grant?.tokensMax ?? [])) >= burst / 2
+    const hasRoom = ({ left, burst }: ProxyPart) => left >= burst / 2
     return nowMs - this.#usedMs >= BUCKET_IDLE_MS && this.parts.every(hasRoom)
   }
 
@@ -102,9 +101,8 @@ export class ProxyBucket {
    */
   #burst(): number {
     const former = this.#burstMax
-    const bursts = this.parts.map(({ burst, grant }) => {
-      const left = former === undefined ? Math.min(...(grant?.tokensMax ?? [])) : burst
-      return Math.floor(Math.min(burst, left) / Math.max(1, grant?.holders ?? 1))
+    const bursts = this.parts.map(({ burst, left, holders }) => {
+      return Math.floor((former === undefined ? left : burst) / holders)
     })
     return Math.max(1, Math.min(former ?? Number.POSITIVE_INFINITY, ...bursts))
   }

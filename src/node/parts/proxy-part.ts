@@ -8,7 +8,7 @@ import { PART_RENEWAL_MS, PART_TRANSIT_MS } from '../../../cluster/resource-limi
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { Rule } from '../../limiter/policy.ts'
 import { TOLERANCE } from './division.ts'
-import { demandShare, type HeldPart, slowestRate } from './held-part.ts'
+import { demandShare, type HeldPart, mostTokens, slowestRate } from './held-part.ts'
 
 /** Envoy reports its usage this often. */
 export const REPORT_MS = 5_000
@@ -62,6 +62,16 @@ export class ProxyPart implements HeldPart {
     return Math.min(...this.rule.limits.map(({ burst }) => burst))
   }
 
+  /** Including this one. */
+  get holders(): number {
+    return Math.max(1, this.grant?.holders ?? 1)
+  }
+
+  /** The tokens that the key has left, by the last grant. */
+  get left(): number {
+    return Math.min(...mostTokens(this.rule.limits, this.grant?.left ?? []))
+  }
+
   recordUsage(requests: number, elapsedMs: number, nowMs: number): void {
     const measured = this.#measured
     measured.requests += requests
@@ -90,7 +100,7 @@ export class ProxyPart implements HeldPart {
     const { name, limits } = this.rule
     // The proxy can have its burst, and what it has admitted since its last report.
     const unreported = (slowestRate(limits) * REPORT_MS * share) / WHOLE_SHARE
-    const tokens = unreported + this.burst / (this.grant?.holders ?? 1)
+    const tokens = unreported + this.burst / this.holders
     return {
       rule: name,
       hashHi: this.key.hi,

@@ -10,21 +10,33 @@ import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
-import { demandShare, type HeldPart, refillPerMs } from './held-part.ts'
+import {
+  demandShare,
+  type HeldPart,
+  IDLE_RENEWAL_MS,
+  mostTokens,
+  needsWholeKey,
+  refillPerMs,
+  refusal,
+} from './held-part.ts'
 
 /** After this time, about two thirds of the measured demand have decayed. */
 const DEMAND_DECAY_MS = 1_000
 /** With less than this share of its tokens left, a holder asks for those that the owner has. */
 const LOW_SHARE = 0.25
-/** A part without a check for this time is renewed only this often. */
-const IDLE_RENEWAL_MS = PART_MS / 2
 /** A smaller loss of a share is confirmed with the next renewal. */
 const RETURNED_SHARE_MIN = WHOLE_SHARE / 100
 
-/** The part of a key that this node holds for its region: a small bucket for each limit. */
+/**
+ * The part of a key by which this node decides: a small bucket for each limit. With a `proxy` number it
+ * refills like the part of a proxy, also for windows.
+ */
 export class RegionPart implements HeldPart {
   readonly state: RuleState
   readonly key: KeyHash
+  readonly proxy: number
+  readonly #limits: readonly LimitPolicy[]
+  #grant: PartGrant | undefined
   dueMs: number
   requestId: number | undefined
   #share = 0
@@ -41,10 +53,13 @@ export class RegionPart implements HeldPart {
   #checkedMs: number
   #askedMs: number
 
-  constructor(state: RuleState, key: KeyHash, nowMs: number) {
+  constructor(state: RuleState, key: KeyHash, proxy: number, nowMs: number) {
+    const { limits } = state.rule
+    this.proxy = proxy
+    this.#limits = proxy === NO_PROXY ? limits : limits.map(({ rate, burst }) => ({ rate, burst }))
     this.state = state
     this.key = key
-    this.#tokens = state.rule.limits.map(() => 0)
+    this.#tokens = limits.map(() => 0)
     this.dueMs = this.#tokensMs = this.#checkedMs = this.#askedMs = nowMs
   }
 
@@ -62,6 +77,7 @@ export class RegionPart implements HeldPart {
     const isLow = least - cost < this.#lowTokens && this.#spare > 0
     if (isLow && this.requestId === undefined) this.dueMs = nowMs
     if (least >= cost) return this.#admit(cost, least, nowMs)
+    if (this.#grant && needsWholeKey(this.#limits, this.#grant, cost)) return undefined
     if (this.#spare < cost) return this.#refuse(cost, least, nowMs)
     this.#spare -= cost
     return undefined
@@ -81,15 +97,14 @@ export class RegionPart implements HeldPart {
   #refuse(cost: number, least: number, nowMs: number): Decision {
     // Unlike a check, this does not end the share of a split.
     const { limit, remaining, resetMs } = this.state.adjust('refund', this.key, 0, nowMs)
-    const waits = this.state.rule.limits.map((policy, at) => {
+    const waits = this.#limits.map((policy, at) => {
       const missing = cost - (this.#tokens[at] as number)
       const perMs = refillPerMs(policy, this.#share)
       if (missing <= 0) return 0
       if (perMs > 0) return Math.ceil(missing / perMs)
       return at === limit && remaining < cost ? resetMs : PART_RENEWAL_MS
     })
-    const numbers = { limit, remaining: Math.floor(least), resetMs }
-    return { type: 'refused', reason: 'over_limit', retryAfterMs: Math.max(...waits), ...numbers }
+    return refusal({ limit, remaining: Math.floor(least), resetMs }, Math.max(...waits))
   }
 
   #recordDemand(cost: number, nowMs: number): void {
@@ -107,7 +122,7 @@ export class RegionPart implements HeldPart {
   #refill(nowMs: number): void {
     const elapsedMs = Math.max(0, nowMs - this.#tokensMs)
     const share = this.share(nowMs)
-    const { limits } = this.state.rule
+    const limits = this.#limits
     this.#tokensMs += elapsedMs
     for (let at = 0; at < limits.length; at++) {
       const limit = limits[at] as LimitPolicy
@@ -129,7 +144,7 @@ export class RegionPart implements HeldPart {
       rule: rule.name,
       hashHi: this.key.hi,
       hashLo: this.key.lo,
-      proxy: NO_PROXY,
+      proxy: this.proxy,
       share: this.share(nowMs),
       tokens: this.#tokens.map((tokens) => Math.ceil(tokens * TOKEN_PARTS)),
       demand: demandShare(this.#demandAt(nowMs) / DEMAND_DECAY_MS, rule.limits),
@@ -137,7 +152,10 @@ export class RegionPart implements HeldPart {
     }
   }
 
-  onGrant({ share, forMs, added, tokensMax, spare }: PartGrant, askedMs: number, nowMs: number) {
+  onGrant(grant: PartGrant, askedMs: number, nowMs: number): void {
+    const { share, forMs, added, left, spare } = grant
+    const tokensMax = mostTokens(this.#limits, left, share)
+    this.#grant = grant
     this.#refill(nowMs)
     const isSmaller = share < this.share(nowMs) - RETURNED_SHARE_MIN
     this.#share = share

@@ -43,6 +43,17 @@ describe('a limit per region', () => {
     expect(KEYS.map((key) => allowedOf(cluster, N4, key, 5))).toEqual(KEYS.map(() => 3))
   })
 
+  test('is not exact while a node of the region is silent', () => {
+    const cluster = regionalCluster(EACH)
+    const key = KEYS.find((one) => cluster.check(N4, { key: one, cost: 0 }).owner === 'n3') ?? ''
+    cluster.stop(N3)
+    const fallback = { decidedBy: 'replica', consistency: 'degraded', overshootBound: 5 }
+    expect(cluster.check(N4, { key })).toMatchObject(fallback)
+    cluster.advance(3_000)
+    expect(cluster.check(N4, { key }).consistency).toBe('partitioned')
+    expect(cluster.check(N1, { key }).consistency).toBe('exact')
+  })
+
   test('is never decided by a node of release 0.2.0', () => {
     const unnamed = described({ capacity: 1 })
     const cluster = regionalCluster(EACH, { n1: described(), n2: unnamed })

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { PART_IDLE_MS, PART_MS } from '../../../cluster/resource-limits.ts'
 import type { LimitPolicy, Rule } from '../../../src/limiter/policy.ts'
+import { SLOTS_RULE } from '../../../src/limiter/terms/slots.ts'
+import type { VirtualCluster } from '../../support/virtual-cluster.ts'
 import {
   allowedOf,
   DELAY_MS,
@@ -120,6 +122,56 @@ describe('a part', () => {
     expect(answer).toMatchObject({ decidedBy: 'region', consistency: 'partitioned' })
     // (1 - 1/4)(B + R·2 s) + R·0.75 s for the split, and B + R·6 s for the parts.
     expect(answer.overshootBound).toBe(300 + 700)
+  })
+})
+
+const FAST: LimitPolicy = { rate: { count: 100, periodMs: 1_000 }, burst: 100 }
+
+/** Checks the key in the far region at twice the rate of `FAST`. Returns how many are allowed. */
+function flood(cluster: VirtualCluster, key: string, forMs: number): number {
+  const answers = Array.from({ length: forMs / 5 }, () => {
+    const answer = cluster.ask(N3, { key })
+    cluster.advance(5)
+    return answer
+  })
+  return answers.filter((answer) => answer()?.allowed).length
+}
+
+describe('the owner takes the parts back', () => {
+  test.each([
+    ['a fast bucket', FAST],
+    ['a slow bucket', SLOW],
+    ['a window', DAILY],
+  ])('of %s for a cost that none of them can have', (_, limit) => {
+    const { cluster, key } = withPart(limit)
+    cluster.check(N2, { key })
+    cluster.advance(4_000)
+    const refusal = cluster.check(N4, { key, cost: 80 })
+    expect(refusal.allowed).toBe(false)
+    expect(refusal.resetMs).toBeGreaterThanOrEqual(refusal.retryAfterMs)
+    cluster.advance(refusal.retryAfterMs)
+    expect(cluster.check(N4, { key, cost: 80 }).allowed).toBe(true)
+  })
+
+  test('for checks that wait for a slot, and grants none until the slots have passed', () => {
+    const cluster = regionalCluster(leased(FAST), {}, [SLOTS_RULE])
+    const key = keyOfFirst(cluster)
+    flood(cluster, key, 2_000)
+    const reserve = () => cluster.check(N1, { key, cost: 50, maxWaitMs: 30_000 })
+    expect(reserve().allowed).toBe(false)
+    cluster.advance(2_000)
+    const waitsMs = Array.from({ length: 22 }, () => reserve().delayMs ?? 0)
+    expect(waitsMs.at(-1)).toBeGreaterThanOrEqual(10_000)
+    expect(flood(cluster, key, 9_900)).toBe(0)
+    expect(flood(cluster, key, 5_000)).toBeGreaterThan(350)
+  })
+
+  test('in part until a penalty is paid', () => {
+    const { cluster, key } = withPart(FAST)
+    flood(cluster, key, 5_000)
+    cluster.adjust(N1, 'penalise', { key, cost: 180 })
+    expect(flood(cluster, key, 10_000)).toBeLessThan(900)
+    expect(flood(cluster, key, 5_000)).toBeGreaterThan(485)
   })
 })
 

@@ -16,10 +16,11 @@ export function described(more: Partial<NodeDescription> = {}): NodeDescription 
 export function regionalCluster(
   rule: Rule,
   replaced: Readonly<Record<string, NodeDescription>> = {},
+  otherRules: readonly Rule[] = [],
 ): VirtualCluster {
   const [eu, us] = ['eu', 'us'].map((region) => described({ region, capacity: 1 }))
   const descriptions = { n1: eu, n2: eu, n3: us, n4: us, ...replaced } as typeof replaced
-  const cluster = new VirtualCluster({ nodes: 4, rules: [rule], descriptions })
+  const cluster = new VirtualCluster({ nodes: 4, rules: [rule, ...otherRules], descriptions })
   for (const near of [N1, N2]) {
     for (const far of [N3, N4]) {
       cluster.network.setDelay(near, far, { minMs: DELAY_MS, maxMs: DELAY_MS })

@@ -14,6 +14,10 @@ import { ProxyModel } from './proxy-model.ts'
 const ignore = () => undefined
 const NO_METRICS = { countRequests: ignore, observeFollowed: ignore, countDropped: ignore }
 
+function fail(node: NodeId, from: NodeId): never {
+  throw new Error(`${from} has sent ${node} a malformed frame`)
+}
+
 /** Three production nodes and some modelled proxies with one key, in virtual time. */
 export class ProxyCluster {
   readonly world: Simulation
@@ -39,7 +43,11 @@ export class ProxyCluster {
     const world = new Simulation({ seed, nodes: 3, rules, capacities: [1, 1, 1] })
     this.world = world
     for (const id of world.nodeIds) this.#open(id)
-    world.addObserver({ onNodeStart: (id) => this.#open(id), onInterval: () => this.#tick() })
+    world.addObserver({
+      onNodeStart: (id) => this.#open(id),
+      onInterval: () => this.#tick(),
+      onMalformedFrame: fail,
+    })
     world.runUntil(READY_MS + PART_MS)
     this.#startMs = world.nowMs
     const context = {

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import type { NodeId } from '../../../crdt/node-id.ts'
 import { TOLERANCE } from '../../../src/node/parts/division.ts'
+import type { LimitInput } from '../../../src/rules/limits-input.ts'
 import { ProxyCluster } from './proxy-cluster.ts'
 import { expectRandomRunWithinBound } from './random-runs.ts'
 
@@ -36,6 +38,47 @@ describe('proxies that share a limit', () => {
     expect(cluster.shares()).toEqual([0, 0])
   })
 
+  test.each([1, 2, 3, 4])('return the last part of a key whose stream is cut (seed %d)', (seed) => {
+    const cluster = new ProxyCluster(seed, { rate: '100/s' }, 1)
+    cluster.demand(1)
+    cluster.run(10_000)
+    cluster.demand(0)
+    cluster.proxies[0]?.restart()
+    cluster.run(6_000)
+    for (const id of cluster.world.nodeIds)
+      expect(cluster.world.host(id).node.parts.heldCount).toBe(0)
+  })
+
+  test.each<LimitInput>([
+    { rate: '100/s' },
+    { rate: '100/s', burst: 5 },
+    { rate: '100/s', algorithm: 'fixed-window' },
+    { rate: '100/s', algorithm: 'sliding-window' },
+    { rate: '100/s', per: 'region' } as LimitInput,
+  ])('leave other checks of %j their share, and no more', (limit) => {
+    const cluster = new ProxyCluster(1, limit, 1)
+    const { world } = cluster
+    const run = (forMs: number) => {
+      world.answers.length = 0
+      let byProxy = 0
+      for (let ms = 0; ms < forMs; ms += 10) {
+        world.sendRequest(world.nodeIds[ms % 3] as NodeId, { rule: 'demo', key: 'ann', cost: 1 })
+        byProxy += cluster.run(10)
+      }
+      return [
+        byProxy,
+        world.answers.filter(({ answer }) => answer.type === 'answer' && answer.allowed).length,
+      ]
+    }
+    cluster.demand(1)
+    run(15_000)
+    const [byProxy = 0, byChecks = 0] = run(10_000)
+    expect(Math.min(byProxy, byChecks)).toBeGreaterThan(350)
+    expect(byProxy + byChecks).toBeLessThanOrEqual(1_100)
+  })
+})
+
+describe('proxies', () => {
   test('of 2 per minute each admit one request, and then take turns', () => {
     const cluster = new ProxyCluster(1, { rate: '2/m' }, 4)
     cluster.demand(30, 30, 30, 30)

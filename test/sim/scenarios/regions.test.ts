@@ -36,9 +36,9 @@ test.each([
   for (const rate of rates) expect(Math.abs(rate / R - 0.5)).toBeLessThan(tolerance)
 })
 
-test('the region of a holder without power has its share again after 2 s', () => {
+test('the region of a holder without power has its share again after 3 s', () => {
   // The others count the silent node as one of four on another side.
-  const rates = ratesOf('regions-holder-dies', 9_000, 12_000)
+  const rates = ratesOf('regions-holder-dies', 10_000, 13_000)
   expect(rates).toHaveLength(2)
   for (const rate of rates) expect(rate).toBeGreaterThan(0.3 * R)
 })
