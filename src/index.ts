@@ -229,7 +229,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const onInternalError = (error: unknown) => log.error({ event: 'internal_error', err: error })
   const service = new GatewayLimits(runtime, metrics, parts.settings, shedding, tracing)
   const quotas: Quotas = openQuotas(node, runtime, metrics.quotas, parts.settings)
-  limitedKeys.quotas.source = () => quotas.list()
+  limitedKeys.quotas.source = quotas
   const servers = new Listeners(
     {
       ...{ node: runtime, metrics, draining, openings, shedding, onInternalError, tracing },

@@ -1,11 +1,11 @@
 import { QUERY_BODY_BYTES_MAX } from '../../cluster/resource-limits.ts'
-import type { Quota } from '../rls/quotas/quotas.ts'
+import type { Quota, Quotas } from '../rls/quotas/quotas.ts'
 import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
 
 const SUBJECT = 'quotas'
 export const QUOTA_KEYS_MAX = 100
-/** For the fields of a report around its quotas. */
-const FRAME_BYTES = 64
+const UNLIMITED_MAX = 3
+const UNLIMITED_LENGTH_MAX = 200
 
 export interface QuotaSelection {
   readonly rule?: string | undefined
@@ -26,13 +26,16 @@ export interface QuotaList {
   readonly quotas: readonly ListedQuota[]
   /** Whether the nodes have further quotas of the selection. */
   readonly more: boolean
+  /** The streams of all gateways. */
+  readonly streams: number
+  /** Some kinds of buckets to which no limit applies. */
+  readonly unlimited: readonly string[]
   /** The nodes that have not answered. */
   readonly missing: readonly string[]
 }
 
-interface QuotaReport {
+interface QuotaReport extends Pick<QuotaList, 'more' | 'streams' | 'unlimited'> {
   readonly quotas: readonly Quota[]
-  readonly more: boolean
 }
 
 export interface ClusterQuotasDependencies {
@@ -45,7 +48,7 @@ export interface ClusterQuotasDependencies {
 /** Collects the quotas that all nodes have assigned to their gateways. */
 export class ClusterQuotas {
   /** The quotas of this node. */
-  source: () => readonly Quota[] = () => []
+  source: Pick<Quotas, 'list' | 'streamCount' | 'unlimited'> | undefined
   readonly #dependencies: ClusterQuotasDependencies
 
   constructor(dependencies: ClusterQuotasDependencies) {
@@ -69,27 +72,40 @@ export class ClusterQuotas {
       .slice(0, length)
       .flatMap((ofKey) => ofKey.sort((a, b) => b.share - a.share))
       .map(({ key, ...quota }) => ({ ...quota, ...(isHash(key) ? { key_hash: key } : { key }) }))
-    return { quotas, more: keys.length > length || valid.some(({ more }) => more), missing }
+    return {
+      quotas,
+      more: keys.length > length || valid.some(({ more }) => more),
+      streams: valid.reduce((sum, { streams }) => sum + streams, 0),
+      unlimited: someOf(valid.flatMap(({ unlimited }) => unlimited)),
+      missing,
+    }
   }
 
   /** As many as fit into a message: the busiest key of the cluster may be a quiet one here. */
   #report({ rule, key }: QuotaSelection): QuotaReport {
     const { nameOf, isHash } = this.#dependencies
     const isByHash = key !== undefined && isHash(key)
-    const selected = this.source().filter((one) => {
+    const selected = (this.source?.list() ?? []).filter((one) => {
       if (rule !== undefined && one.rule !== rule) return false
       return key === undefined || one.key === key || (isByHash && nameOf(one.rule, one.key) === key)
     })
     const quotas: Quota[] = []
-    let bytesLeft = QUERY_BODY_BYTES_MAX - FRAME_BYTES
+    const unlimited = someOf(this.source?.unlimited() ?? [])
+    const report = { quotas, more: false, streams: this.source?.streamCount ?? 0, unlimited }
+    let bytesLeft = QUERY_BODY_BYTES_MAX - Buffer.byteLength(JSON.stringify(report))
     for (const one of groupByKey(selected).flat()) {
       const quota = { ...one, key: nameOf(one.rule, one.key) }
       bytesLeft -= Buffer.byteLength(JSON.stringify(quota)) + 1
       if (bytesLeft < 0) break
       quotas.push(quota)
     }
-    return { quotas, more: quotas.length < selected.length }
+    return { ...report, more: quotas.length < selected.length }
   }
+}
+
+function someOf(kinds: readonly string[]): string[] {
+  const some = [...new Set(kinds)].slice(0, UNLIMITED_MAX)
+  return some.map((kind) => kind.slice(0, UNLIMITED_LENGTH_MAX))
 }
 
 /** The key with most requests comes first. */
@@ -113,7 +129,9 @@ function isSelection(question: unknown): question is QuotaSelection {
 
 /** Nodes of later releases may report something else. */
 function isReport(value: unknown): value is QuotaReport {
-  const { quotas, more } = Object(value) as Readonly<Record<string, unknown>>
+  const { quotas, more, streams, unlimited } = Object(value) as Readonly<Record<string, unknown>>
+  const hasKinds = Array.isArray(unlimited) && unlimited.every((kind) => typeof kind === 'string')
+  if (!hasKinds || !Number.isInteger(streams)) return false
   return typeof more === 'boolean' && Array.isArray(quotas) && quotas.every(isQuota)
 }
 

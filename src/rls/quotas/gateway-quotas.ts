@@ -39,6 +39,13 @@ export interface LimitedBucket {
   denied: number
 }
 
+/** A bucket of a gateway whose requests are all allowed, or all denied. */
+interface BlanketBucket {
+  readonly usedMs: number
+  /** Its domain and names, if no limit applies. The values may be secret. */
+  readonly unlimited: string | undefined
+}
+
 /** Without limits, a bucket is assigned again with each report. */
 const BLANKET_SECONDS = 30
 /** Faster limits have forgotten most requests when these are reported. */
@@ -52,8 +59,7 @@ export class GatewayQuotas implements QuotaSession {
   readonly #dependencies: QuotaDependencies
   readonly #stream: QuotaStream
   readonly #onClose: () => void
-  /** When each bucket without limits had its last request. */
-  readonly #blanket = new Map<string, number>()
+  readonly #blanket = new Map<string, BlanketBucket>()
   readonly #granted = new Set<LimitedBucket>()
 
   constructor(stream: QuotaStream, dependencies: QuotaDependencies, onClose: () => void) {
@@ -77,6 +83,11 @@ export class GatewayQuotas implements QuotaSession {
     this.#onClose()
   }
 
+  /** The kinds of buckets to which no limit applies. */
+  unlimited(): string[] {
+    return [...this.#blanket.values()].flatMap(({ unlimited }) => unlimited ?? [])
+  }
+
   /** Renews the assignments that are due. */
   tick(): void {
     this.#assign(this.limited.values())
@@ -87,7 +98,7 @@ export class GatewayQuotas implements QuotaSession {
     const { bucket: id } = usage
     const name = JSON.stringify([domain, id])
     const keys = isShadow ? 'allow' : findBucketLimits(node.book, domain, id, nowMs)
-    if (typeof keys === 'string') return this.#assignBlanket(name, usage, keys, nowMs)
+    if (typeof keys === 'string') return this.#assignBlanket(name, domain, usage, keys, nowMs)
     this.#blanket.delete(name)
     const known = this.limited.get(name)
     const limited = known && this.#update(known, keys) ? known : this.#open(name, id, keys, nowMs)
@@ -101,6 +112,7 @@ export class GatewayQuotas implements QuotaSession {
 
   #assignBlanket(
     name: string,
+    domain: string,
     { bucket, allowed, denied }: BucketUsage,
     limit: 'allow' | 'deny',
     nowMs: number,
@@ -108,8 +120,9 @@ export class GatewayQuotas implements QuotaSession {
     this.#close(name)
     const known = this.#blanket.get(name)
     if (known === undefined && this.#blanket.size >= PARTS_MAX) return this.#drop(bucket)
-    const usedMs = allowed + denied > 0 ? nowMs : (known ?? nowMs)
-    this.#blanket.set(name, usedMs)
+    const usedMs = allowed + denied > 0 ? nowMs : (known?.usedMs ?? nowMs)
+    const unlimited = `domain ${domain} with ${bucket.map(({ key }) => key).join(', ')}`
+    this.#blanket.set(name, { usedMs, unlimited: limit === 'allow' ? unlimited : undefined })
     if (nowMs - usedMs < BUCKET_IDLE_MS || limit === 'deny') {
       return { type: 'assign', bucket, forSeconds: BLANKET_SECONDS, limit }
     }

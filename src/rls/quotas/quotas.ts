@@ -57,6 +57,15 @@ export class Quotas implements QuotaService {
     for (const gateway of this.#gateways) gateway.tick()
   }
 
+  get streamCount(): number {
+    return this.#gateways.size
+  }
+
+  /** The kinds of buckets to which no limit applies, each once for each bucket. */
+  unlimited(): string[] {
+    return [...this.#gateways].flatMap((gateway) => gateway.unlimited())
+  }
+
   /** Those of the gateways that have a stream to this node. */
   list(): Quota[] {
     return [...this.#gateways].flatMap(({ address: gateway, limited }) => {

@@ -8,15 +8,29 @@ type Outcome = Omit<DoctorResult, 'check'>
 const RELEASE_WITHOUT_REGIONS = '0.2.0'
 
 export function checkRegions({ members, leasedRules = [] }: NodeStatus): Outcome {
-  if (leasedRules.length === 0) return { result: 'pass', detail: 'no rule has regions: lease' }
   const known = describedMembers(members)
-  if (known.length < 2) return { result: 'pass', detail: 'a single node decides all keys' }
+  const regions = known.flatMap(({ region }) => region ?? []).sort()
+  const names = [...new Set(regions)]
+  const alike = names.filter((one) => names.some((other) => differsInCase(one, other)))
+  if (alike.length > 0) {
+    const detail = `the regions ${alike.join(' and ')} differ only in case`
+    return { result: 'warn', detail, mend: 'give all nodes of a region the same --region' }
+  }
+  const sizes = names.map((name) => `${regions.filter((one) => one === name).length} in ${name}`)
+  const places = names.length === 0 ? 'no member has a region' : `members: ${sizes.join(', ')}`
+  if (leasedRules.length === 0 || known.length < 2) return { result: 'pass', detail: places }
+  const rules = leasedRules.join(', ')
+  if (regions.length < known.length) return undividedRules(rules, known)
+  return { result: 'pass', detail: `${places}; they divide ${rules}` }
+}
+
+function differsInCase(one: string, other: string): boolean {
+  return one !== other && one.toLowerCase() === other.toLowerCase()
+}
+
+function undividedRules(rules: string, known: readonly MemberReport[]): Outcome {
   const older = known.filter(isOlder)
   const unplaced = known.filter((member) => member.region === undefined && !isOlder(member))
-  const rules = leasedRules.join(', ')
-  if (older.length + unplaced.length === 0) {
-    return { result: 'pass', detail: `all members have a region, so regions divide ${rules}` }
-  }
   const causes = [
     ...(older.length > 0 ? [olderText(older)] : []),
     ...(unplaced.length > 0 ? [`no region on ${namesOf(unplaced)}`] : []),
@@ -38,7 +52,8 @@ export function checkCapacities({ members }: NodeStatus): Outcome {
   if (larger.length === 0) return { result: 'pass', detail: 'all members have the same capacity' }
   const older = known.filter(isOlder)
   if (older.length === 0) {
-    return { result: 'pass', detail: `more keys go to ${namesOf(larger)}` }
+    const factors = larger.map(({ name, capacity }) => `${name} (${capacity} times)`)
+    return { result: 'pass', detail: `more keys go to ${factors.join(', ')}` }
   }
   return {
     result: 'warn',

@@ -168,7 +168,11 @@ function limitExplanations(
   members: ReturnType<RunningNode['cluster']>['members'],
   answer: RuleAnswer | undefined,
 ): LimitExplanation[] {
-  const heardMsAgoOf = new Map(members.map(({ name, heardMsAgo }) => [name, heardMsAgo]))
+  // A node that has restarted with a new identity has its name twice.
+  const latestLast = members.toSorted(
+    (a, b) => (b.heardMsAgo ?? Number.MAX_VALUE) - (a.heardMsAgo ?? Number.MAX_VALUE),
+  )
+  const heardMsAgoOf = new Map(latestLast.map(({ name, heardMsAgo }) => [name, heardMsAgo]))
   return limits.map(({ limit, level, counts }, index) => {
     const nodes = tokensByNode(counts).map(([node, tokens]) => {
       return { node, tokens, heardMsAgo: heardMsAgoOf.get(node) ?? null }

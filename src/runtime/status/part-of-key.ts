@@ -9,9 +9,9 @@ export interface PartOfKey {
   readonly proxy?: number
 }
 
-/** `n1 for eu 60 %`, `Envoy proxy 3 at n2 in us 12.5 %`. */
+/** `n1 for eu 60 %`, `an Envoy at n2 in us 12.5 %`. */
 export function partText({ region, node, percent, proxy }: PartOfKey): string {
-  const holder = proxy === undefined ? node : `Envoy proxy ${proxy} at ${node}`
+  const holder = proxy === undefined ? node : `an Envoy at ${node}`
   const place = region === undefined ? '' : ` ${proxy === undefined ? 'for' : 'in'} ${region}`
   return `${holder}${place} ${percent} %`
 }

@@ -57,6 +57,16 @@ test('weir quotas lists the busiest keys first, as text', async () => {
   expect((await weir('quotas', '--json'))[1]).toContain('\\u009b31m\\u202e')
 })
 
+test('weir quotas says whether Envoys are connected, and which buckets have no limit', async () => {
+  const { connect, weir } = await start()
+  expect(await weir('quotas')).toEqual(['ok', 'no Envoy is connected for quotas'])
+  const envoy = connect()
+  const bucket = [{ key: 'tenant', value: 'secret' }]
+  await exchange(envoy, { ...usage('', 1), bucket })
+  const unlimited = 'no limit applies to some buckets of domain shop with tenant'
+  expect(await weir('quotas')).toEqual(['ok', 'no Envoy has a quota', unlimited])
+})
+
 test('weir quotas shows only hashes if the node hashes keys', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'weir-quotas-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))

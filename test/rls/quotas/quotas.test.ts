@@ -121,7 +121,7 @@ describe('a bucket', () => {
   ])('has no quota if %s', async (_case, domain, texts, expected) => {
     const { envoy, weir } = await start()
     expect(await exchange(envoy, { bucket: bucketWith(...texts) }, domain)).toBe(expected)
-    expect(await weir('quotas')).toEqual(['ok', 'no Envoy has a quota'])
+    expect((await weir('quotas'))[1]).toBe('no Envoy has a quota')
   })
 
   test.each([{ mode: 'shadow' }, { rlsSettings: { SHADOW_MODE: 'true' } }] as const)(
@@ -225,7 +225,7 @@ describe('the limit of a key', () => {
     await exchange(envoy, ann)
     envoy.end()
     expect(await envoy.ended).toBe('OK')
-    expect(await weir('quotas')).toEqual(['ok', 'no Envoy has a quota'])
+    expect(await weir('quotas')).toEqual(['ok', 'no Envoy is connected for quotas'])
     const endedMs = clock.nowMs()
     const next = connect()
     expect(await exchange(next, ann)).toMatchObject({ rate: 0 })

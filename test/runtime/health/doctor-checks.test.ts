@@ -59,6 +59,17 @@ const PROBLEMS: [
     { leasedRules: ['api'], members: [SELF, { ...PEER, release: '0.2.0' }] },
   ],
   [
+    'regions',
+    'warn',
+    'the regions US and us differ only in case',
+    {
+      members: [
+        { ...SELF, region: 'us' },
+        { ...PEER, region: 'US' },
+      ],
+    },
+  ],
+  [
     'capacity',
     'warn',
     'the capacity of n1 has no effect yet: release 0.2.0 runs on n2',

@@ -8,6 +8,7 @@ import { closeNodes, post, type RegionalNode, startNodes, weir } from './regiona
 const RULES = {
   rules: [
     { name: 'leased', limits: [{ rate: '100/s' }], regions: 'lease' },
+    { name: 'small', limits: [{ rate: '5/m' }], regions: 'lease' },
     { name: 'whole', limits: [{ rate: '100/d' }] },
     { name: 'each', limits: [{ rate: '3/d', per: 'region' }] },
     { name: 'both', limits: [{ rate: '50/d' }, { rate: '5/d', per: 'region' }] },
@@ -56,8 +57,8 @@ test('members show their region and capacity, and their shares follow it', async
 
 test('the doctor confirms that regions and capacities have an effect', async () => {
   const text = await weir('doctor', '--admin', n3.admin)
-  expect(text).toMatch(/PASS +regions +all members have a region, so regions divide leased$/m)
-  expect(text).toMatch(/PASS +capacity +more keys go to n1$/m)
+  expect(text).toMatch(/PASS +regions +members: 1 in eu, 2 in us; they divide leased$/m)
+  expect(text).toMatch(/PASS +capacity +more keys go to n1 \(2 times\)$/m)
 })
 
 test('a limit per region has its owners in the region', async () => {
@@ -109,5 +110,5 @@ test('every node shows who holds the parts of a key', async () => {
 
 test('the part of a proxy says so', () => {
   const part = { region: 'us', node: 'n2', percent: 12.5, proxy: 3 }
-  expect(partText(part)).toBe('Envoy proxy 3 at n2 in us 12.5 %')
+  expect(partText(part)).toBe('an Envoy at n2 in us 12.5 %')
 })

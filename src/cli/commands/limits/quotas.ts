@@ -30,16 +30,18 @@ export async function showQuotas(options: QuotasOptions, terminal: Terminal): Pr
 }
 
 function printQuotas(
-  { quotas, more, missing }: QuotaList,
+  { quotas, more, streams, unlimited, missing }: QuotaList,
   { rule, key }: QuotasOptions,
   terminal: Terminal,
 ): void {
   if (quotas.length > 0) {
     for (const line of renderTable(HEADING, quotas.map(rowOf), terminal)) terminal.print(line)
-  } else {
+  } else if (streams === 0) terminal.print('no Envoy is connected for quotas')
+  else {
     const selected = key === undefined ? 'rule' : 'key'
     terminal.print(`no Envoy has a quota${(key ?? rule) ? ` of this ${selected}` : ''}`)
   }
+  for (const kind of unlimited) terminal.print(`no limit applies to some buckets of ${kind}`)
   if (more) terminal.print('there are more quotas: use --rule, --key or --limit')
   if (missing.length > 0) terminal.printError(`nodes without an answer: ${missing.join(', ')}`)
 }

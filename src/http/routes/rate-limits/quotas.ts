@@ -45,6 +45,10 @@ const QuotaBody = Type.Unsafe<QuotaList>(
   Type.Object({
     quotas: Type.Array(Quota, { description: 'the key with most requests comes first' }),
     more: Type.Boolean({ description: 'whether there are further quotas' }),
+    streams: Type.Integer({ description: 'the streams of all Envoys' }),
+    unlimited: Type.Array(Type.String(), {
+      description: 'up to three kinds of buckets to which no limit applies',
+    }),
     missing: Type.Array(Type.String(), {
       description: 'the nodes that have not answered; their quotas are not listed',
     }),
