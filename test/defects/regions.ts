@@ -11,8 +11,8 @@ export const REGIONS: readonly Defect[] = [
     edits: [
       {
         file: 'src/node/decider.ts',
-        find: 'if (cost > spare) return',
-        replace: 'if (spare < 0) return',
+        find: 'if (cost <= spare) return',
+        replace: 'if (spare >= 0) return',
       },
     ],
     scenarios: ['regions-restart', 'regions-window'],
