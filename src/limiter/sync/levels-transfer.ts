@@ -35,6 +35,9 @@ const LEVEL_MAX = Number.MAX_SAFE_INTEGER
 const NAME_BYTES = 64
 const NUMBER_BYTES = 9
 
+/** Holders of parts admit while a level travels. What drains in this time can hide their counts. */
+const TRANSIT_MS_MAX = 500
+
 /** Collects levels into messages with a bounded number of numbers and rules. */
 export class LevelsWriter {
   readonly #numbersMax: number
@@ -110,6 +113,7 @@ export function applyLevels(
   // The key may also have a history here, like at the sender.
   if (!beginsWith(block.meters, meterNumbers(state.store))) return
   const { entries, meters } = block
+  const transitMs = state.hasParts ? TRANSIT_MS_MAX : 0
   const size = 2 + (LEVEL_FIELDS * meters.length) / METER_FIELDS
   for (let at = 0; at < entries.length; at += size) {
     const hi = entries[at] as number
@@ -118,7 +122,7 @@ export function applyLevels(
     const store = state.claim({ hi, lo }, nowMs)
     const isSame = store.limits.length * METER_FIELDS === meters.length
     const row = isSame ? store.table.find(hi, lo) : NO_ROW
-    if (row !== NO_ROW) applyKeyLevels(store, row, entries, at + 2, nowMs)
+    if (row !== NO_ROW) applyKeyLevels(store, row, entries, at + 2, transitMs, nowMs)
   }
 }
 
@@ -161,16 +165,18 @@ function applyKeyLevels(
   key: number,
   received: readonly number[],
   at: number,
+  transitMs: number,
   nowMs: number,
 ): void {
   for (let limit = 0; limit < store.limits.length; limit++) {
     const level = received[at + 3 * limit] as number
     const receivedFold = received[at + 3 * limit + 1] as number
     const ageMs = received[at + 3 * limit + 2] as number
-    const unknownToSender = Math.max(0, countedUnits(store, key, limit, nowMs) - receivedFold)
+    const definition = store.limits[limit] as Limit
+    const fold = countedUnits(store, key, limit, nowMs) + definition.drainPerMs * transitMs
+    const unknownToSender = Math.max(0, fold - receivedFold)
     const levelMax = store.conservativeLevel(key, limit, nowMs)
     store.setLevel(key, limit, Math.min(levelMax, level + unknownToSender), nowMs)
-    const definition = store.limits[limit] as Limit
     if (!definition.algorithm.opensOnFirstHit) continue
     const inUse = Math.floor(store.bucketLevel(key, limit))
     const times = { openedMs: nowMs - ageMs, usedMs: nowMs }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { bucketSafety } from '../../../sim/checkers/counters/acting-owner-bucket.ts'
 import type { Oracle } from '../../../sim/checkers/oracle.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
 import { runExperiment } from '../../../sim/engine/run-experiment.ts'
@@ -42,3 +43,12 @@ test('the region of a holder without power has its share again after 3 s', () =>
   expect(rates).toHaveLength(2)
   for (const rate of rates) expect(rate).toBeGreaterThan(0.3 * R)
 })
+
+test.each([24, 92])(
+  'a level misses no count of a holder while it is transferred: seed %i',
+  (seed) => {
+    const scenario = findScenario('regions-restart')
+    const experiment = scenario.experiment(seed, scenario.setting)
+    expect(runExperiment(experiment, [bucketSafety]).violations).toEqual([])
+  },
+)
