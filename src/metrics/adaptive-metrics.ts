@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client'
+import type { MetricRegistry } from './metric-registry.ts'
 
 interface AdaptiveFigures {
   readonly rule: string
@@ -10,19 +10,12 @@ interface AdaptiveFigures {
 export class AdaptiveMetrics {
   source: () => readonly AdaptiveFigures[] = () => []
 
-  constructor(registers: Registry[]) {
-    const gauge: Gauge = new Gauge({
-      name: 'rate_limiter_adaptive_ratio',
-      help: 'Share of the limits of a rule with adapt that applies, or would apply in shadow mode.',
-      labelNames: ['rule', 'mode'],
-      registers,
-      collect: () => {
-        gauge.reset()
-        for (const { rule, percent, wantedPercent } of this.source()) {
-          gauge.set({ rule, mode: 'applied' }, percent / 100)
-          gauge.set({ rule, mode: 'wanted' }, wantedPercent / 100)
-        }
-      },
+  constructor(registry: MetricRegistry) {
+    registry.collectGauge('rate_limiter_adaptive_ratio', ['rule', 'mode'], (gauge) => {
+      for (const { rule, percent, wantedPercent } of this.source()) {
+        gauge.set({ rule, mode: 'applied' }, percent / 100)
+        gauge.set({ rule, mode: 'wanted' }, wantedPercent / 100)
+      }
     })
   }
 }

@@ -1,5 +1,5 @@
-import { Counter, type Registry } from 'prom-client'
 import { PAIRS, type Pair, type PairCounts } from '../limited-keys/comparison/compared-decisions.ts'
+import type { MetricRegistry } from './metric-registry.ts'
 
 const LABELS: Readonly<Record<Pair, { readonly weir: string; readonly other: string }>> = {
   bothAllow: { weir: 'allowed', other: 'allowed' },
@@ -13,19 +13,15 @@ export class ComparisonMetrics {
   /** The counts of each rule since the start. */
   source: () => ReadonlyMap<string, Readonly<PairCounts>> = () => new Map()
 
-  constructor(registers: Registry[]) {
-    const source = () => this.source()
-    new Counter({
-      name: 'rate_limiter_comparisons_total',
-      help: 'Number of checks that another limiter has decided too, by both decisions.',
-      labelNames: ['weir', 'other', 'rule'],
-      registers,
-      collect() {
-        this.reset()
-        for (const [rule, counts] of source()) {
-          for (const pair of PAIRS) this.inc({ ...LABELS[pair], rule }, counts[pair])
+  constructor(registry: MetricRegistry) {
+    registry.collectCounter(
+      'rate_limiter_comparisons_total',
+      ['weir', 'other', 'rule'],
+      (counter) => {
+        for (const [rule, counts] of this.source()) {
+          for (const pair of PAIRS) counter.inc({ ...LABELS[pair], rule }, counts[pair])
         }
       },
-    })
+    )
   }
 }

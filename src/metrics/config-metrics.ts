@@ -1,5 +1,6 @@
-import { type Counter, Gauge, type Registry } from 'prom-client'
-import { labelledCounters, labelValues } from './labelled-counters.ts'
+import type { Counter, Gauge } from 'prom-client'
+import { labelValues } from './labelled-counters.ts'
+import type { MetricRegistry } from './metric-registry.ts'
 
 /** `refused`: the new rules are not valid, so the previous ones remain. */
 export type ReloadResult = 'changed' | 'unchanged' | 'refused'
@@ -11,24 +12,11 @@ export class ConfigMetrics {
   readonly #lastReload: Gauge
   readonly #configInfo: Gauge
 
-  constructor(version: string, registers: Registry[]) {
-    this.#reloads = labelledCounters(RELOAD_RESULTS, 'result', {
-      name: 'rate_limiter_config_reloads_total',
-      help: 'Number of reloads of the rules.',
-      registers,
-    })
-    this.#lastReload = new Gauge({
-      name: 'rate_limiter_config_last_reload_successful',
-      help: 'Whether the last reload of the rules succeeded.',
-      registers,
-    })
+  constructor(version: string, registry: MetricRegistry) {
+    this.#reloads = registry.counters('rate_limiter_config_reloads_total', 'result', RELOAD_RESULTS)
+    this.#lastReload = registry.gauge('rate_limiter_config_last_reload_successful')
     this.#lastReload.set(1)
-    this.#configInfo = new Gauge({
-      name: 'rate_limiter_config_info',
-      help: 'Version of the enforced rules.',
-      labelNames: ['version'],
-      registers,
-    })
+    this.#configInfo = registry.gauge('rate_limiter_config_info', ['version'])
     this.setVersion(version)
   }
 

@@ -1,5 +1,6 @@
-import { Counter, type Registry } from 'prom-client'
-import { Histogram, type Observations } from './histogram.ts'
+import type { Counter } from 'prom-client'
+import type { Observations } from './histogram.ts'
+import type { MetricRegistry } from './metric-registry.ts'
 
 /** Hits of one limit of a gateway, in one window. */
 export interface GatewayHits {
@@ -12,15 +13,8 @@ export interface GatewayHits {
   readonly isShadow: boolean
 }
 
-const COUNTS = {
-  total_hits: 'Number of hits.',
-  over_limit: 'Number of hits above their limit.',
-  near_limit: 'Number of hits above 80 % of their limit.',
-  within_limit: 'Number of hits of calls that did not exceed the limit.',
-  shadow_mode: 'Number of hits above a limit in shadow mode.',
-} as const
-type Count = keyof typeof COUNTS
-type Counts = Record<Count, number>
+const COUNTS = ['total_hits', 'over_limit', 'near_limit', 'within_limit', 'shadow_mode'] as const
+type Counts = Record<(typeof COUNTS)[number], number>
 
 interface Series {
   readonly labels: Readonly<Record<string, string>>
@@ -43,51 +37,29 @@ export class GatewayMetrics {
   readonly #errors: Counter
   readonly #loads: Record<'success' | 'error', Counter>
 
-  constructor(registers: Registry[]) {
-    const series = this.#series
-    for (const [count, help] of Object.entries(COUNTS) as [Count, string][]) {
-      new Counter({
-        name: `ratelimit_service_rate_limit_${count}`,
-        help,
-        labelNames: ['domain', 'key1', 'key2'],
-        registers,
-        collect() {
-          this.reset()
-          for (const { labels, counts } of series.values()) this.inc(labels, counts[count])
+  constructor(registry: MetricRegistry) {
+    for (const count of COUNTS) {
+      registry.collectCounter(
+        `ratelimit_service_rate_limit_${count}`,
+        ['domain', 'key1', 'key2'],
+        (counter) => {
+          for (const { labels, counts } of this.#series.values()) counter.inc(labels, counts[count])
         },
-      })
+      )
     }
-    const calls = new Histogram({
-      name: 'ratelimit_service_response_time_seconds',
-      help: 'Time to answer a call of a gateway.',
-      buckets: LATENCY_BUCKETS,
-      registers,
-    }).series(METHOD, false)
+    const calls = registry
+      .histogram('ratelimit_service_response_time_seconds', LATENCY_BUCKETS)
+      .series(METHOD, false)
     this.#calls = calls
-    new Counter({
-      name: 'ratelimit_service_total_requests',
-      help: 'Number of calls of gateways.',
-      labelNames: ['grpc_method'],
-      registers,
-      collect() {
-        this.reset()
-        const count = calls.counts.reduce((sum, one) => sum + one, 0)
-        if (count > 0) this.inc(METHOD, count)
-      },
+    registry.collectCounter('ratelimit_service_total_requests', ['grpc_method'], (counter) => {
+      const count = calls.counts.reduce((sum, one) => sum + one, 0)
+      if (count > 0) counter.inc(METHOD, count)
     })
-    this.#errors = new Counter({
-      name: 'ratelimit_service_should_rate_limit_error',
-      help: 'Number of calls of gateways that were errors.',
-      labelNames: ['err_type'],
-      registers,
-    })
-    const loads = (result: 'success' | 'error') =>
-      new Counter({
-        name: `ratelimit_service_config_load_${result}`,
-        help: `Number of times that limits were read with this result: ${result}.`,
-        registers,
-      })
-    this.#loads = { success: loads('success'), error: loads('error') }
+    this.#errors = registry.counter('ratelimit_service_should_rate_limit_error', ['err_type'])
+    this.#loads = {
+      success: registry.counter('ratelimit_service_config_load_success'),
+      error: registry.counter('ratelimit_service_config_load_error'),
+    }
     // A node starts with valid limits.
     this.countLoad('success')
   }

@@ -1,4 +1,4 @@
-import { Counter, Registry } from 'prom-client'
+import { type Counter, Registry } from 'prom-client'
 import type { FallbackReason, ForwardResult } from '../../cluster/event.ts'
 import type { MalformedReason } from '../../cluster/wire/message-codec.ts'
 import { AdaptiveMetrics } from './adaptive-metrics.ts'
@@ -8,8 +8,9 @@ import { ComparisonMetrics } from './comparison-metrics.ts'
 import { ConfigMetrics, type ReloadResult } from './config-metrics.ts'
 import { GatewayMetrics } from './gateway-metrics.ts'
 import { type GaugeSource, registerGauges } from './gauges.ts'
-import { Histogram, type Observations } from './histogram.ts'
-import { type LabelCounter, labelledCounters, labelValues } from './labelled-counters.ts'
+import type { Observations } from './histogram.ts'
+import { type LabelCounter, labelValues } from './labelled-counters.ts'
+import { MetricRegistry } from './metric-registry.ts'
 import { QuotaMetrics } from './quota-metrics.ts'
 import { RejectedRequests } from './rejected-requests.ts'
 import { RolloutMetrics } from './rollout-metrics.ts'
@@ -94,6 +95,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
 export class Metrics {
   readonly rejectedRequests: RejectedRequests
   readonly #registry: Registry
+  readonly #metricRegistry: MetricRegistry
   readonly checks: CheckCounters
   #gaugeSource: GaugeSource | undefined
 
@@ -115,91 +117,56 @@ export class Metrics {
   readonly comparisons: ComparisonMetrics
   readonly gateways: GatewayMetrics
 
-  constructor({ book, registry = new Registry(), lostLogLines = () => 0 }: MetricsOptions) {
-    this.#registry = registry
-    const registers = [registry]
-    const latency = new Histogram({
-      name: 'rate_limiter_latency_seconds',
-      help: 'Time from a parsed request to its decision; a batch is one observation.',
-      buckets: LATENCY_BUCKETS,
-      registers,
-    })
+  constructor(options: MetricsOptions) {
+    const { book, lostLogLines = () => 0 } = options
+    this.#registry = options.registry ?? new Registry()
+    const registry = new MetricRegistry(this.#registry)
+    this.#metricRegistry = registry
+    const latency = registry.histogram('rate_limiter_latency_seconds', LATENCY_BUCKETS)
     this.checks = new CheckCounters(book, latency)
-    registerCheckMetrics(this.checks, registers)
-    registerGauges(() => this.#gaugeSource, registers)
-    this.#forwardSeconds = new Histogram({
-      name: 'rate_limiter_forward_seconds',
-      help: 'Time from sending a check to a peer to its answer.',
-      buckets: LATENCY_BUCKETS,
-      registers,
-    }).series()
-    this.#forwards = labelledCounters(FORWARD_RESULTS, 'result', {
-      name: 'rate_limiter_forward_total',
-      help: 'Number of checks that were forwarded to a peer.',
-      registers,
+    registerCheckMetrics(this.checks, registry)
+    registerGauges(() => this.#gaugeSource, registry)
+    this.#forwardSeconds = registry
+      .histogram('rate_limiter_forward_seconds', LATENCY_BUCKETS)
+      .series()
+    this.#forwards = registry.counters('rate_limiter_forward_total', 'result', FORWARD_RESULTS)
+    this.#gossipMessages = registry.counters(
+      'rate_limiter_gossip_messages_total',
+      'direction',
+      DIRECTIONS,
+    )
+    this.#gossipBytes = registry.counters(
+      'rate_limiter_gossip_bytes_total',
+      'direction',
+      DIRECTIONS,
+    )
+    this.#fallbacks = registry.counters('rate_limiter_fallbacks_total', 'reason', FALLBACK_REASONS)
+    this.#malformedFrames = registry.counters(
+      'rate_limiter_malformed_frames_total',
+      'reason',
+      MALFORMED_REASONS,
+    )
+    this.snapshots = new SnapshotMetrics(registry)
+    this.rollouts = new RolloutMetrics(registry)
+    this.adaptiveLimits = new AdaptiveMetrics(registry)
+    this.quotas = new QuotaMetrics(registry)
+    this.comparisons = new ComparisonMetrics(registry)
+    this.gateways = new GatewayMetrics(registry)
+    this.#config = new ConfigMetrics(book.version, registry)
+    this.rejectedRequests = new RejectedRequests(registry, this.checks.recentAnswers)
+    this.#keysEvicted = registry.counter('rate_limiter_keys_evicted_total')
+    this.#ringChanges = registry.counter('rate_limiter_ring_changes_total')
+    registry.collectCounter('rate_limiter_log_lines_lost_total', [], (counter) => {
+      counter.inc(lostLogLines())
     })
-    this.#gossipMessages = labelledCounters(DIRECTIONS, 'direction', {
-      name: 'rate_limiter_gossip_messages_total',
-      help: 'Number of gossip frames.',
-      registers,
-    })
-    this.#gossipBytes = labelledCounters(DIRECTIONS, 'direction', {
-      name: 'rate_limiter_gossip_bytes_total',
-      help: 'Size of gossip frames in bytes.',
-      registers,
-    })
-    this.#fallbacks = labelledCounters(FALLBACK_REASONS, 'reason', {
-      name: 'rate_limiter_fallbacks_total',
-      help: 'Number of checks that this node decided in place of the owner of the key.',
-      registers,
-    })
-    this.#malformedFrames = labelledCounters(MALFORMED_REASONS, 'reason', {
-      name: 'rate_limiter_malformed_frames_total',
-      help: 'Number of invalid frames from peers, which are ignored.',
-      registers,
-    })
-    this.snapshots = new SnapshotMetrics(registers)
-    this.rollouts = new RolloutMetrics(registers)
-    this.adaptiveLimits = new AdaptiveMetrics(registers)
-    this.quotas = new QuotaMetrics(registers)
-    this.comparisons = new ComparisonMetrics(registers)
-    this.gateways = new GatewayMetrics(registers)
-    this.#config = new ConfigMetrics(book.version, registers)
-    this.rejectedRequests = new RejectedRequests(registers, this.checks.recentAnswers)
-    this.#keysEvicted = new Counter({
-      name: 'rate_limiter_keys_evicted_total',
-      help: 'Number of keys that were evicted from full tables.',
-      registers,
-    })
-    this.#ringChanges = new Counter({
-      name: 'rate_limiter_ring_changes_total',
-      help: 'Number of changes of the ring members.',
-      registers,
-    })
-    const lost: Counter = new Counter({
-      name: 'rate_limiter_log_lines_lost_total',
-      help: 'Number of lines that could not be written to the log.',
-      registers,
-      collect: () => {
-        lost.reset()
-        lost.inc(lostLogLines())
-      },
-    })
-    this.#eventLoopLag = new Histogram({
-      name: 'rate_limiter_event_loop_lag_seconds',
-      help: 'Lag of each tick of the node.',
-      buckets: LAG_BUCKETS,
-      registers,
-    }).series()
+    this.#eventLoopLag = registry
+      .histogram('rate_limiter_event_loop_lag_seconds', LAG_BUCKETS)
+      .series()
   }
 
   /** Adds the counters of what happens in the cluster. Call it once. */
   addEventCounters<Type extends string>(types: readonly Type[]): Record<Type, LabelCounter> {
-    return labelledCounters(types, 'type', {
-      name: 'rate_limiter_events_total',
-      help: 'Number of events in the cluster that this node has noticed.',
-      registers: [this.#registry],
-    })
+    return this.#metricRegistry.counters('rate_limiter_events_total', 'type', types)
   }
 
   /** Replaces the rules. Removed rules are no longer counted. */

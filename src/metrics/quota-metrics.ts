@@ -1,5 +1,6 @@
-import { Counter, Gauge, type Registry } from 'prom-client'
-import { Histogram, type Observations } from './histogram.ts'
+import type { Counter } from 'prom-client'
+import type { Observations } from './histogram.ts'
+import type { MetricRegistry } from './metric-registry.ts'
 
 interface QuotaFigures {
   readonly rule: string
@@ -17,33 +18,14 @@ export class QuotaMetrics {
   readonly #dropped: Counter
   readonly #followed: Observations
 
-  constructor(registers: Registry[]) {
-    this.#requests = new Counter({
-      name: 'rate_limiter_quota_requests_total',
-      help: 'Requests that gateways have decided by their quotas.',
-      labelNames: ['rule', 'result'],
-      registers,
-    })
-    this.#dropped = new Counter({
-      name: 'rate_limiter_quota_dropped_total',
-      help: 'Reports of buckets that got no quota, because the node has too many.',
-      registers,
-    })
-    this.#followed = new Histogram({
-      name: 'rate_limiter_quota_follow_seconds',
-      help: 'Time from the report of a higher demand until the gateway has its share.',
-      buckets: FOLLOW_BUCKETS,
-      registers,
-    }).series()
-    const unused: Gauge = new Gauge({
-      name: 'rate_limiter_quota_unused_ratio',
-      help: 'Share of the assigned rates that gateways have not used in their last reports.',
-      labelNames: ['rule'],
-      registers,
-      collect: () => {
-        unused.reset()
-        for (const [rule, ratio] of unusedRatios(this.source())) unused.set({ rule }, ratio)
-      },
+  constructor(registry: MetricRegistry) {
+    this.#requests = registry.counter('rate_limiter_quota_requests_total', ['rule', 'result'])
+    this.#dropped = registry.counter('rate_limiter_quota_dropped_total')
+    this.#followed = registry
+      .histogram('rate_limiter_quota_follow_seconds', FOLLOW_BUCKETS)
+      .series()
+    registry.collectGauge('rate_limiter_quota_unused_ratio', ['rule'], (gauge) => {
+      for (const [rule, ratio] of unusedRatios(this.source())) gauge.set({ rule }, ratio)
     })
   }
 

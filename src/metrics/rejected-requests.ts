@@ -1,8 +1,9 @@
-import { Counter, type Registry } from 'prom-client'
+import type { Counter } from 'prom-client'
 import type { MergeResult } from '../../crdt/counts.ts'
 import type { TokenError } from '../config/bearer-token.ts'
 import type { Priority } from '../rules/priority.ts'
-import { type LabelCounter, labelledCounters, labelValues } from './labelled-counters.ts'
+import { type LabelCounter, labelValues } from './labelled-counters.ts'
+import type { MetricRegistry } from './metric-registry.ts'
 import type { RecentAnswers } from './recent-answers.ts'
 
 /**
@@ -34,38 +35,26 @@ export class RejectedRequests {
   readonly #blockedPeers: Counter
   readonly #recentAnswers: RecentAnswers
 
-  constructor(registers: Registry[], recentAnswers: RecentAnswers) {
+  constructor(registry: MetricRegistry, recentAnswers: RecentAnswers) {
     this.#recentAnswers = recentAnswers
-    this.#shed = labelledCounters(SHED_REASONS, 'reason', {
-      name: 'rate_limiter_shed_total',
-      help: 'Number of requests and connections that were rejected because of overload.',
-      registers,
-    })
-    this.#overload = labelledCounters(PRIORITY_LABELS, 'priority', {
-      name: 'rate_limiter_shed_requests_total',
-      help: 'Number of requests that were rejected because the event loop lagged, by their priority.',
-      registers,
-    })
-    this.#greedyTenants = new Counter({
-      name: 'rate_limiter_shed_tenants_total',
-      help: 'Number of requests that were rejected because the event loop lagged and their tenant used more than its share.',
-      registers,
-    })
-    this.#unauthorized = labelledCounters(AUTH_FAILURES, 'reason', {
-      name: 'rate_limiter_unauthorized_total',
-      help: 'Number of requests to the admin server, and of commands of Redis clients, without a valid token.',
-      registers,
-    })
-    this.#unmerged = labelledCounters(UNMERGED_REASONS, 'reason', {
-      name: 'rate_limiter_counts_refused_total',
-      help: 'Number of counts from peers that were rejected.',
-      registers,
-    })
-    this.#blockedPeers = new Counter({
-      name: 'rate_limiter_peers_distrusted_total',
-      help: 'Number of times that a peer was blocked temporarily because of invalid frames.',
-      registers,
-    })
+    this.#shed = registry.counters('rate_limiter_shed_total', 'reason', SHED_REASONS)
+    this.#overload = registry.counters(
+      'rate_limiter_shed_requests_total',
+      'priority',
+      PRIORITY_LABELS,
+    )
+    this.#greedyTenants = registry.counter('rate_limiter_shed_tenants_total')
+    this.#unauthorized = registry.counters(
+      'rate_limiter_unauthorized_total',
+      'reason',
+      AUTH_FAILURES,
+    )
+    this.#unmerged = registry.counters(
+      'rate_limiter_counts_refused_total',
+      'reason',
+      UNMERGED_REASONS,
+    )
+    this.#blockedPeers = registry.counter('rate_limiter_peers_distrusted_total')
   }
 
   countShed(reason: ShedReason): void {

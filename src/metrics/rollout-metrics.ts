@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client'
+import type { MetricRegistry } from './metric-registry.ts'
 
 /** Checks of a group of keys by their result. All values are numbers of checks. */
 interface GroupFigures {
@@ -24,38 +24,25 @@ const RESULTS = ['refused', 'failed', 'slow'] as const
 export class RolloutMetrics {
   source: () => readonly RolloutFigures[] = () => []
 
-  constructor(registers: Registry[]) {
-    const add = (
-      name: string,
-      help: string,
-      labelNames: string[],
-      read: (gauge: Gauge, figures: RolloutFigures) => void,
-    ) => {
-      const gauge: Gauge = new Gauge({
-        ...{ name, help, labelNames, registers },
-        collect: () => {
-          gauge.reset()
-          for (const figures of this.source()) read(gauge, figures)
-        },
-      })
-    }
-    const state = 'The last rollout of a rule or tier with its state; always 1.'
-    add('rate_limiter_rollout_info', state, ['of', 'state'], (info, { of, state }) =>
-      info.set({ of, state }, 1),
-    )
-    const checks = 'Number of checks on all nodes that a rollout compares.'
-    add('rate_limiter_rollout_checks', checks, ['of', 'group'], (gauge, { of, ...groups }) => {
-      for (const group of GROUPS) gauge.set({ of, group }, groups[group].checks)
+  constructor(registry: MetricRegistry) {
+    registry.collectGauge('rate_limiter_rollout_info', ['of', 'state'], (gauge) => {
+      for (const { of, state } of this.source()) gauge.set({ of, state }, 1)
     })
-    const share = 'Share of these checks that were refused, failed or slow.'
-    const labels = ['of', 'group', 'result']
-    add('rate_limiter_rollout_share', share, labels, (gauge, { of, ...groups }) => {
-      for (const group of GROUPS) {
-        const counts = groups[group]
+    registry.collectGauge('rate_limiter_rollout_checks', ['of', 'group'], (gauge) => {
+      for (const { of, group, counts } of this.#groups()) gauge.set({ of, group }, counts.checks)
+    })
+    registry.collectGauge('rate_limiter_rollout_share', ['of', 'group', 'result'], (gauge) => {
+      for (const { of, group, counts } of this.#groups()) {
         for (const result of RESULTS) {
           gauge.set({ of, group, result }, counts[result] / Math.max(1, counts.checks))
         }
       }
+    })
+  }
+
+  #groups(): { of: string; group: string; counts: GroupFigures }[] {
+    return this.source().flatMap(({ of, ...groups }) => {
+      return GROUPS.map((group) => ({ of, group, counts: groups[group] }))
     })
   }
 }

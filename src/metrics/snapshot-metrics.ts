@@ -1,6 +1,6 @@
-import { type Counter, Gauge, type Registry } from 'prom-client'
+import type { Counter, Gauge } from 'prom-client'
 import { SNAPSHOT_LOAD_ERRORS, type SnapshotLoadError } from '../runtime/snapshots/snapshot-file.ts'
-import { labelledCounters } from './labelled-counters.ts'
+import type { MetricRegistry } from './metric-registry.ts'
 
 /** Results of scheduled snapshots. */
 const SNAPSHOT_RESULTS = ['written', 'failed', 'skipped'] as const
@@ -12,22 +12,14 @@ export class SnapshotMetrics {
   readonly #refusals: Record<SnapshotLoadError, Counter.Internal>
   readonly #timestamp: Gauge
 
-  constructor(registers: Registry[]) {
-    this.#results = labelledCounters(SNAPSHOT_RESULTS, 'result', {
-      name: 'rate_limiter_snapshots_total',
-      help: 'Number of scheduled snapshots of slow limits.',
-      registers,
-    })
-    this.#refusals = labelledCounters(SNAPSHOT_LOAD_ERRORS, 'reason', {
-      name: 'rate_limiter_snapshots_refused_total',
-      help: 'Number of snapshots that were not usable at the start.',
-      registers,
-    })
-    this.#timestamp = new Gauge({
-      name: 'rate_limiter_snapshot_timestamp_seconds',
-      help: 'Time of the data in the snapshot on disk, in seconds since 1970; 0 without a snapshot.',
-      registers,
-    })
+  constructor(registry: MetricRegistry) {
+    this.#results = registry.counters('rate_limiter_snapshots_total', 'result', SNAPSHOT_RESULTS)
+    this.#refusals = registry.counters(
+      'rate_limiter_snapshots_refused_total',
+      'reason',
+      SNAPSHOT_LOAD_ERRORS,
+    )
+    this.#timestamp = registry.gauge('rate_limiter_snapshot_timestamp_seconds')
   }
 
   countResult(result: SnapshotResult): void {
