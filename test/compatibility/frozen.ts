@@ -16,7 +16,8 @@ import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { createRuleHasher, hashHex } from '../../src/limiter/key-hash.ts'
 import { type Reservation, ReservationIds } from '../../src/runtime/reservations.ts'
-import { limiterOf, NOW_MS, policyOf, ruleOf, stateOf } from '../support/limiters.ts'
+import { limiterOf, NOW_MS, stateOf } from '../support/limiters.ts'
+import { policyOf, ruleOf } from '../support/policies.ts'
 
 /**
  * Everything that a release freezes. The tests of compatibility and the program that writes samples

@@ -2,41 +2,34 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { sliceAt } from '../../crdt/sliced-counter.ts'
-import type { Limit } from '../../src/limiter/limit.ts'
-import type { Limiter } from '../../src/limiter/limiter.ts'
-import type { Algorithm, LimitPolicy } from '../../src/limiter/policy.ts'
-import { check, limiterOf, NOW_MS, ruleOf, sendCounts, stateOf } from '../support/limiters.ts'
+import type { Algorithm } from '../../src/limiter/policy.ts'
+import {
+  adjust,
+  check,
+  limiterOf,
+  limitOf,
+  NOW_MS,
+  sendCounts,
+  stateOf,
+  twoLimiters,
+} from '../support/limiters.ts'
+import {
+  ALIGNED,
+  BUCKET_AND_WINDOWS,
+  FIRST_HIT,
+  limitBy,
+  ruleOf,
+  SLIDING,
+} from '../support/policies.ts'
 
-const ALGORITHMS: readonly Algorithm[] = [
-  { type: 'token-bucket' },
-  { type: 'sliding-window' },
-  { type: 'fixed-window', opens: 'aligned' },
-  { type: 'fixed-window', opens: 'first-hit' },
-]
+/** Ten tokens in one hour, so that no token refills during a test. */
+const hourly = (algorithm: Algorithm) => ruleOf(limitBy(algorithm, 10, 3_600_000))
 
-/** An aligned window of one hour that has just begun, so that no token refills during a test. */
-function policyOf(algorithm: Algorithm, count = 10): LimitPolicy {
-  return { rate: { count, periodMs: 3_600_000 }, burst: count, algorithm }
-}
-
-function adjust(
-  limiter: Limiter,
-  action: 'refund' | 'penalise' | 'reset',
-  cost: number,
-  atMs = NOW_MS,
-) {
-  return stateOf(limiter).adjust(action, stateOf(limiter).hash('key'), cost, atMs)
-}
-
-const NAMED_ALGORITHMS = ALGORITHMS.map(
-  (entry) => [Object.values(entry).join(', '), entry] as const,
-)
-
-describe.each(NAMED_ALGORITHMS)('%s', (_, algorithm) => {
-  const rules = [ruleOf(policyOf(algorithm))]
+describe.each(BUCKET_AND_WINDOWS)('%j', (algorithm) => {
+  const rule = hourly(algorithm)
 
   test('a refund gives back the taken tokens, and no more', () => {
-    const limiter = limiterOf(rules)
+    const limiter = limiterOf([rule])
     check(limiter, 10)
     expect(adjust(limiter, 'refund', 3)).toMatchObject({ remaining: 3 })
     expect(check(limiter, 4)).toMatchObject({ type: 'refused' })
@@ -47,27 +40,23 @@ describe.each(NAMED_ALGORITHMS)('%s', (_, algorithm) => {
   })
 
   test('a refund of an unknown key changes nothing', () => {
-    const limiter = limiterOf(rules)
+    const limiter = limiterOf([rule])
     expect(adjust(limiter, 'refund', 3)).toMatchObject({ remaining: 10 })
     expect(stateOf(limiter).store.table.keyCount).toBe(0)
   })
 
   test('a refund finds room in a full table, also if that evicts the only other credit', () => {
-    const limiter = limiterOf(rules, 'n1', { keysMax: 3 })
+    const limiter = limiterOf([rule], 'n1', { keysMax: 3 })
+    const state = stateOf(limiter)
     for (let number = 0; number < 100; number++) {
       check(limiter, 2, NOW_MS, `key ${number}`)
-      const answer = stateOf(limiter).adjust(
-        'refund',
-        stateOf(limiter).hash(`key ${number}`),
-        1,
-        NOW_MS,
-      )
+      const answer = state.adjust('refund', state.hash(`key ${number}`), 1, NOW_MS)
       expect(answer).toMatchObject({ remaining: 9 })
     }
   })
 
   test('a penalty is owed, and must be paid first', () => {
-    const limiter = limiterOf(rules)
+    const limiter = limiterOf([rule])
     check(limiter, 8)
     expect(adjust(limiter, 'penalise', 5)).toMatchObject({ remaining: 0 })
     adjust(limiter, 'refund', 3)
@@ -77,7 +66,7 @@ describe.each(NAMED_ALGORITHMS)('%s', (_, algorithm) => {
   })
 
   test('the answer is that of a check with cost 0, which is refused while tokens are owed', () => {
-    const limiter = limiterOf(rules)
+    const limiter = limiterOf([rule])
     check(limiter, 8)
     for (const [action, cost, type] of [
       ['penalise', 2, 'allowed'],
@@ -92,18 +81,18 @@ describe.each(NAMED_ALGORITHMS)('%s', (_, algorithm) => {
   })
 
   test('a reset restores the full burst', () => {
-    const limiter = limiterOf(rules)
+    const limiter = limiterOf([rule])
     check(limiter, 7)
     expect(adjust(limiter, 'reset', 0)).toMatchObject({ remaining: 10, resetMs: 0 })
     expect(check(limiter, 10)).toMatchObject({ type: 'allowed' })
   })
 })
 
-describe.each(NAMED_ALGORITHMS)('credits are sent before admissions, %s', (_, algorithm) => {
-  const rules = [ruleOf(policyOf(algorithm))]
+describe.each(BUCKET_AND_WINDOWS)('credits are sent before admissions, %j', (algorithm) => {
+  const rule = hourly(algorithm)
 
   test('in a repair', () => {
-    const [first, other] = [limiterOf(rules), limiterOf(rules, 'n2')]
+    const [first, other] = twoLimiters(rule)
     for (let times = 0; times < 100; times++) {
       check(first, 10)
       adjust(first, 'refund', 10)
@@ -118,8 +107,8 @@ describe.each(NAMED_ALGORITHMS)('credits are sent before admissions, %s', (_, al
   })
 
   test('by a third node that relays them', () => {
-    const [first, other] = [limiterOf(rules), limiterOf(rules, 'n2')]
-    const third = limiterOf(rules, 'n3')
+    const [first, other] = twoLimiters(rule)
+    const third = limiterOf([rule], 'n3')
     check(first, 1)
     sendCounts(first, other)
     adjust(first, 'refund', 1)
@@ -137,25 +126,25 @@ describe.each(NAMED_ALGORITHMS)('credits are sent before admissions, %s', (_, al
   })
 })
 
-describe.each(NAMED_ALGORITHMS)('adjustments on other nodes, %s', (_, algorithm) => {
-  const rules = [ruleOf(policyOf(algorithm))]
+describe.each(BUCKET_AND_WINDOWS)('adjustments on other nodes, %j', (algorithm) => {
+  const rule = hourly(algorithm)
 
   test('are known to the next decider', () => {
-    const [first, other] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
+    const [first, other] = twoLimiters(rule)
     check(first, 10)
     adjust(first, 'refund', 4)
     sendCounts(first, other)
     expect(check(other, 5)).toMatchObject({ type: 'refused', remaining: 4 })
     expect(check(other, 4).type).toBe('allowed')
     adjust(other, 'reset', 0)
-    const third = limiterOf(rules, 'n3')
+    const third = limiterOf([rule], 'n3')
     sendCounts(first, third)
     sendCounts(other, third)
     expect(check(third, 0)).toMatchObject({ remaining: 10 })
   })
 
   test('reach a node that decides at the same time, and count once', () => {
-    const [first, other] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
+    const [first, other] = twoLimiters(rule)
     check(first, 10)
     sendCounts(first, other)
     expect(check(other, 1).type).toBe('refused')
@@ -168,7 +157,7 @@ describe.each(NAMED_ALGORITHMS)('adjustments on other nodes, %s', (_, algorithm)
   })
 
   test('taken and given back a hundred times are accepted', () => {
-    const [first, other] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
+    const [first, other] = twoLimiters(rule)
     for (let round = 0; round < 100; round++) {
       expect(check(first, 10).type).toBe('allowed')
       adjust(first, 'refund', 10)
@@ -189,7 +178,7 @@ describe.each(NAMED_ALGORITHMS)('adjustments on other nodes, %s', (_, algorithm)
     )
     fc.assert(
       fc.property(steps, (all) => {
-        const [first, other] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
+        const [first, other] = twoLimiters(rule)
         let atMs = NOW_MS
         for (const [what, cost, passedMs] of all) {
           atMs += passedMs
@@ -210,7 +199,7 @@ test.each([
   ['just before this window are returned to it', 50, 9],
   ['long before this window are not returned to it', 1_500, 8],
 ])('tokens that were requested %s', (_, beforeMs, remaining) => {
-  const limiter = limiterOf([ruleOf(policyOf({ type: 'fixed-window', opens: 'aligned' }))])
+  const limiter = limiterOf([hourly(ALIGNED)])
   const state = stateOf(limiter)
   const windowMs = Math.floor(NOW_MS / 3_600_000) * 3_600_000
   check(limiter, 2, windowMs + 10)
@@ -229,11 +218,11 @@ test('a reset is urgent, so that other nodes stop repeating refusals from before
 })
 
 describe('a credit that cannot be written', () => {
-  const rules = [ruleOf(policyOf({ type: 'sliding-window' }))]
+  const rule = hourly(SLIDING)
 
   test('is not sent, and does not mark the key as changed', () => {
-    const [ahead, limiter] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
-    const limit = stateOf(limiter).store.limits[0] as Limit
+    const [ahead, limiter] = twoLimiters(rule)
+    const limit = limitOf(limiter)
     const nowMs = (sliceAt(limit, NOW_MS) + 1) * limit.sliceMs - 100
     // A slice that has not begun by the clock of the node that gives the tokens back.
     check(ahead, 5, nowMs + 200)
@@ -247,10 +236,10 @@ describe('a credit that cannot be written', () => {
 })
 
 describe('counts that are valid only with a credit', () => {
-  const rules = [ruleOf({ rate: { count: 10, periodMs: 1_000 }, burst: 10 })]
+  const rule = ruleOf({ rate: { count: 10, periodMs: 1_000 }, burst: 10 })
 
   test('are accepted by nodes for which the credit has expired', () => {
-    const [first, other] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
+    const [first, other] = twoLimiters(rule)
     for (const atMs of [NOW_MS, NOW_MS + 2_000]) {
       check(first, 10, atMs)
       adjust(first, 'refund', 10, atMs)
@@ -263,11 +252,8 @@ describe('counts that are valid only with a credit', () => {
   })
 
   test('are accepted by a node that gets both from a third one', () => {
-    const [first, other, third] = [
-      limiterOf(rules, 'n1'),
-      limiterOf(rules, 'n2'),
-      limiterOf(rules, 'n3'),
-    ]
+    const [first, other] = twoLimiters(rule)
+    const third = limiterOf([rule], 'n3')
     for (let round = 0; round < 3; round++) {
       check(first, 10)
       sendCounts(first, other)
@@ -286,7 +272,7 @@ describe('counts that are valid only with a credit', () => {
   })
 
   test('are zero after everything was given back', () => {
-    const limiter = limiterOf(rules, 'n1')
+    const limiter = limiterOf([rule], 'n1')
     check(limiter, 10)
     adjust(limiter, 'refund', 10, NOW_MS + 275)
     const { store } = stateOf(limiter)
@@ -296,11 +282,10 @@ describe('counts that are valid only with a credit', () => {
 })
 
 describe('credits in a first-hit window', () => {
-  const algorithm = { type: 'fixed-window', opens: 'first-hit' } as const
-  const rules = [ruleOf({ rate: { count: 3, periodMs: 2_000 }, burst: 3, algorithm })]
+  const rule = ruleOf(limitBy(FIRST_HIT, 3, 2_000))
 
   test('belong to that window, however often tokens are taken and given back', () => {
-    const [first, other] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
+    const [first, other] = twoLimiters(rule)
     for (let atMs = NOW_MS; atMs < NOW_MS + 20_000; atMs += 10) {
       if (check(first, 1, atMs).type === 'allowed') adjust(first, 'refund', 1, atMs + 5)
       if (atMs % 2_000 < 30) check(first, 1, atMs)
@@ -313,11 +298,10 @@ describe('credits in a first-hit window', () => {
 })
 
 describe('a penalty at the end of a first-hit window', () => {
-  const algorithm = { type: 'fixed-window', opens: 'first-hit' } as const
-  const rules = [ruleOf({ rate: { count: 2, periodMs: 20_000 }, burst: 2, algorithm })]
+  const rule = ruleOf(limitBy(FIRST_HIT, 2, 20_000))
 
   test('leaves room for the admissions of the next window in the same slice', () => {
-    const [first, other] = [limiterOf(rules, 'n1'), limiterOf(rules, 'n2')]
+    const [first, other] = twoLimiters(rule)
     const openedMs = NOW_MS - (NOW_MS % 625) + 100
     check(first, 1, openedMs)
     adjust(first, 'penalise', 6, openedMs + 19_990)

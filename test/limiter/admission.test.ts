@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
-import { check, limiterOf, NOW_MS, policyOf, ruleOf } from '../support/limiters.ts'
+import { check, limiterOf, NOW_MS } from '../support/limiters.ts'
+import { BUCKET_AND_WINDOWS, limitBy, policyOf, ruleOf } from '../support/policies.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -25,18 +25,13 @@ describe('a check that one of several limits refuses', () => {
   })
 
   test('is allowed after the returned time and not before, and less is allowed at once', () => {
-    const windows: readonly LimitPolicy['algorithm'][] = [
-      { type: 'token-bucket' },
-      { type: 'sliding-window' },
-      { type: 'fixed-window', opens: 'aligned' },
-      { type: 'fixed-window', opens: 'first-hit' },
-    ]
     const policy = fc
-      .tuple(fc.integer({ min: 3, max: 12 }), fc.integer({ min: 1, max: 60 }), fc.nat(3))
-      .map(([count, seconds, at]) => ({
-        ...policyOf(count, seconds * 1_000, count),
-        algorithm: windows[at] as NonNullable<LimitPolicy['algorithm']>,
-      }))
+      .tuple(
+        fc.constantFrom(...BUCKET_AND_WINDOWS),
+        fc.integer({ min: 3, max: 12 }),
+        fc.integer({ min: 1, max: 60 }),
+      )
+      .map(([algorithm, count, seconds]) => limitBy(algorithm, count, seconds * 1_000))
     const checks = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.nat(2_000)), {
       maxLength: 12,
     })

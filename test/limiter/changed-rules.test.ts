@@ -3,16 +3,18 @@ import { decodeMessage, encodeMessage } from '../../cluster/wire/message-codec.t
 import { NO_COUNTS } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Limiter } from '../../src/limiter/limiter.ts'
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
-import { check, limiterOf, NOW_MS, policyOf, ruleOf, sendCounts } from '../support/limiters.ts'
+import {
+  check,
+  limiterOf,
+  NOW_MS,
+  sendCounts,
+  sendRepair,
+  twoLimiters,
+} from '../support/limiters.ts'
+import { ALIGNED, FIRST_HIT, limitBy, policyOf, ruleOf, SLIDING } from '../support/policies.ts'
 
 const SECOND_MS = 1_000
 const DAY_MS = 86_400_000
-
-const window = (count: number, opens?: 'aligned' | 'first-hit'): LimitPolicy => ({
-  ...policyOf(count, DAY_MS, count),
-  algorithm: opens === undefined ? { type: 'sliding-window' } : { type: 'fixed-window', opens },
-})
 
 const FAST = ruleOf(policyOf(50, SECOND_MS, 50))
 
@@ -27,9 +29,9 @@ describe('a rule that gets limits with the slices of former ones', () => {
 
   test.each([
     ['bucket', policyOf(20, DAY_MS, 20)],
-    ['sliding window', window(20)],
-    ['window from the first hit', window(20, 'first-hit')],
-    ['aligned window', window(20, 'aligned')],
+    ['sliding window', limitBy(SLIDING, 20, DAY_MS)],
+    ['window from the first hit', limitBy(FIRST_HIT, 20, DAY_MS)],
+    ['aligned window', limitBy(ALIGNED, 20, DAY_MS)],
   ])('applies them if another node has used them first: %s', (_, limit) => {
     const [first, second] = [limiterOf([ruleOf(limit)], 'n1'), limiterOf([FAST], 'n2')]
     check(first, 15)
@@ -77,9 +79,7 @@ test.each([
   ['more', 2, 1],
 ])('a node with %s limits knows what others use before they change', (_, after, before) => {
   const limits = [policyOf(100, DAY_MS, 100), policyOf(200, SECOND_MS, 200)]
-  const [changed, other] = ['n1', 'n2'].map((node) => {
-    return limiterOf([ruleOf(...limits.slice(0, before))], node)
-  }) as [Limiter, Limiter]
+  const [changed, other] = twoLimiters(ruleOf(...limits.slice(0, before)))
   changed.changeRules([ruleOf(...limits.slice(0, after))], NOW_MS)
   check(other, 40)
   sendCounts(other, changed)
@@ -125,16 +125,13 @@ test.each([
   ['other', [policyOf(50, SECOND_MS, 50)]],
   ['more', [policyOf(20, DAY_MS, 20), policyOf(50, SECOND_MS, 50)]],
 ])('a node that starts with %s limits learns what others count by the former ones', (_, limits) => {
-  const [running, started] = [
-    limiterOf([ruleOf(policyOf(20, DAY_MS, 20))], 'n1'),
-    limiterOf([ruleOf(...limits)], 'n2'),
-  ]
+  const running = limiterOf([ruleOf(policyOf(20, DAY_MS, 20))], 'n1')
+  const started = limiterOf([ruleOf(...limits)], 'n2')
   check(running, 15)
   const digest = started.digest(Number.POSITIVE_INFINITY, NOW_MS)
   const missing = running.differingBuckets(digest, undefined, true)
   expect(missing).toHaveLength(1)
-  const { counts } = running.nextRepairBatch(missing, running.startRepair(missing), 1_000, NOW_MS)
-  for (const message of counts) started.merge(message, undefined, NOW_MS)
+  sendRepair(running, started, missing)
   expect(check(started, 0)).toMatchObject({ remaining: limits.length === 1 ? 35 : 5 })
 })
 

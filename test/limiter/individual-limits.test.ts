@@ -1,40 +1,24 @@
 import { describe, expect, test } from 'vitest'
 import { SHARED_TABLES_MAX } from '../../src/limiter/check-validation.ts'
-import type { Limiter } from '../../src/limiter/limiter.ts'
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import type { Rule } from '../../src/limiter/policy.ts'
 import { limitsName } from '../../src/limiter/tables/limits-name.ts'
-import type { RuleState } from '../../src/limiter/tables/rule-state.ts'
 import { calendarNamed, calendarNames, createCalendar } from '../../src/rules/values/calendar.ts'
 import { DAY_MS } from '../../src/rules/values/calendar-unit.ts'
-import { limiterOf, NOW_MS, policyOf, ruleOf, sendCounts } from '../support/limiters.ts'
+import {
+  adjust,
+  limiterOf,
+  NOW_MS,
+  sendCounts,
+  sendRepair,
+  twoLimiters,
+} from '../support/limiters.ts'
+import { FIRST_HIT, limitBy, policyOf, ruleOf } from '../support/policies.ts'
+import { stateFor, take } from './own-limits.ts'
 
 const MINUTE_MS = 60_000
 const OWN = policyOf(100, MINUTE_MS, 100)
 const RULE: Rule = { ...ruleOf(OWN), acceptsLimits: true }
-const window = (count: number, periodMs = MINUTE_MS): LimitPolicy => {
-  const algorithm = { type: 'fixed-window', opens: 'first-hit' } as const
-  return { rate: { count, periodMs }, burst: count, algorithm }
-}
-
-function stateFor(limiter: Limiter, limits?: readonly LimitPolicy[]): RuleState {
-  const name = 'rule'
-  const state = limits === undefined ? limiter.rule(name) : limiter.ruleWithLimits(name, limits)
-  if (state === undefined) throw new Error('no such limits')
-  return state
-}
-
-/** Takes tokens of a key with these limits. Returns what remains, or -1 for a refusal. */
-function take(
-  limiter: Limiter,
-  limits: readonly LimitPolicy[] | undefined,
-  cost: number,
-  atMs = NOW_MS,
-  key = 'key',
-): number {
-  const state = stateFor(limiter, limits)
-  const decision = state.decide(state.hash(key), cost, atMs)
-  return decision.type === 'allowed' ? decision.remaining : -1
-}
+const window = (count: number, periodMs = MINUTE_MS) => limitBy(FIRST_HIT, count, periodMs)
 
 describe('a key with limits of its own', () => {
   test('is decided by them, and the other keys by those of the rule', () => {
@@ -90,8 +74,7 @@ describe('a key with limits of its own', () => {
       take(limiter, [policyOf(count, MINUTE_MS, count)], 1, NOW_MS, `key ${count}`)
     }
     limiter.sweep(16_384, NOW_MS)
-    const own = stateFor(limiter)
-    own.adjust('refund', own.hash('key'), 100, NOW_MS)
+    adjust(limiter, 'refund', 100)
     expect(take(limiter, limits, 0)).toBe(300)
   })
 
@@ -99,17 +82,15 @@ describe('a key with limits of its own', () => {
     const limiter = limiterOf([RULE])
     const limits = [policyOf(500, MINUTE_MS, 500)]
     take(limiter, limits, 300)
-    const own = stateFor(limiter)
-    own.adjust('refund', own.hash('key'), 100, NOW_MS)
+    adjust(limiter, 'refund', 100)
     expect(take(limiter, limits, 0)).toBe(300)
   })
 
   test('is described by the limits of the request that gives tokens back', () => {
     const limiter = limiterOf([RULE])
     take(limiter, [policyOf(500, 1_000, 500), policyOf(400, MINUTE_MS, 400)], 300)
-    const own = stateFor(limiter)
     // Use above the burst is no debt, so these were all tokens in use.
-    expect(own.adjust('refund', own.hash('key'), 100, NOW_MS)).toMatchObject({ remaining: 100 })
+    expect(adjust(limiter, 'refund', 100)).toMatchObject({ remaining: 100 })
     expect(take(limiter, undefined, 0)).toBe(100)
   })
 })
@@ -177,7 +158,7 @@ describe('another node', () => {
   const limits = [policyOf(20, MINUTE_MS, 20)]
 
   test('learns the counts before it knows the limits, and decides by both', () => {
-    const [one, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+    const [one, other] = twoLimiters(RULE)
     take(one, limits, 15)
     sendCounts(one, other)
     expect(take(other, limits, 10)).toBe(-1)
@@ -185,7 +166,7 @@ describe('another node', () => {
   })
 
   test('counts tokens once that have moved to other limits', () => {
-    const [one, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+    const [one, other] = twoLimiters(RULE)
     take(one, limits, 15)
     sendCounts(one, other)
     take(one, [window(100)], 1)
@@ -194,7 +175,7 @@ describe('another node', () => {
   })
 
   test('assumes a full bucket after the burst was lowered, and no debt', () => {
-    const [one, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+    const [one, other] = twoLimiters(RULE)
     take(one, [policyOf(1_000, MINUTE_MS, 1_000)], 1_000)
     const lowered = [policyOf(100, MINUTE_MS, 100)]
     expect(take(one, lowered, 1)).toBe(-1)
@@ -205,7 +186,7 @@ describe('another node', () => {
   })
 
   test('gets the exact levels with the key', () => {
-    const [one, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+    const [one, other] = twoLimiters(RULE)
     take(one, limits, 15)
     const laterMs = NOW_MS + 30_000
     expect(take(one, limits, 0, laterMs)).toBe(15)
@@ -220,30 +201,28 @@ describe('a node that lacks the counts of another one', () => {
   const limits = [policyOf(20, MINUTE_MS, 20)]
 
   test('finds missing tables by digests, and a joining node by the answer to its own', () => {
-    const [one, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+    const [one, other] = twoLimiters(RULE)
     take(one, limits, 15)
     const untilMs = Number.POSITIVE_INFINITY
     expect(other.differingBuckets(one.digest(untilMs, NOW_MS))).toHaveLength(1)
     const digest = other.digest(untilMs, NOW_MS)
     expect(one.differingBuckets(digest)).toEqual([])
     const missing = one.differingBuckets(digest, undefined, true)
-    const { counts } = one.nextRepairBatch(missing, one.startRepair(missing), 1_000, NOW_MS)
-    for (const message of counts) other.merge(message, undefined, NOW_MS)
+    sendRepair(one, other, missing)
     expect(take(other, limits, 0)).toBe(5)
     expect(one.differingBuckets(other.digest(untilMs, NOW_MS), undefined, true)).toEqual([])
   })
 
   test('can reset the key before it knows the limits', () => {
-    const [one, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+    const [one, other] = twoLimiters(RULE)
     take(one, limits, 15)
     sendCounts(one, other)
-    const own = stateFor(other)
-    own.adjust('reset', own.hash('key'), 0, NOW_MS)
+    adjust(other, 'reset', 0)
     expect(take(other, limits, 5)).toBe(15)
   })
 
   test('counts a penalty once that came before the limits', () => {
-    const [one, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+    const [one, other] = twoLimiters(RULE)
     take(one, limits, 5)
     sendCounts(one, other)
     const state = stateFor(other, limits)
@@ -263,7 +242,7 @@ describe('a node that lacks the counts of another one', () => {
   })
 
   test('accepts no counts of tables that cannot exist', () => {
-    const [one, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+    const [one, other] = twoLimiters(RULE)
     take(one, limits, 15)
     for (const { actors, blocks } of one.takeDelta(0, NOW_MS)) {
       const foreign = blocks.map((block) => ({ ...block, sliceMs: [1_000] }))
@@ -273,7 +252,7 @@ describe('a node that lacks the counts of another one', () => {
 })
 
 test('moves no more than the new burst, also from several tables', () => {
-  const [one, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+  const [one, other] = twoLimiters(RULE)
   take(one, [policyOf(100, MINUTE_MS, 100)], 80)
   take(other, [window(100)], 100)
   sendCounts(other, one)
@@ -301,11 +280,8 @@ test.each(['UTC', 'Asia/Kolkata', 'America/New_York'])(
   (zone) => {
     const options = { createCalendar: calendarNamed, calendarNames }
     const [one, other] = [limiterOf([RULE], 'n1', options), limiterOf([RULE], 'n2', options)]
-    const algorithm = {
-      type: 'calendar-window',
-      calendar: createCalendar('month', zone),
-    } as const
-    const monthly = [{ rate: { count: 20, periodMs: 31 * DAY_MS }, burst: 20, algorithm }]
+    const calendar = createCalendar('month', zone)
+    const monthly = [limitBy({ type: 'calendar-window', calendar }, 20, 31 * DAY_MS)]
     take(one, monthly, 15)
     sendCounts(one, other)
     expect(take(other, monthly, 1)).toBe(4)
@@ -361,9 +337,10 @@ describe('changed rules', () => {
   })
 })
 
+const limitsOf = (seconds: number) => [window(5, seconds * 1_000 * 32)]
+
 test('a rule has a bounded number of tables, and replaces those without keys', () => {
   const limiter = limiterOf([RULE])
-  const limitsOf = (seconds: number) => [window(5, seconds * 1_000 * 32)]
   for (let seconds = 1; seconds <= SHARED_TABLES_MAX; seconds++) {
     take(limiter, limitsOf(seconds), 1, NOW_MS, `key-${seconds}`)
   }
@@ -376,7 +353,6 @@ test('a rule has a bounded number of tables, and replaces those without keys', (
 
 test('tables with a history leave room for all other limits', () => {
   const limiter = limiterOf([RULE])
-  const limitsOf = (seconds: number) => [window(5, seconds * 1_000 * 32)]
   for (let seconds = 2; seconds <= SHARED_TABLES_MAX; seconds++) {
     take(limiter, limitsOf(seconds), 1)
     take(limiter, limitsOf(1), 1)

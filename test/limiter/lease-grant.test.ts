@@ -4,7 +4,16 @@ import { meterOf } from '../../sim/checkers/model/meter.ts'
 import type { Limiter } from '../../src/limiter/limiter.ts'
 import type { Algorithm, LimitPolicy } from '../../src/limiter/policy.ts'
 import { LEASED_KEYS_MAX } from '../../src/limiter/store/granted-leases.ts'
-import { check, limiterOf, liveCounts, NOW_MS, policyOf, stateOf } from '../support/limiters.ts'
+import { adjust, check, limiterOf, liveCounts, NOW_MS, stateOf } from '../support/limiters.ts'
+import {
+  ALIGNED,
+  CONCURRENCY,
+  FIRST_HIT,
+  LEAKY,
+  limitBy,
+  policyOf,
+  SLIDING,
+} from '../support/policies.ts'
 
 const FOR_MS = 100
 const ROUNDING = 1e-6
@@ -19,18 +28,13 @@ function leaseOf(limiter: Limiter, tokens: number, atMs: number, members = 2, ke
   return state.grantLease(state.hash(key), request, atMs)
 }
 
-const window = (algorithm: Algorithm, count = 100, periodMs = 2_000): LimitPolicy => ({
-  rate: { count, periodMs },
-  burst: count,
-  algorithm,
-})
+const window = (algorithm: Algorithm) => limitBy(algorithm, 100, 2_000)
 
-const ALIGNED: Algorithm = { type: 'fixed-window', opens: 'aligned' }
 const LEASABLE: readonly (readonly [string, LimitPolicy])[] = [
   ['token bucket', policyOf(100, 1_000, 100)],
   ['token bucket that is soon full', policyOf(1_000, 1_000, 60)],
   ['aligned window', window(ALIGNED)],
-  ['sliding window', window({ type: 'sliding-window' })],
+  ['sliding window', window(SLIDING)],
 ]
 
 describe('a lease', () => {
@@ -69,7 +73,7 @@ describe('a lease', () => {
     const lateMs = NOW_MS + 2_000 - 40
     check(aligned, 1, lateMs)
     expect(leaseOf(aligned, 20, lateMs)).toEqual({ tokens: 8, forMs: 39 })
-    const sliding = limiterWithLeases(window({ type: 'sliding-window' }, 1_000, 32_000))
+    const sliding = limiterWithLeases(limitBy(SLIDING, 1_000, 32_000))
     check(sliding, 1, NOW_MS + 950)
     expect(leaseOf(sliding, 20, NOW_MS + 950)?.forMs).toBe(49)
   })
@@ -86,12 +90,11 @@ describe('a lease', () => {
 
   test('is part of an ownership transfer, and stays in use after a reset', () => {
     const limiter = limiterWithLeases(policyOf(1, 3_600_000, 100))
-    const state = stateOf(limiter)
     check(limiter, 1, NOW_MS)
     leaseOf(limiter, 20, NOW_MS)
     const [[block] = []] = limiter.exportKeys(() => true, NOW_MS).levels
     expect(block?.entries[2]).toBe(21 * 3_600_000)
-    expect(state.adjust('reset', state.hash('key'), 0, NOW_MS)).toMatchObject({ remaining: 80 })
+    expect(adjust(limiter, 'reset', 0, NOW_MS)).toMatchObject({ remaining: 80 })
   })
 })
 
@@ -105,9 +108,9 @@ describe('no lease', () => {
   })
 
   test.each([
-    ['a leaky bucket', { ...policyOf(100, 1_000, 100), algorithm: { type: 'leaky-bucket' } }],
-    ['permits', window({ type: 'concurrency' })],
-    ['a window from the first hit', window({ type: 'fixed-window', opens: 'first-hit' })],
+    ['a leaky bucket', { ...policyOf(100, 1_000, 100), algorithm: LEAKY }],
+    ['permits', window(CONCURRENCY)],
+    ['a window from the first hit', window(FIRST_HIT)],
   ] as const)('is granted for %s, nor for a rule with such a limit', (_, policy) => {
     for (const limits of [[policy], [policyOf(100, 1_000, 100), policy]]) {
       const limiter = limiterWithLeases(...limits)
@@ -154,7 +157,6 @@ describe.each(LEASABLE)('leases of a %s', (_, policy) => {
   test('cause no overshoot, whenever they are used and whatever is given back', () => {
     const property = fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const limiter = limiterWithLeases(policy)
-      const state = stateOf(limiter)
       const meter = meterOf(policy)
       const leases: { left: number; lastMs: number }[] = []
       let nowMs = NOW_MS
@@ -168,7 +170,7 @@ describe.each(LEASABLE)('leases of a %s', (_, policy) => {
           if (lease !== undefined) leases.push({ left: lease.tokens, lastMs: nowMs + lease.forMs })
         } else if (action === 'refund') {
           const cost = Math.min(tokens, Math.ceil(meter.levelAt(nowMs)))
-          state.adjust('refund', state.hash('key'), cost, nowMs)
+          adjust(limiter, 'refund', cost, nowMs)
           meter.refund(nowMs, cost)
         } else {
           const lease = leases.find(({ left, lastMs }) => left > 0 && lastMs >= nowMs)

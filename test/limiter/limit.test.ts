@@ -6,26 +6,22 @@ import {
   SLICE_MS_MIN,
   SLICES_MIN,
 } from '../../src/limiter/limit.ts'
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import { policyOf } from '../support/policies.ts'
 
 const SECOND_MS = 1_000
 const MINUTE_MS = 60 * SECOND_MS
 const DAY_MS = 24 * 60 * MINUTE_MS
 
-function createPolicy(count: number, periodMs: number, burst: number): LimitPolicy {
-  return { rate: { count, periodMs }, burst }
-}
-
 describe('a limit', () => {
   it.each([
     // rate, burst                 tokenUnits  drainPerMs
-    [createPolicy(7, MINUTE_MS, 7), 60_000, 7],
-    [createPolicy(100, SECOND_MS, 100), 10, 1],
-    [createPolicy(1_000, 30 * DAY_MS, 1_000), 2_592_000, 1],
-    [createPolicy(1, SECOND_MS, 1), 1_000, 1],
-    [createPolicy(5_000, 10 * SECOND_MS, 50), 2, 1],
-    [createPolicy(3_000, SECOND_MS, 10), 1, 3],
-    [createPolicy(999_983, DAY_MS, 1), 86_400_000, 999_983],
+    [policyOf(7, MINUTE_MS, 7), 60_000, 7],
+    [policyOf(100, SECOND_MS, 100), 10, 1],
+    [policyOf(1_000, 30 * DAY_MS, 1_000), 2_592_000, 1],
+    [policyOf(1, SECOND_MS, 1), 1_000, 1],
+    [policyOf(5_000, 10 * SECOND_MS, 50), 2, 1],
+    [policyOf(3_000, SECOND_MS, 10), 1, 3],
+    [policyOf(999_983, DAY_MS, 1), 86_400_000, 999_983],
   ])(
     'converts %j into integer units: a token is %d, of which %d drain per ms',
     (policy, units, drain) => {
@@ -38,14 +34,14 @@ describe('a limit', () => {
 
   it.each([
     // rate, burst                        gossip  sliceMs    slices
-    [createPolicy(100, SECOND_MS, 100), 500, 125, 18],
-    [createPolicy(100, SECOND_MS, 40), 500, 50, 41],
-    [createPolicy(100, SECOND_MS, 1), 500, 50, 41],
-    [createPolicy(100, SECOND_MS, 1), 100, 50, 18],
-    [createPolicy(7, MINUTE_MS, 7), 500, 7_500, 18],
-    [createPolicy(1_000, 30 * DAY_MS, 1_000), 500, 324_000_000, 18],
-    [createPolicy(100, SECOND_MS, 100), 10_000, 125, 321],
-    [createPolicy(7, SECOND_MS, 3), 500, 54, 39],
+    [policyOf(100, SECOND_MS, 100), 500, 125, 18],
+    [policyOf(100, SECOND_MS, 40), 500, 50, 41],
+    [policyOf(100, SECOND_MS, 1), 500, 50, 41],
+    [policyOf(100, SECOND_MS, 1), 100, 50, 18],
+    [policyOf(7, MINUTE_MS, 7), 500, 7_500, 18],
+    [policyOf(1_000, 30 * DAY_MS, 1_000), 500, 324_000_000, 18],
+    [policyOf(100, SECOND_MS, 100), 10_000, 125, 321],
+    [policyOf(7, SECOND_MS, 3), 500, 54, 39],
   ])(
     'divides time for %j and gossip every %d ms into slices of %d ms, of which %d are kept',
     (policy, gossipMs, sliceMs, slices) => {
@@ -61,7 +57,7 @@ describe('a limit', () => {
         fc.integer({ min: 1, max: 30 * DAY_MS }),
         fc.integer({ min: 1, max: 1_000_000 }),
       )
-      .map(([count, periodMs, burst]) => createPolicy(count, periodMs, burst))
+      .map(([count, periodMs, burst]) => policyOf(count, periodMs, burst))
     const sound = fc.property(
       policies,
       fc.integer({ min: 10, max: 60_000 }),

@@ -3,7 +3,8 @@ import { describe, expect, test } from 'vitest'
 import type { Counts } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { type LocalModePeers, localModeQuota } from '../../src/limiter/local-mode.ts'
-import { limiterOf, NOW_MS, policyOf, ruleOf, stateOf } from '../support/limiters.ts'
+import { limiterOf, NOW_MS, stateOf } from '../support/limiters.ts'
+import { policyOf, ruleOf } from '../support/policies.ts'
 
 /** Tokens per second, and the burst. */
 const R = 40

@@ -1,30 +1,21 @@
 import { describe, expect, test } from 'vitest'
 import type { Limiter } from '../../src/limiter/limiter.ts'
-import type { Algorithm, LimitPolicy } from '../../src/limiter/policy.ts'
-import { check, limiterOf, NOW_MS, ruleOf, sendCounts, stateOf } from '../support/limiters.ts'
+import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import { adjust, check, NOW_MS, sendCounts, twoLimiters } from '../support/limiters.ts'
+import { BUCKET_AND_WINDOWS, ruleOf } from '../support/policies.ts'
 
 const HOUR_MS = 3_600_000
-const ALGORITHMS: readonly Algorithm[] = [
-  { type: 'token-bucket' },
-  { type: 'sliding-window' },
-  { type: 'fixed-window', opens: 'aligned' },
-  { type: 'fixed-window', opens: 'first-hit' },
-]
-
-function adjust(limiter: Limiter, action: 'refund' | 'penalise', cost: number) {
-  return stateOf(limiter).adjust(action, stateOf(limiter).hash('key'), cost, NOW_MS)
-}
 
 /** The node that has received the counts of an owner after these penalties. */
 function successorAfter(limits: readonly LimitPolicy[], ...penalties: readonly number[]): Limiter {
-  const [owner, successor] = [limiterOf([ruleOf(...limits)]), limiterOf([ruleOf(...limits)], 'n2')]
+  const [owner, successor] = twoLimiters(ruleOf(...limits))
   for (const cost of penalties) adjust(owner, 'penalise', cost)
   // It throws if a count is above the limit, which release 0.2.0 refuses, too.
   sendCounts(owner, successor)
   return successor
 }
 
-describe.for(ALGORITHMS)('the next owner, %j', (algorithm) => {
+describe.for(BUCKET_AND_WINDOWS)('the next owner, %j', (algorithm) => {
   const hourly = { rate: { count: 100, periodMs: HOUR_MS }, burst: 100, algorithm }
 
   test('knows a debt to the token', () => {

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { seededRandom } from '../../cluster/random.ts'
 import type { Limiter } from '../../src/limiter/limiter.ts'
 import type { RuleState } from '../../src/limiter/tables/rule-state.ts'
-import { limiterOf, NOW_MS, policyOf, ruleOf, sendCounts } from '../support/limiters.ts'
+import { limiterOf, NOW_MS, sendCounts } from '../support/limiters.ts'
+import { policyOf, ruleOf } from '../support/policies.ts'
 
 // Keys that switch between many limits need many tables with histories.
 

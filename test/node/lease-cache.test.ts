@@ -21,6 +21,14 @@ function grant(leases: LeaseCache, tokens: number, askedMs: number, nowMs = aske
   leases.add(...KEY, { tokens, forMs: LEASE_MS, ...GRANTED }, askedMs, nowMs)
 }
 
+/** A cache that has requested a lease at 1,000 ms, and has got these tokens at once. */
+function cacheWithLease(tokens: number): LeaseCache {
+  const leases = cacheWithDemand(40, 1_000)
+  leases.tokensToRequest(...KEY, 1_000)
+  grant(leases, tokens, 1_000)
+  return leases
+}
+
 describe('LeaseCache', () => {
   test('requests as many tokens as clients have requested during the last lease period', () => {
     expect(cacheWithDemand(40, 1_000).tokensToRequest(...KEY, 1_000)).toBe(40)
@@ -55,9 +63,7 @@ describe('LeaseCache', () => {
   })
 
   test('requests the next lease before the current one is used up, but not with each check', () => {
-    const leases = cacheWithDemand(40, 1_000)
-    leases.tokensToRequest(...KEY, 1_000)
-    grant(leases, 40, 1_000)
+    const leases = cacheWithLease(40)
     for (let spent = 0; spent < 31; spent++) {
       expect(leases.spend(...KEY, 1, OWNER, 1_020)).toBeDefined()
     }
@@ -76,17 +82,13 @@ describe('LeaseCache', () => {
   })
 
   test('uses two leases for a check that costs more than one of them has left', () => {
-    const leases = cacheWithDemand(40, 1_000)
-    leases.tokensToRequest(...KEY, 1_000)
-    grant(leases, 10, 1_000)
+    const leases = cacheWithLease(10)
     grant(leases, 10, 1_000)
     expect(leases.spend(...KEY, 20, OWNER, 1_001)).toMatchObject({ remaining: 0 })
   })
 
   test('spends the lease that expires first before the next one', () => {
-    const leases = cacheWithDemand(40, 1_000)
-    leases.tokensToRequest(...KEY, 1_000)
-    grant(leases, 10, 1_000)
+    const leases = cacheWithLease(10)
     grant(leases, 30, 1_040)
     leases.tokensToRequest(...KEY, 1_040)
     expect(leases.spend(...KEY, 10, OWNER, 1_041)).toMatchObject({ remaining: 30 })
@@ -98,28 +100,24 @@ describe('LeaseCache', () => {
 
 describe('LeaseCache drops a lease before it expires', () => {
   test('if the key has a new owner, the rules change, or the clock goes back', () => {
-    const cacheWithLease = () => {
-      const leases = cacheWithDemand(40, 1_000)
-      leases.tokensToRequest(...KEY, 1_000)
-      grant(leases, 40, 1_000)
+    const cacheInUse = () => {
+      const leases = cacheWithLease(40)
       expect(leases.spend(...KEY, 1, OWNER, 1_001)).toBeDefined()
       return leases
     }
-    const moved = cacheWithLease()
+    const moved = cacheInUse()
     expect(moved.spend(...KEY, 1, 'n3', 1_002)).toBeUndefined()
     expect(moved.spend(...KEY, 1, OWNER, 1_003)).toBeUndefined()
-    const changed = cacheWithLease()
+    const changed = cacheInUse()
     changed.clear()
     expect(changed.spend(...KEY, 1, OWNER, 1_002)).toBeUndefined()
-    const setBack = cacheWithLease()
+    const setBack = cacheInUse()
     expect(setBack.spend(...KEY, 1, OWNER, 1_000)).toBeUndefined()
     expect(setBack.spend(...KEY, 1, OWNER, 1_002)).toBeUndefined()
   })
 
   test('for another key in the same slot only if the leased key is no longer hot', () => {
-    const leases = cacheWithDemand(40, 1_000)
-    leases.tokensToRequest(...KEY, 1_000)
-    grant(leases, 40, 1_000)
+    const leases = cacheWithLease(40)
     expect(leases.spend('rule', 9, 2 + 16, 1, OWNER, 1_001)).toBeUndefined()
     expect(leases.spend(...KEY, 1, OWNER, 1_001)).toBeDefined()
     expect(leases.spend('rule', 9, 2 + 16, 1, OWNER, 2_000)).toBeUndefined()

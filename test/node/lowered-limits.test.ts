@@ -6,19 +6,11 @@ import type { Adjustment } from '../../src/limiter/check.ts'
 import type { Algorithm, LimitPolicy } from '../../src/limiter/policy.ts'
 import { adjustLowered } from '../../src/limiter/terms/lowered-limits.ts'
 import { decideOnTerms } from '../../src/limiter/terms/terms.ts'
-import { check, limiterOf, NOW_MS, ruleOf, sendCounts, stateOf } from '../support/limiters.ts'
-import { VirtualCluster } from '../support/virtual-cluster.ts'
+import { check, limiterOf, NOW_MS, sendCounts, stateOf, twoLimiters } from '../support/limiters.ts'
+import { BUCKET, BUCKET_AND_WINDOWS, limitBy, ruleOf } from '../support/policies.ts'
+import { settledCluster, type VirtualCluster } from '../support/virtual-cluster.ts'
 
-const ALGORITHMS: readonly Algorithm[] = [
-  { type: 'token-bucket' },
-  { type: 'sliding-window' },
-  { type: 'fixed-window', opens: 'aligned' },
-  { type: 'fixed-window', opens: 'first-hit' },
-]
-
-function policyOf(algorithm: Algorithm, count = 1_000): LimitPolicy {
-  return { rate: { count, periodMs: 1_000 }, burst: count, algorithm }
-}
+const perSecond = (algorithm: Algorithm, count = 1_000) => limitBy(algorithm, count, 1_000)
 
 function loweredLimiter(policy: LimitPolicy) {
   const limiter = limiterOf([ruleOf(policy)])
@@ -40,19 +32,17 @@ function loweredLimiter(policy: LimitPolicy) {
   return { limiter, isAllowed, adjust, room }
 }
 
-const BUCKET: Algorithm = { type: 'token-bucket' }
-
 test.for([2, 10, 37, 70])('a new key has %i per cent of the burst', (percent) => {
-  expect(loweredLimiter(policyOf(BUCKET)).room(percent, NOW_MS)).toBe(10 * percent)
+  expect(loweredLimiter(perSecond(BUCKET)).room(percent, NOW_MS)).toBe(10 * percent)
 })
 
 test('a bucket that is lowered while it is empty continues without a pause', () => {
-  const { room } = loweredLimiter(policyOf(BUCKET))
+  const { room } = loweredLimiter(perSecond(BUCKET))
   expect([room(100, NOW_MS), room(10, NOW_MS + 10), room(10, NOW_MS + 110)]).toEqual([1_000, 1, 10])
 })
 
 test('a burst of one token is lowered, too', () => {
-  const { limiter, isAllowed } = loweredLimiter(policyOf(BUCKET, 1))
+  const { limiter, isAllowed } = loweredLimiter(perSecond(BUCKET, 1))
   const seconds = Array.from({ length: 31 }, (_, second) => second)
   const admitted = seconds.filter((second) => {
     limiter.sweep(100, NOW_MS + 1_000 * second)
@@ -62,35 +52,35 @@ test('a burst of one token is lowered, too', () => {
 })
 
 test('checks that are undone leave the lowered limit to others', () => {
-  const { limiter, isAllowed, adjust, room } = loweredLimiter(policyOf(BUCKET))
+  const { limiter, isAllowed, adjust, room } = loweredLimiter(perSecond(BUCKET))
   for (let checks = 0; checks < 50; checks++) isAllowed(10, NOW_MS)
   for (let checks = 0; checks < 5_000; checks++) {
     expect(isAllowed(10, NOW_MS)).toBe(true)
     adjust('undo', 10, NOW_MS)
   }
-  const peer = limiterOf([ruleOf(policyOf(BUCKET))], 'n2')
+  const peer = limiterOf([ruleOf(perSecond(BUCKET))], 'n2')
   sendCounts(limiter, peer, NOW_MS)
   expect(check(peer, 0, NOW_MS).remaining).toBe(950)
   expect(room(10, NOW_MS)).toBe(50)
 })
 
 test('a refund returns no more than the full limit has room for', () => {
-  const { adjust, room } = loweredLimiter(policyOf(BUCKET))
+  const { adjust, room } = loweredLimiter(perSecond(BUCKET))
   room(100, NOW_MS)
   adjust('refund', 10, NOW_MS, 5)
   expect(room(100, NOW_MS)).toBe(5)
 })
 
 test('a penalty counts like checks', () => {
-  const { adjust, room } = loweredLimiter(policyOf(BUCKET))
+  const { adjust, room } = loweredLimiter(perSecond(BUCKET))
   adjust('penalise', 10, NOW_MS, 30)
   expect(room(10, NOW_MS)).toBe(70)
 })
 
-test.for(ALGORITHMS)(
+test.for(BUCKET_AND_WINDOWS)(
   'a limit that is lowered to 70 admits 700 of 1,000 tokens: %j',
   (algorithm) => {
-    const { isAllowed } = loweredLimiter(policyOf(algorithm))
+    const { isAllowed } = loweredLimiter(perSecond(algorithm))
     let admitted = 0
     for (let ms = 0; ms < 21_000; ms++) if (isAllowed(70, NOW_MS + ms) && ms >= 3_000) admitted++
     // A sliding window counts its oldest slice in full.
@@ -99,7 +89,7 @@ test.for(ALGORITHMS)(
   },
 )
 
-test.for(ALGORITHMS.slice(0, 3))(
+test.for(BUCKET_AND_WINDOWS.slice(0, 3))(
   'the full limit has room for all that is admitted: %j',
   (algorithm) => {
     const step = fc.record({
@@ -109,9 +99,9 @@ test.for(ALGORITHMS.slice(0, 3))(
       isLow: fc.boolean(),
     })
     const property = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
-      const policy = policyOf(algorithm, 10)
+      const policy = perSecond(algorithm, 10)
       const { limiter, isAllowed } = loweredLimiter(policy)
-      const [full, peer] = [limiterOf([ruleOf(policy)]), limiterOf([ruleOf(policy)], 'n2')]
+      const [full, peer] = twoLimiters(ruleOf(policy))
       let atMs = NOW_MS
       for (const { percent, afterMs, cost, isLow } of steps) {
         atMs += afterMs
@@ -126,8 +116,7 @@ test.for(ALGORITHMS.slice(0, 3))(
 
 function loweredCluster(percent: number) {
   const limits = [{ rate: { count: 100, periodMs: 1_000 }, burst: 20 }]
-  const cluster = new VirtualCluster({ rules: [{ name: 'demo', limits }] })
-  cluster.settle()
+  const cluster = settledCluster({ rules: [{ name: 'demo', limits }] })
   for (const id of cluster.ids) cluster.node(id).terms.adapt(new Map([['demo', { percent }]]))
   return cluster
 }

@@ -9,7 +9,8 @@ import type { Limiter } from '../../src/limiter/limiter.ts'
 import { createMetrics, type Metrics } from '../../src/metrics/metrics.ts'
 import { SnapshotFile } from '../../src/runtime/snapshots/snapshot-file.ts'
 import { SnapshotStore } from '../../src/runtime/snapshots/snapshot-store.ts'
-import { limiterOf, liveCounts, NOW_MS, policyOf, ruleOf, stateOf } from '../support/limiters.ts'
+import { limiterOf, liveCounts, NOW_MS, stateOf } from '../support/limiters.ts'
+import { policyOf, ruleOf } from '../support/policies.ts'
 
 // A limiter, a real file, and everything that can be wrong with the latter.
 

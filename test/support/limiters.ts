@@ -1,21 +1,17 @@
+import type { RequestedBuckets } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import type { PartitionLimit } from '../../src/limiter/admission.ts'
+import type { Adjustment } from '../../src/limiter/check.ts'
 import type { Decision } from '../../src/limiter/decision.ts'
 import { inspectKey } from '../../src/limiter/inspect-key.ts'
+import type { Limit } from '../../src/limiter/limit.ts'
 import { Limiter } from '../../src/limiter/limiter.ts'
 import type { LimiterOptions } from '../../src/limiter/limiter-options.ts'
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import type { Rule } from '../../src/limiter/policy.ts'
 import type { RuleState } from '../../src/limiter/tables/rule-state.ts'
 
 /** A moment in the present, at the start of a slice of every width that tests use. */
 export const NOW_MS = 1_700_000_000_000
-
-export function ruleOf(...limits: readonly LimitPolicy[]): Rule {
-  return { name: 'rule', limits }
-}
-
-export function policyOf(count: number, periodMs: number, burst: number): LimitPolicy {
-  return { rate: { count, periodMs }, burst }
-}
 
 /** The production limiter of one node, with roomy maxima unless told otherwise. */
 export function limiterOf(
@@ -39,10 +35,27 @@ export function limiterOf(
   })
 }
 
+/** The limiters of `n1` and `n2`, with the same rule. */
+export function twoLimiters(rule: Rule): [Limiter, Limiter] {
+  return [limiterOf([rule], 'n1'), limiterOf([rule], 'n2')]
+}
+
 export function stateOf(limiter: Limiter, rule = 'rule'): RuleState {
   const state = limiter.rule(rule)
   if (state === undefined) throw new Error(`no rule ${rule}`)
   return state
+}
+
+/** The first limit of the rule `rule`. */
+export function limitOf(limiter: Limiter): Limit {
+  return stateOf(limiter).store.limits[0] as Limit
+}
+
+/** The row of a key in the table of the rule `rule`. */
+export function rowOf(limiter: Limiter, key = 'key'): number {
+  const state = stateOf(limiter)
+  const { hi, lo } = state.hash(key)
+  return state.store.table.find(hi, lo)
 }
 
 /** Checks a key under the rule `rule`. */
@@ -51,12 +64,37 @@ export function check(limiter: Limiter, cost = 1, atMs = NOW_MS, key = 'key'): D
   return state.decide(state.hash(key), cost, atMs)
 }
 
+/** Adjusts the key that `check` uses. */
+export function adjust(limiter: Limiter, action: Adjustment, cost: number, atMs = NOW_MS) {
+  const state = stateOf(limiter)
+  return state.adjust(action, state.hash('key'), cost, atMs)
+}
+
+/** Takes single tokens of the key that `check` uses until one is refused. Returns their number. */
+export function takeAll(limiter: Limiter, share?: PartitionLimit): number {
+  const state = stateOf(limiter)
+  let taken = 0
+  while (state.decide(state.hash('key'), 1, NOW_MS, share).type === 'allowed') taken += 1
+  return taken
+}
+
 /** Sends all counts of a limiter that are not older than its last delta. */
 export function sendCounts(from: Limiter, to: Limiter, atMs = NOW_MS): void {
   for (const counts of from.takeDelta(0, atMs)) {
     const result = to.merge(counts, from.actors.self.node, atMs)
     if (result.violations + result.foreign > 0) throw new Error(JSON.stringify(result))
   }
+}
+
+/** Sends the counts of the buckets that `to` lacks. */
+export function sendRepair(
+  from: Limiter,
+  to: Limiter,
+  missing: readonly RequestedBuckets[],
+  atMs = NOW_MS,
+): void {
+  const { counts } = from.nextRepairBatch(missing, from.startRepair(missing), 1_000, atMs)
+  for (const message of counts) to.merge(message, undefined, atMs)
 }
 
 /** Everything live that a limiter holds of these keys, as comparable text. */

@@ -15,8 +15,9 @@ import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Limiter } from '../../../src/limiter/limiter.ts'
 import type { Rule } from '../../../src/limiter/policy.ts'
-import { limiterOf, liveCounts, NOW_MS, policyOf, ruleOf, stateOf } from '../../support/limiters.ts'
+import { limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
 import { memberRecord } from '../../support/nodes.ts'
+import { policyOf, ruleOf } from '../../support/policies.ts'
 
 /** One token per minute, so that slices live long. */
 const SLOW = ruleOf(policyOf(60, 3_600_000, 60))

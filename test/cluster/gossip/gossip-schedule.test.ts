@@ -3,7 +3,8 @@ import { GossipSchedule } from '../../../cluster/gossip/gossip-schedule.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import { DELTA_KEYS_PER_TICK, EARLY_FLUSH_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { limiterOf, liveCounts, NOW_MS, policyOf, ruleOf, stateOf } from '../../support/limiters.ts'
+import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
+import { policyOf, ruleOf } from '../../support/policies.ts'
 
 const GOSSIP_MS = 500
 const RULE = ruleOf(policyOf(100, 1_000, 100))
@@ -11,9 +12,15 @@ const RULE = ruleOf(policyOf(100, 1_000, 100))
 function createSchedule(seed = 1) {
   const limiter = limiterOf([RULE], 'n1')
   const schedule = new GossipSchedule(limiter, seededRandom(seed), GOSSIP_MS, NOW_MS)
-  const state = stateOf(limiter)
-  const admit = (tokens: number, nowMs: number) => state.decide(state.hash('key'), tokens, nowMs)
+  const admit = (tokens: number, nowMs: number) => check(limiter, tokens, nowMs)
   return { limiter, schedule, admit }
+}
+
+/** The counts of another node that gets only the frames of this round. */
+function receivedCounts(schedule: GossipSchedule, nowMs: number, rules = [RULE]): string[] {
+  const other = limiterOf(rules, 'n2')
+  for (const counts of schedule.takeDelta(nowMs)) other.merge(counts, 'n1' as NodeId, nowMs)
+  return liveCounts(other, ['key'], nowMs)
 }
 
 describe('the gossip schedule', () => {
@@ -30,13 +37,10 @@ describe('the gossip schedule', () => {
     }
     const timesMs = ticksMs(1)
     expect(timesMs[0]).toBeLessThan(NOW_MS + GOSSIP_MS)
-    for (const [at, nowMs] of timesMs.slice(1).entries()) {
-      expect(nowMs - (timesMs[at] as number)).toBeGreaterThanOrEqual(450)
-      expect(nowMs - (timesMs[at] as number)).toBeLessThanOrEqual(550)
-    }
-    expect(
-      new Set(timesMs.slice(1).map((nowMs, at) => nowMs - (timesMs[at] as number))).size,
-    ).toBeGreaterThan(20)
+    const pausesMs = timesMs.slice(1).map((nowMs, at) => nowMs - (timesMs[at] as number))
+    expect(Math.min(...pausesMs)).toBeGreaterThanOrEqual(450)
+    expect(Math.max(...pausesMs)).toBeLessThanOrEqual(550)
+    expect(new Set(pausesMs).size).toBeGreaterThan(20)
     expect(ticksMs(2)).not.toEqual(timesMs)
     expect(ticksMs(1)).toEqual(timesMs)
   })
@@ -64,35 +68,25 @@ describe('the gossip schedule', () => {
 
   it('replaces a lost frame with the next one', () => {
     const { limiter, schedule, admit } = createSchedule()
-    const other = limiterOf([RULE], 'n2')
     for (let nowMs = NOW_MS; nowMs < NOW_MS + 500; nowMs += 50) admit(1, nowMs)
     schedule.takeDelta(NOW_MS + 500)
     for (let nowMs = NOW_MS + 500; nowMs < NOW_MS + 1_000; nowMs += 50) admit(1, nowMs)
-    for (const counts of schedule.takeDelta(NOW_MS + 1_000)) {
-      other.merge(counts, 'n1' as NodeId, NOW_MS + 1_000)
-    }
-    expect(liveCounts(limiter, ['key'], NOW_MS + 1_000)).toHaveLength(8)
-    expect(liveCounts(other, ['key'], NOW_MS + 1_000)).toEqual(
-      liveCounts(limiter, ['key'], NOW_MS + 1_000),
-    )
+    const received = receivedCounts(schedule, NOW_MS + 1_000)
+    expect(received).toEqual(liveCounts(limiter, ['key'], NOW_MS + 1_000))
+    expect(received).toHaveLength(8)
   })
 })
 
 describe('rounds without changes', () => {
   it('do not prevent a later frame from replacing a lost one', () => {
     const { limiter, schedule, admit } = createSchedule()
-    const other = limiterOf([RULE], 'n2')
     admit(3, NOW_MS + 100)
     schedule.takeDelta(NOW_MS + 500)
     for (const nowMs of [1_000, 1_500]) expect(schedule.takeDelta(NOW_MS + nowMs)).toEqual([])
     admit(4, NOW_MS + 1_600)
-    for (const counts of schedule.takeDelta(NOW_MS + 2_000)) {
-      other.merge(counts, 'n1' as NodeId, NOW_MS + 2_000)
-    }
-    expect(liveCounts(other, ['key'], NOW_MS + 2_000)).toEqual(
-      liveCounts(limiter, ['key'], NOW_MS + 2_000),
-    )
-    expect(liveCounts(other, ['key'], NOW_MS + 2_000)).toHaveLength(2)
+    const received = receivedCounts(schedule, NOW_MS + 2_000)
+    expect(received).toEqual(liveCounts(limiter, ['key'], NOW_MS + 2_000))
+    expect(received).toHaveLength(2)
   })
 })
 
@@ -100,8 +94,7 @@ describe('a round with many keys', () => {
   it('is sent completely, in parts of one per tick, without repeating a key', () => {
     const keys = 2 * DELTA_KEYS_PER_TICK + 5
     const limiter = limiterOf([RULE], 'n1', { keysMax: 4 * keys })
-    const state = stateOf(limiter)
-    for (let key = 0; key < keys; key++) state.decide(state.hash(`k${key}`), 1, NOW_MS)
+    for (let key = 0; key < keys; key++) check(limiter, 1, NOW_MS, `k${key}`)
     const schedule = new GossipSchedule(limiter, seededRandom(1), 500, NOW_MS)
     const sentKeys: number[] = []
     do {
@@ -126,10 +119,6 @@ describe('a round with many keys', () => {
     returned.adjust('refund', returned.hash('key'), 1, NOW_MS + 1_950)
     expect(schedule.takeDelta(NOW_MS + 2_400)).toEqual([])
     own.decide(key, 1, NOW_MS + 2_500)
-    const other = limiterOf([RULE, short], 'n2')
-    for (const counts of schedule.takeDelta(NOW_MS + 2_900)) {
-      other.merge(counts, 'n1' as NodeId, NOW_MS + 2_900)
-    }
-    expect(liveCounts(other, ['key'], NOW_MS + 2_900)).toHaveLength(2)
+    expect(receivedCounts(schedule, NOW_MS + 2_900, [RULE, short])).toHaveLength(2)
   })
 })

@@ -13,7 +13,8 @@ import {
 import type { Limiter } from '../../../src/limiter/limiter.ts'
 import { selectPersistedRules } from '../../../src/limiter/persisted-rules.ts'
 import { GossipingLimiters, steps } from '../../support/gossiping-limiters.ts'
-import { limiterOf, liveCounts, NOW_MS, policyOf, ruleOf, stateOf } from '../../support/limiters.ts'
+import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
+import { policyOf, ruleOf } from '../../support/policies.ts'
 import { propertyRuns } from '../../support/property-runs.ts'
 
 const FINGERPRINT = new Uint8Array(32).fill(7)
@@ -73,8 +74,7 @@ function hasCount(count: string, counts: readonly string[]): boolean {
 }
 
 function take(limiter: Limiter, key: string, cost: number, nowMs = NOW_MS): void {
-  const state = stateOf(limiter)
-  expect(state.decide(state.hash(key), cost, nowMs).type).toBe('allowed')
+  expect(check(limiter, cost, nowMs, key).type).toBe('allowed')
 }
 
 const chunkBytes = fc.integer({ min: 1, max: 300 })
@@ -139,9 +139,7 @@ describe('a snapshot', () => {
       snapshot,
     )
     for (let key = 0; key < 500; key++) {
-      const state = stateOf(next)
-      const decision = state.decide(state.hash(`k${key}`), 0, NOW_MS)
-      expect(decision.remaining).toBeLessThanOrEqual(58)
+      expect(check(next, 0, NOW_MS, `k${key}`).remaining).toBeLessThanOrEqual(58)
     }
   })
 

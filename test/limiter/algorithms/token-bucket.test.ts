@@ -2,7 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Decision } from '../../../src/limiter/decision.ts'
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
-import { limiterOf, NOW_MS, policyOf, ruleOf, stateOf } from '../../support/limiters.ts'
+import { limiterOf, NOW_MS, stateOf } from '../../support/limiters.ts'
+import { policyOf, ruleOf } from '../../support/policies.ts'
 
 /** One key of one limiter, with checks at times relative to `NOW_MS`. */
 function bucket(...limits: readonly LimitPolicy[]) {

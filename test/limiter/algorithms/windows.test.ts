@@ -1,11 +1,19 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Decision } from '../../../src/limiter/decision.ts'
 import type { Limiter } from '../../../src/limiter/limiter.ts'
-import type { Algorithm, Calendar, LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { Algorithm, Calendar } from '../../../src/limiter/policy.ts'
 import { createCalendar } from '../../../src/rules/values/calendar.ts'
-import { check, limiterOf, ruleOf, sendCounts, stateOf } from '../../support/limiters.ts'
+import { adjust, check, limiterOf, sendCounts, twoLimiters } from '../../support/limiters.ts'
+import {
+  ALIGNED,
+  FIRST_HIT,
+  LEAKY,
+  limitBy,
+  policyOf,
+  ruleOf,
+  SLIDING,
+} from '../../support/policies.ts'
 
 const DAY_MS = 86_400_000
 /** A midnight, at which aligned windows of all usual lengths begin. */
@@ -20,24 +28,13 @@ const days: Calendar = {
   },
 }
 
-const ALIGNED: Algorithm = { type: 'fixed-window', opens: 'aligned' }
-const FIRST_HIT: Algorithm = { type: 'fixed-window', opens: 'first-hit' }
-const SLIDING: Algorithm = { type: 'sliding-window' }
-
-function windowOf(algorithm: Algorithm, count: number, periodMs: number): LimitPolicy {
-  return { rate: { count, periodMs }, burst: count, algorithm }
-}
-
-/** Another node gets all counts of the first one. */
-function nextDecider(limiter: Limiter, policy: LimitPolicy, atMs: number): Limiter {
-  const other = limiterOf([ruleOf(policy)], 'n2')
-  sendCounts(limiter, other, atMs)
-  return other
+function limiterWith(algorithm: Algorithm, count: number, periodMs: number): Limiter {
+  return limiterOf([ruleOf(limitBy(algorithm, count, periodMs))])
 }
 
 describe('a fixed window', () => {
   test('that is aligned ends where the next one begins, whenever it was first used', () => {
-    const limiter = limiterOf([ruleOf(windowOf(ALIGNED, 2, 9_000))], 'n1')
+    const limiter = limiterWith(ALIGNED, 2, 9_000)
     const atMs = Math.ceil(START_MS / 9_000) * 9_000 + 8_000
     expect(check(limiter, 2, atMs)).toMatchObject({ type: 'allowed', remaining: 0, resetMs: 1_000 })
     expect(check(limiter, 1, atMs + 999)).toMatchObject({ type: 'refused', retryAfterMs: 1 })
@@ -45,7 +42,7 @@ describe('a fixed window', () => {
   })
 
   test('from the first hit lasts for its whole length', () => {
-    const limiter = limiterOf([ruleOf(windowOf(FIRST_HIT, 2, 9_000))], 'n1')
+    const limiter = limiterWith(FIRST_HIT, 2, 9_000)
     expect(check(limiter, 0, START_MS)).toMatchObject({ remaining: 2, resetMs: 0 })
     const atMs = START_MS + 1_234
     expect(check(limiter, 1, atMs)).toMatchObject({ remaining: 1, resetMs: 9_000 })
@@ -55,8 +52,7 @@ describe('a fixed window', () => {
   })
 
   test('of a calendar is as long as its unit', () => {
-    const policy = windowOf({ type: 'calendar-window', calendar: days }, 10, 2 * DAY_MS)
-    const limiter = limiterOf([ruleOf(policy)], 'n1')
+    const limiter = limiterWith({ type: 'calendar-window', calendar: days }, 10, 2 * DAY_MS)
     expect(check(limiter, 10, START_MS)).toMatchObject({ remaining: 0, resetMs: 2 * DAY_MS })
     expect(check(limiter, 1, START_MS + 2 * DAY_MS - 1)).toMatchObject({ retryAfterMs: 1 })
     expect(check(limiter, 1, START_MS + 2 * DAY_MS)).toMatchObject({ remaining: 9 })
@@ -64,7 +60,7 @@ describe('a fixed window', () => {
 
   test('of a calendar is sent to a peer whose link opens', () => {
     const calendar = createCalendar('day', 'UTC')
-    const limiter = limiterOf([ruleOf(windowOf({ type: 'calendar-window', calendar }, 10, DAY_MS))])
+    const limiter = limiterWith({ type: 'calendar-window', calendar }, 10, DAY_MS)
     check(limiter, 3, START_MS)
     const [everything] = limiter.digest(Number.POSITIVE_INFINITY, START_MS)
     expect(everything?.to).toBe(calendar.at(START_MS).index)
@@ -74,7 +70,7 @@ describe('a fixed window', () => {
 
   test('stays in use if the clock goes back', () => {
     for (const algorithm of [ALIGNED, FIRST_HIT]) {
-      const limiter = limiterOf([ruleOf(windowOf(algorithm, 3, 60_000))], 'n1')
+      const limiter = limiterWith(algorithm, 3, 60_000)
       check(limiter, 3, START_MS + 5_000)
       expect(check(limiter, 1, START_MS - 5_000).type).toBe('refused')
       expect(check(limiter, 1, START_MS + 70_000).type).toBe('allowed')
@@ -82,12 +78,10 @@ describe('a fixed window', () => {
   })
 
   test('that is shorter than a slice is replicated exactly', () => {
-    const policy = windowOf(FIRST_HIT, 5, 10)
-    const limiter = limiterOf([ruleOf(policy)], 'n1')
+    const [limiter, other] = twoLimiters(ruleOf(limitBy(FIRST_HIT, 5, 10)))
     for (let atMs = START_MS; atMs < START_MS + 50; atMs += 10) {
       expect(check(limiter, 5, atMs).type).toBe('allowed')
     }
-    const other = limiterOf([ruleOf(policy)], 'n2')
     for (const counts of limiter.takeDelta(0, START_MS + 49)) {
       const result = other.merge(counts, 'n1' as NodeId, START_MS + 49)
       expect(result).toMatchObject({ raised: 1, violations: 0 })
@@ -95,7 +89,7 @@ describe('a fixed window', () => {
   })
 
   test('refuses a check that is too large without taking tokens', () => {
-    const limiter = limiterOf([ruleOf(windowOf(ALIGNED, 10, 1_000))], 'n1')
+    const limiter = limiterWith(ALIGNED, 10, 1_000)
     check(limiter, 4, START_MS)
     expect(check(limiter, 7, START_MS)).toMatchObject({ type: 'refused', remaining: 6 })
     expect(check(limiter, 6, START_MS)).toMatchObject({ type: 'allowed', remaining: 0 })
@@ -104,7 +98,7 @@ describe('a fixed window', () => {
 
 describe('a sliding window', () => {
   test('returns the time when enough slices have expired', () => {
-    const limiter = limiterOf([ruleOf(windowOf(SLIDING, 4, 3_200))], 'n1')
+    const limiter = limiterWith(SLIDING, 4, 3_200)
     check(limiter, 1, START_MS)
     check(limiter, 3, START_MS + 1_000)
     const refused = check(limiter, 2, START_MS + 2_000)
@@ -122,7 +116,7 @@ describe('a sliding window', () => {
     })
     fc.assert(
       fc.property(arrivals, (gaps) => {
-        const limiter = limiterOf([ruleOf(windowOf(SLIDING, 7, 2_000))], 'n1')
+        const limiter = limiterWith(SLIDING, 7, 2_000)
         const passed: { atMs: number; cost: number }[] = []
         let atMs = START_MS
         for (const [gapMs, cost] of gaps) {
@@ -136,10 +130,8 @@ describe('a sliding window', () => {
   })
 
   test('counts debts correctly, too', () => {
-    const limiter = limiterOf([ruleOf(windowOf(SLIDING, 10, 60_000))], 'n1')
-    const state = stateOf(limiter)
-    const key = state.hash('key')
-    const inDebt = state.adjust('penalise', key, 13, START_MS)
+    const limiter = limiterWith(SLIDING, 10, 60_000)
+    const inDebt = adjust(limiter, 'penalise', 13, START_MS)
     const refused = check(limiter, 10, START_MS)
     expect(refused).toMatchObject({ type: 'refused', resetMs: inDebt.resetMs })
     const atMs = START_MS + refused.resetMs
@@ -148,12 +140,11 @@ describe('a sliding window', () => {
   })
 
   test('ends a debt after one window, however often the key is used', () => {
-    const limiter = limiterOf([ruleOf(windowOf(SLIDING, 10, 3_200))], 'n1')
-    const state = stateOf(limiter)
+    const limiter = limiterWith(SLIDING, 10, 3_200)
     check(limiter, 10, START_MS)
     // The slice already contains as much as a count may say.
-    state.adjust('penalise', state.hash('key'), 4, START_MS)
-    state.adjust('penalise', state.hash('key'), 1, START_MS + 1_000)
+    adjust(limiter, 'penalise', 4, START_MS)
+    adjust(limiter, 'penalise', 1, START_MS + 1_000)
     for (let atMs = START_MS + 3_300; atMs < START_MS + 7_000; atMs += 1_000)
       check(limiter, 1, atMs)
     expect(check(limiter, 0, START_MS + 7_000)).toMatchObject({ remaining: 7 })
@@ -166,7 +157,7 @@ describe('a sliding window', () => {
     })
     fc.assert(
       fc.property(arrivals, (gaps) => {
-        const limiter = limiterOf([ruleOf(windowOf(SLIDING, 5, 2_000))], 'n1')
+        const limiter = limiterWith(SLIDING, 5, 2_000)
         let atMs = START_MS
         for (const [gapMs, cost] of gaps) {
           atMs += gapMs
@@ -183,19 +174,10 @@ describe('a sliding window', () => {
 
 describe('a leaky bucket', () => {
   test('returns how long each admission must wait', () => {
-    const policy: LimitPolicy = {
-      rate: { count: 10, periodMs: 1_000 },
-      burst: 3,
-      algorithm: { type: 'leaky-bucket' },
-    }
-    const limiter = limiterOf([ruleOf(policy)], 'n1')
-    const delays = [0, 0, 0, 0].map(() => check(limiter, 1, START_MS))
-    expect(delays.map((entry) => (entry.type === 'allowed' ? entry.delayMs : entry.type))).toEqual([
-      0,
-      100,
-      200,
-      'refused',
-    ])
+    const limiter = limiterOf([ruleOf({ ...policyOf(10, 1_000, 3), algorithm: LEAKY })])
+    const decisions = [0, 0, 0, 0].map(() => check(limiter, 1, START_MS))
+    const delays = decisions.map((one) => (one.type === 'allowed' ? one.delayMs : one.type))
+    expect(delays).toEqual([0, 100, 200, 'refused'])
     expect(check(limiter, 1, START_MS + 100)).toMatchObject({ type: 'allowed', delayMs: 200 })
   })
 })
@@ -207,21 +189,21 @@ describe('the counts on a second decider', () => {
     ['a sliding window', SLIDING],
     ['a calendar', { type: 'calendar-window', calendar: days }],
   ] as const)('of %s admit no more than what was left', (_, algorithm) => {
-    const policy = windowOf(algorithm, 10, algorithm === ALIGNED ? 60_000 : 2 * DAY_MS)
-    const limiter = limiterOf([ruleOf(policy)], 'n1')
+    const policy = limitBy(algorithm, 10, algorithm === ALIGNED ? 60_000 : 2 * DAY_MS)
+    const [limiter, other] = twoLimiters(ruleOf(policy))
     check(limiter, 4, START_MS + 10)
     check(limiter, 3, START_MS + 20_000)
-    const other = nextDecider(limiter, policy, START_MS + 20_001)
+    sendCounts(limiter, other, START_MS + 20_001)
     expect(check(other, 4, START_MS + 20_002)).toMatchObject({ type: 'refused', remaining: 3 })
     expect(check(other, 3, START_MS + 20_002).type).toBe('allowed')
   })
 
   test('of a first-hit window end it less than a slice too late', () => {
-    const policy = windowOf(FIRST_HIT, 10, 3_200_000)
-    const limiter = limiterOf([ruleOf(policy)], 'n1')
+    const policy = limitBy(FIRST_HIT, 10, 3_200_000)
+    const [limiter, other] = twoLimiters(ruleOf(policy))
     check(limiter, 10, START_MS + 55_000)
     check(limiter, 1, START_MS + 2_000_000)
-    const other = nextDecider(limiter, policy, START_MS + 2_000_000)
+    sendCounts(limiter, other, START_MS + 2_000_000)
     const refused = check(other, 1, START_MS + 2_000_000)
     const endMs = START_MS + 55_000 + 3_200_000
     expect(refused.type).toBe('refused')
@@ -231,8 +213,8 @@ describe('the counts on a second decider', () => {
 
   test('raise its own window by the late admissions, and no more', () => {
     for (const algorithm of [ALIGNED, FIRST_HIT, SLIDING]) {
-      const policy = windowOf(algorithm, 10, 60_000)
-      const [first, other] = [limiterOf([ruleOf(policy)], 'n1'), limiterOf([ruleOf(policy)], 'n2')]
+      const policy = limitBy(algorithm, 10, 60_000)
+      const [first, other] = twoLimiters(ruleOf(policy))
       check(first, 3, START_MS)
       check(other, 4, START_MS)
       sendCounts(other, first, START_MS)
@@ -242,17 +224,11 @@ describe('the counts on a second decider', () => {
 })
 
 describe('tokens owed in a sliding window', () => {
-  const policy = windowOf(SLIDING, 6, 4_000)
-
-  function penalise(limiter: Limiter, cost: number, atMs: number): Decision {
-    return stateOf(limiter).adjust('penalise', stateOf(limiter).hash('key'), cost, atMs)
-  }
-
   test('expire when the window of their own penalty ends', () => {
-    const limiter = limiterOf([ruleOf(policy)])
-    penalise(limiter, 12, START_MS)
+    const limiter = limiterWith(SLIDING, 6, 4_000)
+    adjust(limiter, 'penalise', 12, START_MS)
     const atMs = START_MS + 1_500
-    penalise(limiter, 3, atMs)
+    adjust(limiter, 'penalise', 3, atMs)
     const refused = check(limiter, 1, atMs)
     if (refused.type === 'allowed') throw new Error('expected a refusal')
     // Counts expire with their slice, which is 125 ms long.

@@ -9,7 +9,16 @@ import { EVICTION_SCAN_ROWS, KeyMemory } from '../../../src/limiter/store/key-me
 import { KeyStore } from '../../../src/limiter/store/key-store.ts'
 import { ACTING, DIRTY, HEAD, NO_ROW } from '../../../src/limiter/store/key-table.ts'
 import type { RuleState } from '../../../src/limiter/tables/rule-state.ts'
-import { limiterOf, liveCounts, NOW_MS, policyOf, ruleOf, stateOf } from '../../support/limiters.ts'
+import {
+  limiterOf,
+  limitOf,
+  liveCounts,
+  NOW_MS,
+  rowOf,
+  stateOf,
+  takeAll,
+} from '../../support/limiters.ts'
+import { policyOf, ruleOf } from '../../support/policies.ts'
 
 /** 100 tokens, refilled in 10 s. */
 const POLICY = policyOf(10, 1_000, 100)
@@ -31,19 +40,12 @@ function hasKey(state: RuleState, key: string): boolean {
 
 /** One token of a key, admitted now by another node. */
 function countsFrom(limiter: Limiter, node: string, incarnation: number, nowMs: number): Counts {
-  const state = stateOf(limiter)
-  const limit = state.store.limits[0] as Limit
-  const { hi, lo } = state.hash('key')
+  const limit = limitOf(limiter)
+  const { hi, lo } = stateOf(limiter).hash('key')
+  const slicing = { sliceMs: [limit.sliceMs], base: [sliceAt(limit, nowMs)] }
   return {
     actors: [{ node: node as NodeId, incarnation }],
-    blocks: [
-      {
-        rule: 'rule',
-        sliceMs: [limit.sliceMs],
-        base: [sliceAt(limit, nowMs)],
-        entries: [hi, lo, 0, 0, 1, 1],
-      },
-    ],
+    blocks: [{ rule: 'rule', ...slicing, entries: [hi, lo, 0, 0, 1, 1] }],
   }
 }
 
@@ -70,14 +72,7 @@ describe('a full key table', () => {
 
   it('evicts the least used key if none is idle, and counts it', () => {
     const { state } = limiterWithRows(4)
-    for (const [key, used] of [
-      ['a', 60],
-      ['b', 20],
-      ['c', 70],
-      ['d', 90],
-    ] as const) {
-      take(state, key, used)
-    }
+    for (const [key, used] of Object.entries({ a: 60, b: 20, c: 70, d: 90 })) take(state, key, used)
     expect(take(state, 'new', 1)).toBe('allowed')
     expect(['a', 'b', 'c', 'd'].filter((key) => !hasKey(state, key))).toEqual(['b'])
     expect(state.store.evicted).toBe(1)
@@ -115,10 +110,9 @@ describe('a full key table', () => {
   })
 
   it('decides by its bucket if there is no row left for the counts', () => {
-    const { limiter, state } = limiterWithRows(1)
+    const { limiter } = limiterWithRows(1)
     limiter.merge(countsFrom(limiter, 'n2', 1, NOW_MS), 'n2' as NodeId, NOW_MS)
-    let allowed = 0
-    while (take(state, 'key', 1) === 'allowed') allowed += 1
+    const allowed = takeAll(limiter)
     expect(allowed).toBeGreaterThan(97)
     expect(allowed).toBeLessThanOrEqual(99)
   })
@@ -140,9 +134,8 @@ describe('the queue of dirty keys', () => {
 
   it('skips a removed key', () => {
     const { limiter, state } = limiterWithRows(100)
-    const key = state.hash('forgotten')
-    state.decide(key, 1, NOW_MS)
-    state.store.removeKey(state.store.table.find(key.hi, key.lo), NOW_MS)
+    take(state, 'forgotten', 1)
+    state.store.removeKey(rowOf(limiter, 'forgotten'), NOW_MS)
     expect(limiter.takeDelta(0, NOW_MS).flatMap(({ blocks }) => blocks)).toEqual([])
   })
 })
@@ -194,7 +187,7 @@ describe('a sweep', () => {
       expect(limiter.merge(counts, 'n2' as NodeId, nowMs)).toMatchObject({ raised: 1, foreign: 0 })
       limiter.sweep(64, nowMs)
     }
-    const limit = state.store.limits[0] as Limit
+    const limit = limitOf(limiter)
     expect(state.store.table.highWaterRow).toBeLessThanOrEqual(limit.slices + 2)
   })
 })
@@ -205,8 +198,7 @@ describe('a reused row', () => {
     take(state, 'old', 40)
     limiter.sweep(1, NOW_MS)
     const { store } = state
-    const { hi, lo } = state.hash('old')
-    store.removeKey(store.table.find(hi, lo), NOW_MS)
+    store.removeKey(rowOf(limiter, 'old'), NOW_MS)
     const { hi: newHi, lo: newLo } = state.hash('new')
     const row = store.ensureKey(newHi, newLo, SELF, NOW_MS)
     expect(store.table.hasFlag(row, ACTING | DIRTY)).toBe(false)

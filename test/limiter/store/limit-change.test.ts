@@ -6,11 +6,20 @@ import {
   check,
   limiterOf,
   NOW_MS,
-  policyOf,
-  ruleOf,
   sendCounts,
   stateOf,
+  twoLimiters,
 } from '../../support/limiters.ts'
+import {
+  ALIGNED,
+  CONCURRENCY,
+  FIRST_HIT,
+  LEAKY,
+  limitBy,
+  policyOf,
+  ruleOf,
+  SLIDING,
+} from '../../support/policies.ts'
 
 // Limits change while keys are in use: each limit counts everything that was used before.
 
@@ -29,21 +38,12 @@ const POLICIES: Record<string, LimitPolicy> = {
   'a bucket twice as fast': perSecond(200),
   'a slow bucket': policyOf(100, 3_600_000, 100),
   'a bucket with a small burst': perSecond(100, 30),
-  'a leaky bucket': { ...perSecond(100), algorithm: { type: 'leaky-bucket' } },
-  'a sliding window': { ...policyOf(100, 60_000, 100), algorithm: { type: 'sliding-window' } },
-  'a larger sliding window': {
-    ...policyOf(150, 60_000, 150),
-    algorithm: { type: 'sliding-window' },
-  },
-  'an aligned window': {
-    ...policyOf(50, 60_000, 50),
-    algorithm: { type: 'fixed-window', opens: 'aligned' },
-  },
-  'a window from the first hit': {
-    ...policyOf(100, 60_000, 100),
-    algorithm: { type: 'fixed-window', opens: 'first-hit' },
-  },
-  concurrency: { ...policyOf(100, 60_000, 100), algorithm: { type: 'concurrency' } },
+  'a leaky bucket': { ...perSecond(100), algorithm: LEAKY },
+  'a sliding window': limitBy(SLIDING, 100, 60_000),
+  'a larger sliding window': limitBy(SLIDING, 150, 60_000),
+  'an aligned window': limitBy(ALIGNED, 50, 60_000),
+  'a window from the first hit': limitBy(FIRST_HIT, 100, 60_000),
+  concurrency: limitBy(CONCURRENCY, 100, 60_000),
 }
 
 const pairs = Object.keys(POLICIES).flatMap((from) =>
@@ -54,25 +54,15 @@ describe.each(pairs)('from %s to %s', (from, to) => {
   const before = POLICIES[from] as LimitPolicy
   const after = POLICIES[to] as LimitPolicy
 
-  test.each([1, 25, 30])('%d tokens in use stay in use', (tokens) => {
+  test.each([1, 20, 25, 30])('%d tokens in use stay in use', (tokens) => {
     const limiter = limiterOf([ruleOf(before)])
     useTokens(limiter, tokens)
     limiter.changeRules([ruleOf(after)], NOW_MS)
     expect(remaining(limiter)).toBe(Math.max(0, after.burst - tokens))
   })
 
-  test('a node that does not decide assumes the same usage, in case it must decide', () => {
-    const limiter = limiterOf([ruleOf(before)])
-    useTokens(limiter, 20)
-    limiter.changeRules([ruleOf(after)], NOW_MS)
-    expect(remaining(limiter)).toBe(Math.max(0, after.burst - 20))
-  })
-
   test('a successor counts the tokens of the decider only once', () => {
-    const [owner, successor] = [
-      limiterOf([ruleOf(before)], 'n1'),
-      limiterOf([ruleOf(before)], 'n2'),
-    ]
+    const [owner, successor] = twoLimiters(ruleOf(before))
     useTokens(owner, 20)
     sendCounts(owner, successor)
     owner.changeRules([ruleOf(after)], NOW_MS)
@@ -143,10 +133,7 @@ test('sweeps remove all keys of a deleted rule', () => {
 })
 
 test('admissions by a previous, higher limit of another decider are accepted', () => {
-  const [updated, outdated] = [
-    limiterOf([ruleOf(perSecond(100))], 'n1'),
-    limiterOf([ruleOf(perSecond(100))], 'n2'),
-  ]
+  const [updated, outdated] = twoLimiters(ruleOf(perSecond(100)))
   updated.changeRules([ruleOf(perSecond(50))], NOW_MS)
   useTokens(outdated, 100)
   sendCounts(outdated, updated)

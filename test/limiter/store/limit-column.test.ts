@@ -72,10 +72,8 @@ test('limits that differ in any number are different', () => {
     { ...policy, rate: { count: 100, periodMs: 60_000 + 2 ** 32 } },
     { ...policy, algorithm: { type: 'leaky-bucket' } },
   ]
-  const {
-    table,
-    keys: [key],
-  } = createTable([policy])
+  const { table, keys } = createTable([policy])
+  const [key] = keys
   const store = table.withLimits(limitsOf([policy]))
   expect(store.hasLimitsOf(key)).toBe(false)
   store.assignKey(key)

@@ -3,19 +3,15 @@ import { describe, expect, it } from 'vitest'
 import type { Counts } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { oldestLive, sliceAt } from '../../../crdt/sliced-counter.ts'
-import type { Limit } from '../../../src/limiter/limit.ts'
 import type { Limiter } from '../../../src/limiter/limiter.ts'
 import { ACTORS_MAX } from '../../../src/limiter/store/actor-table.ts'
-import { limiterOf, liveCounts, NOW_MS, policyOf, ruleOf, stateOf } from '../../support/limiters.ts'
+import { check, limiterOf, limitOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
 import { n1, n2, n3 } from '../../support/nodes.ts'
+import { policyOf, ruleOf } from '../../support/policies.ts'
 
 /** 100 tokens refilled in a second: slices of 125 ms, in which at most 113 are admitted. */
 const RULE = ruleOf(policyOf(100, 1_000, 100))
 const NONE = { raised: 0, expired: 0, future: 0, foreign: 0, violations: 0 }
-
-function limitOf(limiter: Limiter): Limit {
-  return stateOf(limiter).store.limits[0] as Limit
-}
 
 interface EntryOptions {
   readonly actor?: NodeId
@@ -145,8 +141,7 @@ describe('relayed counts', () => {
 
   it("never change the counts of this node's current incarnation", () => {
     const limiter = limiterOf([RULE])
-    const state = stateOf(limiter)
-    state.decide(state.hash('key'), 5, NOW_MS)
+    check(limiter, 5)
     const before = liveCounts(limiter, ['key'], NOW_MS)
     const forged = entry(limiter, { actor: n1, incarnation: 1, counts: [50] })
     expect(limiter.merge(forged, undefined, NOW_MS)).toEqual(NONE)
@@ -234,19 +229,15 @@ describe('counts messages', () => {
 
   it('contain the newest slices of a row that is too long for one message', () => {
     const limiter = limiterOf([RULE], 'n1', { numbersMax: 3 + 2 + 4 })
-    const state = stateOf(limiter)
-    for (let slice = 0; slice < 10; slice++) {
-      state.decide(state.hash('key'), 1, NOW_MS + slice * 125)
-    }
+    for (let slice = 0; slice < 10; slice++) check(limiter, 1, NOW_MS + slice * 125)
     const [counts] = limiter.takeDelta(0, NOW_MS + 9 * 125)
     expect(counts?.blocks[0]?.entries.slice(3)).toEqual([14, 4, 1, 1, 1, 1])
   })
 
   it('about a key contain the admissions of all nodes except the receiver', () => {
     const limiter = limiterOf([RULE])
-    const state = stateOf(limiter)
-    const { hi, lo } = state.hash('key')
-    state.decide({ hi, lo }, 5, NOW_MS)
+    const { hi, lo } = stateOf(limiter).hash('key')
+    check(limiter, 5)
     limiter.merge(entry(limiter, { counts: [6] }), n2, NOW_MS)
     limiter.merge(entry(limiter, { actor: n3, counts: [7] }), n3, NOW_MS)
     const ref = { rule: 'rule', hashHi: hi, hashLo: lo }

@@ -3,7 +3,8 @@ import type { DigestBlock } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { DIGEST_BUCKETS } from '../../../crdt/slice-digest.ts'
 import type { Limiter } from '../../../src/limiter/limiter.ts'
-import { limiterOf, NOW_MS, policyOf, ruleOf, sendCounts, stateOf } from '../../support/limiters.ts'
+import { check, NOW_MS, rowOf, sendCounts, stateOf, twoLimiters } from '../../support/limiters.ts'
+import { policyOf, ruleOf } from '../../support/policies.ts'
 
 const RULE = ruleOf(policyOf(60, 60_000, 60), policyOf(1_000, 3_600_000, 100))
 const N1 = 'n1' as NodeId
@@ -11,12 +12,9 @@ const keys = Array.from({ length: 50 }, (_, index) => `key ${index}`)
 
 /** Two nodes admitted tokens of every key, and n1 has the counts of both. */
 function usedLimiter(): Limiter {
-  const [limiter, other] = [limiterOf([RULE], 'n1'), limiterOf([RULE], 'n2')]
+  const [limiter, other] = twoLimiters(RULE)
   for (const [index, key] of keys.entries()) {
-    for (const node of [limiter, other]) {
-      const state = stateOf(node)
-      state.decide(state.hash(key), 1 + (index % 5), NOW_MS + index * 1_000)
-    }
+    for (const node of [limiter, other]) check(node, 1 + (index % 5), NOW_MS + index * 1_000, key)
   }
   sendCounts(other, limiter, NOW_MS + 50_000)
   return limiter
@@ -64,24 +62,14 @@ it('scans of parts add up to the digests of the whole', () => {
 it('a scan makes keys that are given up start from their counts', () => {
   const limiter = usedLimiter()
   const { store } = stateOf(limiter)
-  const row = store.table.find(
-    stateOf(limiter).hash('key 49').hi,
-    stateOf(limiter).hash('key 49').lo,
-  )
+  const row = rowOf(limiter, 'key 49')
+  const noDigests = () => []
   const folded = store.replicatedLevel(row, 0, NOW_MS + 50_000)
   // Counts that expired before they arrived are missing in the bucket.
   store.setLevel(row, 0, 0, NOW_MS + 50_000)
-  scanAll(
-    limiter,
-    () => [],
-    () => true,
-  )
+  scanAll(limiter, noDigests, () => true)
   expect(store.conservativeLevel(row, 0, NOW_MS + 50_000)).toBe(0)
-  scanAll(
-    limiter,
-    () => [],
-    () => false,
-  )
+  scanAll(limiter, noDigests, () => false)
   expect(store.conservativeLevel(row, 0, NOW_MS + 50_000)).toBe(folded)
   expect(folded).toBeGreaterThan(0)
 })

@@ -2,7 +2,8 @@ import { describe, expect, it, test } from 'vitest'
 import { INCARNATION_RANDOM_BITS } from '../../../crdt/node-id.ts'
 import type { Limiter } from '../../../src/limiter/limiter.ts'
 import type { RuleState } from '../../../src/limiter/tables/rule-state.ts'
-import { check, limiterOf, NOW_MS, policyOf, ruleOf, stateOf } from '../../support/limiters.ts'
+import { check, limiterOf, NOW_MS, stateOf, twoLimiters } from '../../support/limiters.ts'
+import { policyOf, ruleOf } from '../../support/policies.ts'
 
 const RULE = ruleOf(policyOf(100, 1_000, 100))
 const everything = () => true
@@ -69,8 +70,7 @@ describe('a transferred key', () => {
   })
 
   it('never has a higher level than its counts allow', () => {
-    const to = limiterOf([RULE], 'n2')
-    const from = limiterOf([RULE], 'n1')
+    const [from, to] = twoLimiters(RULE)
     take(from, 10, NOW_MS)
     const { counts, levels } = from.exportKeys(everything, NOW_MS)
     for (const message of counts) to.merge(message, undefined, NOW_MS)
@@ -108,11 +108,8 @@ describe('a transferred key', () => {
 
 test('a key with a history for a former limit keeps its available tokens, too', () => {
   const daily = policyOf(100_000, 86_400_000, 100_000)
-  const [from, to] = ['n1', 'n2'].map((node) => {
-    const limiter = limiterOf([ruleOf(...RULE.limits, daily)], node)
-    limiter.changeRules([RULE], NOW_MS)
-    return limiter
-  }) as [Limiter, Limiter]
+  const [from, to] = twoLimiters(ruleOf(...RULE.limits, daily))
+  for (const limiter of [from, to]) limiter.changeRules([RULE], NOW_MS)
   const nowMs = useSteadily(from)
   transferKeys(from, to, nowMs)
   const room = take(from, 100, nowMs)
@@ -122,7 +119,7 @@ test('a key with a history for a former limit keeps its available tokens, too', 
 
 test('a key with limits of its own keeps its available tokens, too', () => {
   const rule = { ...ruleOf(policyOf(7, 1_000, 7)), acceptsLimits: true }
-  const [from, to] = [limiterOf([rule], 'n1'), limiterOf([rule], 'n2')]
+  const [from, to] = twoLimiters(rule)
   const takeBurst = (limiter: Limiter, tokens: number, nowMs: number) => {
     const state = limiter.ruleWithLimits('rule', RULE.limits) as RuleState
     return state.decide(state.hash('key'), tokens, nowMs)
@@ -138,8 +135,7 @@ test('a key with limits of its own keeps its available tokens, too', () => {
 describe('many transferred keys', () => {
   it('use messages with at most the maximum of numbers and rules', () => {
     const from = limiterOf([RULE], 'n1', { levelNumbersMax: 50 })
-    const state = stateOf(from)
-    for (let key = 0; key < 100; key++) state.decide(state.hash(`key ${key}`), 1, NOW_MS)
+    for (let key = 0; key < 100; key++) check(from, 1, NOW_MS, `key ${key}`)
     const { levels } = from.exportKeys(everything, NOW_MS)
     const sizes = levels.map((blocks) =>
       blocks.reduce((sum, { entries }) => sum + entries.length, 0),

@@ -7,14 +7,17 @@ import type { Rule } from '../../../src/limiter/policy.ts'
 import { NO_ROW } from '../../../src/limiter/store/key-table.ts'
 import { type Admission, GossipingLimiters, steps } from '../../support/gossiping-limiters.ts'
 import {
+  adjust,
   check,
   limiterOf,
+  limitOf,
   liveCounts,
   NOW_MS,
-  policyOf,
-  ruleOf,
+  rowOf,
   stateOf,
+  twoLimiters,
 } from '../../support/limiters.ts'
+import { limitBy, policyOf, ruleOf, SLIDING } from '../../support/policies.ts'
 
 const RULES = [
   ruleOf(policyOf(100, 1_000, 100)),
@@ -102,7 +105,7 @@ describe('digests', () => {
 
   it('show a difference in any slice that does not expire soon', () => {
     const a = limiterOf([ruleOf(policyOf(100, 1_000, 100))], 'n1')
-    const { slices, sliceMs } = stateOf(a).store.limits[0] as Limit
+    const { slices, sliceMs } = limitOf(a)
     for (let age = 0; age < slices - 1; age++) {
       const b = limiterOf([ruleOf(policyOf(100, 1_000, 100))], 'n2')
       check(b, 1, NOW_MS - age * sliceMs)
@@ -112,7 +115,7 @@ describe('digests', () => {
   })
 
   it('cover only slices that ended before the given time', () => {
-    const [a, b] = [limiterOf([RULES[0] as Rule], 'n1'), limiterOf([RULES[0] as Rule], 'n2')]
+    const [a, b] = twoLimiters(RULES[0] as Rule)
     check(b)
     expect(a.differingBuckets(b.digest(NOW_MS + 124, NOW_MS + 500))).toEqual([])
     expect(a.differingBuckets(b.digest(NOW_MS + 125, NOW_MS + 500))).toHaveLength(1)
@@ -124,22 +127,15 @@ describe('the counts of a replica', () => {
     const property = fc.property(rules, steps, (rule, history) => {
       const group = new GossipingLimiters(rule).play(history)
       for (const limiter of group.limiters) {
-        const { store, hash } = {
-          store: stateOf(limiter).store,
-          hash: (key: string) => stateOf(limiter).hash(key),
-        }
+        const { store } = stateOf(limiter)
         for (const key of group.keys) {
-          const row = store.table.find(hash(key).hi, hash(key).lo)
+          const row = rowOf(limiter, key)
           if (row === NO_ROW) continue
           store.limits.forEach((limit, index) => {
             const events = admissionsIn(limiter, group.admissions, key, group.nowMs, index)
-            const exactLevel = trueLevel(limit, events, group.nowMs)
-            expect(store.replicatedLevel(row, index, group.nowMs)).toBeGreaterThanOrEqual(
-              exactLevel,
-            )
-            expect(store.conservativeLevel(row, index, group.nowMs)).toBeGreaterThanOrEqual(
-              exactLevel,
-            )
+            const exact = trueLevel(limit, events, group.nowMs)
+            expect(store.replicatedLevel(row, index, group.nowMs)).toBeGreaterThanOrEqual(exact)
+            expect(store.conservativeLevel(row, index, group.nowMs)).toBeGreaterThanOrEqual(exact)
           })
         }
       }
@@ -171,14 +167,11 @@ function total(admitted: readonly { readonly tokens: number }[]): number {
 }
 
 it('accepts counts in a late message whose credits have expired', () => {
-  const algorithm = { type: 'sliding-window' } as const
-  const rule = ruleOf({ rate: { count: 10, periodMs: 1_000 }, burst: 10, algorithm })
-  const [one, other] = [limiterOf([rule], 'n1'), limiterOf([rule], 'n2')]
-  const state = stateOf(one)
-  const { slices, sliceMs } = state.store.limits[0] as Limit
+  const [one, other] = twoLimiters(ruleOf(limitBy(SLIDING, 10, 1_000)))
+  const { slices, sliceMs } = limitOf(one)
   const startMs = Math.ceil(NOW_MS / sliceMs) * sliceMs
   check(one, 10, startMs)
-  state.adjust('refund', state.hash('key'), 10, startMs)
+  adjust(one, 'refund', 10, startMs)
   check(one, 9, startMs)
   check(one, 1, startMs + sliceMs)
   const lateMs = startMs + slices * sliceMs

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { usedRatios } from '../../../src/runtime/status/used-ratios.ts'
-import { check, limiterOf, NOW_MS, ruleOf, sendCounts } from '../../support/limiters.ts'
+import { check, limiterOf, NOW_MS, sendCounts } from '../../support/limiters.ts'
+import { ruleOf } from '../../support/policies.ts'
 
 const rules = [ruleOf({ rate: { count: 10, periodMs: 60_000 }, burst: 10 })]
 

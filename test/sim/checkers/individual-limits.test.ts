@@ -3,20 +3,13 @@ import { ORACLES } from '../../../sim/checkers/all.ts'
 import type { Experiment } from '../../../sim/engine/experiment.ts'
 import type { LimitChange } from '../../../sim/engine/workload/individual-limits.ts'
 import { runWithBound } from '../../../sim/swarm/run-with-bound.ts'
-import type { Algorithm, LimitPolicy } from '../../../src/limiter/policy.ts'
 import { RuleTables } from '../../../src/limiter/tables/rule-tables.ts'
+import { FIRST_HIT, limitBy, policyOf, SLIDING } from '../../support/policies.ts'
 import { EXPERIMENT, FLOOD } from './stage.ts'
 
 afterEach(() => vi.restoreAllMocks())
 
-const bucket = (count: number, burst = count): LimitPolicy => {
-  return { rate: { count, periodMs: 1_000 }, burst }
-}
-const window = (count: number, periodMs: number, algorithm: Algorithm): LimitPolicy => {
-  return { rate: { count, periodMs }, burst: count, algorithm }
-}
-const SLIDING: Algorithm = { type: 'sliding-window' }
-const FIRST_HIT: Algorithm = { type: 'fixed-window', opens: 'first-hit' }
+const bucket = (count: number, burst = count) => policyOf(count, 1_000, burst)
 
 /** The hot key gets the next limits every two seconds. */
 function experimentOf(...limits: readonly LimitChange['limits'][]): Experiment {
@@ -35,8 +28,8 @@ function experimentOf(...limits: readonly LimitChange['limits'][]): Experiment {
 describe('a key whose limits change in a healthy cluster', () => {
   test.each<[string, readonly LimitChange['limits'][]]>([
     ['to more and fewer tokens', ['rule', [bucket(300)], [bucket(20)], [bucket(25, 50)]]],
-    ['between algorithms', [[window(50, 1_000, SLIDING)], [bucket(80)], [bucket(9), bucket(80)]]],
-    ['of a window', [[window(200, 5_000, FIRST_HIT)], [window(300, 5_000, FIRST_HIT)], 'rule']],
+    ['between algorithms', [[limitBy(SLIDING, 50, 1_000)], [bucket(80)], [bucket(9), bucket(80)]]],
+    ['of a window', [[limitBy(FIRST_HIT, 200, 5_000)], [limitBy(FIRST_HIT, 300, 5_000)], 'rule']],
     ['to 0 and back', [[bucket(50)], 'blocked', [bucket(50)]]],
   ])('%s violates no invariant', (_, limits) => {
     const { result } = runWithBound(experimentOf(...limits), ORACLES)
