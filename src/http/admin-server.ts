@@ -1,60 +1,54 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import type { FastifyInstance } from 'fastify'
-import type { AdaptiveLimits } from '../adaptive-limits/adaptive-limits.ts'
 import type { BearerTokens } from '../config/bearer-token.ts'
-import type { LimitedKeys } from '../limited-keys/limited-keys.ts'
-import { LimitEditor } from '../managed-limits/limit-editor.ts'
-import type { ManagedLimits } from '../managed-limits/managed-limits.ts'
-import { RolloutEditor } from '../rollouts/rollout-editor.ts'
-import type { Rollouts } from '../rollouts/rollouts.ts'
-import type { ClusterOverview } from '../runtime/status/cluster-overview.ts'
-import type { KeyParts } from '../runtime/status/key-parts.ts'
-import type { ClusterTimeline } from '../runtime/timeline/cluster-timeline.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
 import { problem } from '../server/problem.ts'
 import { printable } from '../terminal/printable.ts'
+import { addScope } from './add-route.ts'
+import type { AdminServerDependencies } from './admin-dependencies.ts'
 import { requireBearerToken } from './auth/bearer-auth.ts'
 import { sendProblem } from './errors/send-problem.ts'
-import { buildHttpServer, type HttpServer, type HttpServerDependencies } from './http-server.ts'
-import { InstrumentedChecks } from './instrumented-checks.ts'
-import { clusterAdminRoutes } from './routes/cluster-admin.ts'
-import { comparisonRoute } from './routes/comparison.ts'
-import { gatewayConfigRoute } from './routes/gateway-config.ts'
-import { inspectionRoutes } from './routes/inspection.ts'
-import { limitedKeysRoutes } from './routes/limited-keys.ts'
+import { buildHttpServer, type HttpServer } from './http-server.ts'
+import { addClusterAdminRoutes } from './routes/cluster-admin.ts'
+import { addComparisonRoute } from './routes/comparison.ts'
+import { addGatewayConfigRoute } from './routes/gateway-config.ts'
+import { addInspectionRoutes } from './routes/inspection.ts'
+import { addLimitedKeysRoutes } from './routes/limited-keys.ts'
 import { livePageRoutes } from './routes/live-page.ts'
-import { metricsRoute } from './routes/metrics.ts'
-import { overviewRoute } from './routes/overview.ts'
-import { adaptiveLimitRoutes } from './routes/rate-limits/adaptive-limits.ts'
-import { IMPORT_PATH, limitFileRoutes } from './routes/rate-limits/limit-files.ts'
-import { limitHistoryRoutes } from './routes/rate-limits/limit-history.ts'
-import { limitRoutes } from './routes/rate-limits/limits.ts'
-import { quotasRoute } from './routes/rate-limits/quotas.ts'
-import { resetRoute } from './routes/reset.ts'
-import { rolloutRoutes } from './routes/rollouts.ts'
-import { timelineRoute } from './routes/timeline.ts'
-
-export interface AdminServerDependencies extends HttpServerDependencies {
-  /** The limits that operators set at run time. */
-  readonly limits: ManagedLimits
-  readonly rollouts: Rollouts
-  readonly limitedKeys: Pick<
-    LimitedKeys,
-    'top' | 'refusals' | 'usage' | 'peaks' | 'keyRefusals' | 'search' | 'comparison' | 'quotas'
-  >
-  /** Absent: inspections do not say who holds parts of a key. */
-  readonly keyParts?: Pick<KeyParts, 'find'>
-  readonly adaptiveLimits: AdaptiveLimits
-  readonly overview: ClusterOverview
-  readonly timeline: Pick<ClusterTimeline, 'list'>
-}
+import { addMetricsRoute } from './routes/metrics.ts'
+import { addOverviewRoute } from './routes/overview.ts'
+import { addAdaptiveLimitRoutes } from './routes/rate-limits/adaptive-limits.ts'
+import { addLimitFileRoutes, IMPORT_PATH } from './routes/rate-limits/limit-files.ts'
+import { addLimitHistoryRoutes, addLimitRoutes } from './routes/rate-limits/limits.ts'
+import { addQuotasRoute } from './routes/rate-limits/quotas.ts'
+import { addResetRoute } from './routes/reset.ts'
+import { addRolloutRoutes } from './routes/rollouts.ts'
+import { addTimelineRoute } from './routes/timeline.ts'
 
 export interface AdminServerOptions {
   /** Tokens that grant access. Absent: no token is required. */
   readonly tokens?: (() => BearerTokens) | undefined
   readonly certificate?: Certificate | undefined
 }
+
+const GUARDED_ROUTES = [
+  addInspectionRoutes,
+  addOverviewRoute,
+  addClusterAdminRoutes,
+  addLimitRoutes,
+  addLimitHistoryRoutes,
+  addLimitFileRoutes,
+  addRolloutRoutes,
+  addLimitedKeysRoutes,
+  addAdaptiveLimitRoutes,
+  addTimelineRoute,
+  addComparisonRoute,
+  addQuotasRoute,
+  addMetricsRoute,
+  addGatewayConfigRoute,
+  addResetRoute,
+]
 
 /**
  * The admin server: inspection, resets, cluster administration and health. It shows and resets
@@ -65,12 +59,7 @@ export function buildAdminServer(
   dependencies: AdminServerDependencies,
   { tokens, certificate }: AdminServerOptions = {},
 ): HttpServer {
-  const { node, metrics, limits, rollouts, limitedKeys, overview, timeline, keyParts } =
-    dependencies
-  const editor = new LimitEditor(limits)
-  const { rejectedRequests } = metrics
-  const { health } = overview
-  const { keyRefusals } = limitedKeys
+  const { rejectedRequests } = dependencies.metrics
   return buildHttpServer(
     dependencies,
     (app) => {
@@ -80,22 +69,7 @@ export function buildAdminServer(
         escapeControlCharacters(guarded)
         if (tokens === undefined) refuseRedirectedNames(guarded)
         else requireBearerToken(guarded, { tokens, rejectedRequests })
-        guarded.register(inspectionRoutes, { node, health, keyRefusals, keyParts })
-        guarded.register(overviewRoute, { overview })
-        guarded.register(clusterAdminRoutes, { node, health })
-        guarded.register(limitRoutes, { limits, editor, top: limitedKeys.top })
-        guarded.register(limitHistoryRoutes, { limits, editor })
-        guarded.register(limitFileRoutes, { limits, editor })
-        guarded.register(rolloutRoutes, { editor: new RolloutEditor(limits, rollouts) })
-        guarded.register(limitedKeysRoutes, { node, limitedKeys })
-        guarded.register(adaptiveLimitRoutes, { adaptiveLimits: dependencies.adaptiveLimits })
-        guarded.register(timelineRoute, { timeline })
-        guarded.register(comparisonRoute, { node, limitedKeys })
-        guarded.register(quotasRoute, { node, quotas: limitedKeys.quotas })
-        guarded.register(metricsRoute, { metrics })
-        guarded.register(gatewayConfigRoute, { node })
-        const checks = new InstrumentedChecks(node, metrics)
-        guarded.register(resetRoute, { node, checks, search: limitedKeys.search })
+        for (const addRoutes of GUARDED_ROUTES) addScope(guarded, addRoutes, dependencies)
         done()
       })
     },

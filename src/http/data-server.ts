@@ -11,16 +11,17 @@ import {
   type TrustedProxies,
 } from '../server/auth/trusted-proxies.ts'
 import type { RequestOutcome, Tracing } from '../tracing/tracing.ts'
+import { addScope } from './add-route.ts'
 import { toProblem } from './errors/error-handler.ts'
 import { buildHttpServer, type HttpServer, type HttpServerDependencies } from './http-server.ts'
 import { InstrumentedChecks } from './instrumented-checks.ts'
 import { RateLimitHeaders } from './rate-limit-headers.ts'
-import { adjustmentRoutes } from './routes/adjustments.ts'
-import { checkRoute } from './routes/check/check.ts'
-import { forwardAuthRoutes, respondToMalformedPath } from './routes/forward-auth.ts'
-import { gateRoute } from './routes/gate.ts'
-import { reportRoute } from './routes/rate-limits/adaptive-limits.ts'
-import { reservationRoutes } from './routes/reservations.ts'
+import { addAdjustmentRoutes } from './routes/adjustments.ts'
+import { addCheckRoute } from './routes/check/check.ts'
+import { addForwardAuthRoutes, respondToMalformedPath } from './routes/forward-auth.ts'
+import { addGateRoute } from './routes/gate.ts'
+import { addReportRoute } from './routes/rate-limits/adaptive-limits.ts'
+import { addReservationRoutes } from './routes/reservations.ts'
 
 export interface DataServerOptions {
   /** Default `draft-11`. */
@@ -59,16 +60,16 @@ export function buildDataServer(
     dependencies,
     (app) => {
       if (tracing !== undefined) traceRoutes(app, tracing)
-      app.register(checkRoute, {
+      addScope(app, addCheckRoute, {
         ...{ node, checks, headers },
         keyRefusals: dependencies.limitedKeys?.keyRefusals,
         keyParts: dependencies.keyParts,
       })
-      app.register(gateRoute, { checks, headers })
-      app.register(forwardAuthRoutes, proxyOptions)
-      app.register(adjustmentRoutes, { checks })
-      app.register(reservationRoutes, { checks, headers })
-      if (adaptiveLimits !== undefined) app.register(reportRoute, { adaptiveLimits })
+      addScope(app, addGateRoute, { checks, headers })
+      addScope(app, addForwardAuthRoutes, proxyOptions)
+      addScope(app, addAdjustmentRoutes, checks)
+      addScope(app, addReservationRoutes, { checks, headers })
+      if (adaptiveLimits !== undefined) addScope(app, addReportRoute, adaptiveLimits)
     },
     {
       serverDescription: 'the data server (inspection and administration are on the admin server)',

@@ -29,6 +29,7 @@ import {
   UPLOAD_IDLE_MS,
 } from '../server/resource-limits.ts'
 import type { Tracing } from '../tracing/tracing.ts'
+import { addScope } from './add-route.ts'
 import type { Draining } from './draining.ts'
 import {
   clientErrorHandler,
@@ -36,7 +37,7 @@ import {
   type InternalErrorListener,
 } from './errors/error-handler.ts'
 import { RouteTable } from './route-table.ts'
-import { healthRoutes } from './routes/health.ts'
+import { addHealthRoutes } from './routes/health.ts'
 import { VALIDATOR_OPTIONS } from './validator-options.ts'
 
 export interface HttpServerDependencies {
@@ -132,7 +133,7 @@ export function buildHttpServer(
 
   const routeTable = new RouteTable(app, serverDescription)
   addRoutes(app)
-  app.register(healthRoutes, { ...dependencies, isShared })
+  addScope(app, addHealthRoutes, { ...dependencies, isShared })
   routeTable.protectFixedPaths(app)
   dependencies.draining.addServer(app.server)
   return app

@@ -10,7 +10,8 @@ import {
   listen,
   parseListenAddress,
 } from '../server/listen-address.ts'
-import { type AdminServerDependencies, buildAdminServer } from './admin-server.ts'
+import type { AdminServerDependencies } from './admin-dependencies.ts'
+import { buildAdminServer } from './admin-server.ts'
 import { buildDataServer, type DataServerOptions } from './data-server.ts'
 import { closeServer } from './draining.ts'
 

@@ -3,7 +3,6 @@ import type { Quota, Quotas } from '../rls/quotas/quotas.ts'
 import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
 
 const SUBJECT = 'quotas'
-export const QUOTA_KEYS_MAX = 100
 const UNLIMITED_MAX = 3
 const UNLIMITED_LENGTH_MAX = 200
 

@@ -1,31 +1,16 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import {
-  COMPARED_KEYS_MAX,
-  type ComparisonList,
-} from '../../limited-keys/comparison/cluster-comparison.ts'
-import type { LimitedKeys } from '../../limited-keys/limited-keys.ts'
+import type { ComparisonList } from '../../limited-keys/comparison/cluster-comparison.ts'
 import { MODES } from '../../rules/definition.ts'
-import { findUnknownRule } from '../../rules/rule-book.ts'
-import type { RunningNode } from '../../runtime/node-api.ts'
-import { problem } from '../../server/problem.ts'
-import { sendProblem } from '../errors/send-problem.ts'
-import { summary } from './summary.ts'
+import { addRoute } from '../add-route.ts'
+import type { AdminServerDependencies } from '../admin-dependencies.ts'
+import { assertKnownRule } from './query-values.ts'
+import { KeyHash, keysLimit, LISTED_KEYS, optionalText, strictObject } from './schema-parts.ts'
 
-const KEYS = 10
-
-const ComparisonQuery = Type.Object(
-  {
-    rule: Type.Optional(Type.String({ description: 'only this rule' })),
-    limit: Type.Optional(
-      Type.String({
-        pattern: '^([1-9]\\d?|100)$',
-        description: `keys of each rule, from 1 to ${COMPARED_KEYS_MAX}; default ${KEYS}`,
-      }),
-    ),
-  },
-  { additionalProperties: false },
-)
+const ComparisonQuery = strictObject({
+  rule: optionalText('only this rule'),
+  limit: keysLimit('keys of each rule'),
+})
 
 const Count = (description: string) => Type.Integer({ description })
 const DIFFERENCES = {
@@ -34,12 +19,8 @@ const DIFFERENCES = {
 }
 
 const ComparedKey = Type.Object({
-  key: Type.Optional(
-    Type.String({ description: 'absent if the request has no value for the key' }),
-  ),
-  key_hash: Type.Optional(
-    Type.String({ description: 'instead of the key, if the node hashes keys' }),
-  ),
+  key: optionalText('absent if the request has no value for the key'),
+  key_hash: KeyHash,
   ...DIFFERENCES,
   last: Type.Object(
     {
@@ -76,33 +57,18 @@ const ComparisonBody = Type.Unsafe<ComparisonList>(
   }),
 )
 
-export interface ComparisonOptions {
-  readonly node: Pick<RunningNode, 'book'>
-  readonly limitedKeys: Pick<LimitedKeys, 'comparison'>
-}
-
 /** How often the whole cluster and another limiter decide equally. */
-export const comparisonRoute: FastifyPluginCallbackTypebox<ComparisonOptions> = (
-  app,
-  { node, limitedKeys },
-  done,
-) => {
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/comparison',
-    schema: {
-      ...summary('Compare the decisions of all nodes with those of another limiter'),
-      querystring: ComparisonQuery,
-      response: { 200: ComparisonBody },
-    },
-    handler: async ({ query: { rule, limit } }, reply) => {
-      const unknownRule = findUnknownRule(node.book, rule)
-      if (unknownRule !== undefined) {
-        return sendProblem(reply, problem(unknownRule.code, unknownRule.detail))
-      }
-      const length = limit === undefined ? KEYS : Number(limit)
-      return reply.send(await limitedKeys.comparison.list({ rule, length }))
+export function addComparisonRoute(
+  app: FastifyInstance,
+  { node, limitedKeys }: AdminServerDependencies,
+): void {
+  addRoute(app, 'GET', '/api/v1/comparison', {
+    summary: 'Compare the decisions of all nodes with those of another limiter',
+    querystring: ComparisonQuery,
+    response: { 200: ComparisonBody },
+    handler: async ({ query: { rule, limit = LISTED_KEYS } }, reply) => {
+      assertKnownRule(node.book, rule)
+      return reply.send(await limitedKeys.comparison.list({ rule, length: Number(limit) }))
     },
   })
-  done()
 }

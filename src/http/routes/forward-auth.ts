@@ -1,9 +1,7 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
-import type { FastifyReply, FastifyRequest } from 'fastify'
-import { otherDecisionOf, traceparentOf } from '../../rules/matching/field-readers.ts'
-import { priorityIn } from '../../rules/priority.ts'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ClientAddressReader } from '../../server/auth/client-address.ts'
 import { problem } from '../../server/problem.ts'
+import { addRoute } from '../add-route.ts'
 import { validatorOf } from '../client-validators.ts'
 import { sendProblem } from '../errors/send-problem.ts'
 import { sendStatusResponse } from './answers/status-response.ts'
@@ -13,8 +11,7 @@ import {
   factsFromPrefixedRequest,
   forwardedPaths,
 } from './forwarded-facts.ts'
-import { parseCost, type StatusRouteOptions } from './gate.ts'
-import { summary } from './summary.ts'
+import { namedCheck, parseCost, type StatusRouteOptions } from './gate.ts'
 
 const EXT_AUTHZ_PATH = '/v1/ext-authz'
 
@@ -33,19 +30,11 @@ const CLIENT_QUERY_DETAIL =
  *   that support few statuses.
  * - `ANY /v1/ext-authz/*`: the request itself is checked. Its path follows the prefix.
  */
-export const forwardAuthRoutes: FastifyPluginCallbackTypebox<ForwardAuthOptions> = (
-  app,
-  options,
-  done,
-) => {
+export function addForwardAuthRoutes(app: FastifyInstance, options: ForwardAuthOptions): void {
   const { checks, headers, clientAddress } = options
-  app.route({
-    method: app.supportedMethods,
-    url: '/v1/forward-auth',
-    schema: {
-      ...summary('Check a request that a reverse proxy describes'),
-      querystring: ForwardAuthQuery,
-    },
+  addRoute(app, 'ANY', '/v1/forward-auth', {
+    summary: 'Check a request that a reverse proxy describes',
+    querystring: ForwardAuthQuery,
     validatorCompiler: () => validatorOf('forwardAuth'),
     handler: (request, reply) => {
       if (hasClientQuery(request)) {
@@ -59,28 +48,18 @@ export const forwardAuthRoutes: FastifyPluginCallbackTypebox<ForwardAuthOptions>
               facts: factsFromForwardedHeaders(request, clientAddress(request.raw)),
               cost,
             })
-          : checks.check({
-              rule,
-              key,
-              cost,
-              traceparent: traceparentOf(request.headers),
-              compare: otherDecisionOf(request.headers),
-              priority: priorityIn(request.headers),
-            })
+          : checks.check(namedCheck(request, rule, key, cost))
       const deniedStatus = status === undefined ? undefined : Number(status)
       return sendStatusResponse(reply, outcome, { headers, allowedStatus: 204, deniedStatus })
     },
   })
 
   for (const url of [EXT_AUTHZ_PATH, `${EXT_AUTHZ_PATH}/*`]) {
-    app.route({
-      method: app.supportedMethods,
-      url,
-      schema: summary('Check a request for the external authorization filter of Envoy'),
+    addRoute(app, 'ANY', url, {
+      summary: 'Check a request for the external authorization filter of Envoy',
       handler: (request, reply) => sendExtAuthzResponse(request, reply, options),
     })
   }
-  done()
 }
 
 function sendExtAuthzResponse(

@@ -1,12 +1,13 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
 import { otherDecisionOf, traceparentOf } from '../../rules/matching/field-readers.ts'
 import { priorityIn } from '../../rules/priority.ts'
+import { addRoute } from '../add-route.ts'
 import { validatorOf } from '../client-validators.ts'
 import type { InstrumentedChecks } from '../instrumented-checks.ts'
 import type { RateLimitHeaders } from '../rate-limit-headers.ts'
 import { sendStatusResponse } from './answers/status-response.ts'
 import { GateQuery } from './check/check-schema.ts'
-import { summary } from './summary.ts'
 
 export interface StatusRouteOptions {
   readonly checks: InstrumentedChecks
@@ -17,27 +18,29 @@ export interface StatusRouteOptions {
  * `ANY /v1/gate?rule=&key=&cost=`: the decision as a status, for callers that only read the status.
  * A body is ignored.
  */
-export const gateRoute: FastifyPluginCallbackTypebox<StatusRouteOptions> = (app, options, done) => {
-  const { checks, headers } = options
-  app.route({
-    method: app.supportedMethods,
-    url: '/v1/gate',
-    schema: { ...summary('Check a key; the status is the answer'), querystring: GateQuery },
+export function addGateRoute(app: FastifyInstance, { checks, headers }: StatusRouteOptions): void {
+  addRoute(app, 'ANY', '/v1/gate', {
+    summary: 'Check a key; the status is the answer',
+    querystring: GateQuery,
     validatorCompiler: () => validatorOf('gate'),
     handler: (request, reply) => {
       const { rule, key, cost } = request.query
-      const outcome = checks.check({
-        rule,
-        key,
-        cost: parseCost(cost),
-        traceparent: traceparentOf(request.headers),
-        compare: otherDecisionOf(request.headers),
-        priority: priorityIn(request.headers),
-      })
+      const outcome = checks.check(namedCheck(request, rule, key, parseCost(cost)))
       return sendStatusResponse(reply, outcome, { headers, allowedStatus: 204 })
     },
   })
-  done()
+}
+
+/** A check whose rule and key are in the query. */
+export function namedCheck(
+  { headers }: Pick<FastifyRequest, 'headers'>,
+  rule: string,
+  key: string,
+  cost: number | undefined,
+): RuleCheck {
+  const traceparent = traceparentOf(headers)
+  const compare = otherDecisionOf(headers)
+  return { rule, key, cost, traceparent, compare, priority: priorityIn(headers) }
 }
 
 /** Undefined: the default cost of the rule. */

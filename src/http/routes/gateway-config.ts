@@ -1,18 +1,17 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import type { DescriptorDomains } from '../../rules/envoy/descriptor-tree.ts'
 import { renderLimits } from '../../rules/envoy/render-limits.ts'
-import type { RunningNode } from '../../runtime/node-api.ts'
 import { printable } from '../../terminal/printable.ts'
-import { summary } from './summary.ts'
+import { addRoute } from '../add-route.ts'
+import type { AdminServerDependencies } from '../admin-dependencies.ts'
 
 /** The limits for gateways, where envoyproxy/ratelimit shows them. */
-export const gatewayConfigRoute: FastifyPluginCallbackTypebox<{
-  readonly node: Pick<RunningNode, 'book'>
-}> = (app, { node }, done) => {
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/rlconfig',
-    schema: summary('The limits of --rls-config, one a line'),
+export function addGatewayConfigRoute(
+  app: FastifyInstance,
+  { node }: AdminServerDependencies,
+): void {
+  addRoute(app, 'GET', '/rlconfig', {
+    summary: 'The limits of --rls-config, one a line',
     handler: (_request, reply) => {
       // Only the files of a gateway have such limits.
       const domains = node.book.definition.descriptorLimits as DescriptorDomains | undefined
@@ -22,5 +21,4 @@ export const gatewayConfigRoute: FastifyPluginCallbackTypebox<{
       reply.type('text/plain; charset=utf-8').send(bytes)
     },
   })
-  done()
 }

@@ -1,11 +1,9 @@
 import { Type } from 'typebox'
+import { strictObject } from './schema-parts.ts'
 
 export const LiveBody = Type.Object({ live: Type.Boolean() })
 
-export const ReadyQuery = Type.Object(
-  { verbose: Type.Optional(Type.String()) },
-  { additionalProperties: false },
-)
+export const ReadyQuery = strictObject({ verbose: Type.Optional(Type.String()) })
 
 export const ReadyBody = Type.Object({
   ready: Type.Boolean(),

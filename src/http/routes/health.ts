@@ -1,14 +1,14 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import type { Static } from 'typebox'
 import type { Metrics } from '../../metrics/metrics.ts'
 import type { RunningNode } from '../../runtime/node-api.ts'
 import type { Openings } from '../../server/openings.ts'
 import { problem } from '../../server/problem.ts'
+import { addRoute } from '../add-route.ts'
 import { validatorOf } from '../client-validators.ts'
 import type { Draining } from '../draining.ts'
 import { sendProblem } from '../errors/send-problem.ts'
 import { LiveBody, ReadyBody, ReadyQuery } from './health-schema.ts'
-import { summary } from './summary.ts'
 
 export interface HealthRouteOptions {
   readonly node: RunningNode
@@ -40,32 +40,22 @@ const serializerCompiler = () => (body: unknown) => JSON.stringify(body)
  * - `/healthcheck`: the same for gateways, as envoyproxy/ratelimit answers it.
  * - `/metrics`: the metrics of this process.
  */
-export const healthRoutes: FastifyPluginCallbackTypebox<HealthRouteOptions> = (
-  app,
-  options,
-  done,
-) => {
+export function addHealthRoutes(app: FastifyInstance, options: HealthRouteOptions): void {
   const { metrics, isShared } = options
-  const method = ['GET', 'HEAD']
 
-  app.route({
-    method,
-    url: '/livez',
-    schema: { ...summary('Whether the process responds'), response: { 200: LiveBody } },
+  addRoute(app, 'GET', '/livez', {
+    summary: 'Whether the process responds',
+    response: { 200: LiveBody },
     serializerCompiler,
     handler: (_request, reply) => {
       reply.send({ live: true })
     },
   })
 
-  app.route({
-    method,
-    url: '/readyz',
-    schema: {
-      ...summary('Whether this node wants requests'),
-      querystring: ReadyQuery,
-      response: { 200: ReadyBody, 503: ReadyBody },
-    },
+  addRoute(app, 'GET', '/readyz', {
+    summary: 'Whether this node wants requests',
+    querystring: ReadyQuery,
+    response: { 200: ReadyBody, 503: ReadyBody },
     validatorCompiler: () => validatorOf('ready'),
     serializerCompiler,
     handler: (request, reply) => {
@@ -76,10 +66,8 @@ export const healthRoutes: FastifyPluginCallbackTypebox<HealthRouteOptions> = (
     },
   })
 
-  app.route({
-    method,
-    url: '/healthcheck',
-    schema: summary('Whether this node wants calls of gateways'),
+  addRoute(app, 'GET', '/healthcheck', {
+    summary: 'Whether this node wants calls of gateways',
     handler: (_request, reply) => {
       const isHealthy = options.gateways.isServing && readinessChecks(options).every(isPassed)
       reply
@@ -89,17 +77,14 @@ export const healthRoutes: FastifyPluginCallbackTypebox<HealthRouteOptions> = (
     },
   })
 
-  app.route({
-    method,
-    url: '/metrics',
-    schema: summary('Metrics in the text format of Prometheus'),
+  addRoute(app, 'GET', '/metrics', {
+    summary: 'Metrics in the text format of Prometheus',
     handler: async (_request, reply) => {
       if (isShared) return sendProblem(reply, SHARED_METRICS_PROBLEM)
       const text = await metrics.exposition()
       return reply.type(metrics.contentType).send(text)
     },
   })
-  done()
 }
 
 type ReadinessCheck = NonNullable<Static<typeof ReadyBody>['checks']>[number]

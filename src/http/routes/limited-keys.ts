@@ -1,47 +1,35 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import type { LimitedKeys } from '../../limited-keys/limited-keys.ts'
 import type { RefusalList } from '../../limited-keys/refusals/cluster-refusals.ts'
 import { decodeCursor } from '../../limited-keys/refusals/refusal-cursor.ts'
 import type { TopList } from '../../limited-keys/top/cluster-top-keys.ts'
-import { REPORTED_KEYS_MAX, TOP_ORDERS } from '../../limited-keys/top/top-keys.ts'
+import { TOP_ORDERS } from '../../limited-keys/top/top-keys.ts'
 import { PERIODS_MS, type PeakList } from '../../limited-keys/usage/cluster-peaks.ts'
 import type { UsageList } from '../../limited-keys/usage/cluster-usage.ts'
 import { MODES } from '../../rules/definition.ts'
-import { findUnknownRule } from '../../rules/rule-book.ts'
-import type { RunningNode } from '../../runtime/node-api.ts'
 import { problem } from '../../server/problem.ts'
+import { addRoute } from '../add-route.ts'
+import type { AdminServerDependencies } from '../admin-dependencies.ts'
 import { sendProblem } from '../errors/send-problem.ts'
-import { parseStoredTime, storedTime, WRONG_STORED_TIME } from './stored-time.ts'
-import { summary } from './summary.ts'
+import { assertKnownRule, parseStoredTime, storedTime } from './query-values.ts'
+import { KeyHash, keysLimit, LISTED_KEYS, optionalText, strictObject } from './schema-parts.ts'
 
-const KEYS = 10
 const WRONG_CURSOR = 'after: use `next` of the former answer, or omit it for the latest refusals'
 
-const TopQuery = Type.Object(
-  {
-    rule: Type.Optional(Type.String({ description: 'only the keys of this rule' })),
-    sort: Type.Optional(
-      Type.Enum([...TOP_ORDERS], {
-        type: 'string',
-        description: 'refused (the default): the keys refused most; used: those that used most',
-      }),
-    ),
-    limit: Type.Optional(
-      Type.String({
-        pattern: '^([1-9]\\d?|100)$',
-        description: `keys of each rule, from 1 to ${REPORTED_KEYS_MAX}; default ${KEYS}`,
-      }),
-    ),
-  },
-  { additionalProperties: false },
-)
+const TopQuery = strictObject({
+  rule: optionalText('only the keys of this rule'),
+  sort: Type.Optional(
+    Type.Enum([...TOP_ORDERS], {
+      type: 'string',
+      description: 'refused (the default): the keys refused most; used: those that used most',
+    }),
+  ),
+  limit: keysLimit('keys of each rule'),
+})
 
 const TopKey = Type.Object({
   key: Type.Optional(Type.String()),
-  key_hash: Type.Optional(
-    Type.String({ description: 'instead of the key, if the node hashes keys' }),
-  ),
+  key_hash: KeyHash,
   count: Type.Integer({ description: 'refused checks, or tokens of admitted checks' }),
   error: Type.Integer({
     description: 'in 95 % of cases, the true number differs from count by at most this',
@@ -71,15 +59,10 @@ const TopBody = Type.Unsafe<TopList>(
   }),
 )
 
-const RefusalQuery = Type.Object(
-  {
-    rule: Type.Optional(Type.String({ description: 'only the refusals of this rule' })),
-    after: Type.Optional(
-      Type.String({ description: '`next` of the former answer; default: the latest refusals' }),
-    ),
-  },
-  { additionalProperties: false },
-)
+const RefusalQuery = strictObject({
+  rule: optionalText('only the refusals of this rule'),
+  after: optionalText('`next` of the former answer; default: the latest refusals'),
+})
 
 const RefusalBody = Type.Unsafe<RefusalList>(
   Type.Object({
@@ -89,14 +72,12 @@ const RefusalBody = Type.Unsafe<RefusalList>(
         node: Type.String({ description: 'the node that received the check' }),
         rule: Type.String(),
         key: Type.Optional(Type.String()),
-        key_hash: Type.Optional(Type.String({ description: 'what the log has of the key' })),
+        key_hash: optionalText('what the log has of the key'),
         reason: Type.String({ description: 'as in the answer to the check' }),
         limit: Type.Integer(),
         retryAfterMs: Type.Integer(),
         owner: Type.String({ description: 'the node that owns the key' }),
-        trace_id: Type.Optional(
-          Type.String({ description: 'of the request, if it had the header traceparent' }),
-        ),
+        trace_id: optionalText('of the request, if it had the header traceparent'),
       }),
       { description: 'the earliest comes first' },
     ),
@@ -109,22 +90,18 @@ const RefusalBody = Type.Unsafe<RefusalList>(
 
 const SINCE = '24h'
 
-const UsageQuery = Type.Object(
-  { rule: Type.String(), key: Type.String({ minLength: 1 }), since: storedTime(SINCE) },
-  { additionalProperties: false },
-)
+const UsageQuery = strictObject({
+  rule: Type.String(),
+  key: Type.String({ minLength: 1 }),
+  since: storedTime(SINCE),
+})
 
 const PERIODS = Object.keys(PERIODS_MS) as (keyof typeof PERIODS_MS)[]
-const PeaksQuery = Type.Object(
-  {
-    rule: Type.String(),
-    per: Type.Optional(
-      Type.Enum(PERIODS, { type: 'string', description: 'the default is minute' }),
-    ),
-    since: storedTime(SINCE),
-  },
-  { additionalProperties: false },
-)
+const PeaksQuery = strictObject({
+  rule: Type.String(),
+  per: Type.Optional(Type.Enum(PERIODS, { type: 'string', description: 'the default is minute' })),
+  since: storedTime(SINCE),
+})
 
 const PeaksBody = Type.Unsafe<PeakList>(
   Type.Object({
@@ -140,9 +117,7 @@ const PeaksBody = Type.Unsafe<PeakList>(
       { description: 'the highest comes first' },
     ),
     keys: Type.Integer({ description: 'about as many keys of the rule are in use' }),
-    storedSince: Type.Optional(
-      Type.String({ description: 'with `per=minute`: before this time only hours are stored' }),
-    ),
+    storedSince: optionalText('with `per=minute`: before this time only hours are stored'),
     missing: Type.Array(Type.String(), {
       description: 'the nodes that have not answered or store no usage',
     }),
@@ -165,92 +140,54 @@ const UsageBody = Type.Unsafe<UsageList>(
       description: 'tokens that the key may have used in addition, when it was not among the first',
     }),
     refusedMore: Type.Integer({ description: 'the same for refused checks' }),
-    storedSince: Type.Optional(
-      Type.String({ description: 'when the stored usage begins, if that is later than asked for' }),
-    ),
+    storedSince: optionalText('when the stored usage begins, if that is later than asked for'),
     missing: Type.Array(Type.String(), {
       description: 'the nodes that have not answered or store no usage',
     }),
   }),
 )
 
-export interface LimitedKeysOptions {
-  readonly node: Pick<RunningNode, 'book'>
-  readonly limitedKeys: Pick<LimitedKeys, 'top' | 'refusals' | 'usage' | 'peaks'>
-}
-
 /** Who is being limited in the whole cluster. */
-export const limitedKeysRoutes: FastifyPluginCallbackTypebox<LimitedKeysOptions> = (
-  app,
-  { node, limitedKeys },
-  done,
-) => {
-  const findProblem = (rule: string | undefined) => {
-    const unknownRule = findUnknownRule(node.book, rule)
-    return unknownRule && problem(unknownRule.code, unknownRule.detail)
-  }
-
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/top',
-    schema: {
-      ...summary('List the keys that are refused most, or use most, on all nodes'),
-      querystring: TopQuery,
-      response: { 200: TopBody },
-    },
-    handler: async ({ query: { rule, sort: order = 'refused', limit } }, reply) => {
-      const unknownRule = findProblem(rule)
-      if (unknownRule !== undefined) return sendProblem(reply, unknownRule)
-      const length = limit === undefined ? KEYS : Number(limit)
-      return reply.send(await limitedKeys.top.list({ order, rule, length }))
+export function addLimitedKeysRoutes(
+  app: FastifyInstance,
+  { node, limitedKeys }: AdminServerDependencies,
+): void {
+  addRoute(app, 'GET', '/api/v1/top', {
+    summary: 'List the keys that are refused most, or use most, on all nodes',
+    querystring: TopQuery,
+    response: { 200: TopBody },
+    handler: async ({ query: { rule, sort: order = 'refused', limit = LISTED_KEYS } }, reply) => {
+      assertKnownRule(node.book, rule)
+      return reply.send(await limitedKeys.top.list({ order, rule, length: Number(limit) }))
     },
   })
 
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/usage',
-    schema: {
-      ...summary('Show what a key has used in the last 30 days, on all nodes'),
-      querystring: UsageQuery,
-      response: { 200: UsageBody },
-    },
+  addRoute(app, 'GET', '/api/v1/usage', {
+    summary: 'Show what a key has used in the last 30 days, on all nodes',
+    querystring: UsageQuery,
+    response: { 200: UsageBody },
     handler: async ({ query: { rule, key, since = SINCE } }, reply) => {
-      const unknownRule = findProblem(rule)
-      if (unknownRule !== undefined) return sendProblem(reply, unknownRule)
-      const forMs = parseStoredTime(since)
-      if (forMs === undefined) return sendProblem(reply, WRONG_STORED_TIME)
-      return reply.send(await limitedKeys.usage.find(rule, key, forMs))
+      assertKnownRule(node.book, rule)
+      return reply.send(await limitedKeys.usage.find(rule, key, parseStoredTime(since)))
     },
   })
 
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/usage/peaks',
-    schema: {
-      ...summary('List the keys that have used most in one minute, hour or day, on all nodes'),
-      querystring: PeaksQuery,
-      response: { 200: PeaksBody },
-    },
+  addRoute(app, 'GET', '/api/v1/usage/peaks', {
+    summary: 'List the keys that have used most in one minute, hour or day, on all nodes',
+    querystring: PeaksQuery,
+    response: { 200: PeaksBody },
     handler: async ({ query: { rule, per = 'minute', since = SINCE } }, reply) => {
-      const unknownRule = findProblem(rule)
-      if (unknownRule !== undefined) return sendProblem(reply, unknownRule)
-      const forMs = parseStoredTime(since)
-      if (forMs === undefined) return sendProblem(reply, WRONG_STORED_TIME)
-      return reply.send(await limitedKeys.peaks.find(rule, forMs, per))
+      assertKnownRule(node.book, rule)
+      return reply.send(await limitedKeys.peaks.find(rule, parseStoredTime(since), per))
     },
   })
 
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/refusals',
-    schema: {
-      ...summary('List the latest refusals of all nodes, one for each key and minute'),
-      querystring: RefusalQuery,
-      response: { 200: RefusalBody },
-    },
+  addRoute(app, 'GET', '/api/v1/refusals', {
+    summary: 'List the latest refusals of all nodes, one for each key and minute',
+    querystring: RefusalQuery,
+    response: { 200: RefusalBody },
     handler: async ({ query: { rule, after } }, reply) => {
-      const unknownRule = findProblem(rule)
-      if (unknownRule !== undefined) return sendProblem(reply, unknownRule)
+      assertKnownRule(node.book, rule)
       const positions = after === undefined ? undefined : decodeCursor(after)
       if (after !== undefined && positions === undefined) {
         return sendProblem(reply, problem('invalid_request', WRONG_CURSOR))
@@ -258,5 +195,4 @@ export const limitedKeysRoutes: FastifyPluginCallbackTypebox<LimitedKeysOptions>
       return reply.send(await limitedKeys.refusals.list(positions, rule))
     },
   })
-  done()
 }

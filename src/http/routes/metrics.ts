@@ -1,7 +1,8 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import type { Metrics, MetricValues } from '../../metrics/metrics.ts'
-import { summary } from './summary.ts'
+import type { MetricValues } from '../../metrics/metrics.ts'
+import { addRoute } from '../add-route.ts'
+import type { AdminServerDependencies } from '../admin-dependencies.ts'
 
 const MetricsBody = Type.Unsafe<{ readonly metrics: readonly MetricValues[] }>(
   Type.Object({
@@ -23,16 +24,10 @@ const MetricsBody = Type.Unsafe<{ readonly metrics: readonly MetricValues[] }>(
 )
 
 /** The figures of `/metrics` in JSON. */
-export const metricsRoute: FastifyPluginCallbackTypebox<{ readonly metrics: Metrics }> = (
-  app,
-  { metrics },
-  done,
-) => {
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/metrics',
-    schema: { ...summary('The figures of /metrics in JSON'), response: { 200: MetricsBody } },
+export function addMetricsRoute(app: FastifyInstance, { metrics }: AdminServerDependencies): void {
+  addRoute(app, 'GET', '/api/v1/metrics', {
+    summary: 'The figures of /metrics in JSON',
+    response: { 200: MetricsBody },
     handler: async (_request, reply) => reply.send({ metrics: await metrics.list() }),
   })
-  done()
 }

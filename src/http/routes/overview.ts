@@ -1,31 +1,26 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import { RECENT_SECONDS_MAX } from '../../metrics/recent-answers.ts'
 import { absentMembers, runDoctorChecks } from '../../runtime/health/doctor-checks.ts'
 import type { DoctorResult } from '../../runtime/health/doctor-result.ts'
-import type {
-  ClusterOverview,
-  Overview,
-  OverviewMember,
-} from '../../runtime/status/cluster-overview.ts'
+import type { Overview, OverviewMember } from '../../runtime/status/cluster-overview.ts'
 import type { MissingMember } from '../../runtime/timeline/timeline.ts'
+import { addRoute } from '../add-route.ts'
+import type { AdminServerDependencies } from '../admin-dependencies.ts'
 import { isReadOnly } from '../auth/bearer-auth.ts'
-import { summary } from './summary.ts'
+import { strictObject } from './schema-parts.ts'
 
 /** Enough for a client that asks every second, and is late at times. */
 const SECONDS = 5
 
-const OverviewQuery = Type.Object(
-  {
-    seconds: Type.Optional(
-      Type.String({
-        pattern: '^[1-9]\\d{0,2}$',
-        description: `how many of the last seconds are shown, at most ${RECENT_SECONDS_MAX - 1}; default ${SECONDS}`,
-      }),
-    ),
-  },
-  { additionalProperties: false },
-)
+const OverviewQuery = strictObject({
+  seconds: Type.Optional(
+    Type.String({
+      pattern: '^[1-9]\\d{0,2}$',
+      description: `how many of the last seconds are shown, at most ${RECENT_SECONDS_MAX - 1}; default ${SECONDS}`,
+    }),
+  ),
+})
 
 const perSecond = (description: string) => Type.Array(Type.Number(), { description })
 const Recent = Type.Object({
@@ -90,17 +85,14 @@ const OverviewBody = Type.Unsafe<OverviewAnswer>(
 )
 
 /** The state of the whole cluster, for the live page. */
-export const overviewRoute: FastifyPluginCallbackTypebox<{
-  readonly overview: Pick<ClusterOverview, 'read' | 'health'>
-}> = (app, { overview }, done) => {
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/overview',
-    schema: {
-      ...summary('Show the whole cluster: members, ring, and the answers of the last seconds'),
-      querystring: OverviewQuery,
-      response: { 200: OverviewBody },
-    },
+export function addOverviewRoute(
+  app: FastifyInstance,
+  { overview }: AdminServerDependencies,
+): void {
+  addRoute(app, 'GET', '/api/v1/overview', {
+    summary: 'Show the whole cluster: members, ring, and the answers of the last seconds',
+    querystring: OverviewQuery,
+    response: { 200: OverviewBody },
     handler: async (request, reply) => {
       const { seconds = SECONDS } = request.query
       const [read, status] = await Promise.all([
@@ -112,7 +104,6 @@ export const overviewRoute: FastifyPluginCallbackTypebox<{
       return reply.send({ ...read, members, problems, readOnly: isReadOnly(request) })
     },
   })
-  done()
 }
 
 /** A member that the membership no longer has. */

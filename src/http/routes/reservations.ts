@@ -1,17 +1,15 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import { COST_MAX } from '../../../cluster/resource-limits.ts'
 import { RESERVATION_MS_MAX } from '../../limiter/settlement.ts'
 import { RESERVATION_MS_DEFAULT } from '../../runtime/reservations.ts'
+import { addRoute } from '../add-route.ts'
 import { addJsonParser } from '../body/json-parser.ts'
-import type { InstrumentedChecks } from '../instrumented-checks.ts'
-import type { RateLimitHeaders } from '../rate-limit-headers.ts'
 import { sendRejection } from './answers/send-result.ts'
 import { checkContext, toRuleCheck } from './check/check-input.ts'
 import { AnswerBody, CheckBody, CheckHeaders } from './check/check-schema.ts'
-import { summary } from './summary.ts'
-
-const STRICT = { additionalProperties: false }
+import type { StatusRouteOptions } from './gate.ts'
+import { strictObject } from './schema-parts.ts'
 
 const Cost = Type.Integer({
   minimum: 0,
@@ -30,16 +28,13 @@ const ReserveBody = Type.Object(
       }),
     ),
   },
-  { ...STRICT, required: ['rule', 'key'] },
+  { additionalProperties: false, required: ['rule', 'key'] },
 )
 
-const SettleBody = Type.Object(
-  {
-    reservation: Type.String({ description: 'the reservation from the response of `/v1/reserve`' }),
-    cost: Cost,
-  },
-  STRICT,
-)
+const SettleBody = strictObject({
+  reservation: Type.String({ description: 'the reservation from the response of `/v1/reserve`' }),
+  cost: Cost,
+})
 
 const ReservedBody = Type.Object({
   ...AnswerBody.properties,
@@ -53,23 +48,18 @@ const SettledBody = Type.Object({ ...AnswerBody.properties, again: Type.Boolean(
  * For work whose cost is known only afterwards: `/v1/reserve` takes an estimated number of tokens,
  * and `/v1/settle` corrects it to the actual cost. The answer is the new state of the key.
  */
-export const reservationRoutes: FastifyPluginCallbackTypebox<{
-  readonly checks: InstrumentedChecks
-  readonly headers: RateLimitHeaders
-}> = (app, { checks, headers }, done) => {
+export function addReservationRoutes(
+  app: FastifyInstance,
+  { checks, headers }: StatusRouteOptions,
+): void {
   addJsonParser(app)
 
-  app.post(
-    '/v1/reserve',
-    {
-      schema: {
-        ...summary('Reserve tokens before the cost is known'),
-        headers: CheckHeaders,
-        body: ReserveBody,
-        response: { 200: ReservedBody },
-      },
-    },
-    async ({ headers: requestHeaders, body: { forMs, ...request } }, reply) => {
+  addRoute(app, 'POST', '/v1/reserve', {
+    summary: 'Reserve tokens before the cost is known',
+    headers: CheckHeaders,
+    body: ReserveBody,
+    response: { 200: ReservedBody },
+    handler: async ({ headers: requestHeaders, body: { forMs, ...request } }, reply) => {
       const check = toRuleCheck(request, checkContext(requestHeaders))
       const result = await checks.reserve(check, forMs)
       if (result.type === 'rejected') return sendRejection(reply, result)
@@ -78,22 +68,16 @@ export const reservationRoutes: FastifyPluginCallbackTypebox<{
       const { id, expiresInMs } = result
       return reply.send(Object.assign(result.answer, { reservation: id, expiresInMs }))
     },
-  )
+  })
 
-  app.post(
-    '/v1/settle',
-    {
-      schema: {
-        ...summary('Settle a reservation with its actual cost'),
-        body: SettleBody,
-        response: { 200: SettledBody },
-      },
-    },
-    async ({ body: { reservation, cost } }, reply) => {
+  addRoute(app, 'POST', '/v1/settle', {
+    summary: 'Settle a reservation with its actual cost',
+    body: SettleBody,
+    response: { 200: SettledBody },
+    handler: async ({ body: { reservation, cost } }, reply) => {
       const result = await checks.settle(reservation, cost)
       if (result.type !== 'settled') return sendRejection(reply, result)
       return reply.send(Object.assign(result.answer, { again: result.again }))
     },
-  )
-  done()
+  })
 }

@@ -1,15 +1,14 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import type { KeySearch } from '../../limited-keys/key-search.ts'
 import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
-import type { RunningNode } from '../../runtime/node-api.ts'
 import { explain } from '../../runtime/status/explanation.ts'
+import { addRoute } from '../add-route.ts'
+import type { AdminServerDependencies } from '../admin-dependencies.ts'
 import { addJsonParser } from '../body/json-parser.ts'
-import type { InstrumentedChecks } from '../instrumented-checks.ts'
+import { InstrumentedChecks } from '../instrumented-checks.ts'
 import { sendRejection } from './answers/send-result.ts'
 import { toRuleCheck } from './check/check-input.ts'
 import { AnswerBody, CheckBody } from './check/check-schema.ts'
-import { summary } from './summary.ts'
 
 const ResetBody = Type.Pick(CheckBody, ['rule', 'key', 'descriptors', 'limits'], {
   additionalProperties: false,
@@ -27,39 +26,27 @@ const ResetAnswer = Type.Object({
   ),
 })
 
-export interface ResetRouteOptions {
-  readonly node: Pick<RunningNode, 'book' | 'cluster' | 'inspect' | 'check'>
-  readonly checks: InstrumentedChecks
-  readonly search: KeySearch
-}
-
 /** Resets a key to its full burst; for operators. */
-export const resetRoute: FastifyPluginCallbackTypebox<ResetRouteOptions> = (
-  app,
-  { node, checks, search },
-  done,
-) => {
+export function addResetRoute(
+  app: FastifyInstance,
+  { node, metrics, limitedKeys }: AdminServerDependencies,
+): void {
+  const checks = new InstrumentedChecks(node, metrics)
   addJsonParser(app)
-  app.post(
-    '/v1/reset',
-    {
-      schema: {
-        ...summary('Reset a key'),
-        body: ResetBody,
-        response: { 200: ResetAnswer },
-      },
-    },
-    async ({ body }, reply) => {
+  addRoute(app, 'POST', '/v1/reset', {
+    summary: 'Reset a key',
+    body: ResetBody,
+    response: { 200: ResetAnswer },
+    handler: async ({ body }, reply) => {
       const check = { ...toRuleCheck(body), cost: 0 }
       const counted = await isCounted(check)
       const result = await checks.adjust('reset', check)
       if (result.type === 'rejected') return sendRejection(reply, result)
       if (counted) return reply.send({ ...result, counted })
-      const similarKeys = [...(await search.find(body.rule, body.key))]
+      const similarKeys = [...(await limitedKeys.search.find(body.rule, body.key))]
       return reply.send({ ...result, counted, similarKeys })
     },
-  )
-  done()
+  })
 
   /** Whether the key has anything that a reset returns. */
   async function isCounted(check: RuleCheck): Promise<boolean> {

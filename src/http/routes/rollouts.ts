@@ -1,22 +1,20 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
-import type { FastifyReply, FastifyRequest } from 'fastify'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type Static, Type } from 'typebox'
-import { type RolloutEditor, rolloutNotFound } from '../../rollouts/rollout-editor.ts'
+import { RolloutEditor, rolloutNotFound } from '../../rollouts/rollout-editor.ts'
 import type { RolloutView } from '../../rollouts/rollout-view.ts'
 import { problem } from '../../server/problem.ts'
+import { addRoute } from '../add-route.ts'
+import type { AdminServerDependencies } from '../admin-dependencies.ts'
 import { tokenName } from '../auth/bearer-auth.ts'
 import { addJsonParser } from '../body/json-parser.ts'
 import { sendProblem } from '../errors/send-problem.ts'
 import { acceptedEdit } from './rate-limits/edit-request.ts'
 import { ABOUT_CHANGE, IdParams, ImportQuery, REPLICATION } from './rate-limits/limit-schema.ts'
-import { summary } from './summary.ts'
+import { NoQuery, optionalText, strictObject } from './schema-parts.ts'
 
-const GET = ['GET', 'HEAD']
 const PATH = '/api/v1/rollouts'
-const STRICT = { additionalProperties: false }
 
-const NoQuery = Type.Object({}, STRICT)
-const EndQuery = Type.Object(ABOUT_CHANGE, STRICT)
+const EndQuery = strictObject(ABOUT_CHANGE)
 
 /** The limits are validated like those of a rules file. */
 const RolloutBody = Type.Unsafe<object>({
@@ -52,7 +50,7 @@ const RolloutSchema = Type.Unsafe<RolloutView>(
     tier: Type.Optional(Type.String()),
     limits: Type.Unknown({ description: 'the new limits' }),
     state: Type.Enum(['running', 'promoted', 'reverted', 'aborted'], { type: 'string' }),
-    why: Type.Optional(Type.String({ description: 'why it has ended' })),
+    why: optionalText('why it has ended'),
     author: Type.String(),
     reason: Type.String(),
     started: Type.String({ description: 'in UTC' }),
@@ -70,52 +68,39 @@ const EditedBody = Type.Object({
 })
 
 /** The rollouts of limits that first apply to some keys. */
-export const rolloutRoutes: FastifyPluginCallbackTypebox<{ readonly editor: RolloutEditor }> = (
-  app,
-  { editor },
-  done,
-) => {
+export function addRolloutRoutes(
+  app: FastifyInstance,
+  { limits, rollouts }: AdminServerDependencies,
+): void {
+  const editor = new RolloutEditor(limits, rollouts)
   addJsonParser(app)
 
-  app.route({
-    method: GET,
-    url: PATH,
-    schema: {
-      ...summary('List the last rollout of each rule and tier'),
-      querystring: NoQuery,
-      response: { 200: ListBody },
-    },
+  addRoute(app, 'GET', PATH, {
+    summary: 'List the last rollout of each rule and tier',
+    querystring: NoQuery,
+    response: { 200: ListBody },
     handler: (_request, reply) => {
       reply.send({ rollouts: editor.list() })
     },
   })
 
-  app.post(
-    PATH,
-    {
-      schema: {
-        ...summary('Change the limits of a rule or tier for some keys first'),
-        querystring: ImportQuery,
-        body: RolloutBody,
-        response: { 200: EditedBody, 201: EditedBody, 202: EditedBody },
-      },
-    },
-    async (request, reply) => {
+  addRoute(app, 'POST', PATH, {
+    summary: 'Change the limits of a rule or tier for some keys first',
+    querystring: ImportQuery,
+    body: RolloutBody,
+    response: { 200: EditedBody, 201: EditedBody, 202: EditedBody },
+    handler: async (request, reply) => {
       const isDryRun = request.query.dry_run === 'true'
       if (!isDryRun) reply.code(201)
       return sendEdited(reply, editor.start(request.body, { ...about(request), isDryRun }))
     },
-  )
+  })
 
-  app.route({
-    method: GET,
-    url: `${PATH}/:id`,
-    schema: {
-      ...summary('Show a rollout with the checks of both groups'),
-      params: IdParams,
-      querystring: NoQuery,
-      response: { 200: RolloutSchema },
-    },
+  addRoute(app, 'GET', `${PATH}/:id`, {
+    summary: 'Show a rollout with the checks of both groups',
+    params: IdParams,
+    querystring: NoQuery,
+    response: { 200: RolloutSchema },
     handler: ({ params: { id } }, reply) => {
       const rollout = editor.get(id)
       if (rollout !== undefined) reply.send(rollout)
@@ -127,21 +112,15 @@ export const rolloutRoutes: FastifyPluginCallbackTypebox<{ readonly editor: Roll
     ['promote', 'Apply the new limits to all keys now'],
     ['abort', 'End a rollout: the former limits apply to all keys again'],
   ] as const) {
-    app.post(
-      `${PATH}/:id/${action}`,
-      {
-        schema: {
-          ...summary(text),
-          params: IdParams,
-          querystring: EndQuery,
-          response: { 200: EditedBody, 202: EditedBody },
-        },
-      },
-      async (request, reply) =>
+    addRoute(app, 'POST', `${PATH}/:id/${action}`, {
+      summary: text,
+      params: IdParams,
+      querystring: EndQuery,
+      response: { 200: EditedBody, 202: EditedBody },
+      handler: async (request, reply) =>
         sendEdited(reply, editor[action](request.params.id, about(request))),
-    )
+    })
   }
-  done()
 }
 
 /** A named token cannot use another author. */

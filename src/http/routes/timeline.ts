@@ -1,26 +1,24 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import type { ClusterTimeline, EventList } from '../../runtime/timeline/cluster-timeline.ts'
-import { sendProblem } from '../errors/send-problem.ts'
-import { parseStoredTime, storedTime, WRONG_STORED_TIME } from './stored-time.ts'
-import { summary } from './summary.ts'
+import type { EventList } from '../../runtime/timeline/cluster-timeline.ts'
+import { addRoute } from '../add-route.ts'
+import type { AdminServerDependencies } from '../admin-dependencies.ts'
+import { parseStoredTime, storedTime } from './query-values.ts'
+import { strictObject } from './schema-parts.ts'
 
 const COUNT = 50
 const SINCE = '30d'
 export const EVENTS_MAX = 500
 
-const TimelineQuery = Type.Object(
-  {
-    limit: Type.Optional(
-      Type.String({
-        pattern: '^([1-9]\\d?|[1-4]\\d\\d|500)$',
-        description: `the latest events, from 1 to ${EVENTS_MAX}; default ${COUNT}`,
-      }),
-    ),
-    since: storedTime(SINCE),
-  },
-  { additionalProperties: false },
-)
+const TimelineQuery = strictObject({
+  limit: Type.Optional(
+    Type.String({
+      pattern: '^([1-9]\\d?|[1-4]\\d\\d|500)$',
+      description: `the latest events, from 1 to ${EVENTS_MAX}; default ${COUNT}`,
+    }),
+  ),
+  since: storedTime(SINCE),
+})
 
 const TimelineBody = Type.Unsafe<EventList>(
   Type.Object({
@@ -39,22 +37,16 @@ const TimelineBody = Type.Unsafe<EventList>(
 )
 
 /** What has happened in the cluster. */
-export const timelineRoute: FastifyPluginCallbackTypebox<{
-  readonly timeline: Pick<ClusterTimeline, 'list'>
-}> = (app, { timeline }, done) => {
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/events',
-    schema: {
-      ...summary('List what has happened in the cluster in the last 30 days'),
-      querystring: TimelineQuery,
-      response: { 200: TimelineBody },
-    },
+export function addTimelineRoute(
+  app: FastifyInstance,
+  { timeline }: AdminServerDependencies,
+): void {
+  addRoute(app, 'GET', '/api/v1/events', {
+    summary: 'List what has happened in the cluster in the last 30 days',
+    querystring: TimelineQuery,
+    response: { 200: TimelineBody },
     handler: async ({ query: { limit = `${COUNT}`, since = SINCE } }, reply) => {
-      const forMs = parseStoredTime(since)
-      if (forMs === undefined) return sendProblem(reply, WRONG_STORED_TIME)
-      return reply.send(await timeline.list(Number(limit), forMs))
+      return reply.send(await timeline.list(Number(limit), parseStoredTime(since)))
     },
   })
-  done()
 }

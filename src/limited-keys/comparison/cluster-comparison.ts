@@ -7,7 +7,7 @@ import { type NodeComparison, type RuleReport, sumPairs } from './node-compariso
 
 const SUBJECT = 'comparison'
 /** Keys of each rule in a report of one node. */
-export const COMPARED_KEYS_MAX = 100
+const COMPARED_KEYS_MAX = 100
 
 interface Question {
   /** Default: all rules. */

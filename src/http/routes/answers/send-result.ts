@@ -1,17 +1,12 @@
 import type { FastifyReply } from 'fastify'
 import type { Rejection } from '../../../limiter/check.ts'
-import type { RuleAnswer } from '../../../rules/evaluation/rule-answer.ts'
 import { PRIORITY_HEADER } from '../../../rules/priority.ts'
 import type { Unsettled } from '../../../runtime/reservations.ts'
 import { problem } from '../../../server/problem.ts'
 import { OVERLOADED_RETRY_AFTER_S } from '../../../server/resource-limits.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 
-/** Sends an answer as JSON, or a rejection as a problem. */
-export function sendResult(reply: FastifyReply, result: RuleAnswer | Rejection): FastifyReply {
-  return result.type === 'rejected' ? sendRejection(reply, result) : reply.send(result)
-}
-
+/** Sends why a check was not decided, as a problem. */
 export function sendRejection(
   reply: FastifyReply,
   { type, code, detail }: Rejection | Unsettled,

@@ -17,12 +17,11 @@ import {
 } from '../../../rules/evaluation/rule-answer.ts'
 import { PRIORITY_HEADER } from '../../../rules/priority.ts'
 import { BATCH_CHECKS_MAX } from '../../../server/resource-limits.ts'
+import { optionalText, strictObject } from '../schema-parts.ts'
 
 /**
  * The schemas of the check API. They are used for validation, serialisation and the documentation.
  */
-
-const STRICT = { additionalProperties: false }
 
 const KEY_DESCRIPTION = `the client that is limited, a string of 1 to ${KEY_BYTES_MAX} bytes in UTF-8`
 const RULE_DESCRIPTION = 'the name of a rule'
@@ -59,51 +58,38 @@ const Limits = Type.Unsafe<LimitsInput>({
     'the limits of the key, as in a rules file: a list such as [{"rate":"5000/m","burst":500}], or "unlimited"; only for rules with limits_from_request',
 })
 
-export const CheckBody = Type.Object(
-  {
-    rule: Type.String({ description: RULE_DESCRIPTION }),
-    key: Type.String({ description: KEY_DESCRIPTION }),
-    cost: Type.Optional(Cost),
-    descriptors: Type.Optional(Descriptors),
-    limits: Type.Optional(Limits),
-  },
-  STRICT,
-)
+export const CheckBody = strictObject({
+  rule: Type.String({ description: RULE_DESCRIPTION }),
+  key: Type.String({ description: KEY_DESCRIPTION }),
+  cost: Type.Optional(Cost),
+  descriptors: Type.Optional(Descriptors),
+  limits: Type.Optional(Limits),
+})
 export type CheckBody = Static<typeof CheckBody>
 
-const ExplainableCheckBody = Type.Object(
-  {
-    ...CheckBody.properties,
-    maxWaitMs: Type.Optional(MaxWait),
-    explain: Type.Optional(Explain),
-    compare: Type.Optional(Compare),
-  },
-  STRICT,
-)
+const ExplainableCheckBody = strictObject({
+  ...CheckBody.properties,
+  maxWaitMs: Type.Optional(MaxWait),
+  explain: Type.Optional(Explain),
+  compare: Type.Optional(Compare),
+})
 type ExplainableCheckBody = Static<typeof ExplainableCheckBody>
 
 /** The facts of a request. The rules decide which of them apply to it. */
-const RequestBody = Type.Object(
-  {
-    descriptors: Descriptors,
-    method: Type.Optional(Type.String({ description: 'the method, in capitals' })),
-    path: Type.Optional(Type.String({ description: 'the path, optionally with a query' })),
-    host: Type.Optional(Type.String({ description: 'the host, optionally with a port' })),
-    ip: Type.Optional(Type.String({ description: "the client's address" })),
-    headers: Type.Optional(StringMap('header fields')),
-    domain: Type.Optional(
-      Type.String({
-        description: 'the domain of an Envoy descriptor, whose entries are `descriptors`',
-      }),
-    ),
-    cost: Type.Optional(Cost),
-    limits: Type.Optional(Limits),
-    maxWaitMs: Type.Optional(MaxWait),
-    explain: Type.Optional(Explain),
-    compare: Type.Optional(Compare),
-  },
-  STRICT,
-)
+const RequestBody = strictObject({
+  descriptors: Descriptors,
+  method: optionalText('the method, in capitals'),
+  path: optionalText('the path, optionally with a query'),
+  host: optionalText('the host, optionally with a port'),
+  ip: Type.Optional(Type.String({ description: "the client's address" })),
+  headers: Type.Optional(StringMap('header fields')),
+  domain: optionalText('the domain of an Envoy descriptor, whose entries are `descriptors`'),
+  cost: Type.Optional(Cost),
+  limits: Type.Optional(Limits),
+  maxWaitMs: Type.Optional(MaxWait),
+  explain: Type.Optional(Explain),
+  compare: Type.Optional(Compare),
+})
 export type RequestBody = Static<typeof RequestBody>
 
 export type SingleCheck = ExplainableCheckBody | RequestBody
@@ -115,38 +101,32 @@ const SingleBody = {
   else: ExplainableCheckBody,
 }
 
-const BatchBody = Type.Object(
-  {
-    checks: Type.Array(Type.Unsafe<SingleCheck>(SingleBody), {
-      minItems: 1,
-      maxItems: BATCH_CHECKS_MAX,
-      description:
-        'Checks, decided independently and answered in this order. An invalid check gets an error in its place and does not affect the others.',
-    }),
-  },
-  STRICT,
-)
+const BatchBody = strictObject({
+  checks: Type.Array(Type.Unsafe<SingleCheck>(SingleBody), {
+    minItems: 1,
+    maxItems: BATCH_CHECKS_MAX,
+    description:
+      'Checks, decided independently and answered in this order. An invalid check gets an error in its place and does not affect the others.',
+  }),
+})
 
 export interface BatchRequest {
   readonly checks: readonly SingleCheck[]
 }
 
 /** Many keys of one rule, with the same cost and descriptors. */
-const KeysBody = Type.Object(
-  {
-    rule: Type.String({ description: RULE_DESCRIPTION }),
-    keys: Type.Array(Type.String({ description: KEY_DESCRIPTION }), {
-      minItems: 1,
-      maxItems: BATCH_CHECKS_MAX,
-      description:
-        'Keys, decided independently and answered in columns in this order. If one key is invalid, none is counted.',
-    }),
-    cost: Type.Optional(Cost),
-    descriptors: Type.Optional(Descriptors),
-    limits: Type.Optional(Limits),
-  },
-  STRICT,
-)
+const KeysBody = strictObject({
+  rule: Type.String({ description: RULE_DESCRIPTION }),
+  keys: Type.Array(Type.String({ description: KEY_DESCRIPTION }), {
+    minItems: 1,
+    maxItems: BATCH_CHECKS_MAX,
+    description:
+      'Keys, decided independently and answered in columns in this order. If one key is invalid, none is counted.',
+  }),
+  cost: Type.Optional(Cost),
+  descriptors: Type.Optional(Descriptors),
+  limits: Type.Optional(Limits),
+})
 export type KeysBody = Static<typeof KeysBody>
 
 export type AnyCheck = SingleCheck | BatchRequest | KeysBody
@@ -175,11 +155,8 @@ export const CheckHeaders = Type.Object({
         'how long the client waits for the answer: a whole number of milliseconds from 1 to 999999',
     }),
   ),
-  [PRIORITY_HEADER]: Type.Optional(
-    Type.String({
-      description:
-        'how important the request is while the node is overloaded: low, normal (the default) or high',
-    }),
+  [PRIORITY_HEADER]: optionalText(
+    'how important the request is while the node is overloaded: low, normal (the default) or high',
   ),
 })
 
@@ -189,14 +166,11 @@ const CostText = Type.String({
   description: 'tokens to take, a whole number in decimal digits',
 })
 
-export const GateQuery = Type.Object(
-  {
-    rule: Type.String({ description: RULE_DESCRIPTION }),
-    key: Type.String({ description: KEY_DESCRIPTION }),
-    cost: Type.Optional(CostText),
-  },
-  STRICT,
-)
+export const GateQuery = strictObject({
+  rule: Type.String({ description: RULE_DESCRIPTION }),
+  key: Type.String({ description: KEY_DESCRIPTION }),
+  cost: Type.Optional(CostText),
+})
 export type GateQuery = Static<typeof GateQuery>
 
 /** Statuses for denied requests that a proxy can choose. */
@@ -204,8 +178,8 @@ export const DENY_STATUSES = ['401', '403', '429'] as const
 
 export const ForwardAuthQuery = Type.Object(
   {
-    rule: Type.Optional(Type.String({ description: RULE_DESCRIPTION })),
-    key: Type.Optional(Type.String({ description: KEY_DESCRIPTION })),
+    rule: optionalText(RULE_DESCRIPTION),
+    key: optionalText(KEY_DESCRIPTION),
     cost: Type.Optional(CostText),
     deny_status: Type.Optional(
       Type.Unsafe<(typeof DENY_STATUSES)[number]>({
@@ -215,7 +189,7 @@ export const ForwardAuthQuery = Type.Object(
       }),
     ),
   },
-  { ...STRICT, dependencies: { rule: ['key'], key: ['rule'] } },
+  { additionalProperties: false, dependencies: { rule: ['key'], key: ['rule'] } },
 )
 export type ForwardAuthQuery = Static<typeof ForwardAuthQuery>
 

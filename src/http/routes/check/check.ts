@@ -1,10 +1,10 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
-import type { FastifyReply } from 'fastify'
+import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { KeyRefusals } from '../../../limited-keys/refusals/key-refusals.ts'
 import type { RunningNode } from '../../../runtime/node-api.ts'
 import { type Explanation, explain } from '../../../runtime/status/explanation.ts'
 import type { KeyParts } from '../../../runtime/status/key-parts.ts'
 import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
+import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
 import { validatorOf } from '../../client-validators.ts'
 import { atEndOfTurn } from '../../end-of-turn.ts'
@@ -19,7 +19,6 @@ import type {
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
 import { answersJson, columnsJson, type Serialiser } from '../answers/answers-json.ts'
 import { sendRejection } from '../answers/send-result.ts'
-import { summary } from '../summary.ts'
 import { type CheckContext, checkContext, toCheckInput, toRuleChecks } from './check-input.ts'
 import {
   AnswerBody,
@@ -46,24 +45,17 @@ export interface CheckRouteOptions {
  * not look like a failure of the limiter. Responses with several answers have no rate limit
  * headers.
  */
-export const checkRoute: FastifyPluginCallbackTypebox<CheckRouteOptions> = (app, options, done) => {
+export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions): void {
   const { node, checks, headers } = options
   addJsonParser(app)
 
-  app.post(
-    '/v1/check',
-    {
-      schema: {
-        ...summary(
-          'Check one key, the facts of a request, a batch of checks, or many keys of one rule',
-        ),
-        headers: CheckHeaders,
-        body: AnyCheckBody,
-        response: { 200: AnswerBody },
-      },
-      validatorCompiler: ({ httpPart }) => validatorOf(httpPart as 'body' | 'headers'),
-    },
-    async ({ headers, body }, reply) => {
+  addRoute(app, 'POST', '/v1/check', {
+    summary: 'Check one key, the facts of a request, a batch of checks, or many keys of one rule',
+    headers: CheckHeaders,
+    body: AnyCheckBody,
+    response: { 200: AnswerBody },
+    validatorCompiler: ({ httpPart }) => validatorOf(httpPart as 'body' | 'headers'),
+    handler: async ({ headers, body }, reply) => {
       const context = checkContext(headers)
       if ('keys' in body) {
         await sendKeyAnswers(reply, body, context)
@@ -84,8 +76,7 @@ export const checkRoute: FastifyPluginCallbackTypebox<CheckRouteOptions> = (app,
       if (body.explain && body.cost === 0) await addReports(explained, options)
       sendAnswer(reply, explained)
     },
-  )
-  done()
+  })
 
   /** Adds the explanation if the check asks for one. */
   function withExplanation(

@@ -1,50 +1,51 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import type { AdaptiveLimits } from '../../../adaptive-limits/adaptive-limits.ts'
 import { GROUP_COUNT_MAX, REQUEST_GROUPS_MAX } from '../../../adaptive-limits/load-totals.ts'
 import { DURATION_PATTERN, parseDuration, UNIT_MS } from '../../../rules/values/duration.ts'
 import { problem } from '../../../server/problem.ts'
+import { addRoute } from '../../add-route.ts'
+import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import { sendRejection } from '../answers/send-result.ts'
-import { summary } from '../summary.ts'
+import { optionalText, strictObject } from '../schema-parts.ts'
 
-const STRICT = { additionalProperties: false }
 const Rule = Type.String({ description: 'the name of a rule' })
 const count = (description: string) => {
   return Type.Optional(Type.Integer({ minimum: 0, maximum: GROUP_COUNT_MAX, description }))
 }
 
-const RequestGroup = Type.Object(
-  {
-    latencyMs: Type.Number({ minimum: 0, description: 'how long each request took' }),
-    count: count('the number of requests; default 1'),
-    errors: count('how many of them failed; default 0'),
-  },
-  STRICT,
-)
-const ReportBody = Type.Object(
-  { rule: Rule, requests: Type.Array(RequestGroup, { maxItems: REQUEST_GROUPS_MAX }) },
-  STRICT,
-)
+const RequestGroup = strictObject({
+  latencyMs: Type.Number({ minimum: 0, description: 'how long each request took' }),
+  count: count('the number of requests; default 1'),
+  errors: count('how many of them failed; default 0'),
+})
+const ReportBody = strictObject({
+  rule: Rule,
+  requests: Type.Array(RequestGroup, { maxItems: REQUEST_GROUPS_MAX }),
+})
 
 /** `POST /v1/report`, for applications. */
-export const reportRoute: FastifyPluginCallbackTypebox<{
-  readonly adaptiveLimits: Pick<AdaptiveLimits, 'report'>
-}> = (app, { adaptiveLimits }, done) => {
+export function addReportRoute(
+  app: FastifyInstance,
+  adaptiveLimits: Pick<AdaptiveLimits, 'report'>,
+): void {
   addJsonParser(app)
-  const schema = { ...summary('Report latency and errors for adaptive limits'), body: ReportBody }
-  app.post('/v1/report', { schema }, ({ body }, reply) => {
-    const wrong = body.requests.findIndex(({ count = 1, errors = 0 }) => errors > count)
-    if (wrong >= 0) {
-      const detail = `requests[${wrong}]: errors is above count: count includes the failed requests`
-      return void sendProblem(reply, problem('invalid_request', detail))
-    }
-    const rejection = adaptiveLimits.report(body)
-    if (rejection === undefined) reply.code(204).send()
-    else sendRejection(reply, rejection)
+  addRoute(app, 'POST', '/v1/report', {
+    summary: 'Report latency and errors for adaptive limits',
+    body: ReportBody,
+    handler: ({ body }, reply) => {
+      const wrong = body.requests.findIndex(({ count = 1, errors = 0 }) => errors > count)
+      if (wrong >= 0) {
+        const detail = `requests[${wrong}]: errors is above count: count includes the failed requests`
+        return void sendProblem(reply, problem('invalid_request', detail))
+      }
+      const rejection = adaptiveLimits.report(body)
+      if (rejection === undefined) reply.code(204).send()
+      else sendRejection(reply, rejection)
+    },
   })
-  done()
 }
 
 const PATH = '/api/v1/adaptive-limits'
@@ -52,30 +53,26 @@ const HOLD = '1h'
 /** Answers show only the time of day at which an order ends. */
 const HOLD_MS_MAX = UNIT_MS.d
 
-const OrderBody = Type.Object(
-  {
-    rule: Rule,
-    order: Type.Enum(['freeze', 'end', 'resume'], {
-      type: 'string',
-      description:
-        'freeze: the percent stays. end: the full limits apply. resume: they adapt again',
+const OrderBody = strictObject({
+  rule: Rule,
+  order: Type.Enum(['freeze', 'end', 'resume'], {
+    type: 'string',
+    description: 'freeze: the percent stays. end: the full limits apply. resume: they adapt again',
+  }),
+  for: Type.Optional(
+    Type.String({
+      pattern: DURATION_PATTERN,
+      description: `how long, such as 30m; at most 1d, default ${HOLD}`,
     }),
-    for: Type.Optional(
-      Type.String({
-        pattern: DURATION_PATTERN,
-        description: `how long, such as 30m; at most 1d, default ${HOLD}`,
-      }),
-    ),
-  },
-  STRICT,
-)
+  ),
+})
 const ListBody = Type.Object({
   rules: Type.Array(
     Type.Object({
       rule: Type.String(),
       percent: Type.Integer({ description: 'how much of the limits applies' }),
       wantedPercent: Type.Integer({ description: 'the same, also in shadow mode' }),
-      text: Type.Optional(Type.String({ description: 'since when, and why' })),
+      text: optionalText('since when, and why'),
     }),
   ),
   missing: Type.Optional(
@@ -84,35 +81,34 @@ const ListBody = Type.Object({
 })
 
 /** Adaptive limits, for operators. */
-export const adaptiveLimitRoutes: FastifyPluginCallbackTypebox<{
-  readonly adaptiveLimits: Pick<AdaptiveLimits, 'list' | 'hold' | 'unknownRuleRejection'>
-}> = (app, { adaptiveLimits }, done) => {
+export function addAdaptiveLimitRoutes(
+  app: FastifyInstance,
+  { adaptiveLimits }: AdminServerDependencies,
+): void {
   addJsonParser(app)
   const response = { 200: ListBody }
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: PATH,
-    schema: { ...summary('List the adaptive limits'), response },
+  addRoute(app, 'GET', PATH, {
+    summary: 'List the adaptive limits',
+    response,
     handler: () => ({ rules: [...adaptiveLimits.list()] }),
   })
-  const schema = {
-    ...summary('Freeze, end or resume an adaptive limit'),
+  addRoute(app, 'POST', PATH, {
+    summary: 'Freeze, end or resume an adaptive limit',
     body: OrderBody,
     response,
-  }
-  app.post(PATH, { schema }, async ({ body: { rule, order, for: duration = HOLD } }, reply) => {
-    const forMs = parseDuration(duration) ?? Number.POSITIVE_INFINITY
-    if (forMs > HOLD_MS_MAX) {
-      const detail =
-        'for: an order lasts at most 1d: to end it for good, remove adapt from the rule'
-      return sendProblem(reply, problem('invalid_request', detail))
-    }
-    const type = order === 'freeze' ? 'frozen' : 'ended'
-    const missing = await adaptiveLimits.hold(rule, type, order === 'resume' ? 0 : forMs)
-    if (missing === undefined)
-      return sendRejection(reply, adaptiveLimits.unknownRuleRejection(rule))
-    const rules = adaptiveLimits.list().filter((one) => one.rule === rule)
-    return reply.send({ rules, missing: [...missing] })
+    handler: async ({ body: { rule, order, for: duration = HOLD } }, reply) => {
+      const forMs = parseDuration(duration) ?? Number.POSITIVE_INFINITY
+      if (forMs > HOLD_MS_MAX) {
+        const detail =
+          'for: an order lasts at most 1d: to end it for good, remove adapt from the rule'
+        return sendProblem(reply, problem('invalid_request', detail))
+      }
+      const type = order === 'freeze' ? 'frozen' : 'ended'
+      const missing = await adaptiveLimits.hold(rule, type, order === 'resume' ? 0 : forMs)
+      if (missing === undefined)
+        return sendRejection(reply, adaptiveLimits.unknownRuleRejection(rule))
+      const rules = adaptiveLimits.list().filter((one) => one.rule === rule)
+      return reply.send({ rules, missing: [...missing] })
+    },
   })
-  done()
 }

@@ -1,6 +1,5 @@
 import { Readable } from 'node:stream'
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
-import type { FastifyReply } from 'fastify'
+import type { FastifyInstance, FastifyReply } from 'fastify'
 import { Type } from 'typebox'
 import { LimitFileError } from '../../../managed-limits/files/limit-file.ts'
 import type { InvalidLine, WarnedLine } from '../../../managed-limits/imports/import-batch.ts'
@@ -9,26 +8,24 @@ import { UndoError, undoImport } from '../../../managed-limits/imports/undo-impo
 import { EXPORT_FORMATS, exportLimits } from '../../../managed-limits/limit-export.ts'
 import { EntryError } from '../../../runtime/entries/entry-store.ts'
 import { type Problem, ProblemError, problem } from '../../../server/problem.ts'
-import { summary } from '../summary.ts'
+import { addRoute } from '../../add-route.ts'
+import type { AdminServerDependencies } from '../../admin-dependencies.ts'
+import { strictObject } from '../schema-parts.ts'
 import { ENTRY_PROBLEMS, editOptions, toFieldError } from './edit-request.ts'
 import { ImportParams, ImportQuery } from './limit-schema.ts'
-import type { LimitRouteOptions } from './limits.ts'
 
 export const IMPORT_PATH = '/api/v1/rate-limits/import'
 const NDJSON = 'application/x-ndjson'
 const MEDIA_TYPES = { ndjson: NDJSON, csv: 'text/csv; charset=utf-8' }
 
-const ExportQuery = Type.Object(
-  {
-    format: Type.Optional(
-      Type.Enum([...EXPORT_FORMATS], {
-        type: 'string',
-        description: 'ndjson (the default): one JSON object per line; csv: for spreadsheets',
-      }),
-    ),
-  },
-  { additionalProperties: false },
-)
+const ExportQuery = strictObject({
+  format: Type.Optional(
+    Type.Enum([...EXPORT_FORMATS], {
+      type: 'string',
+      description: 'ndjson (the default): one JSON object per line; csv: for spreadsheets',
+    }),
+  ),
+})
 
 /** The parser passes the stream on. */
 const LimitFile = Type.Unsafe<Readable | undefined>({
@@ -36,55 +33,39 @@ const LimitFile = Type.Unsafe<Readable | undefined>({
 })
 
 /** Files with limits, of any size. */
-export const limitFileRoutes: FastifyPluginCallbackTypebox<LimitRouteOptions> = (
-  app,
-  { limits },
-  done,
-) => {
+export function addLimitFileRoutes(
+  app: FastifyInstance,
+  { limits }: AdminServerDependencies,
+): void {
   app.removeAllContentTypeParsers()
   // The content says more than its media type, which differs between programs.
   app.addContentTypeParser('*', (_request, payload, parsed) => parsed(null, payload))
 
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/rate-limits/export',
-    schema: {
-      ...summary('Export all limits that are set at run time'),
-      querystring: ExportQuery,
-    },
+  addRoute(app, 'GET', '/api/v1/rate-limits/export', {
+    summary: 'Export all limits that are set at run time',
+    querystring: ExportQuery,
     handler: async ({ query: { format = 'ndjson' } }, reply) =>
       reply.type(MEDIA_TYPES[format]).send(Readable.from(exportLimits(limits, format))),
   })
 
-  app.post(
-    IMPORT_PATH,
-    {
-      schema: {
-        ...summary('Set the limits in a file: JSON lines, or CSV of a spreadsheet'),
-        querystring: ImportQuery,
-        consumes: [NDJSON, 'text/csv'],
-        body: LimitFile,
-      },
-    },
-    async (request, reply) => {
+  addRoute(app, 'POST', IMPORT_PATH, {
+    summary: 'Set the limits in a file: JSON lines, or CSV of a spreadsheet',
+    querystring: ImportQuery,
+    consumes: [NDJSON, 'text/csv'],
+    body: LimitFile,
+    handler: async (request, reply) => {
       const chunks = request.body ?? Readable.from([])
       return sendEvents(reply, importLimits(limits, chunks, editOptions(request)))
     },
-  )
+  })
 
-  app.post(
-    `${IMPORT_PATH}/:import/undo`,
-    {
-      schema: {
-        ...summary('Restore all limits as they were before an import'),
-        params: ImportParams,
-        querystring: ImportQuery,
-      },
-    },
-    async (request, reply) =>
+  addRoute(app, 'POST', `${IMPORT_PATH}/:import/undo`, {
+    summary: 'Restore all limits as they were before an import',
+    params: ImportParams,
+    querystring: ImportQuery,
+    handler: async (request, reply) =>
       sendEvents(reply, undoImport(limits, request.params.import, editOptions(request))),
-  )
-  done()
+  })
 }
 
 async function sendEvents(

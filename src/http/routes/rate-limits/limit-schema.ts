@@ -2,18 +2,16 @@ import { type Static, Type } from 'typebox'
 import { ENTRY_ID_LENGTH } from '../../../../cluster/entries/entry-id.ts'
 import type { LimitPage } from '../../../managed-limits/limit-list.ts'
 import type { ChangeView, LimitView } from '../../../managed-limits/limit-view.ts'
+import { optionalText, strictObject } from '../schema-parts.ts'
 
 /** The schemas of the limits that operators set at run time. */
-
-const STRICT = { additionalProperties: false }
 
 export const PAGE_LIMITS_MAX = 1_000
 const PAGE_LIMITS = 100
 
-export const IdParams = Type.Object(
-  { id: Type.String({ description: `the id, ${ENTRY_ID_LENGTH} characters` }) },
-  STRICT,
-)
+export const IdParams = strictObject({
+  id: Type.String({ description: `the id, ${ENTRY_ID_LENGTH} characters` }),
+})
 
 /** The same validation as for a rules file follows, so that all errors come together. */
 export const LimitBody = Type.Unsafe<object>({
@@ -48,27 +46,23 @@ const CHANGE = {
   dry_run: flag('whether to only say what would change'),
 }
 
-export const ImportParams = Type.Object(
-  { import: Type.String({ description: 'the name of an import, from its answer' }) },
-  STRICT,
-)
+export const ImportParams = strictObject({
+  import: Type.String({ description: 'the name of an import, from its answer' }),
+})
 
-export const ImportQuery = Type.Object(CHANGE, STRICT)
+export const ImportQuery = strictObject(CHANGE)
 
 /** The options of a single change. */
-export const EditQuery = Type.Object(
-  {
-    ...CHANGE,
-    wait: Type.Optional(
-      Type.Enum(['one', 'all'], {
-        type: 'string',
-        description:
-          'whether the answer waits until one more member has the change (the default), or all members',
-      }),
-    ),
-  },
-  STRICT,
-)
+export const EditQuery = strictObject({
+  ...CHANGE,
+  wait: Type.Optional(
+    Type.Enum(['one', 'all'], {
+      type: 'string',
+      description:
+        'whether the answer waits until one more member has the change (the default), or all members',
+    }),
+  ),
+})
 export type EditQuery = Static<typeof EditQuery>
 
 const Limit = Type.Optional(
@@ -78,21 +72,18 @@ const Limit = Type.Optional(
   }),
 )
 
-export const ListQuery = Type.Object(
-  {
-    after: text('`next` of the page before', ENTRY_ID_LENGTH),
-    limit: Limit,
-    origin: Type.Optional(
-      Type.Enum(['all'], { type: 'string', description: 'all: also the limits of the rules file' }),
-    ),
-    rule: text('only the limits of this rule', 1_024),
-    key: text('only the limits of this key; empty: only those of the rule itself', 1_024),
-    tier: text('only the limits of this tier', 1_024),
-  },
-  STRICT,
-)
+export const ListQuery = strictObject({
+  after: text('`next` of the page before', ENTRY_ID_LENGTH),
+  limit: Limit,
+  origin: Type.Optional(
+    Type.Enum(['all'], { type: 'string', description: 'all: also the limits of the rules file' }),
+  ),
+  rule: text('only the limits of this rule', 1_024),
+  key: text('only the limits of this key; empty: only those of the rule itself', 1_024),
+  tier: text('only the limits of this tier', 1_024),
+})
 
-export const HistoryQuery = Type.Object({ limit: Limit }, STRICT)
+export const HistoryQuery = strictObject({ limit: Limit })
 
 export function pageLength(limit: string | undefined): number {
   return Math.min(PAGE_LIMITS_MAX, limit === undefined ? PAGE_LIMITS : Number(limit))
@@ -102,9 +93,7 @@ const STORED_LIMIT = {
   id: Type.String({ description: 'assigned by the node, the same on all nodes' }),
   rule: Type.Optional(Type.String()),
   key: Type.Optional(Type.String()),
-  key_hash: Type.Optional(
-    Type.String({ description: 'instead of the key, if only its hash is stored' }),
-  ),
+  key_hash: optionalText('instead of the key, if only its hash is stored'),
   tier: Type.Optional(Type.String()),
   limits: Type.Optional(Type.Unknown()),
   expires: Type.Optional(Type.String()),
@@ -112,8 +101,8 @@ const STORED_LIMIT = {
   author: Type.String({ description: 'the name of the token, or what the request says' }),
   changed: Type.String({ description: 'when it was changed, in UTC' }),
   version: Type.String({ description: 'differs after each change; also in the field ETag' }),
-  import: Type.Optional(Type.String({ description: 'the import that has made the last change' })),
-  problem: Type.Optional(Type.String({ description: 'why these limits have no effect' })),
+  import: optionalText('the import that has made the last change'),
+  problem: optionalText('why these limits have no effect'),
 }
 /** A complete rule has more properties. */
 const OPEN = { additionalProperties: true }
@@ -147,12 +136,9 @@ export const ListBody = Type.Unsafe<LimitPage & { readonly persistent: boolean }
     total: Type.Integer({
       description: 'the number of all limits that are set at run time, without a filter',
     }),
-    next: Type.Optional(Type.String({ description: 'absent on the last page' })),
-    id: Type.Optional(
-      Type.String({
-        description:
-          'the id of the key, rule or tier that the query selects, also if nothing is set for it',
-      }),
+    next: optionalText('absent on the last page'),
+    id: optionalText(
+      'the id of the key, rule or tier that the query selects, also if nothing is set for it',
     ),
     persistent: Type.Boolean({ description: 'whether the node keeps them when it restarts' }),
   }),
@@ -195,7 +181,7 @@ const LimitChange = Type.Object(
       type: 'string',
       description: 'lost: another change, made at the same time, counts instead',
     }),
-    replaces: Type.Optional(Type.String({ description: 'the version before' })),
+    replaces: optionalText('the version before'),
   },
   OPEN,
 )

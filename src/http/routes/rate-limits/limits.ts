@@ -1,21 +1,21 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
-import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { ClusterTopKeys } from '../../../limited-keys/top/cluster-top-keys.ts'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { findImpact } from '../../../limited-keys/top/limit-impact.ts'
-import { type LimitEditor, notFound } from '../../../managed-limits/limit-editor.ts'
-import { listLimits } from '../../../managed-limits/limit-list.ts'
+import { LimitEditor, notFound } from '../../../managed-limits/limit-editor.ts'
+import { historyStart, listChanges, listLimits } from '../../../managed-limits/limit-list.ts'
 import type { LimitView } from '../../../managed-limits/limit-view.ts'
-import type { ManagedLimits } from '../../../managed-limits/managed-limits.ts'
-import { findUnknownRule } from '../../../rules/rule-book.ts'
 import { problem } from '../../../server/problem.ts'
+import { addRoute } from '../../add-route.ts'
+import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import { failedPrecondition } from '../../preconditions.ts'
-import { summary } from '../summary.ts'
+import { assertKnownRule } from '../query-values.ts'
 import { editOptions, sendEdited } from './edit-request.ts'
 import {
   EditedBody,
   EditQuery,
+  HistoryBody,
+  HistoryQuery,
   IdParams,
   LimitBody,
   ListBody,
@@ -24,65 +24,46 @@ import {
   StoredLimit,
 } from './limit-schema.ts'
 
-export interface LimitRouteOptions {
-  readonly limits: ManagedLimits
-  readonly editor: LimitEditor
-}
-
-const GET = ['GET', 'HEAD']
 const PATH = '/api/v1/rate-limits'
 const EDITED = { 200: EditedBody, 201: EditedBody, 202: EditedBody }
 
 /** The limits that operators set at run time. */
-export const limitRoutes: FastifyPluginCallbackTypebox<
-  LimitRouteOptions & { readonly top: Pick<ClusterTopKeys, 'list'> }
-> = (app, { limits, editor, top }, done) => {
+export function addLimitRoutes(
+  app: FastifyInstance,
+  { limits, limitedKeys }: AdminServerDependencies,
+): void {
+  const editor = new LimitEditor(limits)
   addJsonParser(app)
 
-  app.route({
-    method: GET,
-    url: PATH,
-    schema: {
-      ...summary('List the limits that are set at run time'),
-      querystring: ListQuery,
-      response: { 200: ListBody },
-    },
+  addRoute(app, 'GET', PATH, {
+    summary: 'List the limits that are set at run time',
+    querystring: ListQuery,
+    response: { 200: ListBody },
     handler: ({ query }, reply) => {
       const page = listLimits(limits, editor, { ...query, limit: pageLength(query.limit) })
       const isEmpty = query.origin === 'all' && page.limits.length === 0
-      const unknownRule = isEmpty ? findUnknownRule(limits.book, query.rule) : undefined
-      if (unknownRule !== undefined) {
-        sendProblem(reply, problem(unknownRule.code, unknownRule.detail))
-      } else reply.send({ ...page, persistent: limits.store.isPersistent })
+      if (isEmpty) assertKnownRule(limits.book, query.rule)
+      reply.send({ ...page, persistent: limits.store.isPersistent })
     },
   })
 
-  app.post(
-    PATH,
-    {
-      schema: {
-        ...summary('Set the limits of a key, a rule or a tier'),
-        querystring: EditQuery,
-        body: LimitBody,
-        response: EDITED,
-      },
-    },
-    async (request, reply) => {
+  addRoute(app, 'POST', PATH, {
+    summary: 'Set the limits of a key, a rule or a tier',
+    querystring: EditQuery,
+    body: LimitBody,
+    response: EDITED,
+    handler: async (request, reply) => {
       const { body } = request
       const options = editOptions(request)
-      const impact = options.isDryRun ? await findImpact(body, limits, top) : undefined
+      const impact = options.isDryRun ? await findImpact(body, limits, limitedKeys.top) : undefined
       return sendEdited(reply, editor.set(body, options), impact)
     },
-  )
+  })
 
-  app.route({
-    method: GET,
-    url: `${PATH}/:id`,
-    schema: {
-      ...summary('Show limits that are set at run time'),
-      params: IdParams,
-      response: { 200: StoredLimit },
-    },
+  addRoute(app, 'GET', `${PATH}/:id`, {
+    summary: 'Show limits that are set at run time',
+    params: IdParams,
+    response: { 200: StoredLimit },
     handler: (request, reply) => {
       const { id } = request.params
       const limit = editor.get(id)
@@ -91,35 +72,64 @@ export const limitRoutes: FastifyPluginCallbackTypebox<
     },
   })
 
-  app.put(
-    `${PATH}/:id`,
-    {
-      schema: {
-        ...summary('Replace limits'),
-        params: IdParams,
-        querystring: EditQuery,
-        body: LimitBody,
-        response: EDITED,
-      },
-    },
-    async (request, reply) =>
+  addRoute(app, 'PUT', `${PATH}/:id`, {
+    summary: 'Replace limits',
+    params: IdParams,
+    querystring: EditQuery,
+    body: LimitBody,
+    response: EDITED,
+    handler: async (request, reply) =>
       sendEdited(reply, editor.set(request.body, editOptions(request), request.params.id)),
-  )
+  })
 
-  app.delete(
-    `${PATH}/:id`,
-    {
-      schema: {
-        ...summary('Remove limits: those of the rules file apply again'),
-        params: IdParams,
-        querystring: EditQuery,
-        response: EDITED,
-      },
-    },
-    async (request, reply) =>
+  addRoute(app, 'DELETE', `${PATH}/:id`, {
+    summary: 'Remove limits: those of the rules file apply again',
+    params: IdParams,
+    querystring: EditQuery,
+    response: EDITED,
+    handler: async (request, reply) =>
       sendEdited(reply, editor.remove(request.params.id, editOptions(request))),
-  )
-  done()
+  })
+}
+
+/** Who has changed limits, and the undoing of changes. */
+export function addLimitHistoryRoutes(
+  app: FastifyInstance,
+  { limits }: AdminServerDependencies,
+): void {
+  const editor = new LimitEditor(limits)
+  const history = (limit: string | undefined, id?: string) => ({
+    changes: listChanges(limits, pageLength(limit), id),
+    completeSince: new Date(historyStart(limits, id)).toISOString(),
+  })
+
+  addRoute(app, 'GET', '/api/v1/rate-limits/history', {
+    summary: 'Show the latest changes of limits',
+    querystring: HistoryQuery,
+    response: { 200: HistoryBody },
+    handler: ({ query }, reply) => {
+      reply.send(history(query.limit))
+    },
+  })
+
+  addRoute(app, 'GET', '/api/v1/rate-limits/:id/history', {
+    summary: 'Show all changes of these limits',
+    params: IdParams,
+    querystring: HistoryQuery,
+    response: { 200: HistoryBody },
+    handler: ({ params, query }, reply) => {
+      reply.send(history(query.limit, params.id))
+    },
+  })
+
+  addRoute(app, 'POST', '/api/v1/rate-limits/:id/undo', {
+    summary: 'Undo the last change of these limits',
+    params: IdParams,
+    querystring: EditQuery,
+    response: EDITED,
+    handler: async (request, reply) =>
+      sendEdited(reply, editor.undo(request.params.id, editOptions(request))),
+  })
 }
 
 /** Sends limits, if the client does not have them yet. */

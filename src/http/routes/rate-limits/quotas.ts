@@ -1,37 +1,21 @@
-import type { FastifyPluginCallbackTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import {
-  type ClusterQuotas,
-  QUOTA_KEYS_MAX,
-  type QuotaList,
-} from '../../../limited-keys/cluster-quotas.ts'
-import { findUnknownRule } from '../../../rules/rule-book.ts'
-import type { RunningNode } from '../../../runtime/node-api.ts'
-import { sendRejection } from '../answers/send-result.ts'
-import { summary } from '../summary.ts'
+import type { QuotaList } from '../../../limited-keys/cluster-quotas.ts'
+import { addRoute } from '../../add-route.ts'
+import type { AdminServerDependencies } from '../../admin-dependencies.ts'
+import { assertKnownRule } from '../query-values.ts'
+import { KeyHash, keysLimit, LISTED_KEYS, optionalText, strictObject } from '../schema-parts.ts'
 
-const KEYS = 10
-
-const QuotaQuery = Type.Object(
-  {
-    rule: Type.Optional(Type.String({ description: 'only the keys of this rule' })),
-    key: Type.Optional(Type.String({ minLength: 1, description: 'only this key' })),
-    limit: Type.Optional(
-      Type.String({
-        pattern: '^([1-9]\\d?|100)$',
-        description: `keys, from 1 to ${QUOTA_KEYS_MAX}; default ${KEYS}`,
-      }),
-    ),
-  },
-  { additionalProperties: false },
-)
+const QuotaQuery = strictObject({
+  rule: optionalText('only the keys of this rule'),
+  key: Type.Optional(Type.String({ minLength: 1, description: 'only this key' })),
+  limit: keysLimit('keys'),
+})
 
 const Quota = Type.Object({
   rule: Type.String(),
   key: Type.Optional(Type.String()),
-  key_hash: Type.Optional(
-    Type.String({ description: 'instead of the key, if the node hashes keys' }),
-  ),
+  key_hash: KeyHash,
   gateway: Type.String({ description: "the address of the Envoy's stream" }),
   node: Type.String({ description: 'the node that has this stream' }),
   share: Type.Number({ description: 'of the rate of the key, from 0 to 1' }),
@@ -56,23 +40,17 @@ const QuotaBody = Type.Unsafe<QuotaList>(
 )
 
 /** The quotas of all Envoys, for operators. */
-export const quotasRoute: FastifyPluginCallbackTypebox<{
-  readonly node: Pick<RunningNode, 'book'>
-  readonly quotas: Pick<ClusterQuotas, 'list'>
-}> = (app, { node, quotas }, done) => {
-  app.route({
-    method: ['GET', 'HEAD'],
-    url: '/api/v1/quotas',
-    schema: {
-      ...summary('List the quotas of Envoys and their use, on all nodes'),
-      querystring: QuotaQuery,
-      response: { 200: QuotaBody },
-    },
-    handler: async ({ query: { rule, key, limit = KEYS } }, reply) => {
-      const unknownRule = findUnknownRule(node.book, rule)
-      if (unknownRule !== undefined) return sendRejection(reply, unknownRule)
-      return reply.send(await quotas.list({ rule, key }, Number(limit)))
+export function addQuotasRoute(
+  app: FastifyInstance,
+  { node, limitedKeys }: AdminServerDependencies,
+): void {
+  addRoute(app, 'GET', '/api/v1/quotas', {
+    summary: 'List the quotas of Envoys and their use, on all nodes',
+    querystring: QuotaQuery,
+    response: { 200: QuotaBody },
+    handler: async ({ query: { rule, key, limit = LISTED_KEYS } }, reply) => {
+      assertKnownRule(node.book, rule)
+      return reply.send(await limitedKeys.quotas.list({ rule, key }, Number(limit)))
     },
   })
-  done()
 }
