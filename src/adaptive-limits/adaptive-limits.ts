@@ -8,6 +8,7 @@ import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
 import type { Timeline } from '../runtime/timeline/timeline.ts'
 import { nextFactor, SILENCE_MS } from './factor.ts'
 import { LATENCIES_MAX, type LoadReport, LoadTotals } from './load-totals.ts'
+import { notAdaptiveText } from './not-adaptive-text.ts'
 import {
   adaptationOf,
   FACTOR_EXPIRY_MS,
@@ -80,8 +81,7 @@ export class AdaptiveLimits {
   }
 
   unknownRuleRejection(rule: string): Rejection {
-    const known = [...this.#presentRules().keys()].join(', ') || 'none'
-    const detail = `there is no rule ${JSON.stringify(rule)} with adapt (known: ${known})`
+    const detail = notAdaptiveText(rule, [...this.#presentRules().keys()])
     return { type: 'rejected', code: 'unknown_rule', detail }
   }
 

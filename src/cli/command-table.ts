@@ -88,7 +88,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   peek: {
     description: 'show how many tokens a key has left, without taking any',
     options: [...CHECKED_KEY, ...URL, DESCRIPTOR, REQUEST_LIMITS],
-    load: async () => (await import('./commands/peek.ts')).peek,
+    load: async () => (await import('./commands/check.ts')).peek,
   },
   explain: {
     description: 'explain the decision about a key or a request: rules, counts and owner',

@@ -1,12 +1,6 @@
 import { COUNT_MAX } from '../../crdt/sliced-counter.ts'
 import type { OutputFormat } from '../terminal/output.ts'
 import type { Terminal } from '../terminal/terminal.ts'
-import {
-  type AccessOptions,
-  type NodeRequest,
-  requestOrFail,
-  unexpectedResponseError,
-} from './node-client.ts'
 
 /** The fields of an answer that are printed, in this order. */
 const ANSWER_FIELDS = [
@@ -28,22 +22,6 @@ const ANSWER_FIELDS = [
 export interface CheckAnswer extends Readonly<Record<(typeof ANSWER_FIELDS)[number], unknown>> {
   readonly allowed: boolean
   readonly adapt?: { readonly text?: string }
-}
-
-/**
- * Sends a request whose response is the answer of a check. Throws `CommandError` for any other
- * response.
- */
-export async function requestAnswer(
-  address: string,
-  nodeRequest: NodeRequest,
-  access: AccessOptions,
-): Promise<CheckAnswer> {
-  const answer = await requestOrFail(address, nodeRequest, access)
-  if (typeof answer === 'object' && answer !== null && 'allowed' in answer) {
-    return answer as CheckAnswer
-  }
-  throw unexpectedResponseError(address)
 }
 
 export function printAnswer(

@@ -4,7 +4,8 @@ import type { ExitCode } from '../../terminal/exit-code.ts'
 import type { OutputFormat } from '../../terminal/output.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
 import type { AccessOptions } from '../node-client.ts'
-import { printAnswer, requestAnswer } from '../print-answer.ts'
+import { requestObject } from '../node-requests.ts'
+import { type CheckAnswer, printAnswer, remainingText } from '../print-answer.ts'
 
 export interface CheckCommandOptions extends AccessOptions {
   readonly url: string
@@ -21,10 +22,21 @@ export interface CheckCommandOptions extends AccessOptions {
 
 /** `weir check`: one check over HTTP. The exit code says whether it was allowed. */
 export async function check(options: CheckCommandOptions, terminal: Terminal): Promise<ExitCode> {
-  const { url, rule, key, cost, descriptor, limits, priority, output } = options
+  const answer = await requestCheck(options)
+  printAnswer(answer, answer.allowed ? 'allowed' : 'denied', options.output, terminal)
+  return answer.allowed ? 'ok' : 'denied'
+}
+
+/** `weir peek`: a check of cost 0, which takes no tokens. The exit code says whether any are left. */
+export async function peek(options: CheckCommandOptions, terminal: Terminal): Promise<ExitCode> {
+  const answer = await requestCheck({ ...options, cost: 0 })
+  printAnswer(answer, remainingText(answer), options.output, terminal)
+  return answer.allowed && answer.remaining !== 0 ? 'ok' : 'denied'
+}
+
+function requestCheck(options: CheckCommandOptions): Promise<CheckAnswer> {
+  const { url, rule, key, cost, descriptor, limits, priority } = options
   const body = { rule, key, cost, descriptors: Object.fromEntries(descriptor), limits }
   const request = { method: 'POST', path: '/v1/check', body, priority } as const
-  const answer = await requestAnswer(url, request, options)
-  printAnswer(answer, answer.allowed ? 'allowed' : 'denied', output, terminal)
-  return answer.allowed ? 'ok' : 'denied'
+  return requestObject<CheckAnswer>(url, request, options, 'allowed')
 }

@@ -7,15 +7,12 @@ export async function forgetMember(
   { node, ...options }: AdminCommandOptions & { readonly node: string },
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const body = await sendAdminRequest('forget', { node }, options)
+  const request = { method: 'POST', path: '/api/v1/cluster/forget', body: { node } } as const
+  const body = await requestOrFail(options.admin, request, options)
   const { id } = body as { readonly id?: string }
   const member = id === node ? node : `${node} (${id})`
-  printResult(
-    `${member} is forgotten; the other members know within a second`,
-    body,
-    options,
-    terminal,
-  )
+  const message = `${member} is forgotten; the other members know within a second`
+  terminal.print(options.output === 'json' ? JSON.stringify(body) : message)
   return 'ok'
 }
 
@@ -24,26 +21,9 @@ export async function joinCluster(
   { address, ...options }: AdminCommandOptions & { readonly address: string },
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const body = await sendAdminRequest('join', { address }, options)
+  const request = { method: 'POST', path: '/api/v1/cluster/join', body: { address } } as const
+  const body = await requestOrFail(options.admin, request, options)
   const message = `the node now looks for members at ${address}, until it restarts; "weir cluster status" shows the members`
-  printResult(message, body, options, terminal)
+  terminal.print(options.output === 'json' ? JSON.stringify(body) : message)
   return 'ok'
-}
-
-function sendAdminRequest(
-  name: 'forget' | 'join',
-  body: object,
-  options: AdminCommandOptions,
-): Promise<unknown> {
-  const path = `/api/v1/cluster/${name}`
-  return requestOrFail(options.admin, { method: 'POST', path, body }, options)
-}
-
-function printResult(
-  text: string,
-  body: unknown,
-  { output }: AdminCommandOptions,
-  terminal: Terminal,
-): void {
-  terminal.print(output === 'json' ? JSON.stringify(body) : text)
 }

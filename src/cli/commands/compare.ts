@@ -4,10 +4,10 @@ import type {
   ComparisonList,
 } from '../../limited-keys/comparison/cluster-comparison.ts'
 import type { ExitCode } from '../../terminal/exit-code.ts'
-import { renderTable } from '../../terminal/table.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
-import { type AdminCommandOptions, requestOrFail, unexpectedResponseError } from '../node-client.ts'
-import { queryText } from './limits/selection.ts'
+import type { AdminCommandOptions } from '../node-client.ts'
+import { readAdmin } from '../node-requests.ts'
+import { printTable, printUnanswered } from '../print-list.ts'
 
 interface CompareOptions extends AdminCommandOptions {
   readonly rule?: string
@@ -20,31 +20,28 @@ const KEYS = ['RULE', 'KEY', ...DIFFERENCES, 'WHY WEIR DECIDED SO']
 
 /** `weir compare` */
 export async function showComparison(
-  { admin, rule, limit, output, ...connection }: CompareOptions,
+  options: CompareOptions,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const path = `/api/v1/comparison${queryText({ rule, limit: `${limit}` })}`
-  const body = await requestOrFail(admin, { method: 'GET', path }, connection)
-  if (typeof body !== 'object' || body === null || !('rules' in body)) {
-    throw unexpectedResponseError(admin)
-  }
-  if (output === 'json') {
-    terminal.print(JSON.stringify(body))
-    return 'ok'
-  }
-  const { rules, missing } = body as ComparisonList
+  const query = { rule: options.rule, limit: options.limit }
+  const list = await readAdmin<ComparisonList>(options, '/api/v1/comparison', query, 'rules')
+  if (options.output === 'json') terminal.print(JSON.stringify(list))
+  else printComparison(list, terminal)
+  return 'ok'
+}
+
+function printComparison({ rules, missing }: ComparisonList, terminal: Terminal): void {
   if (rules.length === 0) {
     terminal.print('no check says what another limiter decided: see docs/migration.md')
   } else {
-    for (const line of renderTable(RULES, rules.map(ruleRow), terminal)) terminal.print(line)
+    printTable(RULES, rules.map(ruleRow), terminal)
   }
   const keyRows = rules.flatMap(({ rule: name, keys }) => keys.map((key) => keyRow(name, key)))
   if (keyRows.length > 0) {
     terminal.print('')
-    for (const line of renderTable(KEYS, keyRows, terminal)) terminal.print(line)
+    printTable(KEYS, keyRows, terminal)
   }
-  if (missing.length > 0) terminal.printError(`nodes without an answer: ${missing.join(', ')}`)
-  return 'ok'
+  printUnanswered(missing, terminal)
 }
 
 function ruleRow(compared: ComparedRule): string[] {

@@ -12,7 +12,8 @@ import { countText } from '../../terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
 import type { OutputFormat } from '../../terminal/output.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
-import { type AccessOptions, requestOrFail, unexpectedResponseError } from '../node-client.ts'
+import type { AccessOptions } from '../node-client.ts'
+import { requestObject } from '../node-requests.ts'
 
 /** Either a rule and a key, or the facts of a request. */
 interface ExplainCommandOptions extends AccessOptions {
@@ -38,11 +39,8 @@ export async function explain(
   terminal: Terminal,
 ): Promise<ExitCode> {
   const { url, output } = options
-  const body = requestBody(options)
-  const answer = await requestOrFail(url, { method: 'POST', path: '/v1/check', body }, options)
-  if (!isExplainedAnswer(answer)) {
-    throw unexpectedResponseError(url)
-  }
+  const request = { method: 'POST', path: '/v1/check', body: requestBody(options) } as const
+  const answer = await requestObject<ExplainedAnswer>(url, request, options, 'explain')
   if (output === 'json') {
     terminal.print(JSON.stringify(answer))
     return 'ok'
@@ -161,8 +159,4 @@ interface ExplainedAnswer {
   readonly consistency: string
   readonly overshootBound: number
   readonly explain: Explanation
-}
-
-function isExplainedAnswer(body: unknown): body is ExplainedAnswer {
-  return typeof body === 'object' && body !== null && 'allowed' in body && 'explain' in body
 }

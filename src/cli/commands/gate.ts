@@ -1,26 +1,17 @@
 import { isObject, limitHeaders } from '../../client/answer.ts'
-import type { Priority } from '../../rules/priority.ts'
 import type { ExitCode } from '../../terminal/exit-code.ts'
-import type { OutputFormat } from '../../terminal/output.ts'
 import { alignColumns } from '../../terminal/table.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
 import {
-  type AccessOptions,
   errorFromResponse,
   type NodeResponse,
   sendRequest,
   unexpectedResponseError,
 } from '../node-client.ts'
+import { queryText } from '../node-requests.ts'
+import type { CheckCommandOptions } from './check.ts'
 
-interface GateCommandOptions extends AccessOptions {
-  readonly url: string
-  readonly rule: string
-  readonly key: string
-  /** Absent: the default cost of the rule. */
-  readonly cost?: number
-  readonly priority?: Priority
-  readonly output: OutputFormat
-}
+type GateCommandOptions = Omit<CheckCommandOptions, 'descriptor' | 'limits'>
 
 const ALLOWED_STATUS = 204
 const DENIED_STATUS = 429
@@ -30,9 +21,8 @@ const DENIED_STATUS = 429
  * it was allowed.
  */
 export async function gate(options: GateCommandOptions, terminal: Terminal): Promise<ExitCode> {
-  const { url, output } = options
-  const path = `/v1/gate?${gateQuery(options)}`
-  const { priority } = options
+  const { url, rule, key, cost, priority, output } = options
+  const path = `/v1/gate${queryText({ rule, key, cost })}`
   const response = await sendRequest(url, { method: 'GET', path, priority }, options)
   const allowed = isAllowed(url, response)
   const headers = limitHeaders(response.headers)
@@ -44,12 +34,6 @@ export async function gate(options: GateCommandOptions, terminal: Terminal): Pro
     for (const line of alignColumns(Object.entries(headers))) terminal.print(`  ${line}`)
   }
   return allowed ? 'ok' : 'denied'
-}
-
-function gateQuery({ rule, key, cost }: GateCommandOptions): URLSearchParams {
-  const query = new URLSearchParams({ rule, key })
-  if (cost !== undefined) query.set('cost', `${cost}`)
-  return query
 }
 
 /**

@@ -1,15 +1,13 @@
 import type { ExitCode } from '../../terminal/exit-code.ts'
-import type { OutputFormat } from '../../terminal/output.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
-import type { AccessOptions } from '../node-client.ts'
-import { type CheckAnswer, printAnswer, remainingText, requestAnswer } from '../print-answer.ts'
+import type { AdminCommandOptions } from '../node-client.ts'
+import { requestObject } from '../node-requests.ts'
+import { type CheckAnswer, printAnswer, remainingText } from '../print-answer.ts'
 
-interface ResetCommandOptions extends AccessOptions {
-  readonly admin: string
+interface ResetCommandOptions extends AdminCommandOptions {
   readonly rule: string
   readonly key: string
   readonly descriptor: ReadonlyMap<string, string>
-  readonly output: OutputFormat
 }
 
 /** Nodes before release 0.3.0 do not say whether anything was counted. */
@@ -23,7 +21,7 @@ export async function reset(options: ResetCommandOptions, terminal: Terminal): P
   const { admin, rule, key, descriptor, output } = options
   const body = { rule, key, descriptors: Object.fromEntries(descriptor) }
   const request = { method: 'POST', path: '/v1/reset', body } as const
-  const answer: ResetAnswer = await requestAnswer(admin, request, options)
+  const answer = await requestObject<ResetAnswer>(admin, request, options, 'allowed')
   const { counted = true, similarKeys = [] } = answer
   if (counted || output === 'json') printAnswer(answer, remainingText(answer), output, terminal)
   else printNothingCounted(similarKeys, terminal)

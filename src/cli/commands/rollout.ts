@@ -4,10 +4,11 @@ import type { GroupCounts } from '../../rollouts/trial/group-counts.ts'
 import { percentText } from '../../rollouts/trial/verdict.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
-import { renderTable } from '../../terminal/table.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
-import { type AdminCommandOptions, requestOrFail, unexpectedResponseError } from '../node-client.ts'
-import { queryText } from './limits/selection.ts'
+import { type AdminCommandOptions, requestOrFail } from '../node-client.ts'
+import { readAdmin } from '../node-requests.ts'
+import { printTable } from '../print-list.ts'
+import { type AboutChange, changeQuery } from './limits/selection.ts'
 import { printReplication, type Replication, withBurst } from './limits/set.ts'
 
 const PATH = '/api/v1/rollouts'
@@ -17,16 +18,12 @@ interface StatusOptions extends AdminCommandOptions {
   readonly tier?: string
 }
 
-interface EndOptions extends StatusOptions {
-  readonly reason?: string
-  readonly author?: string
-}
+type EndOptions = StatusOptions & AboutChange
 
 interface StartOptions extends EndOptions {
   readonly limits: LimitsInput
   readonly burst?: number
   readonly observe: string
-  readonly dryRun?: boolean
 }
 
 interface EditResult extends Replication {
@@ -36,12 +33,12 @@ interface EditResult extends Replication {
 
 /** `weir rollout start` */
 export async function startRollout(options: StartOptions, terminal: Terminal): Promise<ExitCode> {
-  const { admin, output, rule, tier, limits, burst, observe, reason, author, dryRun } = options
+  const { admin, output, rule, tier, limits, burst, observe } = options
   if ((rule === undefined) === (tier === undefined)) {
     throw new CommandError('say whose limits change: --rule or --tier', { exit: 'usage' })
   }
   const body = { rule, tier, limits: withBurst(limits, burst), observe }
-  const path = `${PATH}${queryText({ reason, author, dry_run: dryRun ? 'true' : undefined })}`
+  const path = `${PATH}${changeQuery(options)}`
   const result = (await requestOrFail(admin, { method: 'POST', path, body }, options)) as EditResult
   if (output === 'json') terminal.print(JSON.stringify(result))
   else {
@@ -79,7 +76,7 @@ async function endRollout(
   options: EndOptions,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const { admin, reason, author } = options
+  const { admin } = options
   const running = (await findRollouts(options)).filter(({ state }) => state === 'running')
   const [rollout, ...others] = running
   if (rollout === undefined)
@@ -89,7 +86,7 @@ async function endRollout(
     const message = `several rollouts are running: ${names}. Choose one with --rule or --tier`
     throw new CommandError(message, { exit: 'usage' })
   }
-  const path = `${PATH}/${rollout.id}/${action}${queryText({ reason, author })}`
+  const path = `${PATH}/${rollout.id}/${action}${changeQuery(options)}`
   const result = (await requestOrFail(admin, { method: 'POST', path }, options)) as EditResult
   printRollouts(result.rollout === undefined ? [] : [result.rollout], options, terminal)
   printReplication(result, terminal)
@@ -97,13 +94,10 @@ async function endRollout(
 }
 
 async function findRollouts(options: StatusOptions): Promise<readonly RolloutView[]> {
-  const { admin, rule, tier } = options
-  const body = await requestOrFail(admin, { method: 'GET', path: PATH }, options)
-  if (typeof body !== 'object' || body === null || !('rollouts' in body)) {
-    throw unexpectedResponseError(admin)
-  }
+  const { rule, tier } = options
+  const { rollouts } = await readAdmin<{ rollouts: RolloutView[] }>(options, PATH, {}, 'rollouts')
   const isAny = rule === undefined && tier === undefined
-  return (body.rollouts as readonly RolloutView[]).filter((rollout) => {
+  return rollouts.filter((rollout) => {
     if (isAny) return true
     return rule === undefined ? rollout.tier === tier : rollout.rule === rule
   })
@@ -131,7 +125,7 @@ function printRollouts(
       ['', 'other keys', '', ...figures(others)],
     ]
   })
-  for (const line of renderTable(HEADING, rows, terminal)) terminal.print(line)
+  printTable(HEADING, rows, terminal)
   for (const rollout of rollouts) terminal.print(`${nameOf(rollout)}: ${progressText(rollout)}`)
 }
 

@@ -12,11 +12,12 @@ import { writtenLimits } from '../../rules/render-limit.ts'
 import { findUnknownRule } from '../../rules/rule-book.ts'
 import { countText } from '../../terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
-import { renderTable } from '../../terminal/table.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
 import { keysInLog } from '../dry-run/keys-in-log.ts'
-import { type AdminCommandOptions, requestOrFail, unexpectedResponseError } from '../node-client.ts'
-import { queryText } from './limits/selection.ts'
+import type { AdminCommandOptions } from '../node-client.ts'
+import { readAdmin } from '../node-requests.ts'
+import { printTable } from '../print-list.ts'
+import { PATH } from './limits/selection.ts'
 import { loadRulesOrFail } from './rules/rules.ts'
 import { printMissing } from './usage.ts'
 
@@ -68,7 +69,7 @@ export async function suggestLimit(options: SuggestOptions, terminal: Terminal):
 }
 
 async function findUse(options: SuggestOptions): Promise<Use> {
-  const { admin, rule, per, log, rules } = options
+  const { rule, per, since, log, rules } = options
   if ((log === undefined) !== (rules === undefined)) {
     throw new CommandError('--log and --rules belong together', { exit: 'usage' })
   }
@@ -85,14 +86,10 @@ async function findUse(options: SuggestOptions): Promise<Use> {
     const present = isTiered(limits) ? undefined : writtenLimits(limits, defaultAlgorithm(book))
     return { peaks: peaks.highest(keys), keys, missing: [], present }
   }
-  const path = `/api/v1/usage/peaks${queryText({ rule, per, since: options.since })}`
-  const body = await requestOrFail(admin, { method: 'GET', path }, options)
-  if (typeof body !== 'object' || body === null || !('peaks' in body)) {
-    throw unexpectedResponseError(admin)
-  }
-  const ofRule = `/api/v1/rate-limits${queryText({ rule, key: '', origin: 'all' })}`
-  const page = (await requestOrFail(admin, { method: 'GET', path: ofRule }, options)) as LimitPage
-  return { ...(body as PeakList), present: page.limits[0]?.limits }
+  const query = { rule, per, since }
+  const list = await readAdmin<PeakList>(options, '/api/v1/usage/peaks', query, 'peaks')
+  const page = await readAdmin<LimitPage>(options, PATH, { rule, key: '', origin: 'all' }, 'limits')
+  return { ...list, present: page.limits[0]?.limits }
 }
 
 /** Undefined if no key is known. */
@@ -134,7 +131,7 @@ function printSuggestion(
     return [key, `${most}`, time, `${Math.round(usual)}`, isUnusual(peak) ? 'unusual' : '']
   })
   const heading = ['KEY', `MOST IN A ${per.toUpperCase()}`, 'WHEN', 'USUALLY', '']
-  for (const line of renderTable(heading, rows, terminal)) terminal.print(line)
+  printTable(heading, rows, terminal)
   terminal.print('')
   terminal.print(`${limit} would have refused ${refused} of about ${countText(keys, 'key')}.`)
 }

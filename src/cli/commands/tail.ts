@@ -3,8 +3,8 @@ import type { RefusalList } from '../../limited-keys/refusals/cluster-refusals.t
 import type { Refusal } from '../../limited-keys/refusals/refusal.ts'
 import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
-import { type AdminCommandOptions, requestOrFail, unexpectedResponseError } from '../node-client.ts'
-import { queryText } from './limits/selection.ts'
+import type { AdminCommandOptions } from '../node-client.ts'
+import { readAdmin } from '../node-requests.ts'
 
 interface TailOptions extends AdminCommandOptions {
   readonly rule?: string
@@ -23,14 +23,17 @@ export async function followRefusals(
   terminal: Terminal,
   isWanted = () => !process.stdout.destroyed,
 ): Promise<ExitCode> {
-  const first = await requestRefusals(options, undefined)
+  const { rule } = options
+  const requestRefusals = (after?: string) =>
+    readAdmin<RefusalList>(options, '/api/v1/refusals', { rule, after }, 'refusals')
+  const first = await requestRefusals()
   printRefusals(first.refusals.slice(-FORMER), options, terminal)
   let after = first.next
   let isReachable = true
   while (isWanted()) {
     await delay(POLL_INTERVAL_MS)
     try {
-      const { refusals, next } = await requestRefusals(options, after)
+      const { refusals, next } = await requestRefusals(after)
       printRefusals(refusals, options, terminal)
       after = next
       isReachable = true
@@ -42,16 +45,6 @@ export async function followRefusals(
     }
   }
   return 'ok'
-}
-
-async function requestRefusals(
-  options: TailOptions,
-  after: string | undefined,
-): Promise<RefusalList> {
-  const path = `/api/v1/refusals${queryText({ rule: options.rule, after })}`
-  const body = await requestOrFail(options.admin, { method: 'GET', path }, options)
-  if (typeof body === 'object' && body !== null && 'refusals' in body) return body as RefusalList
-  throw unexpectedResponseError(options.admin)
 }
 
 function printRefusals(

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { TopKey, TopList, TopOfRule } from '../../limited-keys/top/cluster-top-keys.ts'
 import type { ExitCode } from '../../terminal/exit-code.ts'
-import { renderTable } from '../../terminal/table.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
-import { type AdminCommandOptions, requestOrFail, unexpectedResponseError } from '../node-client.ts'
-import { queryText } from './limits/selection.ts'
+import type { AdminCommandOptions } from '../node-client.ts'
+import { readAdmin } from '../node-requests.ts'
+import { printTable, printUnanswered } from '../print-list.ts'
 
 interface TopOptions extends AdminCommandOptions {
   readonly rule?: string
@@ -22,25 +22,20 @@ export async function showTopKeys(
   isWanted = () => !process.stdout.destroyed,
 ): Promise<ExitCode> {
   const { output, watch = false } = options
-  let list = await requestTop(options)
   for (;;) {
+    const list = await requestTop(options)
     if (watch && output === 'table') terminal.clear()
     if (output === 'json') terminal.print(JSON.stringify(list))
     else printTop(list, options, terminal)
     if (!watch || !isWanted()) return 'ok'
     await delay(WATCH_INTERVAL_MS)
-    list = await requestTop(options)
   }
 }
 
-async function requestTop(options: TopOptions): Promise<TopList> {
-  const { admin, rule, used = false, limit } = options
-  const query = queryText({ rule, sort: used ? 'used' : 'refused', limit: `${limit}` })
-  const body = await requestOrFail(admin, { method: 'GET', path: `/api/v1/top${query}` }, options)
-  if (typeof body !== 'object' || body === null || !('rules' in body)) {
-    throw unexpectedResponseError(admin)
-  }
-  return body as TopList
+function requestTop(options: TopOptions): Promise<TopList> {
+  const { rule, used = false, limit } = options
+  const query = { rule, sort: used ? 'used' : 'refused', limit }
+  return readAdmin<TopList>(options, '/api/v1/top', query, 'rules')
 }
 
 function printTop(
@@ -50,7 +45,7 @@ function printTop(
 ): void {
   const heading = ['RULE', 'KEY', used ? 'USED' : 'REFUSED', 'SHARE']
   if (rules.length > 0) {
-    for (const line of renderTable(heading, rules.flatMap(rowsOf), terminal)) terminal.print(line)
+    printTable(heading, rules.flatMap(rowsOf), terminal)
     terminal.print(`in the last ${minutes} minutes, on all nodes`)
   } else {
     const nothing = used ? 'no key has used tokens' : 'no key was refused'
@@ -60,7 +55,7 @@ function printTop(
     if (mode !== 'shadow' || used) continue
     terminal.print(`rule ${name} is in shadow mode: these checks were allowed`)
   }
-  if (missing.length > 0) terminal.printError(`nodes without an answer: ${missing.join(', ')}`)
+  printUnanswered(missing, terminal)
 }
 
 function rowsOf({ rule, total, keys }: TopOfRule): string[][] {

@@ -1,9 +1,9 @@
 import type { UsageList } from '../../limited-keys/usage/cluster-usage.ts'
 import type { ExitCode } from '../../terminal/exit-code.ts'
-import { renderTable } from '../../terminal/table.ts'
 import type { Terminal } from '../../terminal/terminal.ts'
-import { type AdminCommandOptions, requestOrFail, unexpectedResponseError } from '../node-client.ts'
-import { queryText } from './limits/selection.ts'
+import type { AdminCommandOptions } from '../node-client.ts'
+import { readAdmin } from '../node-requests.ts'
+import { printTable } from '../print-list.ts'
 
 interface UsageOptions extends AdminCommandOptions {
   readonly rule: string
@@ -13,14 +13,10 @@ interface UsageOptions extends AdminCommandOptions {
 
 /** `weir usage` */
 export async function showUsage(options: UsageOptions, terminal: Terminal): Promise<ExitCode> {
-  const { admin, rule, key, output } = options
-  const path = `/api/v1/usage${queryText({ rule, key, since: options.since })}`
-  const body = await requestOrFail(admin, { method: 'GET', path }, options)
-  if (typeof body !== 'object' || body === null || !('rows' in body)) {
-    throw unexpectedResponseError(admin)
-  }
-  if (output === 'json') terminal.print(JSON.stringify(body))
-  else printUsage(body as UsageList, terminal)
+  const { rule, key, since, output } = options
+  const list = await readAdmin<UsageList>(options, '/api/v1/usage', { rule, key, since }, 'rows')
+  if (output === 'json') terminal.print(JSON.stringify(list))
+  else printUsage(list, terminal)
   return 'ok'
 }
 
@@ -37,8 +33,7 @@ function printUsage(
 ): void {
   const texts = rows.map((row) => [row.time, `${row.used}`, `${row.refused}`])
   const heading = ['TIME', 'USED', 'REFUSED']
-  const lines = renderTable(heading, [...texts, ['all', `${used}`, `${refused}`]], terminal)
-  for (const line of lines) terminal.print(line)
+  printTable(heading, [...texts, ['all', `${used}`, `${refused}`]], terminal)
   if (storedSince !== undefined) terminal.print(`stored since ${storedSince}`)
   if (usedMore + refusedMore > 0) {
     const more = `up to ${usedMore} tokens and ${refusedMore} refusals may be missing`

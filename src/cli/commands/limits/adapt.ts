@@ -1,12 +1,10 @@
 import type { AdaptiveRuleStatus } from '../../../adaptive-limits/adaptive-limits.ts'
+import { notAdaptiveText } from '../../../adaptive-limits/not-adaptive-text.ts'
 import { CommandError, type ExitCode } from '../../../terminal/exit-code.ts'
-import { renderTable } from '../../../terminal/table.ts'
 import type { Terminal } from '../../../terminal/terminal.ts'
-import {
-  type AdminCommandOptions,
-  requestOrFail,
-  unexpectedResponseError,
-} from '../../node-client.ts'
+import type { AdminCommandOptions } from '../../node-client.ts'
+import { requestObject } from '../../node-requests.ts'
+import { printTable, printUnanswered } from '../../print-list.ts'
 
 interface AdaptOptions extends AdminCommandOptions {
   readonly order?: string
@@ -15,7 +13,7 @@ interface AdaptOptions extends AdminCommandOptions {
 }
 
 interface AdaptAnswer {
-  readonly rules?: readonly AdaptiveRuleStatus[]
+  readonly rules: readonly AdaptiveRuleStatus[]
   readonly missing?: readonly string[]
 }
 
@@ -34,21 +32,19 @@ export async function adapt(options: AdaptOptions, terminal: Terminal): Promise<
     order === undefined
       ? ({ method: 'GET', path: PATH } as const)
       : ({ method: 'POST', path: PATH, body: { rule, order, for: options.for } } as const)
-  const answer = Object(await requestOrFail(admin, request, options)) as AdaptAnswer
+  const answer = await requestObject<AdaptAnswer>(admin, request, options, 'rules')
   const { missing = [] } = answer
-  const rules = answer.rules?.filter((one) => rule === undefined || one.rule === rule)
-  if (rules === undefined) throw unexpectedResponseError(admin)
+  const rules = answer.rules.filter((one) => rule === undefined || one.rule === rule)
   if (rule !== undefined && rules.length === 0) {
-    const known = answer.rules?.map((one) => one.rule).join(', ') || 'none'
-    const message = `there is no rule ${JSON.stringify(rule)} with adapt (known: ${known})`
-    throw new CommandError(message, { exit: 'usage' })
+    const known = answer.rules.map((one) => one.rule)
+    throw new CommandError(notAdaptiveText(rule, known), { exit: 'usage' })
   }
   if (output === 'json') terminal.print(JSON.stringify({ ...answer, rules }))
   else if (rules.length === 0) terminal.print('no rule has adapt')
   else {
     const rows = rules.map((one) => [one.rule, `${one.percent} %`, one.text ?? 'the full limit'])
-    for (const line of renderTable(['RULE', 'LIMIT', 'STATE'], rows, terminal)) terminal.print(line)
+    printTable(['RULE', 'LIMIT', 'STATE'], rows, terminal)
   }
-  if (missing.length > 0) terminal.printError(`nodes without an answer: ${missing.join(', ')}`)
+  printUnanswered(missing, terminal)
   return 'ok'
 }

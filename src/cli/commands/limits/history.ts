@@ -1,8 +1,8 @@
 import type { ChangeView } from '../../../managed-limits/limit-view.ts'
 import type { ExitCode } from '../../../terminal/exit-code.ts'
-import { renderTable } from '../../../terminal/table.ts'
 import type { Terminal } from '../../../terminal/terminal.ts'
 import { requestOrFail } from '../../node-client.ts'
+import { printTable } from '../../print-list.ts'
 import { HEADING, rowOf } from './limit-text.ts'
 import { findId, PATH, type SelectionOptions } from './selection.ts'
 
@@ -23,7 +23,7 @@ export async function showHistory(options: HistoryOptions, terminal: Terminal): 
     return 'ok'
   }
   const rows = changes.map((change) => [...rowOf(change), outcomeText(change)])
-  for (const line of renderTable([...HEADING, 'OUTCOME'], rows, terminal)) terminal.print(line)
+  printTable([...HEADING, 'OUTCOME'], rows, terminal)
   return 'ok'
 }
 

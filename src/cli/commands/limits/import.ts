@@ -2,30 +2,22 @@ import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { Readable } from 'node:stream'
 import { readLines } from '../../../managed-limits/files/text-lines.ts'
+import type { ImportProgress } from '../../../managed-limits/imports/limit-import.ts'
 import { countText } from '../../../terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../../terminal/exit-code.ts'
 import type { Terminal } from '../../../terminal/terminal.ts'
 import { expandHome } from '../../expand-home.ts'
 import { type AdminCommandOptions, fieldErrorText } from '../../node-client.ts'
 import { streamRequest } from '../../node-stream.ts'
-import { PATH, queryText } from './selection.ts'
+import { type AboutChange, changeQuery, PATH } from './selection.ts'
 
-export interface ImportOptions extends AdminCommandOptions {
-  readonly reason?: string
-  readonly author?: string
-  readonly dryRun?: boolean
+export interface ImportOptions extends AdminCommandOptions, AboutChange {
   readonly skipInvalid?: boolean
 }
 
 const STANDARD_INPUT = '-'
 
-interface Progress {
-  readonly lines: number
-  readonly stored: number
-  readonly unchanged: number
-  readonly invalid: number
-  readonly unreplicated: number
-  readonly import?: string
+interface Progress extends ImportProgress {
   readonly done?: boolean
   readonly error?: { readonly detail: string }
 }
@@ -55,13 +47,12 @@ export async function importFile(
   const progress = await send('/import', content, options, terminal, !isValidatedFirst)
   if (options.output === 'json') terminal.print(JSON.stringify(progress))
   else {
-    const { stored, unchanged, invalid, unreplicated } = progress
+    const { stored, unchanged, invalid } = progress
     const verb = dryRun ? 'would be set' : 'are set'
     terminal.print(
       `${stored} limits ${verb}, ${unchanged} were set already, ${invalid} are invalid`,
     )
-    if (!dryRun && stored > 0) terminal.print(undoAdvice(progress))
-    printUnreplicated(unreplicated, terminal)
+    printAdvice(progress, dryRun, terminal)
   }
   return progress.invalid > 0 ? 'rejected' : 'ok'
 }
@@ -70,7 +61,9 @@ function undoAdvice({ import: name }: Progress): string {
   return `to undo this: weir limits undo --import ${name}`
 }
 
-function printUnreplicated(unreplicated: number, terminal: Terminal): void {
+function printAdvice(progress: Progress, isDryRun: boolean, terminal: Terminal): void {
+  const { stored, unreplicated } = progress
+  if (!isDryRun && stored > 0) terminal.print(undoAdvice(progress))
   if (unreplicated === 0) return
   terminal.printError(
     `${unreplicated} of them are only on this node yet, and would be lost together with it`,
@@ -92,8 +85,7 @@ export async function undoImport(
   const { dryRun = false } = options
   const verb = dryRun ? 'would be' : 'are'
   terminal.print(`${progress.stored} limits ${verb} as they were before the import`)
-  if (!dryRun && progress.stored > 0) terminal.print(undoAdvice(progress))
-  printUnreplicated(progress.unreplicated, terminal)
+  printAdvice(progress, dryRun, terminal)
   return 'ok'
 }
 
@@ -117,8 +109,9 @@ async function send(
   terminal: Terminal,
   printsWarnings = true,
 ): Promise<Progress> {
-  const { admin, reason, author, dryRun } = options
-  const query = queryText({ reason, author, dry_run: dryRun ? 'true' : undefined })
+  const { admin } = options
+  // `weir limits undo` has this option, but the routes of imports do not.
+  const query = changeQuery({ ...options, waitAll: false })
   let last: Progress = { lines: 0, stored: 0, unchanged: 0, invalid: 0, unreplicated: 0 }
   const readProgress = async (body: Readable) => {
     for await (const lines of readLines(body)) {

@@ -1,10 +1,12 @@
+import type { LimitPage } from '../../../managed-limits/limit-list.ts'
 import type { LimitView } from '../../../managed-limits/limit-view.ts'
 import type { ExitCode } from '../../../terminal/exit-code.ts'
-import { renderTable } from '../../../terminal/table.ts'
 import type { Terminal } from '../../../terminal/terminal.ts'
 import { requestOrFail } from '../../node-client.ts'
+import { readAdmin } from '../../node-requests.ts'
+import { printTable } from '../../print-list.ts'
 import { HEADING, rowOf } from './limit-text.ts'
-import { findId, PATH, requestPage, type SelectionOptions } from './selection.ts'
+import { findId, PATH, type SelectionOptions } from './selection.ts'
 
 interface ListOptions extends SelectionOptions {
   readonly limit: number
@@ -21,8 +23,9 @@ export async function listLimits(options: ListOptions, terminal: Terminal): Prom
   let total = 0
   let isLast = false
   for (let after: string | undefined; !isLast && limits.length < count; ) {
-    const limit = `${Math.min(PAGE_LIMITS_MAX, count - limits.length)}`
-    const page = await requestPage(options, { rule, key, tier, after, limit, origin })
+    const limit = Math.min(PAGE_LIMITS_MAX, count - limits.length)
+    const query = { rule, key, tier, after, limit, origin }
+    const page = await readAdmin<LimitPage>(options, PATH, query, 'limits')
     limits.push(...page.limits)
     total = page.total
     after = page.next
@@ -30,7 +33,7 @@ export async function listLimits(options: ListOptions, terminal: Terminal): Prom
   }
   if (output === 'json') for (const limit of limits) terminal.print(JSON.stringify(limit))
   else {
-    for (const line of renderTable(HEADING, limits.map(rowOf), terminal)) terminal.print(line)
+    printTable(HEADING, limits.map(rowOf), terminal)
     const more = isLast ? '' : '; there are more: raise --limit'
     const ofAll = all ? `limits${more}` : `of ${total} that are set at run time`
     terminal.print('', `${limits.length} ${ofAll}`)

@@ -1,14 +1,10 @@
 import type { ListedQuota, QuotaList } from '../../../limited-keys/cluster-quotas.ts'
 import type { ExitCode } from '../../../terminal/exit-code.ts'
 import { perSecondText } from '../../../terminal/per-second-text.ts'
-import { renderTable } from '../../../terminal/table.ts'
 import type { Terminal } from '../../../terminal/terminal.ts'
-import {
-  type AdminCommandOptions,
-  requestOrFail,
-  unexpectedResponseError,
-} from '../../node-client.ts'
-import { queryText } from './selection.ts'
+import type { AdminCommandOptions } from '../../node-client.ts'
+import { readAdmin } from '../../node-requests.ts'
+import { printTable, printUnanswered } from '../../print-list.ts'
 
 interface QuotasOptions extends AdminCommandOptions {
   readonly rule?: string
@@ -20,12 +16,10 @@ const HEADING = 'RULE KEY ENVOY NODE SHARE RATE/S BURST ALLOWED/S DENIED/S'.spli
 
 /** `weir quotas`: shows what each Envoy may allow by itself, and what it uses. */
 export async function showQuotas(options: QuotasOptions, terminal: Terminal): Promise<ExitCode> {
-  const { admin, rule, key, limit, output } = options
-  const path = `/api/v1/quotas${queryText({ rule, key, limit: `${limit}` })}`
-  const body = await requestOrFail(admin, { method: 'GET', path }, options)
-  if (!('quotas' in Object(body))) throw unexpectedResponseError(admin)
-  if (output === 'json') terminal.print(JSON.stringify(body))
-  else printQuotas(body as QuotaList, options, terminal)
+  const { rule, key, limit, output } = options
+  const list = await readAdmin<QuotaList>(options, '/api/v1/quotas', { rule, key, limit }, 'quotas')
+  if (output === 'json') terminal.print(JSON.stringify(list))
+  else printQuotas(list, options, terminal)
   return 'ok'
 }
 
@@ -34,16 +28,15 @@ function printQuotas(
   { rule, key }: QuotasOptions,
   terminal: Terminal,
 ): void {
-  if (quotas.length > 0) {
-    for (const line of renderTable(HEADING, quotas.map(rowOf), terminal)) terminal.print(line)
-  } else if (streams === 0) terminal.print('no Envoy is connected for quotas')
+  if (quotas.length > 0) printTable(HEADING, quotas.map(rowOf), terminal)
+  else if (streams === 0) terminal.print('no Envoy is connected for quotas')
   else {
     const selected = key === undefined ? 'rule' : 'key'
     terminal.print(`no Envoy has a quota${(key ?? rule) ? ` of this ${selected}` : ''}`)
   }
   for (const kind of unlimited) terminal.print(`no limit applies to some buckets of ${kind}`)
   if (more) terminal.print('there are more quotas: use --rule, --key or --limit')
-  if (missing.length > 0) terminal.printError(`nodes without an answer: ${missing.join(', ')}`)
+  printUnanswered(missing, terminal)
 }
 
 function rowOf(quota: ListedQuota): string[] {

@@ -1,10 +1,7 @@
 import type { LimitPage } from '../../../managed-limits/limit-list.ts'
 import { CommandError } from '../../../terminal/exit-code.ts'
-import {
-  type AdminCommandOptions,
-  requestOrFail,
-  unexpectedResponseError,
-} from '../../node-client.ts'
+import type { AdminCommandOptions } from '../../node-client.ts'
+import { queryText, readAdmin } from '../../node-requests.ts'
 
 export const PATH = '/api/v1/rate-limits'
 
@@ -17,6 +14,19 @@ export interface Selection {
 }
 
 export interface SelectionOptions extends AdminCommandOptions, Selection {}
+
+/** Who makes a change, and why. */
+export interface AboutChange {
+  readonly reason?: string
+  readonly author?: string
+  readonly dryRun?: boolean
+  readonly waitAll?: boolean
+}
+
+export function changeQuery({ reason, author, dryRun, waitAll }: AboutChange): string {
+  const wait = waitAll ? 'all' : undefined
+  return queryText({ reason, author, dry_run: dryRun ? 'true' : undefined, wait })
+}
 
 /** Whether it names one rule or tier, and a key only together with its rule. */
 export function namesOneTarget({ rule, key, tier }: Selection): boolean {
@@ -31,25 +41,7 @@ export async function findId(options: SelectionOptions): Promise<string> {
     const message = 'say which limits: their id, --rule with or without --key, or --tier'
     throw new CommandError(message, { exit: 'usage' })
   }
-  const page = await requestPage(options, tier === undefined ? { rule, key: key ?? '' } : { tier })
-  if (page.id === undefined) throw unexpectedResponseError(options.admin)
+  const query = tier === undefined ? { rule, key: key ?? '' } : { tier }
+  const page = await readAdmin<Required<LimitPage>>(options, PATH, query, 'id')
   return page.id
-}
-
-export async function requestPage(
-  options: AdminCommandOptions,
-  query: Readonly<Record<string, string | undefined>>,
-): Promise<LimitPage> {
-  const path = `${PATH}${queryText(query)}`
-  const body = await requestOrFail(options.admin, { method: 'GET', path }, options)
-  if (typeof body === 'object' && body !== null && 'limits' in body) return body as LimitPage
-  throw unexpectedResponseError(options.admin)
-}
-
-/** `?name=value`, without undefined values. */
-export function queryText(query: Readonly<Record<string, string | undefined>>): string {
-  const given = Object.entries(query).filter(
-    (entry): entry is [string, string] => entry[1] !== undefined,
-  )
-  return given.length === 0 ? '' : `?${new URLSearchParams(given)}`
 }

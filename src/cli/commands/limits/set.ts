@@ -9,20 +9,16 @@ import { type NodeRequest, requestOrFail } from '../../node-client.ts'
 import { undoImport } from './import.ts'
 import { impactText } from './limit-text.ts'
 import {
+  type AboutChange,
+  changeQuery,
   findId,
   namesOneTarget,
   PATH,
-  queryText,
   type Selection,
   type SelectionOptions,
 } from './selection.ts'
 
-interface ChangeOptions extends SelectionOptions {
-  readonly reason?: string
-  readonly author?: string
-  readonly dryRun?: boolean
-  readonly waitAll?: boolean
-}
+type ChangeOptions = SelectionOptions & AboutChange
 
 interface SetOptions extends ChangeOptions {
   readonly limits: LimitsInput
@@ -53,11 +49,8 @@ export function blockKey(options: ChangeOptions, terminal: Terminal): Promise<Ex
 /** `weir limits rm` */
 export async function removeLimits(options: ChangeOptions, terminal: Terminal): Promise<ExitCode> {
   const id = await findId(options)
-  return change(
-    { method: 'DELETE', path: `/${encodeURIComponent(id)}` },
-    { ...options, id },
-    terminal,
-  )
+  const request = { method: 'DELETE', path: `/${encodeURIComponent(id)}` } as const
+  return change(request, { ...options, id }, terminal)
 }
 
 /** `weir limits undo` */
@@ -67,11 +60,8 @@ export async function undoChange(
 ): Promise<ExitCode> {
   if (options.import !== undefined) return undoImport(options.import, options, terminal)
   const id = await findId(options)
-  return change(
-    { method: 'POST', path: `/${encodeURIComponent(id)}/undo` },
-    { ...options, id },
-    terminal,
-  )
+  const request = { method: 'POST', path: `/${encodeURIComponent(id)}/undo` } as const
+  return change(request, { ...options, id }, terminal)
 }
 
 /** `path`: below that of all limits. */
@@ -80,14 +70,8 @@ async function change(
   options: ChangeOptions,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const { admin, reason, author, dryRun, waitAll, output } = options
-  const query = queryText({
-    reason,
-    author,
-    dry_run: dryRun ? 'true' : undefined,
-    wait: waitAll ? 'all' : undefined,
-  })
-  const request = { method, path: `${PATH}${path}${query}`, body }
+  const { admin, dryRun, output } = options
+  const request = { method, path: `${PATH}${path}${changeQuery(options)}`, body }
   const answer = (await requestOrFail(admin, request, options)) as ChangeResult
   const result = { ...answer, changes: answer.changes.map((line) => withKey(line, options)) }
   if (output === 'json') {

@@ -11,8 +11,9 @@ import { RulesError } from '../../../rules/rules-error.ts'
 import { editorSchema } from '../../../rules/validation/schema.ts'
 import type { WarningListener } from '../../../rules/warning-listener.ts'
 import { CommandError, type ExitCode } from '../../../terminal/exit-code.ts'
-import { alignColumns, renderTable } from '../../../terminal/table.ts'
+import { alignColumns } from '../../../terminal/table.ts'
 import type { Terminal } from '../../../terminal/terminal.ts'
+import { printTable } from '../../print-list.ts'
 
 /**
  * Loads the rules of a file, or the limits for Envoy in a file or folder. Throws a `CommandError` with
@@ -83,7 +84,7 @@ function printRules({ definitions, definition }: RuleBook, terminal: Terminal): 
     if (regionLimits !== undefined) texts.push(...limitTexts(regionLimits, ' per region'))
     return texts.map((text, index) => (index === 0 ? [name, text, mode] : ['', text]))
   })
-  for (const line of renderTable(['RULE', 'LIMIT', 'MODE'], rows, terminal)) terminal.print(line)
+  printTable(['RULE', 'LIMIT', 'MODE'], rows, terminal)
   const tiersAndOverrides = [
     ...definition.tiers.map(({ name, limits }) => [`tier ${name}`, renderLimits(limits)]),
     ...definition.overrides.map(({ rule, key, limits, expiresMs }) => {
