@@ -1,6 +1,7 @@
 import { QUERY_BODY_BYTES_MAX } from '../../cluster/resource-limits.ts'
 import type { Quota, Quotas } from '../rls/quotas/quotas.ts'
 import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
+import { isNumber, isOptionalText, isText, listOf, withFields } from './node-reports.ts'
 
 const SUBJECT = 'quotas'
 const UNLIMITED_MAX = 3
@@ -120,22 +121,21 @@ function groupByKey<One extends Quota>(quotas: readonly One[]): One[][] {
   return [...groups.values()].sort((a, b) => b.requests - a.requests).map((one) => one.quotas)
 }
 
-function isSelection(question: unknown): question is QuotaSelection {
-  if (typeof question !== 'object' || question === null) return false
-  const { rule = '', key = '' } = question as Readonly<Record<string, unknown>>
-  return typeof rule === 'string' && typeof key === 'string'
-}
+const isSelection = withFields<QuotaSelection>({ rule: isOptionalText, key: isOptionalText })
 
-/** Nodes of later releases may report something else. */
-function isReport(value: unknown): value is QuotaReport {
-  const { quotas, more, streams, unlimited } = Object(value) as Readonly<Record<string, unknown>>
-  const hasKinds = Array.isArray(unlimited) && unlimited.every((kind) => typeof kind === 'string')
-  if (!hasKinds || !Number.isInteger(streams)) return false
-  return typeof more === 'boolean' && Array.isArray(quotas) && quotas.every(isQuota)
-}
-
-function isQuota(value: unknown): boolean {
-  const { rule, key, gateway, share, rate, burst, allowed, denied } = Object(value) as Quota
-  const hasTexts = [rule, key, gateway].every((text) => typeof text === 'string')
-  return hasTexts && [share, rate, burst, allowed, denied].every(Number.isFinite)
-}
+const isQuota = withFields<Quota>({
+  rule: isText,
+  key: isText,
+  gateway: isText,
+  share: isNumber,
+  rate: isNumber,
+  burst: isNumber,
+  allowed: isNumber,
+  denied: isNumber,
+})
+const isReport = withFields<QuotaReport>({
+  quotas: listOf(isQuota),
+  more: (more) => typeof more === 'boolean',
+  streams: Number.isInteger,
+  unlimited: listOf(isText),
+})

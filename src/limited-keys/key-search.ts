@@ -1,4 +1,5 @@
 import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
+import { isText, withFields } from './node-reports.ts'
 import type { RefusalHistory } from './refusals/refusal-history.ts'
 import type { TopKeys } from './top/top-keys.ts'
 
@@ -36,10 +37,7 @@ export class KeySearch {
   async find(rule: string, text: string): Promise<readonly string[]> {
     const { reports } = await this.#queries.ask(SUBJECT, { rule, text } satisfies Question)
     const keys = reports.flatMap(({ value }) => (Array.isArray(value) ? value : []))
-    return matching(
-      keys.filter((key) => typeof key === 'string'),
-      text,
-    )
+    return matching(keys.filter(isText), text)
   }
 }
 
@@ -49,7 +47,4 @@ function matching(keys: readonly string[], text: string): string[] {
   return [...new Set(found)].slice(0, FOUND_MAX)
 }
 
-function isQuestion(question: unknown): question is Question {
-  const { rule, text } = Object(question) as Readonly<Record<string, unknown>>
-  return typeof rule === 'string' && typeof text === 'string'
-}
+const isQuestion = withFields<Question>({ rule: isText, text: isText })

@@ -1,6 +1,7 @@
 import type { Mode } from '../../rules/definition.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { isCount, isOptionalText, isText, listOf, withFields } from '../node-reports.ts'
 import { PAIRS, type PairCounts } from './compared-decisions.ts'
 import { type DifferingKey, mergeDifferingKeys } from './differing-keys.ts'
 import { type NodeComparison, type RuleReport, sumPairs } from './node-comparison.ts'
@@ -52,23 +53,21 @@ export interface ClusterComparisonDependencies {
 
 /** Compares the decisions of the whole cluster with those of another limiter. */
 export class ClusterComparison {
-  readonly #queries: Pick<ClusterQueries, 'ask'>
-  readonly #book: () => RuleBook
-  readonly #isHash: (key: string) => boolean
+  readonly #dependencies: ClusterComparisonDependencies
 
-  constructor({ comparison, queries, book, isHash }: ClusterComparisonDependencies) {
-    this.#queries = queries
-    this.#book = book
-    this.#isHash = isHash
+  constructor(dependencies: ClusterComparisonDependencies) {
+    this.#dependencies = dependencies
+    const { comparison, queries } = dependencies
     queries.report(SUBJECT, (question) => {
       return isQuestion(question) ? comparison.report(question.rule, question.length) : undefined
     })
   }
 
   async list({ rule: wanted, length }: Question): Promise<ComparisonList> {
+    const { queries, book } = this.#dependencies
     // The first keys of the cluster may be further down in the list of a node.
     const question = { rule: wanted, length: Math.min(COMPARED_KEYS_MAX, 2 * length) }
-    const { reports, missing } = await this.#queries.ask(SUBJECT, question)
+    const { reports, missing } = await queries.ask(SUBJECT, question)
     const parts = reports.flatMap(({ value }) => (isReport(value) ? value : []))
     const rules = Array.from(new Set(parts.map(({ rule }) => rule)), (rule): ComparedRule => {
       const ofRule = parts.filter((part) => part.rule === rule)
@@ -77,7 +76,7 @@ export class ClusterComparison {
         ofRule.flatMap((part) => part.keys),
         length,
       )
-      const mode = this.#book().definitions.find(({ name }) => name === rule)?.mode
+      const mode = book().definitions.find(({ name }) => name === rule)?.mode
       return {
         ...{ rule, ...(mode && { mode }) },
         since: new Date(Math.min(...ofRule.map(({ sinceMs }) => sinceMs))).toISOString(),
@@ -91,38 +90,37 @@ export class ClusterComparison {
 
   #toComparedKey({ key, ...differences }: DifferingKey): ComparedKey {
     if (key === '') return differences
-    return { ...(this.#isHash(key) ? { key_hash: key } : { key }), ...differences }
+    return { ...(this.#dependencies.isHash(key) ? { key_hash: key } : { key }), ...differences }
   }
 }
 
-function isQuestion(question: unknown): question is Question {
-  const { rule, length } = Object(question) as Readonly<Record<string, unknown>>
-  return (rule === undefined || typeof rule === 'string') && isCount(length, COMPARED_KEYS_MAX)
-}
-
-/** Nodes of later releases may report something else. */
-function isReport(value: unknown): value is readonly RuleReport[] {
-  return (
-    Array.isArray(value) &&
-    value.every((part) => {
-      const { rule, sinceMs, counts, keys } = Object(part) as Readonly<Record<string, unknown>>
-      const hasCounts = PAIRS.every((pair) => isCount(Object(counts)[pair]))
-      const isRule = typeof rule === 'string' && isCount(sinceMs, TIME_MS_MAX)
-      return isRule && hasCounts && Array.isArray(keys) && keys.every(isDifferingKey)
-    })
-  )
-}
+const isQuestion = withFields<Question>({
+  rule: isOptionalText,
+  length: (length) => isCount(length) && length <= COMPARED_KEYS_MAX,
+})
 
 /** The latest time that a `Date` can have. */
 const TIME_MS_MAX = 8.64e15
+const isExact = (value: unknown): boolean => isCount(value) && value <= Number.MAX_SAFE_INTEGER
 
-function isDifferingKey(value: unknown): value is DifferingKey {
-  const { key, onlyWeirDenies, onlyOtherDenies, last } = Object(value) as Partial<DifferingKey>
-  const { time, node, reason, limit, remaining } = Object(last) as Partial<DifferingKey['last']>
-  const hasTexts = [key, time, node, reason].every((text) => typeof text === 'string')
-  return hasTexts && [onlyWeirDenies, onlyOtherDenies, limit, remaining].every((n) => isCount(n))
-}
+const isDifferingKey = withFields<DifferingKey>({
+  key: isText,
+  onlyWeirDenies: isExact,
+  onlyOtherDenies: isExact,
+  last: withFields({
+    time: isText,
+    node: isText,
+    reason: isText,
+    limit: isExact,
+    remaining: isExact,
+  }),
+})
 
-function isCount(value: unknown, max = Number.MAX_SAFE_INTEGER): boolean {
-  return typeof value === 'number' && value >= 0 && value <= max
-}
+const isReport = listOf(
+  withFields<RuleReport>({
+    rule: isText,
+    sinceMs: (ms) => isCount(ms) && ms <= TIME_MS_MAX,
+    counts: (counts) => PAIRS.every((pair) => isExact(Object(counts)[pair])),
+    keys: listOf(isDifferingKey),
+  }),
+)

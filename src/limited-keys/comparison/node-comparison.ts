@@ -1,5 +1,5 @@
-import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
 import type { OtherDecision } from '../../rules/evaluation/rule-answer.ts'
+import { fittingReport } from '../node-reports.ts'
 import type { KeyNaming } from '../top/top-keys.ts'
 import {
   type ComparedAnswer,
@@ -79,16 +79,14 @@ export class NodeComparison {
   report(wantedRule: string | undefined, wantedLength: number): readonly RuleReport[] {
     this.#forgetFormerRules()
     const rules = [...this.#rules].filter(([rule]) => (wantedRule ?? rule) === rule)
-    for (let length = wantedLength; ; length = Math.floor(length / 2)) {
-      const report = rules.map(([rule, { sinceMs, counts, keys }]) => {
+    return fittingReport(wantedLength, (length) =>
+      rules.map(([rule, { sinceMs, counts, keys }]) => {
         const named = keys
           .highest(length)
           .map((one) => ({ ...one, key: this.#name(rule, one.key) }))
         return { rule, sinceMs, counts, keys: named }
-      })
-      const bytes = Buffer.byteLength(JSON.stringify(report))
-      if (length === 0 || bytes <= QUERY_BODY_BYTES_MAX) return report
-    }
+      }),
+    )
   }
 
   #name(rule: string, key: string): string {

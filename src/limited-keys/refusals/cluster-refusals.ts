@@ -1,4 +1,5 @@
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { isNumber, isOptionalText, isText, listOf, withFields } from '../node-reports.ts'
 import type { Refusal } from './refusal.ts'
 import { encodeCursor, isPositions, nodeInCursor, type Positions } from './refusal-cursor.ts'
 import type { RefusalHistory, RefusalPage } from './refusal-history.ts'
@@ -56,20 +57,15 @@ export class ClusterRefusals {
   }
 }
 
-function isQuestion(question: unknown): question is Question {
-  const { after, rule } = Object(question) as Readonly<Record<string, unknown>>
-  return isPositions(after) && (rule === undefined || typeof rule === 'string')
-}
+const isQuestion = withFields<Question>({ after: isPositions, rule: isOptionalText })
 
-/** Nodes of later releases may report something else. */
-function isPage(value: unknown): value is RefusalPage {
-  const { next, refusals } = Object(value) as Readonly<Record<string, unknown>>
-  return Number.isSafeInteger(next) && Array.isArray(refusals) && refusals.every(isRefusal)
-}
-
-function isRefusal(value: unknown): value is Refusal {
-  const refusal = Object(value) as Readonly<Record<string, unknown>>
-  const { time, node, rule, reason, owner, limit, retryAfterMs } = refusal
-  const hasTexts = [time, node, rule, reason, owner].every((text) => typeof text === 'string')
-  return hasTexts && Number.isFinite(limit) && Number.isFinite(retryAfterMs)
-}
+const isRefusal = withFields<Refusal>({
+  time: isText,
+  node: isText,
+  rule: isText,
+  reason: isText,
+  owner: isText,
+  limit: isNumber,
+  retryAfterMs: isNumber,
+})
+const isPage = withFields<RefusalPage>({ next: Number.isSafeInteger, refusals: listOf(isRefusal) })

@@ -1,4 +1,5 @@
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { isText, withFields } from '../node-reports.ts'
 import { WINDOWS } from '../top/recent-counts.ts'
 import type { TopKeys } from '../top/top-keys.ts'
 import type { Refusal } from './refusal.ts'
@@ -36,8 +37,8 @@ export class KeyRefusals {
   constructor({ topKeys, history, log, queries, hashOf }: KeyRefusalsDependencies) {
     this.#queries = queries
     queries.report(SUBJECT, (question) => {
-      const { rule, key } = Object(question) as Readonly<Record<string, unknown>>
-      if (typeof rule !== 'string' || typeof key !== 'string') return undefined
+      if (!isQuestion(question)) return undefined
+      const { rule, key } = question
       const { time, since } = history.lastOf(rule, hashOf(rule, key)) ?? {}
       const sinceMs = log.refusedSinceMs(rule, key)
       const starts = [since, sinceMs && new Date(sinceMs).toISOString()].filter(Boolean)
@@ -64,7 +65,5 @@ function spanOf(refusals: readonly LastRefusal[]): Pick<RefusalsOfKey, 'since' |
   return { last, since: present.map(({ since, time }) => since ?? time).sort()[0] }
 }
 
-function isLastRefusal(value: object): value is LastRefusal {
-  const { time, since } = value as Readonly<Record<string, unknown>>
-  return typeof time === 'string' && typeof since === 'string'
-}
+const isQuestion = withFields<{ rule: string; key: string }>({ rule: isText, key: isText })
+const isLastRefusal = withFields<LastRefusal>({ time: isText, since: isText })

@@ -1,6 +1,7 @@
 import type { Mode } from '../../rules/definition.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { isCount, isOptionalText, isText, listOf, withFields } from '../node-reports.ts'
 import { errorOf, type KeyCount, mergeCounts } from './key-counts.ts'
 import { WINDOW_MS, WINDOWS } from './recent-counts.ts'
 import {
@@ -50,68 +51,52 @@ export interface ClusterTopKeysDependencies {
 
 /** Finds the keys of the whole cluster that are refused most or have used most. */
 export class ClusterTopKeys {
-  readonly #queries: Pick<ClusterQueries, 'ask'>
-  readonly #goneWithin: ClusterTopKeysDependencies['goneWithin']
-  readonly #book: () => RuleBook
-  readonly #isHash: (key: string) => boolean
+  readonly #dependencies: ClusterTopKeysDependencies
 
-  constructor({ topKeys, queries, goneWithin, book, isHash }: ClusterTopKeysDependencies) {
-    this.#queries = queries
-    this.#goneWithin = goneWithin
-    this.#book = book
-    this.#isHash = isHash
+  constructor(dependencies: ClusterTopKeysDependencies) {
+    this.#dependencies = dependencies
+    const { topKeys, queries } = dependencies
     queries.report(SUBJECT, (question) => {
       return isTopQuestion(question) ? topKeys.report(question) : undefined
     })
   }
 
   async list({ order, rule: wanted, length }: TopQuestion): Promise<TopList> {
+    const { queries, book, goneWithin } = this.#dependencies
     // The first keys of the cluster may be further down in the list of a node.
     const question = { order, rule: wanted, length: Math.min(REPORTED_KEYS_MAX, 2 * length) }
-    const { reports, missing } = await this.#queries.ask(SUBJECT, question)
+    const { reports, missing } = await queries.ask(SUBJECT, question)
     const parts = reports.flatMap(({ value }) => (isReport(value) ? value : []))
     const rules = Array.from(new Set(parts.map(({ rule }) => rule)), (rule): TopOfRule => {
       const ofRule = parts.filter((part) => part.rule === rule)
       const { total, keys } = mergeCounts(ofRule, length)
-      const mode = this.#book().definitions.find(({ name }) => name === rule)?.mode
+      const mode = book().definitions.find(({ name }) => name === rule)?.mode
       return { rule, ...(mode && { mode }), total, keys: keys.map((key) => this.#toTopKey(key)) }
     })
     rules.sort((a, b) => b.total - a.total)
-    const gone = this.#goneWithin(WINDOWS * WINDOW_MS)
+    const gone = goneWithin(WINDOWS * WINDOW_MS)
     return { minutes: WINDOWS, rules, missing: [...new Set([...missing, ...gone])] }
   }
 
   #toTopKey(counted: KeyCount): TopKey {
     const { key, count } = counted
-    const name = this.#isHash(key) ? { key_hash: key } : { key }
+    const name = this.#dependencies.isHash(key) ? { key_hash: key } : { key }
     return { ...name, count, error: errorOf(counted) }
   }
 }
 
-/** Nodes of later releases may report something else. */
-function isReport(value: unknown): value is readonly CountsOfRule[] {
-  return (
-    Array.isArray(value) &&
-    value.every((part) => {
-      const { rule, total, unlisted, keys } = Object(part) as Readonly<Record<string, unknown>>
-      const hasSums = typeof rule === 'string' && isCount(total) && isCount(unlisted)
-      return hasSums && Array.isArray(keys) && keys.every(isKeyCount)
-    })
-  )
-}
+const isTopQuestion = withFields<TopQuestion>({
+  order: (order) => TOP_ORDERS.some((known) => known === order),
+  rule: isOptionalText,
+  length: (length) => Number.isInteger(length) && isCount(length) && length <= REPORTED_KEYS_MAX,
+})
 
-function isKeyCount(value: unknown): boolean {
-  const { key, count, variance } = Object(value) as Readonly<Record<string, unknown>>
-  return typeof key === 'string' && isCount(count) && isCount(variance)
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === 'number' && value >= 0
-}
-
-function isTopQuestion(question: unknown): question is TopQuestion {
-  const { order, rule, length } = Object(question) as Readonly<Record<string, unknown>>
-  const isRule = rule === undefined || typeof rule === 'string'
-  const isLength = Number.isInteger(length) && isCount(length) && length <= REPORTED_KEYS_MAX
-  return isRule && isLength && TOP_ORDERS.some((known) => known === order)
-}
+const isKeyCount = withFields<KeyCount>({ key: isText, count: isCount, variance: isCount })
+const isReport = listOf(
+  withFields<CountsOfRule>({
+    rule: isText,
+    total: isCount,
+    unlisted: isCount,
+    keys: listOf(isKeyCount),
+  }),
+)

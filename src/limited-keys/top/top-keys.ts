@@ -1,5 +1,6 @@
-import { QUERY_BODY_BYTES_MAX, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../../cluster/resource-limits.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
+import { fittingReport } from '../node-reports.ts'
 import { highestCounts, type KeyCounts } from './key-counts.ts'
 import { type Minute, RecentCounts } from './recent-counts.ts'
 
@@ -67,10 +68,7 @@ export class TopKeys {
   report({ order, rule, length: wanted }: TopQuestion): readonly CountsOfRule[] {
     const counts = this.#counts[order]
     const rules = rule === undefined ? counts.highest(wanted) : counts.highestOf(rule, wanted)
-    for (let length = wanted; ; length = Math.floor(length / 2)) {
-      const report = rules.map((one) => this.#shorten(one, length))
-      if (length === 0 || byteLength(report) <= QUERY_BODY_BYTES_MAX) return report
-    }
+    return fittingReport(wanted, (length) => rules.map((one) => this.#shorten(one, length)))
   }
 
   /** How often a key was refused in the last minutes. */
@@ -93,10 +91,6 @@ export class TopKeys {
     const named = keys.map((one) => ({ ...one, key: this.#nameOf(rule, one.key) }))
     return { rule, ...sums, keys: named }
   }
-}
-
-function byteLength(value: unknown): number {
-  return Buffer.byteLength(JSON.stringify(value))
 }
 
 /** Rules with keys in one list. Each delays checks by a fifth of a millisecond. */

@@ -1,13 +1,10 @@
-import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { fittingReport, isNumber, isText, listOf, withFields } from '../node-reports.ts'
 import type { ClusterTopKeys } from '../top/cluster-top-keys.ts'
 import { REPORTED_KEYS_MAX, TOP_ORDERS } from '../top/top-keys.ts'
 import { type KeyPeak, KeyPeaks, mergePeaks } from './key-peaks.ts'
-import type { UsageHistory } from './usage-history.ts'
+import { askStoredUsage, type StoredUsageDependencies } from './stored-usage.ts'
 
 const SUBJECT = 'usage peaks'
-/** A node reads up to a month from its disk. */
-const TIMEOUT_MS = 5_000
 const PEAKS_MAX = 500
 
 /** The periods in which the use of keys is compared, in milliseconds. */
@@ -36,18 +33,11 @@ interface NodePeaks extends Pick<PeakList, 'peaks' | 'keys'> {
   readonly hoursUntilMs: number
 }
 
-export interface ClusterPeaksDependencies {
-  /** Undefined if this node stores no usage. */
-  readonly history: Pick<UsageHistory, 'files'> | undefined
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
-  /** The names of nodes that have stopped or failed in this time. */
-  readonly goneWithin: (forMs: number) => readonly string[]
+export interface ClusterPeaksDependencies extends StoredUsageDependencies {
   /** Has the texts of keys that were used lately. The history has only hashes. */
   readonly top: Pick<ClusterTopKeys, 'list'>
-  readonly hashOf: (rule: string, key: string) => string
   /** How many keys of a rule this node knows. */
   readonly keysOf: (rule: string) => number
-  readonly nowMs: () => number
 }
 
 /** Which keys have used most in a minute, an hour or a day, on all nodes. */
@@ -63,11 +53,9 @@ export class ClusterPeaks {
   }
 
   async find(rule: string, forMs: number, period: PeakPeriod): Promise<PeakList> {
-    const { queries, goneWithin, nowMs } = this.#dependencies
-    const question: Question = { rule, sinceMs: nowMs() - forMs, period }
-    const { reports, missing } = await queries.ask(SUBJECT, question, TIMEOUT_MS)
-    const known = reports.flatMap(({ value }) => (isReport(value) ? value : []))
-    const without = reports.flatMap(({ node, value }) => (isReport(value) ? [] : [node]))
+    const question: Question = { rule, sinceMs: this.#dependencies.nowMs() - forMs, period }
+    const asked = { subject: SUBJECT, question, forMs }
+    const { known, missing } = await askStoredUsage(this.#dependencies, asked, isReport)
     const lostMs = Math.max(0, ...known.map(({ hoursUntilMs }) => hoursUntilMs))
     const texts = await this.#recentTexts(rule)
     const peaks = known.flatMap((one) => one.peaks)
@@ -77,7 +65,7 @@ export class ClusterPeaks {
       }),
       keys: Math.max(0, ...known.map(({ keys }) => keys)),
       ...(lostMs > 0 && { storedSince: new Date(lostMs).toISOString() }),
-      missing: [...new Set([...missing, ...without, ...goneWithin(forMs)])],
+      missing,
     }
   }
 
@@ -101,26 +89,20 @@ export class ClusterPeaks {
       if (isHour && period === 'minute') hoursUntilMs = startMs + PERIODS_MS.hour
       else for (const { key, count } of counts.keys) found.add(key, startMs, count)
     }
-    for (let length = PEAKS_MAX; ; length = Math.floor(length / 2)) {
-      const report = { peaks: found.highest(length), keys: keysOf(rule), hoursUntilMs }
-      if (length === 0 || Buffer.byteLength(JSON.stringify(report)) <= QUERY_BODY_BYTES_MAX)
-        return report
-    }
+    const keys = keysOf(rule)
+    return fittingReport(PEAKS_MAX, (most) => ({ peaks: found.highest(most), keys, hoursUntilMs }))
   }
 }
 
-function isQuestion(question: unknown): question is Question {
-  const { rule, sinceMs, period } = Object(question) as Readonly<Record<string, unknown>>
-  return typeof rule === 'string' && Number.isFinite(sinceMs) && `${period}` in PERIODS_MS
-}
+const isQuestion = withFields<Question>({
+  rule: isText,
+  sinceMs: isNumber,
+  period: (period) => `${period}` in PERIODS_MS,
+})
 
-/** Nodes of later releases may report something else. */
-function isReport(value: unknown): value is NodePeaks {
-  const { peaks, keys, hoursUntilMs } = Object(value) as Readonly<Record<string, unknown>>
-  return [keys, hoursUntilMs].every(Number.isFinite) && Array.isArray(peaks) && peaks.every(isPeak)
-}
-
-function isPeak(value: unknown): boolean {
-  const { key, most, startMs, usual } = Object(value) as Readonly<Record<string, unknown>>
-  return typeof key === 'string' && [most, startMs, usual].every(Number.isFinite)
-}
+const isPeak = withFields({ key: isText, most: isNumber, startMs: isNumber, usual: isNumber })
+const isReport = withFields<NodePeaks>({
+  peaks: listOf(isPeak),
+  keys: isNumber,
+  hoursUntilMs: isNumber,
+})

@@ -1,10 +1,8 @@
-import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { isNumber, isText, listOf, withFields } from '../node-reports.ts'
 import { TOP_ORDERS, type TopOrder } from '../top/top-keys.ts'
-import type { UsageHistory } from './usage-history.ts'
+import { askStoredUsage, type StoredUsageDependencies } from './stored-usage.ts'
 
 const SUBJECT = 'usage'
-/** A node reads up to a month from its disk. */
-const TIMEOUT_MS = 5_000
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 /** Longer times are shown by hour. */
@@ -49,21 +47,11 @@ interface NodeUsage {
   readonly sinceMs: number
 }
 
-export interface ClusterUsageDependencies {
-  /** Undefined if this node stores no usage. */
-  readonly history: Pick<UsageHistory, 'files'> | undefined
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
-  /** The names of nodes that have stopped or failed in this time. */
-  readonly goneWithin: (forMs: number) => readonly string[]
-  readonly hashOf: (rule: string, key: string) => string
-  readonly nowMs: () => number
-}
-
 /** How much a key has used on all nodes. */
 export class ClusterUsage {
-  readonly #dependencies: ClusterUsageDependencies
+  readonly #dependencies: StoredUsageDependencies
 
-  constructor(dependencies: ClusterUsageDependencies) {
+  constructor(dependencies: StoredUsageDependencies) {
     this.#dependencies = dependencies
     dependencies.queries.report(SUBJECT, (question) => {
       // A file may be removed while it is read, or belong to another user.
@@ -72,22 +60,20 @@ export class ClusterUsage {
   }
 
   async find(rule: string, key: string, forMs: number): Promise<UsageList> {
-    const { queries, goneWithin, nowMs } = this.#dependencies
     const stepMs = forMs > MINUTES_SHOWN * MINUTE_MS ? HOUR_MS : MINUTE_MS
-    const question: Question = { rule, key, sinceMs: nowMs() - forMs, stepMs }
-    const { reports, missing } = await queries.ask(SUBJECT, question, TIMEOUT_MS)
-    const answers = reports.map(({ node, value }) => ({ node, usage: parseUsage(value) }))
-    const without = answers.flatMap(({ node, usage }) => (usage === undefined ? [node] : []))
+    const question: Question = { rule, key, sinceMs: this.#dependencies.nowMs() - forMs, stepMs }
+    const asked = { subject: SUBJECT, question, forMs }
+    const { known, missing } = await askStoredUsage(this.#dependencies, asked, isReport)
     const rows = new Map<number, Sums>()
     const more: Sums = { used: 0, refused: 0 }
-    for (const { usage } of answers) {
-      for (const order of TOP_ORDERS) more[order] += usage?.more[order] ?? 0
-      for (const [startMs, used, refused] of usage?.rows ?? []) {
+    for (const usage of known) {
+      for (const order of TOP_ORDERS) more[order] += usage.more[order]
+      for (const [startMs, used, refused] of usage.rows) {
         addTo(rows, startMs, 'used', used)
         addTo(rows, startMs, 'refused', refused)
       }
     }
-    const sinceMs = Math.max(...answers.map(({ usage }) => usage?.sinceMs ?? 0))
+    const sinceMs = Math.max(0, ...known.map((usage) => usage.sinceMs))
     const sorted = [...rows].sort(([a], [b]) => a - b)
     return {
       rows: sorted.map(([startMs, { used, refused }]) => {
@@ -98,7 +84,7 @@ export class ClusterUsage {
       usedMore: more.used,
       refusedMore: more.refused,
       ...(sinceMs > question.sinceMs && { storedSince: new Date(sinceMs).toISOString() }),
-      missing: [...new Set([...missing, ...without, ...goneWithin(forMs)])],
+      missing,
     }
   }
 
@@ -129,19 +115,16 @@ function addTo(rows: Map<number, Sums>, atMs: number, order: TopOrder, count: nu
   rows.set(atMs, { ...sums, [order]: sums[order] + count })
 }
 
-function isQuestion(question: unknown): question is Question {
-  const { rule, key, sinceMs, stepMs } = Object(question) as Readonly<Record<string, unknown>>
-  const hasTexts = typeof rule === 'string' && typeof key === 'string'
-  return hasTexts && Number.isFinite(sinceMs) && (stepMs === MINUTE_MS || stepMs === HOUR_MS)
-}
+const isQuestion = withFields<Question>({
+  rule: isText,
+  key: isText,
+  sinceMs: isNumber,
+  stepMs: (ms) => ms === MINUTE_MS || ms === HOUR_MS,
+})
 
-/** Nodes of later releases may report something else. */
-function parseUsage(value: unknown): NodeUsage | undefined {
-  const { rows, more, sinceMs } = Object(value) as Readonly<Record<string, unknown>>
-  const { used, refused } = Object(more) as Partial<Sums>
-  const isRow = (row: unknown) =>
-    Array.isArray(row) && row.length === 3 && row.every(Number.isFinite)
-  const isKnown =
-    Array.isArray(rows) && rows.every(isRow) && [used, refused, sinceMs].every(Number.isFinite)
-  return isKnown ? (value as NodeUsage) : undefined
-}
+const isRow = (row: unknown): row is number[] => listOf(isNumber)(row) && row.length === 3
+const isReport = withFields<NodeUsage>({
+  rows: listOf(isRow),
+  more: withFields<Sums>({ used: isNumber, refused: isNumber }),
+  sinceMs: isNumber,
+})

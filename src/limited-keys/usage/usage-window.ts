@@ -1,3 +1,4 @@
+import { isCount } from '../node-reports.ts'
 import { type KeyCounts, mergeCounts } from '../top/key-counts.ts'
 import { TOP_ORDERS, type TopOrder } from '../top/top-keys.ts'
 
@@ -42,10 +43,6 @@ function parseList(line: string): readonly unknown[] {
   } catch {
     return []
   }
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === 'number' && value >= 0
 }
 
 export function startOfHour(ms: number): number {
