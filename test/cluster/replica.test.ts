@@ -5,6 +5,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import { Node } from '../../src/node/node.ts'
 import { n1, n2, n3, nodeOptions } from '../support/nodes.ts'
 import { DEMO, settledCluster } from '../support/virtual-cluster.ts'
+import { clusterWithKey } from './owned-key.ts'
 
 describe('a healthy cluster', () => {
   test('starts together, and all nodes agree on every owner', () => {
@@ -15,8 +16,7 @@ describe('a healthy cluster', () => {
   })
 
   test('decides exactly, whichever node gets the check', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     const answers = Array.from({ length: 300 }, (_, index) =>
       cluster.ask(cluster.ids[index % 3] as NodeId, { key }),
     )
@@ -30,8 +30,7 @@ describe('a healthy cluster', () => {
   })
 
   test('answers a repeated refusal from the cache without forwarding', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     for (let taken = 0; taken < 100; taken++) cluster.check(n1, { key })
     expect(cluster.check(n2, { key }).decidedBy).toBe('owner')
     const again = cluster.check(n2, { key })
@@ -56,8 +55,7 @@ describe('a healthy cluster', () => {
 
   test('repairs completely lost gossip by anti-entropy', () => {
     const slow = { name: 'demo', limits: [{ rate: { count: 60, periodMs: 60_000 }, burst: 60 }] }
-    const cluster = settledCluster({ rules: [slow], network: { gossipLoss: 1 } })
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey({ rules: [slow], network: { gossipLoss: 1 } })
     for (let taken = 0; taken < 30; taken++) cluster.check(n1, { key })
     cluster.until(
       () => cluster.counts(n2, [key]).length > 0 && cluster.counts(n3, [key]).length > 0,
@@ -98,8 +96,7 @@ describe('a node without work', () => {
 
 describe('when the owner is killed', () => {
   test('every check is answered, and at most the unsent admissions are admitted again', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     let admitted = 0
     for (let index = 0; index < 400; index++) {
       if (index === 200) cluster.kill(n1)
@@ -112,8 +109,7 @@ describe('when the owner is killed', () => {
   })
 
   test('the next request already transfers the counts to the successor: nothing is admitted twice', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     for (let taken = 0; taken < 100; taken++) {
       expect(cluster.check(n2, { key }).allowed).toBe(true)
       // All within one slice, so that nothing refills meanwhile.
@@ -131,8 +127,7 @@ describe('when the owner is killed', () => {
   })
 
   test('the survivors agree on a new ring, and the key has one owner again', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     cluster.kill(n1)
     cluster.settle()
     const owners = [n2, n3].map((id) => cluster.check(id, { key }))
@@ -141,8 +136,7 @@ describe('when the owner is killed', () => {
   })
 
   test('its next incarnation joins as a new actor and owns its keys again', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     cluster.kill(n1)
     cluster.advance(200)
     cluster.start(n1)
@@ -153,8 +147,7 @@ describe('when the owner is killed', () => {
 
 describe('when the owner becomes silent', () => {
   test('a fallback answers within the forward timeout, and the answer says so', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     cluster.network.isolate(n1)
     const startMs = cluster.nowMs
     const answer = cluster.check(n2, { key })
@@ -194,8 +187,7 @@ describe('a node that was busy before its first tick', () => {
 
 describe('a leaving node', () => {
   test('sends its admissions before it leaves: its successor admits nothing twice', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     for (let taken = 0; taken < 100; taken++) {
       cluster.check(n1, { key })
     }

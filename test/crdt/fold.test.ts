@@ -247,18 +247,12 @@ describe('the property that a fold is never below the true level', () => {
     expect(fc.check(neverBelowTrueLevel(variantFold({}), 1_000), seeded).failed).toBe(false)
   })
 
-  it('fails for a fold that starts with an empty meter', () => {
-    expect(fc.check(neverBelowTrueLevel(variantFold({ startEmpty: true })), seeded).failed).toBe(
-      true,
-    )
-  })
-
-  it('fails for a fold that adds before it drains', () => {
-    expect(fc.check(neverBelowTrueLevel(variantFold({ addFirst: true })), seeded).failed).toBe(true)
-  })
-
-  it('fails for a fold that ignores slices ahead of its clock', () => {
-    const blind = neverBelowTrueLevel(variantFold({ ignoreAhead: true }), 1_000)
-    expect(fc.check(blind, seeded).failed).toBe(true)
+  it.each([
+    ['starts with an empty meter', { startEmpty: true }, 0],
+    ['adds before it drains', { addFirst: true }, 0],
+    ['ignores slices ahead of its clock', { ignoreAhead: true }, 1_000],
+  ])('fails for a fold that %s', (_, variant, clockAheadMsMax) => {
+    const property = neverBelowTrueLevel(variantFold(variant), clockAheadMsMax)
+    expect(fc.check(property, seeded).failed).toBe(true)
   })
 })

@@ -2,14 +2,13 @@ import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Answer } from '../../src/limiter/check.ts'
 import type { LimitPolicy } from '../../src/limiter/policy.ts'
-import { VirtualCluster } from '../support/virtual-cluster.ts'
+import { settledCluster } from '../support/virtual-cluster.ts'
 
 const FAST: LimitPolicy = { rate: { count: 1_000, periodMs: 1_000 }, burst: 1_000 }
 
 /** 250 checks a second at a node that does not own the key, after `used` tokens were taken. */
 function answersBy(limit: LimitPolicy, used = 0): Answer[] {
-  const cluster = new VirtualCluster({ rules: [{ name: 'demo', limits: [limit] }] })
-  cluster.settle()
+  const cluster = settledCluster({ rules: [{ name: 'demo', limits: [limit] }] })
   cluster.advance(1_000)
   const { owner } = cluster.check('n1' as NodeId, { key: 'hot', cost: used })
   const other = cluster.ids.find((id) => id !== owner) as NodeId

@@ -5,7 +5,7 @@ import { seededRandom } from '../../cluster/random.ts'
 import type { Transport, TransportListener } from '../../cluster/transport.ts'
 import { encodeMessage } from '../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
-import { incarnationAt, type NodeId } from '../../crdt/node-id.ts'
+import { incarnationAt } from '../../crdt/node-id.ts'
 import { createMetrics } from '../../src/metrics/metrics.ts'
 import { Node } from '../../src/node/node.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
@@ -13,16 +13,16 @@ import { ReservationIds } from '../../src/runtime/reservations.ts'
 import { Runtime } from '../../src/runtime/runtime.ts'
 import { createWallClock } from '../../src/runtime/timing/clock.ts'
 import { MemoryNode } from '../support/memory-node.ts'
+import { memberRecord, n1, n2, nodeOptions } from '../support/nodes.ts'
 
 const RULES = [{ name: 'demo', limits: [{ rate: { count: 100, periodMs: 1_000 }, burst: 100 }] }]
-const PEER = 'n2' as NodeId
 const DESCRIPTION = { rules: 'abc', gossipIntervalMs: 500, fanout: 3 }
 
 /** A peer that is linked, is a member, and never answers. */
 function withSilentPeer() {
   let listener: TransportListener | undefined
   const transport: Transport = {
-    self: 'n1' as NodeId,
+    self: n1,
     attach: (attached) => {
       listener = attached
     },
@@ -32,21 +32,9 @@ function withSilentPeer() {
     removePeer: () => undefined,
   }
   const nowMs = Date.now()
-  const self = { id: 'n1' as NodeId, name: 'n1', refutation: 0, state: 'joining', addresses: [] }
-  const node = new Node(
-    {
-      self: { ...self, state: 'joining', incarnation: incarnationAt(nowMs, 0) },
-      rules: RULES,
-      hashKey: { hi: 1, lo: 2 },
-      keysMax: 100,
-      gossipIntervalMs: 500,
-      forwardTimeoutMs: 150,
-      joinsCluster: false,
-      description: DESCRIPTION,
-    },
-    seededRandom(1),
-    nowMs,
-  )
+  const self = memberRecord(n1, 'joining', { incarnation: incarnationAt(nowMs, 0) })
+  const options = nodeOptions(RULES, { self, keysMax: 100, description: DESCRIPTION })
+  const node = new Node(options, seededRandom(1), nowMs)
   const metrics = createMetrics({ book: parseRulesValue(RULES) })
   const log = pino({ level: 'silent' })
   const runtime = new Runtime({
@@ -59,14 +47,13 @@ function withSilentPeer() {
     reservationIds: new ReservationIds(Buffer.from('secret')),
   })
   runtime.start()
-  listener?.onLinkUp(PEER, PROTOCOL_VERSION)
-  const member = { ...self, id: PEER, name: 'n2', incarnation: incarnationAt(nowMs, 1) }
-  const members = [{ ...member, state: 'active' as const }]
-  listener?.onFrame(PEER, encodeMessage({ type: 'membership-sync', view: 1, members }))
+  listener?.onLinkUp(n2, PROTOCOL_VERSION)
+  const members = [memberRecord(n2, 'active', { incarnation: incarnationAt(nowMs, 1) })]
+  listener?.onFrame(n2, encodeMessage({ type: 'membership-sync', view: 1, members }))
   const state = node.limiter.rule('demo')
   let key = 0
-  while (node.replica.membership.placement.owner(state?.hash(`${key}`).hi ?? 0) !== PEER) key += 1
-  const receive = (message: Message) => listener?.onFrame(PEER, encodeMessage(message))
+  while (node.replica.membership.placement.owner(state?.hash(`${key}`).hi ?? 0) !== n2) key += 1
+  const receive = (message: Message) => listener?.onFrame(n2, encodeMessage(message))
   return { runtime, metrics, receive, request: { rule: 'demo', key: `${key}`, cost: 1 } }
 }
 

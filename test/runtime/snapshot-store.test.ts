@@ -9,7 +9,7 @@ import type { Limiter } from '../../src/limiter/limiter.ts'
 import { createMetrics, type Metrics } from '../../src/metrics/metrics.ts'
 import { SnapshotFile } from '../../src/runtime/snapshots/snapshot-file.ts'
 import { SnapshotStore } from '../../src/runtime/snapshots/snapshot-store.ts'
-import { limiterOf, liveCounts, NOW_MS, stateOf } from '../support/limiters.ts'
+import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../support/limiters.ts'
 import { policyOf, ruleOf } from '../support/policies.ts'
 
 // A limiter, a real file, and everything that can be wrong with the latter.
@@ -52,11 +52,6 @@ function begin({
   return { limiter, snapshots, metrics, log }
 }
 
-function take(limiter: Limiter, key: string, cost: number): void {
-  const state = stateOf(limiter)
-  state.decide(state.hash(key), cost, NOW_MS)
-}
-
 async function metricOf({ metrics }: Life, series: string): Promise<number> {
   const lines = (await metrics.exposition()).split('\n')
   return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length))
@@ -73,7 +68,7 @@ async function until(holds: () => Promise<boolean> | boolean): Promise<void> {
 /** A node that has admitted something, and has ended in order. */
 async function lastLife(): Promise<Life> {
   const life = begin()
-  for (const key of ['a', 'b']) take(life.limiter, key, 5)
+  for (const key of ['a', 'b']) check(life.limiter, 5, NOW_MS, key)
   await life.snapshots.close()
   return life
 }
@@ -87,7 +82,7 @@ describe('the next life of a node', () => {
     expect(liveCounts(next.limiter, ['a', 'b'], NOW_MS)).toEqual(
       liveCounts(last.limiter, ['a', 'b'], NOW_MS),
     )
-    take(next.limiter, 'a', 1)
+    check(next.limiter, 1, NOW_MS, 'a')
     expect(liveCounts(next.limiter, ['a'], NOW_MS)).toHaveLength(2)
     expect(next.log).toEqual([expect.objectContaining({ event: 'snapshot_loaded', counts: 2 })])
     const series = 'rate_limiter_snapshot_timestamp_seconds'
@@ -96,7 +91,7 @@ describe('the next life of a node', () => {
 
   test('knows it of more keys than are written or read at once', async () => {
     const last = begin({ keysMax: 65_536 })
-    for (let key = 0; key < 40_000; key++) take(last.limiter, `k${key}`, 5)
+    for (let key = 0; key < 40_000; key++) check(last.limiter, 5, NOW_MS, `k${key}`)
     last.snapshots.start()
     await last.snapshots.close()
     expect(readFileSync(path).length).toBeGreaterThan(512 * 1024)
@@ -120,14 +115,14 @@ describe('the next life of a node', () => {
     const next = begin({ incarnation: 2 })
     await next.snapshots.load()
     expect(liveCounts(next.limiter, ['a', 'b'], NOW_MS)).toHaveLength(2)
-    take(next.limiter, 'a', 1)
+    check(next.limiter, 1, NOW_MS, 'a')
     await next.snapshots.close()
     expect(readdirSync(folder)).toEqual(['snapshot'])
   })
 
   test('is written every few seconds, too, for those that do not end in order', async () => {
     const life = begin({ everyMs: 20 })
-    take(life.limiter, 'a', 5)
+    check(life.limiter, 5, NOW_MS, 'a')
     life.snapshots.start()
     const next = begin({ incarnation: 2 })
     await until(async () => {
@@ -190,7 +185,7 @@ describe('a snapshot that cannot be used', () => {
     const life = begin({ file: snapshotFile })
     await life.snapshots.load()
     expect(life.log[0]?.msg).toContain('no snapshots are written until it is moved away')
-    take(life.limiter, 'c', 5)
+    check(life.limiter, 5, NOW_MS, 'c')
     await life.snapshots.close()
     expect(readFileSync(path)).toEqual(file)
     rename.mockRestore()
@@ -207,7 +202,7 @@ describe('a snapshot that cannot be used', () => {
     await life.snapshots.load()
     rename.mockRestore()
     rmSync(path)
-    take(life.limiter, 'c', 5)
+    check(life.limiter, 5, NOW_MS, 'c')
     await life.snapshots.close()
     expect(readdirSync(folder)).toEqual(['snapshot'])
   })
@@ -219,7 +214,7 @@ describe('a disk', () => {
     const file = readFileSync(path)
     mkdirSync(`${path}.tmp`)
     const life = begin()
-    take(life.limiter, 'c', 5)
+    check(life.limiter, 5, NOW_MS, 'c')
     await life.snapshots.close()
     expect(life.log).toEqual([expect.objectContaining({ event: 'snapshot_failed' })])
     expect(await metricOf(life, 'rate_limiter_snapshots_total{result="failed"}')).toBe(1)
@@ -236,7 +231,7 @@ describe('a disk', () => {
     let decided = 0
     await until(async () => {
       const sinceMs = performance.now()
-      take(life.limiter, `k${decided++ % 100}`, 1)
+      check(life.limiter, 1, NOW_MS, `k${decided++ % 100}`)
       longestMs = Math.max(longestMs, performance.now() - sinceMs)
       return (await skipped()) > 5
     })

@@ -13,9 +13,8 @@ import { type CopiesWanted, ReplicaSets } from '../../../cluster/ring/replica-se
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Limiter } from '../../../src/limiter/limiter.ts'
 import type { Rule } from '../../../src/limiter/policy.ts'
-import { limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
+import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
 import { memberRecord } from '../../support/nodes.ts'
 import { policyOf, ruleOf } from '../../support/policies.ts'
 
@@ -24,24 +23,22 @@ const SLOW = ruleOf(policyOf(60, 3_600_000, 60))
 const keys = Array.from({ length: 30 }, (_, index) => `key ${index}`)
 
 const noPeers = () => []
+const bits = new Uint8Array(32).fill(255)
 
-interface Replica {
-  readonly id: NodeId
-  readonly limiter: Limiter
-  readonly outbox: Outbox
-  readonly antiEntropy: AntiEntropy
-  readonly replicaSets: ReplicaSets
-  readonly membership: Membership
-  /** Peers that read more slowly than this node sends. */
-  readonly congested: Set<NodeId>
+/** The last message of a repair: it has no counts, and requests all buckets of these rules. */
+function lastRepair(round: number, ...requestedRules: readonly string[]) {
+  const requestedBuckets = requestedRules.map((rule) => ({ rule, bits }))
+  return { type: 'repair', round, counts: NO_COUNTS, requestedBuckets, isLast: true } as const
 }
+
+type Replica = ReturnType<typeof replica>
 
 function replica(
   name: string,
   rules: readonly Rule[] = [SLOW],
   configured: CopiesWanted = 'all',
   members: readonly string[] = [],
-): Replica {
+) {
   const limiter = limiterOf(rules, name, { numbersMax: 60 })
   const outbox = new Outbox()
   const id = name as NodeId
@@ -49,6 +46,7 @@ function replica(
   for (const member of members) if (member !== name) membership.merge(memberRecord(member), NOW_MS)
   const replicaSets = new ReplicaSets(membership, configured, 500)
   replicaSets.takeRingChanged(NOW_MS + 500)
+  /** Peers that read more slowly than this node sends. */
   const congested = new Set<NodeId>()
   const dependencies = {
     membership,
@@ -63,8 +61,7 @@ function replica(
 }
 
 function admit({ limiter }: Replica, admitted: readonly string[]): void {
-  const state = stateOf(limiter)
-  for (const key of admitted) state.decide(state.hash(key), 1, NOW_MS)
+  for (const key of admitted) check(limiter, 1, NOW_MS, key)
 }
 
 /** The outgoing messages. Each of them must fit into a frame. */
@@ -223,15 +220,7 @@ describe('a round of anti-entropy', () => {
       for (const outbound of node.outbox.takeEffects().messages) {
         if (outbound.type !== 'send' || outbound.message.type !== 'digest') continue
         contacted.push(outbound.to)
-        const { round } = outbound.message
-        const equal = {
-          type: 'repair',
-          round,
-          counts: NO_COUNTS,
-          requestedBuckets: [],
-          isLast: true,
-        } as const
-        node.antiEntropy.onRepair(outbound.to, equal, NOW_MS + at)
+        node.antiEntropy.onRepair(outbound.to, lastRepair(outbound.message.round), NOW_MS + at)
       }
     }
     return contacted
@@ -268,8 +257,7 @@ describe('a repair', () => {
   it('is not completed by an answer of another peer', () => {
     const [a, b, c] = [replica('n1'), replica('n2'), replica('n3')]
     a.antiEntropy.startSync(b.id, NOW_MS)
-    const counts = { actors: [], blocks: [] }
-    const forged = { type: 'repair', round: 1, counts, requestedBuckets: [], isLast: true } as const
+    const forged = lastRepair(1)
     receive(a, c, forged)
     expect(a.antiEntropy.isSynced(b.id)).toBe(false)
     receive(a, b, forged)
@@ -292,15 +280,7 @@ describe('a repair', () => {
   it('is ignored if too many are pending, and all of them take turns, one step per tick', () => {
     const [a, b] = [replica('n1'), replica('n2')]
     admit(a, ['key 1'])
-    const bits = new Uint8Array(32).fill(255)
-    const counts = { actors: [], blocks: [] }
-    const request = {
-      type: 'repair',
-      round: 0,
-      counts,
-      requestedBuckets: [{ rule: 'rule', bits }],
-      isLast: true,
-    } as const
+    const request = lastRepair(0, 'rule')
     for (let count = 0; count < 2 * REPAIR_JOBS_MAX; count++) receive(a, b, request)
     let repairs = 0
     for (let tick = 0; tick < 3 * REPAIR_JOBS_MAX; tick++) {
@@ -315,11 +295,7 @@ describe('a repair', () => {
   it('waits while earlier messages to the peer are not sent, and does not delay others', () => {
     const [a, b, c] = [replica('n1'), replica('n2'), replica('n3')]
     admit(a, ['key 1'])
-    const bits = new Uint8Array(32).fill(255)
-    const requestedBuckets = [{ rule: 'rule', bits }]
-    const counts = { actors: [], blocks: [] }
-    const request = { type: 'repair', round: 0, counts, requestedBuckets, isLast: true } as const
-    for (const peer of [b, c]) receive(a, peer, request)
+    for (const peer of [b, c]) receive(a, peer, lastRepair(0, 'rule'))
     a.congested.add(b.id)
     const recipients = () => {
       a.antiEntropy.tick(noPeers, NOW_MS)
@@ -335,13 +311,7 @@ describe('a repair', () => {
   it('ignores requests for unknown rules', () => {
     const [a, b] = [replica('n1'), replica('n2')]
     admit(a, keys)
-    const bits = new Uint8Array(32).fill(255)
-    const counts = { actors: [], blocks: [] }
-    const requestedBuckets = [
-      { rule: '__proto__', bits },
-      { rule: 'other', bits },
-    ]
-    receive(a, b, { type: 'repair', round: 0, counts, requestedBuckets, isLast: true })
+    receive(a, b, lastRepair(0, '__proto__', 'other'))
     a.antiEntropy.tick(noPeers, NOW_MS)
     expect(sent(a)).toMatchObject([{ isLast: true, counts: { blocks: [] } }])
   })

@@ -3,18 +3,13 @@ import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { ENTRIES_WAIT_MS, ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { entryId, entryWrite } from '../../support/entries.ts'
+import { n1, n2, n3 } from '../../support/nodes.ts'
 import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
 
-const [N1, N2, N3] = ['n1', 'n2', 'n3'] as NodeId[] as [NodeId, NodeId, NodeId]
 const ABOUT = { author: 'ops', reason: 'test' }
 
 /** Writes a value on one node, and returns the numbers of the frames. */
-function write(
-  cluster: VirtualCluster,
-  id: NodeId,
-  entry: number,
-  value: string | null,
-): readonly number[] {
+function write(cluster: VirtualCluster, id: NodeId, entry: number, value: string | null) {
   const { entries } = cluster.node(id).replica
   const writes = entries.prepare([{ id: entryId(entry), value, ...ABOUT }], cluster.nowMs)
   const { sequences } = entries.publish(writes, cluster.nowMs)
@@ -32,6 +27,14 @@ function writeMany(cluster: VirtualCluster, id: NodeId, count: number): void {
   const writes = entries.prepare(changes, cluster.nowMs)
   entries.release(entries.publish(writes, cluster.nowMs).sequences)
   cluster.pump()
+}
+
+/** Lets the writes spread, and then starts n3 again without any entries. */
+function restartThird(cluster: VirtualCluster): void {
+  cluster.advance(1_000)
+  cluster.kill(n3)
+  cluster.advance(1_000)
+  cluster.start(n3)
 }
 
 function valueOn(cluster: VirtualCluster, id: NodeId, entry: number): string | null | undefined {
@@ -54,29 +57,29 @@ function history(cluster: VirtualCluster, id: NodeId, entry: number): string[] {
 describe('a write', () => {
   it('is on all linked nodes after one network delay, and they acknowledge it', () => {
     const cluster = settledCluster()
-    const [sequence = 0] = write(cluster, N1, 1, 'limit')
+    const [sequence = 0] = write(cluster, n1, 1, 'limit')
     cluster.advance(2)
-    expect([N1, N2, N3].map((id) => valueOn(cluster, id, 1))).toEqual(['limit', 'limit', 'limit'])
+    expect([n1, n2, n3].map((id) => valueOn(cluster, id, 1))).toEqual(['limit', 'limit', 'limit'])
     cluster.advance(2)
-    expect([...cluster.node(N1).replica.entries.peersWith(sequence)].sort()).toEqual([N2, N3])
+    expect([...cluster.node(n1).replica.entries.peersWith(sequence)].sort()).toEqual([n2, n3])
   })
 
   it('reaches a node that has no link to its author within a second', () => {
     const cluster = settledCluster()
-    cluster.network.cut(N1, N3)
+    cluster.network.cut(n1, n3)
     cluster.advance(5_000)
-    write(cluster, N1, 1, 'limit')
-    cluster.until(() => valueOn(cluster, N3, 1) === 'limit', 1_000)
+    write(cluster, n1, 1, 'limit')
+    cluster.until(() => valueOn(cluster, n3, 1) === 'limit', 1_000)
   })
 
   it('is sent again until it is acknowledged', () => {
     const cluster = settledCluster({ nodes: 2 })
-    cluster.network.cut(N1, N2)
+    cluster.network.cut(n1, n2)
     cluster.advance(10_000)
-    const [sequence = 0] = write(cluster, N1, 1, 'limit')
+    const [sequence = 0] = write(cluster, n1, 1, 'limit')
     cluster.advance(3_000)
     cluster.network.healAll()
-    cluster.until(() => cluster.node(N1).replica.entries.peersWith(sequence).has(N2), 10_000)
+    cluster.until(() => cluster.node(n1).replica.entries.peersWith(sequence).has(n2), 10_000)
   })
 })
 
@@ -86,7 +89,7 @@ describe('a node whose clock was a year ahead', () => {
   /** The first node writes with the wrong time. Its clock is right from then on. */
   function clusterWithWrongTime(): VirtualCluster {
     const cluster = settledCluster()
-    const { entries } = cluster.node(N1).replica
+    const { entries } = cluster.node(n1).replica
     const change = { id: entryId(1), value: 'early', ...ABOUT }
     const writes = entries.prepare([change], cluster.nowMs + YEAR_MS)
     const [sequence = 0] = entries.publish(writes, cluster.nowMs + YEAR_MS).sequences
@@ -98,56 +101,56 @@ describe('a node whose clock was a year ahead', () => {
   it('has its changes accepted, and every later change of any node replaces them', () => {
     const cluster = clusterWithWrongTime()
     for (const [node, value] of [
-      [N2, 'of another node'],
-      [N1, 'of the same node'],
-      [N3, null],
-      [N2, 'again'],
+      [n2, 'of another node'],
+      [n1, 'of the same node'],
+      [n3, null],
+      [n2, 'again'],
     ] as const) {
       write(cluster, node, 1, value)
       cluster.advance(2)
-      expect([N1, N2, N3].map((id) => valueOn(cluster, id, 1))).toEqual([value, value, value])
+      expect([n1, n2, n3].map((id) => valueOn(cluster, id, 1))).toEqual([value, value, value])
     }
-    expect(history(cluster, N3, 1).map((line) => line.split(' ').at(-1))).toEqual(
+    expect(history(cluster, n3, 1).map((line) => line.split(' ').at(-1))).toEqual(
       Array(5).fill('applied'),
     )
   })
 
   it('moves the time of no other change ahead, also after a restart', () => {
     const cluster = clusterWithWrongTime()
-    const stored = [...cluster.node(N1).replica.entries.versions.all()]
-    cluster.kill(N1)
-    cluster.start(N1)
-    cluster.node(N1).replica.entries.restore(stored, cluster.nowMs)
+    const stored = [...cluster.node(n1).replica.entries.versions.all()]
+    cluster.kill(n1)
+    cluster.start(n1)
+    cluster.node(n1).replica.entries.restore(stored, cluster.nowMs)
     cluster.advance(5_000)
-    for (const [index, node] of [N1, N2, N3].entries()) {
+    for (const [index, node] of [n1, n2, n3].entries()) {
       write(cluster, node, 10 + index, 'new')
       const { stamp } =
         cluster.node(node).replica.entries.versions.table.get(entryId(10 + index)) ?? {}
       expect(stamp?.timestamp.wallMs).toBe(cluster.nowMs)
     }
-    write(cluster, N1, 1, 'later')
+    write(cluster, n1, 1, 'later')
     cluster.advance(2)
-    expect(valueOn(cluster, N2, 1)).toBe('later')
+    expect(valueOn(cluster, n2, 1)).toBe('later')
   })
 })
 
 describe('after a partition', () => {
   it('all nodes agree, and the history of each has the write that lost', () => {
     const cluster = settledCluster()
-    write(cluster, N1, 1, 'before')
+    write(cluster, n1, 1, 'before')
     cluster.advance(1_000)
-    cluster.network.isolate(N1)
+    cluster.network.isolate(n1)
     cluster.advance(5_000)
-    write(cluster, N1, 1, 'alone')
+    write(cluster, n1, 1, 'alone')
     cluster.advance(100)
-    write(cluster, N2, 1, 'majority')
-    write(cluster, N2, 1, 'majority again')
-    write(cluster, N1, 2, 'only here')
+    write(cluster, n2, 1, 'majority')
+    write(cluster, n2, 1, 'majority again')
+    write(cluster, n1, 2, 'only here')
     cluster.advance(1_000)
     cluster.network.healAll()
-    cluster.until(() => new Set([N1, N2, N3].map((id) => digestOn(cluster, id))).size === 1, 10_000)
+    cluster.until(() => new Set([n1, n2, n3].map((id) => digestOn(cluster, id))).size === 1, 10_000)
     cluster.advance(100)
-    for (const id of [N1, N2, N3]) {
+    for (const id of [n1, n2, n3]) {
       expect(valueOn(cluster, id, 2)).toBe('only here')
       expect(history(cluster, id, 1).slice(0, 1)).toEqual(['majority again applied'])
       expect(history(cluster, id, 1)).toContain('alone lost')
@@ -159,34 +162,31 @@ describe('after a partition', () => {
 describe('a node that is linked after a conflict', () => {
   it('learns which write has lost', () => {
     const cluster = settledCluster()
-    cluster.network.isolate(N1)
-    cluster.network.isolate(N3)
+    cluster.network.isolate(n1)
+    cluster.network.isolate(n3)
     cluster.advance(5_000)
-    write(cluster, N1, 1, 'first')
+    write(cluster, n1, 1, 'first')
     cluster.advance(100)
-    write(cluster, N2, 1, 'second')
-    cluster.network.heal(N1, N2)
-    cluster.until(() => valueOn(cluster, N1, 1) === 'second', 10_000)
-    cluster.kill(N1)
+    write(cluster, n2, 1, 'second')
+    cluster.network.heal(n1, n2)
+    cluster.until(() => valueOn(cluster, n1, 1) === 'second', 10_000)
+    cluster.kill(n1)
     cluster.network.healAll()
-    cluster.until(() => valueOn(cluster, N3, 1) === 'second', 10_000)
-    expect(history(cluster, N3, 1)).toEqual(['second applied', 'first lost'])
+    cluster.until(() => valueOn(cluster, n3, 1) === 'second', 10_000)
+    expect(history(cluster, n3, 1)).toEqual(['second applied', 'first lost'])
   })
 })
 
 describe('a joining node', () => {
   it('has all entries before it becomes active', () => {
     const cluster = settledCluster()
-    writeMany(cluster, N1, 20_000)
-    cluster.advance(1_000)
-    cluster.kill(N3)
-    cluster.advance(1_000)
-    cluster.start(N3)
-    const { membership } = cluster.node(N3).replica
+    writeMany(cluster, n1, 20_000)
+    restartThird(cluster)
+    const { membership } = cluster.node(n3).replica
     cluster.until(() => membership.self.state === 'active', 10_000)
-    expect(sizeOn(cluster, N3)).toBe(20_000)
-    expect(cluster.node(N3).replica.entries.isIncomplete).toBe(false)
-    expect(digestOn(cluster, N3)).toBe(digestOn(cluster, N1))
+    expect(sizeOn(cluster, n3)).toBe(20_000)
+    expect(cluster.node(n3).replica.entries.isIncomplete).toBe(false)
+    expect(digestOn(cluster, n3)).toBe(digestOn(cluster, n1))
   })
 
   it.each([
@@ -194,45 +194,42 @@ describe('a joining node', () => {
     ['does not answer', 2_100],
   ])('continues with another peer if its source %s', (how, waitMs) => {
     const cluster = settledCluster()
-    writeMany(cluster, N1, 20_000)
-    cluster.advance(1_000)
-    cluster.kill(N3)
-    cluster.advance(1_000)
-    cluster.start(N3)
-    const { replica } = cluster.node(N3)
-    while (sizeOn(cluster, N3) < 20_000) cluster.advance(1)
+    writeMany(cluster, n1, 20_000)
+    restartThird(cluster)
+    const { replica } = cluster.node(n3)
+    while (sizeOn(cluster, n3) < 20_000) cluster.advance(1)
     expect(replica.membership.self.state).toBe('joining')
     // This peer has one more write than all others.
     const digest = { hi: 1, lo: 1 }
-    replica.entries.handle(N1, { type: 'entry-root', digest }, cluster.nowMs)
-    if (how === 'dies') cluster.kill(N1)
-    else cluster.stop(N1)
+    replica.entries.handle(n1, { type: 'entry-root', digest }, cluster.nowMs)
+    if (how === 'dies') cluster.kill(n1)
+    else cluster.stop(n1)
     cluster.until(() => replica.membership.self.state === 'active', waitMs)
-    expect(sizeOn(cluster, N3)).toBe(20_000)
+    expect(sizeOn(cluster, n3)).toBe(20_000)
   })
 
   it('becomes active without them after a wait, reports it, and completes them later', () => {
     const cluster = settledCluster({ nodes: 2 })
-    writeMany(cluster, N1, 1_000)
-    cluster.kill(N2)
+    writeMany(cluster, n1, 1_000)
+    cluster.kill(n2)
     cluster.advance(1_000)
-    cluster.start(N2)
-    const { replica } = cluster.node(N2)
+    cluster.start(n2)
+    const { replica } = cluster.node(n2)
     // The digest of entries that this node never receives.
     cluster.until(() => replica.entries.versions.table.rows > 0, 5_000)
-    replica.entries.handle(N1, { type: 'entry-root', digest: { hi: 1, lo: 1 } }, cluster.nowMs)
-    cluster.kill(N1)
+    replica.entries.handle(n1, { type: 'entry-root', digest: { hi: 1, lo: 1 } }, cluster.nowMs)
+    cluster.kill(n1)
     cluster.advance(ENTRIES_WAIT_MS - 1_000)
     expect(replica.membership.self.state).toBe('joining')
     cluster.advance(5_000)
     expect(replica.membership.self.state).toBe('active')
     expect(replica.entries.isIncomplete).toBe(true)
-    expect(cluster.events(N2)).toContainEqual({
+    expect(cluster.events(n2)).toContainEqual({
       type: 'entries_incomplete',
       waitedMs: ENTRIES_WAIT_MS,
     })
-    cluster.start(N1)
-    write(cluster, N1, 5_000, 'new')
+    cluster.start(n1)
+    write(cluster, n1, 5_000, 'new')
     cluster.until(() => !replica.entries.isIncomplete, 20_000)
   })
 })
@@ -241,29 +238,26 @@ it.each([1, 20_000])(
   'lets a new node know what the last change of each of %i entries replaced',
   (count) => {
     const cluster = settledCluster()
-    writeMany(cluster, N1, count)
+    writeMany(cluster, n1, count)
     const ids = Array.from({ length: Math.min(count, 5_000) }, (_, entry) => entryId(entry))
-    const { entries } = cluster.node(N1).replica
+    const { entries } = cluster.node(n1).replica
     const removals = ids.map((id) => ({ id, value: null, ...ABOUT }))
     entries.publish(entries.prepare(removals, cluster.nowMs), cluster.nowMs)
-    cluster.advance(1_000)
-    cluster.kill(N3)
-    cluster.advance(1_000)
-    cluster.start(N3)
-    const { membership, entries: joined } = cluster.node(N3).replica
+    restartThird(cluster)
+    const { membership, entries: joined } = cluster.node(n3).replica
     cluster.until(() => membership.self.state === 'active', 10_000)
-    expect(digestOn(cluster, N3)).toBe(digestOn(cluster, N1))
+    expect(digestOn(cluster, n3)).toBe(digestOn(cluster, n1))
     const lacking = ids.filter((id) => joined.versions.historyOf(id)[1]?.write.value === undefined)
     expect(lacking).toEqual([])
-    expect(history(cluster, N3, 0)).toEqual(['null applied', 'value 0 applied'])
+    expect(history(cluster, n3, 0)).toEqual(['null applied', 'value 0 applied'])
   },
 )
 
 describe('entries of an earlier run', () => {
   it('are restored, and no stamp is given twice, even if the clock went back', () => {
     const cluster = settledCluster()
-    const { entries } = cluster.node(N1).replica
-    const stored = entryWrite({ id: entryId(1), wallMs: cluster.nowMs + 500, logical: 3, node: N1 })
+    const { entries } = cluster.node(n1).replica
+    const stored = entryWrite({ id: entryId(1), wallMs: cluster.nowMs + 500, logical: 3, node: n1 })
     entries.restore([stored], cluster.nowMs)
     const [next] = entries.prepare([{ id: entryId(1), value: 'new', ...ABOUT }], cluster.nowMs)
     expect(next?.stamp.timestamp).toEqual({ wallMs: cluster.nowMs + 500, logical: 4 })
@@ -275,10 +269,10 @@ describe('entries of an earlier run', () => {
     const wallMs = cluster.nowMs - ENTRY_TOMBSTONE_MS - 1
     const removed: EntryWrite = entryWrite({ id: entryId(1), value: null, wallMs })
     cluster
-      .node(N1)
+      .node(n1)
       .replica.entries.restore([removed, entryWrite({ id: entryId(2) })], cluster.nowMs)
     cluster.advance(60_000)
-    for (const id of [N1, N2]) {
+    for (const id of [n1, n2]) {
       expect(valueOn(cluster, id, 1)).toBeUndefined()
       expect(valueOn(cluster, id, 2)).toBe('value')
     }
@@ -288,7 +282,7 @@ describe('entries of an earlier run', () => {
 it('costs nothing without entries', () => {
   const cluster = settledCluster()
   const messages: string[] = []
-  for (const id of [N1, N2, N3]) {
+  for (const id of [n1, n2, n3]) {
     const { entries } = cluster.node(id).replica
     const { handle } = entries
     entries.handle = (from, message, nowMs) => {

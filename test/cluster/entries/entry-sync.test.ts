@@ -8,9 +8,7 @@ import {
 import { Outbox } from '../../../cluster/outbox.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { entryId, entryWrite } from '../../support/entries.ts'
-import { memberRecord } from '../../support/nodes.ts'
-
-const [N1, N2] = ['n1', 'n2'] as NodeId[] as [NodeId, NodeId]
+import { memberRecord, n1, n2 } from '../../support/nodes.ts'
 
 function answeringNode() {
   const versions = new EntryVersions()
@@ -25,8 +23,8 @@ function answeringNode() {
 
 it('distributes the answers to many requests over several ticks', () => {
   const { sync, ask, answers } = answeringNode()
-  for (const prefix of 'abcdef') ask(N1, prefix)
-  ask(N2, 'z')
+  for (const prefix of 'abcdef') ask(n1, prefix)
+  ask(n2, 'z')
   const prefixes = []
   for (let tick = 1; tick <= 4; tick++) {
     const taken = answers() as readonly { readonly prefix: string }[]
@@ -43,11 +41,11 @@ it('keeps only the last requests of a peer, and none of one that is gone', () =>
     for (let tick = 0; tick < 100; tick++) sync.tick(tick)
     return answers()
   }
-  for (let count = 0; count < 100; count++) ask(N1, 'a')
+  for (let count = 0; count < 100; count++) ask(n1, 'a')
   expect(takeAll()).toHaveLength(ENTRY_ANSWERS_PER_TICK + JOINER_ENTRY_REQUESTS_MAX)
-  for (const prefix of ['a', 'b', 'c', 'd', '']) ask(N1, prefix)
+  for (const prefix of ['a', 'b', 'c', 'd', '']) ask(n1, prefix)
   expect(takeAll()).toHaveLength(ENTRY_ANSWERS_PER_TICK + 1)
-  for (const prefix of 'abcd') ask(N1, prefix)
-  sync.onLinkDown(N1, 1_000)
+  for (const prefix of 'abcd') ask(n1, prefix)
+  sync.onLinkDown(n1, 1_000)
   expect(takeAll()).toHaveLength(ENTRY_ANSWERS_PER_TICK)
 })

@@ -2,18 +2,15 @@ import { expect, test } from 'vitest'
 import { GossipSchedule } from '../../../cluster/gossip/gossip-schedule.ts'
 import { Gossiper } from '../../../cluster/gossip/gossiper.ts'
 import { Heartbeats } from '../../../cluster/membership/heartbeats.ts'
-import { Membership } from '../../../cluster/membership/membership.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { PartitionWeightTables } from '../../../cluster/partition/weight-tables.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import type { ReplicatedState } from '../../../cluster/replicated-state.ts'
 import { ReplicaSets } from '../../../cluster/ring/replica-sets.ts'
 import { type Counts, NO_COUNTS } from '../../../crdt/counts.ts'
-import type { NodeId } from '../../../crdt/node-id.ts'
-import { memberRecord } from '../../support/nodes.ts'
+import { memberRecord, n2, n3, n4 } from '../../support/nodes.ts'
+import { GOSSIP_MS, NOW_MS, tableOf } from '../membership/member-table.ts'
 
-const GOSSIP_MS = 500
-const START_MS = 1_000_000
 const COUNTS: Counts = {
   actors: [],
   blocks: [{ rule: 'rule', sliceMs: [1], base: [1], entries: [] }],
@@ -21,22 +18,19 @@ const COUNTS: Counts = {
 
 /** Node n1, linked with n2, which is joining, and n3, which is in the ring. */
 function createGossiper() {
-  const membership = new Membership(memberRecord('n1', 'active'), GOSSIP_MS, START_MS)
-  for (const [id, state] of [['n2', 'joining'] as const, ['n3', 'active'] as const]) {
-    membership.merge(memberRecord(id, state), START_MS)
-    membership.onLinkUp(id as NodeId, START_MS)
-  }
+  const membership = tableOf(memberRecord(n2, 'joining'), memberRecord(n3))
+  for (const id of [n2, n3]) membership.onLinkUp(id, NOW_MS)
   const outbox = new Outbox()
   const random = seededRandom(1)
   const state = {} as ReplicatedState
-  const schedule = new GossipSchedule(state, random, GOSSIP_MS, START_MS)
+  const schedule = new GossipSchedule(state, random, GOSSIP_MS, NOW_MS)
   const replicaSets = new ReplicaSets(membership, 'all', GOSSIP_MS)
   const weightTables = new PartitionWeightTables(membership, outbox)
   const heartbeats = new Heartbeats(membership, weightTables, outbox)
   const gossiper = new Gossiper(membership, schedule, heartbeats, replicaSets, outbox)
   /** The recipients of this message. */
   const publish = (counts: Counts) => {
-    gossiper.publish(counts, START_MS)
+    gossiper.publish(counts, NOW_MS)
     const { messages } = outbox.takeEffects()
     return messages.map((outbound) => (outbound.type === 'send' ? outbound.to : 'all'))
   }
@@ -53,12 +47,12 @@ test('gossip without counts is broadcast, and not sent on streams', () => {
 
 test('members that have joined, have left or are not linked get no gossip on the stream', () => {
   const { membership, publish } = createGossiper()
-  membership.merge(memberRecord('n2', 'active'), START_MS)
+  membership.merge(memberRecord('n2', 'active'), NOW_MS)
   expect(publish(COUNTS)).toEqual(['all'])
-  membership.merge(memberRecord('n4', 'joining'), START_MS)
+  membership.merge(memberRecord('n4', 'joining'), NOW_MS)
   expect(publish(COUNTS)).toEqual(['all'])
-  membership.onLinkUp('n4' as NodeId, START_MS)
+  membership.onLinkUp(n4, NOW_MS)
   expect(publish(COUNTS)).toEqual(['all', 'n4'])
-  membership.onLinkDown('n4' as NodeId, START_MS)
+  membership.onLinkDown(n4, NOW_MS)
   expect(publish(COUNTS)).toEqual(['all'])
 })

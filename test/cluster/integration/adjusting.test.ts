@@ -1,13 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import { n1, n2, n3 } from '../../support/nodes.ts'
-import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { FIRST_HIT, limitBy, SLIDING } from '../../support/policies.ts'
+import type { VirtualCluster } from '../../support/virtual-cluster.ts'
+import { clusterWithKey } from '../owned-key.ts'
 
 /**
  * Three nodes, and a key of the first that has just been used up. One token refills every 10 ms.
  */
 function clusterWithUsedUpKey(): { cluster: VirtualCluster; key: string } {
-  const cluster = settledCluster()
-  const key = cluster.keyOwnedBy(n1)
+  const { cluster, key } = clusterWithKey()
   expect(cluster.check(n2, { key, cost: 100 }).allowed).toBe(true)
   return { cluster, key }
 }
@@ -91,16 +92,14 @@ test('a number that is not an integer changes nothing', () => {
 })
 
 describe('an undo', () => {
-  const ALGORITHM = { type: 'sliding-window' } as const
-  const WINDOW = { rate: { count: 10, periodMs: 60_000 }, burst: 10, algorithm: ALGORITHM }
-
   /**
    * Takes 3 and then 2 tokens of a window, and gives back those of the given age through another
    * node. Then the 3 expire.
    */
   function remainingAfterUndo(cost: number, ageMs: number): number {
-    const cluster = settledCluster({ rules: [{ name: 'demo', limits: [WINDOW] }] })
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey({
+      rules: [{ name: 'demo', limits: [limitBy(SLIDING, 10, 60_000)] }],
+    })
     cluster.check(n2, { key, cost: 3 })
     cluster.advance(20_000)
     cluster.check(n2, { key, cost: 2 })
@@ -120,9 +119,7 @@ describe('an undo', () => {
 })
 
 describe('an undo in a window that opens with the first hit', () => {
-  const algorithm = { type: 'fixed-window', opens: 'first-hit' } as const
-  const policy = { rate: { count: 6, periodMs: 3_600_000 }, burst: 6, algorithm }
-  const options = { rules: [{ name: 'demo', limits: [policy] }] }
+  const options = { rules: [{ name: 'demo', limits: [limitBy(FIRST_HIT, 6, 3_600_000)] }] }
 
   /** Takes a token, and returns when it was requested. */
   function take(cluster: VirtualCluster, key: string): number {
@@ -132,8 +129,10 @@ describe('an undo in a window that opens with the first hit', () => {
   }
 
   test('returns the token that has opened the window, whichever node was asked', () => {
-    const cluster = settledCluster({ ...options, network: { delay: { minMs: 20, maxMs: 20 } } })
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey({
+      ...options,
+      network: { delay: { minMs: 20, maxMs: 20 } },
+    })
     const requestedMs = take(cluster, key)
     cluster.advance(50)
     const ageMs = cluster.nowMs - requestedMs
@@ -141,8 +140,7 @@ describe('an undo in a window that opens with the first hit', () => {
   })
 
   test('returns it after the owner has died', () => {
-    const cluster = settledCluster(options)
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey(options)
     const requestedMs = take(cluster, key)
     cluster.advance(1_000)
     cluster.kill(n1)
@@ -153,9 +151,8 @@ describe('an undo in a window that opens with the first hit', () => {
   })
 
   test('returns nothing for a token of the previous window', () => {
-    const short = { ...policy, rate: { count: 6, periodMs: 4_000 } }
-    const cluster = settledCluster({ rules: [{ name: 'demo', limits: [short] }] })
-    const key = cluster.keyOwnedBy(n1)
+    const short = limitBy(FIRST_HIT, 6, 4_000)
+    const { cluster, key } = clusterWithKey({ rules: [{ name: 'demo', limits: [short] }] })
     take(cluster, key)
     cluster.advance(3_950)
     const requestedMs = take(cluster, key)

@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/limiter/policy.ts'
-import { n1, n2 } from '../../support/nodes.ts'
+import { n1, n2, n3 } from '../../support/nodes.ts'
 import { settledCluster } from '../../support/virtual-cluster.ts'
+import { clusterWithKey } from '../owned-key.ts'
 
 // Limits change in a cluster, node by node, while a key is in use.
 
@@ -21,8 +22,7 @@ describe.each([
   const burst = after.limits[0]?.burst ?? 0
 
   function start() {
-    const cluster = settledCluster({ rules: [perHour(100)] })
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey({ rules: [perHour(100)] })
     const check = (node: NodeId, cost: number) => cluster.check(node, { key, cost })
     expect(check(n2, 40)).toMatchObject({ allowed: true, remaining: 60 })
     cluster.advance(1_000)
@@ -31,7 +31,10 @@ describe.each([
   }
 
   test('keeps the consumed tokens, whichever node gets the new rules first', () => {
-    for (const order of [cluster3, [...cluster3].reverse()]) {
+    for (const order of [
+      [n1, n2, n3],
+      [n3, n2, n1],
+    ]) {
       const { cluster, check, change } = start()
       for (const node of order) {
         change(node)
@@ -39,13 +42,13 @@ describe.each([
         expect(check(n2, 1)).toMatchObject({ allowed: true })
       }
       cluster.advance(1_000)
-      for (const node of cluster3) expect(check(node, 0).remaining).toBe(burst - 43)
+      for (const node of cluster.ids) expect(check(node, 0).remaining).toBe(burst - 43)
     }
   })
 
   test('keeps them if the owner dies right after its change', () => {
     const { cluster, check, change } = start()
-    for (const node of cluster3) change(node)
+    for (const node of cluster.ids) change(node)
     cluster.kill(n1)
     cluster.advance(10)
     const { remaining } = check(n2, 0)
@@ -59,12 +62,10 @@ describe.each([
     cluster.advance(200)
     cluster.kill(n1)
     cluster.advance(10)
-    for (const node of cluster3.slice(1)) change(node)
+    for (const node of cluster.ids.slice(1)) change(node)
     expect(check(n2, 0).remaining).toBeLessThanOrEqual(burst - 40)
   })
 })
-
-const cluster3 = ['n1', 'n2', 'n3'] as NodeId[]
 
 test('a cached refusal ends with the limit that caused it', () => {
   const cluster = settledCluster({ rules: [perHour(1)] })
@@ -72,7 +73,7 @@ test('a cached refusal ends with the limit that caused it', () => {
   cluster.check(n2, request)
   expect(cluster.check(n2, request)).toMatchObject({ allowed: false })
   expect(cluster.check(n2, request)).toMatchObject({ allowed: false, decidedBy: 'cache' })
-  for (const node of cluster3) cluster.node(node).changeRules([perHour(3)], cluster.nowMs)
+  for (const node of cluster.ids) cluster.node(node).changeRules([perHour(3)], cluster.nowMs)
   expect(cluster.check(n2, request)).toMatchObject({ allowed: true, remaining: 1 })
 })
 
@@ -84,9 +85,9 @@ test('a rule that its owner does not know yet is decided by the node that gets t
   const check = (node: NodeId, cost: number) =>
     cluster.check(node, { rule: 'fresh', key: cluster.keyOwnedBy(n1), cost })
   expect(check(n2, 4)).toMatchObject({ allowed: true, decidedBy: 'replica' })
-  for (const node of cluster3) cluster.node(node).changeRules(both, cluster.nowMs)
+  for (const node of cluster.ids) cluster.node(node).changeRules(both, cluster.nowMs)
   cluster.advance(6_000)
-  for (const node of cluster3) {
+  for (const node of cluster.ids) {
     expect(check(node, 0).remaining).toBe(6)
   }
 })

@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import type { NodeId } from '../../../crdt/node-id.ts'
-import { n1 } from '../../support/nodes.ts'
+import { n1, n2 } from '../../support/nodes.ts'
 import { settledCluster, VirtualCluster } from '../../support/virtual-cluster.ts'
+import { clusterWithKey } from '../owned-key.ts'
 
-const n2 = 'n2' as NodeId
 /** The default timeout of Envoy, and when it gets its answer. */
 const TIMEOUT_MS = 20
 const ANSWER_MS = 12
@@ -16,8 +15,7 @@ describe('a check whose client has a timeout (invariant 13)', () => {
   })
 
   it('is decided by a fallback before the timeout while the owner is silent', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     cluster.stop(n1)
     const startMs = cluster.nowMs
     const answer = cluster.check(n2, { key, timeoutMs: TIMEOUT_MS })
@@ -27,8 +25,7 @@ describe('a check whose client has a timeout (invariant 13)', () => {
   })
 
   it('does not wait for an owner that has just been too late for another check', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     cluster.stop(n1)
     cluster.check(n2, { key, timeoutMs: TIMEOUT_MS })
     cluster.advance(ANSWER_MS)
@@ -42,8 +39,7 @@ describe('a check whose client has a timeout (invariant 13)', () => {
   })
 
   it('is decided by the node that was asked if all others are silent', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     for (const id of cluster.ids) if (id !== n2) cluster.stop(id)
     const startMs = cluster.nowMs
     expect(cluster.check(n2, { key, timeoutMs: TIMEOUT_MS }).consistency).toBe('degraded')
@@ -52,8 +48,7 @@ describe('a check whose client has a timeout (invariant 13)', () => {
   })
 
   it('gets no further burst from each node while the owner is silent', () => {
-    const cluster = settledCluster({ nodes: 9 })
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey({ nodes: 9 })
     cluster.stop(n1)
     const asked = cluster.ids.filter((id) => id !== n1)
     const answers = asked.flatMap((id) =>
@@ -77,8 +72,9 @@ describe('a check with a timeout', () => {
 
   it.each([5, 500])('takes no tokens twice if the owner answers %d ms late', (lateMs) => {
     const rate = { count: 100, periodMs: 3_600_000 }
-    const cluster = settledCluster({ rules: [{ name: 'demo', limits: [{ rate, burst: 100 }] }] })
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey({
+      rules: [{ name: 'demo', limits: [{ rate, burst: 100 }] }],
+    })
     cluster.stop(n1)
     cluster.check(n2, { key, cost: 40, timeoutMs: TIMEOUT_MS })
     cluster.advance(lateMs)
@@ -89,8 +85,7 @@ describe('a check with a timeout', () => {
   })
 
   it('waits as long as it takes without a timeout', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     cluster.stop(n1)
     const answer = cluster.ask(n2, { key })
     cluster.advance(2 * TIMEOUT_MS)

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { n1, n2 } from '../../support/nodes.ts'
 import { settledCluster } from '../../support/virtual-cluster.ts'
+import { clusterWithKey } from '../owned-key.ts'
 
 // A process that was stopped for seconds does not know what other nodes decided meanwhile.
 
@@ -9,8 +10,7 @@ const BURST = 100
 
 function clusterAfterStall(forMs: number) {
   const limit = { rate: { count: BURST, periodMs: 3_600_000 }, burst: BURST }
-  const cluster = settledCluster({ rules: [{ name: 'demo', limits: [limit] }] })
-  const key = cluster.keyOwnedBy(n1)
+  const { cluster, key } = clusterWithKey({ rules: [{ name: 'demo', limits: [limit] }] })
   const submit = (node: NodeId) => cluster.ask(node, { key })
   cluster.stop(n1)
   const answers: ReturnType<typeof submit>[] = []

@@ -1,30 +1,23 @@
 import { describe, expect, it } from 'vitest'
 import { GOSSIP_INTERVAL_MS, SUSPECT_MISSED_HEARTBEATS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Answer } from '../../../src/limiter/check.ts'
-import { n1 } from '../../support/nodes.ts'
+import { n1, n2 } from '../../support/nodes.ts'
 import { settledCluster, VirtualCluster } from '../../support/virtual-cluster.ts'
+import { clusterWithKey, preferenceListOf } from '../owned-key.ts'
 
 /** Maximum duration of a check, whatever happens to the network. */
 const DEADLINE_MS = 600
 
 /** A key whose preference list ends with this node. */
 function keyLastAt(cluster: VirtualCluster, id: NodeId): string {
-  const node = cluster.node(id)
-  const { placement } = node.replica.membership
   for (let number = 0; ; number++) {
-    const hash = node.limiter.rule('demo')?.hash(`key-${number}`)
-    if (placement.preferenceList(hash?.hi ?? 0, cluster.ids.length).at(-1) === id)
-      return `key-${number}`
+    const key = `key-${number}`
+    if (preferenceListOf(cluster, key, id).at(-1) === id) return key
   }
 }
 
 /** How long the answer takes. */
-function measure(
-  cluster: VirtualCluster,
-  id: NodeId,
-  key: string,
-): { answer: Answer; tookMs: number } {
+function measure(cluster: VirtualCluster, id: NodeId, key: string) {
   const startMs = cluster.nowMs
   const answer = cluster.check(id, { key })
   return { answer, tookMs: cluster.nowMs - startMs }
@@ -42,14 +35,13 @@ describe('a check (invariant 13)', () => {
   })
 
   it('says which share of its limit this side of the partition may admit', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     expect(measure(cluster, n1, key).answer).toMatchObject({ consistency: 'exact', weight: 1 })
     cluster.network.isolate(n1)
     cluster.advance((SUSPECT_MISSED_HEARTBEATS + 1) * GOSSIP_INTERVAL_MS)
     const { answer } = measure(cluster, n1, key)
     expect(answer).toMatchObject({ decidedBy: 'owner', consistency: 'partitioned', weight: 1 / 3 })
-    const far = measure(cluster, cluster.ids[1] as NodeId, key).answer
+    const far = measure(cluster, n2, key).answer
     expect(far).toMatchObject({ decidedBy: 'replica', consistency: 'partitioned', weight: 2 / 3 })
   })
 
@@ -64,10 +56,9 @@ describe('a check (invariant 13)', () => {
   })
 
   it('fails over within the same turn in which the link to its owner is lost', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     cluster.network.isolate(n1)
-    const pending = cluster.ask('n2' as NodeId, { key })
+    const pending = cluster.ask(n2, { key })
     cluster.advance(20)
     expect(pending()).toBeUndefined()
     cluster.network.healAll()
@@ -93,56 +84,47 @@ describe('a check (invariant 13)', () => {
 
 describe('a late answer (invariant 25)', () => {
   it('changes no earlier answer and completes no other check', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
-    const otherNode = cluster.ids[1] as NodeId
-    for (const [from, to] of [
-      [n1, otherNode],
-      [otherNode, n1],
-    ] as const) {
-      cluster.network.setDelay(from, to, { minMs: 200, maxMs: 200 })
-    }
-    const pending = cluster.ask(otherNode, { key })
+    const { cluster, key } = clusterWithKey()
+    const delay = { minMs: 200, maxMs: 200 }
+    cluster.network.setDelay(n1, n2, delay)
+    cluster.network.setDelay(n2, n1, delay)
+    const pending = cluster.ask(n2, { key })
     cluster.pump()
     cluster.until(() => pending() !== undefined, DEADLINE_MS)
     const firstAnswer = pending()
     expect(firstAnswer?.decidedBy).toBe('replica')
-    const before = cluster.events(otherNode).length
+    const before = cluster.events(n2).length
     cluster.advance(1_000)
-    const since = cluster.events(otherNode).slice(before)
+    const since = cluster.events(n2).slice(before)
     // The second answer is that to the request to give the tokens back.
     expect(
       since.filter((event) => event.type === 'forward_result').map(({ result }) => result),
     ).toEqual(['late', 'late'])
     expect(pending()).toBe(firstAnswer)
-    expect(cluster.node(otherNode).replica.pending).toBe(0)
+    expect(cluster.node(n2).replica.pending).toBe(0)
   })
 })
 
 it('a check that two nodes decide takes its tokens once', () => {
-  const cluster = settledCluster()
-  const key = cluster.keyOwnedBy(n1)
-  const otherNode = cluster.ids[1] as NodeId
+  const { cluster, key } = clusterWithKey()
   cluster.stop(n1)
-  const pending = cluster.ask(otherNode, { key, cost: 40 })
+  const pending = cluster.ask(n2, { key, cost: 40 })
   cluster.until(() => pending() !== undefined, DEADLINE_MS)
   expect(pending()).toMatchObject({ allowed: true, decidedBy: 'replica' })
   cluster.resume(n1)
   cluster.advance(50)
-  const { remaining } = cluster.check(otherNode, { key, cost: 0 })
+  const { remaining } = cluster.check(n2, { key, cost: 0 })
   expect(remaining).toBeGreaterThanOrEqual(60)
   expect(remaining).toBeLessThanOrEqual(80)
 })
 
 describe('a probe', () => {
   it('of a peer that does not answer delays one check at a time', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     cluster.network.isolate(n1)
-    const otherNode = cluster.ids[1] as NodeId
     const slow: number[] = []
     for (let check = 0; check < 100; check++) {
-      const { tookMs } = measure(cluster, otherNode, key)
+      const { tookMs } = measure(cluster, n2, key)
       if (tookMs >= 100) slow.push(check)
       cluster.advance(10)
     }

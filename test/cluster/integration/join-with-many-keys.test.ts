@@ -1,6 +1,7 @@
-import { beforeAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/limiter/policy.ts'
+import { n1, n3 } from '../../support/nodes.ts'
 import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
 
 const KEYS_MAX = 20_000
@@ -8,8 +9,6 @@ const SLOW: Rule = {
   name: 'demo',
   limits: [{ rate: { count: 100, periodMs: 3_600_000 }, burst: 100 }],
 }
-const n1 = 'n1' as NodeId
-const n3 = 'n3' as NodeId
 
 function fill(cluster: VirtualCluster, keys: number): void {
   const { limiter, replica } = cluster.node(n1)
@@ -38,13 +37,9 @@ describe.each([
   ['a key table with room', KEYS_MAX / 2],
   ['full key tables, which evict different keys', KEYS_MAX * 2],
 ])('with %s', (_, keys) => {
-  let cluster: VirtualCluster
-  beforeAll(() => {
-    cluster = settledCluster({ rules: [SLOW], keysMax: KEYS_MAX })
-    fill(cluster, keys)
-  })
-
   test('a restarted node joins at once, and gets the keys of each peer only once', () => {
+    const cluster = settledCluster({ rules: [SLOW], keysMax: KEYS_MAX })
+    fill(cluster, keys)
     cluster.kill(n3)
     cluster.advance(500)
     cluster.start(n3)

@@ -2,29 +2,26 @@ import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
 import { n1, n2 } from '../../support/nodes.ts'
-import {
-  ALIGNED,
-  CONCURRENCY,
-  FIRST_HIT,
-  LEAKY,
-  limitBy,
-  policyOf,
-  SLIDING,
-} from '../../support/policies.ts'
 import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
 
 const HOUR_MS = 3_600_000
 
-const HOURLY = policyOf(10, HOUR_MS, 10)
+function perHour(algorithm: LimitPolicy['algorithm'], count = 10, burst = count): LimitPolicy {
+  const rate = { count, periodMs: HOUR_MS }
+  return algorithm === undefined ? { rate, burst } : { rate, burst, algorithm }
+}
 
 const LIMITS: readonly (readonly [string, readonly LimitPolicy[]])[] = [
-  ['token bucket', [HOURLY]],
-  ['leaky bucket', [limitBy(LEAKY, 10, HOUR_MS)]],
-  ['sliding window', [limitBy(SLIDING, 10, HOUR_MS)]],
-  ['concurrency', [limitBy(CONCURRENCY, 10, HOUR_MS)]],
-  ['aligned window', [limitBy(ALIGNED, 10, HOUR_MS)]],
-  ['window from the first hit', [limitBy(FIRST_HIT, 10, HOUR_MS)]],
-  ['slow and a fast limit', [policyOf(100, 1_000, 100), HOURLY]],
+  ['token bucket', [perHour(undefined)]],
+  ['leaky bucket', [perHour({ type: 'leaky-bucket' })]],
+  ['sliding window', [perHour({ type: 'sliding-window' })]],
+  ['concurrency', [perHour({ type: 'concurrency' })]],
+  ['aligned window', [perHour({ type: 'fixed-window', opens: 'aligned' })]],
+  ['window from the first hit', [perHour({ type: 'fixed-window', opens: 'first-hit' })]],
+  [
+    'slow and a fast limit',
+    [{ rate: { count: 100, periodMs: 1_000 }, burst: 100 }, perHour(undefined)],
+  ],
 ]
 
 describe.each(LIMITS)('an owner that stands still, %s', (_, limits) => {

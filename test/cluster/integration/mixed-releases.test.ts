@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import type { NodeDescription } from '../../../cluster/message.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { n1, n2, n3 } from '../../support/nodes.ts'
 import { VirtualCluster } from '../../support/virtual-cluster.ts'
 
-const [n1, n2, n3] = ['n1', 'n2', 'n3'] as NodeId[] as [NodeId, NodeId, NodeId]
 const DESCRIPTION = {
   rules: 'abc',
   gossipIntervalMs: 500,

@@ -6,6 +6,7 @@ import {
   type VirtualCluster,
   type VirtualClusterOptions,
 } from '../../support/virtual-cluster.ts'
+import { preferenceListOf } from '../owned-key.ts'
 
 /** Two tokens per second: its slices live for minutes. */
 const SLOW: Rule = { name: 'demo', limits: [{ rate: { count: 120, periodMs: 60_000 }, burst: 60 }] }
@@ -18,10 +19,8 @@ function clusterOf(options: VirtualClusterOptions = {}): VirtualCluster {
   return cluster
 }
 
-function preference(cluster: VirtualCluster, key: string, at = cluster.ids[0] as NodeId): NodeId[] {
-  const { limiter, replica } = cluster.node(at)
-  const hash = limiter.rule('demo')?.hash(key)
-  return replica.membership.placement.preferenceList(hash?.hi ?? 0, cluster.ids.length)
+function replicasOf(cluster: VirtualCluster, key: string): NodeId[] {
+  return preferenceListOf(cluster, key).slice(0, COPIES)
 }
 
 /**
@@ -30,7 +29,7 @@ function preference(cluster: VirtualCluster, key: string, at = cluster.ids[0] as
  */
 function admit(cluster: VirtualCluster, at?: NodeId, cost = 2): void {
   for (const key of KEYS) {
-    const [owner] = preference(cluster, key, at)
+    const [owner] = preferenceListOf(cluster, key, at)
     cluster.check(owner as NodeId, { key, cost })
   }
 }
@@ -40,7 +39,7 @@ function compare(cluster: VirtualCluster, ids = cluster.ids, copies = COPIES) {
   const differing: string[] = []
   const extra: string[] = []
   for (const key of KEYS) {
-    const [owner, ...others] = preference(cluster, key, ids[0])
+    const [owner, ...others] = preferenceListOf(cluster, key, ids[0])
     const counts = cluster.counts(owner as NodeId, [key])
     if (counts.length === 0) differing.push(`${key} at ${owner}`)
     others.forEach((id, index) => {
@@ -95,7 +94,7 @@ describe('with partial replication', () => {
     cluster.settle()
     cluster.advance(2_000)
     expect(compare(cluster).differing).toEqual([])
-    const others = KEYS.filter((key) => !preference(cluster, key).slice(0, COPIES).includes(late))
+    const others = KEYS.filter((key) => !replicasOf(cluster, key).includes(late))
     expect(cluster.counts(late, others)).toEqual([])
   })
 
@@ -114,7 +113,7 @@ describe('with partial replication', () => {
   it('the admissions of a fallback during a partition reach the replicas', () => {
     const cluster = clusterOf()
     const key = KEYS[0] as string
-    const order = preference(cluster, key)
+    const order = preferenceListOf(cluster, key)
     for (const a of order.slice(0, COPIES)) {
       for (const b of order.slice(COPIES)) cluster.network.cut(a, b)
     }
@@ -149,10 +148,7 @@ describe('a switch between full and partial replication', () => {
     const three = cluster.ids.slice(0, 3)
     cluster.kill(fourth)
     cluster.advance(3_000)
-    for (const key of KEYS) {
-      const [owner] = preference(cluster, key, three[0])
-      cluster.check(owner as NodeId, { key, cost: 1 })
-    }
+    admit(cluster, three[0], 1)
     expect(three.some((id) => cluster.node(id).replica.replicaSets.isPartial)).toBe(false)
     cluster.start(fourth)
     cluster.settle()

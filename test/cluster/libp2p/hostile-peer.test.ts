@@ -24,27 +24,34 @@ afterEach(async () => {
   await transports.stopAll()
 })
 
+/** A peer that has dialled a node and has opened a stream for frames. */
+async function openStream(peerHas: 'the lower id' | 'the higher id') {
+  const [low, high] = await orderedIdentities()
+  const [peerKey, privateKey] = peerHas === 'the lower id' ? [low, high] : [high, low]
+  const victim = await transports.start('victim', { privateKey })
+  const recorder = new Recorder(victim)
+  const hostile = await hostiles.start(peerKey)
+  const connection = await hostile.dial(multiaddr(victim.addresses[0]))
+  const stream = await connection.newStream(FRAMES)
+  return { recorder, hostile, id: nodeIdOf(peerKey), connection, stream }
+}
+
 describe('a peer that violates the frame protocol', () => {
   test('is disconnected for a length above the limit, before its frame is read', async () => {
-    const [low, high] = await orderedIdentities()
-    const victim = await transports.start('victim', { privateKey: high })
-    const recorder = new Recorder(victim)
-    const hostile = await hostiles.start(low)
-    const connection = await hostile.dial(multiaddr(victim.addresses[0]))
-    const stream = await connection.newStream(FRAMES)
-    await until('it is linked', () => recorder.isLinked(nodeIdOf(low)))
+    const { recorder, hostile, id, stream } = await openStream('the lower id')
+    await until('it is linked', () => recorder.isLinked(id))
     function* oversize() {
       yield Uint8Array.of(0, 0, 0, 1, 42)
       yield Uint8Array.of(0xff, 0xff, 0xff, 0xff)
       for (let i = 0; i < 1_000; i++) yield new Uint8Array(FRAME_BYTES_MAX)
     }
     const written = writeTo(stream, oversize())
-    await until('it is dropped', () => !recorder.isLinked(nodeIdOf(low)))
+    await until('it is dropped', () => !recorder.isLinked(id))
     await until('its connections are closed', () => hostile.getConnections().length === 0)
-    expect(recorder.from(nodeIdOf(low))).toEqual([Uint8Array.of(42)])
+    expect(recorder.from(id)).toEqual([Uint8Array.of(42)])
     expect(transports.faults('victim')).toContainEqual({
       type: 'oversize-frame',
-      peer: nodeIdOf(low),
+      peer: id,
       bytes: 0xffff_ffff,
     })
     // The muxer's window, not the 64 MB that the peer announced.
@@ -52,50 +59,35 @@ describe('a peer that violates the frame protocol', () => {
   })
 
   test('is disconnected for opening a stream that only the other side may open', async () => {
-    const [low, high] = await orderedIdentities()
-    const victim = await transports.start('victim', { privateKey: low })
-    const recorder = new Recorder(victim)
-    const hostile = await hostiles.start(high)
-    const connection = await hostile.dial(multiaddr(victim.addresses[0]))
-    const stream = await connection.newStream(FRAMES)
+    const { recorder, hostile, id, stream } = await openStream('the higher id')
     writeTo(stream, [Uint8Array.of(0, 0, 0, 1, 42)])
     await until('it is dropped', () => hostile.getConnections().length === 0)
     expect(recorder.frames).toEqual([])
     expect(transports.faults('victim')).toContainEqual({
       type: 'unexpected-stream',
-      peer: nodeIdOf(high),
+      peer: id,
     })
   })
 
   test('is disconnected for a second stream besides the first', async () => {
-    const [low, high] = await orderedIdentities()
-    const victim = await transports.start('victim', { privateKey: high })
-    const recorder = new Recorder(victim)
-    const hostile = await hostiles.start(low)
-    const connection = await hostile.dial(multiaddr(victim.addresses[0]))
-    await connection.newStream(FRAMES)
-    await until('it is linked', () => recorder.isLinked(nodeIdOf(low)))
+    const { recorder, id, connection } = await openStream('the lower id')
+    await until('it is linked', () => recorder.isLinked(id))
     const second = await connection.newStream(FRAMES)
     writeTo(second, [Uint8Array.of(0, 0, 0, 1, 42)])
-    await until('it is dropped', () => !recorder.isLinked(nodeIdOf(low)))
+    await until('it is dropped', () => !recorder.isLinked(id))
     expect(recorder.frames).toEqual([])
-    expect(recorder.linkEvents).toEqual([`linked ${nodeIdOf(low)}`, `unlinked ${nodeIdOf(low)}`])
+    expect(recorder.linkEvents).toEqual([`linked ${id}`, `unlinked ${id}`])
   })
 
   test('is disconnected if it does not read and its send queue reaches the limit', async () => {
-    const [low, high] = await orderedIdentities()
-    const victim = await transports.start('victim', { privateKey: high })
-    const recorder = new Recorder(victim)
-    const hostile = await hostiles.start(low)
-    const connection = await hostile.dial(multiaddr(victim.addresses[0]))
-    // Its source is never read.
-    await connection.newStream(FRAMES)
-    await until('it is linked', () => recorder.isLinked(nodeIdOf(low)))
+    // The source of the stream is never read.
+    const { recorder, id } = await openStream('the lower id')
+    await until('it is linked', () => recorder.isLinked(id))
     const frame = new Uint8Array(FRAME_BYTES_MAX)
     let sent = 0
-    while (recorder.guarded.send(nodeIdOf(low), frame)) sent += 1
+    while (recorder.guarded.send(id, frame)) sent += 1
     expect(sent).toBe(63)
-    await until('it is dropped', () => !recorder.isLinked(nodeIdOf(low)))
+    await until('it is dropped', () => !recorder.isLinked(id))
     expect(transports.faults('victim').map(({ type }) => type)).toContain('backlog-exceeded')
   })
 })

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest'
-import type { ReachableMembers } from '../../../cluster/partition/partition-policy.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { n1, n2, n3, n4, n5 } from '../../support/nodes.ts'
 import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
@@ -7,11 +6,6 @@ import { settledCluster, type VirtualCluster } from '../../support/virtual-clust
 // An operator declares that a member is gone for good.
 
 const DEAD_WITHIN_MS = 6_000
-
-function clusterOf(nodes: number, options: { forgetAfterMs?: number } = {}): VirtualCluster {
-  const cluster = settledCluster({ nodes, ...options })
-  return cluster
-}
 
 /** A member whose host disappears silently: no reset, no refused connection. */
 function disappear(cluster: VirtualCluster, ...removed: readonly NodeId[]): void {
@@ -34,10 +28,7 @@ function partition(cluster: VirtualCluster, ...sides: readonly (readonly NodeId[
   cluster.advance(DEAD_WITHIN_MS)
 }
 
-function reachableFrom(
-  cluster: VirtualCluster,
-  id: NodeId,
-): Pick<ReachableMembers, 'reached' | 'members'> {
+function reachableFrom(cluster: VirtualCluster, id: NodeId) {
   const { reached, members } = cluster.node(id).replica.reachability.reachableAsOwner(cluster.nowMs)
   return { reached, members }
 }
@@ -52,7 +43,7 @@ function stateOf(cluster: VirtualCluster, at: NodeId, of: NodeId): string | unde
 
 describe('a member that an operator forces to leave', () => {
   it('no longer counts in partitions for any node that learns of it', () => {
-    const cluster = clusterOf(5)
+    const cluster = settledCluster({ nodes: 5 })
     disappear(cluster, n4, n5)
     for (const id of [n1, n2, n3]) {
       expect(reachableFrom(cluster, id)).toEqual({ reached: 3, members: 5 })
@@ -73,7 +64,7 @@ describe('a member that an operator forces to leave', () => {
   })
 
   it('leaves the full limits to the rest of the cluster', () => {
-    const cluster = clusterOf(3)
+    const cluster = settledCluster({ nodes: 3 })
     disappear(cluster, n2, n3)
     const key = cluster.keyOwnedBy(n1)
     expect(cluster.check(n1, { key }).consistency).toBe('partitioned')
@@ -85,7 +76,7 @@ describe('a member that an operator forces to leave', () => {
   })
 
   it('is not removed while it is linked or heard, or by itself', () => {
-    const cluster = clusterOf(3)
+    const cluster = settledCluster({ nodes: 3 })
     expect(forceLeave(cluster, n1, n2)).toBe('alive')
     expect(forceLeave(cluster, n1, n1)).toBe('alive')
     expect(forceLeave(cluster, n1, 'n9' as NodeId)).toBe('unknown')
@@ -97,7 +88,7 @@ describe('a member that an operator forces to leave', () => {
   })
 
   it('is gossiped again when the call is repeated, for nodes that missed it', () => {
-    const cluster = clusterOf(4)
+    const cluster = settledCluster({ nodes: 4 })
     disappear(cluster, n4)
     partition(cluster, [n1], [n2, n3])
     forceLeave(cluster, n1, n4)
@@ -115,7 +106,7 @@ describe('a member that an operator forces to leave', () => {
   })
 
   it('is not restored by nodes with its previous record', () => {
-    const cluster = clusterOf(4)
+    const cluster = settledCluster({ nodes: 4 })
     disappear(cluster, n4)
     partition(cluster, [n1, n2], [n3])
     forceLeave(cluster, n1, n4)
@@ -130,7 +121,7 @@ describe('a member that an operator forces to leave', () => {
 
 describe('a live member that an operator forces to leave', () => {
   it('refutes it and gets all its keys back', () => {
-    const cluster = clusterOf(4)
+    const cluster = settledCluster({ nodes: 4 })
     partition(cluster, [n1, n2], [n3, n4])
     expect(reachableFrom(cluster, n1)).toEqual({ reached: 2, members: 4 })
     for (const removed of [n3, n4]) expect(forceLeave(cluster, n1, removed)).toBe('dismissed')
@@ -151,14 +142,10 @@ describe('a live member that an operator forces to leave', () => {
   })
 
   it('returns even if both sides forced each other to leave', () => {
-    const cluster = clusterOf(4)
+    const cluster = settledCluster({ nodes: 4 })
     partition(cluster, [n1, n2], [n3, n4])
-    for (const [at, removed] of [
-      [n1, [n3, n4]],
-      [n3, [n1, n2]],
-    ] as const) {
-      for (const id of removed) forceLeave(cluster, at, id)
-    }
+    for (const removed of [n3, n4]) forceLeave(cluster, n1, removed)
+    for (const removed of [n1, n2]) forceLeave(cluster, n3, removed)
     cluster.advance(1_000)
     for (const id of cluster.ids)
       expect(reachableFrom(cluster, id)).toEqual({ reached: 2, members: 2 })
@@ -171,7 +158,7 @@ describe('a live member that an operator forces to leave', () => {
 
 describe('a member that disappears silently', () => {
   it('counts in partitions until it is forgotten, after the configured time', () => {
-    const cluster = clusterOf(3, { forgetAfterMs: 60_000 })
+    const cluster = settledCluster({ nodes: 3, forgetAfterMs: 60_000 })
     disappear(cluster, n3)
     cluster.advance(50_000)
     expect(reachableFrom(cluster, n1)).toEqual({ reached: 2, members: 3 })

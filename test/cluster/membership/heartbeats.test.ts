@@ -1,19 +1,17 @@
 import { describe, expect, test } from 'vitest'
 import { Heartbeats } from '../../../cluster/membership/heartbeats.ts'
-import { Membership } from '../../../cluster/membership/membership.ts'
 import type { HeartbeatMessage } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { PartitionWeightTables } from '../../../cluster/partition/weight-tables.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord, n2, n3 } from '../../support/nodes.ts'
 import { settledCluster } from '../../support/virtual-cluster.ts'
+import { NOW_MS, tableOf } from './member-table.ts'
 
-const GOSSIP_MS = 500
-const START_MS = 1_000_000
 const HEARTBEAT: HeartbeatMessage = {
   type: 'heartbeat',
   incarnation: 1,
-  sentMs: START_MS,
+  sentMs: NOW_MS,
   view: 0,
   isReceiverUnheard: false,
   gossipSequence: 0,
@@ -21,18 +19,14 @@ const HEARTBEAT: HeartbeatMessage = {
 
 /** Node n1, which knows n2 and n3 and is linked with n2. */
 function createHeartbeats() {
-  const membership = new Membership(memberRecord('n1'), GOSSIP_MS, START_MS)
+  const membership = tableOf(memberRecord(n2), memberRecord(n3))
   const outbox = new Outbox()
-  const heartbeats = new Heartbeats(
-    membership,
-    new PartitionWeightTables(membership, outbox),
-    outbox,
-  )
-  const link = (id: NodeId, nowMs = START_MS) => {
+  const weightTables = new PartitionWeightTables(membership, outbox)
+  const heartbeats = new Heartbeats(membership, weightTables, outbox)
+  const link = (id: NodeId, nowMs = NOW_MS) => {
     membership.onLinkUp(id, nowMs)
     heartbeats.onLinkUp(id, nowMs)
   }
-  for (const id of [n2, n3]) membership.merge(memberRecord(id), START_MS)
   link(n2)
   /** The receivers of heartbeats, and whether each is reported as unheard. */
   const sendHeartbeats = (nowMs: number) => {
@@ -51,14 +45,14 @@ function createHeartbeats() {
 
 test('every linked peer gets a heartbeat, which says whether the peer was heard recently', () => {
   const { heartbeats, link, sendHeartbeats } = createHeartbeats()
-  expect(sendHeartbeats(START_MS)).toEqual([[n2, false]])
+  expect(sendHeartbeats(NOW_MS)).toEqual([[n2, false]])
   link(n3)
-  heartbeats.onHeartbeat(n3, HEARTBEAT, START_MS + 500)
-  expect(sendHeartbeats(START_MS + 749)).toEqual([
+  heartbeats.onHeartbeat(n3, HEARTBEAT, NOW_MS + 500)
+  expect(sendHeartbeats(NOW_MS + 749)).toEqual([
     [n2, false],
     [n3, false],
   ])
-  expect(sendHeartbeats(START_MS + 750)).toEqual([
+  expect(sendHeartbeats(NOW_MS + 750)).toEqual([
     [n3, false],
     [n2, true],
   ])
@@ -66,47 +60,47 @@ test('every linked peer gets a heartbeat, which says whether the peer was heard 
 
 test('a member without a link may not hear this node; a member that is gone does not matter', () => {
   const { membership, heartbeats } = createHeartbeats()
-  heartbeats.checkContacts(true, START_MS)
+  heartbeats.checkContacts(true, NOW_MS)
   expect(heartbeats.isUnheard).toBe(true)
-  membership.onConnectionRefused(n3, START_MS)
-  heartbeats.checkContacts(true, START_MS)
+  membership.onConnectionRefused(n3, NOW_MS)
+  heartbeats.checkContacts(true, NOW_MS)
   expect(heartbeats.isUnheard).toBe(false)
 })
 
 test('if a peer becomes silent, both nodes know before the next tick that it may not hear this one', () => {
   const { heartbeats, link, takeSent } = createHeartbeats()
   link(n3)
-  expect(heartbeats.checkContacts(true, START_MS)).toBe(false)
-  heartbeats.onHeartbeat(n2, HEARTBEAT, START_MS + 300)
-  expect(heartbeats.checkContacts(false, START_MS + 749)).toBe(false)
+  expect(heartbeats.checkContacts(true, NOW_MS)).toBe(false)
+  heartbeats.onHeartbeat(n2, HEARTBEAT, NOW_MS + 300)
+  expect(heartbeats.checkContacts(false, NOW_MS + 749)).toBe(false)
   expect(takeSent()).toEqual([])
-  expect(heartbeats.checkContacts(false, START_MS + 750)).toBe(true)
+  expect(heartbeats.checkContacts(false, NOW_MS + 750)).toBe(true)
   expect(takeSent()).toEqual([[n3, true]])
-  expect(heartbeats.checkContacts(true, START_MS + 760)).toBe(false)
+  expect(heartbeats.checkContacts(true, NOW_MS + 760)).toBe(false)
   expect(takeSent()).toEqual([])
   expect(heartbeats.isUnheard).toBe(true)
-  heartbeats.onHeartbeat(n3, HEARTBEAT, START_MS + 770)
-  heartbeats.checkContacts(true, START_MS + 780)
+  heartbeats.onHeartbeat(n3, HEARTBEAT, NOW_MS + 770)
+  heartbeats.checkContacts(true, NOW_MS + 780)
   expect(heartbeats.isUnheard).toBe(false)
 })
 
 test('a peer that reports this node as unheard is believed until it says otherwise', () => {
   const { heartbeats, link } = createHeartbeats()
   link(n3)
-  heartbeats.checkContacts(true, START_MS)
-  heartbeats.onHeartbeat(n2, { ...HEARTBEAT, isReceiverUnheard: true }, START_MS + 10)
-  expect(heartbeats.checkContacts(false, START_MS + 10)).toBe(true)
-  heartbeats.onHeartbeat(n2, HEARTBEAT, START_MS + 20)
-  heartbeats.checkContacts(true, START_MS + 30)
+  heartbeats.checkContacts(true, NOW_MS)
+  heartbeats.onHeartbeat(n2, { ...HEARTBEAT, isReceiverUnheard: true }, NOW_MS + 10)
+  expect(heartbeats.checkContacts(false, NOW_MS + 10)).toBe(true)
+  heartbeats.onHeartbeat(n2, HEARTBEAT, NOW_MS + 20)
+  heartbeats.checkContacts(true, NOW_MS + 30)
   expect(heartbeats.isUnheard).toBe(false)
 })
 
 test('after a lost link, this node immediately counts as possibly unheard', () => {
   const { heartbeats, link } = createHeartbeats()
   link(n3)
-  heartbeats.checkContacts(true, START_MS)
+  heartbeats.checkContacts(true, NOW_MS)
   heartbeats.onLinkDown(n3)
-  expect(heartbeats.checkContacts(false, START_MS + 10)).toBe(true)
+  expect(heartbeats.checkContacts(false, NOW_MS + 10)).toBe(true)
 })
 
 /**

@@ -12,22 +12,11 @@ import {
 } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord, n2 } from '../../support/nodes.ts'
+import { GOSSIP_MS, NOW_MS, tableOf } from './member-table.ts'
 
-const GOSSIP_MS = 500
-const NOW_MS = 1_000_000
 /** Silence after which a member is suspect, and after which it is dead. */
 const SUSPECT_MS = 3 * GOSSIP_MS + 1
 const DEAD_MS = SUSPECT_MS + SUSPICION_TIMEOUT_MS
-
-/**
- * The table of n1, which is active and knows these other members. Their events are already taken.
- */
-function tableOf(...others: readonly MemberRecord[]): Membership {
-  const table = new Membership(memberRecord('n1'), GOSSIP_MS, NOW_MS)
-  for (const record of others) table.merge(record, NOW_MS)
-  table.takeEvents()
-  return table
-}
 
 function stateOf(table: Membership, id: string): MemberState | undefined {
   return table.record(id as NodeId)?.state
@@ -53,16 +42,10 @@ describe('a member record', () => {
     [{ state: 'active' }, { state: 'joining' }],
   ])('%j overrides %j, whichever arrives first', (newer, older) => {
     const known = memberRecord('n2', 'joining', { incarnation: 0 })
-    const [newerRecord, olderRecord] = [
-      memberRecord('n2', 'active', newer),
-      memberRecord('n2', 'active', older),
-    ]
-    const [first, other] = [
-      tableOf(known, olderRecord, newerRecord),
-      tableOf(known, newerRecord, olderRecord),
-    ]
-    expect(first.record(n2)).toEqual(newerRecord)
-    expect(other.record(n2)).toEqual(newerRecord)
+    const newerRecord = memberRecord('n2', 'active', newer)
+    const olderRecord = memberRecord('n2', 'active', older)
+    expect(tableOf(known, olderRecord, newerRecord).record(n2)).toEqual(newerRecord)
+    expect(tableOf(known, newerRecord, olderRecord).record(n2)).toEqual(newerRecord)
   })
 
   it('of an unknown member that is already gone is ignored', () => {

@@ -1,15 +1,12 @@
 import { expect, test } from 'vitest'
-import { Membership } from '../../../cluster/membership/membership.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/nodes.ts'
 import { settledCluster } from '../../support/virtual-cluster.ts'
-
-const NOW_MS = 1_000_000
+import { tableOf } from './member-table.ts'
 
 test('a rumour that was gossiped to all members is not repeated, unless this node has a newer record', () => {
   const [self, other] = [memberRecord('n1'), memberRecord('n2')]
-  const membership = new Membership(self, 500, NOW_MS)
-  membership.merge(other, NOW_MS)
+  const membership = tableOf(other)
   membership.dropKnownRumours([self, { ...other, state: 'joining' }])
   expect(membership.takeRumours(10)).toEqual([self, other])
   expect(membership.rumours.isEmpty).toBe(false)

@@ -1,19 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { Membership } from '../../../cluster/membership/membership.ts'
-import type { MemberRecord } from '../../../cluster/message.ts'
 import { MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord, n2, n3 } from '../../support/nodes.ts'
+import { NOW_MS, tableOf } from './member-table.ts'
 
 // Rumours from other members are accepted only if they can be true.
-
-const NOW_MS = 1_000_000
-
-function tableOf(...others: readonly MemberRecord[]): Membership {
-  const table = new Membership(memberRecord('n1'), 500, NOW_MS)
-  for (const record of others) table.merge(record, NOW_MS)
-  return table
-}
 
 describe('a rumour from a hostile or confused member', () => {
   it('with an incarnation in the future is ignored', () => {

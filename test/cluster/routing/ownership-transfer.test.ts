@@ -11,6 +11,7 @@ import {
   VirtualCluster,
   type VirtualClusterOptions,
 } from '../../support/virtual-cluster.ts'
+import { clusterWithKey, preferenceListOf } from '../owned-key.ts'
 
 /** Many checks of one key at the same time, at each of these nodes in turn. */
 function burst(cluster: VirtualCluster, at: readonly NodeId[], key: string, checks: number) {
@@ -41,14 +42,9 @@ function waitForState(cluster: VirtualCluster, id: NodeId, state: MemberState): 
  * A cluster in which n1, the future owner of the key, is about to join; and how long that takes
  * from here.
  */
-function joiningCluster(options: VirtualClusterOptions = {}): {
-  cluster: VirtualCluster
-  key: string
-  joinsAfterMs: number
-} {
+function joiningCluster(options: VirtualClusterOptions = {}) {
   const start = () => {
-    const cluster = settledCluster(options)
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey(options)
     cluster.kill(n1)
     cluster.advance(1_000)
     cluster.start(n1)
@@ -58,6 +54,11 @@ function joiningCluster(options: VirtualClusterOptions = {}): {
   const sinceMs = cluster.nowMs
   waitForState(cluster, n1, 'active')
   return { ...start(), joinsAfterMs: cluster.nowMs - sinceMs }
+}
+
+/** The owner of the key according to n2, which may not know yet that n1 is active. */
+function ownerWithoutN1(cluster: VirtualCluster, key: string): NodeId {
+  return preferenceListOf(cluster, key, n2)[0] as NodeId
 }
 
 const OFFSETS_MS = [-3, -2, -1, 0, 1, 2, 3, 4]
@@ -103,8 +104,7 @@ describe('a joining node', () => {
   })
 
   it('continues from the exact level, where the counts alone would refuse too much', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     const use = () => {
       cluster.ask(n2, { key })
       cluster.advance(10)
@@ -139,7 +139,7 @@ describe('a node that knows the owners from gossip but has no link to them yet',
     const incarnation = members.find(({ id }) => id === n2)?.incarnation as number
     cluster.node(n1).receive(n2, { type: 'gossip', incarnation, ...gossip }, cluster.nowMs)
     const { membership } = cluster.node(n1).replica
-    expect(membership.placement.owner(hashOf(cluster, key))).toBe(n2)
+    expect(preferenceListOf(cluster, key)[0]).toBe(n2)
     expect(membership.linkedPeers()).toEqual([])
     return { cluster, key }
   }
@@ -233,8 +233,7 @@ describe('a leaving node', () => {
   test.each(OFFSETS_MS)(
     'causes no double admission, with a burst %d ms after it leaves',
     (afterMs) => {
-      const cluster = settledCluster()
-      const key = cluster.keyOwnedBy(n1)
+      const { cluster, key } = clusterWithKey()
       cluster.advance(10)
       const early = afterMs < 0 ? burst(cluster, cluster.ids, key, 150) : undefined
       cluster.advance(Math.max(0, -afterMs))
@@ -265,8 +264,7 @@ describe('a leaving node', () => {
   })
 
   it('no longer decides: a check that cannot be forwarded returns to its sender', () => {
-    const cluster = settledCluster()
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey()
     cluster.network.clog(n1, n2, 20)
     cluster.node(n1).leave(cluster.nowMs)
     cluster.pump()
@@ -280,8 +278,7 @@ describe('a leaving node', () => {
 
 describe('nodes that join and leave at the same time', () => {
   test.each([0, 1, 2, 3, 4, 5, 6])('two leave %d ms apart', (apartMs) => {
-    const cluster = settledCluster({ nodes: 4 })
-    const key = cluster.keyOwnedBy(n1)
+    const { cluster, key } = clusterWithKey({ nodes: 4 })
     const [, successor] = preferenceListOf(cluster, key)
     const early = burst(cluster, cluster.ids, key, 60)
     cluster.node(n1).leave(cluster.nowMs)
@@ -348,17 +345,3 @@ describe('nodes that start together without any state', () => {
     expect(answer).toMatchObject({ allowed: true, decidedBy: 'replica', consistency: 'degraded' })
   })
 })
-
-/** The owner of a key, and the next nodes in its preference list. */
-function preferenceListOf(cluster: VirtualCluster, key: string): NodeId[] {
-  return cluster.node(n1).replica.membership.placement.preferenceList(hashOf(cluster, key), 4)
-}
-
-/** The owner of the key without n1, according to n2. */
-function ownerWithoutN1(cluster: VirtualCluster, key: string): NodeId {
-  return cluster.node(n2).replica.membership.placement.owner(hashOf(cluster, key)) as NodeId
-}
-
-function hashOf(cluster: VirtualCluster, key: string): number {
-  return cluster.node(n1).limiter.rule('demo')?.hash(key).hi ?? 0
-}

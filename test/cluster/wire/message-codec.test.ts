@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { Packr, Unpackr } from 'msgpackr'
 import { describe, expect, it } from 'vitest'
-import type { ForwardMessage } from '../../../cluster/message.ts'
+import type { ForwardedCheck, ForwardMessage } from '../../../cluster/message.ts'
 import {
   FRAME_BYTES_MAX,
   FRAME_CHECKS_MAX,
@@ -14,6 +14,7 @@ import {
   encodeMessage,
 } from '../../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
+import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { outsideLimits } from '../../support/message-limits.ts'
 import { anyMessage, messages } from '../../support/messages.ts'
@@ -21,6 +22,17 @@ import { memberRecord } from '../../support/nodes.ts'
 import { propertyRuns } from '../../support/property-runs.ts'
 
 const OTHER = { node: '12D3KooWOther' as NodeId, incarnation: 9, credit: true } as const
+const CHECK = {
+  id: 1,
+  action: 'check',
+  rule: 'rule',
+  hashHi: 1,
+  hashLo: 2,
+  cost: 1,
+  hops: 1,
+} as const
+/** A forward with one check on the wire, without the version before it. */
+const FORWARD_FIELDS = [2, 1, 1, ['rule'], [1, 0, 1, 2, 1, 1, 0], [[], []]]
 const kinds = Object.entries(messages)
 
 /** Must hold for any bytes: no exception, and no accepted value outside of the limits. */
@@ -48,6 +60,10 @@ function levelsFrame(meters: number[], entries: number[]): Uint8Array {
 /** A weight table. */
 function weightsFrame(members: string[], parts: number[]): Uint8Array {
   return packed([1, 8, [[1, members, parts]]])
+}
+
+function forwardOf(checks: readonly ForwardedCheck[], counts = NO_COUNTS): ForwardMessage {
+  return { type: 'forward', sentMs: 1, view: 1, checks, counts }
 }
 
 function packed(value: unknown): Uint8Array {
@@ -276,44 +292,18 @@ describe('a field of a message', () => {
   })
 
   it('for leases is absent without leases, as in earlier versions', () => {
-    const check = { id: 1, action: 'check', rule: 'rule', hashHi: 1, hashLo: 2, cost: 1, hops: 1 }
-    const counts = { actors: [], blocks: [] }
-    const forward = (leaseTokens?: number) => ({
-      type: 'forward' as const,
-      sentMs: 1,
-      view: 1,
-      checks: [
-        {
-          ...check,
-          action: 'check' as const,
-          ...(leaseTokens !== undefined && { requestedLeaseTokens: leaseTokens }),
-        },
-      ],
-      counts,
-    })
-    expect(unpackr.unpack(encodeMessage(forward()))).toHaveLength(7)
-    expect(unpackr.unpack(encodeMessage(forward(20)))).toHaveLength(8)
-    const leaseWithoutCheck = packed([
-      1,
-      2,
-      1,
-      1,
-      ['rule'],
-      [1, 0, 1, 2, 1, 1, 0],
-      [[], []],
-      [1, 20],
-    ])
+    const withLease = { ...CHECK, requestedLeaseTokens: 20 }
+    expect(unpackr.unpack(encodeMessage(forwardOf([CHECK])))).toHaveLength(7)
+    expect(unpackr.unpack(encodeMessage(forwardOf([withLease])))).toHaveLength(8)
+    const leaseWithoutCheck = packed([1, ...FORWARD_FIELDS, [1, 20]])
     expect(decodeChecked(leaseWithoutCheck)).toEqual({ type: 'malformed', reason: 'shape' })
   })
 })
 
 it('a field may have the name of an object property as its value', () => {
   for (const name of ['__proto__', 'constructor', 'hasOwnProperty']) {
-    const action = 'check' as const
-    const check = { id: 1, action, rule: name, hashHi: 1, hashLo: 2, cost: 1, hops: 1 }
     const actors = [{ node: name as never, incarnation: 1 }]
-    const counts = { actors, blocks: [] }
-    const message = { type: 'forward', sentMs: 1, view: 1, checks: [check], counts } as const
+    const message = forwardOf([{ ...CHECK, rule: name }], { actors, blocks: [] })
     expect(decodeMessage(encodeMessage(message, undefined, PROTOCOL_VERSION))).toEqual({
       type: 'message',
       message,
@@ -325,23 +315,12 @@ it('a field may have the name of an object property as its value', () => {
 describe('the trace of a forwarded check', () => {
   const traceId = '0af7651916cd43dd8448eb211c80319c'
   const spanId = 'b7ad6b7169203331'
-  const traced = { id: 1, action: 'check' as const, rule: 'rule', hashHi: 1, hashLo: 2, cost: 1 }
-  const forward = (checks: number) => ({
-    type: 'forward' as const,
-    sentMs: 1,
-    view: 1,
-    checks: Array.from({ length: checks }, () => ({
-      ...traced,
-      hops: 1,
-      trace: { traceId, spanId },
-    })),
-    counts: { actors: [], blocks: [] },
-  })
-  const frameWith = (...trace: unknown[]) =>
-    packed([2, 2, 1, 1, ['rule'], [1, 0, 1, 2, 1, 1, 0], [[], []], [], [trace]])
+  const traced = { ...CHECK, trace: { traceId, spanId } }
+  const frameWith = (...trace: unknown[]) => packed([2, ...FORWARD_FIELDS, [], [trace]])
 
   it('is sent for as many checks as a frame has room for', () => {
-    const decoded = decodeChecked(encodeMessage(forward(FRAME_CHECKS_MAX), undefined, 2))
+    const message = forwardOf(Array(FRAME_CHECKS_MAX).fill(traced))
+    const decoded = decodeChecked(encodeMessage(message, undefined, 2))
     const { checks } = (decoded as { message: ForwardMessage }).message
     expect(checks).toHaveLength(FRAME_CHECKS_MAX)
     expect(checks.filter(({ trace }) => trace !== undefined)).toHaveLength(FRAME_TRACES_MAX)

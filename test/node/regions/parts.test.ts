@@ -2,18 +2,9 @@ import { describe, expect, test } from 'vitest'
 import { PART_IDLE_MS, PART_MS } from '../../../cluster/resource-limits.ts'
 import type { LimitPolicy, Rule } from '../../../src/limiter/policy.ts'
 import { SLOTS_RULE } from '../../../src/limiter/terms/slots.ts'
+import { n1, n2, n3, n4 } from '../../support/nodes.ts'
 import type { VirtualCluster } from '../../support/virtual-cluster.ts'
-import {
-  allowedOf,
-  DELAY_MS,
-  described,
-  keyOfFirst,
-  N1,
-  N2,
-  N3,
-  N4,
-  regionalCluster,
-} from './regional-cluster.ts'
+import { allowedOf, DELAY_MS, described, keyOfFirst, regionalCluster } from './regional-cluster.ts'
 
 const DAY_MS = 86_400_000
 const SLOW: LimitPolicy = { rate: { count: 100, periodMs: DAY_MS }, burst: 100 }
@@ -27,7 +18,7 @@ function leased(limit: LimitPolicy): Rule {
 function withPart(limit = SLOW) {
   const cluster = regionalCluster(leased(limit))
   const key = keyOfFirst(cluster)
-  const first = cluster.check(N4, { key })
+  const first = cluster.check(n4, { key })
   cluster.advance(2 * DELAY_MS)
   return { cluster, key, first }
 }
@@ -36,23 +27,23 @@ describe('a region with a part of a key', () => {
   test('waits for the owner only with its first check', () => {
     const { cluster, key, first } = withPart()
     expect(first).toMatchObject({ allowed: true, decidedBy: 'owner', consistency: 'exact' })
-    for (const id of [N3, N4]) {
+    for (const id of [n3, n4]) {
       const askedMs = cluster.nowMs
       const answer = cluster.check(id, { key })
       expect(answer).toMatchObject({ allowed: true, decidedBy: 'region', overshootBound: 0 })
       expect(cluster.nowMs - askedMs).toBeLessThan(5)
     }
-    expect(cluster.check(N4, { key }).remaining).toBe(96)
+    expect(cluster.check(n4, { key }).remaining).toBe(96)
   })
 
   test('keeps it without checks for half a minute, and then returns it', () => {
     const { cluster, key } = withPart()
     cluster.advance(PART_IDLE_MS - 1_000)
-    expect(cluster.check(N4, { key }).decidedBy).toBe('region')
+    expect(cluster.check(n4, { key }).decidedBy).toBe('region')
     cluster.advance(PART_IDLE_MS + 2 * PART_MS)
-    expect(cluster.node(N3).parts.heldCount).toBe(0)
-    expect(cluster.node(N1).parts.ledger.keyCount).toBe(0)
-    expect(allowedOf(cluster, N2, key, 110)).toBe(98)
+    expect(cluster.node(n3).parts.heldCount).toBe(0)
+    expect(cluster.node(n1).parts.ledger.keyCount).toBe(0)
+    expect(allowedOf(cluster, n2, key, 110)).toBe(98)
   })
 
   test.each([
@@ -65,7 +56,7 @@ describe('a region with a part of a key', () => {
       const { cluster, key } = withPart(limit)
       let allowed = 1
       for (let round = 0; round < 15; round++) {
-        allowed += allowedOf(cluster, N4, key, 8) + allowedOf(cluster, N2, key, 8)
+        allowed += allowedOf(cluster, n4, key, 8) + allowedOf(cluster, n2, key, 8)
         cluster.advance(500)
       }
       expect([least, 100]).toContain(allowed)
@@ -76,7 +67,7 @@ describe('a region with a part of a key', () => {
     const { cluster, key } = withPart(DAILY)
     let allowed = 1
     for (let round = 0; round < 10; round++) {
-      allowed += allowedOf(cluster, N2, key, 30)
+      allowed += allowedOf(cluster, n2, key, 30)
       cluster.advance(1_000)
     }
     expect(allowed).toBe(100)
@@ -86,29 +77,29 @@ describe('a region with a part of a key', () => {
 describe('a part', () => {
   test('sends a check that costs more than its part to the owner', () => {
     const { cluster, key } = withPart({ rate: { count: 10, periodMs: 1_000 }, burst: 1_000 })
-    expect(cluster.check(N4, { key, cost: 600 }).decidedBy).toBe('owner')
+    expect(cluster.check(n4, { key, cost: 600 }).decidedBy).toBe('owner')
     cluster.advance(3_000)
-    expect(cluster.check(N4, { key, cost: 600 }).allowed).toBe(true)
+    expect(cluster.check(n4, { key, cost: 600 }).allowed).toBe(true)
   })
 
   test('stops within a renewal after a penalty, and continues after a reset', () => {
     const { cluster, key } = withPart()
-    cluster.adjust(N2, 'penalise', { key, cost: 150 })
+    cluster.adjust(n2, 'penalise', { key, cost: 150 })
     cluster.advance(1_200)
-    expect(allowedOf(cluster, N4, key, 5)).toBe(0)
-    cluster.adjust(N2, 'reset', { key })
-    expect(allowedOf(cluster, N4, key, 5)).toBe(5)
+    expect(allowedOf(cluster, n4, key, 5)).toBe(0)
+    cluster.adjust(n2, 'reset', { key })
+    expect(allowedOf(cluster, n4, key, 5)).toBe(5)
   })
 
   test.each(['the holder', 'the owner'])('knows what was used after %s is killed', (role) => {
     const { cluster, key } = withPart(DAILY)
-    expect(allowedOf(cluster, N4, key, 29)).toBe(29)
+    expect(allowedOf(cluster, n4, key, 29)).toBe(29)
     cluster.advance(1_000)
-    cluster.kill(role === 'the holder' ? N3 : N1)
+    cluster.kill(role === 'the holder' ? n3 : n1)
     cluster.advance(2_000)
     let allowed = 30
     for (let round = 0; round < 12; round++) {
-      allowed += allowedOf(cluster, N4, key, 10)
+      allowed += allowedOf(cluster, n4, key, 10)
       cluster.advance(1_000)
     }
     expect(allowed).toBe(100)
@@ -116,9 +107,9 @@ describe('a part', () => {
 
   test('states a larger bound while a member is unreachable', () => {
     const { cluster, key } = withPart({ rate: { count: 100, periodMs: 1_000 }, burst: 100 })
-    cluster.stop(N2)
+    cluster.stop(n2)
     cluster.advance(2_500)
-    const answer = cluster.check(N4, { key })
+    const answer = cluster.check(n4, { key })
     expect(answer).toMatchObject({ decidedBy: 'region', consistency: 'partitioned' })
     // (1 - 1/4)(B + R·2 s) + R·0.75 s for the split, and B + R·6 s for the parts.
     expect(answer.overshootBound).toBe(300 + 700)
@@ -130,7 +121,7 @@ const FAST: LimitPolicy = { rate: { count: 100, periodMs: 1_000 }, burst: 100 }
 /** Checks the key in the far region at twice the rate of `FAST`. Returns how many are allowed. */
 function flood(cluster: VirtualCluster, key: string, forMs: number): number {
   const answers = Array.from({ length: forMs / 5 }, () => {
-    const answer = cluster.ask(N3, { key })
+    const answer = cluster.ask(n3, { key })
     cluster.advance(5)
     return answer
   })
@@ -144,20 +135,20 @@ describe('the owner takes the parts back', () => {
     ['a window', DAILY],
   ])('of %s for a cost that none of them can have', (_, limit) => {
     const { cluster, key } = withPart(limit)
-    cluster.check(N2, { key })
+    cluster.check(n2, { key })
     cluster.advance(4_000)
-    const refusal = cluster.check(N4, { key, cost: 80 })
+    const refusal = cluster.check(n4, { key, cost: 80 })
     expect(refusal.allowed).toBe(false)
     expect(refusal.resetMs).toBeGreaterThanOrEqual(refusal.retryAfterMs)
     cluster.advance(refusal.retryAfterMs)
-    expect(cluster.check(N4, { key, cost: 80 }).allowed).toBe(true)
+    expect(cluster.check(n4, { key, cost: 80 }).allowed).toBe(true)
   })
 
   test('for checks that wait for a slot, and grants none until the slots have passed', () => {
     const cluster = regionalCluster(leased(FAST), {}, [SLOTS_RULE])
     const key = keyOfFirst(cluster)
     flood(cluster, key, 2_000)
-    const reserve = () => cluster.check(N1, { key, cost: 50, maxWaitMs: 30_000 })
+    const reserve = () => cluster.check(n1, { key, cost: 50, maxWaitMs: 30_000 })
     expect(reserve().allowed).toBe(false)
     cluster.advance(2_000)
     const waitsMs = Array.from({ length: 22 }, () => reserve().delayMs ?? 0)
@@ -169,7 +160,7 @@ describe('the owner takes the parts back', () => {
   test('in part until a penalty is paid', () => {
     const { cluster, key } = withPart(FAST)
     flood(cluster, key, 5_000)
-    cluster.adjust(N1, 'penalise', { key, cost: 180 })
+    cluster.adjust(n1, 'penalise', { key, cost: 180 })
     expect(flood(cluster, key, 10_000)).toBeLessThan(900)
     expect(flood(cluster, key, 5_000)).toBeGreaterThan(485)
   })
@@ -184,17 +175,17 @@ describe('one owner decides for all regions', () => {
   ])('if %s', (_, limit, replaced) => {
     const cluster = regionalCluster(leased(limit), replaced)
     const key = keyOfFirst(cluster)
-    const deciders = Array.from({ length: 5 }, () => cluster.check(N4, { key }).decidedBy)
+    const deciders = Array.from({ length: 5 }, () => cluster.check(n4, { key }).decidedBy)
     expect(new Set(deciders)).toEqual(new Set(['owner']))
-    expect(cluster.node(N3).parts.heldCount).toBe(0)
+    expect(cluster.node(n3).parts.heldCount).toBe(0)
   })
 
   test('exactly, although a round trip takes twice the forward timeout', () => {
     const cluster = regionalCluster({ name: 'demo', limits: [SLOW] })
     const key = keyOfFirst(cluster)
-    cluster.network.setDelay(N4, N1, { minMs: 150, maxMs: 150 })
-    cluster.network.setDelay(N1, N4, { minMs: 150, maxMs: 150 })
-    const answers = Array.from({ length: 100 }, () => cluster.check(N4, { key }))
+    cluster.network.setDelay(n4, n1, { minMs: 150, maxMs: 150 })
+    cluster.network.setDelay(n1, n4, { minMs: 150, maxMs: 150 })
+    const answers = Array.from({ length: 100 }, () => cluster.check(n4, { key }))
     expect(new Set(answers.map(({ consistency }) => consistency))).toEqual(new Set(['exact']))
   })
 })

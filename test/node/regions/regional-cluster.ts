@@ -2,10 +2,11 @@ import type { NodeDescription } from '../../../cluster/message.ts'
 import { PART_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/limiter/policy.ts'
+import { preferenceListOf } from '../../cluster/owned-key.ts'
+import { n1, n2, n3, n4 } from '../../support/nodes.ts'
 import { VirtualCluster } from '../../support/virtual-cluster.ts'
 
 export const DELAY_MS = 40
-export const [N1, N2, N3, N4] = ['n1', 'n2', 'n3', 'n4'] as [NodeId, NodeId, NodeId, NodeId]
 
 /** Like a node of release 0.2.0 without `more`. */
 export function described(more: Partial<NodeDescription> = {}): NodeDescription {
@@ -21,8 +22,8 @@ export function regionalCluster(
   const [eu, us] = ['eu', 'us'].map((region) => described({ region, capacity: 1 }))
   const descriptions = { n1: eu, n2: eu, n3: us, n4: us, ...replaced } as typeof replaced
   const cluster = new VirtualCluster({ nodes: 4, rules: [rule, ...otherRules], descriptions })
-  for (const near of [N1, N2]) {
-    for (const far of [N3, N4]) {
+  for (const near of [n1, n2]) {
+    for (const far of [n3, n4]) {
       cluster.network.setDelay(near, far, { minMs: DELAY_MS, maxMs: DELAY_MS })
       cluster.network.setDelay(far, near, { minMs: DELAY_MS, maxMs: DELAY_MS })
     }
@@ -34,11 +35,9 @@ export function regionalCluster(
 
 /** A key of the rule `demo` whose preference list begins with `n1` and has `n3` before `n4`. */
 export function keyOfFirst(cluster: VirtualCluster): string {
-  const { limiter, replica } = cluster.node(N1)
   for (let index = 0; ; index++) {
-    const hashHi = limiter.rule('demo')?.hash(`key-${index}`).hi ?? 0
-    const order = replica.membership.placement.preferenceList(hashHi, 4)
-    if (order[0] === N1 && order.indexOf(N3) < order.indexOf(N4)) return `key-${index}`
+    const order = preferenceListOf(cluster, `key-${index}`)
+    if (order[0] === n1 && order.indexOf(n3) < order.indexOf(n4)) return `key-${index}`
   }
 }
 

@@ -12,11 +12,10 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { openEntryStore } from '../../../src/runtime/entries/open-entry-store.ts'
 import type { ReplicatedEntryStore } from '../../../src/runtime/entries/replicated-entry-store.ts'
 import { entryId, ID_SECRET } from '../../support/entries.ts'
+import { n1, n2 } from '../../support/nodes.ts'
 import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
 
 const ABOUT = { author: 'ops', reason: 'test' }
-const N1 = 'n1' as NodeId
-const N2 = 'n2' as NodeId
 const folders: string[] = []
 afterEach(() => Promise.all(folders.splice(0).map((path) => rm(path, { recursive: true }))))
 
@@ -63,7 +62,7 @@ async function whileRunning<Result>(
 
 it('reads what it has written, and tells subscribers before the write is confirmed', async () => {
   const cluster = settledCluster({ nodes: 1 })
-  const store = await openStore(cluster, N1)
+  const store = await openStore(cluster, n1)
   const seen: (string | null)[] = []
   store.subscribe((changed) => seen.push(...changed.map(({ value }) => value)))
   const changes = [3, 1, 2].map((entry) => ({ id: entryId(entry), value: `v${entry}` }))
@@ -86,7 +85,7 @@ it('reads what it has written, and tells subscribers before the write is confirm
 })
 
 it('continues if a subscriber fails', async () => {
-  const store = await openStore(settledCluster({ nodes: 1 }), N1)
+  const store = await openStore(settledCluster({ nodes: 1 }), n1)
   const seen = vi.fn()
   store.subscribe(() => {
     throw new Error('an entry of a later release')
@@ -99,7 +98,7 @@ it('continues if a subscriber fails', async () => {
 
 it('knows the order of writes of one entry that wait for the disk together', async () => {
   const cluster = settledCluster({ nodes: 1 })
-  const store = await openStore(cluster, N1, join(await newFolder(), 'limits.log'))
+  const store = await openStore(cluster, n1, join(await newFolder(), 'limits.log'))
   const values = ['a', 'b', 'c', 'd']
   await Promise.all(values.map((value) => store.write([{ id: entryId(1), value }], ABOUT)))
   const history = store.history(entryId(1)).map(({ write, outcome }) => write.value + outcome)
@@ -110,7 +109,7 @@ it('knows the order of writes of one entry that wait for the disk together', asy
 it('has all confirmed changes after a restart, and no other', async () => {
   const path = join(await newFolder(), 'limits.log')
   const first = settledCluster({ nodes: 1 })
-  const store = await openStore(first, N1, path)
+  const store = await openStore(first, n1, path)
   const changes = Array.from({ length: 2_000 }, (_, entry) => ({
     id: entryId(entry),
     value: `${entry}`,
@@ -121,7 +120,7 @@ it('has all confirmed changes after a restart, and no other', async () => {
     code: 'not_stored',
   })
   expect(store.get(entryId(1))?.value).toBe('1')
-  const restarted = await openStore(settledCluster({ nodes: 1 }), N1, path)
+  const restarted = await openStore(settledCluster({ nodes: 1 }), n1, path)
   expect(restarted.size).toBe(2_000)
   expect(restarted.get(entryId(1))?.value).toBe('1')
   await restarted.close()
@@ -129,7 +128,7 @@ it('has all confirmed changes after a restart, and no other', async () => {
 
 it('says which changes are stored if the disk fails between them', async () => {
   const path = join(await newFolder(), 'limits.log')
-  const store = await openStore(settledCluster({ nodes: 1 }), N1, path)
+  const store = await openStore(settledCluster({ nodes: 1 }), n1, path)
   let closing: Promise<void> | undefined
   store.subscribe(() => {
     closing ??= store.close()
@@ -148,8 +147,8 @@ it('says which changes are stored if the disk fails between them', async () => {
 it('waits for one member or for all, and names those without the change', async () => {
   const cluster = settledCluster()
   const stores = new Map([
-    [N1, await openStore(cluster, N1)],
-    [N2, await openStore(cluster, N2)],
+    [n1, await openStore(cluster, n1)],
+    [n2, await openStore(cluster, n2)],
   ])
   const [store, other] = [...stores.values()] as [ReplicatedEntryStore, ReplicatedEntryStore]
   const handled = new Map<NodeId, number>()
@@ -164,7 +163,7 @@ it('waits for one member or for all, and names those without the change', async 
   const waiting = store.write([change], ABOUT, { waitForAll: true, timeoutMs: 50 })
   const all = await whileRunning(cluster, stores, handled, waiting)
   expect(all).toMatchObject({ missing: ['n3'], isReplicated: true })
-  cluster.kill(N2)
+  cluster.kill(n2)
   cluster.advance(10_000)
   const unheard = store.write([change], ABOUT, { timeoutMs: 50 })
   const alone = await whileRunning(cluster, stores, handled, unheard)
@@ -172,7 +171,7 @@ it('waits for one member or for all, and names those without the change', async 
 })
 
 it('refuses texts that do not fit into a message', async () => {
-  const store = await openStore(settledCluster({ nodes: 1 }), N1)
+  const store = await openStore(settledCluster({ nodes: 1 }), n1)
   const long = [{ id: entryId(1), value: 'ü'.repeat(ENTRY_VALUE_BYTES_MAX / 2 + 1) }]
   await expect(store.write(long, ABOUT)).rejects.toMatchObject({
     code: 'too_large',

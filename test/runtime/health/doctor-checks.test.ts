@@ -62,23 +62,13 @@ const PROBLEMS: [
     'regions',
     'warn',
     'the regions US and us differ only in case',
-    {
-      members: [
-        { ...SELF, region: 'us' },
-        { ...PEER, region: 'US' },
-      ],
-    },
+    both({ region: 'us' }, { region: 'US' }),
   ],
   [
     'capacity',
     'warn',
     'the capacity of n1 has no effect yet: release 0.2.0 runs on n2',
-    {
-      members: [
-        { ...SELF, capacity: 2 },
-        { ...PEER, release: '0.2.0' },
-      ],
-    },
+    both({ capacity: 2 }, { release: '0.2.0' }),
   ],
   ['ready', 'fail', 'n1 is leaving', { ready: false, state: 'leaving' }],
   [
@@ -159,12 +149,7 @@ const PROBLEMS: [
     'releases',
     'warn',
     'different releases: n1 0.2.0, n2 0.1.0',
-    {
-      members: [
-        { ...SELF, release: '0.2.0' },
-        { ...PEER, release: '0.1.0' },
-      ],
-    },
+    both({ release: '0.2.0' }, { release: '0.1.0' }),
   ],
   [
     'releases',
@@ -191,6 +176,15 @@ const PROBLEMS: [
 
 function peer(change: Partial<MemberReport>): Partial<NodeStatus> {
   return { members: [SELF, { ...PEER, ...change }] }
+}
+
+function both(own: Partial<MemberReport>, other: Partial<MemberReport>): Partial<NodeStatus> {
+  return {
+    members: [
+      { ...SELF, ...own },
+      { ...PEER, ...other },
+    ],
+  }
 }
 
 function withSettings(own: object, other: object): Partial<NodeStatus> {

@@ -2,7 +2,6 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import { Membership } from '../../../cluster/membership/membership.ts'
 import type { Message } from '../../../cluster/message.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
-import type { NodeId } from '../../../crdt/node-id.ts'
 import { ORACLES } from '../../../sim/checkers/all.ts'
 import { failureDetection } from '../../../sim/checkers/cluster/failure-detection.ts'
 import { hopLimit } from '../../../sim/checkers/cluster/hop-limit.ts'
@@ -12,11 +11,10 @@ import { trafficBounds } from '../../../sim/checkers/cluster/traffic-bounds.ts'
 import { answerDeadline } from '../../../sim/checkers/limits/answer-deadline.ts'
 import { singleAnswer } from '../../../sim/checkers/limits/single-answer.ts'
 import { runExperiment } from '../../../sim/engine/run-experiment.ts'
+import { n1, n2, n3 } from '../../support/nodes.ts'
 import { CHECK, EXPERIMENT, FLOOD, stage } from './stage.ts'
 
 afterEach(() => vi.restoreAllMocks())
-
-const [n1, n2, n3] = ['n1', 'n2', 'n3'] as unknown as [NodeId, NodeId, NodeId]
 
 function forwardOf(hops: number): Message {
   const key = { rule: 'demo', hashHi: 1, hashLo: 2 }

@@ -31,6 +31,18 @@ function experiment(faults: readonly Fault[], more: Partial<Experiment> = {}): E
   }
 }
 
+/** Two nodes on each side, from 5 s on. */
+function split(healMs: number): Fault[] {
+  const near = [owner, second]
+  const far = [third, fourth]
+  return [
+    { atMs: 5_000, type: 'split', sides: [near, far] },
+    { atMs: healMs, type: 'heal' },
+  ]
+}
+
+const killed: Fault[] = [{ atMs: 5_000, type: 'kill', node: owner }]
+
 /** R = B = 100. */
 function bound(faults: readonly Fault[], more: Partial<Experiment> = {}): number {
   const { hi, lo } = createRuleHasher(hashKeyOf(place.seed), rule.name).hash('hot')
@@ -55,7 +67,7 @@ describe('the bound of an experiment', () => {
   })
 
   test('is B for the death of the owner, and 0 for that of a node that never decides', () => {
-    expect(bound([{ atMs: 5_000, type: 'kill', node: owner }])).toBe(100)
+    expect(bound(killed)).toBe(100)
     expect(bound([{ atMs: 5_000, type: 'power-off', node: owner }])).toBe(100)
     expect(bound([{ atMs: 5_000, type: 'kill', node: fourth }])).toBe(0)
   })
@@ -71,13 +83,11 @@ describe('the bound of an experiment', () => {
   test('is at most the demand', () => {
     const steady = { type: 'steady', everyMs: 100 } as const
     const rarely = { ...flood('hot', 0, 20_000), arrivals: steady }
-    const killed: Fault[] = [{ atMs: 5_000, type: 'kill', node: owner }]
     expect(bound(killed, { workload: [rarely] })).toBeLessThan(30)
     expect(bound(killed, { workload: [flood('hot', 9_000, 20_000)] })).toBe(0)
   })
 
   test('adds the difference of clocks for each change of the decider', () => {
-    const killed: Fault[] = [{ atMs: 5_000, type: 'kill', node: owner }]
     expect(bound(killed, { clockOffsetsMs: [100, -100, 0, 0, 0] })).toBe(120)
   })
 
@@ -96,17 +106,6 @@ describe('the bound of an experiment', () => {
   })
 
   test('grows with the duration of a split under open', () => {
-    const split = (healMs: number): Fault[] => [
-      {
-        atMs: 5_000,
-        type: 'split',
-        sides: [
-          [owner, second],
-          [third, fourth],
-        ],
-      },
-      { atMs: healMs, type: 'heal' },
-    ]
     const open = { rules: [{ ...rule, onPartition: 'open' as const }] }
     const longer = bound(split(15_000), open) - bound(split(10_000), open)
     expect(longer).toBe(3 * 100 * 5)
@@ -115,17 +114,6 @@ describe('the bound of an experiment', () => {
 })
 
 describe('the bound of a window', () => {
-  const split: Fault[] = [
-    {
-      atMs: 5_000,
-      type: 'split',
-      sides: [
-        [owner, second],
-        [third, fourth],
-      ],
-    },
-    { atMs: 15_000, type: 'heal' },
-  ]
   const under = (algorithm: Algorithm) => ({
     rules: [{ ...rule, limits: rule.limits.map((limit) => ({ ...limit, algorithm })) }],
   })
@@ -140,14 +128,13 @@ describe('the bound of a window', () => {
   test('does not grow with the duration of a split', () => {
     const open = { ...rule, onPartition: 'open' as const }
     const rules = [{ ...open, limits: (sliding.rules[0] as Rule).limits }]
-    const longer = bound(split, { rules })
-    expect(longer).toBe(bound([split[0] as Fault, { atMs: 9_000, type: 'heal' }], { rules }))
+    const longer = bound(split(15_000), { rules })
+    expect(longer).toBe(bound(split(9_000), { rules }))
     expect(longer).toBeGreaterThan(200)
     expect(longer).toBeLessThan(270)
   })
 
   test('is higher for first-hit windows, whose start two deciders may not share', () => {
-    const killed: Fault[] = [{ atMs: 5_000, type: 'kill', node: owner }]
     expect(bound(killed, sliding)).toBe(100)
     expect(bound(killed, firstHit)).toBe(2 * 100 + 100 + 100)
   })

@@ -4,6 +4,7 @@ import { createServer } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { parseSeedAddress } from '../../../../cluster/libp2p/discovery/seed-address.ts'
 import type { Libp2pTransport } from '../../../../cluster/libp2p/transport.ts'
+import type { Libp2pTransportOptions } from '../../../../cluster/libp2p/transport-options.ts'
 import { Libp2pTransports, until } from '../../../support/libp2p-transports.ts'
 import { NameServer, startSilentNameServer } from '../../../support/name-server.ts'
 import { Recorder } from '../../../support/transport-recorder.ts'
@@ -31,15 +32,18 @@ interface TestNode {
  */
 const DISCOVERY_POLL_MS = 400
 
-/** A node at this address. */
-async function startAt(listen: string, ...seeds: readonly string[]): Promise<TestNode> {
-  const transport = await transports.start(listen, {
-    listen: [listen],
-    seeds,
-    nameServers: [names.address],
-    discoveryPollMs: DISCOVERY_POLL_MS,
-  })
+async function start(
+  name: string,
+  options: Partial<Libp2pTransportOptions> = {},
+): Promise<TestNode> {
+  const transport = await transports.start(name, options)
   return { transport, recorder: new Recorder(transport) }
+}
+
+/** A node at this address. */
+function startAt(listen: string, ...seeds: readonly string[]): Promise<TestNode> {
+  const discovery = { seeds, nameServers: [names.address], discoveryPollMs: DISCOVERY_POLL_MS }
+  return start(listen, { listen: [listen], ...discovery })
 }
 
 function areLinked(a: TestNode, b: TestNode): boolean {
@@ -142,21 +146,16 @@ describe.skipIf(process.platform !== 'linux')('a name with the addresses of many
 
 describe('a service', () => {
   test('resolves to the hosts and ports of its SRV records', async () => {
-    const [first, second, third] = [
-      await startAt('127.0.0.1:0'),
-      await transports.start('second').then(listening),
-      await transports.start('third').then(listening),
-    ]
+    const first = await startAt('127.0.0.1:0')
+    const [second, third] = [await start('second'), await start('third')]
     names.host('host.test', '127.0.0.1')
     const at = (node: TestNode) => ({ host: 'host.test', port: portOf(node) })
     names.service('_weir._tcp.weir.test', at(first), at(second))
-    const client = await transports
-      .start('seeker', {
-        seeds: ['srv:_weir._tcp.weir.test'],
-        nameServers: [names.address],
-        discoveryPollMs: DISCOVERY_POLL_MS,
-      })
-      .then(listening)
+    const client = await start('seeker', {
+      seeds: ['srv:_weir._tcp.weir.test'],
+      nameServers: [names.address],
+      discoveryPollMs: DISCOVERY_POLL_MS,
+    })
     await until('both are found', () => areLinked(client, first) && areLinked(client, second))
     names.service('_weir._tcp.weir.test', at(second), at(third))
     await until('the third is found', () => areLinked(client, third))
@@ -170,15 +169,11 @@ describe('a service', () => {
     names.service('_weir._tcp.weir.test', { host: 'host.test', port: portOf(first) })
     const nameServers = [`127.0.0.1:${silent.address().port}`, names.address]
     const seeds = ['srv:_weir._tcp.weir.test']
-    const second = await transports.start('seeker', { seeds, nameServers }).then(listening)
+    const second = await start('seeker', { seeds, nameServers })
     await until('it is found', () => areLinked(first, second), 25_000)
     silent.close()
   })
 })
-
-function listening(transport: Libp2pTransport): TestNode {
-  return { transport, recorder: new Recorder(transport) }
-}
 
 /** So many seeds that the name server of these tests does not know. */
 function unknownHosts(count: number): string[] {
@@ -188,7 +183,7 @@ function unknownHosts(count: number): string[] {
 describe('a seed that is added while the node runs', () => {
   test('is used like an initial seed, once', async () => {
     const first = await startAt('127.0.0.1:0')
-    const second = listening(await transports.start('second'))
+    const second = await start('second')
     for (const time of [1, 2]) {
       expect(second.transport.join(first.transport.addresses[0] ?? ''), `${time}`).toBe(true)
     }
@@ -230,12 +225,10 @@ async function hasMulticast(): Promise<boolean> {
 describe('multicast discovery', () => {
   test('connects nodes of the same cluster that use it, and no others', async (context) => {
     if (!(await hasMulticast())) context.skip('multicast does not work on this machine')
-    const first = listening(await transports.start('first', { seeds: ['mdns'] }))
-    const stranger = listening(
-      await transports.start('stranger', { seeds: ['mdns'], topic: 'weir/other' }),
-    )
-    const silent = listening(await transports.start('silent'))
-    const second = listening(await transports.start('second', { seeds: ['mdns'] }))
+    const first = await start('first', { seeds: ['mdns'] })
+    const stranger = await start('stranger', { seeds: ['mdns'], topic: 'weir/other' })
+    const silent = await start('silent')
+    const second = await start('second', { seeds: ['mdns'] })
     await until('they are linked', () => areLinked(first, second), 25_000)
     expect(stranger.recorder.linkEvents).toEqual([])
     expect(silent.recorder.linkEvents).toEqual([])

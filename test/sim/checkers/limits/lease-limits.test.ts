@@ -1,10 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import type { NodeId } from '../../../../crdt/node-id.ts'
 import { leaseLimits } from '../../../../sim/checkers/limits/lease-limits.ts'
 import type { LimitPolicy } from '../../../../src/limiter/policy.ts'
+import { n1, n2 } from '../../../support/nodes.ts'
 import { type Stage, stage } from '../stage.ts'
-
-const [n1, n2] = ['n1', 'n2'] as NodeId[] as [NodeId, NodeId]
 
 /** Records a lease that n1 grants to n2. */
 function grant({ world }: Stage, cost: number, forMs = 100): void {
