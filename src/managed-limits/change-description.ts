@@ -1,7 +1,7 @@
 import { isTiered, type OverrideDefinition, type RulesDefinition } from '../rules/definition.ts'
 import { renderLimits } from '../rules/render-limit.ts'
 import { differences } from '../rules/rules-diff.ts'
-import { applyChanges } from './effective-rules.ts'
+import { applyChanges, withoutOverrides } from './effective-rules.ts'
 import { findOverride } from './file-limits.ts'
 import { isOfOneKey, type LimitEntry, parseEntry, type Target } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'
@@ -44,10 +44,8 @@ function rulesWith(
   limits: ManagedLimits,
   changes: ReadonlyMap<string, LimitEntry>,
 ): RulesDefinition {
-  const { file } = limits
-  const rules = file.with({ ...file.definition, overrides: [] }, { version: file.version })
   const entries = [...changes].map(([id, entry]) => ({ id, entry }))
-  const { definition } = applyChanges(rules, entries, limits).book
+  const { definition } = applyChanges(withoutOverrides(limits.file), entries, limits).book
   return { ...definition, overrides: [] }
 }
 
@@ -58,8 +56,7 @@ function limitsOfRule({ book }: ManagedLimits, name: string): string {
 }
 
 function currentOverride(limits: ManagedLimits, id: string): OverrideDefinition | undefined {
-  const value = limits.store.get(id)?.value
-  const entry = typeof value === 'string' ? parseEntry(value) : undefined
+  const entry = parseEntry(limits.store.get(id)?.value)
   return entry !== undefined && isOfOneKey(entry) ? limits.toOverride(entry) : undefined
 }
 

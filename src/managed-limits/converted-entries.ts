@@ -20,8 +20,7 @@ export function convertEntries(
   const writes: EntryWrite[] = []
   let lost = 0
   for (const write of former.all()) {
-    const value = write.value ?? formerValue(former, write.id)
-    const entry = value === undefined ? undefined : parseEntry(value)
+    const entry = parseEntry(write.value ?? formerValue(former, write.id))
     if (entry !== undefined && 'key_hash' in entry) {
       if (write.value !== null && former.table.get(write.id)?.value === write.value) lost += 1
     } else if (entry === undefined || !isKeyEntry(entry)) writes.push(write)

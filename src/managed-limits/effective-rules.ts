@@ -4,13 +4,7 @@ import { errorAt, type UnlocatedError } from '../config/diagnostic.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { RunTimeLimits } from '../rules/run-time-limits.ts'
 import type { FileShape } from './limit-entry.ts'
-import {
-  type ChangeErrors,
-  IN_FILE,
-  type MergedRules,
-  mergeRules,
-  type RuleChange,
-} from './merged-rules.ts'
+import { type ChangeErrors, IN_FILE, mergeRules, type RuleChange } from './merged-rules.ts'
 
 export interface EffectiveRules {
   readonly book: RuleBook
@@ -61,31 +55,29 @@ function findCause(
   return changes[invalid - 1] as RuleChange
 }
 
-function tryChanges(
-  file: RuleBook,
-  changes: readonly RuleChange[],
-  runTimeLimits: RunTimeLimits,
-): Extension {
-  const merged = mergeRules(shapeOf(file), changes)
-  return merged.type === 'valid' ? extendBook(file, merged, changes, runTimeLimits) : merged
-}
-
 /** The rules and tiers of a file as they are written. */
 export function shapeOf({ shape }: RuleBook): FileShape {
   return (shape as FileShape | undefined) ?? NO_RULES
+}
+
+/** The file's overrides are valid, and there can be a million. Trials of changes leave them out. */
+export function withoutOverrides(file: RuleBook): RuleBook {
+  return file.with({ ...file.definition, overrides: [] }, { version: file.version })
 }
 
 type Extension =
   | { readonly type: 'extended'; readonly book: RuleBook }
   | { readonly type: 'invalid'; readonly errors: ChangeErrors }
 
-/** `merged`: the rules file with the changes, without the overrides of the file. */
-function extendBook(
+function tryChanges(
   file: RuleBook,
-  { definition: merged, shape }: MergedRules,
   changes: readonly RuleChange[],
   runTimeLimits: RunTimeLimits,
 ): Extension {
+  const result = mergeRules(shapeOf(file), changes)
+  if (result.type === 'invalid') return result
+  // The rules file with the changes, without the overrides of the file.
+  const { definition: merged, shape } = result
   const { overrides } = file.definition
   const changedKeys = new Set(merged.overrides.map(keyId))
   const definition = {
@@ -105,11 +97,8 @@ function extendBook(
   const count = book.coreRules.length
   if (count <= RULES_MAX) return { type: 'extended', book }
   const message = `the rules would need ${count} key tables, and at most ${RULES_MAX} are possible: remove some rules or tiers`
-  return refuse(IN_FILE, errorAt('too_many_tables', [], 'value', message))
-}
-
-function refuse(id: string, error: UnlocatedError): Extension {
-  return { type: 'invalid', errors: new Map([[id, [error]]]) }
+  const errors = [errorAt('too_many_tables', [], 'value', message)]
+  return { type: 'invalid', errors: new Map([[IN_FILE, errors]]) }
 }
 
 function keyId({ rule, key }: { readonly rule: string; readonly key: string }): string {

@@ -4,7 +4,7 @@ import { suggestion } from '../config/suggestion.ts'
 import { KEY_BYTES_MAX } from '../limiter/check.ts'
 import type { LimitSet } from '../rules/definition.ts'
 import { validateRules } from '../rules/validation/validate.ts'
-import { applyChanges, shapeOf } from './effective-rules.ts'
+import { applyChanges, shapeOf, withoutOverrides } from './effective-rules.ts'
 import {
   type FileShape,
   type HashedKeyEntry,
@@ -202,10 +202,7 @@ function validateChanges(
     const errors = [errorAt('too_many_tables', [], 'value', message)]
     return entries.map(() => ({ type: 'invalid', errors }))
   }
-  const { file } = limits
-  // The overrides of the file are valid, and there can be a million.
-  const rules = file.with({ ...file.definition, overrides: [] }, { version: file.version })
-  const { refused } = applyChanges(rules, [...others, ...added], limits)
+  const { refused } = applyChanges(withoutOverrides(limits.file), [...others, ...added], limits)
   return added.map(({ id, entry }): ValidatedEntry => {
     const errors = refused.get(id)
     return errors === undefined ? { type: 'valid', entry, id } : { type: 'invalid', errors }

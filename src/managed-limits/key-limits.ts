@@ -69,8 +69,7 @@ export class StoredKeyLimits {
     const id = this.#ids.idOf({ kind: 'key', name: rule.name, key }, rule)
     const known = this.#slots.get(id)
     if (known !== undefined) return known
-    const value = this.#store.get(id)?.value
-    const entry = typeof value === 'string' ? parseEntry(value) : undefined
+    const entry = parseEntry(this.#store.get(id)?.value)
     const limit = entry !== undefined && isOfOneKey(entry) ? this.#compile(entry) : undefined
     const slot = { limit, isStale: false }
     this.#slots.set(id, slot)

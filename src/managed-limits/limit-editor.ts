@@ -1,4 +1,3 @@
-import type { EntryWrite } from '../../cluster/entries/entry.ts'
 import { describeValue, errorAt, startOf, type UnlocatedError } from '../config/diagnostic.ts'
 import type { LimitSet } from '../rules/definition.ts'
 import type { Acknowledgement, WriteOptions } from '../runtime/entries/entry-store.ts'
@@ -69,8 +68,10 @@ export class LimitEditor {
 
   get(id: string): LimitView | undefined {
     const write = this.#limits.store.get(id)
-    const entry = typeof write?.value === 'string' ? parseEntry(write.value) : undefined
-    return write === undefined || entry === undefined ? undefined : this.#view(write, entry)
+    const entry = parseEntry(write?.value)
+    if (write === undefined || entry === undefined) return undefined
+    const problem = problemOf(this.#limits, id, entry)
+    return { ...limitViewOf(write, entry), ...(problem !== undefined && { problem }) }
   }
 
   /** Sets the limits in `input`. `id`: the entry that it must be about. */
@@ -184,13 +185,8 @@ export class LimitEditor {
   /** What an entry is about, also after it is removed. */
   targetOf(id: string): Target | undefined {
     const value = this.#limits.store.get(id)?.value ?? this.#limits.formerValue(id)
-    const entry = value === undefined ? undefined : parseEntry(value)
+    const entry = parseEntry(value)
     return entry && targetOf(entry)
-  }
-
-  #view(write: EntryWrite, entry: LimitEntry): LimitView {
-    const problem = problemOf(this.#limits, write.id, entry)
-    return { ...limitViewOf(write, entry), ...(problem !== undefined && { problem }) }
   }
 }
 

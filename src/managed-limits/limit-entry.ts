@@ -56,8 +56,9 @@ export interface Target {
 /** The part of a rule that determines the form of its keys. */
 export type KeyedRule = Pick<RuleDefinition, 'name' | 'key' | 'local'>
 
-/** Returns undefined for entries of a later release that this one does not know. */
-export function parseEntry(value: string): LimitEntry | undefined {
+/** Undefined without a value, and for entries of a later release that this one does not know. */
+export function parseEntry(value: string | null | undefined): LimitEntry | undefined {
+  if (typeof value !== 'string') return undefined
   let entry: unknown
   try {
     entry = JSON.parse(value)

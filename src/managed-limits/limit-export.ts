@@ -24,7 +24,7 @@ export async function* exportLimits(
   let text = ''
   let lines = 0
   for (const write of definitionsFirst(limits)) {
-    const entry = write.value === null ? undefined : parseEntry(write.value)
+    const entry = parseEntry(write.value)
     if (entry === undefined) continue
     const { reason, author, changed } = limitViewOf(write, entry)
     text +=

@@ -96,7 +96,7 @@ function* candidates(
     }
   }
   for (const { id, value } of managed.store.list(inFile === null ? after : undefined)) {
-    const entry = value === null ? undefined : parseEntry(value)
+    const entry = parseEntry(value)
     const read = () => readLimit(managed, editor, id, origin)
     yield { place: id, id, target: entry && targetOf(entry), read }
   }
@@ -134,7 +134,7 @@ export function listChanges(
     const isRemoved = write.value === null
     // What was removed is in the change before.
     const value = write.value ?? managed.formerValue(write.id)
-    const entry = value === undefined ? undefined : parseEntry(value)
+    const entry = parseEntry(value)
     // Not a limit, but for example the report of a rollout.
     if (value !== undefined && entry === undefined) continue
     changes.push({

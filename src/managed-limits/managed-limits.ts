@@ -236,7 +236,7 @@ export class ManagedLimits implements RunTimeLimits {
   changeOf(target: Target): Change | undefined {
     const id = this.idOf(target)
     const write = this.store.get(id)
-    if (write === undefined || write.value === null || this.#refused.has(id)) return undefined
+    if (write === undefined || this.#refused.has(id)) return undefined
     const entry = parseEntry(write.value)
     if (entry === undefined || this.isExpired(entry)) return undefined
     const { author, reason, stamp } = write

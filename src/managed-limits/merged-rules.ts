@@ -15,16 +15,14 @@ export interface RuleChange {
 /** The errors of each change, by its id. Their paths begin in the entry. */
 export type ChangeErrors = ReadonlyMap<string, readonly UnlocatedError[]>
 
-export interface MergedRules {
+interface MergedRules {
   readonly type: 'valid'
   readonly definition: RulesDefinition
   /** The rules and tiers as a file would have them. */
   readonly shape: FileShape
 }
 
-export type MergedRulesResult =
-  | MergedRules
-  | { readonly type: 'invalid'; readonly errors: ChangeErrors }
+type MergedRulesResult = MergedRules | { readonly type: 'invalid'; readonly errors: ChangeErrors }
 
 /** The place of errors in the file itself, which any of the changes can have caused. */
 export const IN_FILE = ''

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { errorAt, type UnlocatedError } from '../config/diagnostic.ts'
 import { describeChange } from '../managed-limits/change-description.ts'
 import { type ValidatedEntry, validateEntries } from '../managed-limits/entry-validation.ts'
-import { invalidLimits, readInput } from '../managed-limits/limit-editor.ts'
+import { type EditOptions, invalidLimits, readInput } from '../managed-limits/limit-editor.ts'
 import {
   describeTarget,
   isKeyEntry,
@@ -27,12 +27,7 @@ const OBSERVE_MS_MIN = 1_000
 const OBSERVE_MS_MAX = 30 * 86_400_000
 const SEED_BYTES = 8
 
-export interface RolloutEditOptions {
-  readonly author: string
-  readonly reason?: string | undefined
-  /** Only says what would change. */
-  readonly isDryRun?: boolean | undefined
-}
+type RolloutEditOptions = Pick<EditOptions, 'author' | 'reason' | 'isDryRun'>
 
 export interface EditedRollout {
   readonly type: 'edited'

@@ -1,14 +1,13 @@
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { type Static, Type } from 'typebox'
+import type { FastifyInstance, FastifyReply } from 'fastify'
+import { Type } from 'typebox'
 import { RolloutEditor, rolloutNotFound } from '../../rollouts/rollout-editor.ts'
 import type { RolloutView } from '../../rollouts/rollout-view.ts'
 import { problem } from '../../server/problem.ts'
 import { addRoute } from '../add-route.ts'
 import type { AdminServerDependencies } from '../admin-dependencies.ts'
-import { tokenName } from '../auth/bearer-auth.ts'
 import { addJsonParser } from '../body/json-parser.ts'
 import { sendProblem } from '../errors/send-problem.ts'
-import { acceptedEdit } from './rate-limits/edit-request.ts'
+import { acceptedEdit, editOptions } from './rate-limits/edit-request.ts'
 import { ABOUT_CHANGE, IdParams, ImportQuery, REPLICATION } from './rate-limits/limit-schema.ts'
 import { NoQuery, optionalText, strictObject } from './schema-parts.ts'
 
@@ -90,9 +89,9 @@ export function addRolloutRoutes(
     body: RolloutBody,
     response: { 200: EditedBody, 201: EditedBody, 202: EditedBody },
     handler: async (request, reply) => {
-      const isDryRun = request.query.dry_run === 'true'
-      if (!isDryRun) reply.code(201)
-      return sendEdited(reply, editor.start(request.body, { ...about(request), isDryRun }))
+      const options = editOptions(request)
+      if (!options.isDryRun) reply.code(201)
+      return sendEdited(reply, editor.start(request.body, options))
     },
   })
 
@@ -118,15 +117,9 @@ export function addRolloutRoutes(
       querystring: EndQuery,
       response: { 200: EditedBody, 202: EditedBody },
       handler: async (request, reply) =>
-        sendEdited(reply, editor[action](request.params.id, about(request))),
+        sendEdited(reply, editor[action](request.params.id, editOptions(request))),
     })
   }
-}
-
-/** A named token cannot use another author. */
-function about(request: FastifyRequest<{ Querystring: Static<typeof EndQuery> }>) {
-  const { author = '', reason } = request.query
-  return { author: tokenName(request) || author, reason }
 }
 
 async function sendEdited(
