@@ -1,10 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { createNode, type NodeOptions, RulesError, type WeirNode } from '../src/index.ts'
 import { within } from './support/real-node.ts'
+import { folderOfTest } from './support/temporary-folder.ts'
 
 // The library as an embedding program uses it: a singleNode node with its own clock.
 
@@ -274,26 +273,22 @@ describe('an explanation', () => {
 
 describe('a node with a snapshot file', () => {
   test('keeps the usage of slow limits and settled reservations when it restarts', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'weir-index-'))
+    const { folder } = folderOfTest()
     const options = {
       rules: [{ name: 'slow', limits: [{ rate: '10/h' }] }],
       snapshotFile: join(folder, 'snapshot'),
     }
-    try {
-      const before = await singleNode(options)
-      await before.check({ rule: 'slow', key: 'a', cost: 3 })
-      const reserved = await before.reserve({ rule: 'slow', key: 'b', cost: 5 }, 60_000)
-      const id = 'id' in reserved ? (reserved.id ?? '') : ''
-      expect(await before.settle(id, 2)).toMatchObject({ type: 'settled', again: false })
-      await before.close()
-      const after = await singleNode(options)
-      expect(after.check({ rule: 'slow', key: 'a', cost: 0 })).toMatchObject({ remaining: 7 })
-      expect(after.check({ rule: 'slow', key: 'b', cost: 0 })).toMatchObject({ remaining: 8 })
-      expect(await after.settle(id, 2)).toMatchObject({ type: 'settled', again: true })
-      await after.close()
-    } finally {
-      rmSync(folder, { recursive: true, force: true })
-    }
+    const before = await singleNode(options)
+    await before.check({ rule: 'slow', key: 'a', cost: 3 })
+    const reserved = await before.reserve({ rule: 'slow', key: 'b', cost: 5 }, 60_000)
+    const id = 'id' in reserved ? (reserved.id ?? '') : ''
+    expect(await before.settle(id, 2)).toMatchObject({ type: 'settled', again: false })
+    await before.close()
+    const after = await singleNode(options)
+    expect(after.check({ rule: 'slow', key: 'a', cost: 0 })).toMatchObject({ remaining: 7 })
+    expect(after.check({ rule: 'slow', key: 'b', cost: 0 })).toMatchObject({ remaining: 8 })
+    expect(await after.settle(id, 2)).toMatchObject({ type: 'settled', again: true })
+    await after.close()
   })
 
   test('does not start if the folder of the snapshot file does not exist', async () => {
@@ -326,11 +321,10 @@ describe('the listeners of a node', () => {
     const node = await singleNode()
     const status = async () => (await node.admin.inject('/readyz')).statusCode
     expect(await status()).toBe(200)
-    const folder = mkdtempSync(join(tmpdir(), 'weir-'))
+    const { folder } = folderOfTest()
     const opened = node.listenRls(`unix:${join(folder, 'rls.sock')}`)
     expect(await status()).toBe(503)
     await opened
-    rmSync(folder, { recursive: true })
     expect(await status()).toBe(200)
   })
 

@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
 // `weir limits list --all`, against a real node.
@@ -164,12 +164,10 @@ test('a listed limit of the rules file can be sent back with other limits', asyn
 
 test('if only hashes of keys are stored, these replace the keys of the rules file, too', async () => {
   await node.close()
-  const folder = mkdtempSync(join(tmpdir(), 'weir-all-limits-'))
-  const secretFile = join(folder, 'secret.key')
+  const secretFile = join(folderOfTest().folder, 'secret.key')
   const secret = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`
   writeFileSync(secretFile, secret, { mode: 0o600 })
   await start({ limitKeys: 'hash', cluster: { secretFile } })
-  rmSync(folder, { recursive: true })
   await weir('set', ...ACME, '--limits', '7/m')
   const [limit, ...others] = await list('--all', ...ACME)
   expect(limit).toMatchObject({ key_hash: expect.any(String), origin: 'run_time' })

@@ -1,11 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import { processTerminal, type TerminalProcess } from '../../src/terminal/terminal.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Keys, reasons and file names can come from anybody. They must not control the terminal, look like
 // another text, or add lines to the output.
@@ -27,11 +26,10 @@ const RULES = {
 }
 const OTHER_RULES = { ...RULES, overrides: [{ ...RULES.overrides[0], limits: [{ rate: '3/m' }] }] }
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-hostile-'))
+const { folder, write } = temporaryFolder()
 const file = (name: string, content: unknown) => {
-  const path = join(folder, `${HOSTILE.replace('[', '')} ${name}`)
-  writeFileSync(path, typeof content === 'string' ? content : JSON.stringify(content))
-  return path
+  const text = typeof content === 'string' ? content : JSON.stringify(content)
+  return write(`${HOSTILE.replace('[', '')} ${name}`, text)
 }
 const rules = file('rules.json', { version: 1, ...RULES })
 const others = file('other-rules.json', { version: 1, ...OTHER_RULES })
@@ -51,10 +49,7 @@ beforeAll(async () => {
   admin = await node.listenAdmin('127.0.0.1:0')
   for (let time = 0; time < 5; time++) await node.check({ rule: 'api', key: HOSTILE })
 })
-afterAll(async () => {
-  await node.close()
-  rmSync(folder, { recursive: true })
-})
+afterAll(() => node.close())
 
 async function weir(words: readonly string[]) {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()]

@@ -1,10 +1,10 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import { ScriptedServer } from '../support/scripted-server.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
 // The commands for limits at run time, against a real node.
@@ -17,15 +17,11 @@ const RULES = {
   ],
 }
 
-let folder: string
+const { folder, write } = temporaryFolder()
 let node: WeirNode
 let admin: string
 let terminal: RecordedTerminal
 
-beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'weir-limits-'))
-})
-afterAll(() => rmSync(folder, { recursive: true }))
 beforeEach(async () => {
   node = await createNode({ name: 'solo', rules: RULES })
   admin = await node.listenAdmin('127.0.0.1:0')
@@ -154,12 +150,6 @@ test('weir limits refuses to guess whose limits are meant', async () => {
 describe('a file with limits', () => {
   const LINES = 3_000
 
-  function write(name: string, text: string): string {
-    const path = join(folder, name)
-    writeFileSync(path, text)
-    return path
-  }
-
   const jsonLines = Array.from({ length: LINES }, (_, index) => {
     return JSON.stringify({ rule: 'per-user', key: `k${index}`, limits: [{ rate: '50/m' }] })
   })
@@ -247,8 +237,7 @@ test('an import that ends early says what is stored, and how to undo it', async 
   const server = await ScriptedServer.start(() => {
     return { status: 200, body: `${JSON.stringify({ lines: 200, ...progress, error })}\n` }
   })
-  const file = join(folder, 'interrupted.ndjson')
-  writeFileSync(file, '{}')
+  const file = write('interrupted.ndjson', '{}')
   const commands = [
     ['import', file, '--skip-invalid'],
     ['undo', '--import', 'xyz'],

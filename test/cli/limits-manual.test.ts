@@ -1,9 +1,8 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
 // The examples in the manual of limits at run time, against a real node.
@@ -16,19 +15,15 @@ const RULES = {
   ],
 }
 
-let folder: string
+const { write } = temporaryFolder()
 let node: WeirNode
 let admin: string
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'weir-manual-'))
   node = await createNode({ name: 'solo', rules: RULES })
   admin = await node.listenAdmin('127.0.0.1:0')
 })
-afterAll(async () => {
-  await node.close()
-  rmSync(folder, { recursive: true })
-})
+afterAll(() => node.close())
 
 function page(name: string): string {
   return readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8')
@@ -66,8 +61,7 @@ test('every command in the table of the manual is valid', async () => {
 
 test.each(['json', 'csv'])('the example of a %s file can be imported', async (language) => {
   const block = new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, 'ms')
-  const file = join(folder, language)
-  writeFileSync(file, block.exec(page('managed-limits.md'))?.[1] ?? '')
+  const file = write(language, block.exec(page('managed-limits.md'))?.[1] ?? '')
   expect(await runLine(`weir limits import ${file}`)).toMatch(
     // Both files have the same limits.
     /^(?:2 limits are set, 0|0 limits are set, 2) were set already, 0 are invalid/,

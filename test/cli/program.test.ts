@@ -1,12 +1,12 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import type { ClusterStatus } from '../../src/runtime/node-api.ts'
 import type { ExitCode } from '../../src/terminal/exit-code.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
 let terminal: RecordedTerminal
@@ -18,8 +18,7 @@ function weir(...args: string[]): Promise<ExitCode> {
   return run(args, terminal)
 }
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-cli-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const { folder, write } = temporaryFolder()
 
 const answer = {
   rule: 'login',
@@ -200,9 +199,8 @@ describe('a node that does not answer', () => {
 
 describe('weir rules', () => {
   it('prints the rules of a valid file', async () => {
-    const path = join(folder, 'good.yaml')
-    writeFileSync(
-      path,
+    const path = write(
+      'good.yaml',
       'version: 1\nrules:\n  - name: login\n    limits: [{ rate: 5/10s }, { rate: 30/h, burst: 9 }]\n',
     )
     expect(await weir('rules', 'check', path)).toBe('ok')
@@ -214,11 +212,10 @@ describe('weir rules', () => {
   })
 
   it('prints until when an override is in force', async () => {
-    const path = join(folder, 'suspended.yaml')
     const override =
       '{ rule: a, key: acme, limits: [{ rate: 0/s }], expires: 2999-01-31T00:00:00Z }'
-    writeFileSync(
-      path,
+    const path = write(
+      'suspended.yaml',
       `version: 1\nrules: [{ name: a, limits: [{ rate: 1/s }] }]\noverrides: [${override}]\n`,
     )
     expect(await weir('rules', 'check', path)).toBe('ok')
@@ -228,9 +225,8 @@ describe('weir rules', () => {
   })
 
   it('prints warnings for a valid file and succeeds', async () => {
-    const path = join(folder, 'odd.yaml')
-    writeFileSync(
-      path,
+    const path = write(
+      'odd.yaml',
       'version: 1\nrules:\n  - name: a\n    limits: [{ rate: 1/s }, { rate: 60/m }]\ntiers: { free: { limits: unlimited } }\n',
     )
     expect(await weir('rules', 'check', path)).toBe('ok')
@@ -244,15 +240,16 @@ describe('weir rules', () => {
   })
 
   it('prints suggestions, also with --strict', async () => {
-    const path = join(folder, 'by-ip.yaml')
-    writeFileSync(path, 'version: 1\nrules: [{ name: a, key: "{ip}", limits: [{ rate: 1/s }] }]\n')
+    const path = write(
+      'by-ip.yaml',
+      'version: 1\nrules: [{ name: a, key: "{ip}", limits: [{ rate: 1/s }] }]\n',
+    )
     expect(await weir('rules', 'check', '--strict', path)).toBe('ok')
     expect(terminal.errors).toEqual([expect.stringContaining(' suggestion: {ip} counts each')])
   })
 
   it('prints every error of an invalid file', async () => {
-    const path = join(folder, 'bad.yaml')
-    writeFileSync(path, 'version: 2\nrules: []\n')
+    const path = write('bad.yaml', 'version: 2\nrules: []\n')
     expect(await weir('rules', 'check', path)).toBe('configuration')
     expect(terminal.errors[0]?.split('\n')).toHaveLength(3)
     expect(terminal.errors[0]).toContain(`${path}:1:10 version must be 1, not 2`)

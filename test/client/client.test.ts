@@ -1,12 +1,11 @@
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { afterEach, describe, expect, test } from 'vitest'
 import { type ClientOptions, createClient, WeirRequestError } from '../../src/client/index.ts'
 import { CIRCUIT_FAILURES } from '../../src/client/routing/circuit-breaker.ts'
 import type { Script } from '../support/scripted-server.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 import { CHECK, cleanUp, cleanups, client, DECISION, node, scripted } from './opened.ts'
 
 afterEach(cleanUp)
@@ -76,8 +75,7 @@ describe('a check', () => {
   })
 
   test('works over a Unix socket', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'weir-client-'))
-    cleanups.push(() => rm(folder, { recursive: true }))
+    const { folder } = folderOfTest()
     const { url } = await node(`unix:${join(folder, 'weir.sock')}`)
     expect(await client(url).check(CHECK)).toMatchObject({ allowed: true, remaining: 2 })
   })

@@ -1,11 +1,9 @@
 import dns from 'node:dns'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createTlsServer, type ServerOptions } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import {
@@ -21,6 +19,7 @@ import {
 import { findProgram, freePort } from '../../bench/harness/program.ts'
 import { Authority, type Issued } from '../support/certificates.ts'
 import { Program } from '../support/proxy-program.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 import { CHECK, cleanUp, cleanups, client, DECISION } from './opened.ts'
 
 afterEach(cleanUp)
@@ -202,15 +201,14 @@ describe.skipIf(hasNginx !== true)('behind nginx', () => {
     ['connections are closed after each response', 'keepalive_timeout 0;'],
     ['chunks without a length', 'proxy_http_version 1.1; proxy_buffering off;'],
   ])('%s', async (_, settings) => {
-    const folder = mkdtempSync(join(tmpdir(), 'weir-nginx-'))
-    cleanups.push(async () => rmSync(folder, { recursive: true }))
+    const { folder, write } = folderOfTest()
     const node = await start(createServer(decide))
     const port = await freePort()
     const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
       .map((kind) => `${kind}_temp_path ${folder}/${kind};`)
       .join(' ')
-    writeFileSync(
-      join(folder, 'nginx.conf'),
+    const config = write(
+      'nginx.conf',
       `daemon off; master_process off; pid ${folder}/pid; error_log stderr crit;
       events {}
       http {
@@ -218,7 +216,7 @@ describe.skipIf(hasNginx !== true)('behind nginx', () => {
         server { listen 127.0.0.1:${port}; location / { proxy_pass http://127.0.0.1:${node}; } }
       }`,
     )
-    const words = ['-p', folder, '-e', 'stderr', '-c', join(folder, 'nginx.conf')]
+    const words = ['-p', folder, '-e', 'stderr', '-c', config]
     const nginx = new Program('nginx', words, folder)
     cleanups.push(() => nginx.stop())
     await nginx.listening(port)

@@ -1,7 +1,5 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import {
   loadConfiguration,
@@ -17,15 +15,9 @@ import { RulesError } from '../../src/rules/rules-error.ts'
 import type { WarningListener } from '../../src/rules/warning-listener.ts'
 import type { ExitCode } from '../../src/terminal/exit-code.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-diagnostics-'))
-afterAll(() => rmSync(folder, { recursive: true }))
-
-function written(name: string, content: string | Uint8Array): string {
-  const path = join(folder, name)
-  writeFileSync(path, content)
-  return path
-}
+const { folder, write } = temporaryFolder()
 
 const NOW_MS = Date.UTC(2026, 0, 1)
 
@@ -53,7 +45,7 @@ const rule = (fields: string, rest = '') =>
 /** The configuration of envoyproxy/ratelimit. */
 const envoyConfig = (text: string) =>
   messagesOf((listener) =>
-    loadConfig(written('envoy.yaml', text), { mergesDomains: false }, listener),
+    loadConfig(write('envoy.yaml', text), { mergesDomains: false }, listener),
   )
 const limit = (fields: string) => rule(`limits: [${fields}]`)
 const ONE = 'limits: [{ rate: 1/s }]'
@@ -65,9 +57,9 @@ const override = (...fields: string[]) =>
 
 function requests(text: string, exit: ExitCode = 'configuration'): Lines {
   return async () => {
-    const good = written('rules.yaml', `version: 1\nrules: [{ name: a, ${ONE} }]\n`)
+    const good = write('rules.yaml', `version: 1\nrules: [{ name: a, ${ONE} }]\n`)
     const terminal = new RecordedTerminal()
-    expect(await run(['rules', 'test', good, written('requests.yaml', text)], terminal)).toBe(exit)
+    expect(await run(['rules', 'test', good, write('requests.yaml', text)], terminal)).toBe(exit)
     return terminal.errors.join('\n')
   }
 }
@@ -89,7 +81,7 @@ function options(flags: OptionSources['flags'], variables: OptionSources['variab
 const config =
   (text: string): Lines =>
   () =>
-    options({ config: written('weir.yaml', text) })()
+    options({ config: write('weir.yaml', text) })()
 
 const AT = 'rules.yaml'
 
@@ -109,7 +101,7 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
   ],
   [
     'file_unreadable',
-    messagesOf(() => loadRules(written('latin1.yaml', Buffer.from('# é\na: Zoë', 'latin1')))),
+    messagesOf(() => loadRules(write('latin1.yaml', Buffer.from('# é\na: Zoë', 'latin1')))),
     `${join(folder, 'latin1.yaml')}:1:1`,
     'not in UTF-8: "# é": save the file as UTF-8',
   ],

@@ -1,29 +1,27 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { getPriority, tmpdir } from 'node:os'
+import { getPriority } from 'node:os'
 import { join, resolve } from 'node:path'
-import { afterAll, afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it } from 'vitest'
 import { startWeir, WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import type { ServeAnnouncement } from '../../src/cli/server/serve-context.ts'
 import { DEMO_RULES } from '../../src/rules/demo-rules.ts'
 import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // The command as a process: what it loads, how it ends.
 
 /** Compiled, but with its modules apart: what it loads can be told by name. */
 const apart = resolve(import.meta.dirname, '../../dist/src/cli/main.js')
-const folder = mkdtempSync(join(tmpdir(), 'weir-command-'))
-const rules = join(folder, 'rules.yaml')
-writeFileSync(rules, DEMO_RULES)
+const { folder, write } = temporaryFolder()
+const rules = write('rules.yaml', DEMO_RULES)
 
 const running = new Set<ChildProcess>()
 afterEach(() => {
   for (const child of running) child.kill('SIGKILL')
   running.clear()
 })
-afterAll(() => rmSync(folder, { recursive: true }))
 
 function weir(...words: string[]) {
   return spawnSync(process.execPath, [WEIR_COMMAND, ...words], { encoding: 'utf8' })
@@ -190,8 +188,7 @@ describe('weir serve', () => {
     await once(taken, 'listening')
     const address = taken.address()
     const port = typeof address === 'object' ? address?.port : undefined
-    const bad = join(folder, 'bad.yaml')
-    writeFileSync(bad, 'version: 1\nrules: [{ name: a, limits: [{ rate: 5/sec }] }]\n')
+    const bad = write('bad.yaml', 'version: 1\nrules: [{ name: a, limits: [{ rate: 5/sec }] }]\n')
     const workers = ['--rules', rules, '--workers', '2', '--peer-listen', '127.0.0.1:0']
     const free = ['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0']
     for (const [words, told] of [

@@ -1,16 +1,16 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { renameSync, writeFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { WEIR_COMMAND, withoutOptions } from '../../bench/harness/weir-process.ts'
 import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
 import { RULES } from '../support/real-cluster.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 
 test('a reload during the start does not end the node', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'weir-start-'))
+  const { folder } = folderOfTest()
   const rules = join(folder, 'rules.yaml')
   // The node is starting until somebody writes its rules into this pipe.
   execFileSync('mkfifo', [rules])
@@ -35,5 +35,4 @@ test('a reload during the start does not end the node', async () => {
   expect(await Promise.race([announced, exited])).toBe('announced')
   node.kill('SIGTERM')
   expect(await exited).toEqual([EXIT_CODES.ok, null])
-  rmSync(folder, { recursive: true })
 })

@@ -1,13 +1,10 @@
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { RateLimitClient } from '../support/rate-limit-client.ts'
 import { startNode } from '../support/real-node.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-gateways-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const { write } = temporaryFolder()
 
 const RULES = `
 version: 1
@@ -19,8 +16,7 @@ rules:
 `
 
 test('a node answers a gateway until its health check fails', async () => {
-  const rules = join(folder, 'rules.yaml')
-  writeFileSync(rules, RULES)
+  const rules = write('rules.yaml', RULES)
   const addresses = ['--listen', '--admin', '--rls'].flatMap((flag) => [flag, '127.0.0.1:0'])
   const node = await startNode('n1', [
     ...['--rules', rules, '--peer-listen', 'none', '--drain-ms', '200', ...addresses],

@@ -1,19 +1,9 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import nodeModule from 'node:module'
-import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
+import { folderOfTest, temporaryFolder } from '../support/temporary-folder.ts'
 
 // What `npm pack` makes, installed into an empty project. The other ways to install Weir are in
 // installations.nightly.test.ts.
@@ -27,7 +17,7 @@ interface Manifest {
 }
 
 const manifest: Manifest = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
-const project = mkdtempSync(join(tmpdir(), 'weir-package-'))
+const { folder: project, write } = temporaryFolder()
 const installed = join(project, 'node_modules/weir')
 const licences = 'dist/bin/THIRD-PARTY-LICENSES.txt'
 
@@ -40,9 +30,8 @@ beforeAll(() => {
   const tarball = join(project, `weir-${manifest.version}.tgz`)
   execFileSync('tar', ['-xzf', tarball, '-C', installed, '--strip-components=1'])
   link('@types/node')
-  writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
+  write('package.json', '{ "type": "module" }')
 })
-afterAll(() => rmSync(project, { recursive: true, force: true }))
 
 function link(name: string, into = project): void {
   const place = join(into, 'node_modules', name)
@@ -100,7 +89,7 @@ describe('the packed package', () => {
     const imports = modules.map(
       ({ specifier }, index) => `export * as m${index} from '${specifier}'`,
     )
-    writeFileSync(join(project, 'program.ts'), imports.join('\n'))
+    write('program.ts', imports.join('\n'))
     const { status, stdout } = compiled('--noEmit', 'program.ts')
     expect({ status, stdout }).toEqual({ status: 0, stdout: '' })
   })
@@ -125,29 +114,25 @@ describe('the packed command', () => {
   })
 
   test('brings a command that needs no package, and renders PNG files with an optional one', () => {
-    const alone = mkdtempSync(join(tmpdir(), 'weir-command-'))
-    try {
-      const folder = join(alone, 'node_modules/weir')
-      cpSync(installed, folder, { recursive: true })
-      const report = () => {
-        const words = ['sim', 'steady-half', '--report', 'report']
-        const { status, stderr } = node([join(folder, manifest.bin.weir), ...words], alone)
-        expect(status, stderr).toBe(0)
-        const files = readdirSync(join(alone, 'report'))
-        const count = (end: string) => files.filter((file) => file.endsWith(end)).length
-        return { hint: stderr.includes('npm install @resvg/resvg-js'), count }
-      }
-      const without = report()
-      expect(without.hint).toBe(true)
-      expect(without.count('.svg')).toBeGreaterThan(0)
-      expect(without.count('.png')).toBe(0)
-      link('@resvg/resvg-js', alone)
-      const complete = report()
-      expect(complete.hint).toBe(false)
-      expect(complete.count('.png')).toBe(complete.count('.svg'))
-    } finally {
-      rmSync(alone, { recursive: true })
+    const alone = folderOfTest().folder
+    const folder = join(alone, 'node_modules/weir')
+    cpSync(installed, folder, { recursive: true })
+    const report = () => {
+      const words = ['sim', 'steady-half', '--report', 'report']
+      const { status, stderr } = node([join(folder, manifest.bin.weir), ...words], alone)
+      expect(status, stderr).toBe(0)
+      const files = readdirSync(join(alone, 'report'))
+      const count = (end: string) => files.filter((file) => file.endsWith(end)).length
+      return { hint: stderr.includes('npm install @resvg/resvg-js'), count }
     }
+    const without = report()
+    expect(without.hint).toBe(true)
+    expect(without.count('.svg')).toBeGreaterThan(0)
+    expect(without.count('.png')).toBe(0)
+    link('@resvg/resvg-js', alone)
+    const complete = report()
+    expect(complete.hint).toBe(false)
+    expect(complete.count('.png')).toBe(complete.count('.svg'))
   })
 })
 
@@ -165,7 +150,7 @@ describe('the examples of the pages on the client, the middleware and the librar
     const files = examples.map((example, index) => {
       const file = `example-${index}.ts`
       // Without an import, an example would share its names with the others.
-      writeFileSync(join(project, file), `${example}\nexport {}\n`)
+      write(file, `${example}\nexport {}\n`)
       return file
     })
     const { status, stdout } = compiled('--noEmit', ...files)
@@ -175,8 +160,8 @@ describe('the examples of the pages on the client, the middleware and the librar
   test('runs the first one against a node', () => {
     const socket = `unix:${join(project, 'weir.sock')}`
     const rules = [{ name: 'per-user', limits: [{ rate: '100/m', burst: 3 }] }]
-    writeFileSync(
-      join(project, 'run.ts'),
+    write(
+      'run.ts',
       `import { createNode } from 'weir'
        const node = await createNode({ rules: ${JSON.stringify(rules)} })
        await node.listen('${socket}')
@@ -184,7 +169,7 @@ describe('the examples of the pages on the client, the middleware and the librar
        await node.close()`,
     )
     const example = examples[0]?.replace('unix:/run/weir.sock', socket) ?? ''
-    writeFileSync(join(project, 'example.ts'), example)
+    write('example.ts', example)
     expect(compiled('run.ts').stdout).toBe('')
     const { status, stdout, stderr } = node(['run.js'])
     expect({ status, stdout, stderr }).toEqual({

@@ -1,6 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -8,6 +7,7 @@ import { freePort, isListening } from '../../bench/harness/program.ts'
 import { Program } from '../support/proxy-program.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Runs the code of docs/recipes.md on two servers, each with its sidecar. Requests alternate between
 // them, so each limit must be one for both.
@@ -15,7 +15,7 @@ import { within } from '../support/real-node.ts'
 const repository = resolve(import.meta.dirname, '../..')
 const page = readFileSync(join(repository, 'docs/recipes.md'), 'utf8')
 const [express = '', fastify = ''] = page.split('## The same with Fastify')
-const project = mkdtempSync(join(tmpdir(), 'weir-recipes-'))
+const { folder: project, write } = temporaryFolder()
 
 function blocks(text: string, language: string): string {
   const found = [...text.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, 'gms'))]
@@ -51,10 +51,10 @@ beforeAll(() => {
   for (const name of ['express', 'fastify', '@types/node', '@types/express']) {
     symlinkSync(join(repository, 'node_modules', name), join(project, 'node_modules', name), 'dir')
   }
-  writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
-  writeFileSync(join(project, 'client.js'), CLIENT)
-  writeFileSync(join(project, 'Express.ts'), blocks(express, 'ts'))
-  writeFileSync(join(project, 'Fastify.ts'), blocks(fastify, 'ts'))
+  write('package.json', '{ "type": "module" }')
+  write('client.js', CLIENT)
+  write('Express.ts', blocks(express, 'ts'))
+  write('Fastify.ts', blocks(fastify, 'ts'))
   const tsc = join(repository, 'node_modules/typescript/bin/tsc')
   const flags = ['--strict', '--module', 'nodenext', '--target', 'es2022', '--types', 'node']
   const files = ['Express.ts', 'Fastify.ts']
@@ -67,10 +67,9 @@ beforeAll(() => {
       .replace("'weir/client'", "'./client.js'")
       .replace('3000', 'Number(process.argv[2])')
       .replace('app.listen(', `${name === 'Express.js' ? SUMMARY : ''}$&`)
-    writeFileSync(join(project, name), code)
+    write(name, code)
   }
 })
-afterAll(() => rmSync(project, { recursive: true, force: true }))
 
 const START_MS_MAX = 60_000
 

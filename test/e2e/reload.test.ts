@@ -1,23 +1,15 @@
 import type { ChildProcess } from 'node:child_process'
-import {
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { runSecondsIn } from '../../bench/harness/cpu-time.ts'
 import { startWeir } from '../../bench/harness/weir-process.ts'
 import type { ServeAnnouncement } from '../../src/cli/server/serve-context.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Rules that change under a running node, the ways in which operators change them.
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-reload-'))
+const { folder, write } = temporaryFolder()
 let child: ChildProcess | undefined
 
 afterEach(() => {
@@ -72,8 +64,7 @@ async function serve(path: string, option = '--rules', rule = 'r', prefix: strin
 }
 
 test('a file that is written anew counts at once, and keeps what was consumed', async () => {
-  const file = join(folder, 'rules.yaml')
-  writeFileSync(file, rulesOf('100/h'))
+  const file = write('rules.yaml', rulesOf('100/h'))
   const { check, logged, metrics } = await serve(file)
   expect(await check(40)).toMatchObject({ limit: 100, remaining: 60 })
 
@@ -85,8 +76,7 @@ test('a file that is written anew counts at once, and keeps what was consumed', 
 })
 
 test('a bad file keeps the old rules, says where, and is counted; SIGHUP reads again', async () => {
-  const file = join(folder, 'rules.yaml')
-  writeFileSync(file, rulesOf('100/h'))
+  const file = write('rules.yaml', rulesOf('100/h'))
   const { check, logged, metrics, process } = await serve(file)
 
   writeFileSync(file, rulesOf('100/fortnight'))
@@ -198,8 +188,7 @@ function cpuTimes(pid = 0): { readonly first: number; readonly all: number } {
 
 test('a ConfigMap is a link that is swapped beside the file', async () => {
   const version = (name: string, rate: string) => {
-    mkdirSync(join(folder, name))
-    writeFileSync(join(folder, name, 'rules.yaml'), rulesOf(rate))
+    write(`${name}/rules.yaml`, rulesOf(rate))
   }
   version('..2026_01', '100/h')
   symlinkSync('..2026_01', join(folder, '..data'))
@@ -216,10 +205,7 @@ test('a ConfigMap is a link that is swapped beside the file', async () => {
 
 test('a file that is in another folder counts when it is written, replaced, or there again', async () => {
   const file = join(folder, 'rules.yaml')
-  const elsewhere = join(folder, 'elsewhere')
-  mkdirSync(elsewhere)
-  const target = join(elsewhere, 'mine.yaml')
-  writeFileSync(target, rulesOf('100/h'))
+  const target = write('elsewhere/mine.yaml', rulesOf('100/h'))
   symlinkSync(target, file)
   const { check, logged } = await serve(file)
 
@@ -242,8 +228,7 @@ test('a file that is in another folder counts when it is written, replaced, or t
 test('the limits for gateways are in a folder, whose links are swapped or files written', async () => {
   const version = (name: string, requests: number) => {
     const limit = `rate_limit: { unit: hour, requests_per_unit: ${requests} }`
-    mkdirSync(join(folder, name))
-    writeFileSync(join(folder, name, 'a.yaml'), `domain: d\ndescriptors: [{ key: k, ${limit} }]\n`)
+    write(`${name}/a.yaml`, `domain: d\ndescriptors: [{ key: k, ${limit} }]\n`)
   }
   version('..2026_01', 100)
   symlinkSync('..2026_01', join(folder, '..data'))

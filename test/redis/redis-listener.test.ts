@@ -1,16 +1,15 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
 import { Authority } from '../support/certificates.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
 import { RedisClient } from '../support/redis-client.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-redis-'))
+const { folder, write } = temporaryFolder()
 const nodes = nodesToClose()
-afterAll(() => rmSync(folder, { recursive: true }))
 
 const LIMITS = [{ rate: '1/s' }]
 const api = { name: 'api', limits: LIMITS, limits_from_request: true }
@@ -53,9 +52,8 @@ describe('the rule for the keys', () => {
 })
 
 test('tokens come from a file, which can change', async () => {
-  const redisTokenFile = join(folder, 'redis.token')
   const [first, second] = ['a'.repeat(32), 'b'.repeat(32)]
-  writeFileSync(redisTokenFile, `${first}\r\n`)
+  const redisTokenFile = write('redis.token', `${first}\r\n`)
   const node = await start({ rules: [api], redisTokenFile })
   const client = await connectTo(node)
   expect(await client.send('PING')).toBeInstanceOf(Error)

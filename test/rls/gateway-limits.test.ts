@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, test } from 'vitest'
 import { LimitEditor } from '../../src/managed-limits/limit-editor.ts'
@@ -14,6 +11,7 @@ import { readRuleBook, type WholeMode } from '../../src/runtime/rules-reloader.t
 import { Shedding } from '../../src/server/overload/shedding.ts'
 import { memoryLimits, memoryRollouts } from '../support/memory-limits.ts'
 import { MemoryNode } from '../support/memory-node.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 
 const CONFIG = `
 domain: shop
@@ -39,15 +37,14 @@ descriptors:
 `
 
 async function start(variables: Record<string, string> = {}, mode?: WholeMode, config = CONFIG) {
-  const folder = mkdtempSync(join(tmpdir(), 'weir-rls-'))
-  writeFileSync(join(folder, 'a.yaml'), config)
+  const { folder, write } = folderOfTest()
+  write('a.yaml', config)
   const book = await readRuleBook([], {
     clock: { nowMs: () => 0 },
     log: pino({ level: 'silent' }),
     mode,
     gateway: { path: folder, mergesDomains: false },
   })
-  rmSync(folder, { recursive: true })
   const metrics = createMetrics({ book })
   const observed: string[] = []
   const observer: CheckObserver = {

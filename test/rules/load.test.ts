@@ -1,12 +1,12 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, test } from 'vitest'
+import { describe, expect, it, test } from 'vitest'
 import { RULE_LIMITS_MAX, RULE_NAME_BYTES_MAX, RULES_MAX } from '../../cluster/resource-limits.ts'
 import { YAML_BYTES_MAX, YAML_NESTING_MAX } from '../../src/config/yaml-document.ts'
 import { DEMO_RULES } from '../../src/rules/demo-rules.ts'
 import { loadRules, loadTextOrFile, parseRules, parseRulesValue } from '../../src/rules/load.ts'
 import { RulesError } from '../../src/rules/rules-error.ts'
+import { folderOfTest, temporaryFolder } from '../support/temporary-folder.ts'
 
 function problemsOf(text: string): string[] {
   try {
@@ -75,8 +75,10 @@ describe('a rules file', () => {
 
   it.each(['utf-16le', 'utf-16be'])('can be in %s', async (encoding) => {
     const bytes = Buffer.from(`\uFEFF${oneRule('[{ rate: 1/s }]')}`, 'utf16le')
-    const path = join(await mkdtemp(join(tmpdir(), 'weir-utf16-')), 'rules.yaml')
-    await writeFile(path, encoding === 'utf-16le' ? bytes : bytes.swap16())
+    const path = folderOfTest().write(
+      'rules.yaml',
+      encoding === 'utf-16le' ? bytes : bytes.swap16(),
+    )
     expect((await loadRules(path)).coreRules).toHaveLength(1)
   })
 
@@ -209,21 +211,15 @@ describe('a very large rules file', () => {
 })
 
 describe('a rules file on disk', () => {
-  let folder: string
-  beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'weir-rules-'))
-  })
-  afterAll(() => rm(folder, { recursive: true }))
+  const { folder, write } = temporaryFolder()
 
   it('is loaded', async () => {
-    const path = join(folder, 'rules.yaml')
-    await writeFile(path, DEMO_RULES)
+    const path = write('rules.yaml', DEMO_RULES)
     expect((await loadRules(path)).coreRules).toHaveLength(2)
   })
 
   it('can have a line break in its path', async () => {
-    const path = join(folder, 'two\nlines.yaml')
-    await writeFile(path, DEMO_RULES)
+    const path = write('two\nlines.yaml', DEMO_RULES)
     const book = await loadTextOrFile(path, { nowMs: 0, onWarning: () => undefined })
     expect(book.coreRules).toHaveLength(2)
   })

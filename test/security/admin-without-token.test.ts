@@ -1,8 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { loadConfiguration, OptionsError } from '../../src/cli/server/configuration.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
@@ -13,6 +11,7 @@ import {
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
 import { within } from '../support/real-node.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Without the token, a client learns and changes nothing at the admin listener of a node.
 
@@ -20,15 +19,10 @@ const TOKEN = 'a1b2c3d4'.repeat(8)
 const OTHER = 'ffffffff'.repeat(8)
 const RULES = [{ name: 'demo', limits: [{ rate: { count: 100, periodMs: 60_000 }, burst: 10 }] }]
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-admin-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const { folder, write } = temporaryFolder()
 const nodes = nodesToClose()
 
-function tokenFile(text: string, name = 'admin.token'): string {
-  const path = join(folder, name)
-  writeFileSync(path, text)
-  return path
-}
+const tokenFile = (text: string, name = 'admin.token') => write(name, text)
 
 async function guardedNode(text = `${TOKEN}\n`): Promise<WeirNode> {
   const node = await createNode({ rules: RULES, keysMax: 1_000, adminTokenFile: tokenFile(text) })

@@ -1,13 +1,13 @@
 import { once } from 'node:events'
-import { mkdtemp, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { rename, stat, writeFile } from 'node:fs/promises'
 import { get, type IncomingMessage } from 'node:http'
 import { createServer, type Server } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { closeServer } from '../../src/http/draining.ts'
 import { listen, parseListenAddress } from '../../src/server/listen-address.ts'
 import { buildServers } from '../support/http-servers.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 
 describe('a listen address', () => {
   test.each([
@@ -60,13 +60,11 @@ test('a server on all addresses uses IPv4 if the host has no IPv6', async () => 
 })
 
 describe('a server on a Unix socket', () => {
-  let folder: string
   let path: string
-  beforeEach(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'weir-listen-'))
-    path = join(folder, 'weir.sock')
+
+  beforeEach(() => {
+    path = join(folderOfTest().folder, 'weir.sock')
   })
-  afterEach(() => rm(folder, { recursive: true }))
 
   test('accepts owner and group, and removes the socket when it closes', async () => {
     const { data } = buildServers()

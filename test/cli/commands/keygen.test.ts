@@ -1,17 +1,13 @@
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { assertPreSharedKey } from '../../../cluster/libp2p/security/pre-shared-key.ts'
 import { keygen, preSharedKeyText } from '../../../src/cli/commands/keygen.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 describe('weir keygen', () => {
-  let folder: string
-  beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), 'weir-keygen-'))
-  })
-  afterAll(() => rmSync(folder, { recursive: true }))
+  const { folder } = temporaryFolder()
 
   it('creates a different valid key each time', () => {
     const key = preSharedKeyText()

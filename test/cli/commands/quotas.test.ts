@@ -1,13 +1,12 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import type { NodeOptions } from '../../../src/index.ts'
 import type { QuotaList } from '../../../src/limited-keys/cluster-quotas.ts'
 import { bucketOf } from '../../support/envoy/quota-client.ts'
 import { exchange, SOON, startQuotaNode } from '../../support/envoy/quota-node.ts'
 import { nodesToClose } from '../../support/nodes-to-close.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 const PER_USER = {
@@ -68,8 +67,7 @@ test('weir quotas says whether Envoys are connected, and which buckets have no l
 })
 
 test('weir quotas shows only hashes if the node hashes keys', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'weir-quotas-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const { folder } = folderOfTest()
   const secretFile = join(folder, 'secret')
   await run(['keygen', '--out', secretFile], new RecordedTerminal())
   const cluster = { listen: ['127.0.0.1:0'], secretFile }

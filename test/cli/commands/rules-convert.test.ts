@@ -1,8 +1,7 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 const CONFIG = `
@@ -21,22 +20,16 @@ requests:
   - { domain: shop, descriptor: { user: vip }, times: 5, expect: allow }
 `
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-convert-'))
+const { folder, write } = temporaryFolder()
 const limits = join(folder, 'limits')
-const requests = join(folder, 'requests.yaml')
+write('limits/shop.yaml', CONFIG)
+const requests = write('requests.yaml', REQUESTS)
 
 async function weir(...args: string[]) {
   const terminal = new RecordedTerminal()
   const exit = await run(args, terminal)
   return { exit, file: terminal.file, errors: terminal.errors.join('\n') }
 }
-
-beforeAll(() => {
-  mkdirSync(limits)
-  writeFileSync(join(limits, 'shop.yaml'), CONFIG)
-  writeFileSync(requests, REQUESTS)
-})
-afterAll(() => rmSync(folder, { recursive: true }))
 
 describe('weir rules convert', () => {
   it('prints a rules file that decides the same as the folder', async () => {
@@ -45,8 +38,7 @@ describe('weir rules convert', () => {
       exit: 'ok',
       errors: 'warning: domain shop: rules replace no others, so these limits always apply: other',
     })
-    const rules = join(folder, 'rules.yaml')
-    writeFileSync(rules, converted.file)
+    const rules = write('rules.yaml', converted.file)
     expect(await weir('rules', 'check', '--strict', rules)).toMatchObject({ exit: 'ok' })
     for (const file of [rules, limits]) {
       expect(await weir('rules', 'test', file, requests)).toMatchObject({ exit: 'ok' })
@@ -54,8 +46,10 @@ describe('weir rules convert', () => {
   })
 
   it('lists the errors of a configuration', async () => {
-    const file = join(folder, 'wrong.yaml')
-    writeFileSync(file, 'domain: shop\ndescriptors: [{ key: k, rate_limit: { unit: hour } }]\n')
+    const file = write(
+      'wrong.yaml',
+      'domain: shop\ndescriptors: [{ key: k, rate_limit: { unit: hour } }]\n',
+    )
     expect(await weir('rules', 'convert', file)).toMatchObject({
       exit: 'configuration',
       errors: expect.stringContaining(`${file}:2:37 missing property "requests_per_unit"`),

@@ -1,24 +1,16 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { afterAll, beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-cli-replay-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const { folder, write } = temporaryFolder()
 
 let terminal: RecordedTerminal
 beforeEach(() => {
   terminal = new RecordedTerminal()
 })
-
-function file(name: string, content: string | Uint8Array): string {
-  const path = join(folder, name)
-  writeFileSync(path, content)
-  return path
-}
 
 const COMPARED = '**Compared with the status 429 in the log**'
 
@@ -44,7 +36,7 @@ describe('weir rules replay', () => {
       'nonsense',
       line(41, 'GET /', '10.0.0.3', '-'),
     ]
-    const paths = [file('rules.yaml', RULES), file('access.log', lines.join('\n'))]
+    const paths = [write('rules.yaml', RULES), write('access.log', lines.join('\n'))]
     expect(await run(['rules', 'replay', ...paths], terminal)).toBe('ok')
     expect(terminal.printed).toEqual([
       '6 requests, 1 would have been denied, 1 matches no rule',
@@ -62,7 +54,7 @@ describe('weir rules replay', () => {
   })
 
   it('rejects a file that is not an access log, and names the expected format', async () => {
-    const paths = [file('rules.yaml', RULES), file('notes.txt', '\nsome notes\nmore of them\n')]
+    const paths = [write('rules.yaml', RULES), write('notes.txt', '\nsome notes\nmore of them\n')]
     expect(await run(['rules', 'replay', ...paths], terminal)).toBe('configuration')
     expect(terminal.printed).toEqual([])
     expect(terminal.errors).toEqual([
@@ -71,13 +63,13 @@ describe('weir rules replay', () => {
   })
 
   it('accepts an empty log', async () => {
-    const paths = [file('rules.yaml', RULES), file('access.log', '')]
+    const paths = [write('rules.yaml', RULES), write('access.log', '')]
     expect(await run(['rules', 'replay', ...paths], terminal)).toBe('ok')
     expect(terminal.printed[0]).toContain('0 requests')
   })
 
   it('says that the log does not exist', async () => {
-    const rules = file('rules.yaml', RULES)
+    const rules = write('rules.yaml', RULES)
     expect(await run(['rules', 'replay', rules, join(folder, 'none')], terminal)).toBe(
       'configuration',
     )
@@ -95,7 +87,7 @@ it('weir rules replay compares with the requests that another limiter has denied
     denied(line(4, 'GET /', '10.0.0.3', '-'), 429),
     denied(line(5, 'GET /', '10.0.0.3', '-'), 503),
   ]
-  const paths = [file('rules.yaml', RULES), file('access.log', lines.join('\n'))]
+  const paths = [write('rules.yaml', RULES), write('access.log', lines.join('\n'))]
   expect(await run(['rules', 'replay', ...paths], terminal)).toBe('ok')
   expect(terminal.printed.slice(terminal.printed.indexOf(COMPARED))).toEqual([
     COMPARED,
@@ -115,7 +107,7 @@ it('weir rules replay compares with the requests that another limiter has denied
 
 it('weir rules replay says that rules without a key apply to no request', async () => {
   const rules = 'version: 1\nrules: [{ name: per-user, limits: [{ rate: 2/m }] }]\n'
-  const paths = [file('rules.yaml', rules), file('access.log', line(0, 'GET /'))]
+  const paths = [write('rules.yaml', rules), write('access.log', line(0, 'GET /'))]
   expect(await run(['rules', 'replay', ...paths], terminal)).toBe('ok')
   expect(terminal.printed).toEqual([
     '1 request, 0 would have been denied, 1 matches no rule',
@@ -127,11 +119,11 @@ it('weir rules replay does not decide requests without a client if the rules nee
   const envoy = (second: number, client: string) =>
     `[2026-03-10T12:55:0${second}.250Z] "GET /a?item=book HTTP/1.1" 200 - 0 512 3 2 "${client}" "curl/8.5.0" "6f1c" "shop.example" "198.51.100.20:443"`
   const clients = ['-', '203.0.113.7', '-', '-']
-  const log = file('access.log', clients.map((client, second) => envoy(second, client)).join('\n'))
+  const log = write('access.log', clients.map((client, second) => envoy(second, client)).join('\n'))
   const replay = async (key: string, path = log) => {
     const rules = `version: 1\nrules: [{ name: r, key: "${key}", limits: [{ rate: 2/m }] }]\n`
     const printed = new RecordedTerminal()
-    expect(await run(['rules', 'replay', file('rules.yaml', rules), path], printed)).toBe('ok')
+    expect(await run(['rules', 'replay', write('rules.yaml', rules), path], printed)).toBe('ok')
     return printed.printed
   }
   const excluded =
@@ -141,7 +133,7 @@ it('weir rules replay does not decide requests without a client if the rules nee
     '1 request, 0 would have been denied, 0 match no rule',
     excluded,
   ])
-  const none = file('none.log', [0, 1, 2].map((second) => envoy(second, '-')).join('\n'))
+  const none = write('none.log', [0, 1, 2].map((second) => envoy(second, '-')).join('\n'))
   expect(await replay('{ip}', none)).toEqual([excluded])
   const byQuery = await replay('{query.item}')
   expect(byQuery[0]).toBe('4 requests, 2 would have been denied, 0 match no rule')
@@ -150,8 +142,8 @@ it('weir rules replay does not decide requests without a client if the rules nee
 it('weir rules replay escapes the control characters of a log', async () => {
   const red = '\u009b31mred'
   const lines = [0, 1, 2, 3].map((second) => line(second, 'GET /', '10.0.0.3', red))
-  const log = file('access.log', [red, ...lines].join('\n').replaceAll('" 200 ', '" 429 '))
-  expect(await run(['rules', 'replay', file('rules.yaml', RULES), log], terminal)).toBe('ok')
+  const log = write('access.log', [red, ...lines].join('\n').replaceAll('" 200 ', '" 429 '))
+  expect(await run(['rules', 'replay', write('rules.yaml', RULES), log], terminal)).toBe('ok')
   const text = terminal.printed.join('\n')
   expect(text).not.toContain('\u009b')
   expect(text.match(/\\u009b31mred/g)).toHaveLength(3)
@@ -162,8 +154,8 @@ it('weir rules replay says if the log has only the address of a proxy', async ()
     addresses.map((address, second) => line(second, 'POST /login', address)).join('\n')
   const report = async (addresses: string[]) => {
     terminal.printed.length = 0
-    const log = file('access.log', requests(addresses))
-    await run(['rules', 'replay', file('rules.yaml', RULES), log], terminal)
+    const log = write('access.log', requests(addresses))
+    await run(['rules', 'replay', write('rules.yaml', RULES), log], terminal)
     return terminal.printed.join('\n')
   }
   const notice = 'All requests come from 10.0.0.3, probably a proxy'
@@ -184,7 +176,7 @@ describe('the log of weir rules replay', () => {
   const DENIED = '9 requests, 4 would have been denied, 0 match no rule'
 
   async function replay(content: string | Uint8Array): Promise<string | undefined> {
-    const paths = [file('rules.yaml', rules), file('access.log', content)]
+    const paths = [write('rules.yaml', rules), write('access.log', content)]
     await run(['rules', 'replay', ...paths], terminal)
     return [...terminal.errors, ...terminal.printed][0]
   }

@@ -1,23 +1,16 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-cli-rules-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const { folder, write } = temporaryFolder()
 
 let terminal: RecordedTerminal
 beforeEach(() => {
   terminal = new RecordedTerminal()
 })
-
-function file(name: string, text: string): string {
-  const path = join(folder, name)
-  writeFileSync(path, text)
-  return path
-}
 
 const RULES = `version: 1
 rules:
@@ -29,16 +22,16 @@ rules:
 it('weir rules check accepts a file with limits for Envoy', async () => {
   const limits =
     'domain: shop\ndescriptors: [{ key: user, rate_limit: { unit: minute, requests_per_unit: 300 } }]\n'
-  expect(await run(['rules', 'check', file('envoy.yaml', limits)], terminal)).toBe('ok')
+  expect(await run(['rules', 'check', write('envoy.yaml', limits)], terminal)).toBe('ok')
   expect(terminal.printed.join('\n')).toMatch('shop.user.minute')
   const wrong = limits.replace('minute', 'minuet')
-  expect(await run(['rules', 'check', file('envoy.yaml', wrong)], terminal)).toBe('configuration')
+  expect(await run(['rules', 'check', write('envoy.yaml', wrong)], terminal)).toBe('configuration')
   expect(terminal.errors.join('\n')).toMatch('(did you mean "minute"?)')
 })
 
 describe('weir rules diff', () => {
   async function diff(before: string, after: string): Promise<string[]> {
-    const paths = [file('before.yaml', before), file('after.yaml', after)]
+    const paths = [write('before.yaml', before), write('after.yaml', after)]
     expect(await run(['rules', 'diff', ...paths], terminal)).toBe('ok')
     return terminal.printed
   }
@@ -65,7 +58,7 @@ overrides: [{ rule: login, key: "10.*", limits: unlimited }]
 })
 
 const test = (rules: string, requests: string) =>
-  run(['rules', 'test', file('rules.yaml', rules), file('requests.yaml', requests)], terminal)
+  run(['rules', 'test', write('rules.yaml', rules), write('requests.yaml', requests)], terminal)
 
 it('weir rules test prints the limits of a key that has its own', async () => {
   const rules = `version: 1

@@ -1,18 +1,18 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import { createNode } from '../../../src/index.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 const MINUTE_MS = 60_000
 const RULES = { version: 1, rules: [{ name: 'login', key: '{ip}', limits: [{ rate: '9/m' }] }] }
 
 let folder = ''
-beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'weir-suggest-'))
-  return () => rm(folder, { recursive: true })
+
+beforeEach(() => {
+  folder = folderOfTest().folder
 })
 
 async function suggest(...args: string[]): Promise<readonly string[]> {

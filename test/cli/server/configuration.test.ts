@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { homedir, hostname, tmpdir } from 'node:os'
+import { homedir, hostname } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import {
   loadConfiguration,
   type OptionSources,
@@ -11,18 +10,11 @@ import { OPTION_NAMES, OPTIONS } from '../../../src/cli/server/options.ts'
 import { renderError } from '../../../src/config/diagnostic.ts'
 import { NONE, variableName } from '../../../src/config/option-text.ts'
 import { KEYS_MAX } from '../../../src/index.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 
-let folder: string
-beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'weir-options-'))
-})
-afterAll(() => rmSync(folder, { recursive: true }))
+const { write } = temporaryFolder()
 
-function file(text: string): string {
-  const path = join(folder, 'weir.yaml')
-  writeFileSync(path, text)
-  return path
-}
+const file = (text: string) => write('weir.yaml', text)
 
 function optionsOf(sources: Partial<OptionSources>) {
   return loadConfiguration({

@@ -1,19 +1,10 @@
 import { execFileSync } from 'node:child_process'
-import {
-  closeSync,
-  constants,
-  existsSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  readSync,
-  rmSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { closeSync, constants, existsSync, openSync, readFileSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { LogDestination } from '../../../src/cli/server/log-destination.ts'
 import { within } from '../../support/real-node.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 
 // Only Linux has a device that is always full.
 test.skipIf(!existsSync('/dev/full'))('lines without room are lost, and counted', () => {
@@ -25,17 +16,16 @@ test.skipIf(!existsSync('/dev/full'))('lines without room are lost, and counted'
 })
 
 test('texts of users cannot control the terminal', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'weir-log-'))
+  const { folder } = folderOfTest()
   const path = join(folder, 'log')
   const fd = openSync(path, 'w')
   new LogDestination(fd).write(`${JSON.stringify({ why: 'a\u009b2J\u202eb' })}\n`)
   closeSync(fd)
   expect(readFileSync(path, 'utf8')).toBe('{"why":"a\\u009b2J\\u202eb"}\n')
-  rmSync(folder, { recursive: true })
 })
 
 test('lines wait while the reader of a pipe is slow, and keep their order', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'weir-log-'))
+  const { folder } = folderOfTest()
   const path = join(folder, 'pipe')
   execFileSync('mkfifo', [path])
   const fd = openSync(path, constants.O_RDWR | constants.O_NONBLOCK)
@@ -56,5 +46,4 @@ test('lines wait while the reader of a pipe is slow, and keep their order', asyn
   expect(read === all).toBe(true)
   expect(destination.lostLines).toBe(0)
   closeSync(fd)
-  rmSync(folder, { recursive: true })
 })

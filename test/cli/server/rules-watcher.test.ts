@@ -1,16 +1,12 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { writeFileSync } from 'node:fs'
 import pino from 'pino'
-import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeEach, expect, test, vi } from 'vitest'
 import { versionsOf, watchRules } from '../../../src/cli/server/rules-watcher.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 
 let file: string
 beforeEach(() => {
-  const folder = mkdtempSync(join(tmpdir(), 'weir-watcher-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  file = join(folder, 'rules.yaml')
-  writeFileSync(file, 'version: 1')
+  file = folderOfTest().write('rules.yaml', 'version: 1')
 })
 
 // All nodes read the same file. One that is valid, but causes an error, must not end them all.

@@ -1,19 +1,15 @@
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { chmodSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { reportStarted, reportStopping } from '../../../src/cli/server/service-manager.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-systemd-notify-'))
+const { folder, write } = temporaryFolder()
 const messages = join(folder, 'messages')
-afterEach(() => {
-  vi.unstubAllEnvs()
-  rmSync(folder, { recursive: true, force: true })
-})
+afterEach(() => vi.unstubAllEnvs())
 
 test('systemd learns when the service has started, and how long it needs to stop', async () => {
-  const program = join(folder, 'systemd-notify')
-  writeFileSync(program, `#!/bin/sh\necho "$@" >>${messages}\n`)
+  const program = write('systemd-notify', `#!/bin/sh\necho "$@" >>${messages}\n`)
   chmodSync(program, 0o755)
   vi.stubEnv('PATH', `${folder}:${process.env.PATH}`)
   const read = () => (existsSync(messages) ? readFileSync(messages, 'utf8') : '')

@@ -1,12 +1,11 @@
-import { mkdtempSync } from 'node:fs'
 import { METHODS } from 'node:http'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Agent, request as undici } from 'undici'
 import { describe, expect, test } from 'vitest'
 import { closeServer } from '../../../src/http/draining.ts'
 import { listen } from '../../../src/server/listen-address.ts'
 import { buildServers, postCheck } from '../../support/http-servers.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 
 const RULES = {
   version: 1,
@@ -218,7 +217,7 @@ describe('the address of a client', () => {
 
   test('comes from the headers of any peer on a Unix socket', async () => {
     const { data } = buildServers({ rules: RULES })
-    const path = join(mkdtempSync(join(tmpdir(), 'weir-')), 'server.sock')
+    const path = join(folderOfTest().folder, 'server.sock')
     await listen(data, `unix:${path}`)
     const socket = new Agent({ connect: { socketPath: path } })
     const ask = async (more: Record<string, string>) => {

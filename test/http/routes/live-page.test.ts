@@ -1,16 +1,14 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import Fastify from 'fastify'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { livePageRoutes } from '../../../src/http/routes/live-page.ts'
 import { buildServers } from '../../support/http-servers.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-page-'))
-mkdirSync(join(folder, 'ui'))
-writeFileSync(join(folder, 'ui/index.html'), '<!doctype html>')
-afterAll(() => rmSync(folder, { recursive: true }))
+const { folder, write } = temporaryFolder()
+write('ui/index.html', '<!doctype html>')
 
 const server = Fastify()
 server.register(livePageRoutes, { folder: pathToFileURL(`${folder}/`) })

@@ -1,7 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { PART_MS, PARTS_MAX } from '../../../cluster/resource-limits.ts'
 import type { NodeOptions } from '../../../src/index.ts'
 import { ASSIGNMENT_SECONDS } from '../../../src/node/parts/proxy-bucket.ts'
@@ -14,6 +11,7 @@ import {
   startQuotaNode,
 } from '../../support/envoy/quota-node.ts'
 import { nodesToClose } from '../../support/nodes-to-close.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const RULES = `
 version: 1
@@ -74,11 +72,9 @@ descriptors:
     rate_limit: { unit: second, requests_per_unit: 1 }
 `
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-quotas-'))
-const [rules, rlsConfig] = [join(folder, 'rules.yaml'), join(folder, 'edge.yaml')]
-writeFileSync(rules, RULES)
-writeFileSync(rlsConfig, CONFIG)
-afterAll(() => rmSync(folder, { recursive: true }))
+const { write } = temporaryFolder()
+const rules = write('rules.yaml', RULES)
+const rlsConfig = write('edge.yaml', CONFIG)
 const nodes = nodesToClose()
 
 async function start(options: Partial<NodeOptions> = {}) {

@@ -1,21 +1,18 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { renderError } from '../../../src/config/diagnostic.ts'
 import { loadConfig } from '../../../src/rules/envoy/load-config.ts'
 import { RulesError } from '../../../src/rules/rules-error.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 
 let folder: string
+let write: (name: string, text: string) => string
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'weir-rls-'))
+  const created = folderOfTest()
+  folder = created.folder
+  write = created.write
 })
-afterEach(() => rmSync(folder, { recursive: true }))
-
-function write(name: string, text: string): void {
-  mkdirSync(dirname(join(folder, name)), { recursive: true })
-  writeFileSync(join(folder, name), text)
-}
 
 /** Returns the warnings, or the errors with their places. */
 async function messages(path = folder, mergesDomains = false): Promise<string[]> {
