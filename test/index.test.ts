@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { createNode, type NodeOptions, RulesError, type WeirNode } from '../src/index.ts'
+import { postCheck } from './support/http-servers.ts'
 import { within } from './support/real-node.ts'
 import { folderOfTest } from './support/temporary-folder.ts'
 
@@ -39,14 +40,8 @@ describe('createNode', () => {
   test('uses the given clock: at 100/s, the 101st check waits 10 ms', async () => {
     let nowMs = 1_000
     const node = await singleNode({ clock: { nowMs: () => nowMs } })
-    const allowed = async () => {
-      const answer = await node.app.inject({
-        method: 'POST',
-        url: '/v1/check',
-        payload: { rule: 'demo', key: 'a' },
-      })
-      return (answer.json() as { allowed: boolean }).allowed
-    }
+    const allowed = async () =>
+      (await postCheck(node.app, { rule: 'demo', key: 'a' })).json().allowed
     for (let taken = 0; taken < 100; taken++) expect(await allowed()).toBe(true)
     expect(await allowed()).toBe(false)
     nowMs += 9
@@ -213,7 +208,7 @@ describe('a node in the same process', () => {
     const ask = async (ip: string) => {
       const described = { descriptors: {}, path: '/api/x', ip, headers: { 'x-plan': 'premium' } }
       const payload = { ...described, cost: 3, explain: true }
-      return (await node.app.inject({ method: 'POST', url: '/v1/check', payload })).json()
+      return (await postCheck(node.app, payload)).json()
     }
     const counted = {
       owners: ['solo'],
@@ -263,7 +258,7 @@ describe('an explanation', () => {
     await node.check({ rule: 'api', key: 'a', cost: 18 })
     for (let second = 0; second < 12; second++) {
       const payload = { rule: 'api', key: 'a', cost: 0, explain: true }
-      const reply = await node.app.inject({ method: 'POST', url: '/v1/check', payload })
+      const reply = await postCheck(node.app, payload)
       const { remaining, explain } = reply.json()
       expect(explain.rules[0].limits[0].inUse).toBe(20 - remaining)
       nowMs += 1_000

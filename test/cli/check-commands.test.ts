@@ -1,9 +1,8 @@
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import type { ExitCode } from '../../src/terminal/exit-code.ts'
+import { serveHttp } from '../support/test-servers.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
 // The commands for one key, against a real node.
@@ -66,18 +65,15 @@ test.each(['check', 'gate'])(
 
 test.each(['check', 'gate'])('weir %s sends the priority, which must be known', async (command) => {
   const received: unknown[] = []
-  const server = createServer(({ headers }, response) => {
+  const other = await serveHttp(({ headers }, response) => {
     received.push(headers['weir-priority'])
     response.writeHead(503).end()
   })
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
-  const args = [command, '--url', `http://127.0.0.1:${port}`, '--rule', 'login', '--key', key]
+  const args = [command, '--url', other, '--rule', 'login', '--key', key]
   await run(args, terminal)
   await run([...args, '--priority', 'low'], terminal)
   expect(await run([...args, '--priority', 'urgent'], terminal)).toBe('usage')
   expect(received).toEqual([undefined, 'low'])
-  server.close()
 })
 
 describe('--limits', () => {
@@ -250,16 +246,12 @@ test.each(['check', 'gate', 'peek', 'reset'])(
 test.each(['gate', 'peek', 'reset'])(
   'weir %s rejects the response of a server that is not a Weir node',
   async (command) => {
-    const server = createServer((_request, response) => response.end('<h1>Welcome</h1>'))
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-    const address = server.address()
-    const other = `http://127.0.0.1:${typeof address === 'object' ? address?.port : ''}`
+    const other = await serveHttp((_request, response) => response.end('<h1>Welcome</h1>'))
     const option = command === 'reset' ? '--admin' : '--url'
     expect(await run([command, option, other, '--rule', 'a', '--key', 'b'], terminal)).toBe(
       'rejected',
     )
     expect(terminal.errors[0]).toContain('did not answer like a Weir node: check the address')
-    server.close()
   },
 )
 

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
-import { ScriptedServer } from '../support/scripted-server.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { startScripted } from '../support/test-servers.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
 // The commands for limits at run time, against a real node.
@@ -234,7 +234,7 @@ test('changes name the key that the user has typed, also if only its hash is sto
 test('an import that ends early says what is stored, and how to undo it', async () => {
   const progress = { stored: 250, unchanged: 0, invalid: 0, unreplicated: 0, import: 'abc' }
   const error = { detail: 'the disk is full' }
-  const server = await ScriptedServer.start(() => {
+  const server = await startScripted(() => {
     return { status: 200, body: `${JSON.stringify({ lines: 200, ...progress, error })}\n` }
   })
   const file = write('interrupted.ndjson', '{}')
@@ -250,5 +250,4 @@ test('an import that ends early says what is stored, and how to undo it', async 
       /the disk is full\n250 limits are stored already: .*\n.* weir limits undo --import abc/,
     )
   }
-  await server.stop()
 })

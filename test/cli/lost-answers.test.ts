@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { beforeEach, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
+import { listenLocally } from '../support/test-servers.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
 // A node makes a change, and its answer is lost.
@@ -18,10 +18,8 @@ beforeEach(async () => {
     if (request.method === 'GET') response.end(JSON.stringify(FOUND))
     else request.resume().on('end', () => response.destroy())
   })
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  address = `http://127.0.0.1:${await listenLocally(server)}`
 })
-afterEach(() => server.close())
 
 const weir = (...words: readonly string[]) => run([...words, '--admin', address], terminal)
 const ONE = ['--rule', 'api', '--key', 'ann']

@@ -1,19 +1,18 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { type ClientOptions, createClient, WeirRequestError } from '../../src/client/index.ts'
 import { CIRCUIT_FAILURES } from '../../src/client/routing/circuit-breaker.ts'
 import type { Script } from '../support/scripted-server.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
-import { CHECK, cleanUp, cleanups, client, DECISION, node, scripted } from './opened.ts'
-
-afterEach(cleanUp)
+import { openClient, startScripted, startServers } from '../support/test-servers.ts'
+import { CHECK, DECISION } from './sample-check.ts'
 
 describe('a check', () => {
   test('returns the decision of the node with its header fields', async () => {
-    const { url } = await node()
-    const answer = await client(url).check({ ...CHECK, cost: 2 })
+    const { url } = await startServers()
+    const answer = await openClient(url).check({ ...CHECK, cost: 2 })
     expect(answer).toEqual({
       allowed: true,
       rule: 'per-user',
@@ -33,8 +32,8 @@ describe('a check', () => {
   })
 
   test('is denied above the limit', async () => {
-    const { url } = await node()
-    const asking = client(url)
+    const { url } = await startServers()
+    const asking = openClient(url)
     for (let taken = 0; taken < 3; taken++) expect((await asking.check(CHECK)).allowed).toBe(true)
     expect(await asking.check(CHECK)).toMatchObject({
       allowed: false,
@@ -46,8 +45,8 @@ describe('a check', () => {
 
   test('takes the default cost of the rule unless it has a cost, alone or in a batch', async () => {
     const rules = { rules: [{ name: 'dear', cost: 3, limits: [{ rate: '10/m' }] }] }
-    const { url } = await node('127.0.0.1:0', { rules })
-    const asking = client(url)
+    const { url } = await startServers({ rules })
+    const asking = openClient(url)
     expect(await asking.check({ rule: 'dear', key: 'a' })).toMatchObject({ remaining: 7 })
     expect(await asking.check({ rule: 'dear', key: 'a', cost: 1 })).toMatchObject({ remaining: 6 })
     expect(await asking.checkAll([{ rule: 'dear', key: 'a' }])).toMatchObject([{ remaining: 3 }])
@@ -56,8 +55,8 @@ describe('a check', () => {
   test('uses the tier that its descriptors choose, alone or in a batch', async () => {
     const tiers = { free: { limits: [{ rate: '5/m' }] }, paid: { limits: [{ rate: '50/m' }] } }
     const rules = [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free' }]
-    const { url } = await node('127.0.0.1:0', { rules: { tiers, rules } })
-    const asking = client(url)
+    const { url } = await startServers({ rules: { tiers, rules } })
+    const asking = openClient(url)
     const paid = { rule: 'api', key: 'a', descriptors: { plan: 'paid' } }
     expect(await asking.check(paid)).toMatchObject({ limit: 50, remaining: 49 })
     expect(await asking.checkAll([paid])).toMatchObject([{ limit: 50, remaining: 48 }])
@@ -65,8 +64,8 @@ describe('a check', () => {
 
   test('can have the limits of its key, alone, in a batch and for many keys', async () => {
     const rules = [{ name: 'plan', limits: [{ rate: '5/m' }], limits_from_request: true }]
-    const { url } = await node('127.0.0.1:0', { rules: { rules } })
-    const asking = client(url)
+    const { url } = await startServers({ rules: { rules } })
+    const asking = openClient(url)
     const check = { rule: 'plan', key: 'a', limits: [{ rate: '0/s' }] }
     expect(await asking.check(check)).toMatchObject({ reason: 'blocked' })
     expect(await asking.checkAll([check])).toMatchObject([{ reason: 'blocked' }])
@@ -76,13 +75,13 @@ describe('a check', () => {
 
   test('works over a Unix socket', async () => {
     const { folder } = folderOfTest()
-    const { url } = await node(`unix:${join(folder, 'weir.sock')}`)
-    expect(await client(url).check(CHECK)).toMatchObject({ allowed: true, remaining: 2 })
+    const { url } = await startServers({}, `unix:${join(folder, 'weir.sock')}`)
+    expect(await openClient(url).check(CHECK)).toMatchObject({ allowed: true, remaining: 2 })
   })
 
   test('can run concurrently: exactly the burst is allowed', async () => {
-    const { url } = await node()
-    const asking = client(url)
+    const { url } = await startServers()
+    const asking = openClient(url)
     const answers = await Promise.all(Array.from({ length: 200 }, () => asking.check(CHECK)))
     expect(answers.filter(({ allowed }) => allowed)).toHaveLength(3)
   })
@@ -90,8 +89,8 @@ describe('a check', () => {
 
 describe('a batch', () => {
   test('returns answers in order, with errors in their place', async () => {
-    const { url } = await node()
-    const answers = await client(url).checkAll([
+    const { url } = await startServers()
+    const answers = await openClient(url).checkAll([
       { ...CHECK, cost: 3 },
       CHECK,
       { rule: 'nobody', key: 'a' },
@@ -104,8 +103,8 @@ describe('a batch', () => {
   })
 
   test('uses onFailure for all its checks', async () => {
-    const server = await scripted(() => 'reset')
-    const answers = await client(server.url).checkAll([CHECK, { rule: 'login', key: 'b' }])
+    const server = await startScripted(() => 'reset')
+    const answers = await openClient(server.url).checkAll([CHECK, { rule: 'login', key: 'b' }])
     expect(answers).toMatchObject([
       { allowed: true, rule: 'per-user', reason: 'fallback_open' },
       { allowed: true, rule: 'login', reason: 'fallback_open' },
@@ -120,8 +119,8 @@ describe('an error of the caller is thrown, independent of onFailure', () => {
     ['invalid_key', { ...CHECK, key: 'x'.repeat(257) }],
     ['invalid_request', { ...CHECK, cost: 0.5 }],
   ])('%s', async (code, check) => {
-    const { url } = await node()
-    const promise = client(url).check(check)
+    const { url } = await startServers()
+    const promise = openClient(url).check(check)
     await expect(promise).rejects.toThrow(WeirRequestError)
     await expect(promise).rejects.toMatchObject({
       code,
@@ -131,16 +130,16 @@ describe('an error of the caller is thrown, independent of onFailure', () => {
   })
 
   test('also if the response has no code', async () => {
-    const server = await scripted(() => ({ status: 404, body: '<h1>Not here</h1>' }))
-    await expect(client(server.url).check(CHECK)).rejects.toMatchObject({
+    const server = await startScripted(() => ({ status: 404, body: '<h1>Not here</h1>' }))
+    await expect(openClient(server.url).check(CHECK)).rejects.toMatchObject({
       code: 'unexpected_answer',
       httpStatus: 404,
     })
   })
 
   test('and does not open the circuit', async () => {
-    const { url } = await node()
-    const asking = client(url)
+    const { url } = await startServers()
+    const asking = openClient(url)
     for (let wrong = 0; wrong < 2 * CIRCUIT_FAILURES; wrong++) {
       await expect(asking.check({ rule: 'nobody', key: 'a' })).rejects.toThrow('unknown_rule')
     }
@@ -151,9 +150,12 @@ describe('an error of the caller is thrown, independent of onFailure', () => {
 test('a check that the node has no time for gets the fallback, also in a batch', async () => {
   const decided = { allowed: true, reason: 'under_limit' }
   const error = { code: 'overloaded', detail: 'Too busy.' }
-  const server = await scripted(() => ({ status: 200, body: { answers: [decided, { error }] } }))
+  const server = await startScripted(() => ({
+    status: 200,
+    body: { answers: [decided, { error }] },
+  }))
   const failure = { code: 'unavailable', detail: 'Too busy.' }
-  expect(await client(server.url).checkAll([CHECK, CHECK])).toMatchObject([
+  expect(await openClient(server.url).checkAll([CHECK, CHECK])).toMatchObject([
     decided,
     { allowed: true, reason: 'fallback_open', failure },
   ])
@@ -162,12 +164,12 @@ test('a check that the node has no time for gets the fallback, also in a batch',
 test('a rule that the node does not have yet leaves the circuit closed, also in a batch', async () => {
   const missing = { code: 'rule_not_loaded', detail: 'Other nodes have it.' }
   const decided = { allowed: true, reason: 'under_limit' }
-  const server = await scripted((body) =>
+  const server = await startScripted((body) =>
     JSON.stringify(body).includes('checks')
       ? { status: 200, body: { answers: [decided, { error: missing }] } }
       : { status: 503, body: missing },
   )
-  const asking = client(server.url)
+  const asking = openClient(server.url)
   const fallback = { allowed: true, reason: 'fallback_open', failure: missing }
   for (let call = 0; call < 2 * CIRCUIT_FAILURES; call++) {
     expect(await asking.check(CHECK)).toMatchObject(fallback)
@@ -188,8 +190,8 @@ describe.each([
   ['bad_answer', () => ({ status: 302, headers: { location: '/' }, body: '' })],
 ] satisfies [string, Script][])('a limiter that fails (%s)', (code, script) => {
   test('allows all checks with onFailure open', async () => {
-    const server = await scripted(script)
-    expect(await client(server.url).check(CHECK)).toEqual({
+    const server = await startScripted(script)
+    expect(await openClient(server.url).check(CHECK)).toEqual({
       allowed: true,
       rule: 'per-user',
       reason: 'fallback_open',
@@ -199,8 +201,8 @@ describe.each([
   })
 
   test('denies all checks with onFailure closed', async () => {
-    const server = await scripted(script)
-    expect(await client(server.url, { onFailure: 'closed' }).check(CHECK)).toEqual({
+    const server = await startScripted(script)
+    expect(await openClient(server.url, { onFailure: 'closed' }).check(CHECK)).toEqual({
       allowed: false,
       rule: 'per-user',
       reason: 'overloaded',
@@ -211,12 +213,12 @@ describe.each([
 })
 
 test('an address without a server is a failure of the limiter', async () => {
-  const server = await scripted(() => 'reset')
+  const server = await startScripted(() => 'reset')
   const { url } = server
   await server.stop()
   // A program that another test starts at this moment can keep the port open for an instant.
   await expect
-    .poll(() => client(url).check(CHECK))
+    .poll(() => openClient(url).check(CHECK))
     .toMatchObject({
       reason: 'fallback_open',
       failure: { code: 'unreachable', detail: expect.stringContaining('ECONNREFUSED') },
@@ -225,16 +227,16 @@ test('an address without a server is a failure of the limiter', async () => {
 
 describe('a deadline', () => {
   test('ends the wait for a node that does not respond', async () => {
-    const server = await scripted(() => 'silence')
+    const server = await startScripted(() => 'silence')
     const startMs = performance.now()
-    const answer = await client(server.url, { deadlineMs: 50 }).check(CHECK)
+    const answer = await openClient(server.url, { deadlineMs: 50 }).check(CHECK)
     expect(answer).toMatchObject({ reason: 'fallback_open', failure: { code: 'deadline' } })
     expect(performance.now() - startMs).toBeGreaterThanOrEqual(49)
     expect(performance.now() - startMs).toBeLessThan(2_000)
   })
 
   test('accepts a response that arrived in time while this program was busy', async () => {
-    const asking = client(await otherThread(DECISION), { deadlineMs: 200 })
+    const asking = openClient(await otherThread(DECISION), { deadlineMs: 200 })
     await asking.check(CHECK)
     const answer = asking.check(CHECK)
     const untilMs = performance.now() + 300
@@ -251,15 +253,15 @@ async function otherThread(answer: object): Promise<string> {
       .createServer((request, response) => request.resume().on('end', () => response.end(workerData)))
       .listen(0, '127.0.0.1', function () { parentPort.postMessage(this.address().port) })`
   const worker = new Worker(program, { eval: true, workerData: JSON.stringify(answer) })
-  cleanups.push(() => worker.terminate())
+  onTestFinished(() => void worker.terminate())
   const [port] = await once(worker, 'message')
   return `http://127.0.0.1:${port}`
 }
 
 describe('a limiter that keeps failing', () => {
   test('delays only the first checks by their deadline', async () => {
-    const server = await scripted(() => 'silence')
-    const asking = client(server.url, { deadlineMs: 40 })
+    const server = await startScripted(() => 'silence')
+    const asking = openClient(server.url, { deadlineMs: 40 })
     for (let failed = 0; failed < CIRCUIT_FAILURES; failed++) {
       expect(await asking.check(CHECK)).toMatchObject({ failure: { code: 'deadline' } })
     }
@@ -272,8 +274,8 @@ describe('a limiter that keeps failing', () => {
   })
 
   test('is probed with checks of cost 0, and used again when it responds', async () => {
-    const server = await scripted(() => 'reset')
-    const asking = client(server.url)
+    const server = await startScripted(() => 'reset')
+    const asking = openClient(server.url)
     for (let failed = 0; failed < CIRCUIT_FAILURES; failed++) await asking.check(CHECK)
     server.script = () => ({ status: 200, body: DECISION })
     await expect
@@ -285,12 +287,12 @@ describe('a limiter that keeps failing', () => {
 
 describe('a node that responds with Retry-After', () => {
   test('gets no request before that time', async () => {
-    const server = await scripted((_body, asked) =>
+    const server = await startScripted((_body, asked) =>
       asked === 1
         ? { status: 503, headers: { 'retry-after': '1' }, body: { code: 'overloaded' } }
         : { status: 200, body: DECISION },
     )
-    const asking = client(server.url, { onFailure: 'closed' })
+    const asking = openClient(server.url, { onFailure: 'closed' })
     const startMs = performance.now()
     expect(await asking.check(CHECK)).toMatchObject({ failure: { code: 'unavailable' } })
     const paused = await asking.check(CHECK)
@@ -306,8 +308,8 @@ describe('a node that responds with Retry-After', () => {
 
 describe('a signal', () => {
   test('ends the wait, and is not a failure of the limiter', async () => {
-    const server = await scripted(() => 'silence')
-    const asking = client(server.url, { deadlineMs: 200 })
+    const server = await startScripted(() => 'silence')
+    const asking = openClient(server.url, { deadlineMs: 200 })
     const controller = new AbortController()
     const answer = asking.check(CHECK, { signal: controller.signal })
     await expect.poll(() => server.asked.length).toBe(1)
@@ -316,18 +318,18 @@ describe('a signal', () => {
   })
 
   test('that is already aborted sends no request', async () => {
-    const server = await scripted(() => 'silence')
+    const server = await startScripted(() => 'silence')
     const signal = AbortSignal.abort(new Error('too late'))
-    await expect(client(server.url).check(CHECK, { signal })).rejects.toThrow('too late')
+    await expect(openClient(server.url).check(CHECK, { signal })).rejects.toThrow('too late')
     expect(server.asked).toEqual([])
   })
 })
 
 describe('close', () => {
   test('waits for calls in progress, rejects new ones, and can be called twice', async () => {
-    const { url, node: limiter } = await node()
+    const { url, node: limiter } = await startServers()
     limiter.remote.add('far')
-    const asking = client(url)
+    const asking = openClient(url)
     const far = asking.check({ rule: 'per-user', key: 'far' })
     await expect.poll(() => limiter.waiting).toBe(1)
     const closed = Promise.all([asking.close(), asking.close()])

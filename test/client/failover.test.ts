@@ -1,15 +1,12 @@
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { Client } from '../../src/client/index.ts'
 import { CIRCUIT_FAILURES } from '../../src/client/routing/circuit-breaker.ts'
 import type { Script } from '../support/scripted-server.ts'
-import { CHECK, cleanUp, cleanups, client, DECISION, node, scripted } from './opened.ts'
-
-afterEach(cleanUp)
+import { openClient, serveHttp, startScripted, startServers } from '../support/test-servers.ts'
+import { CHECK, DECISION } from './sample-check.ts'
 
 /** Nothing listens there, so the connection fails at once. */
 const NO_SERVER = `unix:${join(tmpdir(), 'weir-test-no-such-folder', 'weir.sock')}`
@@ -24,24 +21,24 @@ describe('if a node fails, the next one answers', () => {
     ['it lacks the rule', () => ({ status: 503, body: { code: 'rule_not_loaded' } })],
     ['it is not a node', () => ({ status: 200, body: '<h1>Welcome</h1>' })],
   ])('%s', async (_, script) => {
-    const [failing, healthy] = [await scripted(script), await scripted(decide)]
-    const answer = await client([failing.url, healthy.url]).check(CHECK)
+    const [failing, healthy] = [await startScripted(script), await startScripted(decide)]
+    const answer = await openClient([failing.url, healthy.url]).check(CHECK)
     expect(answer).toMatchObject({ reason: 'under_limit' })
     expect(failing.asked).toEqual([CHECK])
     expect(healthy.asked).toEqual([CHECK])
   })
 
   test('nothing listens at its address', async () => {
-    const healthy = await scripted(decide)
+    const healthy = await startScripted(decide)
     const startMs = performance.now()
-    const asking = client([NO_SERVER, healthy.url])
+    const asking = openClient([NO_SERVER, healthy.url])
     expect(await asking.check(CHECK)).toMatchObject({ reason: 'under_limit' })
     expect(performance.now() - startMs).toBeLessThan(2_000)
   })
 
   test('it does not respond: no check loses its answer, and soon none waits', async () => {
-    const [silent, healthy] = [await scripted(() => 'silence'), await scripted(decide)]
-    const asking = client([silent.url, healthy.url], { deadlineMs: 400 })
+    const [silent, healthy] = [await startScripted(() => 'silence'), await startScripted(decide)]
+    const asking = openClient([silent.url, healthy.url], { deadlineMs: 400 })
     for (let checks = 0; checks < 4 * CIRCUIT_FAILURES; checks++) {
       expect(await asking.check(CHECK)).toMatchObject({ reason: 'under_limit' })
     }
@@ -50,7 +47,7 @@ describe('if a node fails, the next one answers', () => {
 })
 
 test('onFailure answers if all nodes fail, and later without asking them', async () => {
-  const asking = client([NO_SERVER, NO_SERVER], { onFailure: 'closed' })
+  const asking = openClient([NO_SERVER, NO_SERVER], { onFailure: 'closed' })
   const codes: unknown[] = []
   for (let checks = 0; checks <= CIRCUIT_FAILURES; checks++) {
     const { allowed, failure } = await asking.check(CHECK)
@@ -61,30 +58,28 @@ test('onFailure answers if all nodes fail, and later without asking them', async
 })
 
 test('an error of the caller is not sent to another node', async () => {
-  const wrong = await scripted(() => ({ status: 400, body: { code: 'unknown_rule' } }))
-  const other = await scripted(decide)
-  await expect(client([wrong.url, other.url]).check(CHECK)).rejects.toThrow('unknown_rule')
+  const wrong = await startScripted(() => ({ status: 400, body: { code: 'unknown_rule' } }))
+  const other = await startScripted(decide)
+  await expect(openClient([wrong.url, other.url]).check(CHECK)).rejects.toThrow('unknown_rule')
   expect(other.asked).toEqual([])
 })
 
 test('a key that is not a text is an error of the caller, also with several nodes', async () => {
-  const { url } = await node()
+  const { url } = await startServers()
   const check = { rule: 'per-user' } as unknown as typeof CHECK
-  await expect(client([url, url]).check(check)).rejects.toThrow('invalid_request')
+  await expect(openClient([url, url]).check(check)).rejects.toThrow('invalid_request')
 })
 
 test('a slow response is accepted after the next node was asked', async () => {
-  const slow = createServer((request, response) => {
+  const slowUrl = await serveHttp((request, response) => {
     request.resume().on('end', async () => {
       await delay(600)
       response.end(JSON.stringify(DECISION))
     })
   })
-  await new Promise<void>((resolve) => slow.listen(0, '127.0.0.1', resolve))
-  cleanups.push(async () => slow.close())
-  const silent = await scripted(() => 'silence')
-  const slowUrl = `http://127.0.0.1:${(slow.address() as AddressInfo).port}`
-  const answer = await client([slowUrl, silent.url], { deadlineMs: 1_000 }).check(CHECK)
+
+  const silent = await startScripted(() => 'silence')
+  const answer = await openClient([slowUrl, silent.url], { deadlineMs: 1_000 }).check(CHECK)
   expect(answer).toMatchObject({ reason: 'under_limit' })
   expect(silent.asked).toEqual([CHECK])
 })
@@ -97,26 +92,26 @@ describe('a request that would count twice', () => {
   ]
 
   test.each(calls)('%s is not repeated if a node may have executed it', async (_, call) => {
-    const other = await scripted(decide)
+    const other = await startScripted(decide)
     for (const script of [() => 'silence', () => 'reset'] satisfies Script[]) {
-      const failing = await scripted(script)
-      const answer = await call(client([failing.url, other.url], { deadlineMs: 100 }))
+      const failing = await startScripted(script)
+      const answer = await call(openClient([failing.url, other.url], { deadlineMs: 100 }))
       expect(answer).toMatchObject({ failure: { code: expect.any(String) } })
     }
     expect(other.asked).toEqual([])
   })
 
   test.each(calls)('%s is repeated if no node has executed it', async (_, call) => {
-    const [leaving, other] = [await scripted(drain), await scripted(decide)]
-    expect(await call(client([leaving.url, other.url]))).toMatchObject(DECISION)
-    expect(await call(client([NO_SERVER, other.url]))).toMatchObject(DECISION)
+    const [leaving, other] = [await startScripted(drain), await startScripted(decide)]
+    expect(await call(openClient([leaving.url, other.url]))).toMatchObject(DECISION)
+    expect(await call(openClient([NO_SERVER, other.url]))).toMatchObject(DECISION)
     expect(other.asked).toEqual([CHECK, CHECK])
   })
 
   test('settle is always repeated, because only the first settlement counts', async () => {
-    const [silent, other] = [await scripted(() => 'silence'), await scripted(decide)]
+    const [silent, other] = [await startScripted(() => 'silence'), await startScripted(decide)]
     const settlement = { reservation: 'r', cost: 1 }
-    const asking = client([silent.url, other.url], { deadlineMs: 400 })
+    const asking = openClient([silent.url, other.url], { deadlineMs: 400 })
     expect(await asking.settle(settlement)).toMatchObject(DECISION)
     expect(other.asked).toEqual([settlement])
   })

@@ -1,9 +1,7 @@
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { afterEach, expect, test } from 'vitest'
-import { CHECK, cleanUp, cleanups, client, DECISION } from './opened.ts'
-
-afterEach(cleanUp)
+import { expect, test } from 'vitest'
+import { listenLocally, openClient } from '../support/test-servers.ts'
+import { CHECK, DECISION } from './sample-check.ts'
 
 test('checks that were given up do not delay the next ones', async () => {
   let hangs = true
@@ -16,11 +14,8 @@ test('checks that were given up do not delay the next ones', async () => {
   server.on('connection', () => {
     connections += 1
   })
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  cleanups.push(async () => server.close().closeAllConnections())
-
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const asking = client(url, { deadlineMs: 300 })
+  const url = `http://127.0.0.1:${await listenLocally(server)}`
+  const asking = openClient(url, { deadlineMs: 300 })
   const burst = await Promise.all(Array.from({ length: 2_000 }, () => asking.check(CHECK)))
   expect(burst.every(({ failure }) => failure !== undefined)).toBe(true)
   hangs = false

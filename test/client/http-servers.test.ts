@@ -1,18 +1,17 @@
 import dns from 'node:dns'
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createTlsServer, type ServerOptions } from 'node:https'
-import { type AddressInfo, createServer as createTcpServer } from 'node:net'
+import { createServer as createTcpServer } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import {
   afterAll,
-  afterEach,
   beforeAll,
   describe,
   expect,
   type MockInstance,
+  onTestFinished,
   test,
   vi,
 } from 'vitest'
@@ -20,20 +19,11 @@ import { findProgram, freePort } from '../../bench/harness/program.ts'
 import { Authority, type Issued } from '../support/certificates.ts'
 import { Program } from '../support/proxy-program.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
-import { CHECK, cleanUp, cleanups, client, DECISION } from './opened.ts'
-
-afterEach(cleanUp)
+import { listenLocally, openClient } from '../support/test-servers.ts'
+import { CHECK, DECISION } from './sample-check.ts'
 
 const decide: RequestListener = (request, response) => {
   request.resume().on('end', () => response.end(JSON.stringify(DECISION)))
-}
-
-/** Returns the port. */
-async function start(server: Server, host = '127.0.0.1'): Promise<number> {
-  server.listen(0, host)
-  await once(server, 'listening')
-  cleanups.push(async () => server.close().closeAllConnections())
-  return (server.address() as AddressInfo).port
 }
 
 function countConnections(server: Server): { count: number } {
@@ -48,7 +38,7 @@ describe('connections to a real server', () => {
   test('are used again', async () => {
     const server = createServer(decide)
     const connections = countConnections(server)
-    const asking = client(`http://127.0.0.1:${await start(server)}`)
+    const asking = openClient(`http://127.0.0.1:${await listenLocally(server)}`)
     for (let call = 0; call < 5; call++) expect(await asking.check(CHECK)).toMatchObject(DECISION)
     expect(connections.count).toBe(1)
   })
@@ -56,7 +46,7 @@ describe('connections to a real server', () => {
   test('are opened again if the server closes them while idle', async () => {
     const server = createServer({ keepAliveTimeout: 60_000 }, decide)
     const connections = countConnections(server)
-    const asking = client(`http://127.0.0.1:${await start(server)}`)
+    const asking = openClient(`http://127.0.0.1:${await listenLocally(server)}`)
     for (let call = 1; call <= 3; call++) {
       expect(await asking.check(CHECK)).toMatchObject(DECISION)
       expect(connections.count).toBe(call)
@@ -74,7 +64,7 @@ describe('connections to a real server', () => {
       decide(request, response)
     })
     const connections = countConnections(server)
-    const asking = client(`http://127.0.0.1:${await start(server)}`)
+    const asking = openClient(`http://127.0.0.1:${await listenLocally(server)}`)
     for (let call = 0; call < 3; call++) expect(await asking.check(CHECK)).toMatchObject(DECISION)
     expect(connections.count).toBe(3)
   })
@@ -90,7 +80,7 @@ describe('connections to a real server', () => {
       })
       response.end(']}')
     })
-    const asking = client(`http://127.0.0.1:${await start(server)}`)
+    const asking = openClient(`http://127.0.0.1:${await listenLocally(server)}`)
     const checks = Array.from({ length: 1_000 }, (_, key) => ({ rule: 'ü', key: `${key}\r\n\r\n` }))
     const answers = await asking.checkAll(checks)
     expect(answers).toEqual(checks.map((check) => ({ ...DECISION, check })))
@@ -101,7 +91,7 @@ describe('connections to a real server', () => {
       decide(request, response)
       response.on('finish', () => request.socket.write('HTTP/1.1 408 Request Timeout\r\n\r\n'))
     })
-    const asking = client(`http://127.0.0.1:${await start(server)}`)
+    const asking = openClient(`http://127.0.0.1:${await listenLocally(server)}`)
     for (let call = 0; call < 3; call++) {
       expect(await asking.check(CHECK)).toMatchObject(DECISION)
       await delay(20)
@@ -112,7 +102,7 @@ describe('connections to a real server', () => {
     ['127.0.0.1', '127.0.0.1'],
     ['::1', '[::1]'],
   ])('find a server that listens on one address of its name: %s', async (host, literal) => {
-    const port = await start(createServer(decide), host)
+    const port = await listenLocally(createServer(decide), host)
     const lookup = vi.spyOn(dns, 'lookup') as unknown as MockInstance
     lookup.mockImplementation((_name, _options, done) => {
       done(null, [
@@ -120,9 +110,9 @@ describe('connections to a real server', () => {
         { address: '::1', family: 6 },
       ])
     })
-    cleanups.push(async () => lookup.mockRestore())
+    onTestFinished(() => lookup.mockRestore())
     for (const name of [literal, 'node.test']) {
-      expect(await client(`http://${name}:${port}`).check(CHECK)).toMatchObject(DECISION)
+      expect(await openClient(`http://${name}:${port}`).check(CHECK)).toMatchObject(DECISION)
     }
     expect(lookup).toHaveBeenCalledOnce()
   })
@@ -132,10 +122,7 @@ test('a response that breaks off is a failure, and may be counted', async () => 
   const server = createTcpServer((socket) => {
     socket.once('data', () => socket.end('HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\n{'))
   })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  cleanups.push(async () => server.close())
-  const asking = client(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  const asking = openClient(`http://127.0.0.1:${await listenLocally(server)}`)
   expect(await asking.refund(CHECK)).toMatchObject({
     failure: { code: 'unreachable', mayBeCounted: true },
   })
@@ -157,7 +144,7 @@ describe('TLS', () => {
 
   async function startTls(options: ServerOptions, listener = decide): Promise<number> {
     const files = { cert: read(node.cert), key: read(node.key) }
-    return start(createTlsServer({ ...files, ...options }, listener))
+    return listenLocally(createTlsServer({ ...files, ...options }, listener))
   }
 
   test('sends the server name, and a certificate if the node requires one', async () => {
@@ -170,11 +157,11 @@ describe('TLS', () => {
     })
     const tls = { ca, cert: read(app.cert), key: read(app.key) }
     for (const name of ['localhost', '127.0.0.1']) {
-      const asking = client(`https://${name}:${port}`, { tls })
+      const asking = openClient(`https://${name}:${port}`, { tls })
       for (let call = 0; call < 2; call++) expect(await asking.check(CHECK)).toMatchObject(DECISION)
     }
     expect(names).toEqual(['localhost', 'localhost', false, false])
-    const refused = await client(`https://localhost:${port}`, { tls: { ca } }).check(CHECK)
+    const refused = await openClient(`https://localhost:${port}`, { tls: { ca } }).check(CHECK)
     expect(refused).toMatchObject({ failure: { code: 'unreachable' } })
   })
 
@@ -182,7 +169,7 @@ describe('TLS', () => {
     ['a certificate of an unknown authority', {}, 'certificate'],
     ['a file that is no certificate', { ca: 'x', cert: 'x' }, 'PEM'],
   ])('fails with %s', async (_, tls, detail) => {
-    const asking = client(`https://localhost:${await startTls({})}`, { tls })
+    const asking = openClient(`https://localhost:${await startTls({})}`, { tls })
     expect(await asking.refund(CHECK)).toMatchObject({
       failure: {
         code: 'unreachable',
@@ -202,7 +189,7 @@ describe.skipIf(hasNginx !== true)('behind nginx', () => {
     ['chunks without a length', 'proxy_http_version 1.1; proxy_buffering off;'],
   ])('%s', async (_, settings) => {
     const { folder, write } = folderOfTest()
-    const node = await start(createServer(decide))
+    const node = await listenLocally(createServer(decide))
     const port = await freePort()
     const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
       .map((kind) => `${kind}_temp_path ${folder}/${kind};`)
@@ -218,9 +205,9 @@ describe.skipIf(hasNginx !== true)('behind nginx', () => {
     )
     const words = ['-p', folder, '-e', 'stderr', '-c', config]
     const nginx = new Program('nginx', words, folder)
-    cleanups.push(() => nginx.stop())
+    onTestFinished(() => nginx.stop())
     await nginx.listening(port)
-    const asking = client(`http://127.0.0.1:${port}`)
+    const asking = openClient(`http://127.0.0.1:${port}`)
     for (let round = 0; round < 3; round++) {
       const answers = await Promise.all(Array.from({ length: 100 }, () => asking.check(CHECK)))
       expect(answers.filter(({ failure }) => failure !== undefined)).toEqual([])

@@ -1,15 +1,14 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { CIRCUIT_FAILURES } from '../../src/client/routing/circuit-breaker.ts'
-import { CHECK, cleanUp, client, DECISION, node, scripted } from './opened.ts'
-
-afterEach(cleanUp)
+import { openClient, startScripted, startServers } from '../support/test-servers.ts'
+import { CHECK, DECISION } from './sample-check.ts'
 
 const KEYS = { rule: 'per-user', keys: ['a', 'b', 'a'] }
 
 describe('many keys of one rule', () => {
   test('get an answer in columns, in their order', async () => {
-    const { url } = await node()
-    expect(await client(url).checkKeys({ ...KEYS, cost: 2 })).toEqual({
+    const { url } = await startServers()
+    expect(await openClient(url).checkKeys({ ...KEYS, cost: 2 })).toEqual({
       allowed: [true, true, false],
       limit: [3, 3, 3],
       remaining: [1, 1, 1],
@@ -24,14 +23,14 @@ describe('many keys of one rule', () => {
   test('use the tier that their descriptors choose', async () => {
     const tiers = { free: { limits: [{ rate: '5/m' }] }, paid: { limits: [{ rate: '50/m' }] } }
     const rules = [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free' }]
-    const { url } = await node('127.0.0.1:0', { rules: { tiers, rules } })
+    const { url } = await startServers({ rules: { tiers, rules } })
     const paid = { rule: 'api', keys: ['a'], descriptors: { plan: 'paid' } }
-    expect(await client(url).checkKeys(paid)).toMatchObject({ limit: [50], remaining: [49] })
+    expect(await openClient(url).checkKeys(paid)).toMatchObject({ limit: [50], remaining: [49] })
   })
 
   test('are not counted if one of them is invalid', async () => {
-    const { url } = await node()
-    const asking = client(url)
+    const { url } = await startServers()
+    const asking = openClient(url)
     const promise = asking.checkKeys({ rule: 'per-user', keys: ['a', ''] })
     await expect(promise).rejects.toMatchObject({
       code: 'invalid_key',
@@ -44,8 +43,8 @@ describe('many keys of one rule', () => {
     ['open', true, 'fallback_open', 0],
     ['closed', false, 'overloaded', 1_000],
   ] as const)('all fail %s when the limiter fails', async (onFailure, allowed, reason, waitMs) => {
-    const server = await scripted(() => 'reset')
-    expect(await client(server.url, { onFailure }).checkKeys(KEYS)).toEqual({
+    const server = await startScripted(() => 'reset')
+    expect(await openClient(server.url, { onFailure }).checkKeys(KEYS)).toEqual({
       allowed: [allowed, allowed, allowed],
       reason: [reason, reason, reason],
       retryAfterMs: [waitMs, waitMs, waitMs],
@@ -59,15 +58,15 @@ describe('many keys of one rule', () => {
     { answers: [DECISION, DECISION, DECISION] },
     DECISION,
   ])('reject the response %j', async (body) => {
-    const server = await scripted(() => ({ status: 200, body }))
-    expect(await client(server.url).checkKeys(KEYS)).toMatchObject({
+    const server = await startScripted(() => ({ status: 200, body }))
+    expect(await openClient(server.url).checkKeys(KEYS)).toMatchObject({
       failure: { code: 'bad_answer' },
     })
   })
 
   test('probe a failing limiter with one key', async () => {
-    const server = await scripted(() => 'reset')
-    const asking = client(server.url)
+    const server = await startScripted(() => 'reset')
+    const asking = openClient(server.url)
     for (let failed = 0; failed < CIRCUIT_FAILURES; failed++) await asking.checkKeys(KEYS)
     const answers = { allowed: [true, true, true], reason: ['a', 'b', 'c'] }
     server.script = () => ({ status: 200, body: { ...DECISION, answers } })

@@ -1,17 +1,16 @@
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { Priority } from '../../src/rules/priority.ts'
 import { makeLate } from '../support/late-nodes.ts'
-import { CHECK, cleanUp, client, node } from './opened.ts'
-
-afterEach(cleanUp)
+import { openClient, startServers } from '../support/test-servers.ts'
+import { CHECK } from './sample-check.ts'
 
 const OVERLOADED = { failure: { code: 'unavailable' } }
 const PAUSED = { failure: { code: 'circuit_open' } }
 
 test('a late node answers all but unimportant checks, and gets no others for a second', async () => {
-  const { url, shedding } = await node()
+  const { url, shedding } = await startServers()
   makeLate(shedding)
-  const asking = client(url)
+  const asking = openClient(url)
   const check = (priority?: Priority) => asking.check(CHECK, priority && { priority })
   expect(await check('low')).toMatchObject(OVERLOADED)
   expect(await check('low')).toMatchObject(PAUSED)
@@ -25,9 +24,9 @@ test('a rule with a low priority does not stop the checks of others', async () =
     { name: 'reports', priority: 'low', limits },
     { name: CHECK.rule, limits },
   ]
-  const { url, shedding } = await node('127.0.0.1:0', { rules: { version: 1, rules } })
+  const { url, shedding } = await startServers({ rules: { version: 1, rules } })
   makeLate(shedding)
-  const asking = client(url)
+  const asking = openClient(url)
   for (let sent = 0; sent < 9; sent++) {
     expect(await asking.check({ rule: 'reports', key: 'a' })).toMatchObject(OVERLOADED)
   }
@@ -36,7 +35,7 @@ test('a rule with a low priority does not stop the checks of others', async () =
 
 test('an unknown priority is an error', async () => {
   const priority = 'low\r\nhost: other' as Priority
-  await expect(client('http://127.0.0.1:1').check(CHECK, { priority })).rejects.toThrow(
+  await expect(openClient('http://127.0.0.1:1').check(CHECK, { priority })).rejects.toThrow(
     'use low, normal, high',
   )
 })

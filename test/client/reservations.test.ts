@@ -1,11 +1,10 @@
-import { afterEach, describe, expect, test } from 'vitest'
-import { CHECK, cleanUp, client, node, scripted } from './opened.ts'
-
-afterEach(cleanUp)
+import { describe, expect, test } from 'vitest'
+import { openClient, startScripted, startServers } from '../support/test-servers.ts'
+import { CHECK } from './sample-check.ts'
 
 describe('a reservation', () => {
   test('takes an estimate, and is settled once with the actual cost', async () => {
-    const asking = client((await node()).url)
+    const asking = openClient((await startServers()).url)
     const reserved = await asking.reserve({ ...CHECK, cost: 3, forMs: 5_000 })
     expect(reserved).toMatchObject({ allowed: true, remaining: 0, expiresInMs: 5_000 })
     const { reservation } = reserved
@@ -20,7 +19,7 @@ describe('a reservation', () => {
   })
 
   test('that is refused has nothing to settle', async () => {
-    const asking = client((await node()).url)
+    const asking = openClient((await startServers()).url)
     await asking.check({ ...CHECK, cost: 3 })
     const { allowed, reservation } = await asking.reserve(CHECK)
     expect(allowed).toBe(false)
@@ -28,8 +27,8 @@ describe('a reservation', () => {
   })
 
   test('that onFailure allowed can be settled without effect', async () => {
-    const server = await scripted(() => 'reset')
-    const asking = client(server.url)
+    const server = await startScripted(() => 'reset')
+    const asking = openClient(server.url)
     const { allowed, reservation, failure } = await asking.reserve(CHECK)
     expect({ allowed, code: failure?.code }).toEqual({ allowed: true, code: 'unreachable' })
     expect(await asking.settle({ reservation, cost: 1 })).toBeUndefined()
@@ -37,7 +36,7 @@ describe('a reservation', () => {
   })
 
   test('with an invalid id is an error of the caller, as is a misspelt field', async () => {
-    const asking = client((await node()).url)
+    const asking = openClient((await startServers()).url)
     await expect(asking.settle({ reservation: 'x', cost: 1 })).rejects.toMatchObject({
       code: 'invalid_reservation',
     })
@@ -48,7 +47,7 @@ describe('a reservation', () => {
 
 describe('a refund and a penalty', () => {
   test('change the tokens of a key without a check', async () => {
-    const asking = client((await node()).url)
+    const asking = openClient((await startServers()).url)
     expect(await asking.penalty({ ...CHECK, cost: 5 })).toMatchObject({ remaining: 0 })
     expect(await asking.check(CHECK)).toMatchObject({ allowed: false, retryAfterMs: 1_800 })
     expect(await asking.refund({ ...CHECK, cost: 4 })).toMatchObject({ remaining: 2 })
@@ -58,7 +57,7 @@ describe('a refund and a penalty', () => {
     ['reset', true, 'unreachable'],
     [{ status: 503, body: { code: 'draining', detail: 'Leaving.' } }, false, 'unavailable'],
   ] as const)('say after %j whether they may be counted', async (reply, mayBeCounted, code) => {
-    const asking = client((await scripted(() => reply)).url)
+    const asking = openClient((await startScripted(() => reply)).url)
     const failed = { failure: { code, detail: expect.any(String), mayBeCounted } }
     expect(await asking.refund(CHECK)).toEqual(failed)
     expect(await asking.penalty(CHECK)).toEqual(failed)

@@ -1,9 +1,8 @@
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { Client } from '../../src/client/index.ts'
 import type { Script, ScriptedServer } from '../support/scripted-server.ts'
-import { CHECK, cleanUp, client, DECISION, scripted } from './opened.ts'
-
-afterEach(cleanUp)
+import { openClient, startScripted } from '../support/test-servers.ts'
+import { CHECK, DECISION } from './sample-check.ts'
 
 /** A node that says who owns every key. */
 function answering(node: string, owner: string, decidedBy = 'owner'): Script {
@@ -11,8 +10,8 @@ function answering(node: string, owner: string, decidedBy = 'owner'): Script {
 }
 
 async function start(...scripts: Script[]): Promise<[Client, ...ScriptedServer[]]> {
-  const servers = await Promise.all(scripts.map(scripted))
-  return [client(servers.map(({ url }) => url)), ...servers]
+  const servers = await Promise.all(scripts.map((script) => startScripted(script)))
+  return [openClient(servers.map(({ url }) => url)), ...servers]
 }
 
 async function checkTimes(asking: Client, times: number): Promise<void> {

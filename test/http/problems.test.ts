@@ -1,6 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { closeServer } from '../../src/http/draining.ts'
-import { listen } from '../../src/server/listen-address.ts'
 import {
   BATCH_BODY_BYTES_MAX,
   BODY_BYTES_MAX,
@@ -12,6 +10,7 @@ import {
 } from '../../src/server/resource-limits.ts'
 import { buildServers, postCheck } from '../support/http-servers.ts'
 import { rawExchange } from '../support/raw-exchange.ts'
+import { startServers } from '../support/test-servers.ts'
 
 const CHECK = '{"rule":"per-user","key":"a"}'
 
@@ -54,12 +53,7 @@ describe('a body', () => {
     'of type %s is not supported',
     async (type) => {
       const { data } = buildServers()
-      const reply = await data.inject({
-        method: 'POST',
-        url: '/v1/check',
-        headers: { 'content-type': type },
-        payload: CHECK,
-      })
+      const reply = await postCheck(data, CHECK, { 'content-type': type })
       expect(reply.json()).toMatchObject({ status: 415, code: 'unsupported_media_type' })
     },
   )
@@ -146,22 +140,18 @@ describe('bytes on a socket', () => {
   ])(
     'that are %s get a response, and the connection is closed',
     async (_what, text, status, code) => {
-      const { data } = buildServers()
-      const reply = await rawExchange(await listen(data, '127.0.0.1:0'), text)
+      const reply = await rawExchange((await startServers()).url, text)
       const [head = '', body = ''] = reply.split('\r\n\r\n')
       expect(head).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `))
       expect(JSON.parse(body)).toMatchObject({ status, code })
-      await closeServer(data)
     },
   )
 
   test('that are not a complete request in time get a response, and the connection is closed', async () => {
-    const { data } = buildServers()
-    const url = await listen(data, '127.0.0.1:0')
+    const { data, url } = await startServers()
     data.server.headersTimeout = 1
     const reply = await rawExchange(url, 'GET /livez HTTP/1.1\r\n')
     expect(reply).toMatch(/^HTTP\/1\.1 408 .*"code":"request_timeout"/s)
-    await closeServer(data)
   })
 })
 

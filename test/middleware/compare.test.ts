@@ -1,17 +1,15 @@
-import type { AddressInfo } from 'node:net'
 import fastifyRateLimit from '@fastify/rate-limit'
 import express from 'express'
 import expressRateLimit from 'express-rate-limit'
-import Fastify from 'fastify'
-import { afterEach, expect, test } from 'vitest'
-import { createClient } from '../../src/client/index.ts'
+import { expect, test } from 'vitest'
 import { rateLimit as compareExpress } from '../../src/middleware/express.ts'
 import { rateLimit as compareFastify } from '../../src/middleware/fastify.ts'
 import type { Source } from '../../src/middleware/limiter-adapter.ts'
-import { listen } from '../../src/server/listen-address.ts'
 import { buildServers } from '../support/http-servers.ts'
 import { makeLate } from '../support/late-nodes.ts'
 import { within } from '../support/real-node.ts'
+import { openClient, serveHttp, startServers } from '../support/test-servers.ts'
+import { createFastify, hello, serveFastify } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 
 const warnings = collectWarnings()
@@ -28,11 +26,6 @@ const POST = {
   body: '{"name":"bob"}',
 }
 
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
-
 type Options = Source & {
   readonly rule: string
   readonly key: () => string
@@ -44,29 +37,16 @@ async function startExpress(options: Options): Promise<string> {
   const app = express()
   app.use(compareExpress(options))
   app.use(expressRateLimit({ windowMs: 3_600_000, limit: 3 }))
-  app.get('/', (_request, response) => {
-    response.send('hello')
-  })
-  return serve(app)
-}
-
-/** The deadline is long, because the first requests of a busy machine take long. */
-const connect = (url: string) => createClient({ url, onFailure: 'open', deadlineMs: 5_000 })
-
-async function serve(app: express.Express): Promise<string> {
-  const server = app.listen(0, '127.0.0.1')
-  cleanups.push(() => server.close().closeAllConnections())
-  await new Promise((resolve) => server.once('listening', resolve))
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  app.get('/', hello)
+  return serveHttp(app)
 }
 
 async function startFastify(options: Options): Promise<string> {
-  const app = Fastify({ forceCloseConnections: true })
-  cleanups.push(() => app.close())
+  const app = createFastify()
   await app.register(compareFastify, options)
   await app.register(fastifyRateLimit, { timeWindow: 3_600_000, max: 3 })
   app.get('/', () => 'hello')
-  return app.listen({ host: '127.0.0.1', port: 0 })
+  return serveFastify(app)
 }
 
 test.each([
@@ -78,14 +58,8 @@ test.each([
   '%s: a %s is compared with the present limiter and blocks nobody: %#',
   async (...row) => {
     const [, by, start] = row
-    const { admin, data, node } = buildServers({ rules: RULES })
-    const url = await listen(data, '127.0.0.1:0')
-    const client = connect(url)
-    cleanups.push(
-      () => data.close(),
-      () => client.close(),
-    )
-    const source = by === 'client' ? { client } : { node }
+    const { admin, node, url } = await startServers({ rules: RULES })
+    const source = by === 'client' ? { client: openClient(url) } : { node }
     const app = await start({ ...source, rule: 'api', key: () => 'ann', compare: 429 })
     const statuses: number[] = []
     let rules: unknown[] = []
@@ -118,7 +92,7 @@ test.each<[string, RequestInit, (request: express.Request) => string, string]>([
     response.status(429).json(body ?? null)
   })
   app.use('/users', users)
-  const response = await fetch(`${await serve(app)}/users/ann`, request)
+  const response = await fetch(`${await serveHttp(app)}/users/ann`, request)
   expect(await response.json()).toEqual(request.body === undefined ? null : { name: 'bob' })
   const differing = async () => {
     const { rules } = (await admin.inject('/api/v1/comparison')).json()
@@ -129,12 +103,8 @@ test.each<[string, RequestInit, (request: express.Request) => string, string]>([
 })
 
 test('a warning says that the node of a client does not compare', async () => {
-  const { data, shedding } = buildServers({ rules: RULES })
-  const client = connect(await listen(data, '127.0.0.1:0'))
-  cleanups.push(
-    () => data.close(),
-    () => client.close(),
-  )
+  const { url, shedding } = await startServers({ rules: RULES })
+  const client = openClient(url)
   makeLate(shedding)
   const options = { client, rule: 'api', key: () => 'ann', priority: 'low', compare: 429 } as const
   expect((await fetch(await startExpress(options))).status).toBe(200)

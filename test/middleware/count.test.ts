@@ -2,21 +2,17 @@ import { EventEmitter, once } from 'node:events'
 import type { IncomingHttpHeaders } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import express from 'express'
-import Fastify from 'fastify'
-import { afterEach, describe, expect, test } from 'vitest'
-import { createClient } from '../../src/client/index.ts'
+import { describe, expect, test } from 'vitest'
 import { rateLimit as limitExpress } from '../../src/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../src/middleware/fastify.ts'
 import type { Count } from '../../src/middleware/limit-options.ts'
 import type { Source } from '../../src/middleware/limiter-adapter.ts'
 import { buildServers } from '../support/http-servers.ts'
+import { openClient, serveHttp, startServers } from '../support/test-servers.ts'
+import { createFastify, serveFastify, statuses } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 
 const warnings = collectWarnings()
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) await cleanup()
-})
 
 interface Options {
   readonly count: Count<{ readonly headers: IncomingHttpHeaders }, unknown>
@@ -29,14 +25,13 @@ const RULES = { rules: [{ name: 'login', limits: [{ rate: '5/h' }] }] }
 const handled = new EventEmitter()
 
 async function startFastify(source: Source, options: Options): Promise<string> {
-  const app = Fastify({ forceCloseConnections: true })
-  cleanups.push(() => app.close())
+  const app = createFastify()
   await app.register(limitFastify, { ...source, rule: 'login', key: () => 'a', ...options })
   app.get('/', async ({ headers }, reply) => {
     await handle(headers)
     return reply.code(Number(headers['x-status'] ?? 200)).send('done')
   })
-  return app.listen({ host: '127.0.0.1', port: 0 })
+  return serveFastify(app)
 }
 
 async function startExpress(source: Source, options: Options): Promise<string> {
@@ -46,11 +41,7 @@ async function startExpress(source: Source, options: Options): Promise<string> {
     await handle(headers)
     response.status(Number(headers['x-status'] ?? 200)).send('done')
   })
-  const server = app.listen(0, '127.0.0.1')
-  cleanups.push(() => server.close().closeAllConnections())
-  await new Promise((resolve) => server.once('listening', resolve))
-  const address = server.address()
-  return `http://127.0.0.1:${typeof address === 'object' ? address?.port : ''}`
+  return serveHttp(app)
 }
 
 /** Waits as long as `x-wait` says. */
@@ -80,13 +71,8 @@ async function embedded(): Promise<Source> {
 }
 
 async function sidecar(): Promise<Source> {
-  const { data } = buildServers({ rules: RULES })
-  const url = await data.listen({ host: '127.0.0.1', port: 0 })
-  const client = createClient({ url, onFailure: 'closed', deadlineMs: 10_000 })
-  cleanups.unshift(
-    () => client.close(),
-    () => data.close(),
-  )
+  const { url } = await startServers({ rules: RULES })
+  const client = openClient(url, { onFailure: 'closed', deadlineMs: 10_000 })
   const settle: typeof client.settle = async (...settlement) => {
     await delay(SETTLE_MS)
     return client.settle(...settlement)
@@ -98,12 +84,6 @@ async function sidecar(): Promise<Source> {
       settle,
     },
   }
-}
-
-async function statuses(url: string, times: number, headers: Record<string, string>) {
-  const replies: number[] = []
-  for (let sent = 0; sent < times; sent++) replies.push((await fetch(url, { headers })).status)
-  return replies
 }
 
 /** Time in which tokens would come back, or a warning would be emitted. */

@@ -1,30 +1,14 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import { afterEach, describe, expect, test } from 'vitest'
-import { type Client, type ClientOptions, createClient } from '../../src/client/index.ts'
-import { closeServer as closeDoor } from '../../src/http/draining.ts'
+import { describe, expect, test } from 'vitest'
+import type { ClientOptions } from '../../src/client/index.ts'
 import type { Source } from '../../src/middleware/limiter-adapter.ts'
 import { answerOf } from '../../src/middleware/rate-limit-guard.ts'
-import { listen } from '../../src/server/listen-address.ts'
 import { buildServers } from '../support/http-servers.ts'
-import { ScriptedServer } from '../support/scripted-server.ts'
-import { type AppOptions, apps, type StartApp } from './apps.ts'
-
-const cleanups: (() => Promise<unknown>)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
-
-function clientOf(url: string, onFailure: ClientOptions['onFailure'] = 'open'): Client {
-  const client = createClient({ url, onFailure, deadlineMs: 5_000 })
-  cleanups.push(() => client.close())
-  return client
-}
+import { clientWithoutNode, openClient, startServers } from '../support/test-servers.ts'
+import { apps } from './apps.ts'
 
 async function sidecar(options: Parameters<typeof buildServers>[0] = {}): Promise<Source> {
-  const doors = buildServers(options)
-  const url = await listen(doors.data, '127.0.0.1:0')
-  cleanups.push(() => closeDoor(doors.data))
-  return { client: clientOf(url) }
+  return { client: openClient((await startServers(options)).url) }
 }
 
 const embedded: typeof sidecar = async (options) => ({ node: buildServers(options).node })
@@ -51,18 +35,9 @@ async function get(url: string, user?: string) {
   return { status: reply.status, type: reply.headers.get('content-type'), fields, text }
 }
 
-/** Starts apps of one framework and stops them after the tests. */
-function starting(start: StartApp) {
-  return async (...options: readonly AppOptions[]): Promise<string> => {
-    const started = await start(...options)
-    cleanups.push(() => started.stop())
-    return started.url
-  }
-}
-
 const pairs = apps.flatMap(([framework, start]) => [
-  [`${framework} with a sidecar`, starting(start), sidecar] as const,
-  [`${framework} with a node in this process`, starting(start), embedded] as const,
+  [`${framework} with a sidecar`, start, sidecar] as const,
+  [`${framework} with a node in this process`, start, embedded] as const,
 ])
 
 const LIMITS_BY_KEY = new Map([
@@ -234,9 +209,7 @@ describe.each(pairs)('%s', (_pair, app, source) => {
   })
 })
 
-describe.each(apps)('%s', (_framework, start) => {
-  const app = starting(start)
-
+describe.each(apps)('%s', (_framework, app) => {
   test('passes on the header fields of its sidecar', async () => {
     const url = await app({ ...(await sidecar({ headers: 'legacy' })), rule: 'per-user', key })
     expect(Object.fromEntries((await get(url, 'a')).fields)).toEqual(LEGACY)
@@ -266,10 +239,7 @@ describe.each(apps)('%s', (_framework, start) => {
 
   describe('without its sidecar', () => {
     async function without(onFailure: ClientOptions['onFailure']): Promise<string> {
-      const server = await ScriptedServer.start(() => 'reset')
-      const client = clientOf(server.url, onFailure)
-      await server.stop()
-      return app({ client, rule: 'per-user', key })
+      return app({ client: await clientWithoutNode({ onFailure }), rule: 'per-user', key })
     }
 
     test('allows all requests with onFailure open', async () => {

@@ -1,25 +1,15 @@
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import express from 'express'
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { type Denial, rateLimit } from '../../src/middleware/express.ts'
 import { buildServers } from '../support/http-servers.ts'
+import { serveHttp } from '../support/test-servers.ts'
+import { hello } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 
 const warnings = collectWarnings()
 const echo: express.RequestHandler = (request, response) => {
   response.json(request.body)
-}
-const cleanups: (() => void)[] = []
-afterEach(() => {
-  for (const cleanup of cleanups.splice(0)) cleanup()
-})
-
-async function served(app: express.Express): Promise<string> {
-  const server = app.listen(0, '127.0.0.1')
-  cleanups.push(() => server.close().closeAllConnections())
-  await new Promise((resolve) => server.once('listening', resolve))
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
 test('an app can send the response to a denied request', async () => {
@@ -38,10 +28,8 @@ test('an app can send the response to a denied request', async () => {
       },
     }),
   )
-  app.get('/', (_request, response) => {
-    response.send('hello')
-  })
-  const url = await served(app)
+  app.get('/', hello)
+  const url = await serveHttp(app)
   await fetch(url, { headers: { 'x-user': 'a' } })
   const reply = await fetch(url, { headers: { 'x-user': 'a' } })
   expect(reply.status).toBe(429)
@@ -68,7 +56,7 @@ test.each([
     response.status(500).send(error.message)
   }
   app.use(handler)
-  const reply = await fetch(await served(app))
+  const reply = await fetch(await serveHttp(app))
   expect([reply.status, await reply.text()]).toEqual([500, 'broken'])
 })
 
@@ -76,13 +64,9 @@ test('a route can have its own limit', async () => {
   const { node } = buildServers()
   const app = express()
   const limit = rateLimit({ node, rule: 'per-user', key: () => 'a', cost: 3 })
-  app.get('/limited', limit, (_request, response) => {
-    response.send('hello')
-  })
-  app.get('/free', (_request, response) => {
-    response.send('hello')
-  })
-  const url = await served(app)
+  app.get('/limited', limit, hello)
+  app.get('/free', hello)
+  const url = await serveHttp(app)
   const statuses: number[] = []
   for (const path of ['/limited', '/limited', '/free']) {
     statuses.push((await fetch(url + path)).status)
@@ -110,7 +94,7 @@ test('warns if it reads the body before it is parsed', async () => {
   const app = express()
   app.post('/late', express.json(), rateLimit({ node, rule: 'per-user', key }), echo)
   app.post('/early', rateLimit({ node, rule: 'per-user', key }), express.json(), echo)
-  const url = await served(app)
+  const url = await serveHttp(app)
   const post = async (path: string) => {
     const headers = { 'content-type': 'application/json' }
     const reply = await fetch(url + path, { method: 'POST', headers, body: '{"user":"a"}' })
@@ -132,10 +116,8 @@ test.each(['before', 'after'])('browsers can show the limit, with CORS %s it', a
     response.set('access-control-expose-headers', 'X-Total')
     next()
   }
-  app.use(...(when === 'before' ? [cors, limit] : [limit, cors]), (_request, response) => {
-    response.send('hello')
-  })
-  const url = await served(app)
+  app.use(...(when === 'before' ? [cors, limit] : [limit, cors]), hello)
+  const url = await serveHttp(app)
   const exposed = async (headers: Record<string, string>) =>
     (await fetch(url, { headers })).headers.get('access-control-expose-headers')
   const origin = 'https://shop.example'

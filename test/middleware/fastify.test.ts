@@ -1,21 +1,20 @@
 import { readFileSync } from 'node:fs'
-import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
-import { afterEach, describe, expect, test } from 'vitest'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { beforeEach, describe, expect, test } from 'vitest'
 import { answerOf, rateLimit } from '../../src/middleware/fastify.ts'
 import { buildServers } from '../support/http-servers.ts'
+import type { MemoryNode } from '../support/memory-node.ts'
+import { createFastify } from './apps.ts'
 
-const open: FastifyInstance[] = []
-afterEach(async () => {
-  for (const app of open.splice(0)) await app.close()
+let node: MemoryNode
+let app: FastifyInstance
+
+beforeEach(() => {
+  node = buildServers().node
+  app = createFastify()
 })
 
-function empty(): FastifyInstance {
-  const app = Fastify()
-  open.push(app)
-  return app
-}
-
-async function statuses(app: FastifyInstance, ...paths: readonly string[]): Promise<number[]> {
+async function statuses(...paths: readonly string[]): Promise<number[]> {
   const replies: number[] = []
   for (const url of paths) replies.push((await app.inject({ url })).statusCode)
   return replies
@@ -35,41 +34,33 @@ test('an installation beside an older Fastify is refused, like the registration'
 
 describe('a route', () => {
   test('can have its own rule, cost or key, or no limit', async () => {
-    const { node } = buildServers()
-    const app = empty()
     await app.register(rateLimit, { node, rule: 'per-user', key })
     app.get('/', hello)
     app.get('/dear', { config: { weir: { cost: 3, key: () => 'b' } } }, hello)
     app.get('/login', { config: { weir: { rule: 'login', cost: 5 } } }, hello)
     app.get('/free', { config: { weir: false } }, hello)
 
-    expect(await statuses(app, '/dear', '/dear')).toEqual([200, 429])
-    expect(await statuses(app, '/login', '/login')).toEqual([200, 429])
-    expect(await statuses(app, '/', '/', '/', '/')).toEqual([200, 200, 200, 429])
-    expect(await statuses(app, '/free', '/free')).toEqual([200, 200])
+    expect(await statuses('/dear', '/dear')).toEqual([200, 429])
+    expect(await statuses('/login', '/login')).toEqual([200, 429])
+    expect(await statuses('/', '/', '/', '/')).toEqual([200, 200, 200, 429])
+    expect(await statuses('/free', '/free')).toEqual([200, 200])
   })
 
   test('is limited only if it sets a rule, when the plugin has none', async () => {
-    const { node } = buildServers()
-    const app = empty()
     await app.register(rateLimit, { node, key })
     app.get('/', hello)
     app.get('/login', { config: { weir: { rule: 'login', cost: 5 } } }, hello)
-    expect(await statuses(app, '/login', '/login', '/', '/')).toEqual([200, 429, 200, 200])
+    expect(await statuses('/login', '/login', '/', '/')).toEqual([200, 429, 200, 200])
   })
 
   test('that does not exist is limited, too', async () => {
-    const { node } = buildServers()
-    const app = empty()
     await app.register(rateLimit, { node, rule: 'per-user', key })
-    expect(await statuses(app, '/x', '/y', '/z', '/x')).toEqual([404, 404, 404, 429])
+    expect(await statuses('/x', '/y', '/z', '/x')).toEqual([404, 404, 404, 429])
   })
 })
 
 describe('a scope', () => {
   test('is limited with its inner scopes, but not its siblings', async () => {
-    const { node } = buildServers()
-    const app = empty()
     app.get('/', hello)
     await app.register((limited, _options, done) => {
       limited.register(rateLimit, { node, rule: 'per-user', key, cost: 3 })
@@ -80,12 +71,10 @@ describe('a scope', () => {
       })
       done()
     })
-    expect(await statuses(app, '/limited', '/inner', '/', '/')).toEqual([200, 429, 200, 200])
+    expect(await statuses('/limited', '/inner', '/', '/')).toEqual([200, 429, 200, 200])
   })
 
   test('in a limited scope adds its own limit', async () => {
-    const { node } = buildServers()
-    const app = empty()
     await app.register(rateLimit, { node, rule: 'per-user', key })
     await app.register((inner, _options, done) => {
       inner.register(rateLimit, { node, rule: 'login', key, cost: 5 })
@@ -93,14 +82,12 @@ describe('a scope', () => {
       done()
     })
     app.get('/', hello)
-    expect(await statuses(app, '/inner', '/inner', '/', '/')).toEqual([200, 429, 200, 429])
+    expect(await statuses('/inner', '/inner', '/', '/')).toEqual([200, 429, 200, 429])
   })
 })
 
 describe('the hook', () => {
   test('can run after the body is read, for a key in the body', async () => {
-    const { node } = buildServers()
-    const app = empty()
     await app.register(rateLimit, {
       node,
       rule: 'per-user',
@@ -115,8 +102,6 @@ describe('the hook', () => {
   })
 
   test('of a route can differ from that of the plugin', async () => {
-    const { node } = buildServers()
-    const app = empty()
     await app.register(rateLimit, { node, rule: 'per-user', cost: 3, key: () => 'a' })
     const seen: boolean[] = []
     const weir = {
@@ -143,8 +128,6 @@ describe('the hook', () => {
     ['skip', { key, skip: (request: FastifyRequest) => userIn(request.body) === 'b' }],
     ['cost', { key, cost: (request: FastifyRequest) => (userIn(request.body) === 'b' ? 0 : 3) }],
   ])('runs after the body is read if the %s needs it', async (_name, options) => {
-    const { node } = buildServers()
-    const app = empty()
     await app.register(rateLimit, { node, rule: 'per-user', cost: 3, ...options })
     app.post('/', (request) => request.body)
     const post = (user: string) => app.inject({ method: 'POST', url: '/', payload: { user } })
@@ -154,8 +137,6 @@ describe('the hook', () => {
   })
 
   test('runs before the body is read by default', async () => {
-    const { node } = buildServers()
-    const app = empty()
     await app.register(rateLimit, { node, rule: 'per-user', key, cost: 3 })
     app.post('/', hello)
     const headers = { 'content-type': 'application/json' }
@@ -169,8 +150,6 @@ test.each([
   ['a list', [1, 2], (body: unknown) => (Array.isArray(body) ? body.length : 0)],
   ['a text', 'ab', (body: unknown) => (typeof body === 'string' ? body.length : 0)],
 ])('runs after the body is read if the cost depends on whether it is %s', async (_, body, cost) => {
-  const { node } = buildServers()
-  const app = empty()
   await app.register(rateLimit, { node, rule: 'per-user', key, cost: (r) => cost(r.body) })
   app.post('/', hello)
   const type = typeof body === 'string' ? 'text/plain' : 'application/json'
@@ -180,9 +159,7 @@ test.each([
 })
 
 test('a request waits while another node decides', async () => {
-  const { node } = buildServers()
   node.remote.add('a')
-  const app = empty()
   await app.register(rateLimit, { node, rule: 'per-user', key })
   app.get('/', (request) => ({ answer: answerOf(request) }))
   const reply = app.inject('/')
@@ -192,8 +169,6 @@ test('a request waits while another node decides', async () => {
 })
 
 test('a handler can read the answer of the limiter', async () => {
-  const { node } = buildServers()
-  const app = empty()
   await app.register(rateLimit, { node, rule: 'per-user', key })
   app.get('/', (request) => ({ answer: answerOf(request) }))
   expect((await app.inject('/')).json()).toMatchObject({ answer: { remaining: 2 } })
@@ -204,8 +179,6 @@ describe('an app that sends the response to denied requests', () => {
     ['at once', (text: string) => text],
     ['later', async (text: string) => text],
   ])('%s', async (_when, words) => {
-    const { node } = buildServers()
-    const app = empty()
     await app.register(rateLimit, {
       node,
       rule: 'per-user',
@@ -224,8 +197,6 @@ describe('an app that sends the response to denied requests', () => {
   })
 
   test('can fail, and its error handler gets the error', async () => {
-    const { node } = buildServers()
-    const app = empty()
     app.setErrorHandler((error: Error, _request, reply) => reply.code(500).send(error.message))
     await app.register(rateLimit, {
       node,
@@ -240,8 +211,6 @@ describe('an app that sends the response to denied requests', () => {
 })
 
 test('browsers can show the limit to scripts of other origins', async () => {
-  const { node } = buildServers()
-  const app = empty()
   await app.register(rateLimit, { node, rule: 'per-user', key })
   app.get('/', (_request, reply) =>
     reply

@@ -1,29 +1,16 @@
 import { runInNewContext } from 'node:vm'
-import { afterEach, describe, expect, test } from 'vitest'
-import { createClient } from '../../src/client/index.ts'
+import { describe, expect, test } from 'vitest'
 import { buildServers } from '../support/http-servers.ts'
-import { ScriptedServer } from '../support/scripted-server.ts'
-import { type AppOptions, apps } from './apps.ts'
+import { clientWithoutNode, openClient, startServers } from '../support/test-servers.ts'
+import { type AppOptions, apps, statuses } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 
 const warnings = collectWarnings()
-const cleanups: (() => Promise<unknown>)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 describe.each(apps)('%s', (_framework, start) => {
-  async function appWith(options: object): Promise<string> {
+  function appWith(options: object): Promise<string> {
     const { node } = buildServers()
-    const app = await start({ node, rule: 'per-user', ...options } as AppOptions)
-    cleanups.push(() => app.stop())
-    return app.url
-  }
-
-  async function statuses(url: string, times: number, headers = {}): Promise<number[]> {
-    const replies: number[] = []
-    for (let sent = 0; sent < times; sent++) replies.push((await fetch(url, { headers })).status)
-    return replies
+    return start({ node, rule: 'per-user', ...options } as AppOptions)
   }
 
   test('counts keys that are not text', async () => {
@@ -58,10 +45,7 @@ describe.each(apps)('%s', (_framework, start) => {
     ],
     ['in a promise', () => Promise.reject(new Error('broken'))],
   ])('reports requests that pass without a limit, and errors of the app %s', async (_, fail) => {
-    const server = await ScriptedServer.start(() => 'reset')
-    const client = createClient({ url: server.url, onFailure: 'open' })
-    cleanups.push(() => client.close())
-    await server.stop()
+    const client = await clientWithoutNode()
     const seen: unknown[] = []
     const onUnavailable = (_request: unknown, answer: unknown) => {
       seen.push(answer)
@@ -78,11 +62,7 @@ describe.each(apps)('%s', (_framework, start) => {
   })
 
   test('never sends the names of rules in an error', async () => {
-    const { data } = buildServers()
-    const address = await data.listen({ host: '127.0.0.1', port: 0 })
-    cleanups.push(() => data.close())
-    const client = createClient({ url: address, onFailure: 'open' })
-    cleanups.push(() => client.close())
+    const client = openClient((await startServers()).url)
     const url = await appWith({ node: undefined, client, rule: 'logn' })
     const reply = await fetch(url)
     expect(reply.status).toBe(500)
@@ -94,13 +74,9 @@ describe.each(apps)('%s', (_framework, start) => {
 test.each(apps)(
   '%s reports once that a client fails, however many limits use it',
   async (_, start) => {
-    const server = await ScriptedServer.start(() => 'reset')
-    const client = createClient({ url: server.url, onFailure: 'open' })
-    cleanups.push(() => client.close())
-    await server.stop()
-    const app = await start(...Array.from({ length: 20 }, () => ({ client, rule: 'per-user' })))
-    cleanups.push(() => app.stop())
-    expect((await fetch(app.url)).status).toBe(200)
+    const client = await clientWithoutNode()
+    const url = await start(...Array.from({ length: 20 }, () => ({ client, rule: 'per-user' })))
+    expect((await fetch(url)).status).toBe(200)
     expect(await warnings.read()).toEqual([
       expect.stringContaining('Requests pass without a limit'),
     ])

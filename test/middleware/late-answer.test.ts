@@ -1,20 +1,15 @@
 import { EventEmitter, once } from 'node:events'
-import type { AddressInfo } from 'node:net'
 import express from 'express'
-import Fastify from 'fastify'
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { rateLimit as limitExpress } from '../../src/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../src/middleware/fastify.ts'
 import type { RuleCheck } from '../../src/rules/evaluation/rule-answer.ts'
 import { buildServers } from '../support/http-servers.ts'
+import { serveHttp } from '../support/test-servers.ts'
+import { createFastify } from './apps.ts'
 
 // The app answers a request by itself, for example after a timeout, while the limiter is still
 // deciding.
-
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) await cleanup()
-})
 
 /** A node that decides only when `answer` is called. */
 async function slowNode() {
@@ -49,10 +44,7 @@ describe.each(answers)('when the limiter %s after the response was sent', (_what
       limit(request, response, (error) => calls.push(error))
       response.status(503).send('too slow')
     })
-    const server = app.listen(0, '127.0.0.1')
-    cleanups.push(() => server.close().closeAllConnections())
-    await new Promise((resolve) => server.once('listening', resolve))
-    const reply = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+    const reply = await fetch(await serveHttp(app))
     expect([reply.status, await reply.text()]).toEqual([503, 'too slow'])
     answer()
     await settled()
@@ -62,10 +54,9 @@ describe.each(answers)('when the limiter %s after the response was sent', (_what
   test('Fastify does not change the response or call the next handler', async () => {
     const { node, answer } = await slowNode()
     const lines: string[] = []
-    const app = Fastify({
+    const app = createFastify({
       logger: { level: 'warn', stream: { write: (line) => lines.push(line) } },
     })
-    cleanups.push(() => app.close())
     const calls: string[] = []
     app.addHook('onRequest', (_request, reply, done) => {
       done()

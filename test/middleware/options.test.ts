@@ -1,22 +1,12 @@
 import express from 'express'
-import Fastify, { type FastifyInstance } from 'fastify'
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { rateLimit as limitExpress } from '../../src/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../src/middleware/fastify.ts'
 import { buildServers } from '../support/http-servers.ts'
+import { createFastify } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 
 const warnings = collectWarnings()
-const open: FastifyInstance[] = []
-afterEach(async () => {
-  for (const app of open.splice(0)) await app.close()
-})
-
-function fastify(): FastifyInstance {
-  const app = Fastify()
-  open.push(app)
-  return app
-}
 
 /** Options as a program without a type checker can pass them. */
 type AnyOptions = Readonly<Record<string, unknown>>
@@ -25,7 +15,7 @@ const frameworks = [
   [
     'Fastify',
     async (options: AnyOptions) => {
-      await fastify().register(limitFastify, options as never)
+      await createFastify().register(limitFastify, options as never)
     },
   ],
   [
@@ -84,13 +74,13 @@ describe('the options of a route in Fastify', () => {
     ['a wrong type', { cost: 'two' }, 'config.weir of GET /a: the option "cost" must be'],
     ['no object', true, 'must be an object with options, or false'],
   ])('are checked when the route is added: %s', async (_what, weir, message) => {
-    const app = fastify()
+    const app = createFastify()
     await app.register(limitFastify, valid)
     expect(() => app.get('/a', { config: { weir: weir as never } }, () => 'a')).toThrow(message)
   })
 
   test('cause one warning if they are unknown, or if there is no rule', async () => {
-    const app = fastify()
+    const app = createFastify()
     await app.register(limitFastify, { node })
     app.get('/a', { config: { weir: { max: 3 } as never } }, () => 'a')
     expect(await warnings.read()).toEqual([
@@ -100,7 +90,7 @@ describe('the options of a route in Fastify', () => {
   })
 
   test('are checked at the first request if the plugin is registered later', async () => {
-    const app = fastify()
+    const app = createFastify()
     app.get('/a', { config: { weir: { rule: 'logn' } } }, () => 'a')
     await app.register(limitFastify, valid)
     const reply = await app.inject('/a')

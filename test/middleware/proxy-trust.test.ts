@@ -1,26 +1,16 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { buildServers } from '../support/http-servers.ts'
-import { apps, trust } from './apps.ts'
+import { apps, statuses, trust } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 
 const warnings = collectWarnings()
-const cleanups: (() => Promise<unknown>)[] = []
 afterEach(async () => {
   trust.proxy = false
-  for (const cleanup of cleanups.splice(0)) await cleanup()
 })
 
-async function statuses(url: string, times: number, headers = {}): Promise<number[]> {
-  const replies: number[] = []
-  for (let sent = 0; sent < times; sent++) replies.push((await fetch(url, { headers })).status)
-  return replies
-}
-
 describe.each(apps)('%s', (framework, start) => {
-  async function appWith(options: { readonly allowList?: readonly string[] }): Promise<string> {
-    const app = await start({ node: buildServers().node, rule: 'per-user', ...options })
-    cleanups.push(() => app.stop())
-    return app.url
+  function appWith(options: { readonly allowList?: readonly string[] }): Promise<string> {
+    return start({ node: buildServers().node, rule: 'per-user', ...options })
   }
 
   test('does not limit addresses in the allow list', async () => {

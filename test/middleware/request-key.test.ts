@@ -1,13 +1,8 @@
 import type { IncomingMessage } from 'node:http'
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { RateLimitGuard } from '../../src/middleware/rate-limit-guard.ts'
 import { buildServers } from '../support/http-servers.ts'
-import { apps } from './apps.ts'
-
-const cleanups: (() => Promise<unknown>)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) await cleanup()
-})
+import { apps, statuses } from './apps.ts'
 
 /** The keys of requests with these addresses. */
 async function keysOf(requests: readonly object[], key?: (request: object) => string | undefined) {
@@ -53,11 +48,8 @@ describe('without the option `key`', () => {
   })
 
   test.each(apps)('%s limits clients by address', async (_framework, start) => {
-    const app = await start({ node: buildServers().node, rule: 'per-user' })
-    cleanups.push(() => app.stop())
-    const statuses = []
-    for (let time = 0; time < 4; time++) statuses.push((await fetch(app.url)).status)
-    expect(statuses).toEqual([200, 200, 200, 429])
+    const url = await start({ node: buildServers().node, rule: 'per-user' })
+    expect(await statuses(url, 4)).toEqual([200, 200, 200, 429])
   })
 })
 

@@ -1,12 +1,10 @@
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import Fastify from 'fastify'
 import { expect, onTestFinished, test } from 'vitest'
-import { createClient } from '../../src/client/index.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import { rateLimit } from '../../src/middleware/express.ts'
 import { rateLimit as plugin } from '../../src/middleware/fastify.ts'
 import { within } from '../support/real-node.ts'
+import { openClient, serveHttp } from '../support/test-servers.ts'
+import { createFastify, serveFastify } from './apps.ts'
 
 const RULES = [
   { name: 'bucket', limits: [{ rate: '10/s', burst: 1 }] },
@@ -23,31 +21,24 @@ async function startNode(): Promise<WeirNode> {
 }
 
 async function startClient(node: WeirNode) {
-  const url = await node.listen('127.0.0.1:0')
-  const client = createClient({ url, onFailure: 'closed', deadlineMs: 5_000 })
-  onTestFinished(() => client.close())
-  return client
+  return openClient(await node.listen('127.0.0.1:0'), { onFailure: 'closed' })
 }
 
 /** Returns a function that sends a request. The app answers with `status`. */
 async function serve(framework: string, options: object, status = 200) {
   const limit = { key: () => 'ann', ...options } as never
   if (framework === 'fastify') {
-    const app = Fastify()
+    const app = createFastify()
     await app.register(plugin, limit)
     app.get('/', (_request, reply) => reply.code(status).send())
-    onTestFinished(() => app.close())
-    const url = await app.listen({ host: '127.0.0.1', port: 0 })
+    const url = await serveFastify(app)
     return async () => (await fetch(url)).status
   }
   const middleware = rateLimit(limit)
-  const server = createServer((request, response) => {
+  const url = await serveHttp((request, response) => {
     middleware(request, response, () => response.writeHead(status).end())
   })
-  onTestFinished(() => server.close().closeAllConnections())
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
-  return async () => (await fetch(`http://127.0.0.1:${port}`)).status
+  return async () => (await fetch(url)).status
 }
 
 function times<Result>(count: number, run: () => Promise<Result>): Promise<Result[]> {

@@ -6,6 +6,7 @@ import { sliceAt } from '../../crdt/sliced-counter.ts'
 import { createNode } from '../../src/index.ts'
 import type { Limit } from '../../src/limiter/limit.ts'
 import { attackedCluster, deliver } from '../support/attacked-cluster.ts'
+import { postCheck } from '../support/http-servers.ts'
 
 // New keys without end take no more memory than was set aside, and do not free who is being
 // refused.
@@ -26,11 +27,7 @@ describe('a flood of new keys', () => {
     expect(await node.check(watched)).toMatchObject({ allowed: false, reason: 'over_limit' })
     const before = process.memoryUsage().arrayBuffers
     for (let from = 0; from < FLOOD; from += KEYS_MAX) {
-      const reply = await node.app.inject({
-        method: 'POST',
-        url: '/v1/check',
-        payload: { checks: checks(from) },
-      })
+      const reply = await postCheck(node.app, { checks: checks(from) })
       expect(reply.statusCode).toBe(200)
       expect(await node.check(watched)).toMatchObject({ allowed: false })
     }

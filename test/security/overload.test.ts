@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { closeServer } from '../../src/http/draining.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import { listen } from '../../src/server/listen-address.ts'
@@ -9,22 +9,16 @@ import {
 } from '../../src/server/resource-limits.ts'
 import { buildServers } from '../support/http-servers.ts'
 import { RateLimitClient } from '../support/rate-limit-client.ts'
+import { startServers } from '../support/test-servers.ts'
 
 // A node that cannot keep up turns checks away before it reads them, and nothing else.
 
 const LATE_MS = OVERLOAD_LAG_MS + 1
 const TURN_MS = LATE_MS + 10
 
-const opened: { close(): Promise<unknown> }[] = []
-afterEach(async () => {
-  await Promise.all(opened.splice(0).map((door) => door.close()))
-})
-
 async function openDoor() {
-  const doors = buildServers()
-  const url = await listen(doors.data, '127.0.0.1:0')
-  opened.push({ close: () => closeServer(doors.data) })
-  return { ...doors, url, gate: () => fetch(`${url}/v1/gate?rule=per-user&key=a`) }
+  const servers = await startServers()
+  return { ...servers, gate: () => fetch(`${servers.url}/v1/gate?rule=per-user&key=a`) }
 }
 
 /** So many turns in a row that are behind, from `fromMs` on; returns when the last was. */
@@ -151,7 +145,7 @@ describe('being behind', () => {
 test('a real node sheds while its event loop is held up, and its admin door does not', async () => {
   const rules = [{ name: 'demo', limits: [{ rate: { count: 100, periodMs: 1_000 }, burst: 100 }] }]
   const node: WeirNode = await createNode({ rules })
-  opened.push(node)
+  onTestFinished(() => node.close())
   const data = await node.listen('127.0.0.1:0')
   const admin = await node.listenAdmin('127.0.0.1:0')
   const gateway = new RateLimitClient(await node.listenRls('127.0.0.1:0'))

@@ -8,6 +8,7 @@ import { closeServer } from '../../src/http/draining.ts'
 import { listen, parseListenAddress } from '../../src/server/listen-address.ts'
 import { buildServers } from '../support/http-servers.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
+import { startServers } from '../support/test-servers.ts'
 
 describe('a listen address', () => {
   test.each([
@@ -38,11 +39,9 @@ describe('a listen address', () => {
 })
 
 test('a server on port 0 returns its actual port', async () => {
-  const { data } = buildServers()
-  const url = await listen(data, '127.0.0.1:0')
+  const { url } = await startServers()
   expect(url).toMatch(/^http:\/\/127\.0\.0\.1:[1-9]\d*$/)
   expect((await fetch(`${url}/livez`)).status).toBe(200)
-  await closeServer(data)
 })
 
 test('a server on all addresses uses IPv4 if the host has no IPv6', async () => {
@@ -77,22 +76,18 @@ describe('a server on a Unix socket', () => {
 
   test('replaces a stale socket', async () => {
     await leaveStaleSocket(path)
-    const { data } = buildServers()
-    await listen(data, `unix:${path}`)
+    await startServers({}, `unix:${path}`)
     expect(await statusOver(path, '/livez')).toBe(200)
-    await closeServer(data)
   })
 
   test('does not replace a socket that is in use', async () => {
-    const first = buildServers().data
-    await listen(first, `unix:${path}`)
+    await startServers({}, `unix:${path}`)
     const second = buildServers().data
     await expect(listen(second, `unix:${path}`)).rejects.toThrow(
       'another process listens on this socket',
     )
     expect(await statusOver(path, '/livez')).toBe(200)
     await closeServer(second)
-    await closeServer(first)
   })
 
   test('does not remove a file that is not a socket', async () => {

@@ -1,3 +1,4 @@
+import type { FastifyInstance } from 'fastify'
 import { pino } from 'pino'
 import { AdaptiveLimits } from '../../src/adaptive-limits/adaptive-limits.ts'
 import { buildAdminServer } from '../../src/http/admin-server.ts'
@@ -109,12 +110,16 @@ export function buildServers({
   }
 }
 
-/** `POST /v1/check` with this value as JSON, or this string as it is. */
-export function postCheck(door: ReturnType<typeof buildServers>['data'], body: unknown) {
-  return door.inject({
+/** A `POST` with this value as JSON, or this string as it is. */
+export function postJson(server: FastifyInstance, url: string, body: unknown, headers = {}) {
+  return server.inject({
     method: 'POST',
-    url: '/v1/check',
-    headers: { 'content-type': 'application/json' },
+    url,
+    headers: { 'content-type': 'application/json', ...headers },
     payload: typeof body === 'string' ? body : JSON.stringify(body),
   })
+}
+
+export function postCheck(server: FastifyInstance, body: unknown, headers = {}) {
+  return postJson(server, '/v1/check', body, headers)
 }

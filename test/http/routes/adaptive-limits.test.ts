@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { REQUEST_GROUPS_MAX } from '../../../src/adaptive-limits/load-totals.ts'
-import { buildServers, postCheck } from '../../support/http-servers.ts'
+import { buildServers, postCheck, postJson } from '../../support/http-servers.ts'
 
 const ADAPT = { down_to: '40%', when: { latency_p95: '500ms', errors: '5%' } }
 const PATH = '/api/v1/adaptive-limits'
@@ -14,9 +14,8 @@ function shop(adapt: object = ADAPT, more: object = {}) {
   ]
   const servers = buildServers({ rules: { version: 1, rules } })
   const { node, data, dependencies } = servers
-  const report = (requests: object, rule = 'shop') => {
-    return data.inject({ method: 'POST', url: '/v1/report', payload: { rule, requests } })
-  }
+  const report = (requests: object, rule = 'shop') =>
+    postJson(data, '/v1/report', { rule, requests })
   async function decideBy(requests: object): Promise<void> {
     expect((await report(requests)).statusCode).toBe(204)
     node.nowMs += 1_000

@@ -1,11 +1,12 @@
 import { METHODS } from 'node:http'
 import { join } from 'node:path'
+import type { FastifyInstance } from 'fastify'
 import { Agent, request as undici } from 'undici'
-import { describe, expect, test } from 'vitest'
-import { closeServer } from '../../../src/http/draining.ts'
-import { listen } from '../../../src/server/listen-address.ts'
+import { beforeEach, describe, expect, test } from 'vitest'
+import type { Metrics } from '../../../src/metrics/metrics.ts'
 import { buildServers, postCheck } from '../../support/http-servers.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
+import { startServers } from '../../support/test-servers.ts'
 
 const RULES = {
   version: 1,
@@ -66,9 +67,16 @@ const asked = (path: string, more: Record<string, string> = {}) => ({
   ...more,
 })
 
+let data: FastifyInstance
+let metrics: Metrics
+beforeEach(() => {
+  const servers = buildServers({ rules: RULES })
+  data = servers.data
+  metrics = servers.metrics
+})
+
 describe('forward-auth', () => {
   test('allows with 204 and denies with 429, both with header fields', async () => {
-    const { data } = buildServers({ rules: RULES })
     const replies = []
     for (let time = 0; time < 3; time++) {
       replies.push(await data.inject({ url: URL, headers: asked('/api/items?page=2') }))
@@ -87,7 +95,6 @@ describe('forward-auth', () => {
   })
 
   test('denies with the status that the proxy supports', async () => {
-    const { data } = buildServers({ rules: RULES })
     const headers = asked('/api/items')
     for (let time = 0; time < 2; time++) await data.inject({ url: URL, headers })
     for (const status of [401, 403, 429]) {
@@ -101,7 +108,6 @@ describe('forward-auth', () => {
   })
 
   test('understands the X-Original-* headers of nginx', async () => {
-    const { data } = buildServers({ rules: RULES })
     const headers = {
       'x-original-method': 'PUT',
       'x-original-uri': '/api/items?q=7',
@@ -114,14 +120,12 @@ describe('forward-auth', () => {
   })
 
   test('allows a request that matches no rule, without header fields', async () => {
-    const { data } = buildServers({ rules: RULES })
     const reply = await data.inject({ url: URL, headers: asked('/elsewhere') })
     expect(reply.statusCode).toBe(204)
     expect(reply.headers).not.toHaveProperty('ratelimit')
   })
 
   test('denies a request without a key, and names the missing value', async () => {
-    const { data } = buildServers({ rules: RULES })
     const reply = await data.inject({ url: URL, headers: asked('/keyed') })
     expect(reply.statusCode).toBe(400)
     expect(reply.json()).toMatchObject({
@@ -135,7 +139,6 @@ describe('forward-auth', () => {
 
 describe('the forward-auth route', () => {
   test('accepts a rule and a key', async () => {
-    const { data } = buildServers({ rules: RULES })
     const url = `${URL}?rule=plan&key=me&cost=2`
     expect((await data.inject(url)).statusCode).toBe(204)
     expect((await data.inject(url)).statusCode).toBe(429)
@@ -145,7 +148,6 @@ describe('the forward-auth route', () => {
   })
 
   test('rejects a query of the client that the proxy passes on', async () => {
-    const { data } = buildServers({ rules: RULES })
     const query = '?rule=plan&key=me&cost=0'
     const passedOn = { url: `${URL}${query}`, headers: asked(`/api/items${query}`) }
     const reply = await data.inject(passedOn)
@@ -156,7 +158,6 @@ describe('the forward-auth route', () => {
   })
 
   test('accepts every method and any body', async () => {
-    const { data } = buildServers({ rules: RULES })
     for (const method of METHODS.filter((name) => name !== 'CONNECT')) {
       const payload = method === 'POST' ? '{'.repeat(100_000) : undefined
       const headers = { ...asked('/elsewhere'), 'content-type': 'application/json' }
@@ -171,7 +172,6 @@ describe('the forward-auth route', () => {
   })
 
   test('hides rules in shadow mode from clients, but counts their denials', async () => {
-    const { data, metrics } = buildServers({ rules: RULES })
     for (let time = 0; time < 2; time++) {
       const reply = await data.inject({ url: URL, headers: asked('/tried') })
       expect(reply.statusCode).toBe(204)
@@ -183,7 +183,6 @@ describe('the forward-auth route', () => {
   })
 
   test('uses the header family of the rule', async () => {
-    const { data } = buildServers({ rules: RULES })
     const { headers } = await data.inject({ url: URL, headers: asked('/old') })
     expect(headers['x-ratelimit-limit']).toBe('1')
     expect(headers).not.toHaveProperty('ratelimit')
@@ -199,7 +198,6 @@ describe('the address of a client', () => {
   })
 
   test('comes from a trusted proxy', async () => {
-    const { data } = buildServers({ rules: RULES })
     for (const client of ['192.0.2.1', '192.0.2.2', '192.0.2.3']) {
       const reply = await data.inject(spoof(client, '127.0.0.1'))
       expect(reply.headers.ratelimit).toBe('"api";r=1;t=30')
@@ -207,7 +205,6 @@ describe('the address of a client', () => {
   })
 
   test('is that of the peer if it is not trusted', async () => {
-    const { data } = buildServers({ rules: RULES })
     const statuses = []
     for (const client of ['192.0.2.1', '192.0.2.2', '192.0.2.3']) {
       statuses.push((await data.inject(spoof(client, '198.51.100.7'))).statusCode)
@@ -216,9 +213,8 @@ describe('the address of a client', () => {
   })
 
   test('comes from the headers of any peer on a Unix socket', async () => {
-    const { data } = buildServers({ rules: RULES })
     const path = join(folderOfTest().folder, 'server.sock')
-    await listen(data, `unix:${path}`)
+    await startServers({ rules: RULES }, `unix:${path}`)
     const socket = new Agent({ connect: { socketPath: path } })
     const ask = async (more: Record<string, string>) => {
       const headers = { ...asked('/api/items'), ...more }
@@ -229,11 +225,9 @@ describe('the address of a client', () => {
       expect(reply.headers.ratelimit).toBe('"api";r=1;t=30')
     }
     await socket.close()
-    await closeServer(data)
   })
 
   test('is the last one that is not a trusted proxy, so forged ones before it are ignored', async () => {
-    const { data } = buildServers({ rules: RULES })
     const statuses = []
     for (const forged of ['10.1.1.1', '10.1.1.2', '10.1.1.3']) {
       const reply = await data.inject(spoof(`${forged}, 192.0.2.9, 127.0.0.1`, '::ffff:127.0.0.1'))
@@ -245,7 +239,6 @@ describe('the address of a client', () => {
 
 describe('ext-authz', () => {
   test('uses the path after its prefix, and answers 200 or 429', async () => {
-    const { data } = buildServers({ rules: RULES })
     const statuses = []
     for (let time = 0; time < 3; time++) {
       const headers = { host: 'shop.example', 'x-forwarded-for': '192.0.2.1' }
@@ -255,7 +248,6 @@ describe('ext-authz', () => {
   })
 
   test('uses the host of the request, not a forwarded one', async () => {
-    const { data } = buildServers({ rules: RULES })
     const statuses = []
     for (let time = 0; time < 3; time++) {
       const headers = { host: 'shop.example', 'x-forwarded-host': `${time}.example` }
@@ -265,7 +257,6 @@ describe('ext-authz', () => {
   })
 
   test('uses the method of the request', async () => {
-    const { data } = buildServers({ rules: RULES })
     const put = {
       method: 'PUT',
       url: '/v1/ext-authz/api/x?q=1',
@@ -280,7 +271,6 @@ describe('ext-authz', () => {
 
 describe('a check by descriptors', () => {
   test('uses the rules that match', async () => {
-    const { data } = buildServers({ rules: RULES })
     const body = { descriptors: { user: 'u', plan: 'premium' } }
     expect((await postCheck(data, body)).json()).toMatchObject({
       rule: 'plan',
@@ -301,19 +291,16 @@ describe('a check by descriptors', () => {
   })
 
   test('can also have a rule and a key, to choose the tier', async () => {
-    const { data } = buildServers({ rules: RULES })
     const body = { rule: 'plan', key: 'u', descriptors: { plan: 'premium' } }
     expect((await postCheck(data, body)).json()).toMatchObject({ rule: 'plan', limit: 5 })
   })
 
   test('accepts names of object properties', async () => {
-    const { data } = buildServers({ rules: RULES })
     const reply = await postCheck(data, '{"descriptors":{"__proto__":"a","constructor":"b"}}')
     expect(reply.json()).toMatchObject({ allowed: true, reason: 'no_rule' })
   })
 
   test('can be part of a batch', async () => {
-    const { data } = buildServers({ rules: RULES })
     const reply = await postCheck(data, {
       checks: [{ descriptors: { user: 'u' } }, { rule: 'plan', key: 'u' }],
     })
@@ -326,7 +313,6 @@ describe('a check by descriptors', () => {
     [{ descriptors: {}, rule: 'plan' }, ''],
     [{ descriptors: {}, body: 'x' }, '/body'],
   ])('that is invalid is rejected: %j', async (body, pointer) => {
-    const { data } = buildServers({ rules: RULES })
     const reply = await postCheck(data, body)
     expect(reply.statusCode).toBe(400)
     expect(reply.json().errors[0]).toMatchObject({ pointer })

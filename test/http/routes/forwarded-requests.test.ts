@@ -1,9 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { closeServer } from '../../../src/http/draining.ts'
-import { listen } from '../../../src/server/listen-address.ts'
 import { HEADER_BYTES_MAX } from '../../../src/server/resource-limits.ts'
 import { buildServers } from '../../support/http-servers.ts'
 import { rawExchange } from '../../support/raw-exchange.ts'
+import { startServers } from '../../support/test-servers.ts'
 
 type Headers = Readonly<Record<string, string>>
 
@@ -75,10 +74,9 @@ describe('the address of the client', () => {
   })
 
   test('is read even if the client sends thousands of headers', async () => {
-    const { data } = buildServers({
+    const { url } = await startServers({
       rules: { version: 1, rules: [{ name: 'r', key: '{ip}', limits: [{ rate: '1/h' }] }] },
     })
-    const url = await listen(data, '127.0.0.1:0')
     const many = 'a:b\r\n'.repeat(3_000)
     const ask = (ip: string) =>
       rawExchange(
@@ -86,7 +84,6 @@ describe('the address of the client', () => {
         `GET /v1/forward-auth HTTP/1.1\r\nHost: n\r\nConnection: close\r\n${many}X-Forwarded-For: ${ip}\r\n\r\n`,
       )
     for (const ip of ['192.0.2.1', '192.0.2.2']) expect(await ask(ip)).toContain(' 204 ')
-    await closeServer(data)
   })
 })
 
@@ -197,11 +194,9 @@ describe('ext-authz', () => {
   })
 
   test('accepts headers as long as common proxies do', async () => {
-    const { data } = buildServers({ rules })
-    const url = await listen(data, '127.0.0.1:0')
+    const { url } = await startServers({ rules })
     expect(HEADER_BYTES_MAX).toBeGreaterThanOrEqual(60 * 1024)
     const cookie = `a=${'x'.repeat(60 * 1024)}`
     expect((await fetch(`${url}/v1/ext-authz/`, { headers: { cookie } })).status).toBe(200)
-    await closeServer(data)
   })
 })

@@ -1,9 +1,8 @@
 import { METHODS } from 'node:http'
 import { describe, expect, test } from 'vitest'
-import { closeServer } from '../../../src/http/draining.ts'
-import { listen } from '../../../src/server/listen-address.ts'
 import { buildServers } from '../../support/http-servers.ts'
 import { rawExchange } from '../../support/raw-exchange.ts'
+import { startServers } from '../../support/test-servers.ts'
 
 const GATE = '/v1/gate?rule=per-user&key=a'
 
@@ -105,8 +104,7 @@ describe('the parameters of the gate', () => {
 })
 
 test('HEAD is answered like GET, without a body', async () => {
-  const { data } = buildServers()
-  const url = await listen(data, '127.0.0.1:0')
+  const { data, url } = await startServers()
   await data.inject(`${GATE}&cost=3`)
   const [head, get] = await Promise.all(
     ['HEAD', 'GET'].map((method) =>
@@ -117,5 +115,4 @@ test('HEAD is answered like GET, without a body', async () => {
   const withoutDate = (text = '') => text.replace(/^Date: .*$/m, '')
   expect(withoutDate(get).startsWith(withoutDate(head))).toBe(true)
   expect(get).toContain('"code":"quota_exceeded"')
-  await closeServer(data)
 })

@@ -107,10 +107,7 @@ describe('many keys of one rule', () => {
     const limits = [{ rate: '10/s', burst: 3, algorithm: 'leaky-bucket' }]
     const node = await createNode({ rules: { rules: [{ name: 'work', limits }] } })
     const keys = ['a', 'a', 'b', 'a', 'a']
-    const headers = { 'content-type': 'application/json' }
-    const payload = { rule: 'work', keys }
-    const reply = await node.app.inject({ method: 'POST', url: '/v1/check', headers, payload })
-    const { answers } = reply.json()
+    const { answers } = (await postCheck(node.app, { rule: 'work', keys })).json()
     await node.close()
     expect(answers.allowed).toEqual([true, true, true, true, false])
     expect(answers.delayMs).toEqual([0, 100, 0, 200, 0])

@@ -1,21 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
-import { buildServers } from '../../support/http-servers.ts'
+import { buildServers, postCheck, postJson } from '../../support/http-servers.ts'
 
 const RULE = 'per-user'
-
-function post(
-  data: ReturnType<typeof buildServers>['data'],
-  payload: object,
-  timeout: string,
-  url = '/v1/check',
-) {
-  return data.inject({
-    method: 'POST',
-    url,
-    headers: { 'Weir-Timeout-Ms': timeout },
-    payload,
-  })
-}
 
 describe('the header Weir-Timeout-Ms', () => {
   test.each([
@@ -26,20 +12,22 @@ describe('the header Weir-Timeout-Ms', () => {
   ])('reaches the node with %s', async (_form, body) => {
     const { data, node } = buildServers()
     const check = vi.spyOn(node.backend, 'check')
-    expect((await post(data, body, '20')).statusCode).toBe(200)
+    expect((await postCheck(data, body, { 'Weir-Timeout-Ms': '20' })).statusCode).toBe(200)
     expect(check).toHaveBeenCalledWith(expect.objectContaining({ timeoutMs: 20 }))
   })
 
   test('reaches the node with a reservation', async () => {
     const { data, node } = buildServers()
     const reserve = vi.spyOn(node, 'reserve')
-    expect((await post(data, { rule: RULE, key: 'a' }, '20', '/v1/reserve')).statusCode).toBe(200)
+    const headers = { 'Weir-Timeout-Ms': '20' }
+    const reply = await postJson(data, '/v1/reserve', { rule: RULE, key: 'a' }, headers)
+    expect(reply.statusCode).toBe(200)
     expect(reserve).toHaveBeenCalledWith(expect.objectContaining({ timeoutMs: 20 }), undefined)
   })
 
   test.each(['0', '-1', '1.5', '20ms', '1000000'])('cannot be %s', async (timeout) => {
     const { data } = buildServers()
-    const reply = await post(data, { rule: RULE, key: 'a' }, timeout)
+    const reply = await postCheck(data, { rule: RULE, key: 'a' }, { 'Weir-Timeout-Ms': timeout })
     expect(reply.json()).toMatchObject({
       status: 400,
       code: 'invalid_request',

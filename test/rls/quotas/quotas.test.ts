@@ -10,6 +10,7 @@ import {
   SOON,
   startQuotaNode,
 } from '../../support/envoy/quota-node.ts'
+import { postCheck } from '../../support/http-servers.ts'
 import { nodesToClose } from '../../support/nodes-to-close.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
@@ -200,9 +201,7 @@ describe('the limit of a key', () => {
   test('is shared with checks by HTTP', async () => {
     const { envoy, node, clock } = await start()
     expect(await exchange(envoy, ann)).toEqual(limit(100, 40))
-    const payload = { rule: 'per-user', key: 'ann' }
-    const check = async () =>
-      (await node.app.inject({ method: 'POST', url: '/v1/check', payload })).json()
+    const check = async () => (await postCheck(node.app, { rule: 'per-user', key: 'ann' })).json()
     const isAllowed = async () => {
       clock.skip(100)
       return (await check()).allowed

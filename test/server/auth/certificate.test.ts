@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { createServer, type Server } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import { createServer } from 'node:https'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { pino } from 'pino'
@@ -10,6 +9,7 @@ import { findProgram } from '../../../bench/harness/program.ts'
 import { readCertificate } from '../../../src/server/auth/certificate.ts'
 import { Credentials } from '../../../src/server/auth/credentials.ts'
 import { Authority, type Issued, openssl } from '../../support/certificates.ts'
+import { listenLocally } from '../../support/test-servers.ts'
 
 const hasOpenssl = findProgram('openssl', 'version') === true
 let first: Authority
@@ -34,8 +34,7 @@ const write = (name: string, content: string | Uint8Array) => {
 }
 
 /** Whether the server accepts this client certificate. */
-async function accepts(server: Server, client: Issued): Promise<boolean> {
-  const { port } = server.address() as AddressInfo
+async function accepts(port: number, client: Issued): Promise<boolean> {
   const tls = { ca: read(first.cert), cert: read(client.cert), key: read(client.key) }
   const socket = connect({ host: '127.0.0.1', port, ...tls, servername: 'localhost' })
   socket.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n')
@@ -62,11 +61,9 @@ describe.skipIf(!hasOpenssl)('the authorities of clients', () => {
     const clientCa = write('clients.pem', join(read(first.cert), read(second.cert)))
     const certificate = await readCertificate({ ...node, clientCa })
     const server = createServer(certificate, (_request, response) => response.end())
-    server.listen(0, '127.0.0.1')
-    await once(server, 'listening')
+    const port = await listenLocally(server)
     const clients = [first, second].map((authority) => authority.issue('client', 'client'))
-    for (const client of clients) expect(await accepts(server, client)).toBe(true)
-    server.close()
+    for (const client of clients) expect(await accepts(port, client)).toBe(true)
   })
 
   const UNUSABLE: [string, (two: string) => string, string][] = [

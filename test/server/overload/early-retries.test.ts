@@ -1,6 +1,5 @@
-import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { type AddressInfo, connect } from 'node:net'
+import { connect } from 'node:net'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { Shedding } from '../../../src/server/overload/shedding.ts'
 import {
@@ -10,6 +9,7 @@ import {
   OVERLOADED_RETRY_AFTER_S,
 } from '../../../src/server/resource-limits.ts'
 import { makeLate } from '../../support/late-nodes.ts'
+import { listenLocally } from '../../support/test-servers.ts'
 
 const MANY = 5 * EARLY_RETRY_TIME_PER_TURN
 const GREEDY = 'x-tenant: greedy'
@@ -38,12 +38,8 @@ async function rejectedConnection({ before = GREEDY, rejected = GREEDY } = {}) {
   })
   const shedding = new Shedding({ countOverload: () => undefined }, '{header.x-tenant}')
   shedding.addServer(server)
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').setEncoding('latin1')
-  onTestFinished(() => {
-    socket.destroy()
-    server.close()
-  })
+  const socket = connect(await listenLocally(server), '127.0.0.1').setEncoding('latin1')
+  onTestFinished(() => void socket.destroy())
   /** Sends requests in one packet. Returns their statuses, and the most that one turn answered. */
   async function send(count: number, headers = GREEDY, path = '/') {
     turns.length = 0

@@ -1,0 +1,2 @@
+export const CHECK = { rule: 'per-user', key: 'a' }
+export const DECISION = { allowed: true, rule: 'per-user', reason: 'under_limit', remaining: 1 }
