@@ -1,24 +1,21 @@
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { afterEach, describe, expect, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { createNode, type NodeOptions, RulesError, type WeirNode } from '../src/index.ts'
+import { request } from './rules/request.ts'
 import { postCheck } from './support/http-servers.ts'
+import { nodesToClose } from './support/nodes-to-close.ts'
 import { within } from './support/real-node.ts'
 import { folderOfTest } from './support/temporary-folder.ts'
 
 // The library as an embedding program uses it: a singleNode node with its own clock.
 
-const open: WeirNode[] = []
-afterEach(async () => {
-  await Promise.all(open.splice(0).map((node) => node.close()))
-})
+const nodes = nodesToClose()
 
 const DEMO = [{ name: 'demo', limits: [{ rate: '100/s', burst: 100 }] }]
 
-async function singleNode(options: Partial<NodeOptions> = {}): Promise<WeirNode> {
-  const node = await createNode({ rules: DEMO, keysMax: 1_000, ...options })
-  open.push(node)
-  return node
+function singleNode(options: Partial<NodeOptions> = {}): Promise<WeirNode> {
+  return nodes.create({ rules: DEMO, keysMax: 1_000, ...options })
 }
 
 test('createNode warns once in production that a node without a cluster counts alone', async () => {
@@ -167,17 +164,9 @@ describe('a node in the same process', () => {
       },
     ]
     const node = await singleNode({ rules, clock: { nowMs: () => 60_000 } })
-    const nothing = () => undefined
-    const facts = {
-      method: 'GET',
-      path: '/a',
-      header: nothing,
-      query: nothing,
-      cookie: nothing,
-      descriptor: nothing,
-    }
+    const facts = request({ method: 'GET', path: '/a' })
     const allowed: unknown[] = []
-    for (let request = 0; request < 5; request++) {
+    for (let sent = 0; sent < 5; sent++) {
       const answer = await node.checkRequest(facts)
       allowed.push('allowed' in answer && answer.allowed)
     }

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import type { ClusterStatus } from '../../src/runtime/node-api.ts'
@@ -71,16 +72,14 @@ const status: ClusterStatus = {
  */
 function fakeNode(): Server {
   return createServer(async (request, response) => {
-    const chunks: Buffer[] = []
-    for await (const chunk of request) chunks.push(chunk as Buffer)
-    const text = Buffer.concat(chunks).toString()
+    const sent = await text(request)
     const send = (code: number, body: unknown) => {
       response.writeHead(code, { 'content-type': 'application/json' }).end(JSON.stringify(body))
     }
     if (request.url === '/api/v1/cluster') return send(200, status)
     if (request.url?.startsWith('/v1/gate')) return send(404, 'not here '.repeat(1_000))
     if (request.url !== '/v1/check') return send(404, 'not here')
-    const { key, cost } = JSON.parse(text) as { key: string; cost: number }
+    const { key, cost } = JSON.parse(sent) as { key: string; cost: number }
     if (key === 'alice') return send(200, { allowed: true, ...answer, remaining: 5 - cost })
     if (key === 'bob') return send(200, { allowed: false, ...answer })
     return send(400, { title: 'Unknown rule', detail: 'There is no rule "x".' })

@@ -1,7 +1,6 @@
 import { beforeEach, expect, test } from 'vitest'
-import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
-import { RecordedTerminal } from './recorded-terminal.ts'
+import { outputOf } from './command-output.ts'
 
 // The commands for rollouts, against a real node.
 
@@ -23,9 +22,7 @@ beforeEach(async () => {
 })
 
 async function weir(...args: string[]): Promise<string> {
-  const terminal = new RecordedTerminal()
-  const exit = await run(['rollout', ...args, '--admin', admin], terminal)
-  return [exit, ...terminal.printed, ...terminal.errors].join('\n')
+  return (await outputOf('rollout', ...args, '--admin', admin)).join('\n')
 }
 
 test('weir rollout starts, shows, promotes and aborts', async () => {

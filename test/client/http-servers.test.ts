@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createTlsServer, type ServerOptions } from 'node:https'
 import { createServer as createTcpServer } from 'node:net'
+import { json } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import {
@@ -71,9 +72,7 @@ describe('connections to a real server', () => {
 
   test('take batches whose request and response come in many pieces', async () => {
     const server = createServer(async (request, response) => {
-      const chunks: Buffer[] = []
-      for await (const chunk of request) chunks.push(chunk as Buffer)
-      const { checks } = JSON.parse(Buffer.concat(chunks).toString()) as { checks: unknown[] }
+      const { checks } = (await json(request)) as { checks: unknown[] }
       response.write('{"answers":[')
       checks.forEach((check, index) => {
         response.write(`${index === 0 ? '' : ','}${JSON.stringify({ ...DECISION, check })}`)

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { Agent, get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { setImmediate as turn } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
 import { closeServer } from '../../src/http/draining.ts'
@@ -20,12 +21,11 @@ async function openDoor() {
 }
 
 /** Sends one request on a keep-alive connection and reads its response. */
-async function fetchKept(url: string): Promise<IncomingMessage & { body: string }> {
+async function fetchKept(url: string): Promise<IncomingMessage> {
   const request = get(url, { agent })
   const [reply] = (await once(request, 'response')) as [IncomingMessage]
-  let body = ''
-  for await (const chunk of reply.setEncoding('utf8')) body += chunk
-  return Object.assign(reply, { body })
+  await text(reply)
+  return reply
 }
 
 async function elapsedMs(work: () => Promise<unknown>): Promise<number> {

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { describe, expect, test } from 'vitest'
-import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
+import type { WeirNode } from '../../src/index.ts'
 import { Authority } from '../support/certificates.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
 import { RedisClient } from '../support/redis-client.ts'
@@ -16,12 +16,6 @@ const api = { name: 'api', limits: LIMITS, limits_from_request: true }
 const web = { ...api, name: 'web' }
 const plain = { name: 'plain', limits: LIMITS }
 
-async function start(options: NodeOptions): Promise<WeirNode> {
-  const node = await createNode(options)
-  nodes.push(node)
-  return node
-}
-
 async function connectTo(node: WeirNode, address = '127.0.0.1:0'): Promise<RedisClient> {
   return RedisClient.open(await node.listenRedis(address))
 }
@@ -33,12 +27,12 @@ describe('the rule for the keys', () => {
     [[api, plain], 'plain', 'rule "plain" accepts no limits: set limits_from_request: true in it'],
     [[api], 'other', 'there is no rule "other": add it with limits_from_request: true'],
   ])('cannot be found: %#', async (rules, redisRule, message) => {
-    const node = await start({ rules, ...(redisRule !== undefined && { redisRule }) })
+    const node = await nodes.create({ rules, ...(redisRule !== undefined && { redisRule }) })
     await expect(node.listenRedis('127.0.0.1:0')).rejects.toThrow(`Redis clients: ${message}`)
   })
 
   test('is the chosen one, and follows the rules file', async () => {
-    const node = await start({ rules: [api, web], redisRule: 'web' })
+    const node = await nodes.create({ rules: [api, web], redisRule: 'web' })
     const client = await connectTo(node)
     await client.send('CL.THROTTLE ann 9 10 60 3')
     expect(node.inspect('web', 'ann')).toMatchObject({ limits: [{ counts: [{ tokens: 3 }] }] })
@@ -54,7 +48,7 @@ describe('the rule for the keys', () => {
 test('tokens come from a file, which can change', async () => {
   const [first, second] = ['a'.repeat(32), 'b'.repeat(32)]
   const redisTokenFile = write('redis.token', `${first}\r\n`)
-  const node = await start({ rules: [api], redisTokenFile })
+  const node = await nodes.create({ rules: [api], redisTokenFile })
   const client = await connectTo(node)
   expect(await client.send('PING')).toBeInstanceOf(Error)
   expect(await client.send(`AUTH ${first}`)).toBe('OK')
@@ -67,7 +61,7 @@ test('tokens come from a file, which can change', async () => {
 
 test('listens on a Unix socket, and with TLS on TCP', async () => {
   const authority = new Authority()
-  const node = await start({ rules: [api], tls: authority.issue('node', 'node') })
+  const node = await nodes.create({ rules: [api], tls: authority.issue('node', 'node') })
   authority.remove()
   const unix = await connectTo(node, `unix:${join(folder, 'redis.sock')}`)
   expect(await unix.send('PING')).toBe('PONG')
@@ -78,7 +72,7 @@ test('listens on a Unix socket, and with TLS on TCP', async () => {
 })
 
 test('counts checks like those over HTTP', async () => {
-  const node = await start({ rules: [api] })
+  const node = await nodes.create({ rules: [api] })
   const client = await connectTo(node)
   await client.sendAll(['CL.THROTTLE m 1 1 60 2', 'CL.THROTTLE m 1 1 60', 'CL.THROTTLE m 1 1 60 9'])
   const metrics = (await node.admin.inject('/metrics')).body
@@ -95,9 +89,9 @@ test('counts checks like those over HTTP', async () => {
 test('two nodes count one limit, and answer a pipeline in its order', async () => {
   // On a busy machine, an owner may need longer than by default.
   const cluster = { listen: ['127.0.0.1:0'], forwardTimeoutMs: 2_000 }
-  const first = await start({ rules: [api], name: 'n1', cluster })
+  const first = await nodes.create({ rules: [api], name: 'n1', cluster })
   const seeds = first.peerAddresses
-  const second = await start({ rules: [api], name: 'n2', cluster: { ...cluster, seeds } })
+  const second = await nodes.create({ rules: [api], name: 'n2', cluster: { ...cluster, seeds } })
   for (const node of [first, second]) {
     const isComplete = () => node.cluster().members.filter(({ state }) => state === 'active').length
     await expect.poll(isComplete, { timeout: 15_000 }).toBe(2)

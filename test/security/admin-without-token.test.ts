@@ -24,10 +24,10 @@ const nodes = nodesToClose()
 
 const tokenFile = (text: string, name = 'admin.token') => write(name, text)
 
-async function guardedNode(text = `${TOKEN}\n`): Promise<WeirNode> {
-  const node = await createNode({ rules: RULES, keysMax: 1_000, adminTokenFile: tokenFile(text) })
-  nodes.push(node)
-  return node
+const openNode = () => nodes.create({ rules: RULES, keysMax: 1_000 })
+
+function guardedNode(text = `${TOKEN}\n`): Promise<WeirNode> {
+  return nodes.create({ rules: RULES, keysMax: 1_000, adminTokenFile: tokenFile(text) })
 }
 
 /** Requests to everything that is not for everybody. */
@@ -168,8 +168,7 @@ describe('a node without a token', () => {
       )
       const { options } = loadConfiguration({ flags: { ...flags, adminTokenFile }, variables: {} })
       expect(options).toMatchObject({ admin, adminTokenFile })
-      const node = await createNode({ rules: RULES, keysMax: 1_000 })
-      nodes.push(node)
+      const node = await openNode()
       await expect(node.listenAdmin(admin)).rejects.toThrow(
         `admin address "${admin}": other machines can reach it`,
       )
@@ -182,8 +181,7 @@ describe('a node without a token', () => {
       expect(loadConfiguration({ flags: { rules: 'r', admin }, variables: {} }).options.admin).toBe(
         admin,
       )
-      const node = await createNode({ rules: RULES, keysMax: 1_000 })
-      nodes.push(node)
+      const node = await openNode()
       await node.listenAdmin(admin)
       expect((await node.admin.inject('/api/v1/cluster')).statusCode).toBe(200)
     },
@@ -207,16 +205,14 @@ describe('a web page', () => {
   test.each(['https://shop.example', 'http://127.0.0.1:8000', 'null'])(
     'of %s changes nothing, although browsers ask no permission for text',
     async (origin) => {
-      const node = await createNode({ rules: RULES, keysMax: 1_000 })
-      nodes.push(node)
+      const node = await openNode()
       expect((await importing(node.admin, origin)).json().code).toBe('foreign_origin')
       expect((await node.admin.inject('/api/v1/rate-limits')).json().total).toBe(0)
     },
   )
 
   test('of any server may send JSON, because a browser asks before, and gets no permission', async () => {
-    const node = await createNode({ rules: RULES, keysMax: 1_000 })
-    nodes.push(node)
+    const node = await openNode()
     const url = '/api/v1/rate-limits'
     const headers = { origin: 'http://ops.example', host: '10.0.0.7:9090' }
     const payload = { rule: 'demo', key: 'alice', limits: 'unlimited' }
@@ -231,8 +227,7 @@ describe('a web page', () => {
   })
 
   test('whose name was redirected to this machine reads nothing', async () => {
-    const node = await createNode({ rules: RULES, keysMax: 1_000 })
-    nodes.push(node)
+    const node = await openNode()
     const ask = async (host: string, more: object) =>
       (await node.admin.inject({ url: '/api/v1/cluster', headers: { host, ...more } })).statusCode
     const page = { 'sec-fetch-site': 'same-origin' }
@@ -256,8 +251,7 @@ describe('a web page', () => {
   })
 
   test('of the listener itself can change limits', async () => {
-    const node = await createNode({ rules: RULES, keysMax: 1_000 })
-    nodes.push(node)
+    const node = await openNode()
     expect((await importing(node.admin, 'http://127.0.0.1:9090')).body).toMatch('"stored":1')
     const behindProxy = await importing(node.admin, 'https://ops.example', 'same-origin')
     expect(behindProxy.statusCode).toBe(200)
@@ -322,8 +316,7 @@ describe('a command', () => {
 test('the token never is in the log', async () => {
   const lines: string[] = []
   const log = pino({ level: 'trace' }, { write: (line: string) => void lines.push(line) })
-  const node = await createNode({ rules: RULES, adminTokenFile: tokenFile(TOKEN), log })
-  nodes.push(node)
+  const node = await nodes.create({ rules: RULES, adminTokenFile: tokenFile(TOKEN), log })
   await node.admin.inject({ url: '/api/v1/cluster', headers: { authorization: `Bearer ${OTHER}` } })
   tokenFile('secret')
   await node.renewCredentials()

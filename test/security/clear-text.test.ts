@@ -4,18 +4,19 @@ import { get, type IncomingMessage } from 'node:http'
 import { get as getTls, Agent as TlsAgent } from 'node:https'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { findProgram } from '../../bench/harness/program.ts'
 import { run } from '../../src/cli/program.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
-import { createClient } from '../../src/client/index.ts'
 import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { Authority } from '../support/certificates.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
 import { within } from '../support/real-node.ts'
+import { openClient } from '../support/test-servers.ts'
 
 // An attacker on the network reads and changes nothing if servers have a certificate.
 
@@ -26,14 +27,12 @@ const openssl = findProgram('openssl', 'version')
 let lines: string[] = []
 let authority: Authority
 
-async function secureNode(options: Partial<NodeOptions> = {}): Promise<WeirNode> {
+function secureNode(options: Partial<NodeOptions> = {}): Promise<WeirNode> {
   const tls = authority.issue('node', 'first')
   const own: string[] = []
   lines = own
   const log = pino({ level: 'info' }, { write: (line: string) => void own.push(line) })
-  const node = await createNode({ rules: RULES, keysMax: 1_000, tls, log, ...options })
-  nodes.push(node)
-  return node
+  return nodes.create({ rules: RULES, keysMax: 1_000, tls, log, ...options })
 }
 
 /** Whom the node says it is to a connection that is new. */
@@ -48,12 +47,6 @@ async function subjectOf(url: string): Promise<string> {
   const { CN } = socket.getPeerCertificate().subject
   socket.destroy()
   return String(CN)
-}
-
-async function bodyOf(reply: IncomingMessage): Promise<string> {
-  let body = ''
-  for await (const chunk of reply.setEncoding('utf8')) body += chunk
-  return body
 }
 
 const why = openssl === true ? '' : `: ${openssl}`
@@ -72,9 +65,8 @@ describe.skipIf(openssl !== true)(`a door with a certificate${why}`, () => {
     expect(url).toMatch(/^https:\/\/127\.0\.0\.1:\d+$/)
     expect(admin).toMatch(/^https:/)
     const tls = { ca: readFileSync(authority.cert, 'utf8') }
-    const client = createClient({ url, onFailure: 'closed', deadlineMs: 5_000, tls })
+    const client = openClient(url, { onFailure: 'closed', tls })
     expect(await client.check({ rule: 'demo', key: 'a' })).toMatchObject({ remaining: 9 })
-    await client.close()
     const terminal = new RecordedTerminal()
     const words = ['check', '--url', url, '--rule', 'demo', '--key', 'a']
     expect(await run([...words, '--ca-file', authority.cert], terminal)).toBe('ok')
@@ -85,10 +77,9 @@ describe.skipIf(openssl !== true)(`a door with a certificate${why}`, () => {
   test('is not believed by clients that do not know its authority', async () => {
     const node = await secureNode()
     const url = await node.listen('127.0.0.1:0')
-    const client = createClient({ url, onFailure: 'closed', deadlineMs: 5_000 })
+    const client = openClient(url, { onFailure: 'closed' })
     const answer = await client.check({ rule: 'demo', key: 'a' })
     expect(answer).toMatchObject({ allowed: false, failure: { code: 'unreachable' } })
-    await client.close()
     const terminal = new RecordedTerminal()
     const words = ['check', '--url', url, '--rule', 'demo', '--key', 'a']
     expect(await run(words, terminal)).toBe('unreachable')
@@ -128,7 +119,7 @@ describe.skipIf(openssl !== true)(`a door with a certificate${why}`, () => {
     expect(await node.listen(`unix:${socketPath}`)).toBe(`unix:${socketPath}`)
     const request = get({ socketPath, path: '/livez' })
     const [reply] = (await once(request, 'response')) as [IncomingMessage]
-    expect(await bodyOf(reply)).toBe('{"live":true}')
+    expect(await text(reply)).toBe('{"live":true}')
   })
 })
 
@@ -146,7 +137,7 @@ describe.skipIf(openssl !== true)(`a certificate that changes${why}`, () => {
         IncomingMessage,
       ]
       const socket = reply.socket as TLSSocket
-      await bodyOf(reply)
+      await text(reply)
       return socket
     }
     const before = await ask()
@@ -188,20 +179,10 @@ describe.skipIf(openssl !== true)(`files of certificates${why}`, () => {
     const url = await node.listen('127.0.0.1:0')
     const own = clients.issue('client', 'client')
     const foreign = authority.issue('stranger', 'stranger')
-    const words = [
-      'check',
-      '--url',
-      url,
-      '--rule',
-      'demo',
-      '--key',
-      'a',
-      '--ca-file',
-      authority.cert,
-    ]
+    const words = ['check', '--url', url, '--rule', 'demo', '--key', 'a']
     const asked = (files: { cert: string; key: string } | undefined) => {
       const more = files === undefined ? [] : ['--cert-file', files.cert, '--key-file', files.key]
-      return run([...words, ...more], new RecordedTerminal())
+      return run([...words, '--ca-file', authority.cert, ...more], new RecordedTerminal())
     }
     expect(await asked(undefined)).toBe('unreachable')
     expect(await asked(foreign)).toBe('unreachable')

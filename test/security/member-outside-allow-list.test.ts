@@ -1,24 +1,21 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, test } from 'vitest'
 import { nodeIdOf } from '../../cluster/libp2p/security/identity.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { createNode, type WeirNode } from '../../src/index.ts'
+import type { WeirNode } from '../../src/index.ts'
 import { attackedCluster, deliver } from '../support/attacked-cluster.ts'
 import { orderedIdentities } from '../support/hostile-peer.ts'
 import { Libp2pTransports, until } from '../support/libp2p-transports.ts'
+import { nodesToClose } from '../support/nodes-to-close.ts'
 import { within } from '../support/real-node.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 import { Recorder } from '../support/transport-recorder.ts'
 
 // A node with the cluster's key that is not on the list is no member, even through another member.
 
 const transports = new Libp2pTransports()
-const nodes: WeirNode[] = []
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.close()))
-  await transports.stopAll()
-})
+afterEach(() => transports.stopAll())
+const nodes = nodesToClose()
 
 describe('a peer', () => {
   test('that is not on the list never links and is never heard, even through a member', async () => {
@@ -68,15 +65,12 @@ describe('a node with a list of peers', () => {
   const RULES = [{ name: 'demo', limits: [{ rate: { count: 60, periodMs: 60_000 }, burst: 60 }] }]
   const idOf = ({ peerAddresses: [address = ''] }: WeirNode) => address.split('/p2p/')[1] ?? ''
 
-  async function start(name: string, cluster: object): Promise<WeirNode> {
-    const node = await createNode({ name, rules: RULES, keysMax: 1_000, cluster })
-    nodes.push(node)
-    return node
+  function start(name: string, cluster: object): Promise<WeirNode> {
+    return nodes.create({ name, rules: RULES, keysMax: 1_000, cluster })
   }
 
   test('is joined by those on it, and unchanged by others', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'weir-allowed-'))
-    const identityFile = join(folder, 'identity.key')
+    const identityFile = join(folderOfTest().folder, 'identity.key')
     const allowed = await start('allowed', { identityFile })
     const allowPeers = [idOf(allowed)]
     await allowed.close()
@@ -103,7 +97,6 @@ describe('a node with a list of peers', () => {
     expect(victim.cluster().view).toBe(view)
     expect(counts()).toEqual(before)
     expect(stranger.cluster().members.map(({ name }) => name)).toEqual(['stranger'])
-    rmSync(folder, { recursive: true })
   })
 
   test('does not start with an id that is none', async () => {

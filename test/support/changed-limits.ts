@@ -63,10 +63,6 @@ export const MAIN_VARIANTS: readonly Variant[] = [
   ]),
 ]
 
-export const ALL_VARIANTS: readonly Variant[] = LIMIT_SOURCES.flatMap((source) => {
-  return ALGORITHMS.map((algorithm) => ({ source, algorithm }))
-})
-
 export function nameOf({ source, algorithm }: Variant): string {
   return `${source}-${algorithm}`
 }

@@ -1,7 +1,6 @@
 import { beforeEach, expect, test } from 'vitest'
-import { run } from '../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
-import { RecordedTerminal } from '../recorded-terminal.ts'
+import { outputOf } from '../command-output.ts'
 
 /** Replaces all times. */
 const TIME = '1970-01-01T00:00:00.000Z'
@@ -20,10 +19,8 @@ beforeEach(async () => {
 })
 
 async function weir(...args: string[]): Promise<readonly string[]> {
-  const terminal = new RecordedTerminal()
-  const exit = await run([...args, '--admin', admin], terminal)
-  const lines = [...terminal.printed, ...terminal.errors]
-  return [exit, ...lines.map((line) => line.replaceAll(/\d{4}-\S+Z/g, TIME))]
+  const lines = await outputOf(...args, '--admin', admin)
+  return lines.map((line) => line.replaceAll(/\d{4}-\S+Z/g, TIME))
 }
 
 test('weir compare shows the decisions of both limiters, and where they differ', async () => {

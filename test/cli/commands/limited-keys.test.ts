@@ -3,6 +3,7 @@ import { followRefusals } from '../../../src/cli/commands/tail.ts'
 import { showTopKeys } from '../../../src/cli/commands/top.ts'
 import { run } from '../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
+import { outputOf } from '../command-output.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 const RULES = [
@@ -19,11 +20,7 @@ beforeEach(async () => {
   return () => node.close()
 })
 
-async function weir(...args: string[]): Promise<readonly string[]> {
-  const terminal = new RecordedTerminal()
-  const exit = await run([...args, '--admin', admin], terminal)
-  return [exit, ...terminal.printed, ...terminal.errors]
-}
+const weir = (...args: string[]) => outputOf(...args, '--admin', admin)
 
 async function check(rule: string, key: string, times: number): Promise<void> {
   for (let n = 0; n < times; n++) await node.check({ rule, key })

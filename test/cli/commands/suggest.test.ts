@@ -1,10 +1,9 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
-import { run } from '../../../src/cli/program.ts'
 import { createNode } from '../../../src/index.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
-import { RecordedTerminal } from '../recorded-terminal.ts'
+import { outputOf } from '../command-output.ts'
 
 const MINUTE_MS = 60_000
 const RULES = { version: 1, rules: [{ name: 'login', key: '{ip}', limits: [{ rate: '9/m' }] }] }
@@ -15,11 +14,7 @@ beforeEach(() => {
   folder = folderOfTest().folder
 })
 
-async function suggest(...args: string[]): Promise<readonly string[]> {
-  const terminal = new RecordedTerminal()
-  const exit = await run(['suggest', ...args], terminal)
-  return [exit, ...terminal.printed, ...terminal.errors]
-}
+const suggest = (...args: string[]) => outputOf('suggest', ...args)
 
 /** Requests in the combined format: so many of a client in the first second of a minute. */
 function requests(minute: number, client: string, count: number): string {

@@ -1,25 +1,28 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { createNode, type WeirNode } from '../../../src/index.ts'
+import type { NodeOptions } from '../../../src/index.ts'
 import { RESERVATION_MS_MAX } from '../../../src/limiter/settlement.ts'
+import { nodesToClose } from '../../support/nodes-to-close.ts'
 
 const START_MS = 1_700_000_000_000
 
-let node: WeirNode | undefined
+const nodes = nodesToClose()
 let nowMs = START_MS
 
-afterEach(async () => {
-  await node?.close()
+afterEach(() => {
   nowMs = START_MS
 })
 
-async function start(limits: readonly object[] = [{ rate: '10/h', burst: 10 }]) {
-  node = await createNode({
-    rules: { version: 1, rules: [{ name: 'jobs', limits }] },
+function start(limits: readonly object[] = [{ rate: '10/h', burst: 10 }]) {
+  return startWith({ version: 1, rules: [{ name: 'jobs', limits }] })
+}
+
+async function startWith(rules: NodeOptions['rules']) {
+  const { app, admin } = await nodes.create({
+    rules,
     clock: { nowMs: () => nowMs },
     keysMax: 1_000,
     cluster: false,
   })
-  const { app, admin } = node
   const post = async (url: string, body: object, door = app) => {
     const response = await door.inject({ method: 'POST', url, body })
     return { status: response.statusCode, ...response.json() }
@@ -245,20 +248,13 @@ describe('concurrency', () => {
 test('tokens are given back to the tier from which they were taken', async () => {
   const tiers = { free: { limits: [{ rate: '10/h' }] }, premium: { limits: [{ rate: '99/h' }] } }
   const rules = [{ name: 'jobs', tier: '{descriptor.plan}', tier_default: 'free' }]
-  node = await createNode({
-    rules: { tiers, rules },
-    clock: { nowMs: () => nowMs },
-    keysMax: 1_000,
-  })
+  const { post, admin } = await startWith({ tiers, rules })
   const premium = { ...JOB, descriptors: { plan: 'premium' } }
-  const post = async (url: string, cost: number) => {
-    const payload = { ...premium, cost }
-    return (await node?.app.inject({ method: 'POST', url, payload }))?.json()
-  }
-  expect(await post('/v1/check', 9)).toMatchObject({ rule: 'jobs', remaining: 90 })
-  expect(await post('/v1/refund', 4)).toMatchObject({ rule: 'jobs', remaining: 94 })
-  expect(await post('/v1/penalty', 5)).toMatchObject({ remaining: 89 })
-  expect(await post('/v1/reserve', 9)).toMatchObject({ remaining: 80 })
-  const reset = await node.admin.inject({ method: 'POST', url: '/v1/reset', payload: premium })
-  expect(reset.json()).toMatchObject({ rule: 'jobs', limit: 99, remaining: 99 })
+  const spend = (url: string, cost: number) => post(url, { ...premium, cost })
+  expect(await spend('/v1/check', 9)).toMatchObject({ rule: 'jobs', remaining: 90 })
+  expect(await spend('/v1/refund', 4)).toMatchObject({ rule: 'jobs', remaining: 94 })
+  expect(await spend('/v1/penalty', 5)).toMatchObject({ remaining: 89 })
+  expect(await spend('/v1/reserve', 9)).toMatchObject({ remaining: 80 })
+  const reset = await post('/v1/reset', premium, admin)
+  expect(reset).toMatchObject({ rule: 'jobs', limit: 99, remaining: 99 })
 })

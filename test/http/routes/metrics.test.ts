@@ -79,7 +79,10 @@ function denials(reason: string, rule: string): string {
 }
 
 /** The series of these metrics that are above 0. */
-async function counted(metrics: Metrics, name: RegExp): Promise<Record<string, number>> {
+async function counted(
+  metrics: Pick<Metrics, 'exposition'>,
+  name: RegExp,
+): Promise<Record<string, number>> {
   const all = samples(await metrics.exposition())
   return Object.fromEntries([...all].filter(([series, count]) => name.test(series) && count > 0))
 }
@@ -334,14 +337,12 @@ test('adjustments are counted by action, and the checks of reservations also as 
   await post('/v1/refund', month)
   await post('/v1/refund', { rule: 'nobody', key: 'a' })
   await post('/v1/reset', month, node.admin)
-  const all = samples((await node.app.inject('/metrics')).body)
+  const exposition = async () => (await node.app.inject('/metrics')).body
+  const all = await counted({ exposition }, /^rate_limiter_(adjustments|checks)_total/)
   await node.close()
-  const name = /^rate_limiter_(adjustments|checks)_total/
   const done = (action: string, rule: string) =>
     `rate_limiter_adjustments_total{action="${action}",rule="${rule}"}`
-  expect(
-    Object.fromEntries([...all].filter(([series, count]) => name.test(series) && count > 0)),
-  ).toEqual({
+  expect(all).toEqual({
     [checks('allowed', 'jobs', 'concurrency')]: 1,
     [checks('denied', 'jobs', 'concurrency')]: 1,
     [checks('rejected', 'jobs', 'none')]: 1,

@@ -1,9 +1,8 @@
 import { expect, onTestFinished } from 'vitest'
 import { PART_MS } from '../../../cluster/resource-limits.ts'
-import { run } from '../../../src/cli/program.ts'
 import { createNode, type NodeOptions } from '../../../src/index.ts'
 import type { BucketAction, BucketId } from '../../../src/rls/quota-protocol.ts'
-import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
+import { outputOf } from '../../cli/command-output.ts'
 import { QuotaClient, type ReportedUsage } from './quota-client.ts'
 
 export const SOON = { interval: 5, timeout: 10_000 }
@@ -50,11 +49,9 @@ export async function startQuotaNode(options: NodeOptions) {
       return client
     },
     /** Runs a command. Returns its exit and its lines. */
-    async weir(...words: readonly string[]): Promise<string[]> {
-      const terminal = new RecordedTerminal()
+    weir(...words: readonly string[]): Promise<string[]> {
       const address = words[0] === 'explain' ? ['--url', url] : ['--admin', admin]
-      const exit = await run([...words, ...address], terminal)
-      return [exit, ...terminal.printed, ...terminal.errors]
+      return outputOf(...words, ...address)
     },
   }
 }
