@@ -13,6 +13,7 @@ import { ManagedLimits } from '../../src/managed-limits/managed-limits.ts'
 import type { RuleAnswer } from '../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
 import { ReplicatedEntryStore } from '../../src/runtime/entries/replicated-entry-store.ts'
+import { fileOf, resultsOf } from '../support/limit-imports.ts'
 import { MemoryNode } from '../support/memory-node.ts'
 
 const SECRET = new LimitIds(Buffer.from('a secret'))
@@ -97,12 +98,8 @@ describe('if only hashes of keys are stored', () => {
     await first.set(ACME)
     for (const format of ['ndjson', 'csv'] as const) {
       const lines = await collect(exportLimits(first.limits, format))
-      const importInto = async ({ limits }: ReturnType<typeof world>) => {
-        const file = (async function* () {
-          yield Buffer.from(lines.join(''))
-        })()
-        return collect(importLimits(limits, file, BY_OPS))
-      }
+      const importInto = ({ limits }: ReturnType<typeof world>) =>
+        resultsOf(importLimits(limits, fileOf(lines.join('')), BY_OPS))
       const same = world({ hashesKeys: false })
       await importInto(same)
       expect(same.limitOf('acme')).toBe(50)

@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { importLimits } from '../../src/managed-limits/imports/limit-import.ts'
 import { LimitEditor } from '../../src/managed-limits/limit-editor.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
+import { fileOf, linesOf, resultsOf } from '../support/limit-imports.ts'
 import { memoryLimits } from '../support/memory-limits.ts'
 import { MemoryNode } from '../support/memory-node.ts'
 
@@ -23,15 +24,11 @@ function world() {
   const limits = memoryLimits(node)
   const editor = new LimitEditor(limits)
   const set = (key: string, seconds: number) => editor.set(limitOf(key, seconds), BY_OPS)
-  const importKeys = async (from: number, to: number) => {
-    const events: object[] = []
-    const file = (async function* () {
-      for (let seconds = from; seconds <= to; seconds++)
-        yield Buffer.from(`${JSON.stringify(limitOf(`key-${seconds}`, seconds))}\n`)
-    })()
-    for await (const event of importLimits(limits, file, BY_OPS)) events.push(event)
-    // On a busy machine, there are reports of the progress before the last one.
-    return events.filter((event) => 'errors' in event || event === events.at(-1))
+  const importKeys = (from: number, to: number) => {
+    const lines: object[] = []
+    for (let seconds = from; seconds <= to; seconds++)
+      lines.push(limitOf(`key-${seconds}`, seconds))
+    return resultsOf(importLimits(limits, fileOf(...linesOf(lines)), BY_OPS))
   }
   return { node, limits, set, importKeys }
 }

@@ -1,11 +1,12 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { type ImportProgress, importLimits } from '../../src/managed-limits/imports/limit-import.ts'
+import { importLimits } from '../../src/managed-limits/imports/limit-import.ts'
 import { undoImport } from '../../src/managed-limits/imports/undo-import.ts'
 import { LimitEditor } from '../../src/managed-limits/limit-editor.ts'
 import { type EditedRollout, RolloutEditor } from '../../src/rollouts/rollout-editor.ts'
 import { Rollouts } from '../../src/rollouts/rollouts.ts'
+import { fileOf, lastOf, linesOf } from '../support/limit-imports.ts'
 import { openStoredLimits, type StoredLimits } from '../support/stored-limits.ts'
 
 const BY_OPS = { author: 'ops' }
@@ -19,17 +20,8 @@ beforeEach(async () => {
 })
 afterEach(() => stored.close())
 
-async function importLines(...lines: readonly object[]): Promise<ImportProgress> {
-  const file = (async function* () {
-    yield Buffer.from(lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
-  })()
-  return lastOf(importLimits(stored.limits, file, BY_OPS))
-}
-
-async function lastOf(events: AsyncIterable<object>): Promise<ImportProgress> {
-  let last = {}
-  for await (const event of events) last = event
-  return last as ImportProgress
+function importLines(...lines: readonly object[]) {
+  return lastOf(importLimits(stored.limits, fileOf(linesOf(lines).join('')), BY_OPS))
 }
 
 /** Resolves when the next write has begun to wait for the disk. */

@@ -4,20 +4,17 @@ import { importLimits } from '../../../src/managed-limits/imports/limit-import.t
 import type { ManagedLimits } from '../../../src/managed-limits/managed-limits.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
+import { fileOf, lastOf, linesOf } from '../../support/limit-imports.ts'
 import { memoryLimits } from '../../support/memory-limits.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
 import { openStoredLimits } from '../../support/stored-limits.ts'
 
-async function* fileWith(...rates: readonly string[]) {
-  for (const rate of rates) {
-    yield Buffer.from(`${JSON.stringify({ rule: 'api', key: 'acme', limits: [{ rate }] })}\n`)
-  }
+function fileWith(...rates: readonly string[]) {
+  return fileOf(...linesOf(rates.map((rate) => ({ rule: 'api', key: 'acme', limits: [{ rate }] }))))
 }
 
-async function importFile(limits: ManagedLimits, file: AsyncIterable<Buffer>) {
-  let last = {}
-  for await (const event of importLimits(limits, file, { author: 'ops' })) last = event
-  return last
+function importFile(limits: ManagedLimits, file: AsyncIterable<Buffer>) {
+  return lastOf(importLimits(limits, file, { author: 'ops' }))
 }
 
 function importInto(limits: ManagedLimits, ...rates: readonly string[]) {
@@ -61,9 +58,7 @@ test('an import that the disk interrupts says what is stored', async () => {
   })
   const events: unknown[] = []
   const importing = async () => {
-    const file = (async function* () {
-      yield Buffer.from(lines.join(''))
-    })()
+    const file = fileOf(lines.join(''))
     for await (const event of importLimits(limits, file, { author: 'ops' })) events.push(event)
   }
   await expect(importing()).rejects.toMatchObject({ code: 'not_stored' })
@@ -84,10 +79,7 @@ test('the last line about a key counts, whatever the notations and reasons are',
     { key: 'Shop.Example', limits: [{ rate: '50/m' }], reason: 'y' },
     { key: 'shop.example', limits: [{ rate: '60/m' }], reason: 'x' },
   ].map((line) => `${JSON.stringify({ rule: 'shops', ...line })}\n`)
-  const file = (async function* () {
-    yield Buffer.from(lines.join(''))
-  })()
-  await importFile(limits, file)
+  await importFile(limits, fileOf(lines.join('')))
   const { limit } = node.check({ rule: 'shops', key: 'shop.example', cost: 0 }) as RuleAnswer
   expect(limit).toBe(60)
   limits.stop()

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { importLimits } from '../../../src/managed-limits/imports/limit-import.ts'
 import { exportLimits } from '../../../src/managed-limits/limit-export.ts'
+import { fileOf, linesOf, resultsOf } from '../../support/limit-imports.ts'
 import { openStoredLimits, type StoredLimits } from '../../support/stored-limits.ts'
 
 const UPLOADS = { name: 'uploads', key: '{ip}', limits: [{ rate: '1/m' }] }
@@ -15,19 +16,12 @@ beforeEach(async () => {
 })
 afterEach(() => stored.close())
 
-async function importText(text: string, isDryRun = false): Promise<readonly object[]> {
-  const events: object[] = []
-  const file = (async function* () {
-    yield Buffer.from(text)
-  })()
-  for await (const event of importLimits(stored.limits, file, { author: 'ops', isDryRun }))
-    events.push(event)
-  // On a busy machine, there are reports of the progress before the last one.
-  return events.filter((event) => 'errors' in event || event === events.at(-1))
+function importText(text: string, isDryRun = false) {
+  return resultsOf(importLimits(stored.limits, fileOf(text), { author: 'ops', isDryRun }))
 }
 
 function importLines(...lines: readonly object[]) {
-  return importText(lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
+  return importText(linesOf(lines).join(''))
 }
 
 function values(): readonly unknown[] {

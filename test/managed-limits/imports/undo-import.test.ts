@@ -1,13 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import {
-  type ImportProgress,
-  importLimits,
-} from '../../../src/managed-limits/imports/limit-import.ts'
+import { importLimits } from '../../../src/managed-limits/imports/limit-import.ts'
 import { undoImport } from '../../../src/managed-limits/imports/undo-import.ts'
 import { LimitEditor } from '../../../src/managed-limits/limit-editor.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
+import { fileOf, lastOf, linesOf } from '../../support/limit-imports.ts'
 import { memoryLimits } from '../../support/memory-limits.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
 
@@ -16,15 +14,8 @@ const BY_OPS = { author: 'ops' }
 const OTHERS = Array.from({ length: 2_000 }, (_, index) => `other-${index}`)
 const KEYS = ['ann', 'bob', 'cid', 'dan']
 
-async function* fileWith(keys: readonly string[], rate: string) {
-  for (const key of keys)
-    yield Buffer.from(`${JSON.stringify({ rule: 'api', key, limits: [{ rate }] })}\n`)
-}
-
-async function lastOf(events: AsyncIterable<object>): Promise<ImportProgress> {
-  let last = {}
-  for await (const event of events) last = event
-  return last as ImportProgress
+function fileWith(keys: readonly string[], rate: string) {
+  return fileOf(...linesOf(keys.map((key) => ({ rule: 'api', key, limits: [{ rate }] }))))
 }
 
 test('limits that somebody changes while an import is undone keep the change', async () => {
