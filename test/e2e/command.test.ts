@@ -9,6 +9,7 @@ import type { ServeAnnouncement } from '../../src/cli/server/serve-context.ts'
 import { DEMO_RULES } from '../../src/rules/demo-rules.ts'
 import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { listenLocally } from '../support/test-servers.ts'
 
 // The command as a process: what it loads, how it ends.
 
@@ -43,6 +44,11 @@ const withoutNetwork = (() => {
     else module.register(${JSON.stringify(data(hook))})`)
 })()
 
+function weirWithoutNetwork(...words: string[]) {
+  const all = ['--import', withoutNetwork, apart, ...words]
+  return spawnSync(process.execPath, all, { encoding: 'utf8' })
+}
+
 const alone = ['--rules', rules, '--peer-listen', 'none', '--admin', '127.0.0.1:0']
 
 interface Served extends ServeAnnouncement {
@@ -69,11 +75,7 @@ describe('the command loads no network library', () => {
     [['keygen']],
     [['dev', '--help']],
   ])('for %j', (words) => {
-    const { status, stderr } = spawnSync(
-      process.execPath,
-      ['--import', withoutNetwork, apart, ...words],
-      { encoding: 'utf8' },
-    )
+    const { status, stderr } = weirWithoutNetwork(...words)
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
   })
 
@@ -88,11 +90,7 @@ describe('the command loads no network library', () => {
       ['reset', '--admin', nobody, ...one],
       ['cluster', 'status', '--admin', nobody],
     ]) {
-      const { status, stderr } = spawnSync(
-        process.execPath,
-        ['--import', withoutNetwork, apart, ...words],
-        { encoding: 'utf8' },
-      )
+      const { status, stderr } = weirWithoutNetwork(...words)
       expect({ status, stderr }).toMatchObject({
         status: EXIT_CODES.unreachable,
         stderr: expect.stringMatching(/^weir: no answer from unix:/),
@@ -101,8 +99,7 @@ describe('the command loads no network library', () => {
   })
 
   it('but to serve: without it the command fails', () => {
-    const words = ['--import', withoutNetwork, apart, 'serve', '--rules', rules]
-    const { status, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' })
+    const { status, stderr } = weirWithoutNetwork('serve', '--rules', rules)
     expect(status).toBe(EXIT_CODES.failure)
     expect(stderr).toContain('network library')
   })
@@ -183,11 +180,7 @@ describe('weir serve', () => {
   })
 
   it('does not start with rules, a key or an address that cannot be used', async () => {
-    const taken = createServer()
-    taken.listen(0, '127.0.0.1')
-    await once(taken, 'listening')
-    const address = taken.address()
-    const port = typeof address === 'object' ? address?.port : undefined
+    const port = await listenLocally(createServer())
     const bad = write('bad.yaml', 'version: 1\nrules: [{ name: a, limits: [{ rate: 5/sec }] }]\n')
     const workers = ['--rules', rules, '--workers', '2', '--peer-listen', '127.0.0.1:0']
     const free = ['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0']
@@ -207,6 +200,5 @@ describe('weir serve', () => {
       expect(stderr).toContain(told)
       expect(status).toBe(EXIT_CODES.configuration)
     }
-    taken.close()
   })
 })

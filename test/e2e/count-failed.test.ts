@@ -1,13 +1,14 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import express from 'express'
-import Fastify from 'fastify'
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { createClient } from '../../src/client/index.ts'
 import { rateLimit as limitExpress } from '../../src/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../src/middleware/fastify.ts'
 import type { Source } from '../../src/middleware/limiter-adapter.ts'
+import { createFastify } from '../middleware/apps.ts'
 import { RealCluster } from '../support/real-cluster.ts'
+import { openClient } from '../support/test-servers.ts'
 
 /** The first of the ports to use, for machines that several people share. Default: free ones. */
 const FIRST_PORT = Number(process.env.TEST_PORTS ?? 0)
@@ -20,7 +21,6 @@ const USERS = 10
 const REQUESTS = 5
 
 const cluster = new RealCluster()
-const cleanups: (() => unknown)[] = []
 let ports = 0
 
 beforeAll(async () => {
@@ -29,9 +29,6 @@ beforeAll(async () => {
   await cluster.launch('n2', first.peer, listeners())
   await cluster.launch('n3', first.peer, listeners())
   await cluster.settled(3)
-})
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) await cleanup()
 })
 afterAll(() => cluster.stop())
 
@@ -48,8 +45,7 @@ const key = ({ headers }: { headers: NodeJS.Dict<unknown> }) => `${headers['x-us
 const OPTIONS = { rule: 'login', key, count: 'failed' } as const
 
 async function startFastify(source: Source): Promise<string> {
-  const app = Fastify({ forceCloseConnections: true })
-  cleanups.unshift(() => app.close())
+  const app = createFastify()
   await app.register(limitFastify, { ...source, ...OPTIONS })
   app.get('/', () => 'welcome')
   return app.listen({ host: '127.0.0.1', port: nextPort() })
@@ -61,7 +57,7 @@ async function startExpress(source: Source): Promise<string> {
     response.send('welcome')
   })
   const server = app.listen(nextPort(), '127.0.0.1')
-  cleanups.unshift(() => server.close().closeAllConnections())
+  onTestFinished(() => server.close().closeAllConnections())
   await once(server, 'listening')
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
@@ -71,8 +67,7 @@ async function startExpress(source: Source): Promise<string> {
  * machine an owner may be late, and its tokens come back later.
  */
 function watchedClient(url: string | string[], lateKeys: Set<string>): Source {
-  const client = createClient({ url, onFailure: 'open', deadlineMs: 10_000 })
-  cleanups.push(() => client.close())
+  const client = openClient(url, { deadlineMs: 10_000 })
   const keys = new Map<string | undefined, string>()
   const note = (user: string, answer: { failure?: unknown; decidedBy?: string } | undefined) => {
     if (answer?.failure !== undefined || answer?.decidedBy === 'replica') lateKeys.add(user)
@@ -117,7 +112,7 @@ test.each([
 
 test('a client is not refused from memory after a refund, even if both were requested at once', async () => {
   const client = createClient({ url: cluster.nodes[0]?.url ?? '', onFailure: 'open' })
-  cleanups.push(() => client.close())
+  onTestFinished(() => client.close())
   const deciders: (string | undefined)[] = []
   for (let user = 0; user < 30; user++) {
     const check = { rule: 'login', key: `refunded ${user}` }

@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import type { DevAnnouncement } from '../../src/cli/dev-output.ts'
+import { fetchJson } from '../support/json-requests.ts'
 import { inspectionOf } from '../support/real-cluster.ts'
 
 // `weir dev --json`: what scripts and first-time users start.
@@ -23,13 +24,8 @@ beforeAll(async () => {
 })
 afterAll(() => dev.kill('SIGKILL'))
 
-async function check(url: string, key: string): Promise<{ owner: string; allowed: boolean }> {
-  const answer = await fetch(`${url}/v1/check`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ rule: 'demo', key }),
-  })
-  return (await answer.json()) as { owner: string; allowed: boolean }
+function check(url: string, key: string): Promise<{ owner: string; allowed: boolean }> {
+  return fetchJson(`${url}/v1/check`, { rule: 'demo', key })
 }
 
 test('prints one line once all nodes are ready: addresses, processes and rules', () => {

@@ -1,23 +1,19 @@
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { expectPromisedAnswers, type FirstSteps, startFirstSteps } from '../support/first-steps.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-first-steps-'))
+const { write } = temporaryFolder()
 let cluster: FirstSteps | undefined
 afterEach(async () => {
   cluster?.process.kill('SIGTERM')
   if (cluster !== undefined) await once(cluster.process, 'exit')
-  rmSync(folder, { recursive: true })
 })
 
 test('the commands that weir dev prints have the printed answers, also for rules with tiers', async () => {
-  const rules = join(folder, 'rules.yaml')
-  writeFileSync(
-    rules,
+  const rules = write(
+    'rules.yaml',
     `version: 1
 tiers: { free: { limits: [{ rate: 30/m, burst: 3 }, { rate: 100/d }] } }
 rules:

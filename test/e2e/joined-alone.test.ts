@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
-import { launchBrowser, NO_BROWSER, openPage } from '../support/browser.ts'
+import { browserOfTest, openPage } from '../support/browser.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import { type RealNode, within } from '../support/real-node.ts'
 
@@ -34,14 +34,9 @@ test('weir doctor warns about it', async () => {
 })
 
 test('the live page warns about it', async ({ skip }) => {
-  skip(NO_BROWSER !== undefined, NO_BROWSER)
-  const browser = await launchBrowser()
-  try {
-    const { page, complaints } = await openPage(browser, node.admin)
-    const problems = page.getByRole('region', { name: 'What to do now' })
-    await problems.getByText(`this node has found no other node: ${REASON}`).waitFor()
-    expect(complaints).toEqual([])
-  } finally {
-    await browser.close()
-  }
+  const browser = await browserOfTest(skip)
+  const { page, complaints } = await openPage(browser, node.admin)
+  const problems = page.getByRole('region', { name: 'What to do now' })
+  await problems.getByText(`this node has found no other node: ${REASON}`).waitFor()
+  expect(complaints).toEqual([])
 })

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { launchBrowser, NO_BROWSER, openPage } from '../support/browser.ts'
+import { browserOfTest, openPage } from '../support/browser.ts'
 import { bucketOf, QuotaClient } from '../support/envoy/quota-client.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 
@@ -14,11 +14,9 @@ rules:
 test('the page shows quotas only while there are some, and their keys as text', async ({
   skip,
 }) => {
-  skip(NO_BROWSER !== undefined, NO_BROWSER)
+  const browser = await browserOfTest(skip)
   const cluster = await RealCluster.start(1, RULES, ['--rls', '127.0.0.1:0'])
   onTestFinished(() => cluster.stop())
-  const browser = await launchBrowser()
-  onTestFinished(() => browser.close())
   const { admin, rls } = cluster.named('n1')
   const { page, complaints } = await openPage(browser, admin)
   const section = page.locator('#quotas')

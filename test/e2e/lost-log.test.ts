@@ -15,14 +15,8 @@ test.skipIf(!existsSync('/dev/full'))(
   async () => {
     cluster = new RealCluster()
     await cluster.prepare()
-    const flags = [
-      '--rules',
-      cluster.rulesFile,
-      '--listen',
-      '127.0.0.1:0',
-      '--admin',
-      '127.0.0.1:0',
-    ]
+    const addresses = ['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0']
+    const flags = ['--rules', cluster.rulesFile, ...addresses]
     const withFullLog = ['sh', '-c', 'exec "$0" "$@" 2>/dev/full']
     const node = await startNode('n1', [...flags, '--peer-listen', 'none'], withFullLog)
     cluster.nodes.push(node)

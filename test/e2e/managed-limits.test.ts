@@ -3,7 +3,7 @@ import { statSync, truncateSync } from 'node:fs'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import { changeLimit, limitsOf } from '../support/limit-changes.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import { endNode, type RealNode, within } from '../support/real-node.ts'
@@ -13,26 +13,15 @@ import { endNode, type RealNode, within } from '../support/real-node.ts'
 const LINES = 30_000
 
 let cluster: RealCluster
-afterEach(() => cluster.stop())
-
-async function start(names: readonly string[]): Promise<readonly RealNode[]> {
-  const [first, ...others] = names.map(
-    (name) => ['--data-dir', join(cluster.folder, name)] as const,
-  )
-  const seed = await cluster.launch(names[0] ?? '', [], first)
-  const joined = others.map((flags, index) => {
-    return cluster.launch(names[index + 1] ?? '', seed.peer, flags)
-  })
-  const nodes = [seed, ...(await Promise.all(joined))]
-  await cluster.settled(nodes.length)
-  return nodes
-}
-
-test('a change on one node applies on all, also after all have restarted', async () => {
+beforeEach(async () => {
   cluster = new RealCluster()
   await cluster.prepare()
+})
+afterEach(() => cluster.stop())
+
+test('a change on one node applies on all, also after all have restarted', async () => {
   const names = ['n1', 'n2', 'n3']
-  const nodes = await start(names)
+  const nodes = await cluster.launchWithData(names)
   const [n1, n2, n3] = nodes as [RealNode, RealNode, RealNode]
   const ofAcme = { rule: 'slow', key: 'acme', limits: [{ rate: '500/m' }] }
   const { id, missing } = await changeLimit(n1, 'POST', '?wait=all', ofAcme)
@@ -41,9 +30,8 @@ test('a change on one node applies on all, also after all have restarted', async
   await changeLimit(n2, 'POST', '?wait=all', { rule: 'slow', limits: [{ rate: '70/m' }] })
   await within(5_000, async () => (await limitsOf(nodes, 'other')).every((limit) => limit === 70))
 
-  for (const { process: child } of nodes) child.kill('SIGKILL')
-  await Promise.all(nodes.map(({ process: child }) => once(child, 'exit')))
-  const again = await start(names)
+  await Promise.all(nodes.map((node) => endNode(node, 'SIGKILL')))
+  const again = await cluster.launchWithData(names)
   expect(await limitsOf(again, 'acme')).toEqual([500, 500, 500])
   expect(await limitsOf(again, 'other')).toEqual([70, 70, 70])
   await changeLimit(again[2] ?? n3, 'DELETE', `/${id}?wait=all`)
@@ -59,9 +47,7 @@ test('a change on one node applies on all, also after all have restarted', async
 })
 
 test('a node whose log is cut in half, or empty, says so and gets the limits from the others', async () => {
-  cluster = new RealCluster()
-  await cluster.prepare()
-  const [n1, n2] = (await start(['n1', 'n2'])) as [RealNode, RealNode]
+  const [n1, n2] = (await cluster.launchWithData(['n1', 'n2'])) as [RealNode, RealNode]
   const keys = ['a', 'b', 'c', 'd', 'e']
   for (const key of keys) {
     await changeLimit(n1, 'POST', '?wait=all', { rule: 'slow', key, limits: [{ rate: '9/m' }] })
@@ -108,9 +94,7 @@ async function exportedKeys({ admin }: RealNode): Promise<readonly string[]> {
 }
 
 test('every acknowledged line of an import survives the node, exactly once', async () => {
-  cluster = new RealCluster()
-  await cluster.prepare()
-  const [n1, n2] = (await start(['n1', 'n2', 'n3'])) as [RealNode, RealNode]
+  const [n1, n2] = (await cluster.launchWithData(['n1', 'n2', 'n3'])) as [RealNode, RealNode]
   const lines = Array.from({ length: LINES }, (_, index) => {
     return JSON.stringify({ rule: 'slow', key: `k${index}`, limits: [{ rate: `${index + 1}/m` }] })
   })

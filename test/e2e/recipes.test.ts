@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePort, isListening } from '../../bench/harness/program.ts'
+import { sendJson } from '../support/json-requests.ts'
 import { Program } from '../support/proxy-program.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'
@@ -108,12 +109,7 @@ class Servers {
   }
 
   async post(path: string, body: object, headers: Headers = {}): Promise<number> {
-    const reply = await fetch(this.#nextUrl() + path, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', ...headers },
-      body: JSON.stringify(body),
-    })
-    return reply.status
+    return (await sendJson(this.#nextUrl() + path, body, headers)).status
   }
 
   #nextUrl(): string {

@@ -5,6 +5,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { runSecondsIn } from '../../bench/harness/cpu-time.ts'
 import { startWeir } from '../../bench/harness/weir-process.ts'
 import type { ServeAnnouncement } from '../../src/cli/server/serve-context.ts'
+import { fetchJson } from '../support/json-requests.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Rules that change under a running node, the ways in which operators change them.
@@ -37,12 +38,7 @@ async function serve(path: string, option = '--rules', rule = 'r', prefix: strin
   const started = await startWeir<ServeAnnouncement>(flags, prefix)
   child = started.process
   const url = started.announcement.http[0]
-  const body = (cost: number) => JSON.stringify({ rule, key: 'alice', cost })
-  const headers = { 'content-type': 'application/json' }
-  const check = async (cost: number) => {
-    const answer = await fetch(`${url}/v1/check`, { method: 'POST', headers, body: body(cost) })
-    return (await answer.json()) as { limit: number; remaining: number }
-  }
+  const check = (cost: number) => fetchJson<object>(`${url}/v1/check`, { rule, key: 'alice', cost })
   let linesRead = 0
   /** The next log line of this event, after those of earlier calls. */
   const logged = (event: string) =>

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { fetchJson } from '../support/json-requests.ts'
 import { inspectionOf, RealCluster } from '../support/real-cluster.ts'
 import { endNode, isAlive, type RealNode, within } from '../support/real-node.ts'
 
@@ -25,14 +26,7 @@ interface Answer {
   readonly reservation: string
 }
 
-async function post(url: string, body: object): Promise<Answer> {
-  const response = await fetch(url, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify(body),
-  })
-  return (await response.json()) as Answer
-}
+const post = fetchJson<Answer>
 
 async function keyOwnedBy(owner: RealNode, rule: string, prefix: string): Promise<string> {
   for (let index = 0; ; index++) {

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Answer } from '../../src/limiter/check.ts'
+import { fetchJson } from '../support/json-requests.ts'
 import { inspectionOf, RealCluster } from '../support/real-cluster.ts'
 import { type RealNode, within } from '../support/real-node.ts'
 
@@ -37,11 +38,7 @@ interface Reserved extends Answer {
   readonly reservation?: string
 }
 
-async function post(url: string, body: object): Promise<Reserved> {
-  const headers = { 'content-type': 'application/json' }
-  const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) })
-  return (await response.json()) as Reserved
-}
+const post = fetchJson<Reserved>
 
 /** A key of this rule that the node owns, or that another one owns. */
 async function keyOf(rule: string, node: RealNode, isOwner: boolean): Promise<string> {

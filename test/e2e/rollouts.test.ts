@@ -1,10 +1,9 @@
-import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { positionOf } from '../../src/rollouts/trial/trial-reviewer.ts'
 import { clusterOf, RealCluster } from '../support/real-cluster.ts'
-import { isAlive, type RealNode, within } from '../support/real-node.ts'
+import { endNode, isAlive, type RealNode, within } from '../support/real-node.ts'
 import { checkAll, KEYS, rolloutOn, startRollout } from '../support/rollouts.ts'
 
 // Rollouts on three real processes. What clients saw shows who was affected.
@@ -65,9 +64,7 @@ test('a harmless limit applies to all keys, also if the deciding node is killed'
   const placement = new Placement(members.map((member) => member.id as NodeId))
   const decider = placement.owner(positionOf(id))
   const name = members.find((member) => member.id === decider)?.name as string
-  const { process: killed } = cluster.named(name)
-  killed.kill('SIGKILL')
-  await once(killed, 'exit')
+  await endNode(cluster.named(name), 'SIGKILL')
   const live = cluster.nodes.filter(isAlive)
   expect(live).toHaveLength(2)
 

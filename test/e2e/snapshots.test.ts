@@ -1,9 +1,8 @@
-import { once } from 'node:events'
 import { join } from 'node:path'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { writePreSharedKey } from '../../src/cli/commands/keygen.ts'
 import { RealCluster } from '../support/real-cluster.ts'
-import { type RealNode, within } from '../support/real-node.ts'
+import { endNode, type RealNode, within } from '../support/real-node.ts'
 
 // Real processes, all of which end at once, and what their clients may then take. The rule `slow`
 // gives 60 tokens, and one more each second.
@@ -13,25 +12,14 @@ const PER_SECOND = 1
 const KEY = 'ada'
 
 let cluster: RealCluster
+beforeEach(async () => {
+  cluster = new RealCluster()
+  await cluster.prepare()
+})
 afterEach(async () => cluster.stop())
 
-/** Nodes that keep their data; those of an earlier start are found again by their names. */
-async function start(
-  [first = '', ...others]: readonly string[],
-  flags: readonly string[] = [],
-): Promise<RealNode[]> {
-  const launch = (name: string, seeds?: readonly string[]) =>
-    cluster.launch(name, seeds, ['--data-dir', join(cluster.folder, name), ...flags])
-  const seed = await launch(first)
-  const nodes = [seed, ...(await Promise.all(others.map((name) => launch(name, seed.peer))))]
-  await cluster.settled(nodes.length)
-  return nodes
-}
-
 async function end(nodes: readonly RealNode[], signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-  const ended = nodes.map((node) => once(node.process, 'exit'))
-  for (const node of nodes) node.process.kill(signal)
-  await Promise.all(ended)
+  await Promise.all(nodes.map((node) => endNode(node, signal)))
 }
 
 /** Asks so many times, at one node after the other; returns how many were allowed. */
@@ -57,14 +45,12 @@ function secondsSince(sinceMs: number): number {
 
 describe('what a slow limit has given is still given', () => {
   test('when the only node stops in order and starts again', async () => {
-    cluster = new RealCluster()
-    await cluster.prepare()
     const sinceMs = Date.now()
-    const before = await start(['n1'])
+    const before = await cluster.launchWithData(['n1'])
     expect(await ask(before, 50)).toBe(50)
     await end(before, 'SIGTERM')
     expect(before[0]?.process.exitCode).toBe(0)
-    const after = await start(['n1'])
+    const after = await cluster.launchWithData(['n1'])
     expect(after[0]?.log.some((line) => line.includes('snapshot_loaded'))).toBe(true)
     const allowed = 50 + (await ask(after, 100))
     expect(allowed).toBeLessThanOrEqual(BURST + PER_SECOND * secondsSince(sinceMs) + 1)
@@ -73,10 +59,8 @@ describe('what a slow limit has given is still given', () => {
   })
 
   test('but for what came after the last snapshot, when all nodes are killed at once', async () => {
-    cluster = new RealCluster()
-    await cluster.prepare()
     const sinceMs = Date.now()
-    const before = await start(['n1', 'n2', 'n3'])
+    const before = await cluster.launchWithData(['n1', 'n2', 'n3'])
     expect(await ask(before, 50)).toBe(50)
     const askedSeconds = Date.now() / 1_000
     await within(40_000, async () => {
@@ -86,20 +70,18 @@ describe('what a slow limit has given is still given', () => {
     const unseen = await ask(before, 6)
     expect(unseen).toBe(6)
     await end(before, 'SIGKILL')
-    const after = await start(['n1', 'n2', 'n3'])
+    const after = await cluster.launchWithData(['n1', 'n2', 'n3'])
     const allowed = 50 + unseen + (await ask(after, 100))
     expect(allowed).toBeLessThanOrEqual(BURST + PER_SECOND * secondsSince(sinceMs) + unseen + 1)
   })
 
   test('but not by the snapshot of a cluster with another secret', async () => {
-    cluster = new RealCluster()
-    await cluster.prepare()
-    const before = await start(['n1'])
+    const before = await cluster.launchWithData(['n1'])
     expect(await ask(before, 50)).toBe(50)
     await end(before, 'SIGTERM')
     const secretFile = join(cluster.folder, 'other.key')
     await writePreSharedKey(secretFile)
-    const after = await start(['n1'], ['--secret-file', secretFile])
+    const after = await cluster.launchWithData(['n1'], ['--secret-file', secretFile])
     const line = after[0]?.log.find((one) => one.includes('snapshot_refused')) ?? '{}'
     expect(JSON.parse(line)).toMatchObject({ level: 'warn', reason: 'foreign' })
     expect(await ask(after, BURST)).toBe(BURST)

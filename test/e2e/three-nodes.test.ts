@@ -1,9 +1,10 @@
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/resource-limits.ts'
+import { sendJson } from '../support/json-requests.ts'
 import { admitted, askedSeconds, load, type Seen, spanSeconds } from '../support/load.ts'
 import { clusterOf, inspectionOf, RealCluster } from '../support/real-cluster.ts'
-import type { RealNode } from '../support/real-node.ts'
+import { isAlive, type RealNode } from '../support/real-node.ts'
 
 // Three real processes under real load. What clients saw is the only evidence.
 
@@ -113,9 +114,9 @@ describe('a node that goes', () => {
   })
 
   test('by SIGTERM under load: no answer is lost, and it exits with 0 within 20 s', async () => {
-    const replacement = await cluster.launch('n4', (cluster.nodes.find(isRunning) as RealNode).peer)
+    const replacement = await cluster.launch('n4', (cluster.nodes.find(isAlive) as RealNode).peer)
     await cluster.settled(3)
-    const live = cluster.nodes.filter(isRunning)
+    const live = cluster.nodes.filter(isAlive)
     const log: Seen[] = []
     const loading = load({
       ...hot,
@@ -144,10 +145,6 @@ describe('a node that goes', () => {
   })
 })
 
-function isRunning({ process: child }: RealNode): boolean {
-  return child.exitCode === null && child.signalCode === null
-}
-
 /** Owners of keys 0 … count-1 as one node names them, asked without taking anything. */
 async function ownersOf({ url }: RealNode, count: number): Promise<string[]> {
   const owners: string[] = []
@@ -155,11 +152,7 @@ async function ownersOf({ url }: RealNode, count: number): Promise<string[]> {
     const checks = Array.from({ length: 1_000 }, (_, index) => {
       return { rule: 'demo', key: `key-${from + index}`, cost: 0 }
     })
-    const answer = await fetch(`${url}/v1/check`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ checks }),
-    })
+    const answer = await sendJson(`${url}/v1/check`, { checks })
     const { answers } = (await answer.json()) as { answers: { owner: string }[] }
     owners.push(...answers.map(({ owner }) => owner))
   }

@@ -4,6 +4,7 @@ import type {
   ComparedRule,
   ComparisonList,
 } from '../../src/limited-keys/comparison/cluster-comparison.ts'
+import { fetchJson } from '../support/json-requests.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import type { RealNode } from '../support/real-node.ts'
 
@@ -40,14 +41,9 @@ async function isAllowedAtPresent(key: string): Promise<boolean> {
   }
 }
 
-async function askWeir({ url }: RealNode, key: string, isAllowed: boolean): Promise<Answer> {
+function askWeir({ url }: RealNode, key: string, isAllowed: boolean): Promise<Answer> {
   const compare = isAllowed ? 'allowed' : 'denied'
-  const response = await fetch(`${url}/v1/check`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ rule: 'per-user', key, compare }),
-  })
-  return (await response.json()) as Answer
+  return fetchJson(`${url}/v1/check`, { rule: 'per-user', key, compare })
 }
 
 interface Answer {
@@ -70,8 +66,7 @@ test('a trial beside rate-limiter-flexible blocks nobody, and finds the known di
   }
   expect(counted).toEqual({ bothAllow: 18, bothDeny: 17, onlyWeirDenies: 2, onlyOtherDenies: 3 })
   for (const { admin } of cluster.nodes) {
-    const response = await fetch(`${admin}/api/v1/comparison`)
-    const { rules, missing } = (await response.json()) as ComparisonList
+    const { rules, missing } = await fetchJson<ComparisonList>(`${admin}/api/v1/comparison`)
     expect(missing).toEqual([])
     expect(rules).toHaveLength(1)
     const [{ keys, ...rule }] = rules as [ComparedRule]

@@ -1,5 +1,7 @@
 import { existsSync } from 'node:fs'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
+import type { TestContext } from 'vitest'
+import { onTestFinished } from 'vitest'
 
 /** Where Debian, Fedora, Arch and macOS install Chromium or Chrome. */
 const PLACES = [
@@ -17,6 +19,14 @@ export const NO_BROWSER =
 export function launchBrowser(): Promise<Browser> {
   // The sandbox does not work for root, as which containers run tests. Tests only open own pages.
   return chromium.launch({ executablePath: EXECUTABLE ?? '', args: ['--no-sandbox'] })
+}
+
+/** A browser that closes when the test ends. Skips the test if there is none. */
+export async function browserOfTest(skip: TestContext['skip']): Promise<Browser> {
+  skip(NO_BROWSER !== undefined, NO_BROWSER)
+  const browser = await launchBrowser()
+  onTestFinished(() => browser.close())
+  return browser
 }
 
 /** A page, and everything that its browser complains about. */

@@ -1,3 +1,4 @@
+import { fetchJson } from './json-requests.ts'
 import type { RealNode } from './real-node.ts'
 
 /** The answer to a change of a limit at run time. */
@@ -25,12 +26,8 @@ export async function changeLimit(
 export function limitsOf(nodes: readonly RealNode[], key: string): Promise<readonly number[]> {
   return Promise.all(
     nodes.map(async ({ url }) => {
-      const response = await fetch(`${url}/v1/check`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ rule: 'slow', key, cost: 0 }),
-      })
-      return ((await response.json()) as { readonly limit: number }).limit
+      const check = { rule: 'slow', key, cost: 0 }
+      return (await fetchJson<{ limit: number }>(`${url}/v1/check`, check)).limit
     }),
   )
 }

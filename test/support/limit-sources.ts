@@ -4,6 +4,7 @@ import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import type { Answer } from '../../src/limiter/check.ts'
 import type { OnPartition } from '../../src/limiter/policy.ts'
 import type { NodeStatus } from '../../src/runtime/node-api.ts'
+import { sendJson } from './json-requests.ts'
 import type { LastingCluster } from './lasting-cluster.ts'
 import { changeLimit } from './limit-changes.ts'
 import { type RealNode, within } from './real-node.ts'
@@ -230,11 +231,9 @@ export class ChangingLimits {
 
   /** Asks a node, as soon as it is not overloaded. */
   async #post<T>({ url }: RealNode, body: object): Promise<T> {
-    const headers = { 'content-type': 'application/json' }
     let response: Response | undefined
     await within(30_000, async () => {
-      const text = JSON.stringify(body)
-      response = await fetch(`${url}/v1/check`, { method: 'POST', headers, body: text })
+      response = await sendJson(`${url}/v1/check`, body)
       return response.status !== 503
     })
     const text = (await response?.text()) ?? ''

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
+import { sendJson } from './json-requests.ts'
 import { within } from './real-node.ts'
 
 // The main job of everything that can be installed: nodes share one limit, also after one is killed.
@@ -87,11 +88,9 @@ async function check(
   cost: number,
 ): Promise<readonly Answer[]> {
   const checks = keys.map((key) => ({ rule: 'shared', key, cost }))
-  const headers = { 'content-type': 'application/json' }
-  const body = JSON.stringify({ checks })
   let answers: readonly Answer[] = []
   const isAnswered = async () => {
-    const reply = await fetch(`${url}/v1/check`, { method: 'POST', headers, body })
+    const reply = await sendJson(`${url}/v1/check`, { checks })
     // A node without enough processor time rejects a check and counts nothing.
     if (reply.status === 503) return false
     expect(reply.status).toBe(200)

@@ -4,6 +4,7 @@ import { createServer as createHttpServer } from 'node:http'
 import { createServer, type Server, type Socket } from 'node:net'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
+import { sendJson } from './json-requests.ts'
 import { type Language, PageFunction } from './page-functions.ts'
 import { RealCluster } from './real-cluster.ts'
 
@@ -77,11 +78,7 @@ const CASES: Readonly<Record<string, (stand: Stand) => Promise<void>>> = {
   async 'passes on every character of a key'({ page, live }) {
     const key = `"quoted", it's 100 % a+b & c=d/é?#ü ${randomUUID()}`
     expect(await askTwice(page, [live], key)).toEqual(ONCE)
-    const answer = await fetch(`http://${live}/v1/check`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ rule: 'login', key, cost: 0 }),
-    })
+    const answer = await sendJson(`http://${live}/v1/check`, { rule: 'login', key, cost: 0 })
     expect(await answer.json()).toMatchObject({ remaining: 0 })
   },
 

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { writePreSharedKey } from '../../src/cli/commands/keygen.ts'
 import type { ClusterStatus, KeyInspection } from '../../src/runtime/node-api.ts'
+import { fetchJson } from './json-requests.ts'
 import { isAlive, type RealNode, startNode, within } from './real-node.ts'
 
 /** Fast, as everywhere; and slow, so that its counts are still there when nodes are compared. */
@@ -62,6 +63,19 @@ export class RealCluster {
     return node
   }
 
+  /** Nodes that keep their data; those of an earlier start are found again by their names. */
+  async launchWithData(
+    [first = '', ...others]: readonly string[],
+    flags: readonly string[] = [],
+  ): Promise<RealNode[]> {
+    const launch = (name: string, seeds?: readonly string[]) =>
+      this.launch(name, seeds, ['--data-dir', join(this.folder, name), ...flags])
+    const seed = await launch(first)
+    const nodes = [seed, ...(await Promise.all(others.map((name) => launch(name, seed.peer))))]
+    await this.settled(nodes.length)
+    return nodes
+  }
+
   /** Resolves when every live node sees exactly so many active, linked members. */
   async settled(count: number): Promise<void> {
     await within(15_000, async () => {
@@ -89,15 +103,15 @@ export class RealCluster {
   }
 }
 
-export async function clusterOf({ admin }: { readonly admin: string }): Promise<ClusterStatus> {
-  return (await (await fetch(`${admin}/api/v1/cluster`)).json()) as ClusterStatus
+export function clusterOf({ admin }: { readonly admin: string }): Promise<ClusterStatus> {
+  return fetchJson(`${admin}/api/v1/cluster`)
 }
 
-export async function inspectionOf(
+export function inspectionOf(
   { admin }: { readonly admin: string },
   rule: string,
   key: string,
 ): Promise<KeyInspection> {
   const url = `${admin}/api/v1/debug/${encodeURIComponent(key)}?rule=${rule}`
-  return (await (await fetch(url)).json()) as KeyInspection
+  return fetchJson(url)
 }
