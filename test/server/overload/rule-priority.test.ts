@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { GatewayLimits } from '../../../src/rls/gateway-limits.ts'
 import { readGatewaySettings } from '../../../src/rls/settings.ts'
-import { buildServers, postCheck } from '../../support/http-servers.ts'
+import { buildServers, postCheck, postJson } from '../../support/http-servers.ts'
 import { makeLate } from '../../support/late-nodes.ts'
 
 const limits = [{ rate: '10/m' }]
@@ -85,9 +85,8 @@ test('a settlement for which a node has no room is rejected whatever its priorit
   const { data } = buildServers({ keysMax: 1 })
   const settle = async () => {
     const check = { rule: 'per-user', key: 'a' }
-    const reserved = await data.inject({ method: 'POST', url: '/v1/reserve', payload: check })
-    const payload = { reservation: reserved.json().reservation, cost: 0 }
-    return data.inject({ method: 'POST', url: '/v1/settle', payload })
+    const reserved = await postJson(data, '/v1/reserve', check)
+    return postJson(data, '/v1/settle', { reservation: reserved.json().reservation, cost: 0 })
   }
   expect((await settle()).statusCode).toBe(200)
   const rejected = await settle()

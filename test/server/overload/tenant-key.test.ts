@@ -1,11 +1,9 @@
 import { request } from 'node:http'
-import { afterEach, describe, expect, test } from 'vitest'
-import { closeServer } from '../../../src/http/draining.ts'
+import { describe, expect, test } from 'vitest'
 import { createNode } from '../../../src/index.ts'
-import { listen } from '../../../src/server/listen-address.ts'
 import { parseTenantKey } from '../../../src/server/overload/tenant-key.ts'
-import { buildServers } from '../../support/http-servers.ts'
 import { makeLate } from '../../support/late-nodes.ts'
+import { startServers } from '../../support/test-servers.ts'
 
 test.each([
   ['{header.x-tenant', 'has a "{" that is not closed'],
@@ -17,14 +15,9 @@ test.each([
   await expect(createNode({ rules: [], tenantKey })).rejects.toThrow(message)
 })
 
-const opened: (() => Promise<unknown>)[] = []
-afterEach(() => Promise.all(opened.splice(0).map((close) => close())))
-
 /** A server whose tenants have sent requests. It is late now. */
 async function start(tenantKey: string, before: (url: string) => Promise<void>) {
-  const { data, metrics, shedding } = buildServers({ tenantKey })
-  const url = await listen(data, '127.0.0.1:0')
-  opened.push(() => closeServer(data))
+  const { url, metrics, shedding } = await startServers({ tenantKey })
   await before(url)
   makeLate(shedding)
   return { url, metrics }
