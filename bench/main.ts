@@ -5,8 +5,9 @@ import { BENCHMARKS } from './benchmarks/all.ts'
 import { BackgroundLoad } from './harness/background-load.ts'
 import { backgroundLoadText, machineText, reportHeading } from './harness/machine.ts'
 import { parseArgumentsOrPrintUsage } from './harness/parse-arguments.ts'
+import { TestBed } from './harness/test-bed.ts'
 import { jsonLine, type Result, summary, table, withTables } from './results/report.ts'
-import { FULL, QUICK, type Scale } from './results/row.ts'
+import { FULL, QUICK, type Row, type Scale, skipped } from './results/row.ts'
 
 const USAGE = `npm run bench -- [--only <row or subject>]... [--quick] [--json] [--write <file>]
 
@@ -65,19 +66,19 @@ function metricsNamed(name: string, all: readonly string[]): readonly string[] {
   )
 }
 
-async function measure(
-  { scale, rows }: BenchOptions,
-  say: (text: string) => void,
-): Promise<Result[]> {
+async function measure({ scale, rows }: BenchOptions): Promise<Result[]> {
   const results: Result[] = []
+  const isWanted = (row: Row) => rows.has(row.name)
   for (const subject of BENCHMARKS) {
-    const wanted = subject.rows.filter((row) => rows.has(row.name))
+    const wanted = subject.rows.filter(isWanted)
     if (wanted.length === 0) continue
     const startMs = performance.now()
-    const readings = await subject.measure(scale, new Set(wanted.map((row) => row.name)))
-    say(`measured ${subject.name} in ${Math.round((performance.now() - startMs) / 1_000)} s`)
+    const readings = await TestBed.with((stand) => subject.measure(stand, scale, isWanted))
+    console.error(
+      `measured ${subject.name} in ${Math.round((performance.now() - startMs) / 1_000)} s`,
+    )
     for (const row of wanted) {
-      const reading = readings.get(row.name)
+      const reading = typeof readings === 'string' ? skipped(readings) : readings[row.name]
       if (reading === undefined) throw new Error(`${row.name} was not measured`)
       results.push({ row, reading })
     }
@@ -91,7 +92,7 @@ async function main(args: readonly string[]): Promise<void> {
   const print = wish.json ? console.error : console.log
   print(`${reportHeading('bench', args, wish.scale)}\n`)
   const bystanders = new BackgroundLoad()
-  const results = await measure(wish, console.error)
+  const results = await measure(wish)
   const meanwhile = backgroundLoadText(bystanders.share())
   print(`\n${table(results)}\n\n${summary(results)}; meanwhile ${meanwhile}`)
   if (wish.json) console.log(jsonLine(results))

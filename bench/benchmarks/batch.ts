@@ -1,20 +1,7 @@
-import { TestBed } from '../harness/test-bed.ts'
-import {
-  checksPerCpuSecond,
-  LoadGenerator,
-  type LoadMeasurement,
-  loadText,
-} from '../load/load-generator.ts'
-import { BATCH_CHECKS, type Route } from '../load/workload.ts'
-import { interleave, ratios } from '../results/interleave.ts'
-import {
-  type Benchmark,
-  createFigure,
-  type Row,
-  type RowResult,
-  type Scale,
-} from '../results/row.ts'
-import { addressOf } from './http.ts'
+import { LoadGenerator, speedRatio } from '../load/load-generator.ts'
+import { BATCH_CHECKS } from '../load/workload.ts'
+import { interleave } from '../results/interleave.ts'
+import type { Benchmark, Row } from '../results/row.ts'
 
 const BATCH: Row = {
   name: 'batch-100',
@@ -34,26 +21,17 @@ const COMPACT: Row = {
 export const batch: Benchmark = {
   name: 'batch',
   rows: [BATCH, COMPACT],
-  measure: (scale) => TestBed.with((stand) => measure(stand, scale)),
-}
-
-async function measure(stand: TestBed, scale: Scale): Promise<Map<string, RowResult>> {
-  const flags = ['--listen', '127.0.0.1:0', '--peer-listen', 'none']
-  const node = await stand.node('bench', 'server', flags)
-  const generator = new LoadGenerator(stand)
-  const turn = (route: Route) => generator.turn(addressOf(node.url), route, [node.pid])
-  const { single, batch, compact } = await interleave(scale, {
-    single: turn('check'),
-    batch: turn('batch'),
-    compact: turn('keys'),
-  })
-  const saved = (name: string, many: readonly LoadMeasurement[]) =>
-    createFigure(
-      ratios(checksPerCpuSecond(many), checksPerCpuSecond(single)),
-      `${loadText(name, many)}; ${loadText('single', single)}`,
-    )
-  return new Map([
-    [BATCH.name, saved('batch', batch)],
-    [COMPACT.name, saved('compact', compact)],
-  ])
+  async measure(stand, scale) {
+    const node = await stand.singleNode()
+    const generator = new LoadGenerator(stand)
+    const turns = await interleave(scale, {
+      single: generator.turn(node.url, 'check', [node.pid]),
+      batch: generator.turn(node.url, 'batch', [node.pid]),
+      compact: generator.turn(node.url, 'keys', [node.pid]),
+    })
+    return {
+      [BATCH.name]: speedRatio(turns, 'batch', 'single'),
+      [COMPACT.name]: speedRatio(turns, 'compact', 'single'),
+    }
+  },
 }

@@ -1,15 +1,12 @@
-import type { JobProcess } from '../harness/job-process.ts'
-import { TestBed } from '../harness/test-bed.ts'
 import type { KeyLimits } from '../load/workload.ts'
 import type { DecideJob, DecideResult } from '../processes/decide.ts'
-import { interleave, median } from '../results/interleave.ts'
+import { type Contender, interleave, median, ratios } from '../results/interleave.ts'
 import {
   type Benchmark,
   createFigure,
   numberText,
   type Row,
   type RowResult,
-  type Scale,
 } from '../results/row.ts'
 
 const SMALL: Row = {
@@ -37,51 +34,39 @@ const OWN_LIMITS: Row = {
   target: { atMost: 1.05 },
 }
 
+const KEYS: readonly (readonly [Row, number, KeyLimits])[] = [
+  [SMALL, 1_000, 'of-rule'],
+  [MIDDLE, 100_000, 'of-rule'],
+  [LARGE, 1_000_000, 'of-rule'],
+  [OWN_LIMITS, 1_000_000, 'a-hundred'],
+]
+
 /** What a decision costs where it is made. */
 export const decision: Benchmark = {
   name: 'decision',
-  rows: [SMALL, MIDDLE, LARGE, OWN_LIMITS],
-  measure: (scale, wanted) => TestBed.with((stand) => measure(stand, scale, wanted)),
-}
-
-const LARGE_KEYS = 1_000_000
-const KEYS: ReadonlyMap<Row, number> = new Map([
-  [SMALL, 1_000],
-  [MIDDLE, 100_000],
-  [LARGE, LARGE_KEYS],
-])
-
-async function measure(
-  stand: TestBed,
-  scale: Scale,
-  wanted: ReadonlySet<string>,
-): Promise<Map<string, RowResult>> {
-  const contender = (keys: number, limits: KeyLimits = 'of-rule') => {
-    // A process each: what a compiler learns of one table says nothing about another.
-    const worker: JobProcess<DecideJob, DecideResult> = stand.worker('decide', 'server')
-    return (durationMs: number) => worker.ask({ keys, durationMs, asks: 'held', limits })
-  }
-  const contenders = [...KEYS].flatMap(([row, keys]) => {
-    const isCompared = row === LARGE && wanted.has(OWN_LIMITS.name)
-    return wanted.has(row.name) || isCompared ? [[row.name, contender(keys)] as const] : []
-  })
-  const withLimits = wanted.has(OWN_LIMITS.name)
-    ? [[OWN_LIMITS.name, contender(LARGE_KEYS, 'a-hundred')] as const]
-    : []
-  const turns = await interleave(scale, Object.fromEntries([...contenders, ...withLimits]))
-  const readings = Object.entries(turns).map(([name, results]): [string, RowResult] => {
-    const compared = name === OWN_LIMITS.name ? turns[LARGE.name] : undefined
-    return [name, compared === undefined ? reading(results) : ratio(results, compared)]
-  })
-  return new Map(readings.filter(([name]) => wanted.has(name)))
+  rows: KEYS.map(([row]) => row),
+  async measure(stand, scale, wanted) {
+    const contenders: Record<string, Contender<DecideResult>> = {}
+    for (const [row, keys, limits] of KEYS) {
+      const isCompared = row === LARGE && wanted(OWN_LIMITS)
+      if (!wanted(row) && !isCompared) continue
+      // A process each: what a compiler learns of one table says nothing about another.
+      const worker = stand.worker<DecideJob, DecideResult>('decide', 'server')
+      contenders[row.name] = (durationMs) => worker.ask({ keys, durationMs, asks: 'held', limits })
+    }
+    const turns = await interleave(scale, contenders)
+    const readings = Object.entries(turns).map(([name, own]): [string, RowResult] => {
+      return [name, name === OWN_LIMITS.name ? ratio(own, turns[LARGE.name] ?? []) : reading(own)]
+    })
+    return Object.fromEntries(readings)
+  },
 }
 
 function ratio(results: readonly DecideResult[], compared: readonly DecideResult[]): RowResult {
   const nsOf = (all: readonly DecideResult[]) => all.map(({ nsPerCheck }) => nsPerCheck)
   const [own, without] = [nsOf(results), nsOf(compared)]
-  const values = own.map((ns, round) => ns / (without[round] as number))
   const note = `${numberText(median(own))} ns, without ${numberText(median(without))} ns`
-  return createFigure(values, note)
+  return createFigure(ratios(own, without), note)
 }
 
 function reading(results: readonly DecideResult[]): RowResult {

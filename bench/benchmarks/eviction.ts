@@ -1,16 +1,7 @@
 import { EVICTION_SCAN_ROWS } from '../../src/limiter/store/key-memory.ts'
-import type { JobProcess } from '../harness/job-process.ts'
-import { TestBed } from '../harness/test-bed.ts'
 import type { Asks, DecideJob, DecideResult } from '../processes/decide.ts'
 import { interleave, median, ratios } from '../results/interleave.ts'
-import {
-  type Benchmark,
-  createFigure,
-  numberText,
-  type Row,
-  type RowResult,
-  type Scale,
-} from '../results/row.ts'
+import { type Benchmark, createFigure, numberText, type Row } from '../results/row.ts'
 
 const KEYS = 1_000_000
 
@@ -24,19 +15,17 @@ const FULL: Row = {
 export const eviction: Benchmark = {
   name: 'eviction',
   rows: [FULL],
-  measure: (scale) => TestBed.with((stand) => measure(stand, scale)),
-}
-
-/** One process and one table take both turns, so that they differ in the eviction alone. */
-async function measure(stand: TestBed, scale: Scale): Promise<Map<string, RowResult>> {
-  const worker: JobProcess<DecideJob, DecideResult> = stand.worker('decide', 'server')
-  const turn = (asks: Asks) => (durationMs: number) =>
-    worker.ask({ keys: KEYS, durationMs, asks, limits: 'of-rule' })
-  const turns = await interleave(scale, { full: turn('new'), room: turn('new-with-room') })
-  const full = turns.full.map(({ nsPerCheck }) => nsPerCheck)
-  const room = turns.room.map(({ nsPerCheck }) => nsPerCheck)
-  const evicted = turns.full.reduce((sum, turn) => sum + turn.evicted, 0)
-  const ticks = median(turns.full.map(({ tickNsPerCheck }) => tickNsPerCheck))
-  const note = `with room ${numberText(median(room))} ns, so ${numberText(median(ratios(full, room)))}×; ${evicted.toLocaleString('en')} live keys evicted, one a check; a check's share of the ticks: ${numberText(ticks)} ns more`
-  return new Map([[FULL.name, createFigure(full, note)]])
+  /** One process and one table take both turns, so that they differ in the eviction alone. */
+  async measure(stand, scale) {
+    const worker = stand.worker<DecideJob, DecideResult>('decide', 'server')
+    const turn = (asks: Asks) => (durationMs: number) =>
+      worker.ask({ keys: KEYS, durationMs, asks, limits: 'of-rule' })
+    const turns = await interleave(scale, { full: turn('new'), room: turn('new-with-room') })
+    const full = turns.full.map(({ nsPerCheck }) => nsPerCheck)
+    const room = turns.room.map(({ nsPerCheck }) => nsPerCheck)
+    const evicted = turns.full.reduce((sum, turn) => sum + turn.evicted, 0)
+    const ticks = median(turns.full.map(({ tickNsPerCheck }) => tickNsPerCheck))
+    const note = `with room ${numberText(median(room))} ns, so ${numberText(median(ratios(full, room)))}×; ${evicted.toLocaleString('en')} live keys evicted, one a check; a check's share of the ticks: ${numberText(ticks)} ns more`
+    return { [FULL.name]: createFigure(full, note) }
+  },
 }

@@ -1,14 +1,8 @@
 import { measureReplicationTraffic } from '../../sim/studies/scale/replication-traffic.ts'
 import type { JobProcess } from '../harness/job-process.ts'
-import { TestBed } from '../harness/test-bed.ts'
+import type { TestBed } from '../harness/test-bed.ts'
 import type { FleetJob, FleetResult } from '../processes/fleet.ts'
-import {
-  type Benchmark,
-  createFigure,
-  numberText,
-  type Row,
-  type RowResult,
-} from '../results/row.ts'
+import { type Benchmark, createFigure, numberText, type Row } from '../results/row.ts'
 import {
   againstFormula,
   countBytes,
@@ -45,15 +39,26 @@ const HEARTBEATS: Row = {
 export const fleet: Benchmark = {
   name: 'fleet',
   rows: [FORMULA, COUNTS, FLATNESS, HEARTBEATS],
-  async measure({ watchMs }) {
-    const all = await measureFleet({ sizes: SIZES, keys: KEYS, watchMs })
-    return readings(all, simulated(SIMULATED_NODES))
+  async measure(stand, { watchMs }) {
+    const all = await measureFleet(stand, watchMs)
+    const of = (size: number) => all.find(({ nodes }) => nodes === size) as FleetMeasurement
+    const note = all.map(described).join('; ')
+    const formula = Math.max(...all.map((one) => againstFormula(one, KEYS)))
+    const table = fleetTable([...all, simulated(SIMULATED_NODES)], KEYS)
+    return {
+      [FORMULA.name]: { ...createFigure([formula], note), table },
+      [COUNTS.name]: createFigure([countBytes(of(18)) / countBytes(of(16))], note),
+      [FLATNESS.name]: createFigure([countBytes(of(24)) / countBytes(of(18))], note),
+      [HEARTBEATS.name]: createFigure([of(18).quiet.bytesPerS / of(16).quiet.bytesPerS], note),
+    }
   },
 }
 
+/** The numbers of nodes at which the cluster is measured while it grows. */
 const SIZES = [3, 8, 16, 18, 24]
 /** More nodes than fit on a machine. */
 const SIMULATED_NODES = 100
+/** Keys that each node owns and that are used, twice a second each. */
 const KEYS = 100
 /** Processes that the nodes share, by the processor they have. */
 const PROCESSES = ['server', 'load'] as const
@@ -62,57 +67,20 @@ const MEASURED_MS_MIN = 10_000
 
 type Host = JobProcess<FleetJob, FleetResult>
 
-interface FleetPlan {
-  /** The numbers of nodes at which the cluster is measured while it grows. */
-  readonly sizes: readonly number[]
-  /** Keys that each node owns and that are used, twice a second each. */
-  readonly keys: number
-  readonly watchMs: number
-}
-
 /** Measures what nodes do for each other. */
-function measureFleet(plan: FleetPlan): Promise<FleetMeasurement[]> {
-  return TestBed.with((stand) => measure(stand, plan))
-}
-
-async function measure(
-  stand: TestBed,
-  { sizes, keys, watchMs }: FleetPlan,
-): Promise<FleetMeasurement[]> {
+async function measureFleet(stand: TestBed, watchMs: number): Promise<FleetMeasurement[]> {
   const hosts: readonly Host[] = PROCESSES.map((core) => stand.worker('fleet', core))
   const all: FleetMeasurement[] = []
   let seeds: readonly string[] = []
-  for (let nodes = 0; nodes < (sizes.at(-1) ?? 0); ) {
+  for (let nodes = 0; nodes < (SIZES.at(-1) ?? 0); ) {
     const host = hosts[nodes % hosts.length] as Host
     const { addresses } = await host.ask({ type: 'start', name: `n${nodes}`, seeds })
     if (nodes === 0) seeds = addresses
     nodes += 1
     await ask(hosts, { type: 'settle', nodes })
-    if (sizes.includes(nodes)) all.push(await measured(hosts, { nodes, keys }, watchMs))
+    if (SIZES.includes(nodes)) all.push(await measured(hosts, nodes, watchMs))
   }
   return all
-}
-
-function readings(
-  all: readonly FleetMeasurement[],
-  larger: FleetMeasurement,
-): Map<string, RowResult> {
-  const [, , sixteen, eighteen, most] = all as [
-    FleetMeasurement,
-    FleetMeasurement,
-    FleetMeasurement,
-    FleetMeasurement,
-    FleetMeasurement,
-  ]
-  const note = all.map(described).join('; ')
-  const formula = Math.max(...all.map((one) => againstFormula(one, KEYS)))
-  const over = (one: number, other: number) => createFigure([one / other], note)
-  return new Map([
-    [FORMULA.name, { ...createFigure([formula], note), table: fleetTable([...all, larger], KEYS) }],
-    [COUNTS.name, over(countBytes(eighteen), countBytes(sixteen))],
-    [FLATNESS.name, over(countBytes(most), countBytes(eighteen))],
-    [HEARTBEATS.name, over(eighteen.quiet.bytesPerS, sixteen.quiet.bytesPerS)],
-  ])
 }
 
 function simulated(nodes: number): FleetMeasurement {
@@ -127,15 +95,15 @@ function simulated(nodes: number): FleetMeasurement {
 
 async function measured(
   hosts: readonly Host[],
-  { nodes, keys }: { readonly nodes: number; readonly keys: number },
+  nodes: number,
   ms: number,
 ): Promise<FleetMeasurement> {
   const forMs = Math.max(MEASURED_MS_MIN, ms)
   // Links, hand-overs and the first comparisons are over by then.
   await ask(hosts, { type: 'load', keys: 0, forMs: MEASURED_MS_MIN })
   const quiet = use(await ask(hosts, { type: 'load', keys: 0, forMs }), nodes, forMs)
-  await ask(hosts, { type: 'find', keys })
-  const busy = use(await ask(hosts, { type: 'load', keys, forMs }), nodes, forMs)
+  await ask(hosts, { type: 'find', keys: KEYS })
+  const busy = use(await ask(hosts, { type: 'load', keys: KEYS, forMs }), nodes, forMs)
   return { nodes, quiet, busy }
 }
 

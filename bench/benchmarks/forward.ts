@@ -1,26 +1,19 @@
 import { encodeFrame } from '../../cluster/libp2p/link/frame-codec.ts'
 import { encodeMessage } from '../../cluster/wire/message-codec.ts'
 import { keysByOwner, startCluster } from '../harness/cluster.ts'
-import type { JobProcess } from '../harness/job-process.ts'
-import { type ServedNode, TestBed } from '../harness/test-bed.ts'
+import type { ServedNode, TestBed } from '../harness/test-bed.ts'
 import { latencyText } from '../load/latency-histogram.ts'
-import {
-  checksPerCpuSecond,
-  LoadGenerator,
-  type LoadMeasurement,
-  loadText,
-} from '../load/load-generator.ts'
+import { LoadGenerator, type LoadMeasurement, speedRatio } from '../load/load-generator.ts'
 import { CONNECTIONS, KEYS, RULE } from '../load/workload.ts'
 import type { EchoJob, EchoResult, Line } from '../processes/echo.ts'
 import { interleave, median, ratios } from '../results/interleave.ts'
 import {
   type Benchmark,
   createFigure,
+  type Results,
   type Row,
   type RowResult,
-  type Scale,
 } from '../results/row.ts'
-import { addressOf } from './http.ts'
 
 const MANY: Row = {
   name: 'forward-64',
@@ -40,48 +33,34 @@ const ONE: Row = {
 export const forward: Benchmark = {
   name: 'forward',
   rows: [MANY, ONE],
-  measure: (scale, wanted) => TestBed.with((stand) => measure(stand, scale, wanted)),
-}
-
-async function measure(
-  stand: TestBed,
-  scale: Scale,
-  wanted: ReadonlySet<string>,
-): Promise<Map<string, RowResult>> {
-  // The node that is asked has the server core, its peer is beside the load.
-  const [origin, owner] = (await startCluster(stand, ['server', 'load'])) as [
-    ServedNode,
-    ServedNode,
-  ]
-  const keys = await keysByOwner(origin, 2 * KEYS)
-  const generator = new LoadGenerator(stand)
-  const turn = ({ name }: ServedNode, connections: number) =>
-    generator.turn(addressOf(origin.url), 'check', [origin.pid], {
-      keys: keys.get(name) ?? [],
-      connections,
-    })
-  const readings = new Map<string, RowResult>()
-  if (wanted.has(MANY.name)) {
-    const turns = await interleave(scale, {
-      own: turn(origin, CONNECTIONS),
-      forwarded: turn(owner, CONNECTIONS),
-    })
-    const values = ratios(checksPerCpuSecond(turns.forwarded), checksPerCpuSecond(turns.own))
-    const note = `${loadText('forwarded', turns.forwarded)}; ${loadText('own', turns.own)}`
-    readings.set(MANY.name, createFigure(values, note))
-  }
-  if (wanted.has(ONE.name)) {
-    const echo = await echoes(stand)
-    const turns = await interleave<keyof Latencies, { readonly p50Us: number }>(scale, {
-      own: turn(origin, 1),
-      forwarded: turn(owner, 1),
-      echo: echo('tcp', 0),
-      atRest: echo('tcp', REST_MS),
-      linkAtRest: echo('link', REST_MS),
-    })
-    readings.set(ONE.name, addedLatency(turns))
-  }
-  return readings
+  async measure(stand, scale, wanted) {
+    // The node that is asked has the server core, its peer is beside the load.
+    const [origin, owner] = await startCluster(stand, ['server', 'load'])
+    const keys = await keysByOwner(origin, 2 * KEYS)
+    const generator = new LoadGenerator(stand)
+    const turn = ({ name }: ServedNode, connections: number) =>
+      generator.turn(origin.url, 'check', [origin.pid], { keys: keys.get(name) ?? [], connections })
+    const readings: Results = {}
+    if (wanted(MANY)) {
+      const turns = await interleave(scale, {
+        own: turn(origin, CONNECTIONS),
+        forwarded: turn(owner, CONNECTIONS),
+      })
+      readings[MANY.name] = speedRatio(turns, 'forwarded', 'own')
+    }
+    if (wanted(ONE)) {
+      const echo = await echoes(stand)
+      const turns = await interleave<keyof Latencies, { readonly p50Us: number }>(scale, {
+        own: turn(origin, 1),
+        forwarded: turn(owner, 1),
+        echo: echo('tcp', 0),
+        atRest: echo('tcp', REST_MS),
+        linkAtRest: echo('link', REST_MS),
+      })
+      readings[ONE.name] = addedLatency(turns)
+    }
+    return readings
+  },
 }
 
 type Latencies = Record<
@@ -129,8 +108,8 @@ const FRAME = [
  * owner.
  */
 async function echoes(stand: TestBed) {
-  const server: JobProcess<EchoJob, EchoResult> = stand.worker('echo', 'load')
-  const client: JobProcess<EchoJob, EchoResult> = stand.worker('echo', 'server')
+  const server = stand.worker<EchoJob, EchoResult>('echo', 'load')
+  const client = stand.worker<EchoJob, EchoResult>('echo', 'server')
   for (const over of ['tcp', 'link'] as const) {
     const { at } = await server.ask({ role: 'server', over })
     await client.ask({ role: 'connect', over, to: at })

@@ -1,24 +1,10 @@
-import type { AddressInfo } from 'node:net'
 import { KEEP_ALIVE_MS } from '../../src/server/resource-limits.ts'
-import type { JobProcess } from '../harness/job-process.ts'
-import { type ServedNode, TestBed } from '../harness/test-bed.ts'
-import {
-  checksPerCpuSecond,
-  LoadGenerator,
-  type LoadMeasurement,
-  loadText,
-  type Target,
-} from '../load/load-generator.ts'
-import { keyText, RULE } from '../load/workload.ts'
+import { postJson } from '../harness/cluster.ts'
+import { LoadGenerator, type LoadMeasurement, speedRatio } from '../load/load-generator.ts'
+import { keyText, type Route, RULE } from '../load/workload.ts'
 import type { CannedAnswer } from '../processes/bare-http.ts'
-import { interleave, ratios } from '../results/interleave.ts'
-import {
-  type Benchmark,
-  createFigure,
-  type Row,
-  type RowResult,
-  type Scale,
-} from '../results/row.ts'
+import { interleave } from '../results/interleave.ts'
+import type { Benchmark, Row } from '../results/row.ts'
 
 const GATE: Row = {
   name: 'http-gate',
@@ -43,75 +29,36 @@ const UNIX: Row = {
 export const http: Benchmark = {
   name: 'http',
   rows: [GATE, CHECK, UNIX],
-  measure: (scale) => TestBed.with((stand) => measure(stand, scale)),
-}
-
-async function measure(stand: TestBed, scale: Scale): Promise<Map<string, RowResult>> {
-  const socket = `${stand.folder}/http.sock`
-  const listen = `127.0.0.1:0,unix:${socket}`
-  const node = await stand.node('bench', 'server', ['--listen', listen, '--peer-listen', 'none'])
-  const bareGet = await bareServer(stand, await answerOf(gateRequest(node)))
-  const barePost = await bareServer(stand, await answerOf(checkRequest(node)))
-  const generator = new LoadGenerator(stand)
-  const tcp = addressOf(node.url)
-  const turns = await interleave(scale, {
-    bareGet: generator.turn(bareGet.address, 'gate', [bareGet.pid]),
-    gate: generator.turn(tcp, 'gate', [node.pid]),
-    barePost: generator.turn(barePost.address, 'check', [barePost.pid]),
-    check: generator.turn(tcp, 'check', [node.pid]),
-    unix: generator.turn({ path: socket }, 'check', [node.pid]),
-  })
-  assertSameBytes(turns.gate, turns.bareGet)
-  assertSameBytes(turns.check, turns.barePost)
-  return new Map([
-    [GATE.name, compared(turns.gate, turns.bareGet, 'gate', 'bare')],
-    [CHECK.name, compared(turns.check, turns.barePost, 'check', 'bare')],
-    [UNIX.name, compared(turns.unix, turns.check, 'Unix socket', 'TCP')],
-  ])
-}
-
-function compared(
-  of: readonly LoadMeasurement[],
-  to: readonly LoadMeasurement[],
-  ...names: [string, string]
-) {
-  const values = ratios(checksPerCpuSecond(of), checksPerCpuSecond(to))
-  return createFigure(values, `${loadText(names[0], of)}; ${loadText(names[1], to)}`)
-}
-
-export function addressOf(url: string): Target {
-  const { hostname, port } = new URL(url)
-  return { host: hostname, port: Number(port) }
-}
-
-interface BareServer {
-  readonly address: Target
-  readonly pid: number
-}
-
-async function bareServer(stand: TestBed, answer: CannedAnswer): Promise<BareServer> {
-  const worker: JobProcess<CannedAnswer, AddressInfo> = stand.worker('bare-http', 'server')
-  const { address, port } = await worker.ask(answer)
-  return { address: { host: address, port }, pid: worker.pid }
-}
-
-function gateRequest({ url }: ServedNode): Request {
-  return new Request(`${url}/v1/gate?rule=${RULE}&key=${keyText(0)}`)
-}
-
-function checkRequest({ url }: ServedNode): Request {
-  return new Request(`${url}/v1/check`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ rule: RULE, key: keyText(0) }),
-  })
+  async measure(stand, scale) {
+    const socket = `unix:${stand.folder}/http.sock`
+    const { url, pid } = await stand.singleNode([], `127.0.0.1:0,${socket}`)
+    const generator = new LoadGenerator(stand)
+    const bareTurn = async (route: Route, response: Response) => {
+      const server = stand.worker<CannedAnswer, string>('bare-http', 'server')
+      return generator.turn(await server.ask(await answerOf(response)), route, [server.pid])
+    }
+    const key = keyText(0)
+    const { bareGet, gate, barePost, check, unix } = await interleave(scale, {
+      bareGet: await bareTurn('gate', await fetch(`${url}/v1/gate?rule=${RULE}&key=${key}`)),
+      gate: generator.turn(url, 'gate', [pid]),
+      barePost: await bareTurn('check', await postJson(`${url}/v1/check`, { rule: RULE, key })),
+      check: generator.turn(url, 'check', [pid]),
+      unix: generator.turn(socket, 'check', [pid]),
+    })
+    assertSameBytes(gate, bareGet)
+    assertSameBytes(check, barePost)
+    return {
+      [GATE.name]: speedRatio({ gate, bare: bareGet }, 'gate', 'bare'),
+      [CHECK.name]: speedRatio({ check, bare: barePost }, 'check', 'bare'),
+      [UNIX.name]: speedRatio({ 'Unix socket': unix, TCP: check }, 'Unix socket', 'TCP'),
+    }
+  },
 }
 
 /** Headers that every Node server makes by itself. */
 const OWN_HEADERS = ['connection', 'date', 'keep-alive']
 
-async function answerOf(request: Request): Promise<CannedAnswer> {
-  const response = await fetch(request)
+async function answerOf(response: Response): Promise<CannedAnswer> {
   const headers = [...response.headers].filter(([name]) => !OWN_HEADERS.includes(name))
   return {
     status: response.status,

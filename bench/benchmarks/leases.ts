@@ -1,17 +1,9 @@
 import { keysByOwner, startCluster } from '../harness/cluster.ts'
-import { type ServedNode, TestBed } from '../harness/test-bed.ts'
+import type { ServedNode, TestBed } from '../harness/test-bed.ts'
 import { LoadGenerator } from '../load/load-generator.ts'
 import { checksIn, type Limit, type Route } from '../load/workload.ts'
 import { type Contender, interleave, median, ratios } from '../results/interleave.ts'
-import {
-  type Benchmark,
-  createFigure,
-  numberText,
-  type Row,
-  type RowResult,
-  type Scale,
-} from '../results/row.ts'
-import { addressOf } from './http.ts'
+import { type Benchmark, createFigure, numberText, type Results, type Row } from '../results/row.ts'
 
 const BUSY_KEYS = 100
 /** Each key uses a small part of it. */
@@ -35,7 +27,27 @@ const LOADS = [
 export const leases: Benchmark = {
   name: 'leases',
   rows: LOADS.flatMap(({ forwarded, cpu }) => [forwarded, cpu]),
-  measure: (scale, wanted) => TestBed.with((stand) => measure(stand, scale, wanted)),
+  async measure(stand, scale, wanted) {
+    const generator = new LoadGenerator(stand)
+    const without = await startContender(stand, generator, { ...FAST, leases: false })
+    const automatic = await startContender(stand, generator, FAST)
+    // Each turn begins without leases. In a long turn this matters little.
+    const rounds = { ...scale, rounds: Math.ceil(scale.rounds / 3), roundMs: 4 * scale.roundMs }
+    const readings: Results = {}
+    for (const load of LOADS) {
+      if (!wanted(load.forwarded) && !wanted(load.cpu)) continue
+      const turns = await interleave(rounds, { before: without(load), after: automatic(load) })
+      const before = (field: keyof Turn) => turns.before.map((turn) => turn[field])
+      const after = (field: keyof Turn) => turns.after.map((turn) => turn[field])
+      const text = (field: keyof Turn, unit: string) =>
+        `leases: false ${numberText(median(before(field)))} ${unit}, automatic ${numberText(median(after(field)))} ${unit}`
+      const note = `${text('forwardedPercent', '%')}; ${text('checksPerSecond', 'checks/s')}`
+      readings[load.forwarded.name] = createFigure(after('forwardedPercent'), note)
+      const cpuRatios = ratios(after('cpuUs'), before('cpuUs'))
+      readings[load.cpu.name] = createFigure(cpuRatios, text('cpuUs', 'µs'))
+    }
+    return readings
+  },
 }
 
 function createLoad(name: string, route: Route, text: string): Load {
@@ -60,32 +72,6 @@ interface Turn {
   readonly checksPerSecond: number
 }
 
-async function measure(
-  stand: TestBed,
-  scale: Scale,
-  wanted: ReadonlySet<string>,
-): Promise<Map<string, RowResult>> {
-  const generator = new LoadGenerator(stand)
-  const without = await startContender(stand, generator, { ...FAST, leases: false })
-  const automatic = await startContender(stand, generator, FAST)
-  // Each turn begins without leases. In a long turn this matters little.
-  const rounds = { ...scale, rounds: Math.ceil(scale.rounds / 3), roundMs: 4 * scale.roundMs }
-  const readings = new Map<string, RowResult>()
-  for (const load of LOADS) {
-    if (!wanted.has(load.forwarded.name) && !wanted.has(load.cpu.name)) continue
-    const turns = await interleave(rounds, { before: without(load), after: automatic(load) })
-    const before = (field: keyof Turn) => turns.before.map((turn) => turn[field])
-    const after = (field: keyof Turn) => turns.after.map((turn) => turn[field])
-    const text = (field: keyof Turn, unit: string) =>
-      `leases: false ${numberText(median(before(field)))} ${unit}, automatic ${numberText(median(after(field)))} ${unit}`
-    const note = `${text('forwardedPercent', '%')}; ${text('checksPerSecond', 'checks/s')}`
-    readings.set(load.forwarded.name, createFigure(after('forwardedPercent'), note))
-    const cpuRatios = ratios(after('cpuUs'), before('cpuUs'))
-    readings.set(load.cpu.name, createFigure(cpuRatios, text('cpuUs', 'µs')))
-  }
-  return readings
-}
-
 /** Starts three nodes. The load asks the first one for keys of the others. */
 async function startContender(
   stand: TestBed,
@@ -93,15 +79,14 @@ async function startContender(
   limit: Limit,
 ): Promise<(load: Load) => Contender<Turn>> {
   const nodes = await startCluster(stand, ['server', 'load', 'load'], { limit })
-  const [asked, ...owners] = nodes as [ServedNode, ...ServedNode[]]
+  const [asked, ...owners] = nodes
   const byOwner = await keysByOwner(asked, 10 * BUSY_KEYS)
   const keys = owners.flatMap(({ name }) => {
     return (byOwner.get(name) ?? []).slice(0, BUSY_KEYS / owners.length)
   })
   const pids = nodes.map(({ pid }) => pid)
   return ({ route, perSecond }) => {
-    const spec = perSecond === undefined ? { keys } : { keys, perSecond }
-    const turn = generator.turn(addressOf(asked.url), route, pids, spec)
+    const turn = generator.turn(asked.url, route, pids, { keys, perSecond })
     return async (durationMs) => {
       const forwardedBefore = await forwardedChecks(asked)
       const { requests, seconds, checksPerCpuSecond } = await turn(durationMs)

@@ -1,16 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { startCluster } from '../harness/cluster.ts'
-import { type ServedNode, TestBed } from '../harness/test-bed.ts'
+import { postJson, startCluster } from '../harness/cluster.ts'
+import type { ServedNode } from '../harness/test-bed.ts'
 import { LatencyHistogram } from '../load/latency-histogram.ts'
 import { keyText, RULE } from '../load/workload.ts'
-import {
-  type Benchmark,
-  createFigure,
-  numberText,
-  type Row,
-  type RowResult,
-  type Scale,
-} from '../results/row.ts'
+import { type Benchmark, createFigure, numberText, type Results, type Row } from '../results/row.ts'
 
 const OF_KEY: Row = {
   name: 'limits-of-key',
@@ -19,39 +12,34 @@ const OF_KEY: Row = {
 }
 const OF_RULE: Row = { ...OF_KEY, name: 'limits-of-rule', measures: 'the same for a rule' }
 
+const CHANGES_PER_ROUND = 20
+/** Changes follow each other at any time between two gossip rounds. */
+const PAUSE_MS_MAX = 20
+const TIMEOUT_MS = 10_000
+
 /** How soon a changed limit is enforced everywhere. */
 export const limits: Benchmark = {
   name: 'limits',
   rows: [OF_KEY, OF_RULE],
-  measure: (scale, wanted) => TestBed.with((stand) => measure(stand, scale, wanted)),
-}
-
-const CHANGES_PER_ROUND = 20
-/** Changes follow each other at any time between two gossip rounds. */
-const PAUSE_MS_MAX = 20
-
-async function measure(
-  stand: TestBed,
-  { rounds }: Scale,
-  wanted: ReadonlySet<string>,
-): Promise<Map<string, RowResult>> {
-  const nodes = await startCluster(stand, ['server', 'server', 'load', 'load', 'load'])
-  const results = new Map<string, RowResult>()
-  for (const row of [OF_KEY, OF_RULE].filter(({ name }) => wanted.has(name))) {
-    const latencies = new LatencyHistogram()
-    const timesMs: number[] = []
-    for (let change = 0; change < rounds * CHANGES_PER_ROUND; change++) {
-      const key = keyText(change)
-      const timeMs = await timeToChange(nodes, key, row === OF_KEY ? { key } : {}, 1_001 + change)
-      latencies.add(timeMs)
-      timesMs.push(timeMs)
-      await delay(change % PAUSE_MS_MAX)
+  async measure(stand, { rounds }, wanted) {
+    const nodes = await startCluster(stand, ['server', 'server', 'load', 'load', 'load'])
+    const results: Results = {}
+    for (const row of [OF_KEY, OF_RULE].filter(wanted)) {
+      const latencies = new LatencyHistogram()
+      const timesMs: number[] = []
+      for (let change = 0; change < rounds * CHANGES_PER_ROUND; change++) {
+        const key = keyText(change)
+        const timeMs = await timeToChange(nodes, key, row === OF_KEY ? { key } : {}, 1_001 + change)
+        latencies.add(timeMs)
+        timesMs.push(timeMs)
+        await delay(change % PAUSE_MS_MAX)
+      }
+      const p99Ms = latencies.percentile(0.99) / 1_000
+      const note = `p99 ${numberText(p99Ms)} ms of ${timesMs.length} changes`
+      results[row.name] = createFigure(timesMs, note)
     }
-    const p99Ms = latencies.percentile(0.99) / 1_000
-    const note = `p99 ${numberText(p99Ms)} ms of ${timesMs.length} changes`
-    results.set(row.name, createFigure(timesMs, note))
-  }
-  return results
+    return results
+  },
 }
 
 /** Changes the burst at one node. Resolves when every node has answered by it. */
@@ -73,11 +61,9 @@ async function timeToChange(
   await Promise.all([post(`${admin}/api/v1/rate-limits`, change), ...enforced])
   return performance.now() - startMs
 }
-const TIMEOUT_MS = 10_000
 
 async function post(url: string, value: object): Promise<{ readonly limit?: number }> {
-  const headers = { 'content-type': 'application/json' }
-  const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(value) })
+  const response = await postJson(url, value)
   const text = await response.text()
   if (!response.ok) throw new Error(`${url} was answered ${response.status}: ${text}`)
   return JSON.parse(text) as { limit?: number }

@@ -1,14 +1,6 @@
-import type { JobProcess } from '../harness/job-process.ts'
-import { TestBed } from '../harness/test-bed.ts'
 import type { KeyLimits } from '../load/workload.ts'
-import type { FillJob, FillResult } from '../processes/fill.ts'
-import {
-  type Benchmark,
-  createFigure,
-  numberText,
-  type Row,
-  type RowResult,
-} from '../results/row.ts'
+import type { FillJob } from '../processes/fill.ts'
+import { type Benchmark, createFigure, numberText, type Results, type Row } from '../results/row.ts'
 
 const LARGE: Row = {
   name: 'memory-1m',
@@ -32,42 +24,29 @@ const DIFFERENT_LIMITS: Row = {
   target: { atMost: 40 },
 }
 
-/** What it costs to remember a key. */
-export const memory: Benchmark = {
-  name: 'memory',
-  rows: [LARGE, HUGE, OWN_LIMITS, DIFFERENT_LIMITS],
-  measure: async (_, wanted) => {
-    const readings = new Map<string, RowResult>()
-    for (const [row, keys, limits] of KEYS)
-      if (wanted.has(row.name)) readings.set(row.name, await measureMemory(keys, limits))
-    if (wanted.has(DIFFERENT_LIMITS.name))
-      readings.set(DIFFERENT_LIMITS.name, await measureDifferentLimits())
-    return readings
-  },
-}
-
 const KEYS: readonly (readonly [Row, number, KeyLimits])[] = [
   [LARGE, 1_000_000, 'of-rule'],
   [HUGE, 5_000_000, 'of-rule'],
   [OWN_LIMITS, 1_000_000, 'a-hundred'],
 ]
 
-async function measureMemory(keys: number, limits: KeyLimits): Promise<RowResult> {
-  return createFigure([await bytesPerKey(keys, limits)], 'resident pages')
-}
-
-async function measureDifferentLimits(): Promise<RowResult> {
-  const keys = 1_000_000
-  const without = await bytesPerKey(keys, 'of-rule')
-  const bytes = await bytesPerKey(keys, 'all-different')
-  const note = `${numberText(bytes)} B, with the limits of the rule ${numberText(without)} B`
-  return createFigure([bytes - without], note)
-}
-
-function bytesPerKey(keys: number, limits: KeyLimits): Promise<number> {
-  return TestBed.with(async (stand) => {
-    const worker: JobProcess<FillJob, FillResult> = stand.worker('fill', 'server', ['--expose-gc'])
-    const { residentBytes } = await worker.ask({ keys, limits })
-    return residentBytes / keys
-  })
+/** What it costs to remember a key. */
+export const memory: Benchmark = {
+  name: 'memory',
+  rows: [LARGE, HUGE, OWN_LIMITS, DIFFERENT_LIMITS],
+  async measure(stand, _scale, wanted) {
+    const bytesPerKey = async (keys: number, limits: KeyLimits) =>
+      (await stand.runJob<FillJob, number>('fill', { keys, limits }, ['--expose-gc'])) / keys
+    const results: Results = {}
+    for (const [row, keys, limits] of KEYS.filter(([row]) => wanted(row))) {
+      results[row.name] = createFigure([await bytesPerKey(keys, limits)], 'resident pages')
+    }
+    if (wanted(DIFFERENT_LIMITS)) {
+      const without = await bytesPerKey(1_000_000, 'of-rule')
+      const bytes = await bytesPerKey(1_000_000, 'all-different')
+      const note = `${numberText(bytes)} B, with the limits of the rule ${numberText(without)} B`
+      results[DIFFERENT_LIMITS.name] = createFigure([bytes - without], note)
+    }
+    return results
+  },
 }

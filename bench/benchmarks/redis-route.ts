@@ -1,26 +1,16 @@
-import type { JobProcess } from '../harness/job-process.ts'
 import { findRedis, startRedis } from '../harness/redis-server.ts'
-import { TestBed } from '../harness/test-bed.ts'
 import { latencyText } from '../load/latency-histogram.ts'
 import {
-  checksPerCpuSecond,
   isCpuKnown,
   LoadGenerator,
   type LoadMeasurement,
-  loadText,
+  speedRatio,
 } from '../load/load-generator.ts'
 import { NEVER_REFUSED } from '../load/workload.ts'
 import type { RedisRouteJob } from '../processes/redis-route.ts'
 import { interleave, ratios } from '../results/interleave.ts'
-import {
-  type Benchmark,
-  createFigure,
-  type Row,
-  type RowResult,
-  type Scale,
-  skipped,
-} from '../results/row.ts'
-import { addressOf, assertSameBytes } from './http.ts'
+import { type Benchmark, createFigure, type Row, type RowResult, skipped } from '../results/row.ts'
+import { assertSameBytes } from './http.ts'
 
 /** Checks per second at which costs and latencies are compared. */
 const EQUAL_RATE = 8_000
@@ -44,55 +34,41 @@ const P50: Row = {
   unit: '×',
   target: { atMost: 0.65 },
 }
-const ROWS = [FULL_SPEED, CPU, P50]
 
 /** What it saves not to ask a Redis. */
 export const redisRoute: Benchmark = {
   name: 'redis',
-  rows: ROWS,
-  measure: async (scale) => {
+  rows: [FULL_SPEED, CPU, P50],
+  async measure(stand, scale) {
     const found = findRedis()
-    if (found !== true) return new Map(ROWS.map((row) => [row.name, skipped(found)]))
-    return TestBed.with((stand) => measure(stand, scale))
-  },
-}
-
-async function measure(stand: TestBed, scale: Scale): Promise<Map<string, RowResult>> {
-  const redis = await startRedis(stand)
-  const route: JobProcess<RedisRouteJob, string> = stand.worker('redis-route', 'server')
-  const routeUrl = await route.ask({
-    ...{ port: redis.port, limit: NEVER_REFUSED },
-    // With it a core does more and each check waits longer: `npm run bench:peers` has both.
-    autoPipelining: false,
-  })
-  const flags = ['--listen', '127.0.0.1:0', '--peer-listen', 'none']
-  const node = await stand.node('bench', 'server', flags)
-  const generator = new LoadGenerator(stand)
-  const equalRate = { perSecond: EQUAL_RATE }
-  const full = await interleave(scale, {
-    weir: generator.turn(addressOf(node.url), 'check', [node.pid]),
-    redis: generator.turn(addressOf(routeUrl), 'check', [route.pid]),
-  })
-  const equal = await interleave(scale, {
-    weir: generator.turn(addressOf(node.url), 'check', [node.pid], equalRate),
-    redis: generator.turn(addressOf(routeUrl), 'check', [route.pid, redis.pid], equalRate),
-  })
-  assertSameBytes(full.weir, full.redis)
-  return new Map([
-    [FULL_SPEED.name, compared(full.weir, full.redis)],
-    [
-      CPU.name,
-      isCpuKnown(equal.redis)
-        ? compared(equal.weir, equal.redis)
+    if (found !== true) return found
+    const redis = await startRedis(stand)
+    const route = stand.worker<RedisRouteJob, string>('redis-route', 'server')
+    const routeUrl = await route.ask({
+      ...{ port: redis.port, limit: NEVER_REFUSED },
+      // With it a core does more and each check waits longer: `npm run bench:peers` has both.
+      autoPipelining: false,
+    })
+    const node = await stand.singleNode()
+    const generator = new LoadGenerator(stand)
+    const equalRate = { perSecond: EQUAL_RATE }
+    const full = await interleave(scale, {
+      Weir: generator.turn(node.url, 'check', [node.pid]),
+      Redis: generator.turn(routeUrl, 'check', [route.pid]),
+    })
+    const equal = await interleave(scale, {
+      Weir: generator.turn(node.url, 'check', [node.pid], equalRate),
+      Redis: generator.turn(routeUrl, 'check', [route.pid, redis.pid], equalRate),
+    })
+    assertSameBytes(full.Weir, full.Redis)
+    return {
+      [FULL_SPEED.name]: speedRatio(full, 'Weir', 'Redis'),
+      [CPU.name]: isCpuKnown(equal.Redis)
+        ? speedRatio(equal, 'Weir', 'Redis')
         : skipped('this system does not tell the processor time of other processes'),
-    ],
-    [P50.name, latencies(equal.weir, equal.redis)],
-  ])
-}
-
-function compared(weir: readonly LoadMeasurement[], redis: readonly LoadMeasurement[]): RowResult {
-  const values = ratios(checksPerCpuSecond(weir), checksPerCpuSecond(redis))
-  return createFigure(values, `${loadText('Weir', weir)}; ${loadText('Redis', redis)}`)
+      [P50.name]: latencies(equal.Weir, equal.Redis),
+    }
+  },
 }
 
 function latencies(weir: readonly LoadMeasurement[], redis: readonly LoadMeasurement[]): RowResult {

@@ -1,11 +1,10 @@
 import { SNAPSHOT_INTERVAL_MS } from '../../cluster/resource-limits.ts'
-import type { JobProcess } from '../harness/job-process.ts'
-import { TestBed } from '../harness/test-bed.ts'
 import type { ChurnJob, ChurnResult } from '../processes/churn.ts'
 import {
   type Benchmark,
   createFigure,
   numberText,
+  type Results,
   type Row,
   type RowResult,
 } from '../results/row.ts'
@@ -48,32 +47,19 @@ const SNAPSHOT: Row = {
 export const stall: Benchmark = {
   name: 'stall',
   rows: [LONGEST, P999, TICKS, GC_LONGEST, SNAPSHOT],
-  measure: async (scale, wanted) => {
-    const all = new Map<string, RowResult>()
-    for (const writes of [false, true]) {
-      const rows = writes ? [SNAPSHOT] : [LONGEST, P999, TICKS, GC_LONGEST]
-      if (!rows.some(({ name }) => wanted.has(name))) continue
+  async measure(stand, { watchMs }, wanted) {
+    const load = { keys: KEYS, checksPerSecond: CHECKS_PER_SECOND, newShare: NEW_SHARE }
+    const churn = (durationMs: number, writesSnapshots: boolean) =>
+      stand.runJob<ChurnJob, ChurnResult>('churn', { ...load, durationMs, writesSnapshots })
+    const isWanted = [LONGEST, P999, TICKS, GC_LONGEST].some(wanted)
+    const results = isWanted ? readings(await churn(watchMs, false), watchMs) : {}
+    if (wanted(SNAPSHOT)) {
       // Long enough for at least one snapshot to begin meanwhile.
-      const durationMs = scale.watchMs + (writes ? SNAPSHOT_INTERVAL_MS : 0)
-      const result = await churn(durationMs, writes)
-      const read = writes ? [[SNAPSHOT.name, longest(result, durationMs)] as const] : undefined
-      for (const [name, reading] of read ?? readings(result, durationMs)) all.set(name, reading)
+      const durationMs = watchMs + SNAPSHOT_INTERVAL_MS
+      results[SNAPSHOT.name] = longest(await churn(durationMs, true), durationMs)
     }
-    return all
+    return results
   },
-}
-
-function churn(durationMs: number, writesSnapshots: boolean): Promise<ChurnResult> {
-  return TestBed.with((stand) => {
-    const worker: JobProcess<ChurnJob, ChurnResult> = stand.worker('churn', 'server')
-    return worker.ask({
-      keys: KEYS,
-      checksPerSecond: CHECKS_PER_SECOND,
-      newShare: NEW_SHARE,
-      durationMs,
-      writesSnapshots,
-    })
-  })
 }
 
 function longest(result: ChurnResult, watchMs: number): RowResult {
@@ -86,19 +72,14 @@ function longest(result: ChurnResult, watchMs: number): RowResult {
   )
 }
 
-function readings(result: ChurnResult, watchMs: number): Map<string, RowResult> {
+function readings(result: ChurnResult, watchMs: number): Results {
   const { checks, p50Us, p999Us, ticksLost, gcPauses, longestGcMs, gcMs } = result
   const watched = `${checks.toLocaleString('en')} checks in ${watchMs / 1_000} s`
-  return new Map([
-    [LONGEST.name, longest(result, watchMs)],
-    [P999.name, createFigure([p999Us], `${watched}; median ${p50Us} µs`)],
-    [TICKS.name, createFigure([ticksLost], watched)],
-    [
-      GC_LONGEST.name,
-      createFigure(
-        [longestGcMs],
-        `${watched}; ${gcPauses} pauses, ${numberText((100 * gcMs) / watchMs)} % of the time`,
-      ),
-    ],
-  ])
+  const pauses = `${gcPauses} pauses, ${numberText((100 * gcMs) / watchMs)} % of the time`
+  return {
+    [LONGEST.name]: longest(result, watchMs),
+    [P999.name]: createFigure([p999Us], `${watched}; median ${p50Us} µs`),
+    [TICKS.name]: createFigure([ticksLost], watched),
+    [GC_LONGEST.name]: createFigure([longestGcMs], `${watched}; ${pauses}`),
+  }
 }

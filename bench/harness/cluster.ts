@@ -15,40 +15,36 @@ interface ClusterOptions {
   readonly flags?: readonly string[]
 }
 
+type NodesAt<Places> = { readonly [At in keyof Places]: ServedNode }
+
 /**
  * Starts real nodes with a pre-shared key, one for each item of `places`. Resolves when all know
  * each other.
  */
-export async function startCluster(
+export async function startCluster<const Places extends readonly Core[]>(
   stand: TestBed,
-  places: readonly Core[],
+  places: Places,
   { limit, listen = '127.0.0.1:0', flags = [] }: ClusterOptions = {},
-): Promise<ServedNode[]> {
+): Promise<NodesAt<Places>> {
   // A stand may see several clusters, one after the other.
   const secret = join(await mkdtemp(join(stand.folder, 'cluster-')), 'secret.key')
   await writePreSharedKey(secret)
   const nodes: ServedNode[] = []
   for (const [number, core] of places.entries()) {
     const seeds = nodes.flatMap(({ peer }) => peer)
-    nodes.push(
-      await stand.node(
-        `n${number + 1}`,
-        core,
-        [
-          ...['--listen', number === 0 ? listen : '127.0.0.1:0', '--peer-listen', '127.0.0.1:0'],
-          ...['--secret-file', secret, ...(seeds.length > 0 ? ['--seeds', seeds.join(',')] : [])],
-          ...flags,
-        ],
-        limit,
-      ),
-    )
+    const own = [
+      ...['--listen', number === 0 ? listen : '127.0.0.1:0', '--peer-listen', '127.0.0.1:0'],
+      ...['--secret-file', secret, ...(seeds.length > 0 ? ['--seeds', seeds.join(',')] : [])],
+    ]
+    nodes.push(await stand.node(`n${number + 1}`, core, [...own, ...flags], limit))
   }
   await waitUntilLinked(nodes)
-  return nodes
+  return nodes as NodesAt<Places>
 }
 
 const SETTLE_TIMEOUT_MS = 20_000
 const SETTLE_POLL_MS = 50
+const BUSY_RETRY_MS = 20
 
 async function waitUntilLinked(nodes: readonly ServedNode[]): Promise<void> {
   const endMs = performance.now() + SETTLE_TIMEOUT_MS
@@ -75,29 +71,29 @@ export async function keysByOwner(
   const byOwner = new Map<string, string[]>()
   for (let from = 0; from < keys.length; from += BATCH_CHECKS) {
     const asked = keys.slice(from, from + BATCH_CHECKS)
-    const owners = await ownersOf(url, asked)
-    asked.forEach((key, at) => {
-      const owner = owners[at] as string
-      byOwner.set(owner, [...(byOwner.get(owner) ?? []), key])
-    })
+    const checks = asked.map((key) => ({ rule: RULE, key, cost: 0 }))
+    const { answers } = (await postCheck(url, { checks })) as { answers: { owner: string }[] }
+    for (const [at, { owner }] of answers.entries()) {
+      byOwner.set(owner, [...(byOwner.get(owner) ?? []), asked[at] as string])
+    }
   }
   return byOwner
 }
 
-async function ownersOf(url: string, keys: readonly string[]): Promise<string[]> {
-  const body = JSON.stringify({ checks: keys.map((key) => ({ rule: RULE, key, cost: 0 })) })
+/** Returns the answer. Asks again while the node sheds load, as it may on a busy machine. */
+export async function postCheck(url: string, body: object): Promise<unknown> {
   const endMs = performance.now() + SETTLE_TIMEOUT_MS
   for (;;) {
-    const headers = { 'content-type': 'application/json' }
-    const response = await fetch(`${url}/v1/check`, { method: 'POST', headers, body })
+    const response = await postJson(`${url}/v1/check`, body)
     const text = await response.text()
-    if (response.ok) {
-      const { answers } = JSON.parse(text) as { answers: { owner: string }[] }
-      return answers.map(({ owner }) => owner)
-    }
-    // Soon after its start, on a busy machine, a node may be shedding load.
+    if (response.ok) return JSON.parse(text)
     const isBusy = response.status === 503 && performance.now() < endMs
     if (!isBusy) throw new Error(`a batch was answered ${response.status}: ${text}`)
-    await delay(SETTLE_POLL_MS)
+    await delay(BUSY_RETRY_MS)
   }
+}
+
+export function postJson(url: string, body: object): Promise<Response> {
+  const headers = { 'content-type': 'application/json' }
+  return fetch(url, { method: 'POST', headers, body: JSON.stringify(body) })
 }

@@ -60,6 +60,30 @@ export class TestBed {
     )
   }
 
+  /** Lets a new process on the server's core do one job, and ends it. */
+  async runJob<Job, Result>(
+    name: string,
+    job: Job,
+    nodeFlags?: readonly string[],
+  ): Promise<Result> {
+    const worker = this.worker<Job, Result>(name, 'server', nodeFlags)
+    const result = await worker.ask(job)
+    await this.end(worker.pid)
+    return result
+  }
+
+  /** A node without peers, on the server's core. */
+  singleNode(flags: readonly string[] = [], listen = '127.0.0.1:0'): Promise<ServedNode> {
+    return this.node('bench', 'server', ['--listen', listen, '--peer-listen', 'none', ...flags])
+  }
+
+  /** Writes a file into the folder, and returns its path. */
+  write(name: string, text: string): string {
+    const path = join(this.folder, name)
+    writeFileSync(path, text)
+    return path
+  }
+
   /** A real node: `weir serve` with the bench's rule. `prefix` is as in `startWeir`. */
   node(
     name: string,
@@ -90,8 +114,7 @@ export class TestBed {
   ): Promise<Announcement & ServedUrl> {
     // Nodes of two clusters may have one name, and would read each other's rules as soon as these
     // are written.
-    const rules = join(this.folder, `${name}-${this.#running.length}.yaml`)
-    writeFileSync(rules, rulesYaml(limit))
+    const rules = this.write(`${name}-${this.#running.length}.yaml`, rulesYaml(limit))
     const args = [
       ...['serve', '--json', '--name', name, '--rules', rules],
       ...['--admin', '127.0.0.1:0', '--log-level', 'warn', ...flags],

@@ -1,4 +1,5 @@
-import { connect, type NetConnectOpts, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
+import { socketTo } from './connection.ts'
 import { ResponseReader } from './response-reader.ts'
 import { CONNECTIONS } from './workload.ts'
 
@@ -17,8 +18,8 @@ class Connection {
   #settled: Settled | undefined
   #timer: NodeJS.Timeout | undefined
 
-  constructor(to: NetConnectOpts, closed: (connection: Connection) => void) {
-    this.#socket = connect({ ...to, noDelay: true } as NetConnectOpts)
+  constructor(to: string, closed: (connection: Connection) => void) {
+    this.#socket = socketTo(to)
     this.#socket.on('data', (chunk: Buffer) => {
       this.#chunks.push(chunk)
       if (!this.#reader.read(chunk)) return
@@ -72,12 +73,12 @@ interface Waiting {
 export class LimiterInstance {
   /** True after a connection broke during a request. */
   isGone = false
-  readonly #to: NetConnectOpts
+  readonly #to: string
   #idle: Connection[] = []
   #busy = 0
   readonly #waiting: Waiting[] = []
 
-  constructor(to: NetConnectOpts) {
+  constructor(to: string) {
     this.#to = to
   }
 

@@ -1,8 +1,7 @@
-import type { NetConnectOpts } from 'node:net'
 import type { TestBed } from '../harness/test-bed.ts'
 import type { LoadJob, LoadResult } from '../processes/load.ts'
-import { type Contender, median } from '../results/interleave.ts'
-import { numberText } from '../results/row.ts'
+import { type Contender, median, ratios } from '../results/interleave.ts'
+import { createFigure, type Figure, numberText } from '../results/row.ts'
 import { CONNECTIONS, checksIn, KEYS, keyTexts, type Route } from './workload.ts'
 
 /** One turn of load, seen from the server that was loaded. */
@@ -18,8 +17,7 @@ export interface LoadMeasurement extends LoadResult {
   readonly loadBusy: number
 }
 
-export type Target = NetConnectOpts
-export type LoadSpec = Omit<LoadJob, 'to' | 'route'>
+type LoadSpec = Omit<LoadJob, 'to' | 'route'>
 
 /** Loads servers from the load core, one at a time. */
 export class LoadGenerator {
@@ -31,26 +29,35 @@ export class LoadGenerator {
 
   /** A contender for `interleave`. `pids`: the processes of the server. */
   turn(
-    to: Target,
+    to: string,
     route: Route,
     pids: readonly number[],
     { keys = keyTexts(KEYS), connections = CONNECTIONS, ...spec }: Partial<LoadSpec> = {},
   ): Contender<LoadMeasurement> {
-    return (durationMs) => this.#run(to, route, { ...spec, keys, connections, durationMs, pids })
-  }
-
-  async #run(to: Target, route: Route, spec: LoadSpec): Promise<LoadMeasurement> {
-    const result = await this.#worker.ask({ to, route, ...spec })
-    const { requests, seconds, cpuSeconds, ownCpuSeconds } = result
-    const used = cpuSeconds.reduce<number>((sum, each) => sum + (each ?? Number.NaN), 0)
-    const measured = Number.isFinite(used) && cpuSeconds.length > 0
-    return {
-      ...result,
-      checksPerCpuSecond: (requests * checksIn(route)) / (measured ? used : seconds),
-      serverBusy: (cpuSeconds[0] ?? Number.NaN) / seconds,
-      loadBusy: ownCpuSeconds / seconds,
+    return async (durationMs) => {
+      const job = { to, route, ...spec, keys, connections, durationMs, pids }
+      const result = await this.#worker.ask(job)
+      const { requests, seconds, cpuSeconds, ownCpuSeconds } = result
+      const used = cpuSeconds.reduce<number>((sum, each) => sum + (each ?? Number.NaN), 0)
+      const measured = Number.isFinite(used) && cpuSeconds.length > 0
+      return {
+        ...result,
+        checksPerCpuSecond: (requests * checksIn(route)) / (measured ? used : seconds),
+        serverBusy: (cpuSeconds[0] ?? Number.NaN) / seconds,
+        loadBusy: ownCpuSeconds / seconds,
+      }
     }
   }
+}
+
+/** The speed of one contender divided by that of another. Their names appear in the note. */
+export function speedRatio<Name extends string>(
+  turns: Readonly<Record<Name, readonly LoadMeasurement[]>>,
+  of: Name,
+  to: Name,
+): Figure {
+  const values = ratios(checksPerCpuSecond(turns[of]), checksPerCpuSecond(turns[to]))
+  return createFigure(values, `${loadText(of, turns[of])}; ${loadText(to, turns[to])}`)
 }
 
 export function checksPerCpuSecond(turns: readonly LoadMeasurement[]): number[] {

@@ -1,5 +1,4 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { JobProcess } from '../harness/job-process.ts'
 import { TestBed } from '../harness/test-bed.ts'
 import { keyText, type Limit } from '../load/workload.ts'
 import type { Competitor, Deployed, Instance } from './competitor.ts'
@@ -83,7 +82,7 @@ async function oneTurn(
 ): Promise<Turn> {
   const places = Array.from({ length: INSTANCES }, () => 'server' as const)
   const deployed = await peer.start(stand, { limit: LIMIT, places })
-  const worker: JobProcess<OfferJob, OfferResult> = stand.worker('offer', 'load')
+  const worker = stand.worker<OfferJob, OfferResult>('offer', 'load')
   let keysUsed = 0
   const offer = (instances: readonly Instance[], forMs: number) => {
     const keys = Array.from({ length: KEYS }, () => keyText(keysUsed++))

@@ -1,6 +1,5 @@
 import type { Core } from '../harness/cores.ts'
 import type { TestBed } from '../harness/test-bed.ts'
-import type { Target } from '../load/load-generator.ts'
 import type { Limit, Route } from '../load/workload.ts'
 
 /**
@@ -42,13 +41,13 @@ export interface Deployed {
 }
 
 export interface Instance {
-  readonly to: Target
+  readonly to: string
   readonly pid: number
 }
 
 export interface RequestVariant {
   readonly title: string
-  readonly to: Target
+  readonly to: string
   readonly route: Route
   readonly keys: readonly string[]
   /** All instances, if `weir/client` asks them instead of plain sockets that ask `to`. */

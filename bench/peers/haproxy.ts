@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs'
 import { freePort } from '../harness/program.ts'
 import type { Limit } from '../load/workload.ts'
 import type { Competitor, Instance } from './competitor.ts'
@@ -13,11 +12,10 @@ export const haproxy: Competitor = {
     const instances: Instance[] = []
     for (const [number, core] of places.entries()) {
       const port = await freePort()
-      const file = `${stand.folder}/haproxy-${port}.cfg`
-      writeFileSync(file, configuration(limit, port, mesh))
+      const file = stand.write(`haproxy-${port}.cfg`, configuration(limit, port, mesh))
       const words = ['haproxy', '-db', '-q', '-L', peerName(number), '-f', file]
       const pid = await stand.listener(core, port, words)
-      instances.push({ to: { host: '127.0.0.1', port }, pid })
+      instances.push({ to: `http://127.0.0.1:${port}`, pid })
     }
     return { instances }
   },

@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs'
 import { freePort } from '../harness/program.ts'
 import type { Limit } from '../load/workload.ts'
 import type { Competitor, Instance } from './competitor.ts'
@@ -13,11 +12,10 @@ export const nginx: Competitor = {
     const instances: Instance[] = []
     for (const core of places) {
       const port = await freePort()
-      const file = `${stand.folder}/nginx-${port}.conf`
-      writeFileSync(file, configuration(limit, port, stand.folder))
+      const file = stand.write(`nginx-${port}.conf`, configuration(limit, port, stand.folder))
       const words = ['nginx', '-p', stand.folder, '-e', 'stderr', '-c', file]
       const pid = await stand.listener(core, port, words)
-      instances.push({ to: { host: '127.0.0.1', port }, pid })
+      instances.push({ to: `http://127.0.0.1:${port}`, pid })
     }
     return { instances }
   },

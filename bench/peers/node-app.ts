@@ -1,5 +1,3 @@
-import { addressOf } from '../benchmarks/http.ts'
-import type { JobProcess } from '../harness/job-process.ts'
 import { startRedis } from '../harness/redis-server.ts'
 import { KEYS, keyTexts, type Limit } from '../load/workload.ts'
 import type { Competitor, Deployed, Instance, RequestVariant } from './competitor.ts'
@@ -40,8 +38,8 @@ function nodeApp({ name, title, script, hasRedis, settings, takesBatches }: Node
       const job = { limit, instances: places.length, port: redis?.port, ...settings }
       const instances = await Promise.all(
         places.map(async (core): Promise<Instance> => {
-          const app: JobProcess<object, string> = stand.worker(script, core)
-          return { to: addressOf(await app.ask(job)), pid: app.pid }
+          const app = stand.worker<object, string>(script, core)
+          return { to: await app.ask(job), pid: app.pid }
         }),
       )
       const deployed = { instances, ...(redis !== undefined && { storePid: redis.pid }) }

@@ -1,9 +1,8 @@
-import type { Target } from '../load/load-generator.ts'
 import type { Limit, Route } from '../load/workload.ts'
 
 /** A fixed amount of requests, offered evenly over a time. */
 export interface OfferJob {
-  readonly to: readonly Target[]
+  readonly to: readonly string[]
   readonly route: Route
   readonly keys: readonly string[]
   /** Of all keys together. */

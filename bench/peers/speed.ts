@@ -116,12 +116,7 @@ function loadOf(
   return async (durationMs: number, perSecond?: number): Promise<LoadMeasurement> => {
     generator ??= new LoadGenerator(stand)
     try {
-      const spec = {
-        keys,
-        ...(perSecond !== undefined && { perSecond }),
-        ...(clientUrls !== undefined && { clientUrls }),
-      }
-      return await generator.turn(to, route, pids, spec)(durationMs)
+      return await generator.turn(to, route, pids, { keys, perSecond, clientUrls })(durationMs)
     } catch (error) {
       // It may have ended with the first answer that is none.
       generator = undefined

@@ -1,6 +1,5 @@
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
-import { addressOf } from '../benchmarks/http.ts'
 import { keysByOwner, startCluster } from '../harness/cluster.ts'
 import type { ServedNode } from '../harness/test-bed.ts'
 import { KEYS, keyTexts } from '../load/workload.ts'
@@ -12,12 +11,9 @@ export const weir: Competitor = {
   programs: [],
   isLinked: true,
   async start(stand, { limit, places }) {
-    const socket = join(await mkdtemp(join(stand.folder, 'socket-')), 'weir.sock')
-    const nodes = await startCluster(stand, places, { limit, listen: `127.0.0.1:0,unix:${socket}` })
-    return {
-      instances: instancesOf(nodes),
-      ways: () => waysTo(nodes, socket),
-    }
+    const socket = `unix:${await mkdtemp(join(stand.folder, 'socket-'))}/weir.sock`
+    const nodes = await startCluster(stand, places, { limit, listen: `127.0.0.1:0,${socket}` })
+    return { instances: instancesOf(nodes), ways: () => waysTo(nodes, socket) }
   },
 }
 
@@ -33,7 +29,7 @@ export const weirLocal: Competitor = {
 }
 
 function instancesOf(nodes: readonly ServedNode[]): Instance[] {
-  return nodes.map(({ url, pid }) => ({ to: addressOf(url), pid }))
+  return nodes.map(({ url, pid }) => ({ to: url, pid }))
 }
 
 async function waysTo(nodes: readonly ServedNode[], socket: string): Promise<RequestVariant[]> {
@@ -41,10 +37,10 @@ async function waysTo(nodes: readonly ServedNode[], socket: string): Promise<Req
   const byOwner = await keysByOwner(asked, nodes.length * KEYS)
   const own = byOwner.get(asked.name) ?? []
   const foreign = [...byOwner].flatMap(([owner, keys]) => (owner === asked.name ? [] : keys))
-  const to = addressOf(asked.url)
+  const to = asked.url
   return [
     { title: 'Weir, own key', to, route: 'gate', keys: own },
-    { title: 'Weir, own key, Unix socket', to: { path: socket }, route: 'gate', keys: own },
+    { title: 'Weir, own key, Unix socket', to: socket, route: 'gate', keys: own },
     { title: 'Weir, own key, POST', to, route: 'check', keys: own },
     // The only row whose latency includes the work of a client: all others use plain sockets. The
     // asked process is all three nodes, two of which share a core with the client.

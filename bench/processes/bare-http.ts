@@ -13,11 +13,11 @@ export interface CannedAnswer {
   readonly keepAliveMs: number
 }
 
-serveJobs(async (answer: CannedAnswer): Promise<AddressInfo> => {
+serveJobs(async (answer: CannedAnswer): Promise<string> => {
   const server = createServer({ keepAliveTimeout: answer.keepAliveMs }, listener(answer))
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
-  return server.address() as AddressInfo
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 })
 
 /** A body that comes is parsed as JSON, as the least that a server has to do with it. */

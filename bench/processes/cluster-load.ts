@@ -19,15 +19,14 @@ export interface ClusterLoadJob {
   readonly limit: Limit
   readonly nodes: readonly AskedNode[]
   /** Without a rate, 64 requests are always in flight. */
-  readonly perSecond?: number
+  readonly perSecond?: number | undefined
   readonly durationMs: number
   /** Processes whose processor time is measured. */
   readonly pids: readonly number[]
 }
 
 export interface AskedNode {
-  readonly host: string
-  readonly port: number
+  readonly url: string
   readonly keys: readonly string[]
 }
 
@@ -57,7 +56,7 @@ class ClusterLoad {
   constructor(job: ClusterLoadJob) {
     this.#job = job
     this.#protocol = PROTOCOLS[job.protocol]
-    this.#connections = job.nodes.map(({ host, port }) => this.#protocol.connect(host, port))
+    this.#connections = job.nodes.map(({ url }) => this.#protocol.connect(url))
     this.#requests = job.nodes.map(({ keys }) => {
       return keys.map((key) => this.#protocol.request(key, job.limit))
     })
@@ -123,8 +122,8 @@ class ClusterLoad {
   #connectionTo(at: number): NodeConnection {
     const connection = this.#connections[at] as NodeConnection
     if (!connection.isGone) return connection
-    const { host, port } = this.#job.nodes[at] as AskedNode
-    const next = this.#protocol.connect(host, port)
+    const { url } = this.#job.nodes[at] as AskedNode
+    const next = this.#protocol.connect(url)
     this.#connections[at] = next
     return next
   }

@@ -1,8 +1,7 @@
-import type { NetConnectOpts } from 'node:net'
 import { cpuSeconds } from '../harness/cpu-time.ts'
 import { serveJobs } from '../harness/job-process.ts'
-import { ClientConnection } from '../load/client-connection.ts'
-import { type Answered, type Connection, SocketConnection } from '../load/connection.ts'
+import { openClientConnection } from '../load/client-connection.ts'
+import { type Answered, type Connection, openSocketConnection } from '../load/connection.ts'
 import { LatencyHistogram } from '../load/latency-histogram.ts'
 import { type Route, requestBytes } from '../load/workload.ts'
 
@@ -10,15 +9,15 @@ import { type Route, requestBytes } from '../load/workload.ts'
 // far as to know where it ends. One request in flight per connection.
 
 export interface LoadJob {
-  readonly to: NetConnectOpts
+  readonly to: string
   readonly route: Route
   readonly keys: readonly string[]
   readonly connections: number
   /** Nodes that `weir/client` asks, instead of plain sockets that ask `to`. */
-  readonly clientUrls?: readonly string[]
+  readonly clientUrls?: readonly string[] | undefined
   readonly durationMs: number
   /** Requests to send per second; without, every connection sends as soon as it has its answer. */
-  readonly perSecond?: number
+  readonly perSecond?: number | undefined
   /** Processes whose use of the processor is of interest. */
   readonly pids: readonly number[]
 }
@@ -90,10 +89,10 @@ class Load {
 
   #connect(number: number): Promise<Connection> {
     const { to, keys, clientUrls } = this.#job
-    const answered: Answered = (connection, tookMs) => this.#took(connection, tookMs)
+    const answered: Answered = (connection, tookMs, bytes) => this.#took(connection, tookMs, bytes)
     return clientUrls === undefined
-      ? SocketConnection.open(to, this.#requests, answered)
-      : ClientConnection.open(clientUrls, keys, number % keys.length, answered)
+      ? openSocketConnection(to, this.#requests, answered)
+      : openClientConnection(clientUrls, keys, number % keys.length, answered)
   }
 
   async #closedLoop(all: readonly Connection[], endMs: number): Promise<void> {
@@ -122,10 +121,10 @@ class Load {
     }
   }
 
-  #took(connection: Connection, tookMs: number): void {
+  #took(connection: Connection, tookMs: number, bytes: number): void {
     this.#latency.add(tookMs)
     this.#answered += 1
-    this.#answerBytes = connection.answerBytes
+    this.#answerBytes = bytes
     if (this.#open) this.#send(connection, performance.now())
     else {
       const dueMs = this.#due.shift()

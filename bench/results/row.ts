@@ -1,3 +1,4 @@
+import type { TestBed } from '../harness/test-bed.ts'
 import { type Rounds, type Spread, spread } from './interleave.ts'
 
 /** What a bench promises to find out, as data: the report needs nothing else. */
@@ -44,9 +45,15 @@ export function skipped(reason: string): Skipped {
 export interface Benchmark {
   readonly name: string
   readonly rows: readonly Row[]
-  /** Measures the rows asked for; those it leaves out count as broken. */
-  measure(scale: Scale, wanted: ReadonlySet<string>): Promise<ReadonlyMap<string, RowResult>>
+  /**
+   * Measures the rows asked for; those it leaves out count as broken. Returns their results, or the
+   * reason why all are skipped. The processes of `stand` end afterwards.
+   */
+  measure(stand: TestBed, scale: Scale, wanted: (row: Row) => boolean): Promise<Results | string>
 }
+
+/** By the name of the row. */
+export type Results = Record<string, RowResult>
 
 /** How long to look. */
 export interface Scale extends Rounds {

@@ -1,7 +1,5 @@
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { startCluster } from '../../harness/cluster.ts'
+import { postCheck, startCluster } from '../../harness/cluster.ts'
 import type { Core } from '../../harness/cores.ts'
 import { megabytesOf } from '../../harness/process-memory.ts'
 import { type ServedNode, TestBed } from '../../harness/test-bed.ts'
@@ -28,8 +26,6 @@ const KEYS_MAX = 2_000_000
 const KEYS_PER_REQUEST = 1_000
 const SETTLE_MS = 1_000
 const SETTLE_MS_MAX = 60_000
-const BUSY_RETRY_MS = 20
-const REQUEST_MS_MAX = 20_000
 
 /** Fills a new cluster for each number of keys. All its nodes hold all keys. */
 export async function measureNodeMemory(sizes: readonly number[]): Promise<readonly NodeMemory[]> {
@@ -39,9 +35,7 @@ export async function measureNodeMemory(sizes: readonly number[]): Promise<reado
 }
 
 async function measure(stand: TestBed, keys: number): Promise<NodeMemory> {
-  const rules = join(stand.folder, 'memory.yaml')
-  writeFileSync(rules, RULES)
-  const flags = ['--rules', rules, '--keys-max', `${KEYS_MAX}`]
+  const flags = ['--rules', stand.write('memory.yaml', RULES), '--keys-max', `${KEYS_MAX}`]
   const nodes = await startCluster(stand, PLACES, { flags })
   await Promise.all(nodes.map((node, index) => fill(node, keys, index, nodes.length)))
   const endMs = performance.now() + SETTLE_MS_MAX
@@ -58,28 +52,8 @@ async function fill({ url }: ServedNode, keys: number, start: number, step: numb
   for (let list = start; list * KEYS_PER_REQUEST < keys; list += step) {
     const first = list * KEYS_PER_REQUEST
     const length = Math.min(KEYS_PER_REQUEST, keys - first)
-    await check(
-      url,
-      Array.from({ length }, (_, at) => keyText(first + at)),
-    )
-  }
-}
-
-async function check(url: string, keys: readonly string[]): Promise<void> {
-  const request = {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ rule: RULE, keys }),
-  }
-  const endMs = performance.now() + REQUEST_MS_MAX
-  for (;;) {
-    const response = await fetch(`${url}/v1/check`, request)
-    const text = await response.text()
-    if (response.ok) return
-    // On a busy machine, a node may be shedding load.
-    const isBusy = response.status === 503 && performance.now() < endMs
-    if (!isBusy) throw new Error(`keys were answered ${response.status}: ${text}`)
-    await delay(BUSY_RETRY_MS)
+    const texts = Array.from({ length }, (_, at) => keyText(first + at))
+    await postCheck(url, { rule: RULE, keys: texts })
   }
 }
 

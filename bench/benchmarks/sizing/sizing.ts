@@ -6,7 +6,6 @@ import {
   type Row,
   type RowResult,
   type Scale,
-  skipped,
 } from '../../results/row.ts'
 import { measureNodeMemory, memoryTable } from './node-memory.ts'
 import { measureThroughput, throughputTable } from './throughput.ts'
@@ -31,15 +30,14 @@ const KEYS = [0, 100_000, MILLION]
 export const sizing: Benchmark = {
   name: 'sizing',
   rows: [CHECKS, MEMORY],
-  async measure(scale, wanted) {
+  async measure(_stand, scale, wanted) {
     if (cpuSeconds(process.pid) === undefined) {
-      const reason = skipped('only Linux tells the processor time and memory of other processes')
-      return new Map([CHECKS, MEMORY].map(({ name }) => [name, reason]))
+      return 'only Linux tells the processor time and memory of other processes'
     }
-    const readings = new Map<string, RowResult>()
-    if (wanted.has(CHECKS.name)) readings.set(CHECKS.name, await checks(scale))
-    if (wanted.has(MEMORY.name)) readings.set(MEMORY.name, await memory())
-    return readings
+    return {
+      ...(wanted(CHECKS) && { [CHECKS.name]: await checks(scale) }),
+      ...(wanted(MEMORY) && { [MEMORY.name]: await memory() }),
+    }
   },
 }
 

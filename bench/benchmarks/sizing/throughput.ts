@@ -16,7 +16,6 @@ import { withRetry } from '../../peers/retry.ts'
 import type { GatewayJob, GatewayResult } from '../../processes/gateway.ts'
 import { type Contender, interleave, median, type Rounds } from '../../results/interleave.ts'
 import { numberText } from '../../results/row.ts'
-import { addressOf } from '../http.ts'
 import { markdownTable } from './markdown-table.ts'
 
 /** How clients send checks, and how many checks a second of processor time is enough for. */
@@ -60,15 +59,12 @@ export async function measureThroughput(scale: Rounds): Promise<readonly Through
 
 async function measureHttp(stand: TestBed, rounds: Rounds): Promise<Throughput[]> {
   // The owner is beside the load: on one core, both nodes would often be overloaded.
-  const [asked, owner] = (await startCluster(stand, ['server', 'load'])) as [ServedNode, ServedNode]
+  const [asked, owner] = await startCluster(stand, ['server', 'load'])
   const keys = await keysByOwner(asked, 2 * KEYS)
   const generator = new LoadGenerator(stand)
   const turn = (route: Route, { name }: ServedNode, pids: readonly number[]) => {
     const connections = checksIn(route) === 1 ? CONNECTIONS : BATCH_CONNECTIONS
-    const load = generator.turn(addressOf(asked.url), route, pids, {
-      keys: keys.get(name) ?? [],
-      connections,
-    })
+    const load = generator.turn(asked.url, route, pids, { keys: keys.get(name) ?? [], connections })
     return async (turnMs: number) => (await load(turnMs)).checksPerCpuSecond
   }
   const turns: Record<string, Contender<number>> = {}

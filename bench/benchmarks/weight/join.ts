@@ -75,7 +75,7 @@ class TwoNodes {
 
   load(asked: readonly ServedNode[], perSecond: number, durationMs: number) {
     const keys = keyTexts(KEYS)
-    const nodes = asked.map(({ url }) => ({ host: '127.0.0.1', port: +new URL(url).port, keys }))
+    const nodes = asked.map(({ url }) => ({ url, keys }))
     const job = { protocol: 'weir', limit: NEVER_REFUSED, nodes, pids: [] } as const
     return this.#generator.ask({ ...job, perSecond, durationMs })
   }

@@ -4,7 +4,6 @@ import { LoadGenerator } from '../../load/load-generator.ts'
 import { RULE } from '../../load/workload.ts'
 import { interleave, median, ratios } from '../../results/interleave.ts'
 import { createFigure, numberText, type RowResult, type Scale } from '../../results/row.ts'
-import { addressOf } from '../http.ts'
 
 const ALONE = ['--listen', '127.0.0.1:0', '--peer-listen', '127.0.0.1:0', '--drain-ms', '0']
 const OWN_CPU_MS = 'const { user, system } = process.cpuUsage(); (user + system) / 1000'
@@ -34,7 +33,7 @@ export async function measureFirstSeconds(stand: TestBed, scale: Scale): Promise
   const [first, warm]: [number[], number[]] = [[], []]
   for (let start = 0; start < STARTS; start++) {
     const { url, pid } = await stand.node('alone', 'server', ALONE)
-    const load = generator.turn(addressOf(url), 'check', [pid])
+    const load = generator.turn(url, 'check', [pid])
     first.push((await load(FIRST_MS)).checksPerCpuSecond)
     await load(scale.warmUpMs)
     warm.push((await load(FIRST_MS)).checksPerCpuSecond)

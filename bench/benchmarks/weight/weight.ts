@@ -1,6 +1,13 @@
 import { cpuSeconds } from '../../harness/cpu-time.ts'
 import { TestBed } from '../../harness/test-bed.ts'
-import { type Benchmark, type Row, type RowResult, type Scale, skipped } from '../../results/row.ts'
+import {
+  type Benchmark,
+  type Results,
+  type Row,
+  type RowResult,
+  type Scale,
+  skipped,
+} from '../../results/row.ts'
 import { measureIdle } from './idle.ts'
 import { measureRestart, measureTenth } from './join.ts'
 import { measureFirstSeconds, measureStart } from './start.ts'
@@ -44,16 +51,14 @@ const PARTS: readonly Part[] = [
 export const weight: Benchmark = {
   name: 'weight',
   rows: PARTS.flatMap(([, ...rows]) => rows),
-  async measure(scale, wanted) {
-    const results = new Map<string, RowResult>()
+  async measure(_stand, scale, wanted) {
+    if (cpuSeconds(process.pid) === undefined) return 'this system does not tell processor times'
+    const results: Results = {}
     for (const [measure, ...rows] of PARTS) {
-      if (!rows.some(({ name }) => wanted.has(name))) continue
-      const found =
-        cpuSeconds(process.pid) === undefined
-          ? 'this system does not tell processor times'
-          : await TestBed.with((stand) => measure(stand, scale))
+      if (!rows.some(wanted)) continue
+      const found = await TestBed.with((stand) => measure(stand, scale))
       for (const [at, { name }] of rows.entries()) {
-        results.set(name, typeof found === 'string' ? skipped(found) : (found[at] as RowResult))
+        results[name] = typeof found === 'string' ? skipped(found) : (found[at] as RowResult)
       }
     }
     return results

@@ -64,12 +64,10 @@ async function startLoaded(stand: TestBed, limiter: ClusterLimiter): Promise<Loa
     keys: readonly (readonly string[])[],
   ): LoadedCluster['load'] => {
     const nodes = addresses.map((address, at): AskedNode => {
-      return { host: address.host, port: address[port], keys: keys[at] ?? [] }
+      return { url: `http://${address.host}:${address[port]}`, keys: keys[at] ?? [] }
     })
     const job = { protocol, nodes, limit: NEVER_REFUSED, pids: cluster.pids }
-    return (durationMs, perSecond) => {
-      return worker.ask({ ...job, durationMs, ...(perSecond !== undefined && { perSecond }) })
-    }
+    return (durationMs, perSecond) => worker.ask({ ...job, durationMs, perSecond })
   }
   const json = { protocol, port: 'httpPort' } as const
   return [

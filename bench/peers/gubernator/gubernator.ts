@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { postJson } from '../../harness/cluster.ts'
 import { GoProgram } from '../../harness/go-program.ts'
 import { BATCH_CHECKS, keyTexts } from '../../load/workload.ts'
 import type { ClusterLimiter, NodeAddress } from './cluster-limiter.ts'
@@ -98,11 +99,7 @@ async function checkWithoutHits(
   { host, httpPort }: NodeAddress,
   keys: readonly string[],
 ): Promise<readonly GubernatorAnswer[]> {
-  const limit = { perSecond: 1, burst: 1 }
-  const response = await fetch(`http://${host}:${httpPort}/v1/GetRateLimits`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ requests: keys.map((key) => gubernatorCheck(key, limit, 0)) }),
-  })
+  const requests = keys.map((key) => gubernatorCheck(key, { perSecond: 1, burst: 1 }, 0))
+  const response = await postJson(`http://${host}:${httpPort}/v1/GetRateLimits`, { requests })
   return ((await response.json()) as { responses: GubernatorAnswer[] }).responses
 }

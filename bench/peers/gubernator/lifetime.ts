@@ -64,7 +64,7 @@ async function killOwner(
     keysUsed += KEYS
     if (keys.length < KEYS) throw new Error('the last node owns too few keys')
     const nodes = addresses.slice(0, -1).map(({ host, httpPort }) => {
-      return { host, port: httpPort, keys }
+      return { url: `http://${host}:${httpPort}`, keys }
     })
     return worker.ask({
       ...{ protocol, limit: LIMIT, nodes, pids: [] },

@@ -5,7 +5,7 @@ import { GrpcInstance, grpcOutcomeOf, grpcRequest } from './grpc.ts'
 
 /** Says how a node is asked, with one check in a request. */
 export interface Protocol {
-  connect(host: string, port: number): NodeConnection
+  connect(url: string): NodeConnection
   request(key: string, limit: Limit): Buffer
   /** The status is 0 without an answer. */
   outcomeOf(status: number, answer: Buffer): keyof Outcomes
@@ -28,7 +28,7 @@ export function gubernatorCheck(key: string, { perSecond, burst }: Limit, hits =
   }
 }
 
-const connect = (host: string, port: number) => new LimiterInstance({ host, port })
+const connect = (url: string) => new LimiterInstance(url)
 
 /** By the name that a job has. */
 export const PROTOCOLS = {
@@ -58,7 +58,7 @@ export const PROTOCOLS = {
     },
   },
   'gubernator-grpc': {
-    connect: (host, port) => new GrpcInstance(`http://${host}:${port}`),
+    connect: (url) => new GrpcInstance(url),
     request: grpcRequest,
     outcomeOf: grpcOutcomeOf,
   },

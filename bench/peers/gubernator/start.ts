@@ -72,7 +72,7 @@ async function timeToFirstAnswer(
   const { connect, request, outcomeOf } = PROTOCOLS[protocol]
   const startMs = performance.now()
   for (let number = 0; !signal.aborted; number++) {
-    const connection = connect(host, httpPort)
+    const connection = connect(`http://${host}:${httpPort}`)
     const outcome = await new Promise((resolve) => {
       connection.ask(request(keyText(number), limit), (status, answer) =>
         resolve(outcomeOf(status, answer)),

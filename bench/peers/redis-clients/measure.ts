@@ -1,5 +1,3 @@
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { cpuSeconds } from '../../harness/cpu-time.ts'
 import { findProgram } from '../../harness/program.ts'
 import { findRedis, startRedis } from '../../harness/redis-server.ts'
@@ -72,10 +70,8 @@ export async function measureRedisClients(
 
 /** A node that has no peers. */
 export async function startWeirForRedisClients(stand: TestBed): Promise<Server> {
-  const rules = join(stand.folder, 'redis-clients.yaml')
-  writeFileSync(rules, RULES)
-  const flags = ['--listen', '127.0.0.1:0', '--peer-listen', 'none', '--redis', '127.0.0.1:0']
-  const { redis = '', pid } = await stand.node('weir', 'server', [...flags, '--rules', rules])
+  const rules = stand.write('redis-clients.yaml', RULES)
+  const { redis = '', pid } = await stand.singleNode(['--redis', '127.0.0.1:0', '--rules', rules])
   const numbers = [BURST - 1, 1_000 * 60, 60, 1].map(String)
   const words = ['CL.THROTTLE', KEY, ...numbers]
   return { title: 'Weir, `CL.THROTTLE`', port: Number(new URL(redis).port), pid, words }

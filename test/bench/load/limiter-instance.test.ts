@@ -15,7 +15,7 @@ async function instanceThat(answer: (socket: Socket) => void): Promise<LimiterIn
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
-  const instance = new LimiterInstance({ host: '127.0.0.1', port })
+  const instance = new LimiterInstance(`http://127.0.0.1:${port}`)
   closing.push(
     () => instance.close(),
     () => server.close(),
