@@ -4,6 +4,7 @@ import {
   REPLICATION_FACTOR,
 } from '../../cluster/resource-limits.ts'
 import { numberText } from '../results/row.ts'
+import { markdownTable } from './sizing/markdown-table.ts'
 
 /** What a node does in a second. */
 export interface ResourceUsage {
@@ -62,22 +63,16 @@ const HEAD = [
 
 /** As Markdown. */
 export function fleetTable(all: readonly FleetMeasurement[], keys: number): string[] {
-  const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
-  return [
-    line(HEAD),
-    line(HEAD.map(() => '---:')),
-    ...all.map((one) =>
-      line([
-        one.quiet.cpuShare === undefined ? `${one.nodes} (simulated)` : String(one.nodes),
-        numberText(one.quiet.bytesPerS / 1_000),
-        numberText(countBytes(one) / 1_000),
-        numberText(formulaBytesPerS(one.nodes, keys) / 1_000),
-        againstFormula(one, keys).toFixed(2),
-        percentText(one.quiet),
-        percentText(one.busy),
-      ]),
-    ),
-  ]
+  const rows = all.map((one) => [
+    one.quiet.cpuShare === undefined ? `${one.nodes} (simulated)` : String(one.nodes),
+    numberText(one.quiet.bytesPerS / 1_000),
+    numberText(countBytes(one) / 1_000),
+    numberText(formulaBytesPerS(one.nodes, keys) / 1_000),
+    againstFormula(one, keys).toFixed(2),
+    percentText(one.quiet),
+    percentText(one.busy),
+  ])
+  return markdownTable(HEAD, rows, 0)
 }
 
 function percentText({ cpuShare }: ResourceUsage): string {

@@ -41,6 +41,7 @@ export const fleet: Benchmark = {
   rows: [FORMULA, COUNTS, FLATNESS, HEARTBEATS],
   async measure(stand, { watchMs }) {
     const all = await measureFleet(stand, watchMs)
+    await stand.close()
     const of = (size: number) => all.find(({ nodes }) => nodes === size) as FleetMeasurement
     const note = all.map(described).join('; ')
     const formula = Math.max(...all.map((one) => againstFormula(one, KEYS)))

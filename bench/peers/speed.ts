@@ -6,7 +6,7 @@ import {
   type LoadMeasurement,
 } from '../load/load-generator.ts'
 import { checksIn, KEYS, keyTexts, NEVER_REFUSED, type Route } from '../load/workload.ts'
-import { interleave, type Rounds, ratios } from '../results/interleave.ts'
+import { interleave, type Rounds } from '../results/interleave.ts'
 import type { Competitor, Instance, RequestVariant } from './competitor.ts'
 import { withRetry } from './retry.ts'
 
@@ -146,9 +146,4 @@ function speedOf(
     p50Us: equal.map(({ p50Us }) => p50Us),
     p99Us: equal.map(({ p99Us }) => p99Us),
   }
-}
-
-/** Round by round, against the same figure of another. */
-export function against(of: Speed, to: Speed | undefined, figure: 'own' | 'all'): number[] {
-  return to === undefined ? [] : ratios(of[figure], to[figure])
 }

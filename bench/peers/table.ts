@@ -1,8 +1,9 @@
-import { median } from '../results/interleave.ts'
-import { numberText } from '../results/row.ts'
+import { markdownTable } from '../benchmarks/sizing/markdown-table.ts'
+import { median, ratioText } from '../results/interleave.ts'
+import { countText, millisecondsText } from '../results/row.ts'
 import type { AcceptedShare, Accuracy } from './accuracy.ts'
 import type { Competitor } from './competitor.ts'
-import { against, type Speed } from './speed.ts'
+import type { Speed } from './speed.ts'
 
 /** Everything that was found out about a peer, or why nothing was. */
 export interface CompetitorResult {
@@ -28,12 +29,8 @@ const HEAD = [
 /** As Markdown, which people read as well. Ratios are to the first way to ask the first peer. */
 export function tableOf(findings: readonly CompetitorResult[]): string[] {
   const base = findings[0]?.speeds[0]
-  const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
-  return [
-    line(HEAD),
-    line(HEAD.map((_, column) => (column === 0 ? '---' : '---:'))),
-    ...findings.flatMap((finding) => rowsOf(finding, base).map(line)),
-  ]
+  const rows = findings.flatMap((finding) => rowsOf(finding, base))
+  return markdownTable(HEAD, rows)
 }
 
 const EMPTY = HEAD.slice(1).map(() => '-')
@@ -43,20 +40,20 @@ function rowsOf({ peer, speeds, accuracy, skipped }: CompetitorResult, base: Spe
   return speeds.map((speed, way) => [
     speed.title,
     ...speedCells(speed, base),
-    ...(way === 0 ? accuracyCells(accuracy) : accuracyCells(undefined)),
+    ...accuracyCells(way === 0 ? accuracy : undefined),
   ])
 }
 
 function speedCells(speed: Speed, base: Speed | undefined): string[] {
   const core = (figure: 'own' | 'all') => {
-    const ratio = median(against(speed, base, figure))
-    return `${thousands(median(speed[figure]))}${Number.isNaN(ratio) ? '' : ` (${ratio.toFixed(2)}×)`}`
+    const text = countText(median(speed[figure]))
+    return base === undefined ? text : `${text} ${ratioText(speed[figure], base[figure])}`
   }
   return [
     core('own'),
     speed.isCpuKnown ? core('all') : 'unknown',
-    milliseconds(speed.p50Us),
-    milliseconds(speed.p99Us),
+    millisecondsText(median(speed.p50Us)),
+    millisecondsText(median(speed.p99Us)),
   ]
 }
 
@@ -85,13 +82,5 @@ function shareText(shares: readonly AcceptedShare[]): string {
 function failedText(calm: readonly AcceptedShare[], killed: readonly AcceptedShare[]): string {
   const most = (shares: readonly AcceptedShare[]) => Math.max(...shares.map(({ failed }) => failed))
   const before = most(calm)
-  return `${thousands(most(killed))}${before === 0 ? '' : `, ${thousands(before)} without a kill`}`
-}
-
-function milliseconds(roundsUs: readonly number[]): string {
-  return `${numberText(median(roundsUs) / 1_000)} ms`
-}
-
-function thousands(value: number): string {
-  return Math.round(value).toLocaleString('en')
+  return `${countText(most(killed))}${before === 0 ? '' : `, ${countText(before)} without a kill`}`
 }

@@ -25,10 +25,8 @@ export async function interleave<Name extends string, Yield>(
   contenders: Readonly<Record<Name, Contender<Yield>>>,
 ): Promise<Record<Name, Yield[]>> {
   const names = Object.keys(contenders) as Name[]
-  const yields = Object.fromEntries(names.map((name) => [name, []])) as unknown as Record<
-    Name,
-    Yield[]
-  >
+  const yields = {} as Record<Name, Yield[]>
+  for (const name of names) yields[name] = []
   for (let round = 0; round <= rounds; round++) {
     for (const name of names) {
       const result = await contenders[name](round === 0 ? warmUpMs : roundMs)
@@ -63,4 +61,9 @@ export function ratios(of: readonly number[], to: readonly number[]): number[] {
     throw new RangeError(`${of.length} rounds cannot be compared with ${to.length}`)
   }
   return of.map((value, round) => value / (to[round] ?? Number.NaN))
+}
+
+/** The median of the ratios, for a cell of a table. */
+export function ratioText(of: readonly number[], to: readonly number[]): string {
+  return `(${median(ratios(of, to)).toFixed(2)}×)`
 }

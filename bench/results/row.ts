@@ -77,6 +77,15 @@ export function isMet({ target }: Row, reading: RowResult): boolean | null {
 
 /** Three digits that count, without an exponent. */
 export function numberText(value: number): string {
-  if (Math.abs(value) >= 100) return Math.round(value).toLocaleString('en')
+  if (Math.abs(value) >= 100) return countText(value)
   return String(Number(value.toPrecision(3)))
+}
+
+/** A whole number with commas. */
+export function countText(value: number): string {
+  return Math.round(value).toLocaleString('en')
+}
+
+export function millisecondsText(us: number): string {
+  return `${numberText(us / 1_000)} ms`
 }

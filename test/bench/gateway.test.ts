@@ -6,8 +6,8 @@ import {
   type Decision,
   GatewayConnection,
 } from '../../bench/load/gateway-connection.ts'
+import { gatewayTable } from '../../bench/peers/gateway/comparison.ts'
 import { type GatewayFinding, passedShare } from '../../bench/peers/gateway/measure.ts'
-import { gatewayTable } from '../../bench/peers/gateway/table.ts'
 import { readSection } from '../../sim/command/output/markdown-section.ts'
 import { encodeMessage } from '../support/rate-limit-protocol.ts'
 import { startRateLimitServer } from '../support/rate-limit-servers.ts'

@@ -1,8 +1,10 @@
-/** The first column is text, and the others are numbers. */
+/** The first `textColumns` are text, and the others are numbers. */
 export function markdownTable(
   head: readonly string[],
   rows: readonly (readonly string[])[],
+  textColumns = 1,
 ): string[] {
   const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
-  return [line(head), line(head.map((_, at) => (at === 0 ? '---' : '---:'))), ...rows.map(line)]
+  const alignments = head.map((_, at) => (at < textColumns ? '---' : '---:'))
+  return [head, alignments, ...rows].map(line)
 }

@@ -5,6 +5,7 @@ import { keyText, keyTexts, KEYS as MANY_KEYS } from '../../load/workload.ts'
 import type { GatewayJob, GatewayResult } from '../../processes/gateway.ts'
 import { interleave, type Rounds } from '../../results/interleave.ts'
 import { SETTLINGS_MAX } from '../accuracy.ts'
+import type { ComparisonScale } from '../comparison.ts'
 import { withRetry } from '../retry.ts'
 import {
   envoyRateLimit,
@@ -30,13 +31,6 @@ const THREE: readonly Core[] = ['server', 'server', 'server']
 
 /** The first is compared with the last. */
 const SERVICES: readonly GatewayService[] = [weir, envoyRateLimit]
-
-export interface GatewayScale extends Rounds {
-  /** How often a process is killed. */
-  readonly times: number
-  readonly settleMs: number
-  readonly durationMs: number
-}
 
 /** The results of a service with a number of instances. Each list has one item for each round. */
 export interface GatewayFinding {
@@ -67,7 +61,7 @@ export interface PassedShare {
 
 /** Returns the findings, or the reason why nothing can be measured. */
 export async function measureGateways(
-  scale: GatewayScale,
+  scale: ComparisonScale,
 ): Promise<readonly GatewayFinding[] | string> {
   const missing = SERVICES.map((service) => service.find()).find((found) => found !== true)
   if (missing !== undefined) return missing
@@ -108,7 +102,7 @@ function costsOf(
   })
 }
 
-async function killsOf(service: GatewayService, scale: GatewayScale) {
+async function killsOf(service: GatewayService, scale: ComparisonScale) {
   const kills: KillFinding[] = []
   for (let turn = 0; turn < scale.times; turn++) {
     kills.push(
@@ -126,7 +120,7 @@ async function killsOf(service: GatewayService, scale: GatewayScale) {
 async function killOf(
   stand: TestBed,
   { urls, pidToKill }: StartedService,
-  { settleMs, durationMs }: GatewayScale,
+  { settleMs, durationMs }: ComparisonScale,
 ): Promise<KillFinding> {
   const client = stand.worker<GatewayJob, GatewayResult>('gateway', 'load')
   let keysUsed = 0

@@ -1,7 +1,7 @@
 import { markdownTable } from '../../benchmarks/sizing/markdown-table.ts'
 import type { ClusterLoadResult } from '../../processes/cluster-load.ts'
-import { median, ratios } from '../../results/interleave.ts'
-import { numberText } from '../../results/row.ts'
+import { median, ratioText } from '../../results/interleave.ts'
+import { countText, millisecondsText, numberText } from '../../results/row.ts'
 import type { CheckCost } from './check-cost.ts'
 import type { Lifetime, OwnerDeath } from './lifetime.ts'
 
@@ -24,15 +24,14 @@ export function checkCostTable(costs: readonly CheckCost[]): string[] {
       text: (value: number) => string,
     ) => {
       const values = cost[level].map(figure)
-      const ratio = median(ratios(values, base[level].map(figure)))
-      return `${text(median(values))} (${ratio.toFixed(2)}×)`
+      return `${text(median(values))} ${ratioText(values, base[level].map(figure))}`
     }
     return [
       `${cost.title}${failuresText(cost)}`,
       cell('fullSpeed', (result) => 1e6 / cpuUs(result), numberText),
       cell('mediumRate', cpuUs, microseconds),
-      cell('mediumRate', ({ p50Us }) => p50Us, milliseconds),
-      cell('mediumRate', ({ p99Us }) => p99Us, milliseconds),
+      cell('mediumRate', ({ p50Us }) => p50Us, millisecondsText),
+      cell('mediumRate', ({ p99Us }) => p99Us, millisecondsText),
       cell('lowRate', cpuUs, microseconds),
     ]
   })
@@ -53,7 +52,7 @@ function failuresText({ fullSpeed, mediumRate, lowRate }: CheckCost): string {
   const sum = (of: (result: ClusterLoadResult) => number) =>
     all.reduce((total, result) => total + of(result), 0)
   const failed = sum(({ refused, failed }) => refused + failed)
-  return failed === 0 ? '' : `; ${count(failed)} of ${count(sum(requestsOf))} failed`
+  return failed === 0 ? '' : `; ${countText(failed)} of ${countText(sum(requestsOf))} failed`
 }
 
 const LIFETIME_HEAD = [
@@ -92,20 +91,12 @@ function deathCells(deaths: readonly OwnerDeath[]): string[] {
   const { failed, requests, failedForMs, isLasting, admitted } = worst
   const seconds = `${numberText(failedForMs / 1_000)} s`
   return [
-    `${count(failed)} of ${count(requests)}`,
+    `${countText(failed)} of ${countText(requests)}`,
     failed === 0 ? '' : `${isLasting ? 'more than ' : ''}${seconds}`,
     admitted.toFixed(2),
   ]
 }
 
-function count(value: number): string {
-  return value.toLocaleString('en')
-}
-
 function microseconds(us: number): string {
-  return `${Math.round(us).toLocaleString('en')} µs`
-}
-
-function milliseconds(us: number): string {
-  return `${numberText(us / 1_000)} ms`
+  return `${countText(us)} µs`
 }

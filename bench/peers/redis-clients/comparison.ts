@@ -1,4 +1,6 @@
-import { median, ratios } from '../../results/interleave.ts'
+import { markdownTable } from '../../benchmarks/sizing/markdown-table.ts'
+import { median, ratioText } from '../../results/interleave.ts'
+import { countText } from '../../results/row.ts'
 import type { Comparison } from '../comparison.ts'
 import { CONNECTIONS, measureRedisClients, PIPELINES, type RedisClientsFinding } from './measure.ts'
 
@@ -21,18 +23,15 @@ export function redisClientsTable(findings: readonly RedisClientsFinding[]): str
   const cellOf = (title: string, commands: number) => {
     const own = find(title, commands)?.cpuUs ?? []
     // Fewer microseconds are more checks.
-    const ratio = median(ratios(find(titles.at(-1), commands)?.cpuUs ?? [], own))
-    return `${Math.round(1e6 / median(own)).toLocaleString('en')} (${ratio.toFixed(2)}×)`
+    const ratio = ratioText(find(titles.at(-1), commands)?.cpuUs ?? [], own)
+    return `${countText(1e6 / median(own))} ${ratio}`
   }
   const heads = PIPELINES.map((commands) =>
     commands === 1 ? 'checks/s of a core' : `in pipelines of ${commands}`,
   )
-  const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
-  return [
-    line(['server', ...heads]),
-    line(['---', ...heads.map(() => '---:')]),
-    ...titles.map((title) =>
-      line([title, ...PIPELINES.map((commands) => cellOf(title, commands))]),
-    ),
-  ]
+  const rows = titles.map((title) => [
+    title,
+    ...PIPELINES.map((commands) => cellOf(title, commands)),
+  ])
+  return markdownTable(['server', ...heads], rows)
 }
