@@ -21,28 +21,8 @@ const METHOD = {
 export type Decision = 'OK' | 'OVER_LIMIT' | undefined
 
 /** Calls a rate limit service as Envoy does: all calls of a thread go over one connection. */
-export class GatewayConnection {
-  readonly #connection: GrpcConnection
-
-  private constructor(connection: GrpcConnection) {
-    this.#connection = connection
-  }
-
-  static async open(url: string): Promise<GatewayConnection> {
-    return new GatewayConnection(await GrpcConnection.open(url, METHOD))
-  }
-
-  get isOpen(): boolean {
-    return this.#connection.isOpen
-  }
-
-  call(message: Buffer, decided: (decision: Decision) => void): void {
-    this.#connection.call(message, (answer) => decided(answer && decisionIn(answer)))
-  }
-
-  close(): void {
-    this.#connection.close()
-  }
+export function connectAsGateway(url: string): Promise<GrpcConnection> {
+  return GrpcConnection.open(url, METHOD)
 }
 
 const FRAME_HEAD_BYTES = 5
@@ -50,8 +30,8 @@ const OVERALL_CODE = 0x08
 const CODES: Readonly<Record<number, Decision>> = { 1: 'OK', 2: 'OVER_LIMIT' }
 
 /** The code is the first field of the message. */
-function decisionIn(answer: Buffer): Decision {
-  if (answer[FRAME_HEAD_BYTES] !== OVERALL_CODE) return undefined
+export function decisionIn(answer: Buffer | undefined): Decision {
+  if (answer?.[FRAME_HEAD_BYTES] !== OVERALL_CODE) return undefined
   return CODES[answer[FRAME_HEAD_BYTES + 1] ?? 0]
 }
 

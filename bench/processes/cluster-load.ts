@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { totalCpuSeconds } from '../harness/cpu-time.ts'
 import { serveJobs } from '../harness/job-process.ts'
+import { sendAtRate } from '../load/at-rate.ts'
 import { LatencyHistogram } from '../load/latency-histogram.ts'
 import { CONNECTIONS, type Limit } from '../load/workload.ts'
 import {
@@ -39,8 +40,6 @@ export interface ClusterLoadResult extends Outcomes {
   readonly lastFailedMs: number
 }
 
-const MS_PER_SECOND = 1_000
-
 class ClusterLoad {
   readonly #job: ClusterLoadJob
   readonly #protocol: Protocol
@@ -63,11 +62,11 @@ class ClusterLoad {
   }
 
   async run(): Promise<ClusterLoadResult> {
-    const { pids, perSecond } = this.#job
+    const { pids, durationMs, perSecond } = this.#job
     const cpuBefore = totalCpuSeconds(pids)
     this.#startMs = performance.now()
     if (perSecond === undefined) await this.#sendAtFullSpeed()
-    else await this.#sendAtRate(perSecond)
+    else await sendAtRate(durationMs, perSecond, (_, nowMs) => this.#send(nowMs))
     while (this.#open > 0) await delay(1)
     const cpuSeconds = totalCpuSeconds(pids) - cpuBefore
     for (const connection of this.#connections) connection.close()
@@ -88,16 +87,6 @@ class ClusterLoad {
     }
     for (let number = 0; number < CONNECTIONS; number++) sendNext()
     await delay(this.#job.durationMs)
-  }
-
-  async #sendAtRate(perSecond: number): Promise<void> {
-    const total = Math.round((perSecond * this.#job.durationMs) / MS_PER_SECOND)
-    while (this.#sent < total) {
-      const nowMs = performance.now()
-      const due = Math.ceil(((nowMs - this.#startMs) * perSecond) / MS_PER_SECOND)
-      while (this.#sent < Math.min(total, due)) this.#send(nowMs)
-      await delay(1)
-    }
   }
 
   #send(sinceMs: number, answered?: () => void): void {

@@ -16,6 +16,7 @@ import { type KeyLimits, keyText, limitsByKey, RULE } from '../load/workload.ts'
 // and neither are ticks, which run at their time and are counted by themselves.
 
 export interface DecideJob {
+  /** The first job of a process determines its keys and their limits. */
   readonly keys: number
   readonly limits: KeyLimits
   readonly durationMs: number
@@ -148,10 +149,9 @@ function wallMs(): number {
   return Math.floor(performance.timeOrigin + performance.now())
 }
 
-const benches = new Map<number, Bench>()
+let bench: Bench | undefined
 
 serveJobs((job: DecideJob): DecideResult => {
-  const bench = benches.get(job.keys) ?? new Bench(job)
-  benches.set(job.keys, bench)
+  bench ??= new Bench(job)
   return bench.run(job)
 })

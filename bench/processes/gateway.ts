@@ -1,11 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { totalCpuSeconds } from '../harness/cpu-time.ts'
 import { serveJobs } from '../harness/job-process.ts'
+import { requestsIn, sendAtRate } from '../load/at-rate.ts'
 import {
   callMessage,
+  connectAsGateway,
   DEADLINE_MS,
-  type Decision,
-  GatewayConnection,
+  decisionIn,
 } from '../load/gateway-connection.ts'
 import { LatencyHistogram } from '../load/latency-histogram.ts'
 
@@ -36,12 +37,10 @@ export interface GatewayResult {
   readonly cpuSeconds: number | undefined
 }
 
-const MS_PER_SECOND = 1_000
-
 serveJobs(async (job: GatewayJob): Promise<GatewayResult> => {
   const { urls, keys, perSecond, durationMs, pids, pidToKill } = job
   const messages = keys.map(callMessage)
-  const connections = await Promise.all(urls.map((url) => GatewayConnection.open(url)))
+  const connections = await Promise.all(urls.map(connectAsGateway))
   const latency = new LatencyHistogram()
   const counts = { OK: 0, OVER_LIMIT: 0, failed: 0 }
   let open = 0
@@ -49,7 +48,8 @@ serveJobs(async (job: GatewayJob): Promise<GatewayResult> => {
     const alive = connections.filter(({ isOpen }) => isOpen)
     const message = messages[Math.floor(Math.random() * messages.length)] as Buffer
     const sinceMs = performance.now()
-    const decided = (decision: Decision) => {
+    const answered = (answer: Buffer | undefined) => {
+      const decision = decisionIn(answer)
       const tookMs = performance.now() - sinceMs
       latency.add(tookMs)
       counts[tookMs > DEADLINE_MS || decision === undefined ? 'failed' : decision] += 1
@@ -57,20 +57,15 @@ serveJobs(async (job: GatewayJob): Promise<GatewayResult> => {
     }
     open += 1
     const connection = alive[number % alive.length]
-    if (connection === undefined) decided(undefined)
-    else connection.call(message, decided)
+    if (connection === undefined) answered(undefined)
+    else connection.call(message, answered)
   }
-  const total = Math.round((perSecond * durationMs) / MS_PER_SECOND)
+  const total = requestsIn(durationMs, perSecond)
   const cpuBefore = totalCpuSeconds(pids)
-  const startMs = performance.now()
-  for (let sent = 0; sent < total; await delay(1)) {
-    const dueMs = performance.now() - startMs
-    const due = Math.min(total, Math.ceil((dueMs * perSecond) / MS_PER_SECOND))
-    for (; sent < due; sent++) {
-      if (sent === total >> 1 && pidToKill !== undefined) process.kill(pidToKill, 'SIGKILL')
-      call(sent)
-    }
-  }
+  await sendAtRate(durationMs, perSecond, (number) => {
+    if (number === total >> 1 && pidToKill !== undefined) process.kill(pidToKill, 'SIGKILL')
+    call(number)
+  })
   while (open > 0) await delay(1)
   const used = totalCpuSeconds(pids) - cpuBefore
   for (const connection of connections) connection.close()

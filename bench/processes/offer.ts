@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { serveJobs } from '../harness/job-process.ts'
+import { sendAtRate } from '../load/at-rate.ts'
 import { LimiterInstance } from '../load/limiter-instance.ts'
 import { requestBytes } from '../load/workload.ts'
 import {
@@ -14,17 +15,14 @@ import {
 // asked of all instances in turn. An instance whose connection breaks is left out from then on, as
 // a balancer would; what it owed has failed.
 
-const MS_PER_SECOND = 1_000
-
 serveJobs(async ({ to, route, keys, perSecond, durationMs }: OfferJob): Promise<OfferResult> => {
   const requests = requestBytes(route, keys)
   const instances = to.map((target) => new LimiterInstance(target))
   const counts = keys.map(
     (): Record<keyof Outcomes, number> => ({ allowed: 0, refused: 0, failed: 0 }),
   )
-  const total = Math.round((perSecond * durationMs) / MS_PER_SECOND)
   let open = 0
-  const send = (number: number) => {
+  await sendAtRate(durationMs, perSecond, (number) => {
     const alive = instances.filter(({ isGone }) => !isGone)
     const { key, at } = turnOf(number, keys.length, Math.max(1, alive.length))
     const count = counts[key] as Record<keyof Outcomes, number>
@@ -38,13 +36,7 @@ serveJobs(async ({ to, route, keys, perSecond, durationMs }: OfferJob): Promise<
       open -= 1
       count[outcomeOf(status)] += 1
     })
-  }
-  const startMs = performance.now()
-  for (let sent = 0; sent < total; await delay(1)) {
-    const dueMs = performance.now() - startMs
-    const due = Math.min(total, Math.ceil((dueMs * perSecond) / MS_PER_SECOND))
-    while (sent < due) send(sent++)
-  }
+  })
   while (open > 0) await delay(1)
   for (const instance of instances) instance.close()
   return counts

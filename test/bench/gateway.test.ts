@@ -1,11 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import {
-  callMessage,
-  type Decision,
-  GatewayConnection,
-} from '../../bench/load/gateway-connection.ts'
+import { callMessage, connectAsGateway, decisionIn } from '../../bench/load/gateway-connection.ts'
+import type { GrpcConnection } from '../../bench/load/grpc-connection.ts'
 import { gatewayTable } from '../../bench/peers/gateway/comparison.ts'
 import { type GatewayFinding, passedShare } from '../../bench/peers/gateway/measure.ts'
 import { readSection } from '../../sim/command/output/markdown-section.ts'
@@ -13,12 +10,12 @@ import { encodeMessage } from '../support/rate-limit-protocol.ts'
 import { startRateLimitServer } from '../support/rate-limit-servers.ts'
 
 describe('a gateway of the benchmark', () => {
-  const decisionOf = (connection: GatewayConnection, message: Buffer) =>
-    new Promise<Decision>((resolve) => connection.call(message, resolve))
+  const decisionOf = (connection: GrpcConnection, message: Buffer) =>
+    new Promise<Buffer | undefined>((resolve) => connection.call(message, resolve)).then(decisionIn)
 
   test('calls with one descriptor, and understands the answer', async () => {
     const { server, service, url } = await startRateLimitServer()
-    const connection = await GatewayConnection.open(url)
+    const connection = await connectAsGateway(url)
     expect(await decisionOf(connection, callMessage('ann'))).toBe('OK')
     expect(service.requests[0]).toMatchObject({
       request: { domain: 'bench', descriptors: [{ entries: [{ key: 'user', value: 'ann' }] }] },
@@ -33,7 +30,7 @@ describe('a gateway of the benchmark', () => {
 
   test('has no decision after an error, or if the connection breaks', async () => {
     const { server, service, url } = await startRateLimitServer()
-    const connection = await GatewayConnection.open(url)
+    const connection = await connectAsGateway(url)
     expect(await decisionOf(connection, Buffer.alloc(5))).toBeUndefined()
     expect(connection.isOpen).toBe(true)
     expect(service.requests).toHaveLength(1)
