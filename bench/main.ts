@@ -1,10 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs'
-import { parseArgs } from 'node:util'
 import { readSection } from '../sim/command/output/markdown-section.ts'
 import { BENCHMARKS } from './benchmarks/all.ts'
 import { BackgroundLoad } from './harness/background-load.ts'
 import { backgroundLoadText, machineText, reportHeading } from './harness/machine.ts'
-import { parseArgumentsOrPrintUsage } from './harness/parse-arguments.ts'
+import { parseArgumentsOrPrintUsage, parseBenchFlags } from './harness/parse-arguments.ts'
 import { TestBed } from './harness/test-bed.ts'
 import { jsonLine, type Result, summary, table, withTables } from './results/report.ts'
 import { FULL, QUICK, type Row, type Scale, skipped } from './results/row.ts'
@@ -25,21 +24,10 @@ interface BenchOptions {
 
 /** @throws Error that says what is wrong and which rows there are. */
 function parseOptions(args: readonly string[]): BenchOptions | 'help' {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      only: { type: 'string', multiple: true, default: [] },
-      quick: { type: 'boolean', default: false },
-      json: { type: 'boolean', default: false },
-      write: { type: 'string' },
-      help: { type: 'boolean', short: 'h', default: false },
-    },
-  })
-  if (values.help) return 'help'
+  const { only, quick, json, write, help } = parseBenchFlags(args)
+  if (help) return 'help'
   const all = BENCHMARKS.flatMap(({ rows }) => rows.map((row) => row.name))
-  const rows =
-    values.only.length === 0 ? all : values.only.flatMap((name) => metricsNamed(name, all))
-  const { quick, json, write } = values
+  const rows = only.length === 0 ? all : only.flatMap((name) => metricsNamed(name, all))
   if (write !== undefined) assertPlaces(write, rows)
   return { scale: quick ? QUICK : FULL, json, write, rows: new Set(rows) }
 }
@@ -106,9 +94,4 @@ async function main(args: readonly string[]): Promise<void> {
 // At a signal, ends all processes that it has started.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
-try {
-  await main(process.argv.slice(2))
-} catch (error) {
-  console.error(error instanceof Error ? (error.stack ?? error.message) : error)
-  process.exitCode = 1
-}
+await main(process.argv.slice(2))

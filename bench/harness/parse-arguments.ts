@@ -1,3 +1,5 @@
+import { parseArgs } from 'node:util'
+
 /** What the words ask for; undefined when all is said, be it only how to ask. */
 export function parseArgumentsOrPrintUsage<Wish>(
   /** @throws Error that says what is wrong. */
@@ -14,4 +16,18 @@ export function parseArgumentsOrPrintUsage<Wish>(
     process.exitCode = 2
   }
   return undefined
+}
+
+/** The flags of both commands that measure. */
+export function parseBenchFlags(args: readonly string[]) {
+  return parseArgs({
+    args: [...args],
+    options: {
+      only: { type: 'string', multiple: true, default: [] },
+      quick: { type: 'boolean', default: false },
+      json: { type: 'boolean', default: false },
+      write: { type: 'string' },
+      help: { type: 'boolean', short: 'h', default: false },
+    },
+  }).values
 }

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { TestBed } from '../harness/test-bed.ts'
+import type { TestBed } from '../harness/test-bed.ts'
 import { keyText, type Limit } from '../load/workload.ts'
-import type { Competitor, Deployed, Instance } from './competitor.ts'
+import type { Competitor, Instance } from './competitor.ts'
 import { acceptedShare, failures, largestShare, type OfferJob, type OfferResult } from './offer.ts'
-import { withRetry } from './retry.ts'
+import { withRetryOnTestBed } from './retry.ts'
 
 /**
  * Twelve in a second, which a bucket and a window can both say: a bucket of 12 that fills at 12/s,
@@ -56,9 +56,7 @@ export interface Accuracy {
 export async function accuracyOf(peer: Competitor, scale: AccuracyScale): Promise<Accuracy> {
   const turns: Turn[] = []
   for (let turn = 0; turn < scale.times; turn++) {
-    turns.push(
-      await withRetry(peer.name, () => TestBed.with((stand) => oneTurn(peer, stand, scale))),
-    )
+    turns.push(await withRetryOnTestBed(peer.name, (stand) => oneTurn(peer, stand, scale)))
   }
   return {
     one: turns.map(({ one }) => one),
@@ -81,7 +79,7 @@ async function oneTurn(
   { settleMs, durationMs }: AccuracyScale,
 ): Promise<Turn> {
   const places = Array.from({ length: INSTANCES }, () => 'server' as const)
-  const deployed = await peer.start(stand, { limit: LIMIT, places })
+  const { instances, storePid } = await peer.start(stand, { limit: LIMIT, places })
   const worker = stand.worker<OfferJob, OfferResult>('offer', 'load')
   let keysUsed = 0
   const offer = (instances: readonly Instance[], forMs: number) => {
@@ -95,24 +93,16 @@ async function oneTurn(
     largest: largestShare(offered, LIMIT, durationMs),
     failed: failures(offered),
   })
-  const { instances } = deployed
   for (let settling = 0; settling < SETTLINGS_MAX; settling++) {
     if (failures(await offer(instances, settleMs)) === 0) break
   }
   const one = share(await offer(instances.slice(0, 1), durationMs))
   const three = share(await offer(instances, durationMs))
-  const [killedWhat, pid] = processToKill(deployed)
+  const killedWhat = storePid === undefined ? 'instance' : 'store'
+  const pid = storePid ?? (instances.at(-1) as Instance).pid
   const [offered] = await Promise.all([
     offer(instances, durationMs),
     delay(durationMs / 2).then(() => process.kill(pid, 'SIGKILL')),
   ])
   return { one, three, killed: share(offered), killedWhat }
-}
-
-function processToKill({
-  storePid,
-  instances,
-}: Deployed): readonly [Accuracy['killedWhat'], number] {
-  if (storePid !== undefined) return ['store', storePid]
-  return ['instance', (instances.at(-1) as Instance).pid]
 }

@@ -1,8 +1,10 @@
-import { parseArgs } from 'node:util'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { readSection, replaceSection } from '../../sim/command/output/markdown-section.ts'
 import { BackgroundLoad } from '../harness/background-load.ts'
 import { cores } from '../harness/cores.ts'
 import { backgroundLoadText, machineText, reportHeading } from '../harness/machine.ts'
-import { parseArgumentsOrPrintUsage } from '../harness/parse-arguments.ts'
+import { parseArgumentsOrPrintUsage, parseBenchFlags } from '../harness/parse-arguments.ts'
 import { findProgram, versionOf } from '../harness/program.ts'
 import { type Accuracy, accuracyOf, KEYS, LIMIT, TIMES_THE_LIMIT } from './accuracy.ts'
 import { renderComparisonChart } from './chart.ts'
@@ -12,13 +14,16 @@ import { COMPETITORS } from './competitors.ts'
 import { gateways } from './gateway/comparison.ts'
 import { gubernatorComparison } from './gubernator/comparison.ts'
 import { redisClients } from './redis-clients/comparison.ts'
-import { assertPlacesIn, writeReport, writeTable } from './report.ts'
 import { EQUAL_RATE, type Failures, measureSpeeds } from './speed.ts'
 import { type CompetitorResult, tableOf } from './table.ts'
 
 /** Those with a table of their own. */
 const COMPARISONS: readonly Comparison[] = [gubernatorComparison, gateways, redisClients]
 const COMPARISON_NAMES = COMPARISONS.map(({ name }) => name)
+
+/** The place of the main table in a document, and its picture beside the document. */
+const MARK = 'peers'
+const PICTURE = 'peers.svg'
 
 const USAGE = `npm run bench:peers -- [--only <limiter>]... [--quick] [--json] [--write <file>]
 
@@ -59,25 +64,16 @@ interface BenchOptions {
 
 /** @throws Error that says what is wrong. */
 function parseOptions(args: readonly string[]): BenchOptions | 'help' {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      only: { type: 'string', multiple: true, default: [] },
-      quick: { type: 'boolean', default: false },
-      json: { type: 'boolean', default: false },
-      write: { type: 'string' },
-      help: { type: 'boolean', short: 'h', default: false },
-    },
-  })
-  if (values.help) return 'help'
-  const { only, quick, json, write } = values
+  const { only, quick, json, write, help } = parseBenchFlags(args)
+  if (help) return 'help'
   const hasAll = only.length === 0
   if (write !== undefined) {
     if (!hasAll && only.some((name) => !COMPARISON_NAMES.includes(name))) {
       const names = COMPARISON_NAMES.join(' or ')
       throw new Error(`--write needs all limiters: leave out --only, or use it with ${names}`)
     }
-    assertPlacesIn(write, COMPARISON_NAMES)
+    // Throws before the measurement if the document has no place for a table.
+    for (const mark of [MARK, ...COMPARISON_NAMES]) readSection(readFileSync(write, 'utf8'), mark)
   }
   const known = [...COMPETITORS.map(({ name }) => name), ...COMPARISON_NAMES]
   const unknown = only.find((name) => !known.includes(name))
@@ -171,7 +167,10 @@ async function comparePeers(
   const text = about(options, backgroundLoad)
   print(`\n${table.join('\n')}\n\n${text}`)
   if (options.write !== undefined && failures.size === 0) {
-    writeReport(options.write, { about: text, table, svg: await renderComparisonChart(findings) })
+    const svg = await renderComparisonChart(findings)
+    const picture = `![Speed and accuracy of each](${PICTURE})`
+    writeSection(options.write, MARK, [text, '', ...table, '', picture])
+    writeFileSync(join(dirname(options.write), PICTURE), `${svg}\n`)
   }
   return findings
 }
@@ -194,12 +193,16 @@ async function compare(
     const { findings, about: load, table } = result
     const text = `${machineText()}; ${load}\nWhile it was measured ${backgroundLoadText(backgroundLoad.share())}.`
     print(`\n${table.join('\n')}\n\n${text}`)
-    if (write !== undefined) writeTable(write, name, text, table)
+    if (write !== undefined) writeSection(write, name, [text, '', ...table])
     return findings
   } catch (error) {
     failures.set(name, error)
     return undefined
   }
+}
+
+function writeSection(file: string, mark: string, lines: readonly string[]): void {
+  writeFileSync(file, replaceSection(readFileSync(file, 'utf8'), mark, ['', ...lines, '']))
 }
 
 // At a signal, ends all processes that it has started.

@@ -66,10 +66,8 @@ export function measureSpeeds(
             recordFailure(peer, failures, () => load(durationMs, rateOf(route))),
         ]),
       )
-    const full = await interleave(
-      rounds,
-      turns(() => undefined),
-    )
+    const atFullSpeed = turns(() => undefined)
+    const full = await interleave(rounds, atFullSpeed)
     // Compilers are done by now.
     const equalRounds = { ...rounds, warmUpMs: rounds.roundMs }
     const equal = await interleave(equalRounds, turns(equalRate))

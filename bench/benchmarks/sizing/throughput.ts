@@ -12,7 +12,7 @@ import {
 } from '../../load/workload.ts'
 import { type GatewayLimit, weir } from '../../peers/gateway/rate-limit-services.ts'
 import { redisClientTurn, startWeirForRedisClients } from '../../peers/redis-clients/measure.ts'
-import { withRetry } from '../../peers/retry.ts'
+import { withRetryOnTestBed } from '../../peers/retry.ts'
 import type { GatewayJob, GatewayResult } from '../../processes/gateway.ts'
 import { type Contender, interleave, median, type Rounds } from '../../results/interleave.ts'
 import { numberText } from '../../results/row.ts'
@@ -51,7 +51,7 @@ export async function measureThroughput(scale: Rounds): Promise<readonly Through
   }
   return [
     // An overloaded node refuses checks, which ends the load.
-    ...(await withRetry('HTTP', () => TestBed.with((stand) => measureHttp(stand, rounds)))),
+    ...(await withRetryOnTestBed('HTTP', (stand) => measureHttp(stand, rounds))),
     await TestBed.with((stand) => measureEnvoy(stand, rounds)),
     ...(await TestBed.with((stand) => measureRedisClients(stand, rounds))),
   ]

@@ -6,12 +6,11 @@ import type { GatewayJob, GatewayResult } from '../../processes/gateway.ts'
 import { interleave, type Rounds } from '../../results/interleave.ts'
 import { SETTLINGS_MAX } from '../accuracy.ts'
 import type { ComparisonScale } from '../comparison.ts'
-import { withRetry } from '../retry.ts'
+import { withRetryOnTestBed } from '../retry.ts'
 import {
   envoyRateLimit,
   type GatewayLimit,
   type GatewayService,
-  type StartedService,
   weir,
 } from './rate-limit-services.ts'
 
@@ -68,7 +67,11 @@ export async function measureGateways(
   const single = await costsOf(ONE, CALLS_PER_SECOND.single, scale)
   const clusters: GatewayFinding[] = []
   for (const [at, cost] of (await costsOf(THREE, CALLS_PER_SECOND.cluster, scale)).entries()) {
-    const kills = await killsOf(SERVICES[at] as GatewayService, scale)
+    const service = SERVICES[at] as GatewayService
+    const kills: KillFinding[] = []
+    for (let turn = 0; turn < scale.times; turn++) {
+      kills.push(await withRetryOnTestBed(service.title, (stand) => killOf(stand, service, scale)))
+    }
     clusters.push({ ...cost, kills })
   }
   return [...single, ...clusters]
@@ -102,26 +105,12 @@ function costsOf(
   })
 }
 
-async function killsOf(service: GatewayService, scale: ComparisonScale) {
-  const kills: KillFinding[] = []
-  for (let turn = 0; turn < scale.times; turn++) {
-    kills.push(
-      await withRetry(service.title, () =>
-        TestBed.with(async (stand) => {
-          const started = await service.start(stand, LIMIT, THREE)
-          return killOf(stand, started, scale)
-        }),
-      ),
-    )
-  }
-  return kills
-}
-
 async function killOf(
   stand: TestBed,
-  { urls, pidToKill }: StartedService,
+  service: GatewayService,
   { settleMs, durationMs }: ComparisonScale,
 ): Promise<KillFinding> {
+  const { urls, pidToKill } = await service.start(stand, LIMIT, THREE)
   const client = stand.worker<GatewayJob, GatewayResult>('gateway', 'load')
   let keysUsed = 0
   const offer = async (forMs: number, kill: Pick<GatewayJob, 'pidToKill'> = {}) => {

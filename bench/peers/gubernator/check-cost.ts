@@ -1,7 +1,7 @@
-import { TestBed } from '../../harness/test-bed.ts'
+import type { TestBed } from '../../harness/test-bed.ts'
 import { KEYS, keyTexts, NEVER_REFUSED } from '../../load/workload.ts'
 import type { AskedNode, ClusterLoadJob, ClusterLoadResult } from '../../processes/cluster-load.ts'
-import { interleave, type Rounds } from '../../results/interleave.ts'
+import { type Contender, interleave, type Rounds } from '../../results/interleave.ts'
 import type { ClusterLimiter, NamedProtocol } from './cluster-limiter.ts'
 import { startCluster } from './start.ts'
 
@@ -25,32 +25,27 @@ interface LoadedCluster extends Pick<CheckCost, 'title' | 'way'> {
 }
 
 /** Compares clusters that run at the same time, and are asked in turn. */
-export function measureCheckCosts(
+export async function measureCheckCosts(
+  stand: TestBed,
   limiters: readonly ClusterLimiter[],
   rounds: Rounds,
 ): Promise<readonly CheckCost[]> {
-  return TestBed.with(async (stand) => {
-    const loaded: LoadedCluster[] = []
-    for (const limiter of limiters) loaded.push(...(await startLoaded(stand, limiter)))
-    const measure = (warmUpMs: number, perSecond?: number) => {
-      const turns = loaded.map(({ title, load }) => {
-        return [title, (durationMs: number) => load(durationMs, perSecond)]
-      })
-      return interleave<string, ClusterLoadResult>(
-        { ...rounds, warmUpMs },
-        Object.fromEntries(turns),
-      )
-    }
-    const fullSpeed = await measure(rounds.warmUpMs)
-    const mediumRate = await measure(rounds.roundMs, RATES.medium)
-    const lowRate = await measure(rounds.roundMs, RATES.low)
-    return loaded.map(({ title, way }) => ({
-      ...{ title, way },
-      fullSpeed: fullSpeed[title] ?? [],
-      mediumRate: mediumRate[title] ?? [],
-      lowRate: lowRate[title] ?? [],
-    }))
-  })
+  const loaded: LoadedCluster[] = []
+  for (const limiter of limiters) loaded.push(...(await startLoaded(stand, limiter)))
+  const measure = (warmUpMs: number, perSecond?: number) => {
+    const turns: Record<string, Contender<ClusterLoadResult>> = {}
+    for (const { title, load } of loaded) turns[title] = (durationMs) => load(durationMs, perSecond)
+    return interleave({ ...rounds, warmUpMs }, turns)
+  }
+  const fullSpeed = await measure(rounds.warmUpMs)
+  const mediumRate = await measure(rounds.roundMs, RATES.medium)
+  const lowRate = await measure(rounds.roundMs, RATES.low)
+  return loaded.map(({ title, way }) => ({
+    ...{ title, way },
+    fullSpeed: fullSpeed[title] ?? [],
+    mediumRate: mediumRate[title] ?? [],
+    lowRate: lowRate[title] ?? [],
+  }))
 }
 
 async function startLoaded(stand: TestBed, limiter: ClusterLimiter): Promise<LoadedCluster[]> {

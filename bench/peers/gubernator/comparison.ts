@@ -1,6 +1,6 @@
 import { cpuSeconds } from '../../harness/cpu-time.ts'
 import type { Comparison, ComparisonScale } from '../comparison.ts'
-import { withRetry } from '../retry.ts'
+import { withRetryOnTestBed } from '../retry.ts'
 import { measureCheckCosts } from './check-cost.ts'
 import type { ClusterLimiter } from './cluster-limiter.ts'
 import { gubernator, gubernatorProgram } from './gubernator.ts'
@@ -18,7 +18,9 @@ export const gubernatorComparison: Comparison = {
     if (cpuSeconds(process.pid) === undefined) return 'this system does not tell processor times'
     const found = gubernatorProgram.install()
     if (found !== true) return found
-    const costs = await withRetry('clusters', () => measureCheckCosts(LIMITERS, scale))
+    const costs = await withRetryOnTestBed('clusters', (stand) =>
+      measureCheckCosts(stand, LIMITERS, scale),
+    )
     const lifetimes = await measureLifetimes(scale)
     return {
       findings: { costs, lifetimes: Object.fromEntries(lifetimes) },
@@ -33,7 +35,9 @@ async function measureLifetimes(scale: ComparisonScale): Promise<Lifetimes> {
   const lifetimes = new Map<string, Lifetime[]>(LIMITERS.map(({ title }) => [title, []]))
   for (let turn = 0; turn < scale.times; turn++) {
     for (const limiter of LIMITERS) {
-      const lifetime = await withRetry(limiter.title, () => measureLifetime(limiter, scale))
+      const lifetime = await withRetryOnTestBed(limiter.title, (stand) =>
+        measureLifetime(stand, limiter, scale),
+      )
       lifetimes.get(limiter.title)?.push(lifetime)
     }
   }

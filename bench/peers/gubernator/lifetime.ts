@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { idleShareOf } from '../../harness/cpu-time.ts'
 import { megabytesOf } from '../../harness/process-memory.ts'
-import { TestBed } from '../../harness/test-bed.ts'
+import type { TestBed } from '../../harness/test-bed.ts'
 import type { ClusterLoadJob, ClusterLoadResult } from '../../processes/cluster-load.ts'
 import { median } from '../../results/interleave.ts'
 import { type AccuracyScale, KEYS, LIMIT, SETTLINGS_MAX, TIMES_THE_LIMIT } from '../accuracy.ts'
@@ -38,16 +38,18 @@ const RECOVERED_MS = 1_000
 /** The hash of gubernator may give one node hundreds of similar keys in a row. */
 const KEYS_EXAMINED = 10_000
 
-export function measureLifetime(limiter: ClusterLimiter, scale: AccuracyScale): Promise<Lifetime> {
-  return TestBed.with(async (stand) => {
-    const started = await startCluster(stand, limiter, LIMIT)
-    const { firstAnswerMs, cpuSeconds, cluster } = started
-    await delay(scale.settleMs)
-    const idleShare = await idleShareOf(cluster.pids, scale.durationMs)
-    const megabytes = median(cluster.pids.map((pid) => megabytesOf(pid, 'RssAnon')))
-    const death = await killOwner(stand, limiter, started, scale)
-    return { firstAnswerMs, cpuSeconds, idleShare, megabytes, death }
-  })
+export async function measureLifetime(
+  stand: TestBed,
+  limiter: ClusterLimiter,
+  scale: AccuracyScale,
+): Promise<Lifetime> {
+  const started = await startCluster(stand, limiter, LIMIT)
+  const { firstAnswerMs, cpuSeconds, cluster } = started
+  await delay(scale.settleMs)
+  const idleShare = await idleShareOf(cluster.pids, scale.durationMs)
+  const megabytes = median(cluster.pids.map((pid) => megabytesOf(pid, 'RssAnon')))
+  const death = await killOwner(stand, limiter, started, scale)
+  return { firstAnswerMs, cpuSeconds, idleShare, megabytes, death }
 }
 
 async function killOwner(

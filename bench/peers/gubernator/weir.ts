@@ -17,7 +17,7 @@ export const weir: ClusterLimiter = {
     const nodes = await Promise.all(
       addresses.map((address, at) => {
         const others = addresses.filter((one) => one !== address)
-        return stand.node(nameOf(at), 'server', flagsOf(address, others, secret), limit)
+        return stand.node(`n${at + 1}`, 'server', flagsOf(address, others, secret), limit)
       }),
     )
     const [asked] = nodes as [ServedNode]
@@ -30,10 +30,6 @@ export const weir: ClusterLimiter = {
       },
     }
   },
-}
-
-function nameOf(at: number): string {
-  return `n${at + 1}`
 }
 
 function flagsOf(
