@@ -13,6 +13,7 @@ import {
 } from './environment.ts'
 import { Incidents } from './incidents.ts'
 import { warmUp } from './load.ts'
+import { linesOf } from './log-lines.ts'
 import { getJson } from './node-client.ts'
 import { rulesText } from './rules.ts'
 
@@ -45,25 +46,21 @@ export class ChaosCluster {
     const names = Array.from({ length: count }, (_, index) => `n${index + 1}`)
     const folder = mkdtempSync(join(tmpdir(), 'weir-chaos-'))
     const running = new Map<string, RealNode>()
+    let cluster: ChaosCluster | undefined
     try {
-      const environment = await prepareEnvironment(
-        on,
-        names,
+      const pidOf = (name: string) => running.get(name)?.pid
+      cluster = new ChaosCluster(
+        await prepareEnvironment(on, names, folder, pidOf),
         folder,
-        (name) => running.get(name)?.pid,
+        running,
       )
-      const cluster = new ChaosCluster(environment, folder, running)
-      try {
-        await writePreSharedKey(cluster.#path('secret.key'))
-        cluster.writeRules()
-        await cluster.heal()
-        if (isMeasured) await warmUp(cluster.doors)
-        return cluster
-      } catch (error) {
-        await cluster.end()
-        throw error
-      }
+      await writePreSharedKey(cluster.#path('secret.key'))
+      cluster.writeRules()
+      await cluster.heal()
+      if (isMeasured) await warmUp(cluster.doors)
+      return cluster
     } catch (error) {
+      await cluster?.end()
       rmSync(folder, { recursive: true, force: true })
       throw error
     }
@@ -134,12 +131,8 @@ export class ChaosCluster {
 
   /** Whether each node that runs has logged an event since then, polled. */
   async logged(event: string, since: ReadonlyMap<RealNode, number>): Promise<void> {
-    const told = `"event":"${event}"`
-    await within(HEALED_MS_MAX, async () =>
-      this.running.every((node) => {
-        return node.log.slice(since.get(node)).some((line) => line.includes(told))
-      }),
-    )
+    const hasLogged = (node: RealNode) => linesOf(event, [node], since).length > 0
+    await within(HEALED_MS_MAX, async () => this.running.every(hasLogged))
   }
 
   /** How much each life has logged by now. */
@@ -151,10 +144,7 @@ export class ChaosCluster {
    * All nodes run, are linked and agree on who is in the ring; all that happened to them is over.
    */
   async heal(): Promise<void> {
-    const down = this.names.filter((name) => {
-      const node = this.#running.get(name)
-      return node === undefined || !isAlive(node)
-    })
+    const down = this.names.filter((name) => !this.running.some((node) => node.name === name))
     await Promise.all(down.map((name) => this.launch(name)))
     await this.settled(this.names)
     this.incidents.over()

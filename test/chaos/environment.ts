@@ -65,11 +65,8 @@ function loopbackSetups(names: readonly string[], ports: number[]): Map<string, 
 
 /** Takes three of the ports. */
 function loopbackSetup(ports: number[]): NodeSetup {
-  const [listen, admin, seed] = ports.splice(0, 3).map((port) => `127.0.0.1:${port}`) as [
-    string,
-    string,
-    string,
-  ]
+  const address = () => `127.0.0.1:${ports.shift()}`
+  const [listen, admin, seed] = [address(), address(), address()]
   const flags = ['--listen', listen, '--admin', admin, '--peer-listen', seed]
   return { door: `http://${listen}`, flags, seed, under: [] }
 }

@@ -1,6 +1,5 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { gossipDelayBound } from '../../sim/scenarios/scenario.ts'
-import { nowMs } from './check-record.ts'
 import type { ChaosCluster } from './cluster.ts'
 import { type Detection, detectionOf, falseDeaths } from './detection.ts'
 import type { Fault, Stage } from './faults/fault.ts'
@@ -41,7 +40,7 @@ export async function inject(fault: Fault, cluster: ChaosCluster, spare = ''): P
   injections += 1
   const { key, preference } = await keyFor(cluster, fault, spare)
   const [owner = '', ...successors] = preference
-  const stage: Stage = { cluster, owner, successors, after: (ms) => after(ms), nowMs }
+  const stage: Stage = { cluster, owner, successors }
   const since = cluster.logLengths
   const sinceMs = Date.now()
   await fault.prepare?.(stage)

@@ -27,17 +27,16 @@ export interface Row {
   readonly violations: readonly string[]
 }
 
+interface Obstacles {
+  /** Why an injection came to nothing. */
+  readonly failures?: readonly string[]
+  readonly skipped?: string | undefined
+}
+
 export function rowOf(
   { name, story, formula, bound }: Fault,
   outcomes: readonly Outcome[],
-  {
-    failures = [],
-    skipped,
-  }: {
-    /** Why an injection came to nothing. */
-    readonly failures?: readonly string[]
-    readonly skipped?: string | undefined
-  } = {},
+  { failures = [], skipped }: Obstacles = {},
 ): Row {
   const nearest = outcomes.reduce<Outcome | undefined>((worst, one) => {
     return worst === undefined || one.sure - one.bound > worst.sure - worst.bound ? one : worst

@@ -1,4 +1,7 @@
+import { setTimeout as after } from 'node:timers/promises'
 import { noOvershoot } from '../../../sim/scenarios/scenario.ts'
+import { nowMs } from '../check-record.ts'
+import type { ChaosCluster } from '../cluster.ts'
 import { asIn, type Fault, NODES, next, usual } from './fault.ts'
 
 /** For how long a node stays away, when it is not the point that it is back at once. */
@@ -11,10 +14,7 @@ export const CRASHES: readonly Fault[] = [
     ...asIn('kill-owner'),
     name: 'kill-owner',
     story: 'SIGKILL of the owner of a saturated key',
-    async strike({ cluster, owner, after }) {
-      await cluster.kill(owner)
-      await after(AWAY_MS)
-    },
+    strike: ({ cluster, owner }) => killAndWait(cluster, owner),
   },
   {
     ...usual,
@@ -23,30 +23,21 @@ export const CRASHES: readonly Fault[] = [
     story: 'SIGKILL of the owner 20 ms into a burst on an idle key',
     leadMs: 20,
     paceMs: 4,
-    async strike({ cluster, owner, after }) {
-      await cluster.kill(owner)
-      await after(AWAY_MS)
-    },
+    strike: ({ cluster, owner }) => killAndWait(cluster, owner),
   },
   {
     ...usual,
     name: 'kill-other',
     story: 'SIGKILL of a node that does not own the key',
     ...noOvershoot,
-    async strike(stage) {
-      await stage.cluster.kill(next(stage))
-      await stage.after(AWAY_MS)
-    },
+    strike: (stage) => killAndWait(stage.cluster, next(stage)),
   },
   {
     ...usual,
     ...asIn('kill-owner-and-successor'),
     name: 'kill-owner-and-successor',
     story: 'SIGKILL of the owner and of the node next in line, together',
-    async strike(stage) {
-      await stage.cluster.kill(stage.owner, next(stage))
-      await stage.after(AWAY_MS)
-    },
+    strike: (stage) => killAndWait(stage.cluster, stage.owner, next(stage)),
   },
   {
     ...usual,
@@ -66,7 +57,7 @@ export const CRASHES: readonly Fault[] = [
     inARow: NODES.loopback,
     joins: true,
     story: 'SIGKILL of one node after the other, each started again after 2 s',
-    async strike({ cluster, owner, successors, after }) {
+    async strike({ cluster, owner, successors }) {
       for (const name of [owner, ...successors]) {
         await cluster.kill(name)
         await after(2_000)
@@ -79,7 +70,7 @@ export const CRASHES: readonly Fault[] = [
     ...asIn('restart-of-all'),
     name: 'restart-of-all',
     story: 'SIGKILL of all nodes at once, and all are started again',
-    async strike({ cluster, nowMs }) {
+    async strike({ cluster }) {
       const fromMs = nowMs()
       await cluster.kill(...cluster.names)
       await cluster.heal()
@@ -87,3 +78,8 @@ export const CRASHES: readonly Fault[] = [
     },
   },
 ]
+
+async function killAndWait(cluster: ChaosCluster, ...names: string[]): Promise<undefined> {
+  await cluster.kill(...names)
+  await after(AWAY_MS)
+}

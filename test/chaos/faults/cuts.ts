@@ -1,3 +1,4 @@
+import { setTimeout as after } from 'node:timers/promises'
 import { B, GOSSIP_DELAY_S, R, threeNodes } from '../../../sim/scenarios/scenario.ts'
 import {
   boundOfSplit,
@@ -6,6 +7,7 @@ import {
   splitInTwo,
 } from '../../../sim/scenarios/splits.ts'
 import type { OnPartition } from '../../../src/limiter/policy.ts'
+import { nowMs } from '../check-record.ts'
 import type { FaultProxy } from '../fault-proxy.ts'
 import type { NetworkLinks } from '../network-links.ts'
 import { asIn, type Fault, next, type Stage } from './fault.ts'
@@ -41,7 +43,7 @@ export const CUTS: readonly Fault[] = [
     on: 'cables',
     name: 'pull-cable',
     story: "the owner's link is down for 14 s, without an error: a network namespace each",
-    async strike({ cluster, owner, after, nowMs }) {
+    async strike({ cluster, owner }) {
       const cables = cluster.environment.cables as NetworkLinks
       const fromMs = nowMs()
       cluster.incidents.begin({ type: 'cut off', name: owner })
@@ -61,7 +63,7 @@ export const CUTS: readonly Fault[] = [
     name: 'one-way-cut',
     story: 'nothing passes from the owner to its successor for 7 s; the other way is open',
     async strike(stage) {
-      const { cluster, owner, after } = stage
+      const { cluster, owner } = stage
       proxyOf(stage).cut(owner, next(stage))
       await after(CUT_MS)
       proxyOf(stage).mend()
@@ -77,7 +79,7 @@ export const CUTS: readonly Fault[] = [
     formula: 'B + R·(Δ + 100 ms)',
     bound: () => B + R * (GOSSIP_DELAY_S + DELAY_MS / 1_000),
     async strike(stage) {
-      const { owner, successors, after } = stage
+      const { owner, successors } = stage
       for (const other of successors) {
         proxyOf(stage).slow(owner, other, DELAY_MS)
         proxyOf(stage).slow(other, owner, DELAY_MS)
@@ -112,7 +114,7 @@ function twoToOne(stage: Stage): readonly (readonly string[])[] {
 
 /** Nothing passes between the two sides for so long. */
 async function apart(stage: Stage, sides: readonly (readonly string[])[], forMs: number) {
-  const { cluster, after, nowMs } = stage
+  const { cluster } = stage
   const fromMs = nowMs()
   const [here = [], there = []] = sides
   const smaller = here.length < there.length ? here : there

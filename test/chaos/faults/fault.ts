@@ -37,9 +37,6 @@ export interface Stage {
   readonly owner: string
   /** The others, in the order in which they would take over. */
   readonly successors: readonly string[]
-  after(ms: number): Promise<void>
-  /** On the clock of `CheckRecord`. */
-  nowMs(): number
 }
 
 /** What a judge has to know beside what clients saw. */
@@ -52,6 +49,7 @@ export interface Struck {
   readonly spans?: readonly (Span & { readonly limit: LimitPolicy })[]
 }
 
+/** On the clock of `CheckRecord`. */
 export interface Span {
   readonly fromMs: number
   readonly toMs: number

@@ -1,4 +1,6 @@
+import { setTimeout as after } from 'node:timers/promises'
 import { noOvershoot } from '../../../sim/scenarios/scenario.ts'
+import { nowMs } from '../check-record.ts'
 import { DEMO, HALF } from '../rules.ts'
 import { asIn, type Fault, NODES, type Stage, usual } from './fault.ts'
 
@@ -9,7 +11,7 @@ export const JOINS_AND_LEAVES: readonly Fault[] = [
     ...asIn('leave-saturated'),
     name: 'leave-owner',
     story: 'SIGTERM: the owner of a saturated key leaves in order',
-    async strike({ cluster, owner, after }) {
+    async strike({ cluster, owner }) {
       await cluster.leave(owner)
       await after(1_000)
     },
@@ -38,7 +40,7 @@ export const JOINS_AND_LEAVES: readonly Fault[] = [
       await cluster.leave(owner)
       await cluster.settled(successors)
     },
-    async strike({ cluster, after }) {
+    async strike({ cluster }) {
       await cluster.heal()
       await after(1_000)
     },
@@ -50,7 +52,6 @@ export const JOINS_AND_LEAVES: readonly Fault[] = [
     story: 'the rules file is rewritten: half the limit, and the whole one again',
     ...noOvershoot,
     async strike(stage) {
-      const { after, nowMs } = stage
       const beginMs = nowMs()
       await rewritten(stage, HALF)
       const halvedMs = nowMs()
