@@ -1,5 +1,5 @@
 import type { KeyLimits } from '../load/workload.ts'
-import type { FillJob } from '../processes/fill.ts'
+import type { FillJob, FillResult } from '../processes/fill.ts'
 import { type Benchmark, createFigure, numberText, type Results, type Row } from '../results/row.ts'
 
 const LARGE: Row = {
@@ -35,8 +35,11 @@ export const memory: Benchmark = {
   name: 'memory',
   rows: [LARGE, HUGE, OWN_LIMITS, DIFFERENT_LIMITS],
   async measure(stand, _scale, wanted) {
-    const bytesPerKey = async (keys: number, limits: KeyLimits) =>
-      (await stand.runJob<FillJob, number>('fill', { keys, limits }, ['--expose-gc'])) / keys
+    const bytesPerKey = async (keys: number, limits: KeyLimits) => {
+      const job = { keys, limits }
+      const filled = await stand.runJob<FillJob, FillResult>('fill', job, ['--expose-gc'])
+      return filled.residentBytes / keys
+    }
     const results: Results = {}
     for (const [row, keys, limits] of KEYS.filter(([row]) => wanted(row))) {
       results[row.name] = createFigure([await bytesPerKey(keys, limits)], 'resident pages')

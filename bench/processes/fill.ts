@@ -12,6 +12,12 @@ export interface FillJob {
   readonly limits: KeyLimits
 }
 
+export interface FillResult {
+  readonly keys: number
+  /** Pages of memory the process has more than before: what the machine gave. */
+  readonly residentBytes: number
+}
+
 /** Slow enough for no key to be spent before the end. */
 const LIMIT = { rate: { count: 100, periodMs: 60_000 }, burst: 100 }
 /** As many checks as a busy node has between two ticks. */
@@ -23,8 +29,7 @@ const CHECKS_PER_TICK = 2_000
 const WARM_UP_KEYS = 1_000_000
 const WARM_UP_RUNS = 2
 
-/** Returns the bytes of the pages that the process has more than before: what the machine gave. */
-serveJobs(async ({ keys, limits }: FillJob): Promise<number> => {
+serveJobs(async ({ keys, limits }: FillJob): Promise<FillResult> => {
   for (let rehearsal = 0; rehearsal < WARM_UP_RUNS; rehearsal++) {
     filled(WARM_UP_KEYS, limits)
     // Until this turn is over the stack may still hold the node.
@@ -36,7 +41,10 @@ serveJobs(async ({ keys, limits }: FillJob): Promise<number> => {
   const tables = node.limiter.rules.map(({ store }) => store.table.keyCount)
   const held = tables.reduce((sum, count) => sum + count, 0)
   if (held !== keys) throw new Error(`${held} of ${keys} keys are held`)
-  return after - before
+  return {
+    keys,
+    residentBytes: after - before,
+  }
 })
 
 /**
