@@ -3,8 +3,8 @@ import {
   PARTIAL_REPLICATION_ABOVE,
   REPLICATION_FACTOR,
 } from '../../cluster/resource-limits.ts'
+import { markdownTable } from '../results/markdown-table.ts'
 import { numberText } from '../results/row.ts'
-import { markdownTable } from './sizing/markdown-table.ts'
 
 /** What a node does in a second. */
 export interface ResourceUsage {

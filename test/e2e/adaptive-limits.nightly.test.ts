@@ -2,7 +2,7 @@ import { Agent, createServer, get, type IncomingMessage, type ServerResponse } f
 import type { AddressInfo } from 'node:net'
 import { setTimeout as after } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { markdownTable } from '../../bench/benchmarks/sizing/markdown-table.ts'
+import { markdownTable } from '../../bench/results/markdown-table.ts'
 import { createClient } from '../../src/client/index.ts'
 import { rateLimit } from '../../src/middleware/express.ts'
 import { ToyService } from '../adaptive-limits/toy-service.ts'

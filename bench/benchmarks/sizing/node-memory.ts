@@ -4,8 +4,8 @@ import type { Core } from '../../harness/cores.ts'
 import { megabytesOf } from '../../harness/process-memory.ts'
 import { type ServedNode, TestBed } from '../../harness/test-bed.ts'
 import { keyText, RULE } from '../../load/workload.ts'
+import { markdownTable } from '../../results/markdown-table.ts'
 import { numberText } from '../../results/row.ts'
-import { markdownTable } from './markdown-table.ts'
 
 /** The most memory that a node of a cluster has used, in megabytes. */
 export interface NodeMemory {

@@ -15,8 +15,8 @@ import { redisClientTurn, startWeirForRedisClients } from '../../peers/redis-cli
 import { withRetryOnTestBed } from '../../peers/retry.ts'
 import type { GatewayJob, GatewayResult } from '../../processes/gateway.ts'
 import { type Contender, interleave, median, type Rounds } from '../../results/interleave.ts'
+import { markdownTable } from '../../results/markdown-table.ts'
 import { numberText } from '../../results/row.ts'
-import { markdownTable } from './markdown-table.ts'
 
 /** How clients send checks, and how many checks a second of processor time is enough for. */
 export interface Throughput {

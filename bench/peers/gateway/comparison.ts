@@ -1,5 +1,5 @@
-import { markdownTable } from '../../benchmarks/sizing/markdown-table.ts'
 import { median, ratioText } from '../../results/interleave.ts'
+import { markdownTable } from '../../results/markdown-table.ts'
 import { millisecondsText } from '../../results/row.ts'
 import type { Comparison, ComparisonScale } from '../comparison.ts'
 import {

@@ -1,6 +1,6 @@
-import { markdownTable } from '../../benchmarks/sizing/markdown-table.ts'
 import type { ClusterLoadResult } from '../../processes/cluster-load.ts'
 import { median, ratioText } from '../../results/interleave.ts'
+import { markdownTable } from '../../results/markdown-table.ts'
 import { countText, millisecondsText, numberText } from '../../results/row.ts'
 import type { CheckCost } from './check-cost.ts'
 import type { Lifetime, OwnerDeath } from './lifetime.ts'

@@ -1,5 +1,5 @@
-import { markdownTable } from '../../benchmarks/sizing/markdown-table.ts'
 import { median, ratioText } from '../../results/interleave.ts'
+import { markdownTable } from '../../results/markdown-table.ts'
 import { countText } from '../../results/row.ts'
 import type { Comparison } from '../comparison.ts'
 import { CONNECTIONS, measureRedisClients, PIPELINES, type RedisClientsFinding } from './measure.ts'

@@ -1,5 +1,5 @@
-import { markdownTable } from '../../../bench/benchmarks/sizing/markdown-table.ts'
 import { median } from '../../../bench/results/interleave.ts'
+import { markdownTable } from '../../../bench/results/markdown-table.ts'
 import type { Phase } from './experiment.ts'
 
 /** The phases of one minute. */
