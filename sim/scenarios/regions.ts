@@ -10,6 +10,8 @@ import { B, type ClusterSetting, demoRule, flood, R, type Scenario } from './sce
 /** The first parts are granted 6 s after the ring has changed. By now they are steady. */
 const FAULT_AT_MS = 7_000
 const CUT_MS = 20_000
+/** A side that admits a tenth too much exceeds the bound in this time. */
+const LONG_CUT_MS = 120_000
 const CLOCK_OFFSET_MS = 100
 /** Δ with two hops between regions. */
 const GOSSIP_DELAY_S = 0.85
@@ -130,14 +132,24 @@ function faultOf(type: 'kill' | 'power-off', nodes: readonly NodeId[]): Fault[] 
   return nodes.map((node) => ({ atMs: FAULT_AT_MS, type, node }))
 }
 
-function cut([near, ...others]: Regions, atMs: number, forMs: number): Fault[] {
+/** Each side has half of the regions. */
+function cut(regions: Regions, atMs: number, forMs: number): Fault[] {
+  const half = Math.floor(regions.length / 2)
   return [
-    { atMs, type: 'split', sides: [near, others.flat()] },
+    { atMs, type: 'split', sides: [regions.slice(0, half).flat(), regions.slice(half).flat()] },
     { atMs: atMs + forMs, type: 'heal' },
   ]
 }
 
 const AFTER_FAULT = { safetyMs: 16_000, workload: burstsFrom(FAULT_AT_MS, 16_000) }
+
+function cutFor(cutMs: number): RegionOptions {
+  return {
+    onPartition: 'share',
+    safetyMs: FAULT_AT_MS + cutMs + 2_000,
+    faults: (regions) => cut(regions, FAULT_AT_MS, cutMs),
+  }
+}
 
 /** One key whose limit regions divide. Delays are one way. */
 export const REGION_SCENARIOS: readonly Scenario[] = [
@@ -190,12 +202,13 @@ export const REGION_SCENARIOS: readonly Scenario[] = [
     'cut',
     '2 regions are cut off from each other for 20 s, policy share',
     cutBound(CUT_MS),
-    {
-      onPartition: 'share',
-      safetyMs: FAULT_AT_MS + CUT_MS + 2_000,
-      faults: (regions) => cut(regions, FAULT_AT_MS, CUT_MS),
-    },
+    cutFor(CUT_MS),
   ),
+  scenario('cut-pairs', 'the same for 120 s, with 2 regions on each side', cutBound(LONG_CUT_MS), {
+    ...cutFor(LONG_CUT_MS),
+    regions: 4,
+    workload: (regions) => regions.map((one) => demand(one, 0.5, 0, FAULT_AT_MS + LONG_CUT_MS)),
+  }),
   scenario('flapping', 'their link is cut for 2 s, three times', cutBound(2_000), {
     ...AFTER_FAULT,
     faults: (regions) => [0, 3_000, 6_000].flatMap((ms) => cut(regions, FAULT_AT_MS + ms, 2_000)),

@@ -79,6 +79,7 @@ export class Limiter {
       (name, sliceMs) => this.#tableForCounts(name, sliceMs),
       options.aheadMsMax,
       (name, hi, lo, nowMs) => options.onCredit?.(ruleOfSharedTable(name) ?? name, hi, lo, nowMs),
+      (name) => this.rule(ruleOfSharedTable(name) ?? name)?.rule.regions === 'lease',
     )
   }
 

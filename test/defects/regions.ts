@@ -56,17 +56,16 @@ export const REGIONS: readonly Defect[] = [
     scenarios: ['regions-window'],
   },
   {
-    name: 'part-ignores-split',
-    breaks: 'each side of a split divides the whole limit among its regions',
+    name: 'holders-weigh-less',
+    breaks: 'in a split, the owner counts only a part of what other regions of its side admit',
     edits: [
       {
-        file: LEDGER,
-        find: 'limitShare(this.#replica, state, membership.self.id, nowMs)',
-        replace:
-          "{ ...limitShare(this.#replica, state, membership.self.id, nowMs), limit: { type: 'full' as const } }",
+        file: 'src/limiter/sync/merge-counts.ts',
+        find: 'store.partitionMultiplier(key) > 1 &&',
+        replace: 'store.partitionMultiplier(key) < 1 &&',
       },
     ],
-    scenarios: ['regions-cut'],
+    scenarios: ['regions-cut-pairs'],
   },
   {
     name: 'parts-stay',

@@ -59,6 +59,23 @@ export function applyRemoteAdmissions(
 }
 
 /**
+ * The same for holders of parts during a partition. They admit all the time, and the fold, which drains at
+ * the full rate, would forget a part of each report.
+ */
+export function applyAdmissionsOfHolders(
+  store: KeyStore,
+  key: number,
+  limit: number,
+  tokens: number,
+  { level }: LevelsBeforeMerge,
+  nowMs: number,
+): void {
+  const { tokenUnits, debtUnitsMax } = store.limits[limit] as Limit
+  const raised = Math.ceil(level + store.partitionMultiplier(key) * tokens * tokenUnits)
+  store.setLevel(key, limit, Math.min(raised, Math.max(level, debtUnitsMax)), nowMs)
+}
+
+/**
  * Subtracts tokens that another node has given back. The level does not fall below that of the
  * counts. During a partition, tokens have the same weight as above. Then the level falls only as
  * the fold does, because credits may arrive before the admissions that they cancel.

@@ -9,6 +9,7 @@ import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
 import { otherRows, type TableRow } from '../store/use-elsewhere.ts'
 import {
+  applyAdmissionsOfHolders,
   applyRemoteAdmissions,
   applyRemoteCredits,
   applyUseElsewhere,
@@ -31,13 +32,21 @@ export class CountsMerger {
   /** Entries that are further ahead of this node's clock are rejected. */
   readonly #aheadMsMax: number
   readonly #onCredit: OnCredit
+  readonly #hasParts: (table: string) => boolean
   #result: MutableMergeResult = emptyResult()
 
-  constructor(actors: ActorTable, findTable: FindTable, aheadMsMax: number, onCredit: OnCredit) {
+  constructor(
+    actors: ActorTable,
+    findTable: FindTable,
+    aheadMsMax: number,
+    onCredit: OnCredit,
+    hasParts: (table: string) => boolean,
+  ) {
     this.#actors = actors
     this.#findTable = findTable
     this.#aheadMsMax = aheadMsMax
     this.#onCredit = onCredit
+    this.#hasParts = hasParts
   }
 
   /**
@@ -198,6 +207,7 @@ export class CountsMerger {
     const { entries } = block
     const isActing = store.table.hasFlag(key, ACTING)
     const isCredit = store.table.hasFlag(row, CREDIT)
+    const isOfHolder = isActing && store.partitionMultiplier(key) > 1 && this.#hasParts(block.rule)
     let most = 0
     let cursor = at + 3
     for (let index = 0; index < store.limits.length; index++) {
@@ -219,6 +229,7 @@ export class CountsMerger {
       if (isCredit) this.#onCredit(block.rule, store.table.hi(key), store.table.lo(key), nowMs)
       if (before === undefined) continue
       if (isCredit) applyRemoteCredits(store, key, index, tokens, before, nowMs)
+      else if (isOfHolder) applyAdmissionsOfHolders(store, key, index, tokens, before, nowMs)
       else applyRemoteAdmissions(store, key, index, tokens, before, nowMs)
     }
     return most

@@ -37,6 +37,14 @@ test.each([
   for (const rate of rates) expect(Math.abs(rate / R - 0.5)).toBeLessThan(tolerance)
 })
 
+test('two regions on a side of a split have only the share of this side', () => {
+  const rates = ratesOf('regions-cut-pairs', 17_000, 27_000)
+  expect(rates).toHaveLength(4)
+  const sum = rates.reduce((total, rate) => total + rate)
+  expect(sum).toBeGreaterThan(0.9 * R)
+  expect(sum).toBeLessThan(1.02 * R)
+})
+
 test('the region of a holder without power has its share again after 3 s', () => {
   // The others count the silent node as one of four on another side.
   const rates = ratesOf('regions-holder-dies', 10_000, 13_000)
