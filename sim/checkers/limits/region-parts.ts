@@ -1,9 +1,11 @@
 import { WHOLE_SHARE } from '../../../cluster/regions/part-messages.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import type { LimitPolicy, Rule } from '../../../src/limiter/policy.ts'
 import { type Experiment, READY_MS } from '../../engine/experiment.ts'
 import type { Fault } from '../../engine/faults/fault.ts'
 import { START_MS } from '../../engine/simulation.ts'
 import { type Flow, keyNames } from '../../engine/workload/workload.ts'
+import { countRetentionMs } from '../model/count-retention.ts'
 import { isDraining } from '../model/meter.ts'
 import type { Oracle } from '../oracle.ts'
 
@@ -68,7 +70,7 @@ export const partUse: Oracle = {
           if (used < least) report(`${rule.name}/${key} has used ${used.toFixed(3)} of its rate`)
         })
       }
-      for (const { fromMs, untilMs } of overloads(experiment, rule.name, key, perMs)) {
+      for (const { fromMs, untilMs } of overloads(experiment, rule.name, key, limit)) {
         expectUse(fromMs - FOLLOW_WINDOW_MS, fromMs, FOLLOWED_USE)
         if (untilMs - fromMs >= STEADY_MS_MIN) expectUse(fromMs, untilMs, STEADY_USE)
       }
@@ -78,7 +80,11 @@ export const partUse: Oracle = {
 }
 
 /** Times with a constant demand above the rate, from when parts should have followed it. */
-function overloads(experiment: Experiment, rule: string, key: string, perMs: number) {
+function overloads(experiment: Experiment, rule: string, key: string, limit: LimitPolicy) {
+  const perMs = limit.rate.count / limit.rate.periodMs
+  // A fault can leave a debt, which is paid while its counts are kept.
+  const debtMs = countRetentionMs(limit, experiment.gossipIntervalMs ?? GOSSIP_INTERVAL_MS)
+  const recoveryMs = Math.max(RECOVERY_MS, debtMs + FOLLOW_MS)
   const flows = experiment.workload.filter((flow) => {
     return flow.rule === rule && keyNames(flow.keys).includes(key)
   })
@@ -90,7 +96,7 @@ function overloads(experiment: Experiment, rule: string, key: string, perMs: num
   return [...new Set(changesMs)].flatMap((changeMs) => {
     const untilMs = Math.min(experiment.safetyMs, ...changesMs.filter((atMs) => atMs > changeMs))
     const lastFaultMs = Math.max(...faultsMs.filter((atMs) => atMs <= changeMs))
-    const fromMs = Math.max(changeMs + FOLLOW_MS, lastFaultMs + RECOVERY_MS)
+    const fromMs = Math.max(changeMs + FOLLOW_MS, lastFaultMs + recoveryMs)
     const demand = flows
       .filter((flow) => flow.fromMs <= changeMs && flow.untilMs >= untilMs)
       .reduce((sum, { arrivals }) => sum + ('everyMs' in arrivals ? 1 / arrivals.everyMs : 0), 0)
