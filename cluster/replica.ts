@@ -169,8 +169,8 @@ export class Replica {
   /**
    * Nodes that a check with a deadline skips, because the key's owner would answer it too late.
    */
-  latePeers(owner: NodeId, nowMs: number): readonly NodeId[] {
-    return this.#forwarder.latePeers(owner, nowMs)
+  latePeers(owner: NodeId, deadlineMs: number, nowMs: number): readonly NodeId[] {
+    return this.#forwarder.latePeers(owner, deadlineMs - nowMs, nowMs)
   }
 
   /** The node of this region that decides for it; see `RouteSelector.selectInRegion`. */

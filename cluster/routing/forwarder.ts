@@ -45,8 +45,10 @@ interface PeerHealth {
   readonly circuitBreaker: CircuitBreaker
   readonly latencies: LatencyHistogram
   lastReplyMs: number
-  /** Until then, checks with a deadline skip this peer. */
+  /** Until then, checks with a deadline skip this peer ... */
   lateUntilMs: number
+  /** ... if they would ask a second node within this time, in which it has answered nothing. */
+  silentMs: number
 }
 
 /**
@@ -115,14 +117,13 @@ export class Forwarder {
   }
 
   /**
-   * Peers that did not answer a check before its deadline, and have not answered since. Empty if
-   * `owner` is not one of them.
+   * Peers that did not answer a check before its deadline, have not answered since, and would also be
+   * late for a check that has `withinMs`. Empty if `owner` is not one of them.
    */
-  latePeers(owner: NodeId, nowMs: number): readonly NodeId[] {
-    const lateUntilMs = this.#peerHealth.get(owner)?.lateUntilMs ?? 0
-    if (nowMs >= lateUntilMs) return NO_TRIED_NODES
+  latePeers(owner: NodeId, withinMs: number, nowMs: number): readonly NodeId[] {
+    if (!isLate(this.#peerHealth.get(owner), withinMs, nowMs)) return NO_TRIED_NODES
     return [...this.#peerHealth].flatMap(([peer, health]) => {
-      return nowMs < health.lateUntilMs ? [peer] : []
+      return isLate(health, withinMs, nowMs) ? [peer] : []
     })
   }
 
@@ -254,10 +255,13 @@ export class Forwarder {
   }
 
   /** A peer that answers other checks is not late: the time of this client is too short for it. */
-  #skipIfLate({ target, sentMs, isSecond }: PendingForward, nowMs: number): void {
+  #skipIfLate({ check, target, sentMs, isSecond }: PendingForward, nowMs: number): void {
     if (isSecond) return
     const health = this.#healthOf(target)
-    if (health.lastReplyMs <= sentMs) health.lateUntilMs = nowMs + LATE_PEER_MS
+    if (health.lastReplyMs > sentMs) return
+    const formerMs = nowMs < health.lateUntilMs ? health.silentMs : 0
+    health.silentMs = Math.max(formerMs, deadlineOf(check) - sentMs)
+    health.lateUntilMs = nowMs + LATE_PEER_MS
   }
 
   /** Returns all checks that wait for this peer. The caller sends them to another node. */
@@ -328,6 +332,7 @@ export class Forwarder {
         latencies: new LatencyHistogram(),
         lastReplyMs: 0,
         lateUntilMs: 0,
+        silentMs: 0,
       }
       this.#peerHealth.set(peer, health)
     }
@@ -339,6 +344,10 @@ export class Forwarder {
 function hopsAtTarget({ inRegion, triedNodes, hops }: InFlightCheck): number {
   if (inRegion !== undefined) return 0
   return triedNodes.length > 0 ? HOPS_MAX : hops + 1
+}
+
+function isLate(health: PeerHealth | undefined, withinMs: number, nowMs: number): boolean {
+  return health !== undefined && nowMs < health.lateUntilMs && withinMs / 2 <= health.silentMs
 }
 
 function deadlineOf({ deadline }: InFlightCheck): number {

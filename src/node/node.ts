@@ -318,7 +318,7 @@ export class Node {
   #forwardOrFallBack(check: CountedCheck): Answer | PendingAnswer {
     const { key, owner, askedMs: nowMs, deadline } = check
     const triedNodes =
-      deadline === undefined ? NO_TRIED_NODES : this.#replica.latePeers(owner, nowMs)
+      deadline === undefined ? NO_TRIED_NODES : this.#replica.latePeers(owner, deadline.atMs, nowMs)
     const route = this.#replica.route(key.hi, triedNodes, nowMs)
     if (route === 'self' || this.#replica.isFull) {
       this.#fallbacks.push(triedNodes.length > 0 ? 'deadline' : this.#missingOwnerReason())

@@ -305,9 +305,9 @@ describe('a peer that answers a check too late for its client', () => {
     forward(n2, { deadline: { atMs: NOW_MS + ANSWER_MS, isAnswered: false } }, NOW_MS + 1)
     const [other] = checksOf(flush())
     const answerOther = () => forwarder.onReply(n2, { ...ALLOWED, id: other?.id ?? 0 }, NOW_MS + 3)
-    const passDeadline = () => {
+    const passDeadline = (withinMs = ANSWER_MS) => {
       for (let ms = 0; ms <= ANSWER_MS; ms++) forwarder.takeHedged(NOW_MS + ms)
-      return forwarder.latePeers(n2, NOW_MS + ANSWER_MS)
+      return forwarder.latePeers(n2, withinMs, NOW_MS + ANSWER_MS)
     }
     return { answerOther, passDeadline }
   }
@@ -323,8 +323,12 @@ describe('a peer that answers a check too late for its client', () => {
     forward(n3, hedged, NOW_MS + ANSWER_MS / 2)
     flush()
     for (let ms = ANSWER_MS / 2; ms <= ANSWER_MS; ms++) forwarder.takeHedged(NOW_MS + ms)
-    expect(forwarder.latePeers(n2, NOW_MS + ANSWER_MS)).toEqual([n2])
-    expect(forwarder.latePeers(n3, NOW_MS + ANSWER_MS)).toEqual([])
+    expect(forwarder.latePeers(n2, ANSWER_MS, NOW_MS + ANSWER_MS)).toEqual([n2])
+    expect(forwarder.latePeers(n3, ANSWER_MS, NOW_MS + ANSWER_MS)).toEqual([])
+  })
+
+  it('is not skipped by a check that has much more time', () => {
+    expect(forwardHurried().passDeadline(3 * ANSWER_MS)).toEqual([])
   })
 
   it('is not skipped if it answers others', () => {
