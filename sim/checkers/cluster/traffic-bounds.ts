@@ -84,6 +84,12 @@ export const trafficBounds: Oracle = {
       )
     }, 0)
     const intervalMs = experiment.gossipIntervalMs ?? GOSSIP_INTERVAL_MS
+    /** Digests that were on their way when a link fell silent are repeated until it closes. */
+    const isCutOff = (id: NodeId) => {
+      if (!world.liveNodes.includes(id)) return false
+      const { node, nowMs } = world.host(id)
+      return node.replica.membership.unreachable(nowMs).size > 0
+    }
     const checkWindow = (id: NodeId, node: NodeTraffic) => {
       const peers = world.nodeIds.length - 1
       const check = (what: string, count: number, max: number) => {
@@ -96,7 +102,7 @@ export const trafficBounds: Oracle = {
       const syncs = peers * (WINDOW_MS / intervalMs + 2) + 2 * node.links
       check('membership syncs', node.membershipSyncs, framesPerSync * syncs)
       const mayLose = losesGossip || world.nowMs - timeline.lastDisturbanceMs <= WINDOW_MS
-      const losses = mayLose ? peers * ticks : 0
+      const losses = mayLose || isCutOff(id) ? peers * ticks : 0
       const rounds = WINDOW_MS / ANTI_ENTROPY_INTERVAL_MS + 2 + peers + 2 * node.links + losses
       check('digests', node.digests, rounds * Math.ceil(limits / FRAME_DIGESTS_MAX))
       const attempts = FORWARD_ATTEMPTS_MAX * (node.requested + node.received)
