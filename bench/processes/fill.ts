@@ -77,5 +77,7 @@ function memory(): number {
   // Twice: array buffers are given back after the collection that finds them.
   gc()
   gc()
+  // Node 26 keeps empty pages of the heap for later use, a hundred megabytes after much garbage.
+  gc({ type: 'major', flavor: 'last-resort' })
   return process.memoryUsage.rss()
 }
