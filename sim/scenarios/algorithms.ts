@@ -1,8 +1,6 @@
-import type { Algorithm, LimitPolicy, Rule } from '../../src/limiter/policy.ts'
-import type { Experiment } from '../engine/experiment.ts'
-import { B, hotKeyExperiment, noOvershoot, R, type Scenario, threeNodes } from './scenario.ts'
+import type { Algorithm, LimitPolicy } from '../../src/limiter/policy.ts'
+import { B, bucket, hotKey, noOvershoot, R, type Scenario, threeNodes } from './scenario.ts'
 
-const SAFETY_MS = 10_000
 /** In the middle of a window. */
 const FAULT_AT_MS = 3_300
 const PERIOD_MS = 2_000
@@ -22,8 +20,7 @@ export const ALGORITHM_SCENARIOS: readonly Scenario[] = Object.entries(ALGORITHM
       ...noOvershoot,
       name: `steady-${name}`,
       description: `no fault, a steady demand of 10 × R under a ${name}`,
-      experiment: (seed, setting) =>
-        withAlgorithm(algorithm, hotKeyExperiment(seed, setting, { safetyMs: SAFETY_MS })),
+      experiment: hotKey(() => ({ rule: { limits: [limitFor(algorithm)] } })),
     },
     {
       ...(name === 'first-hit-window'
@@ -32,28 +29,17 @@ export const ALGORITHM_SCENARIOS: readonly Scenario[] = Object.entries(ALGORITHM
       setting: threeNodes,
       name: `kill-owner-${name}`,
       description: `the owner of a key that is saturated under a ${name} is killed`,
-      experiment: (seed, setting) =>
-        withAlgorithm(
-          algorithm,
-          hotKeyExperiment(seed, setting, {
-            safetyMs: SAFETY_MS,
-            faultPlan: (node) => [{ atMs: FAULT_AT_MS, type: 'kill', node }],
-          }),
-        ),
+      experiment: hotKey(([node]) => ({
+        rule: { limits: [limitFor(algorithm)] },
+        faults: [{ atMs: FAULT_AT_MS, type: 'kill', node }],
+      })),
     },
   ],
 )
 
-/**
- * The same experiment under another limit: an average rate of R, with two seconds' tokens at once.
- */
-function withAlgorithm(algorithm: Algorithm, experiment: Experiment): Experiment {
-  const rules = experiment.rules.map((rule): Rule => ({ ...rule, limits: [limitFor(algorithm)] }))
-  return { ...experiment, rules }
-}
-
+/** An average rate of R, with two seconds' tokens at once. */
 function limitFor(algorithm: Algorithm): LimitPolicy {
   return algorithm.type === 'leaky-bucket'
-    ? { rate: { count: R, periodMs: 1_000 }, burst: B, algorithm }
+    ? { ...bucket(R, B), algorithm }
     : { rate: { count: 2 * R, periodMs: PERIOD_MS }, burst: 2 * R, algorithm }
 }

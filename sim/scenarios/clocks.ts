@@ -1,9 +1,5 @@
-import type { NodeId } from '../../crdt/node-id.ts'
 import { nodesOf } from '../engine/experiment.ts'
-import { B, hotKey, hotKeyExperiment, R, type Scenario, threeNodes } from './scenario.ts'
-
-const SAFETY_MS = 10_000
-const FAULT_AT_MS = 3_000
+import { B, FAULT_AT_MS, hotKey, R, type Scenario, threeNodes } from './scenario.ts'
 
 /** A hot key whose owner has one clock offset, and all other nodes another. The owner has a fault. */
 function withOwnerClock(
@@ -11,20 +7,10 @@ function withOwnerClock(
   otherOffsetMs: number,
   fault: { readonly type: 'kill' } | { readonly type: 'clock-step'; readonly byMs: number },
 ): Scenario['experiment'] {
-  return (seed, setting) => {
-    let owner: NodeId | undefined
-    const experiment = hotKeyExperiment(seed, setting, {
-      safetyMs: SAFETY_MS,
-      faultPlan: (node) => {
-        owner = node
-        return [{ atMs: FAULT_AT_MS, node, ...fault }]
-      },
-    })
-    const clockOffsetsMs = nodesOf(setting).map((id) =>
-      id === owner ? ownerOffsetMs : otherOffsetMs,
-    )
-    return { ...experiment, clockOffsetsMs }
-  }
+  return hotKey(([node], cluster) => ({
+    faults: [{ atMs: FAULT_AT_MS, node, ...fault }],
+    clockOffsetsMs: nodesOf(cluster).map((id) => (id === node ? ownerOffsetMs : otherOffsetMs)),
+  }))
 }
 
 /** The owner's clock is ahead and all others are behind, or the reverse. Then the owner dies. */
@@ -48,9 +34,10 @@ const clockForward: Scenario = {
   formula: 'B: within that hour the bucket is refilled',
   bound: () => B,
   // The owner follows only after ten seconds, because no other clock confirms the step.
-  experiment: hotKey(15_000, (node) => [
-    { atMs: FAULT_AT_MS, type: 'clock-step', node, byMs: HOUR_MS },
-  ]),
+  experiment: hotKey(([node]) => ({
+    safetyMs: 15_000,
+    faults: [{ atMs: FAULT_AT_MS, type: 'clock-step', node, byMs: HOUR_MS }],
+  })),
 }
 
 const clockBack: Scenario = {
@@ -59,9 +46,9 @@ const clockBack: Scenario = {
   setting: threeNodes,
   formula: '0: the time of a running node never goes back',
   bound: () => 0,
-  experiment: hotKey(SAFETY_MS, (node) => [
-    { atMs: FAULT_AT_MS, type: 'clock-step', node, byMs: -HOUR_MS },
-  ]),
+  experiment: hotKey(([node]) => ({
+    faults: [{ atMs: FAULT_AT_MS, type: 'clock-step', node, byMs: -HOUR_MS }],
+  })),
 }
 
 /** The owner starts with a clock that is ten seconds behind, which is then corrected. */

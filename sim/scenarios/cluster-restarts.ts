@@ -1,18 +1,17 @@
 import { SNAPSHOT_INTERVAL_MS } from '../../cluster/resource-limits.ts'
-import type { NodeId } from '../../crdt/node-id.ts'
-import type { Rule } from '../../src/limiter/policy.ts'
-import type { Experiment } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { DiskFault } from '../engine/host/disk.ts'
 import { randomStream } from '../engine/seeded-values.ts'
-import type { ArrivalPattern } from '../engine/workload/workload.ts'
 import {
   B,
-  type ClusterSetting,
+  bucket,
+  type Changes,
   GOSSIP_DELAY_S,
-  hotKeyExperiment,
+  hotKey,
   noOvershoot,
+  type Plan,
   type Scenario,
+  steady,
   threeNodes,
 } from './scenario.ts'
 
@@ -23,60 +22,31 @@ const SNAPSHOT_WRITE_S = 0.1
 const SNAPSHOT_AGE_S_MAX = SNAPSHOT_INTERVAL_MS / 1_000 + SNAPSHOT_WRITE_S
 /** The first snapshot exists by then, and the second one after another interval. */
 const FIRST_SNAPSHOT_MS = 7_000
+const SLOW_LIMITS = [bucket(SLOW_R, B)]
+
+/** A limit slow enough for snapshots, with fifty times its rate as demand. */
+function slowKey(safetyMs: number): Changes {
+  return { safetyMs, rule: { limits: SLOW_LIMITS }, workload: [steady(50 * SLOW_R, 0, safetyMs)] }
+}
 
 /**
- * Kills all nodes at a time drawn from the seed, so that the ages of snapshots vary. Disks may lose
- * data.
+ * Kills all nodes at a time drawn from the seed, so that the ages of snapshots vary. The disks of
+ * the first `disks` nodes may lose data.
  */
-function restartCluster(
-  sinceMs: number,
-  diskFaults: (
-    owner: NodeId,
-    others: readonly NodeId[],
-  ) => readonly (readonly [NodeId, DiskFault])[],
-): Scenario['experiment'] {
-  return (seed, setting) => {
+function restartCluster(sinceMs: number, harm?: DiskFault, disks?: number): Plan {
+  return (members, { seed }) => {
     const atMs = sinceMs + randomStream(seed, 'crash').nextInt(SNAPSHOT_INTERVAL_MS)
-    return withSlowRate(
-      setting,
-      hotKeyExperiment(seed, setting, {
-        safetyMs: sinceMs + SNAPSHOT_INTERVAL_MS + 6_000,
-        faultPlan: (owner, others) => [
-          ...[owner, ...others].map((node): Fault => ({ atMs, type: 'kill', node })),
-          ...diskFaults(owner, others).map(
-            ([node, harm]): Fault => ({ atMs, type: 'disk-loss', node, harm }),
-          ),
-          ...[owner, ...others].map((node): Fault => ({ atMs: atMs + 100, type: 'start', node })),
-        ],
-      }),
-    )
-  }
-}
-
-/**
- * The same experiment under a limit slow enough for snapshots, with fifty times its rate as demand.
- */
-function withSlowRate({ onPartition }: ClusterSetting, experiment: Experiment): Experiment {
-  const limit = { rate: { count: SLOW_R, periodMs: 1_000 }, burst: B }
-  const arrivals: ArrivalPattern = { type: 'steady', everyMs: 10 }
-  return {
-    ...experiment,
-    rules: [{ name: 'demo', limits: [limit], onPartition }],
-    workload: experiment.workload.map((flow) => ({ ...flow, arrivals })),
-  }
-}
-
-/** The same experiment, in which the key has the slow limit, and its rule a fast one. */
-function withOwnLimits(experiment: Experiment): Experiment {
-  const [slow] = experiment.rules as [Rule]
-  return {
-    ...experiment,
-    rules: [
-      { ...slow, limits: [{ rate: { count: B, periodMs: 1_000 }, burst: B }], acceptsLimits: true },
-    ],
-    limitChanges: experiment.workload.map(({ rule, keys }) => {
-      return { atMs: 0, rule, key: keys.name, limits: slow.limits }
-    }),
+    const losses = members.slice(0, disks).flatMap((node): Fault[] => {
+      return harm === undefined ? [] : [{ atMs, type: 'disk-loss', node, harm }]
+    })
+    return {
+      ...slowKey(sinceMs + SNAPSHOT_INTERVAL_MS + 6_000),
+      faults: [
+        ...members.map((node): Fault => ({ atMs, type: 'kill', node })),
+        ...losses,
+        ...members.map((node): Fault => ({ atMs: atMs + 100, type: 'start', node })),
+      ],
+    }
   }
 }
 
@@ -91,7 +61,7 @@ export const CLUSTER_RESTART_SCENARIOS: readonly Scenario[] = [
     setting: threeNodes,
     formula: 'min(B, R·age + u), age ≤ 10.1 s, R = 2, u = 0',
     bound: () => Math.min(B, SLOW_R * SNAPSHOT_AGE_S_MAX),
-    experiment: restartCluster(FIRST_SNAPSHOT_MS, () => []),
+    experiment: hotKey(restartCluster(FIRST_SNAPSHOT_MS)),
   },
   {
     name: 'whole-cluster-restart-own-limits',
@@ -99,8 +69,12 @@ export const CLUSTER_RESTART_SCENARIOS: readonly Scenario[] = [
     setting: threeNodes,
     formula: 'min(B, R·age + u), age ≤ 10.1 s, R = 2, u = 0',
     bound: () => Math.min(B, SLOW_R * SNAPSHOT_AGE_S_MAX),
-    experiment: (seed, setting) =>
-      withOwnLimits(restartCluster(FIRST_SNAPSHOT_MS, () => [])(seed, setting)),
+    experiment: hotKey((members, cluster) => ({
+      ...restartCluster(FIRST_SNAPSHOT_MS)(members, cluster),
+      // The key has the slow limit, and its rule a fast one.
+      rule: { acceptsLimits: true },
+      limitChanges: [{ atMs: 0, rule: 'demo', key: 'hot', limits: SLOW_LIMITS }],
+    })),
   },
   {
     name: 'whole-cluster-restart-torn-snapshot',
@@ -108,7 +82,7 @@ export const CLUSTER_RESTART_SCENARIOS: readonly Scenario[] = [
     setting: threeNodes,
     formula: 'min(B, R·(age + Δ) + u), age ≤ 10.1 s, R = 2, u = 0',
     bound: () => Math.min(B, SLOW_R * (SNAPSHOT_AGE_S_MAX + GOSSIP_DELAY_S)),
-    experiment: restartCluster(FIRST_SNAPSHOT_MS, (owner) => [[owner, 'torn']]),
+    experiment: hotKey(restartCluster(FIRST_SNAPSHOT_MS, 'torn', 1)),
   },
   {
     name: 'whole-cluster-restart-stale-snapshots',
@@ -116,9 +90,7 @@ export const CLUSTER_RESTART_SCENARIOS: readonly Scenario[] = [
     setting: threeNodes,
     formula: 'min(B, R·age + u), age ≤ 20.1 s, R = 2, u = 0',
     bound: () => Math.min(B, SLOW_R * (SNAPSHOT_AGE_S_MAX + SNAPSHOT_INTERVAL_MS / 1_000)),
-    experiment: restartCluster(FIRST_SNAPSHOT_MS + SNAPSHOT_INTERVAL_MS, (owner, others) =>
-      [owner, ...others].map((node) => [node, 'stale']),
-    ),
+    experiment: hotKey(restartCluster(FIRST_SNAPSHOT_MS + SNAPSHOT_INTERVAL_MS, 'stale')),
   },
   {
     name: 'whole-cluster-restart-lost-snapshots',
@@ -126,27 +98,15 @@ export const CLUSTER_RESTART_SCENARIOS: readonly Scenario[] = [
     setting: threeNodes,
     formula: 'B',
     bound: () => B,
-    experiment: restartCluster(FIRST_SNAPSHOT_MS, (owner, others) =>
-      [owner, ...others].map((node) => [node, 'lost']),
-    ),
+    experiment: hotKey(restartCluster(FIRST_SNAPSHOT_MS, 'lost')),
   },
   {
     ...noOvershoot,
     name: 'disk-stall',
     description: 'every disk hangs while snapshots of a used-up key are due',
-    experiment: (seed, setting) =>
-      withSlowRate(
-        setting,
-        hotKeyExperiment(seed, setting, {
-          safetyMs: 25_000,
-          faultPlan: (owner, others) =>
-            [owner, ...others].map((node) => ({
-              atMs: 1_000,
-              type: 'disk-hang',
-              node,
-              forMs: 20_000,
-            })),
-        }),
-      ),
+    experiment: hotKey((members) => ({
+      ...slowKey(25_000),
+      faults: members.map((node) => ({ atMs: 1_000, type: 'disk-hang', node, forMs: 20_000 })),
+    })),
   },
 ]

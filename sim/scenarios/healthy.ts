@@ -1,6 +1,4 @@
-import { demoRule, flood, hotKey, noOvershoot, R, type Scenario } from './scenario.ts'
-
-const SAFETY_MS = 10_000
+import { bursts, hotKey, noOvershoot, R, SAFETY_MS, type Scenario, steady } from './scenario.ts'
 
 /** A steady demand at a multiple of the rate. */
 function steadyDemand(name: string, times: number): Scenario {
@@ -8,19 +6,7 @@ function steadyDemand(name: string, times: number): Scenario {
     ...noOvershoot,
     name,
     description: `no fault, a steady demand of ${times} × R`,
-    experiment: (seed, { nodes, onPartition }) => ({
-      seed,
-      nodes,
-      rules: [demoRule(onPartition)],
-      faults: [],
-      workload: [
-        {
-          ...flood('hot', 0, SAFETY_MS),
-          arrivals: { type: 'steady', everyMs: 1_000 / (times * R) },
-        },
-      ],
-      safetyMs: SAFETY_MS,
-    }),
+    experiment: hotKey(() => ({ workload: [steady(times * R, 0, SAFETY_MS)] })),
   }
 }
 
@@ -33,25 +19,18 @@ export const HEALTHY_SCENARIOS: readonly Scenario[] = [
     ...noOvershoot,
     name: 'flood-after-idle',
     description: 'an idle key, then 1,000 × R at every node at once',
-    experiment: hotKey(3_000, () => [], {
-      workload: [
-        {
-          ...flood('hot', 2_000, 2_500),
-          arrivals: { type: 'bursts', checks: 100, everyMs: 1 },
-        },
-      ],
-    }),
+    experiment: hotKey(() => ({ safetyMs: 3_000, workload: [bursts(100, 1, 2_000, 2_500)] })),
   },
   {
     ...noOvershoot,
     name: 'lossy-gossip',
     description: '30 % of gossip frames are lost, 50 % arrive twice, and 30 % arrive late',
-    experiment: hotKey(SAFETY_MS, () => [], {
+    experiment: hotKey(() => ({
       network: {
         gossipLoss: 0.3,
         gossipDuplicates: 0.5,
         gossipLate: { share: 0.3, delay: { minMs: 100, maxMs: 1_500 } },
       },
-    }),
+    })),
   },
 ]

@@ -1,24 +1,21 @@
-import type { NodeId } from '../../crdt/node-id.ts'
 import type { ByzantineBehaviour } from '../engine/faults/byzantine.ts'
-import type { Fault } from '../engine/faults/fault.ts'
 import {
   B,
+  bursts,
   type ClusterSetting,
-  demoRule,
   flood,
   hotKey,
   R,
+  SAFETY_MS,
   type Scenario,
   threeNodes,
 } from './scenario.ts'
 
-const SAFETY_MS = 10_000
-
 /** The key's successor sends wrong messages. Others accept what it says about itself. */
-function byzantineSuccessor(
-  lie: ByzantineBehaviour,
-): (owner: NodeId, successors: readonly NodeId[]) => Fault[] {
-  return (_, [node]) => (node === undefined ? [] : [{ atMs: 2_000, type: 'byzantine', node, lie }])
+function byzantineSuccessor(lie: ByzantineBehaviour): Scenario['experiment'] {
+  return hotKey((members) => ({
+    faults: members.slice(1, 2).map((node) => ({ atMs: 2_000, type: 'byzantine', node, lie })),
+  }))
 }
 
 /**
@@ -39,22 +36,13 @@ export const HOSTILE_SCENARIOS: readonly Scenario[] = [
     setting: threeNodes,
     formula: '0 for keys in use',
     bound: () => 0,
-    experiment: (seed, setting) => ({
-      seed,
-      nodes: setting.nodes,
-      rules: [demoRule(setting.onPartition)],
+    experiment: hotKey(() => ({
       keysMax: 1_000,
-      faults: [],
       workload: [
-        flood('hot', 0, SAFETY_MS),
-        {
-          ...flood('new', 2_000, 7_000),
-          keys: { name: 'new', count: 1_000_000 },
-          arrivals: { type: 'bursts', checks: 10, everyMs: 1 },
-        },
+        flood(0, SAFETY_MS),
+        { ...bursts(10, 1, 2_000, 7_000), keys: { name: 'new', count: 1_000_000 } },
       ],
-      safetyMs: SAFETY_MS,
-    }),
+    })),
   },
   {
     name: 'inflated-counts',
@@ -62,18 +50,18 @@ export const HOSTILE_SCENARIOS: readonly Scenario[] = [
     setting: threeNodes,
     formula: '0: claims of others only make an owner stricter',
     bound: () => 0,
-    experiment: hotKey(SAFETY_MS, byzantineSuccessor('inflate')),
+    experiment: byzantineSuccessor('inflate'),
   },
   {
     ...isolatedMemberBound,
     name: 'foreign-version',
     description: 'a member speaks a protocol version that no other node understands',
-    experiment: hotKey(SAFETY_MS, byzantineSuccessor('foreign-version')),
+    experiment: byzantineSuccessor('foreign-version'),
   },
   {
     ...isolatedMemberBound,
     name: 'garbled-frames',
     description: 'all frames of a member arrive garbled',
-    experiment: hotKey(SAFETY_MS, byzantineSuccessor('garble')),
+    experiment: byzantineSuccessor('garble'),
   },
 ]

@@ -1,9 +1,10 @@
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
-import { type Experiment, nodesOf } from '../engine/experiment.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
+import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import { nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { nodeName } from '../engine/seeded-values.ts'
 import type { LimitChange } from '../engine/workload/individual-limits.ts'
-import { B, type ClusterSetting, demoRule, flood, R, type Scenario } from './scenario.ts'
+import { B, bucket, crashFor, hotKey, R, type Scenario, splitFor, steady } from './scenario.ts'
 import { boundOfSplit, SPLIT_FORMULAS, splitInTwo } from './splits.ts'
 
 const SPLIT_MS = 5_000
@@ -20,12 +21,9 @@ const LIMITS: readonly LimitChange['limits'][] = [
   [{ ...window(B / 2, 3_000), algorithm: { type: 'fixed-window', opens: 'first-hit' } }],
   'rule',
 ]
+const KEYS = { name: 'key', count: LIMITS.length }
 const CHANGE_EVERY_MS = 1_500
 const ENTRY_CHANGE_EVERY_MS = 100
-
-function bucket(count: number, burst: number): LimitPolicy {
-  return { rate: { count, periodMs: 1_000 }, burst }
-}
 
 function window(count: number, periodMs: number): LimitPolicy {
   return { rate: { count, periodMs }, burst: count }
@@ -67,43 +65,27 @@ export const INDIVIDUAL_LIMIT_SCENARIOS: readonly Scenario[] = [
   setting: { nodes: 3, onPartition: 'share' },
   formula: `${SPLIT_FORMULAS.share} + 2·min(B, u), u ≤ B/10`,
   bound: (setting) => boundOfSplit(splitInTwo(1), SPLIT_MS / 1_000)(setting) + (2 * B) / 10,
-  experiment: (seed, setting) => ({
-    ...experimentOf(seed, setting),
+  experiment: hotKey((_, cluster) => ({
+    safetyMs: SAFETY_MS,
+    rule: { acceptsLimits: true },
+    faults: faultsOf(nodesOf(cluster)),
+    workload: [{ ...steady(250, 0, SAFETY_MS), keys: KEYS, cost: { min: 1, max: 5 } }],
     limitChanges,
     ...(entryChanges && { entryChanges }),
-  }),
+  })),
 }))
 
 function changeOf(atMs: number, index: number, limits: LimitChange['limits']): LimitChange {
   return { atMs, rule: 'demo', key: `key-${index}`, limits }
 }
 
-function experimentOf(seed: number, { nodes, onPartition }: ClusterSetting): Experiment {
-  const members = nodesOf({ nodes })
-  const [first, ...others] = members as [(typeof members)[number]]
-  const rule: Rule = { ...demoRule(onPartition), acceptsLimits: true }
-  return {
-    seed,
-    nodes,
-    rules: [rule],
-    faults: [
-      { atMs: 2_000, type: 'kill', node: first },
-      { atMs: 4_000, type: 'start', node: first },
-      { atMs: 8_000, type: 'split', sides: [[first], others] },
-      { atMs: 8_000 + SPLIT_MS, type: 'heal' },
-      ...members.flatMap((node, turn): Fault[] => [
-        { atMs: 15_000 + turn * 3_000, type: 'leave', node, drainMs: 1_000 },
-        { atMs: 16_500 + turn * 3_000, type: 'start', node },
-      ]),
-    ],
-    workload: [
-      {
-        ...flood('key', 0, SAFETY_MS),
-        keys: { name: 'key', count: LIMITS.length },
-        arrivals: { type: 'steady', everyMs: 4 },
-        cost: { min: 1, max: 5 },
-      },
-    ],
-    safetyMs: SAFETY_MS,
-  }
+function faultsOf(members: readonly NodeId[]): Fault[] {
+  return [
+    ...crashFor(nodeName(0), 2_000, 2_000),
+    ...splitFor(splitInTwo(1)(members), 8_000, SPLIT_MS),
+    ...members.flatMap((node, turn): Fault[] => [
+      { atMs: 15_000 + turn * 3_000, type: 'leave', node, drainMs: 1_000 },
+      { atMs: 16_500 + turn * 3_000, type: 'start', node },
+    ]),
+  ]
 }

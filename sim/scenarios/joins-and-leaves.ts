@@ -2,14 +2,13 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import {
   B,
-  type ClusterSetting,
+  bucket,
+  crashFor,
   demoRule,
   gossipDelayBound,
   hotKey,
-  hotKeyExperiment,
+  type Members,
   noOvershoot,
-  ownerJoins,
-  ownerLeaves,
   R,
   type Scenario,
   threeNodes,
@@ -17,36 +16,45 @@ import {
 
 const SAFETY_MS = 12_000
 
+/** The owner joins late: the node that owns the key when all nodes are alive starts last. */
+export function ownerJoins([node]: Members): Fault[] {
+  return crashFor(node, 0, 6_000)
+}
+
+export function ownerLeaves([node]: Members): Fault[] {
+  return [{ atMs: 4_000, type: 'leave', node, drainMs: 1_000 }]
+}
+
 /** Members join and leave while a key is saturated. */
 export const JOIN_AND_LEAVE_SCENARIOS: readonly Scenario[] = [
   {
     ...noOvershoot,
     name: 'join-saturated',
     description: 'a node joins and takes the saturated key over from its owner',
-    experiment: hotKey(SAFETY_MS, ownerJoins),
+    experiment: hotKey((members) => ({ safetyMs: SAFETY_MS, faults: ownerJoins(members) })),
   },
   {
     ...noOvershoot,
     name: 'leave-saturated',
     description: 'the owner of the saturated key leaves in order',
-    experiment: hotKey(SAFETY_MS, ownerLeaves),
+    experiment: hotKey((members) => ({ safetyMs: SAFETY_MS, faults: ownerLeaves(members) })),
   },
   {
     ...gossipDelayBound,
     name: 'churn',
     description: 'three nodes join and two leave within 2 s',
     setting: { nodes: 7, onPartition: 'majority' },
-    experiment: hotKey(SAFETY_MS, (owner, others) => churn([owner, ...others])),
+    experiment: hotKey((members) => ({ safetyMs: SAFETY_MS, faults: churn(members) })),
   },
   {
     ...gossipDelayBound,
     name: 'leave-to-dying-successor',
     description: 'the owner leaves, and its successor is killed during the ownership transfer',
     setting: { nodes: 4, onPartition: 'majority' },
-    experiment: hotKey(SAFETY_MS, (owner, [successor]) => [
-      { atMs: 4_000, type: 'leave', node: owner, drainMs: 1_000 },
-      { atMs: 4_001, type: 'kill', node: successor as NodeId },
-    ]),
+    experiment: hotKey((members) => ({
+      safetyMs: SAFETY_MS,
+      faults: [...ownerLeaves(members), { atMs: 4_001, type: 'kill', node: members[1] }],
+    })),
   },
   {
     name: 'rule-change-in-split',
@@ -54,18 +62,19 @@ export const JOIN_AND_LEAVE_SCENARIOS: readonly Scenario[] = [
     setting: threeNodes,
     formula: 'B + W·(B + R·T) of the side with the old rule',
     bound: ({ nodes }) => B + (B + R * 20) / nodes,
-    experiment: (seed, setting) => ({
-      ...hotKeyExperiment(seed, setting, {
+    experiment: hotKey(([owner, ...others], { onPartition }) => {
+      const rules = [{ ...demoRule(onPartition), limits: [bucket(R / 10, B)] }]
+      return {
         safetyMs: 24_000,
-        faultPlan: (owner, others) => [
+        faults: [
           { atMs: 1_000, type: 'split', sides: [[owner], others] },
           ...others.flatMap((node, turn): Fault[] => [
             { atMs: 3_000 + turn * 3_000, type: 'kill', node },
-            { atMs: 3_100 + turn * 3_000, type: 'start', node, rules: [slowerRule(setting)] },
+            { atMs: 3_100 + turn * 3_000, type: 'start', node, rules },
           ]),
           { atMs: 21_000, type: 'heal' },
         ],
-      }),
+      }
     }),
   },
 ]
@@ -81,9 +90,4 @@ function churn(order: readonly NodeId[]): Fault[] {
       (node, turn): Fault => ({ atMs: 6_300 + turn * 900, type: 'leave', node, drainMs: 1_000 }),
     ),
   ]
-}
-
-function slowerRule({ onPartition }: ClusterSetting) {
-  const rule = demoRule(onPartition)
-  return { ...rule, limits: [{ rate: { count: R / 10, periodMs: 1_000 }, burst: B }] }
 }

@@ -1,47 +1,34 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { Experiment } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
-import {
-  B,
-  type ClusterSetting,
-  flood,
-  hotKey,
-  hotKeyExperiment,
-  noOvershoot,
-  ownerJoins,
-  ownerLeaves,
-  R,
-  type Scenario,
-} from './scenario.ts'
+import { ownerJoins, ownerLeaves } from './joins-and-leaves.ts'
+import { earlyFlushBound, killUnheard } from './owner-failure.ts'
+import { B, type ClusterSetting, hotKey, noOvershoot, type Scenario } from './scenario.ts'
 import { splitInTwo, splitScenarios } from './splits.ts'
 
 /**
  * Too many members for each one to hold every key. The owner and its first two successors hold it.
  */
 const largeCluster: ClusterSetting = { nodes: 22, onPartition: 'majority' }
-const SAFETY_MS = 10_000
-const FAULT_AT_MS = 3_000
-/** The replicas of a key know its owner's counts, even if other nodes do not. */
-const earlyFlushBound = {
-  formula: 'B/10 + R·50 ms: what one early flush leaves',
-  bound: () => B / 10 + R * 0.05,
-  setting: largeCluster,
-}
 
-/** Clusters in which only three nodes hold each key, with the same faults. */
+/**
+ * Clusters in which only three nodes hold each key, with the same faults. The replicas of a key know
+ * its owner's counts, even if other nodes do not.
+ */
 export const LARGE_CLUSTER_SCENARIOS: readonly Scenario[] = [
   {
     ...earlyFlushBound,
+    setting: largeCluster,
     name: 'large-kill-owner',
     description:
       'the owner of a saturated key, one of 22 nodes and the only one that clients asked, is killed',
-    experiment: (seed, setting) => killPreferenceList(seed, setting, 1),
+    experiment: killUnheard(1),
   },
   {
     ...earlyFlushBound,
+    setting: largeCluster,
     name: 'large-kill-owner-and-successor',
     description: 'the same, and its successor is killed with it',
-    experiment: (seed, setting) => killPreferenceList(seed, setting, 2),
+    experiment: killUnheard(2),
   },
   {
     name: 'large-kill-all-holders',
@@ -49,7 +36,7 @@ export const LARGE_CLUSTER_SCENARIOS: readonly Scenario[] = [
     setting: largeCluster,
     formula: 'B: the next owner starts with a full burst',
     bound: () => B,
-    experiment: (seed, setting) => killPreferenceList(seed, setting, 3),
+    experiment: killUnheard(3),
   },
   ...splitScenarios(
     'large-split',
@@ -62,14 +49,14 @@ export const LARGE_CLUSTER_SCENARIOS: readonly Scenario[] = [
     setting: largeCluster,
     name: 'large-join-saturated',
     description: 'a node joins 21 others and takes the saturated key over from its owner',
-    experiment: hotKey(SAFETY_MS, ownerJoins),
+    experiment: hotKey((members) => ({ faults: ownerJoins(members) })),
   },
   {
     ...noOvershoot,
     setting: largeCluster,
     name: 'large-leave-saturated',
     description: 'the owner of the saturated key leaves 21 others in order',
-    experiment: hotKey(SAFETY_MS, ownerLeaves),
+    experiment: hotKey((members) => ({ faults: ownerLeaves(members) })),
   },
   {
     ...noOvershoot,
@@ -77,34 +64,12 @@ export const LARGE_CLUSTER_SCENARIOS: readonly Scenario[] = [
     name: 'large-grow-and-shrink',
     description:
       'a cluster grows from 15 to 21 nodes and shrinks to 11: first all nodes hold the key, then three, then all',
-    experiment: (seed, setting) =>
-      hotKeyExperiment(seed, setting, {
-        safetyMs: LEAVES_MS + setting.nodes * LEAVE_EVERY_MS,
-        faultPlan: (owner, others) => growAndShrink([owner, ...others]),
-      }),
+    experiment: hotKey((members) => ({
+      safetyMs: LEAVES_MS + members.length * LEAVE_EVERY_MS,
+      faults: growAndShrink(members),
+    })),
   },
 ]
-
-/**
- * The first nodes of the preference list die at once. Until then clients ask only the owner, so no
- * replies contain its counts.
- */
-function killPreferenceList(seed: number, setting: ClusterSetting, nodes: number): Experiment {
-  let owner: NodeId | undefined
-  const experiment = hotKeyExperiment(seed, setting, {
-    safetyMs: SAFETY_MS,
-    faultPlan: (first, successors) => {
-      owner = first
-      const killed = [first, ...successors].slice(0, nodes)
-      return killed.map((node) => ({ atMs: FAULT_AT_MS, type: 'kill', node }))
-    },
-  })
-  const origins = owner === undefined ? [] : [owner]
-  return {
-    ...experiment,
-    workload: [{ ...flood('hot', 0, FAULT_AT_MS), origins }, flood('hot', FAULT_AT_MS, SAFETY_MS)],
-  }
-}
 
 const NODES_AT_START = 15
 const NODES_AT_END = 11

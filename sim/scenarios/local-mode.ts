@@ -1,15 +1,17 @@
-import type { NodeId } from '../../crdt/node-id.ts'
 import { localModeQuota } from '../../src/limiter/local-mode.ts'
-import type { Experiment } from '../engine/experiment.ts'
-import type { Fault } from '../engine/faults/fault.ts'
+import type { FaultAction } from '../engine/faults/fault.ts'
 import {
   B,
+  bursts,
   type ClusterSetting,
-  type FaultPlan,
+  crashFor,
   flood,
-  hotKeyExperiment,
+  hotKey,
+  type Members,
+  type Plan,
   R,
   type Scenario,
+  splitFor,
   threeNodes,
 } from './scenario.ts'
 import { eachAlone, type Sides, splitInTwo } from './splits.ts'
@@ -29,16 +31,12 @@ const SLOW_BURST_INTERVAL_MS = 700
 const CLOCK_OFFSET_S = 0.1
 
 /** A key in local mode, with bursts above its limit. */
-function localModeExperiment(
-  options: Partial<Experiment> & { readonly faultPlan?: FaultPlan; readonly everyMs?: number } = {},
-): Scenario['experiment'] {
-  const { everyMs = BURST_INTERVAL_MS, safetyMs = SAFETY_MS, ...rest } = options
-  const bursts = { type: 'bursts', checks: 1.5 * B, everyMs } as const
-  const workload = [{ ...flood('hot', 0, safetyMs), arrivals: bursts }]
-  return (seed, setting) => {
-    const experiment = hotKeyExperiment(seed, setting, { workload, safetyMs, ...rest })
-    return { ...experiment, rules: experiment.rules.map((rule) => ({ ...rule, local: true })) }
-  }
+function localKey(plan: Plan, everyMs = BURST_INTERVAL_MS): Scenario['experiment'] {
+  return hotKey((members, cluster) => {
+    const { safetyMs = SAFETY_MS, ...changes } = plan(members, cluster)
+    const workload = [bursts(1.5 * B, everyMs, 0, safetyMs)]
+    return { safetyMs, rule: { local: true }, workload, ...changes }
+  })
 }
 
 function tokensAheadMax({ nodes }: ClusterSetting): number {
@@ -62,33 +60,34 @@ function splitScenario(
   name: string,
   description: string,
   nodes: number,
-  splitPlan: FaultPlan,
+  cutOf: (members: Members) => FaultAction,
 ): Scenario {
   return {
     ...quotaBound,
     setting: { ...threeNodes, nodes },
     name,
     description: `${description}, for ${SPLIT_MS / 1_000} s`,
-    experiment: localModeExperiment({
+    experiment: localKey((members) => ({
       safetyMs: FAULT_AT_MS + SPLIT_MS + 3_000,
-      faultPlan: (owner, others) => [
-        ...splitPlan(owner, others),
+      faults: [
+        { atMs: FAULT_AT_MS, ...cutOf(members) },
         { atMs: FAULT_AT_MS + SPLIT_MS, type: 'heal' },
       ],
-    }),
+    })),
   }
 }
 
-function splitInto(sides: Sides): FaultPlan {
-  return (owner, others) => [{ atMs: FAULT_AT_MS, type: 'split', sides: sides([owner, ...others]) }]
+function splitInto(sides: Sides): (members: Members) => FaultAction {
+  return (members) => ({ type: 'split', sides: sides(members) })
 }
 
 /** Repeated splits, some shorter and some longer than the validity of an acknowledgement. */
-const flapping: FaultPlan = (owner, others) =>
-  [700, 900, 1_100, 1_300].flatMap((forMs, turn): Fault[] => [
-    { atMs: FAULT_AT_MS + turn * 2_000, type: 'split', sides: splitInTwo(2)([owner, ...others]) },
-    { atMs: FAULT_AT_MS + turn * 2_000 + forMs, type: 'heal' },
-  ])
+const flapping: Plan = (members) => ({
+  safetyMs: FAULT_AT_MS + 9_000,
+  faults: [700, 900, 1_100, 1_300].flatMap((forMs, turn) => {
+    return splitFor(splitInTwo(2)(members), FAULT_AT_MS + turn * 2_000, forMs)
+  }),
+})
 
 /** Rules in local mode. Network faults cost at most what nodes may be ahead of each other. */
 export const LOCAL_MODE_SCENARIOS: readonly Scenario[] = [
@@ -96,28 +95,28 @@ export const LOCAL_MODE_SCENARIOS: readonly Scenario[] = [
     ...quotaBound,
     name: 'local-bursts',
     description: 'no fault, a key in local mode, with bursts above its limit',
-    experiment: localModeExperiment(),
+    experiment: localKey(() => ({})),
   },
   {
     ...quotaBound,
     name: 'local-flood',
     description: 'the same key, with a demand of 10 × R',
-    experiment: localModeExperiment({ workload: [flood('hot', 0, SAFETY_MS)] }),
+    experiment: localKey(() => ({ workload: [flood(0, SAFETY_MS)] })),
   },
   {
     ...quotaBound,
     name: 'local-slow-links',
     description: 'the same key in bursts, while messages take 50 to 150 ms',
-    experiment: localModeExperiment({
-      everyMs: SLOW_BURST_INTERVAL_MS,
-      network: { delay: { minMs: 50, maxMs: 150 } },
-    }),
+    experiment: localKey(
+      () => ({ network: { delay: { minMs: 50, maxMs: 150 } } }),
+      SLOW_BURST_INTERVAL_MS,
+    ),
   },
   {
     ...quotaBound,
     name: 'local-lossy',
     description: 'the same, while half of all gossip is lost',
-    experiment: localModeExperiment({ network: { gossipLoss: 0.5 } }),
+    experiment: localKey(() => ({ network: { gossipLoss: 0.5 } })),
   },
   {
     setting: threeNodes,
@@ -125,56 +124,48 @@ export const LOCAL_MODE_SCENARIOS: readonly Scenario[] = [
     description: 'the same, while clocks differ by up to 100 ms',
     formula: '(N - 1)·q + 2·e·R, e = 100 ms',
     bound: (setting) => tokensAheadMax(setting) + 2 * CLOCK_OFFSET_S * R,
-    experiment: localModeExperiment({ clockOffsetsMs: [0, 50, -50] }),
+    experiment: localKey(() => ({ clockOffsetsMs: [0, 50, -50] })),
   },
   splitScenario('local-split-2-1', 'the same, two nodes against one', 3, splitInto(splitInTwo(2))),
   splitScenario('local-split-2-2', 'two nodes against two', 4, splitInto(splitInTwo(2))),
   splitScenario('local-alone-5', 'each of five nodes alone', 5, splitInto(eachAlone)),
-  splitScenario(
-    'local-cut-two',
-    'two of three nodes do not reach each other',
-    3,
-    (owner, [other]) => [{ atMs: FAULT_AT_MS, type: 'cut', a: owner, b: other as NodeId }],
-  ),
+  splitScenario('local-cut-two', 'two of three nodes do not reach each other', 3, ([a, b]) => ({
+    type: 'cut',
+    a,
+    b,
+  })),
   splitScenario(
     'local-cut-one-way',
     'a node no longer receives anything from another one',
     3,
-    (owner, [other]) => [
-      { atMs: FAULT_AT_MS, type: 'cut-one-way', from: owner, to: other as NodeId },
-    ],
+    ([from, to]) => ({ type: 'cut-one-way', from, to }),
   ),
   {
     ...quotaBound,
     name: 'local-flapping',
     description: 'two nodes against one, split for 0.7 to 1.3 s and healed, four times',
-    experiment: localModeExperiment({ safetyMs: FAULT_AT_MS + 9_000, faultPlan: flapping }),
+    experiment: localKey(flapping),
   },
   {
     ...quotaBound,
     name: 'local-pause',
     description: 'a node stops for 2 s and continues',
-    experiment: localModeExperiment({
-      faultPlan: (node) => [{ atMs: FAULT_AT_MS, type: 'pause', node, forMs: 2_000 }],
-    }),
+    experiment: localKey(([node]) => ({
+      faults: [{ atMs: FAULT_AT_MS, type: 'pause', node, forMs: 2_000 }],
+    })),
   },
   {
     ...membershipChangeBound,
     name: 'local-restart',
     description: 'a node is killed and starts again',
-    experiment: localModeExperiment({
-      faultPlan: (node) => [
-        { atMs: FAULT_AT_MS, type: 'kill', node },
-        { atMs: FAULT_AT_MS + 2_000, type: 'start', node },
-      ],
-    }),
+    experiment: localKey(([node]) => ({ faults: crashFor(node, FAULT_AT_MS, 2_000) })),
   },
   {
     ...membershipChangeBound,
     name: 'local-leave',
     description: 'a node leaves in order',
-    experiment: localModeExperiment({
-      faultPlan: (node) => [{ atMs: FAULT_AT_MS, type: 'leave', node, drainMs: 1_000 }],
-    }),
+    experiment: localKey(([node]) => ({
+      faults: [{ atMs: FAULT_AT_MS, type: 'leave', node, drainMs: 1_000 }],
+    })),
   },
 ]

@@ -1,11 +1,12 @@
 import { overshootBound } from '../../cluster/partition/partition-policy.ts'
 import { GOSSIP_INTERVAL_MS, PART_MS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy, OnPartition, Rule } from '../../src/limiter/policy.ts'
-import { type Experiment, nodesOf, preferenceListOf } from '../engine/experiment.ts'
+import type { LimitPolicy, OnPartition } from '../../src/limiter/policy.ts'
+import { nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
+import { groupBy } from '../engine/maps.ts'
 import type { Flow } from '../engine/workload/workload.ts'
-import { B, type ClusterSetting, demoRule, flood, R, type Scenario } from './scenario.ts'
+import { B, bursts, hotKey, R, type Scenario, splitFor, steady } from './scenario.ts'
 
 /** The first parts are granted 6 s after the ring has changed. By now they are steady. */
 const FAULT_AT_MS = 7_000
@@ -35,37 +36,25 @@ interface RegionOptions {
   readonly hasClockOffsets?: boolean
 }
 
-function regionExperiment(
-  seed: number,
-  setting: ClusterSetting,
-  options: RegionOptions,
-): Experiment {
-  const { nodes, onPartition } = setting
+function regionExperiment(options: RegionOptions): Scenario['experiment'] {
   const { delayMs = 40, safetyMs, limit } = options
-  const count = Math.max(1, Math.min(nodes, options.regions ?? 2))
-  const rule: Rule = {
-    ...demoRule(onPartition),
-    ...(limit && { limits: [limit] }),
-    regions: 'lease',
-  }
-  const ids = nodesOf({ nodes })
-  const regionOf = (id: NodeId) => `r${ids.indexOf(id) % count}`
-  const order = preferenceListOf({ seed, nodes }, rule, 'hot')
-  const names = [...new Set(order.map(regionOf))]
-  const members = names.map((name) => order.filter((id) => regionOf(id) === name))
-  const regions = [members[0], members[1] ?? members[0], ...members.slice(2)] as unknown as Regions
-  const offsetsMs = ids.map((_, index) => (index % 2 === 0 ? CLOCK_OFFSET_MS : -CLOCK_OFFSET_MS))
-  return {
-    seed,
-    nodes,
-    rules: [rule],
-    regions: { names: ids.map(regionOf), delay: { minMs: delayMs, maxMs: delayMs + 2 } },
-    ...(options.hasClockOffsets && { clockOffsetsMs: offsetsMs }),
-    faults: options.faults?.(regions) ?? [],
-    workload:
-      options.workload?.(regions) ?? regions.map((region) => demand(region, 1, 0, safetyMs)),
-    safetyMs,
-  }
+  return hotKey((order, { nodes }) => {
+    const count = Math.max(1, Math.min(nodes, options.regions ?? 2))
+    const ids = nodesOf({ nodes })
+    const regionOf = (id: NodeId) => `r${ids.indexOf(id) % count}`
+    const [near = [], far = near, ...others] = groupBy(order, regionOf).values()
+    const regions: Regions = [near, far, ...others]
+    const offsetsMs = ids.map((_, index) => (index % 2 === 0 ? CLOCK_OFFSET_MS : -CLOCK_OFFSET_MS))
+    return {
+      rule: { ...(limit && { limits: [limit] }), regions: 'lease' },
+      regions: { names: ids.map(regionOf), delay: { minMs: delayMs, maxMs: delayMs + 2 } },
+      ...(options.hasClockOffsets && { clockOffsetsMs: offsetsMs }),
+      faults: options.faults?.(regions) ?? [],
+      workload:
+        options.workload?.(regions) ?? regions.map((region) => demand(region, 1, 0, safetyMs)),
+      safetyMs,
+    }
+  })
 }
 
 /** `perRate`: how many times the rate the clients of a region ask for. */
@@ -75,17 +64,15 @@ function demand(
   fromMs: number,
   untilMs: number,
 ): Flow {
-  const arrivals = { type: 'steady', everyMs: 1_000 / (perRate * R) } as const
-  return { ...flood('hot', fromMs, untilMs), origins, arrivals }
+  return { ...steady(perRate * R, fromMs, untilMs), origins }
 }
 
 /** Parts are full when the faults begin. Then each region asks for a burst, again and again. */
 function burstsFrom(fromMs: number, untilMs: number): (regions: Regions) => Flow[] {
-  const arrivals = { type: 'bursts', checks: B / 2, everyMs: 300 } as const
   return (regions) =>
     regions.flatMap((origins) => [
       demand(origins, QUIET_DEMAND, 0, untilMs),
-      { ...flood('hot', fromMs, untilMs), origins, arrivals },
+      { ...bursts(B / 2, 300, fromMs, untilMs), origins },
     ])
 }
 
@@ -124,7 +111,7 @@ function scenario(
       onPartition: options.onPartition ?? 'majority',
     },
     ...bound,
-    experiment: (seed, setting) => regionExperiment(seed, setting, options),
+    experiment: regionExperiment(options),
   }
 }
 
@@ -135,10 +122,7 @@ function faultOf(type: 'kill' | 'power-off', nodes: readonly NodeId[]): Fault[] 
 /** Each side has half of the regions. */
 function cut(regions: Regions, atMs: number, forMs: number): Fault[] {
   const half = Math.floor(regions.length / 2)
-  return [
-    { atMs, type: 'split', sides: [regions.slice(0, half).flat(), regions.slice(half).flat()] },
-    { atMs: atMs + forMs, type: 'heal' },
-  ]
+  return splitFor([regions.slice(0, half).flat(), regions.slice(half).flat()], atMs, forMs)
 }
 
 const AFTER_FAULT = { safetyMs: 16_000, workload: burstsFrom(FAULT_AT_MS, 16_000) }

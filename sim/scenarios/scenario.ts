@@ -1,5 +1,5 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { OnPartition, Rule } from '../../src/limiter/policy.ts'
+import type { LimitPolicy, OnPartition, Rule } from '../../src/limiter/policy.ts'
 import { type Experiment, preferenceListOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { ArrivalPattern, Flow } from '../engine/workload/workload.ts'
@@ -41,72 +41,76 @@ export const gossipDelayBound = {
   setting: threeNodes,
 }
 
+/** The duration of most scenarios, and the time of their fault. */
+export const SAFETY_MS = 10_000
+export const FAULT_AT_MS = 3_000
+
+export function bucket(perSecond: number, burst: number): LimitPolicy {
+  return { rate: { count: perSecond, periodMs: 1_000 }, burst }
+}
+
 /** The limit of most scenarios: R = B = 100. */
 export function demoRule(onPartition: OnPartition): Rule {
-  const limit = { rate: { count: R, periodMs: 1_000 }, burst: B }
-  return { name: 'demo', limits: [limit], onPartition }
+  return { name: 'demo', limits: [bucket(R, B)], onPartition }
 }
 
-/** Checks of one key at ten times its rate, at random nodes. */
-export function flood(key: string, fromMs: number, untilMs: number): Flow {
-  const arrivals: ArrivalPattern = { type: 'steady', everyMs: 1 }
-  return {
-    rule: 'demo',
-    keys: { name: key, count: 1 },
-    fromMs,
-    untilMs,
-    arrivals,
-    origins: 'anywhere',
-  }
+/** Checks of the hot key at random nodes. */
+function flowOf(arrivals: ArrivalPattern, fromMs: number, untilMs: number): Flow {
+  const keys = { name: 'hot', count: 1 }
+  return { rule: 'demo', keys, fromMs, untilMs, arrivals, origins: 'anywhere' }
 }
 
-/** Creates the faults for a key's owner and its successors in the preference list. */
-export type FaultPlan = (owner: NodeId, successors: readonly NodeId[]) => readonly Fault[]
+export function steady(perSecond: number, fromMs: number, untilMs: number): Flow {
+  return flowOf({ type: 'steady', everyMs: 1_000 / perSecond }, fromMs, untilMs)
+}
 
-/** The owner joins late: the node that owns the key when all nodes are alive starts last. */
-export const ownerJoins: FaultPlan = (node) => [
-  { atMs: 0, type: 'kill', node },
-  { atMs: 6_000, type: 'start', node },
-]
+export function flood(fromMs: number, untilMs: number): Flow {
+  return steady(10 * R, fromMs, untilMs)
+}
 
-/** The owner leaves in order. */
-export const ownerLeaves: FaultPlan = (node) => [
-  { atMs: 4_000, type: 'leave', node, drainMs: 1_000 },
-]
+export function bursts(checks: number, everyMs: number, fromMs: number, untilMs: number): Flow {
+  return flowOf({ type: 'bursts', checks, everyMs }, fromMs, untilMs)
+}
+
+export function crashFor(node: NodeId, atMs: number, forMs: number): Fault[] {
+  return [
+    { atMs, type: 'kill', node },
+    { atMs: atMs + forMs, type: 'start', node },
+  ]
+}
+
+export function splitFor(
+  sides: readonly (readonly NodeId[])[],
+  atMs: number,
+  forMs: number,
+): Fault[] {
+  return [
+    { atMs, type: 'split', sides },
+    { atMs: atMs + forMs, type: 'heal' },
+  ]
+}
 
 /**
- * The experiment of most scenarios: one hot key with constant overload, and faults that affect its
- * owner.
+ * The preference list of the hot key. With one node there is no successor, and the command refuses
+ * an experiment whose faults name it.
  */
-export function hotKeyExperiment(
-  seed: number,
-  { nodes, onPartition }: ClusterSetting,
-  {
-    safetyMs,
-    faultPlan = () => [],
-    ...more
-  }: { readonly safetyMs: number; readonly faultPlan?: FaultPlan } & Partial<Experiment>,
-): Experiment {
-  const rule = demoRule(onPartition)
-  const [owner, ...successors] = preferenceListOf({ seed, nodes }, rule, 'hot')
-  const faults = faultPlan(owner as NodeId, successors)
-  return {
-    seed,
-    nodes,
-    rules: [rule],
-    faults,
-    workload: [flood('hot', 0, safetyMs)],
-    safetyMs,
-    ...more,
-  }
-}
+export type Members = readonly [owner: NodeId, successor: NodeId, ...others: NodeId[]]
 
-/** The same for a scenario: the experiment of each seed and cluster. */
-export function hotKey(
-  safetyMs: number,
-  faultPlan?: FaultPlan,
-  more?: Partial<Experiment>,
-): Scenario['experiment'] {
-  return (seed, setting) =>
-    hotKeyExperiment(seed, setting, { safetyMs, ...(faultPlan && { faultPlan }), ...more })
+/** What a scenario changes in the experiment of `hotKey`, and in its rule. */
+export type Changes = Partial<Experiment> & { readonly rule?: Partial<Rule> }
+
+export type Plan = (
+  members: Members,
+  cluster: ClusterSetting & { readonly seed: number },
+) => Changes
+
+/** The experiment of all scenarios. Without changes it floods the hot key, and has no fault. */
+export function hotKey(plan: Plan): Scenario['experiment'] {
+  return (seed, { nodes, onPartition }) => {
+    const demo = demoRule(onPartition)
+    const members = preferenceListOf({ seed, nodes }, demo, 'hot') as unknown as Members
+    const { rule, safetyMs = SAFETY_MS, ...changes } = plan(members, { seed, nodes, onPartition })
+    const rules = [{ ...demo, ...rule }]
+    return { seed, nodes, rules, faults: [], workload: [flood(0, safetyMs)], safetyMs, ...changes }
+  }
 }

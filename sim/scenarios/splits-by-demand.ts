@@ -1,8 +1,15 @@
-import type { NodeId } from '../../crdt/node-id.ts'
 import type { PartitionWeights } from '../../src/limiter/policy.ts'
-import type { Experiment } from '../engine/experiment.ts'
-import type { Flow } from '../engine/workload/workload.ts'
-import { B, type ClusterSetting, flood, hotKeyExperiment, R, type Scenario } from './scenario.ts'
+import { nodesOf } from '../engine/experiment.ts'
+import {
+  B,
+  type ClusterSetting,
+  flood,
+  hotKey,
+  R,
+  type Scenario,
+  splitFor,
+  steady,
+} from './scenario.ts'
 import {
   boundOfSplit,
   SILENT_S,
@@ -21,19 +28,6 @@ const ALLOWED_DEMAND_PER_S = 0.9 * R
 /** The minimum weight of a side by demand, as a share of its weight by nodes. */
 const DEMAND_WEIGHT_MIN = 0.2
 
-/** A demand within the limit, at these nodes only. */
-function allowedLoad(origins: readonly NodeId[], untilMs: number): Flow {
-  const arrivals = { type: 'steady', everyMs: 1_000 / ALLOWED_DEMAND_PER_S } as const
-  return { ...flood('hot', 0, untilMs), arrivals, origins }
-}
-
-function withPartitionWeights(
-  experiment: Experiment,
-  partitionWeights: PartitionWeights,
-): Experiment {
-  return { ...experiment, rules: experiment.rules.map((rule) => ({ ...rule, partitionWeights })) }
-}
-
 /**
  * The owner's side of n nodes has at least weight W. The other side may apply the whole limit until
  * s.
@@ -41,7 +35,7 @@ function withPartitionWeights(
 const FORMULA = '(1 - W)(B + R·t) + W·R·s, W = 0.2·n/N'
 function boundByDemand(sides: Sides): (setting: ClusterSetting) => number {
   return ({ nodes }) => {
-    const [ownerSide = []] = sides(Array.from({ length: nodes }, (_, at) => `${at}` as NodeId))
+    const [ownerSide = []] = sides(nodesOf({ nodes }))
     const weight = (DEMAND_WEIGHT_MIN * ownerSide.length) / nodes
     return (1 - weight) * (B + R * SUSPECT_S) + weight * R * SILENT_S
   }
@@ -66,27 +60,16 @@ function demandScenario(
     setting: { nodes, onPartition: 'share' },
     formula: weights === 'demand' ? FORMULA : SPLIT_FORMULAS.share,
     bound: weights === 'demand' ? boundByDemand(sides) : boundOfSplit(sides, SPLIT_MS / 1_000),
-    experiment: (seed, setting) => {
-      let origins: readonly NodeId[] = []
-      const experiment = hotKeyExperiment(seed, setting, {
+    experiment: hotKey((members) => {
+      const origins = members.slice(ownerSide)
+      const allowed = { ...steady(ALLOWED_DEMAND_PER_S, 0, hasFlood ? AT_MS : SAFETY_MS), origins }
+      return {
         safetyMs: SAFETY_MS,
-        faultPlan: (owner, others) => {
-          const [nearSide, farSide] = sides([owner, ...others]) as [
-            readonly NodeId[],
-            readonly NodeId[],
-          ]
-          origins = farSide
-          return [
-            { atMs: AT_MS, type: 'split', sides: [nearSide, farSide] },
-            { atMs: AT_MS + SPLIT_MS, type: 'heal' },
-          ]
-        },
-      })
-      const workload = hasFlood
-        ? [allowedLoad(origins, AT_MS), flood('hot', AT_MS, SAFETY_MS)]
-        : [allowedLoad(origins, SAFETY_MS)]
-      return withPartitionWeights({ ...experiment, workload }, weights)
-    },
+        rule: { partitionWeights: weights },
+        faults: splitFor(sides(members), AT_MS, SPLIT_MS),
+        workload: hasFlood ? [allowed, flood(AT_MS, SAFETY_MS)] : [allowed],
+      }
+    }),
   }
 }
 

@@ -7,7 +7,6 @@ import {
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { OnPartition } from '../../src/limiter/policy.ts'
 import { nodesOf } from '../engine/experiment.ts'
-import type { Fault } from '../engine/faults/fault.ts'
 import {
   B,
   type ClusterSetting,
@@ -16,10 +15,11 @@ import {
   hotKey,
   R,
   type Scenario,
+  splitFor,
   threeNodes,
 } from './scenario.ts'
 
-const POLICIES: readonly OnPartition[] = ['majority', 'share', 'open', 'closed']
+export const POLICIES: readonly OnPartition[] = ['majority', 'share', 'open', 'closed']
 const SPLIT_AT_MS = 1_000
 const SPLIT_MS = 30_000
 
@@ -83,10 +83,10 @@ export function splitScenarios(
     setting: { nodes, onPartition },
     formula: SPLIT_FORMULAS[onPartition],
     bound: boundOfSplit(sides, SPLIT_MS / 1_000),
-    experiment: hotKey(SPLIT_AT_MS + SPLIT_MS + 3_000, (owner, others) => [
-      { atMs: SPLIT_AT_MS, type: 'split', sides: sides([owner, ...others]) },
-      { atMs: SPLIT_AT_MS + SPLIT_MS, type: 'heal' },
-    ]),
+    experiment: hotKey((members) => ({
+      safetyMs: SPLIT_AT_MS + SPLIT_MS + 3_000,
+      faults: splitFor(sides(members), SPLIT_AT_MS, SPLIT_MS),
+    })),
   }))
 }
 
@@ -106,31 +106,29 @@ export const SPLIT_SCENARIOS: readonly Scenario[] = [
     setting: threeNodes,
     formula: 'as one split of T + Δ, T = 1 s, under share: debts drain between cuts',
     bound: boundOfSplit(splitInTwo(2), 1),
-    experiment: hotKey(SPLIT_AT_MS + 60_000, (owner, others) =>
-      Array.from({ length: 30 }, (_, turn): Fault[] => [
-        {
-          atMs: SPLIT_AT_MS + turn * 2_000,
-          type: 'split',
-          sides: splitInTwo(2)([owner, ...others]),
-        },
-        { atMs: SPLIT_AT_MS + turn * 2_000 + 1_000, type: 'heal' },
-      ]).flat(),
-    ),
+    experiment: hotKey((members) => ({
+      safetyMs: SPLIT_AT_MS + 60_000,
+      faults: Array.from({ length: 30 }, (_, turn) => {
+        return splitFor(splitInTwo(2)(members), SPLIT_AT_MS + turn * 2_000, 1_000)
+      }).flat(),
+    })),
   },
   {
     ...gossipDelayBound,
     name: 'one-way-cut',
     description: 'nothing passes from the owner to its successor; the opposite direction is open',
-    experiment: hotKey(20_000, (owner, [successor]) => [
-      { atMs: SPLIT_AT_MS, type: 'cut-one-way', from: owner, to: successor as NodeId },
-    ]),
+    experiment: hotKey(([from, to]) => ({
+      safetyMs: 20_000,
+      faults: [{ atMs: SPLIT_AT_MS, type: 'cut-one-way', from, to }],
+    })),
   },
   {
     ...gossipDelayBound,
     name: 'partial-cut',
     description: 'the owner and its successor cannot communicate; both reach the third node',
-    experiment: hotKey(20_000, (owner, [successor]) => [
-      { atMs: SPLIT_AT_MS, type: 'cut', a: owner, b: successor as NodeId },
-    ]),
+    experiment: hotKey(([a, b]) => ({
+      safetyMs: 20_000,
+      faults: [{ atMs: SPLIT_AT_MS, type: 'cut', a, b }],
+    })),
   },
 ]

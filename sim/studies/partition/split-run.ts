@@ -8,7 +8,7 @@ import { overshootOf } from '../../checkers/model/overshoot.ts'
 import { type Experiment, preferenceListOf, READY_MS } from '../../engine/experiment.ts'
 import { startFaultsAndLoad } from '../../engine/run-experiment.ts'
 import { Simulation, START_MS } from '../../engine/simulation.ts'
-import { demoRule, flood, R } from '../../scenarios/scenario.ts'
+import { demoRule, hotKey, R, splitFor, steady } from '../../scenarios/scenario.ts'
 import type { Sides } from '../../scenarios/splits.ts'
 import type { TimedResult } from '../comparison/architecture.ts'
 import { MeterHistory } from '../comparison/meter-history.ts'
@@ -111,33 +111,19 @@ export function runSplit(options: SplitRunOptions): SplitRun {
   }
 }
 
-function experimentOf(
-  { seed, nodes, onPartition, demand, demandPerRate }: SplitRunOptions,
-  sides: readonly (readonly NodeId[])[],
-): Experiment {
+function experimentOf(options: SplitRunOptions, sides: readonly (readonly NodeId[])[]): Experiment {
   const [ownerSide = [], ...others] = sides
   const origins = {
     even: 'anywhere',
     'owner side': ownerSide,
     'other side': others.flat(),
   } as const
-  return {
-    seed,
-    nodes,
-    rules: [demoRule(onPartition)],
-    faults: [
-      { atMs: SPLIT_AT_MS, type: 'split', sides },
-      { atMs: SPLIT_AT_MS + SPLIT_MS, type: 'heal' },
-    ],
-    workload: [
-      {
-        ...flood(KEY, 0, RUN_END_MS),
-        arrivals: { type: 'steady', everyMs: 1_000 / (R * demandPerRate) },
-        origins: origins[demand],
-      },
-    ],
+  const load = steady(R * options.demandPerRate, 0, RUN_END_MS)
+  return hotKey(() => ({
     safetyMs: RUN_END_MS,
-  }
+    faults: splitFor(sides, SPLIT_AT_MS, SPLIT_MS),
+    workload: [{ ...load, origins: origins[options.demand] }],
+  }))(options.seed, options)
 }
 
 /** What a node may admit, by its own view. */

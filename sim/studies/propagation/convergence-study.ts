@@ -2,11 +2,12 @@ import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import { formatNumber } from '../../charts/format-number.ts'
 import { lineChart, type Series } from '../../charts/line-chart.ts'
 import { type Figure, type Table, tableOf } from '../../charts/report.ts'
-import { type Experiment, nodesOf, READY_MS } from '../../engine/experiment.ts'
+import { nodesOf, READY_MS } from '../../engine/experiment.ts'
 import type { NetworkOptions } from '../../engine/network/network.ts'
 import { replay } from '../../engine/replay.ts'
 import { hasConverged } from '../../engine/replica-convergence.ts'
-import { demoRule, flood } from '../../scenarios/scenario.ts'
+import { hotKey, steady } from '../../scenarios/scenario.ts'
+import { splitInTwo } from '../../scenarios/splits.ts'
 import { formatMs, formatPercent, roundTo } from '../format.ts'
 import { mean, quantile } from '../statistics.ts'
 import { GridRunner, type Study } from '../study.ts'
@@ -250,7 +251,7 @@ const WAIT_MS_MAX = 20_000
  * without load. Undefined if they are not equal within 20 s.
  */
 export function recoveryTimeMs(seed: number, nodes: number): number | undefined {
-  const experiment = splitInHalves(seed, nodes)
+  const experiment = splitInHalves(seed, { nodes, onPartition: 'share' })
   const world = replay(experiment, experiment.safetyMs)
   const healedMs = READY_MS + experiment.safetyMs
   world.recoverAll()
@@ -262,22 +263,12 @@ export function recoveryTimeMs(seed: number, nodes: number): number | undefined 
   return waitedMs < WAIT_MS_MAX ? waitedMs : undefined
 }
 
-function splitInHalves(seed: number, nodes: number): Experiment {
-  const ids = nodesOf({ nodes })
-  const half = Math.ceil(nodes / 2)
+const splitInHalves = hotKey((_, { nodes }) => {
+  const sides = splitInTwo(Math.ceil(nodes / 2))(nodesOf({ nodes }))
   const safetyMs = SPLIT_AT_MS + SPLIT_MS
   return {
-    seed,
-    nodes,
-    rules: [demoRule('share')],
-    faults: [{ atMs: SPLIT_AT_MS, type: 'split', sides: [ids.slice(0, half), ids.slice(half)] }],
-    workload: [
-      {
-        ...flood('key', 0, safetyMs),
-        keys: { name: 'key', count: KEYS },
-        arrivals: { type: 'steady', everyMs: 5 },
-      },
-    ],
     safetyMs,
+    faults: [{ atMs: SPLIT_AT_MS, type: 'split', sides }],
+    workload: [{ ...steady(200, 0, safetyMs), keys: { name: 'key', count: KEYS } }],
   }
-}
+})

@@ -8,7 +8,7 @@ import type { CheckRequest } from '../../../src/limiter/check.ts'
 import type { RuleState } from '../../../src/limiter/tables/rule-state.ts'
 
 /** Checks of one key at ten times its rate, anywhere. */
-export const FLOOD = flood('hot', 0, 60_000)
+export const FLOOD = flood(0, 60_000)
 
 export const CHECK: CheckRequest = { rule: 'demo', key: 'hot', cost: 1 }
 

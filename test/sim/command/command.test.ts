@@ -137,7 +137,7 @@ describe('a saved experiment', () => {
       { atMs: 100, type: 'kill', node: 'n1' },
       { atMs: 200, type: 'start', node: 'n1', rules },
     ]
-    const workload = [flood('k', 0, 900)]
+    const workload = [flood(0, 900)]
     writeFileSync(
       file,
       JSON.stringify({ seed: 1, nodes: 1, rules, faults, workload, safetyMs: 900 }),

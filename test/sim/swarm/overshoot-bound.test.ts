@@ -25,7 +25,7 @@ function experiment(faults: readonly Fault[], more: Partial<Experiment> = {}): E
     ...place,
     rules: [rule],
     faults,
-    workload: [flood('hot', 0, safetyMs)],
+    workload: [flood(0, safetyMs)],
     safetyMs,
     ...more,
   }
@@ -59,7 +59,7 @@ describe('the bound of an experiment', () => {
     const waiting = (timeoutMs: number, maxMs: number) =>
       bound([], {
         network: { delay: { minMs: 0.2, maxMs } },
-        workload: [{ ...flood('hot', 0, 20_000), timeoutMs }],
+        workload: [{ ...flood(0, 20_000), timeoutMs }],
       })
     expect(waiting(20, 2)).toBe(0)
     expect(waiting(20, 8)).toBeGreaterThan(4 * 100)
@@ -82,9 +82,9 @@ describe('the bound of an experiment', () => {
 
   test('is at most the demand', () => {
     const steady = { type: 'steady', everyMs: 100 } as const
-    const rarely = { ...flood('hot', 0, 20_000), arrivals: steady }
+    const rarely = { ...flood(0, 20_000), arrivals: steady }
     expect(bound(killed, { workload: [rarely] })).toBeLessThan(30)
-    expect(bound(killed, { workload: [flood('hot', 9_000, 20_000)] })).toBe(0)
+    expect(bound(killed, { workload: [flood(9_000, 20_000)] })).toBe(0)
   })
 
   test('adds the difference of clocks for each change of the decider', () => {
