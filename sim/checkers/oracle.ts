@@ -1,6 +1,9 @@
 import type { Experiment } from '../engine/experiment.ts'
 import type { Observer } from '../engine/observer.ts'
 import type { Simulation } from '../engine/simulation.ts'
+import type { FaultTimeline } from './model/fault-timeline.ts'
+import type { KeySample } from './model/key-sample.ts'
+import type { ReferenceModel } from './model/reference-model.ts'
 
 /**
  * Checks one invariant of docs/proofs.md during a run. It observes the simulation from outside
@@ -17,8 +20,13 @@ export interface Oracle {
 export interface OracleContext {
   readonly world: Simulation
   readonly experiment: Experiment
-  /** Reports a violation. */
-  report(what: string): void
+  readonly gossipIntervalMs: number
+  /** All oracles of a run share these three. They are updated before an oracle sees an event. */
+  readonly timeline: FaultTimeline
+  readonly model: ReferenceModel
+  readonly sample: KeySample
+  /** Reports a violation. With a `subject`, only its first violation is reported. */
+  report(what: string, subject?: string): void
 }
 
 export interface Violation {

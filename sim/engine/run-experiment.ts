@@ -1,11 +1,12 @@
 import { idealAdmissions } from '../checkers/model/ideal-admissions.ts'
 import { overshootsOf } from '../checkers/model/overshoot.ts'
 import type { Oracle, Violation } from '../checkers/oracle.ts'
+import { watch } from '../checkers/watch.ts'
 import { isAdmittedCheck } from './admission-ledger.ts'
 import { Coverage, type CoverageCounts } from './coverage.ts'
 import { type Experiment, READY_MS, RECOVERY_MS } from './experiment.ts'
 import { groupBy } from './maps.ts'
-import { type ClientRequest, OBSERVER_INTERVAL_MS, type Observer } from './observer.ts'
+import { type ClientRequest, OBSERVER_INTERVAL_MS } from './observer.ts'
 import { hasConverged } from './replica-convergence.ts'
 import type { RolloutStart } from './rollout-start.ts'
 import { randomStream } from './seeded-values.ts'
@@ -59,7 +60,6 @@ export function runExperiment(
 ): ExperimentResult {
   const experiment = restoreExperiment(savedExperiment)
   const world = new Simulation(experiment)
-  const violations: Violation[] = []
   const coverage = new Coverage(world, experiment.rules)
   const requests: ClientRequest[] = []
   world.addObserver({
@@ -69,10 +69,7 @@ export function runExperiment(
   })
   world.addObserver(coverage.observer)
   world.runUntil(READY_MS)
-  const hasParts = experiment.rules.some(({ regions }) => regions !== undefined)
-  for (const oracle of oracles.filter(({ needsOneDecider }) => !(needsOneDecider && hasParts))) {
-    world.addObserver(observerOf(oracle, world, experiment, violations))
-  }
+  const violations = collectViolations(world, experiment, oracles)
   startFaultsAndLoad(world, experiment)
   world.runUntil(READY_MS + experiment.safetyMs)
   world.recoverAll()
@@ -127,21 +124,22 @@ const EMPTY_RESULT: KeyResult = {
  */
 const VIOLATIONS_PER_ORACLE_MAX = 10
 
-function observerOf(
-  oracle: Oracle,
+/** Returns a list that grows during the run. */
+function collectViolations(
   world: Simulation,
   experiment: Experiment,
-  violations: Violation[],
-): Observer {
-  const { invariant, name } = oracle
-  let reported = 0
-  const report = (what: string) => {
+  oracles: readonly Oracle[],
+): Violation[] {
+  const violations: Violation[] = []
+  const hasParts = experiment.rules.some(({ regions }) => regions !== undefined)
+  const applicable = oracles.filter(({ needsOneDecider }) => !(needsOneDecider && hasParts))
+  watch(world, experiment, applicable, ({ invariant, name }, what) => {
     const atMs = Math.round(world.nowMs - START_MS - READY_MS)
-    reported += 1
-    if (reported <= VIOLATIONS_PER_ORACLE_MAX)
+    const reported = violations.filter(({ oracle }) => oracle === name).length
+    if (reported < VIOLATIONS_PER_ORACLE_MAX)
       violations.push({ invariant, oracle: name, atMs, what })
-  }
-  return oracle.watch({ world, experiment, report })
+  })
+  return violations
 }
 
 /** Runs the whole recovery phase. Returns when the replicas became equal for good. */

@@ -1,7 +1,7 @@
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import type { Replica } from '../../../cluster/replica.ts'
 import { compareStamps } from '../../../crdt/lww-map.ts'
-import { afterRecovery } from '../model/after-recovery.ts'
+import { afterRecovery } from '../model/check-times.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 /**
@@ -12,10 +12,10 @@ export const entryConvergence: Oracle = {
   invariant: 28,
   name: 'entries converge',
   watch(context) {
+    const { world, report } = context
     if (!hasEntries(context)) return {}
     return afterRecovery(context, () => {
-      const { world, report } = context
-      const [first, ...others] = replicasOf(context)
+      const [first, ...others] = world.liveNodes.map((id) => world.host(id).node.replica)
       if (first === undefined) return
       const text = (replica: Replica) =>
         JSON.stringify([...replica.entries.versions.table.writes()])
@@ -40,9 +40,9 @@ export const entryHistory: Oracle = {
   invariant: 29,
   name: 'replaced entries are in the history',
   watch(context) {
+    const { world, report } = context
     if (!hasEntries(context)) return {}
     return afterRecovery(context, () => {
-      const { world, report } = context
       // Also nodes that were rolled back: their disks still have the changes.
       const isKnown = (write: EntryWrite) =>
         world.liveNodes.some((id) => {
@@ -59,9 +59,4 @@ export const entryHistory: Oracle = {
 
 function hasEntries({ experiment }: OracleContext): boolean {
   return (experiment.entryChanges ?? experiment.rollouts) !== undefined
-}
-
-function replicasOf({ world }: OracleContext): Replica[] {
-  const hosts = world.nodeIds.map((id) => world.host(id))
-  return hosts.filter(({ isAlive }) => isAlive).map(({ node }) => node.replica)
 }

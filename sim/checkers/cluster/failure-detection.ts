@@ -1,11 +1,10 @@
 import {
-  GOSSIP_INTERVAL_MS,
   SUSPECT_MISSED_HEARTBEATS,
   SUSPICION_TIMEOUT_MS,
 } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { OBSERVER_INTERVAL_MS } from '../../engine/observer.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
+import type { FaultTimeline } from '../model/fault-timeline.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 /**
@@ -29,24 +28,16 @@ export const failureDetection: Oracle = {
   invariant: 17,
   name: 'failure detection is accurate',
   watch(context) {
-    const { world, experiment, report } = context
-    const timeline = FaultTimeline.of(context)
-    const intervalMs = experiment.gossipIntervalMs ?? GOSSIP_INTERVAL_MS
-    const refutationMs = REFUTATION_INTERVALS * intervalMs
-    const deadMs = (SUSPECT_MISSED_HEARTBEATS + 1) * intervalMs + SUSPICION_TIMEOUT_MS
+    const { world, gossipIntervalMs, timeline, report } = context
+    const refutationMs = REFUTATION_INTERVALS * gossipIntervalMs
+    const deadMs = (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs + SUSPICION_TIMEOUT_MS
     const falseSinceMs = new Map<string, number>()
     const silentSinceMs = new Map<NodeId, number>()
-    const reported = new Set<string>()
-    const reportOnce = (name: string, what: string) => {
-      if (reported.has(name)) return
-      reported.add(name)
-      report(what)
-    }
     return {
       onInterval() {
         const { nowMs, nodeIds, liveNodes } = world
         for (const id of nodeIds) {
-          if (!isUnreachable(context, timeline, id)) silentSinceMs.delete(id)
+          if (!isUnreachable(context, id)) silentSinceMs.delete(id)
           else if (!silentSinceMs.has(id)) silentSinceMs.set(id, nowMs - OBSERVER_INTERVAL_MS)
         }
         for (const observer of liveNodes) {
@@ -59,19 +50,18 @@ export const failureDetection: Oracle = {
             const stableMs =
               nowMs - Math.max(timeline.lastReachabilityChangeMs, timeline.stalledUntilMs(observer))
             if (!isDead && Math.min(silentMs, stableMs) > deadMs + OBSERVER_INTERVAL_MS) {
-              reportOnce(
-                `${pair} alive`,
+              report(
                 `${observer} considers ${id} alive after ${silentMs} ms of silence`,
+                `${pair} alive`,
               )
             }
-            if (isDead !== true || !canCommunicate(context, timeline, observer, id))
-              falseSinceMs.delete(pair)
+            if (isDead !== true || !canCommunicate(context, observer, id)) falseSinceMs.delete(pair)
             else if (!falseSinceMs.has(pair)) falseSinceMs.set(pair, nowMs)
             const falseMs = nowMs - (falseSinceMs.get(pair) ?? nowMs)
             if (falseMs > refutationMs)
-              reportOnce(
-                pair,
+              report(
                 `${observer} has considered ${id} dead for ${falseMs} ms, but it responds`,
+                pair,
               )
           }
         }
@@ -96,7 +86,7 @@ function isStalled(timeline: FaultTimeline, id: NodeId, nowMs: number): boolean 
   return timeline.stalledUntilMs(id) >= nowMs - OBSERVER_INTERVAL_MS
 }
 
-function isUnreachable({ world }: OracleContext, timeline: FaultTimeline, id: NodeId): boolean {
+function isUnreachable({ world, timeline }: OracleContext, id: NodeId): boolean {
   const host = world.host(id)
   if (!host.isAlive) return true
   if (host.isPaused && host.inputMs === 0) return true
@@ -106,12 +96,7 @@ function isUnreachable({ world }: OracleContext, timeline: FaultTimeline, id: No
   )
 }
 
-function canCommunicate(
-  { world }: OracleContext,
-  timeline: FaultTimeline,
-  observer: NodeId,
-  id: NodeId,
-): boolean {
+function canCommunicate({ world, timeline }: OracleContext, observer: NodeId, id: NodeId): boolean {
   return (
     world.host(id).isAlive &&
     !timeline.hasLeft(id) &&

@@ -1,7 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { localModeQuota } from '../../../src/limiter/local-mode.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
-import { countsOfActor, type HeldCounts, type HeldKey, KeySample } from '../model/key-sample.ts'
+import { countsOfActor, type HeldCounts, type HeldKey } from '../model/key-sample.ts'
 import { currentActorOf } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
 
@@ -15,12 +14,9 @@ import type { Oracle } from '../oracle.ts'
 export const localModeSync: Oracle = {
   invariant: 27,
   name: 'local mode nodes are in sync',
-  watch(context) {
-    const { world, experiment, report } = context
+  watch({ world, experiment, timeline, sample, report }) {
     const local = new Set(experiment.rules.filter((rule) => rule.local).map(({ name }) => name))
     if (local.size === 0) return {}
-    const sample = KeySample.of(context)
-    const timeline = FaultTimeline.of(context)
     const statusOf = (id: NodeId) => {
       const { node, nowMs } = world.host(id)
       return node.replica.localModeSync.status(nowMs)
@@ -48,7 +44,7 @@ export const localModeSync: Oracle = {
             const ahead = tokensAhead(heldKey, own, other)
             if (ahead <= quota) continue
             report(
-              `${heldKey.node} is ${ahead} of ${key.rule}/${key.hashHex} ahead of ${other.node}, more than ${quota}`,
+              `${heldKey.node} is ${ahead} of ${key.name} ahead of ${other.node}, more than ${quota}`,
             )
           }
         }

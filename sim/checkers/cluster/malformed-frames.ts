@@ -1,6 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Simulation } from '../../engine/simulation.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
 import type { Oracle } from '../oracle.ts'
 
 /** Only one in this many malformed frames is checked, because a digest costs more than a frame. */
@@ -22,10 +21,8 @@ const FRAMES_PER_CHECK = 16
 export const malformedFrames: Oracle = {
   invariant: 23,
   name: 'malformed frames change nothing',
-  watch(context) {
-    const { world, report } = context
-    const { limitChanges = [] } = context.experiment
-    const timeline = FaultTimeline.of(context)
+  watch({ world, experiment, timeline, report }) {
+    const { limitChanges = [] } = experiment
     /**
      * State digests of nodes that have just dropped a frame, until something else happens to them.
      */

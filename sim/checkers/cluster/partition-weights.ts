@@ -1,11 +1,6 @@
 import type { PartitionWeights } from '../../../cluster/partition/partition-policy.ts'
-import {
-  GOSSIP_INTERVAL_MS,
-  GOSSIP_JITTER,
-  SUSPECT_MISSED_HEARTBEATS,
-} from '../../../cluster/resource-limits.ts'
+import { GOSSIP_JITTER, SUSPECT_MISSED_HEARTBEATS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 const WEIGHT_POLICIES: readonly PartitionWeights[] = ['nodes', 'demand']
@@ -28,11 +23,9 @@ export const partitionWeightSum: Oracle = {
   invariant: 14,
   name: 'weights sum to 1',
   watch(context) {
-    const { world, experiment, report } = context
-    const timeline = FaultTimeline.of(context)
-    const intervalMs = experiment.gossipIntervalMs ?? GOSSIP_INTERVAL_MS
+    const { world, gossipIntervalMs, timeline, report } = context
     const detectionMs =
-      (SUSPECT_MISSED_HEARTBEATS + 1) * intervalMs * (1 + GOSSIP_JITTER) + intervalMs
+      (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs * (1 + GOSSIP_JITTER) + gossipIntervalMs
     let wasValid = true
     let hasJoined = false
     /** A node that leaves may have been the only link between two sides. */
@@ -53,19 +46,14 @@ export const partitionWeightSum: Oracle = {
         }
         const splitMs = Math.max(connectedMs, timeline.lastFaultMs)
         if (hasJoined || world.nowMs - splitMs <= detectionMs) return
-        const sums = WEIGHT_POLICIES.map((policy) => {
-          return [
-            policy,
-            sides.reduce((sum, side) => sum + weightOf(context, side, policy), 0),
-          ] as const
-        })
-        const excess = sums.find(([, sum]) => sum > 1 + ROUNDING)
-        if (excess !== undefined && wasValid) {
-          const [policy, sum] = excess
+        const sumOf = (policy: PartitionWeights) =>
+          sides.reduce((sum, side) => sum + weightOf(context, side, policy), 0)
+        const policy = WEIGHT_POLICIES.find((one) => sumOf(one) > 1 + ROUNDING)
+        if (policy !== undefined && wasValid) {
           const names = sides.map((side) => side.join('+')).join(' | ')
-          report(`the weights of ${names} by ${policy} add up to ${sum.toFixed(3)}`)
+          report(`the weights of ${names} by ${policy} add up to ${sumOf(policy).toFixed(3)}`)
         }
-        wasValid = excess === undefined
+        wasValid = policy === undefined
       },
     }
   },

@@ -6,10 +6,8 @@ import {
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { LEASED_KEYS_MAX } from '../../../src/limiter/store/granted-leases.ts'
 import type { Node } from '../../../src/node/node.ts'
-import { intervalsIn } from '../model/key-sample.ts'
+import { every } from '../model/check-times.ts'
 import type { Oracle } from '../oracle.ts'
-
-const EVERY_INTERVALS = intervalsIn(300)
 
 /**
  * Invariant 18: tables, queues and caches stay within their named limits, as far as a node exposes
@@ -20,32 +18,23 @@ export const resourceLimits: Oracle = {
   name: 'resource limits hold',
   watch({ world, experiment, report }) {
     const rowsMax = experiment.keysMax ?? 1_024
-    const reported = new Set<string>()
-    let intervals = 0
-    return {
-      onInterval() {
-        intervals += 1
-        if (intervals % EVERY_INTERVALS !== 0) return
-        for (const id of world.liveNodes) {
-          for (const what of exceededLimits(world.host(id).node, rowsMax, world.nodeIds)) {
-            const [table] = what.split(':')
-            if (reported.has(`${id} ${table}`)) continue
-            reported.add(`${id} ${table}`)
-            report(`${id} ${what}`)
-          }
-        }
-      },
-    }
+    return every(300, () => {
+      for (const id of world.liveNodes) {
+        checkSizes(world.host(id).node, rowsMax, world.nodeIds, (table, size, max) => {
+          if (size > max) report(`${id} ${table}: ${size} of at most ${max}`, `${id} ${table}`)
+        })
+      }
+    })
   },
 }
 
-function exceededLimits(node: Node, rowsMax: number, ids: readonly NodeId[]): string[] {
-  const { limiter, replica } = node
+function checkSizes(
+  { limiter, replica }: Node,
+  rowsMax: number,
+  ids: readonly NodeId[],
+  check: (table: string, size: number, max: number) => void,
+): void {
   const { membership } = replica
-  const exceeded: string[] = []
-  const check = (table: string, size: number, max: number) => {
-    if (size > max) exceeded.push(`${table}: ${size} of at most ${max}`)
-  }
   for (const { rule, store } of limiter.rules) {
     check(`rows of ${rule.name}`, store.table.highWaterRow, rowsMax)
     check(`keys of ${rule.name}`, store.table.keyCount, rowsMax)
@@ -57,5 +46,4 @@ function exceededLimits(node: Node, rowsMax: number, ids: readonly NodeId[]): st
   check('members', membership.records.length, Math.min(MEMBERS_MAX, ids.length))
   check('weight tables', replica.weightTables.tableIds.length, WEIGHT_TABLES_MAX)
   check('links', membership.linkedPeers().length, ids.length - 1)
-  return exceeded
 }

@@ -5,8 +5,7 @@ import { getOrCreate } from '../../engine/maps.ts'
 import { type ClientRequest, OBSERVER_INTERVAL_MS } from '../../engine/observer.ts'
 import type { RolloutStart } from '../../engine/rollout-start.ts'
 import { type Simulation, START_MS } from '../../engine/simulation.ts'
-import { afterRecovery } from '../model/after-recovery.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
+import { afterRecovery } from '../model/check-times.ts'
 import type { Oracle } from '../oracle.ts'
 
 /** Invariant 30: while a rollout runs, all nodes give the new limits to the same keys. */
@@ -88,9 +87,7 @@ const END_DELAY_MS = 7_000
 export const rolloutProgress: Oracle = {
   invariant: 32,
   name: 'rollouts end',
-  watch(context) {
-    const { world, experiment, report } = context
-    const timeline = FaultTimeline.of(context)
+  watch({ world, experiment, timeline, report }) {
     const starts = experiment.rollouts?.filter(({ expects }) => expects !== undefined) ?? []
     if (starts.length === 0) return {}
     return {
@@ -120,16 +117,13 @@ export const singleOutcome: Oracle = {
     const { world, experiment, report } = context
     if (experiment.rollouts === undefined) return {}
     const outcomes = new Map<string, Rollout['state']>()
-    const reported = new Set<string>()
     const rules = new Set(experiment.rollouts.map(({ rule }) => rule))
     const checkNode = (node: NodeId, rule: string) => {
       const rollout = rolloutAt(world, node, rule)
       if (rollout === undefined || rollout.state === 'running') return
       const { seed, state } = rollout
       const first = getOrCreate(outcomes, seed, () => state)
-      if (state === first || reported.has(seed)) return
-      reported.add(seed)
-      report(`the rollout was ${first}, and then ${state} on ${node}`)
+      if (state !== first) report(`the rollout was ${first}, and then ${state} on ${node}`, seed)
     }
     const { onInterval } = afterRecovery(context, () => {
       for (const { rule } of lastRollouts(experiment)) {

@@ -1,5 +1,6 @@
 import type { Placement } from '../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { getOrCreate } from '../../engine/maps.ts'
 import type { Oracle } from '../oracle.ts'
 
 /**
@@ -26,10 +27,9 @@ export const singleOwner: Oracle = {
           if (compared.has(placement)) continue
           compared.add(placement)
           const owners = sampledOwners(placement)
-          const other = views.get(placement.view)
-          if (other === undefined) views.set(placement.view, { node, owners })
-          const at = owners.findIndex((owner, place) => owner !== (other?.owners ?? owners)[place])
-          if (at < 0 || other === undefined) continue
+          const other = getOrCreate(views, placement.view, () => ({ node, owners }))
+          const at = owners.findIndex((owner, place) => owner !== other.owners[place])
+          if (at < 0) continue
           report(
             `in view ${placement.view} position ${at} belongs to ${owners[at]} on ${node}, but to ${other.owners[at]} on ${other.node}`,
           )

@@ -8,7 +8,6 @@ import {
   FRAME_BYTES_MAX,
   FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
-  GOSSIP_INTERVAL_MS,
   GOSSIP_JITTER,
   TICK_MS,
 } from '../../../cluster/resource-limits.ts'
@@ -16,12 +15,10 @@ import type { Counts } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { individualPolicies } from '../../engine/workload/individual-limits.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
-import { intervalsIn } from '../model/key-sample.ts'
+import { every } from '../model/check-times.ts'
 import type { Oracle } from '../oracle.ts'
 
 const WINDOW_MS = 10_000
-const WINDOW_INTERVALS = intervalsIn(WINDOW_MS)
 
 /**
  * Size of a number in MessagePack: up to 2^32, and above. The first is also that of the head of an
@@ -30,24 +27,12 @@ const WINDOW_INTERVALS = intervalsIn(WINDOW_MS)
 const WORD_BYTES = 5
 const NUMBER_BYTES = 9
 
-/**
- * Traffic of a node. Checks and decisions count from its start, everything else from the start of
- * the window.
- */
-interface NodeTraffic {
-  gossips: number
-  /** Numbers in the counts of its gossip. */
-  numbers: number
-  membershipSyncs: number
-  digests: number
-  links: number
-  requested: number
-  /** Checks that other nodes forwarded to it. */
-  received: number
-  lateAnswers: number
-  forwarded: number
-  replied: number
-}
+/** What a node has sent in a window. `numbers` are those in the counts of its gossip. */
+const EMPTY_WINDOW = { gossips: 0, numbers: 0, membershipSyncs: 0, digests: 0, links: 0 }
+/** Checks and decisions since its start. `received` are checks that other nodes forwarded to it. */
+const NO_CHECKS = { requested: 0, received: 0, lateAnswers: 0, forwarded: 0, replied: 0 }
+
+type NodeTraffic = typeof EMPTY_WINDOW & typeof NO_CHECKS
 
 /**
  * Invariant 19: bytes and messages per node stay within these formulas, in a window T = 10 s.
@@ -70,20 +55,18 @@ interface NodeTraffic {
 export const trafficBounds: Oracle = {
   invariant: 19,
   name: 'traffic within formula',
-  watch(context) {
-    const { world, experiment, report } = context
-    const timeline = FaultTimeline.of(context)
+  watch({ world, experiment, gossipIntervalMs, timeline, report }) {
     const { gossipLoss = 0, copyLoss = 0, gossipLate, delay } = experiment.network ?? {}
     const losesGossip =
       gossipLoss + copyLoss > 0 || gossipLate !== undefined || delay?.tail !== undefined
     const nodes = new Map<NodeId, NodeTraffic>()
-    const trafficOf = (id: NodeId) => getOrCreate(nodes, id, noTraffic)
+    const trafficOf = (id: NodeId) =>
+      getOrCreate(nodes, id, () => ({ ...EMPTY_WINDOW, ...NO_CHECKS }))
     const limits = experiment.rules.reduce((sum, rule) => {
       return (
         sum + rule.limits.length + individualPolicies(experiment.limitChanges, rule.name).length
       )
     }, 0)
-    const intervalMs = experiment.gossipIntervalMs ?? GOSSIP_INTERVAL_MS
     /** Digests that were on their way when a link fell silent are repeated until it closes. */
     const isCutOff = (id: NodeId) => {
       if (!world.liveNodes.includes(id)) return false
@@ -95,11 +78,11 @@ export const trafficBounds: Oracle = {
       const check = (what: string, count: number, max: number) => {
         if (count > max) report(`${id} sent ${count} ${what}, more than ${Math.floor(max)}`)
       }
-      const ticks = WINDOW_MS / (intervalMs * (1 - GOSSIP_JITTER) - TICK_MS) + 2
+      const ticks = WINDOW_MS / (gossipIntervalMs * (1 - GOSSIP_JITTER) - TICK_MS) + 2
       const flushes = WINDOW_MS / EARLY_FLUSH_MS
       check('gossips', node.gossips, ticks + flushes + (2 * node.numbers) / COUNT_NUMBERS_MAX)
       const framesPerSync = Math.ceil(world.nodeIds.length / (FRAME_MEMBERS_MAX - 1))
-      const syncs = peers * (WINDOW_MS / intervalMs + 2) + 2 * node.links
+      const syncs = peers * (WINDOW_MS / gossipIntervalMs + 2) + 2 * node.links
       check('membership syncs', node.membershipSyncs, framesPerSync * syncs)
       const mayLose = losesGossip || world.nowMs - timeline.lastDisturbanceMs <= WINDOW_MS
       const losses = mayLose || isCutOff(id) ? peers * ticks : 0
@@ -109,7 +92,6 @@ export const trafficBounds: Oracle = {
       check('checks', node.forwarded, attempts + node.lateAnswers)
       check('decisions', node.replied, node.received)
     }
-    let intervals = 0
     return {
       onRequest: ({ node }) => {
         trafficOf(node).requested += 1
@@ -127,35 +109,14 @@ export const trafficBounds: Oracle = {
         }
         countMessage(trafficOf(from), outbound, trafficOf)
       },
-      onInterval() {
-        intervals += 1
-        if (intervals % WINDOW_INTERVALS !== 0) return
+      ...every(WINDOW_MS, () => {
         for (const [id, node] of nodes) {
           checkWindow(id, node)
-          node.gossips = 0
-          node.numbers = 0
-          node.membershipSyncs = 0
-          node.digests = 0
-          node.links = 0
+          Object.assign(node, EMPTY_WINDOW)
         }
-      },
+      }),
     }
   },
-}
-
-function noTraffic(): NodeTraffic {
-  return {
-    gossips: 0,
-    numbers: 0,
-    membershipSyncs: 0,
-    digests: 0,
-    links: 0,
-    requested: 0,
-    received: 0,
-    lateAnswers: 0,
-    forwarded: 0,
-    replied: 0,
-  }
 }
 
 function countMessage(
@@ -202,7 +163,7 @@ function messageBytesMax(message: Message): number {
     case 'membership-sync':
       return head + membersBytes(message.members)
     case 'forward': {
-      const names = message.checks.length > 0 ? rulesBytes(message.checks) : 0
+      const names = rulesBytes(message.checks)
       return head + names + message.checks.length * 6 * NUMBER_BYTES + countsBytes(message.counts)
     }
     case 'reply':

@@ -1,22 +1,11 @@
-import type { NodeId } from '../../../crdt/node-id.ts'
 import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from '../../../src/limiter/store/key-table.ts'
 import { leasedRulesOf } from '../../engine/experiment.ts'
 import { drainedInLease } from '../limits/lease-limits.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
 import { heldEvents } from '../model/held-events.ts'
-import {
-  countsOfActor,
-  type HeldKey,
-  KeySample,
-  storeOf,
-  type TableCounts,
-} from '../model/key-sample.ts'
-import { opensOnFirstHit } from '../model/meter.ts'
+import { countsOfActor, type HeldKey, storeOf, type TableCounts } from '../model/key-sample.ts'
+import { opensOnFirstHit, ROUNDING } from '../model/meter.ts'
 import { currentActorOf, type ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
-
-/** Rounding error of sums of fractions, in tokens. */
-const ROUNDING = 1e-6
 
 /**
  * Invariant 5 for the bucket of an acting owner: its level is never below the true level of the
@@ -35,9 +24,7 @@ export const bucketSafety: Oracle = {
   invariant: 5,
   name: 'bucket is safe',
   watch(context) {
-    const { report, world } = context
-    const sample = KeySample.of(context)
-    const timeline = FaultTimeline.of(context)
+    const { world, timeline, sample, report } = context
     const hasRestarts = () => world.nodeIds.some((id) => world.startCount(id) > 1)
     return {
       onInterval() {
@@ -63,7 +50,7 @@ export const bucketSafety: Oracle = {
         const refundRounding = isRounded ? 1 : 0
         if (bucket.level >= trueLevel - refundRounding - ROUNDING) return
         report(
-          `${heldKey.node} decides ${key.rule}/${key.hashHex} (limit ${heldKey.limitIndex}) from ${bucket.level.toFixed(3)}, below the true ${trueLevel.toFixed(3)}`,
+          `${heldKey.node} decides ${key.name} (limit ${heldKey.limitIndex}) from ${bucket.level.toFixed(3)}, below the true ${trueLevel.toFixed(3)}`,
         )
       },
     }
@@ -86,28 +73,14 @@ export const bucketTightness: Oracle = {
   invariant: 6,
   name: 'bucket is tight',
   watch(context) {
-    const { report, world, experiment } = context
-    const sample = KeySample.of(context)
-    const timeline = FaultTimeline.of(context)
+    const { experiment, timeline, sample, report } = context
     const leaseRules = leasedRulesOf(experiment)
     let before: readonly BucketSample[] = []
     return {
       onInterval() {
         const { key, held } = sample
         if (key === undefined || timeline.clocksDiffer || timeline.rulesDiffer) return
-        const samples = held.flatMap((heldKey): BucketSample[] => {
-          const bucket = bucketOf(context, key, heldKey)
-          return bucket === undefined
-            ? []
-            : [
-                {
-                  key,
-                  heldKey,
-                  incarnation: currentActorOf(world, heldKey.node).incarnation,
-                  ...bucket,
-                },
-              ]
-        })
+        const samples = held.flatMap((heldKey) => bucketOf(context, key, heldKey) ?? [])
         for (const now of samples) {
           const then = before.find((heldKey) => isSameBucket(heldKey, now))
           if (
@@ -122,7 +95,7 @@ export const bucketTightness: Oracle = {
           if (rise <= ROUNDING || then.hasPartitionMultiplier || now.heldKey.mayHaveEvicted)
             continue
           report(
-            `${now.heldKey.node} raised its bucket of ${key.rule}/${key.hashHex} (limit ${now.heldKey.limitIndex}) by ${rise.toFixed(3)} more than it admitted and received`,
+            `${now.heldKey.node} raised its bucket of ${key.name} (limit ${now.heldKey.limitIndex}) by ${rise.toFixed(3)} more than it admitted and received`,
           )
         }
         before = samples
@@ -131,7 +104,10 @@ export const bucketTightness: Oracle = {
   },
 }
 
-interface ActingBucket {
+interface BucketSample {
+  readonly key: ReferenceKey
+  readonly heldKey: HeldKey
+  readonly incarnation: number
   /** In tokens. */
   readonly level: number
   /**
@@ -141,19 +117,13 @@ interface ActingBucket {
   readonly hasPartitionMultiplier: boolean
 }
 
-interface BucketSample extends ActingBucket {
-  readonly key: ReferenceKey
-  readonly heldKey: HeldKey
-  readonly incarnation: number
-}
-
 /** Undefined unless the node is the acting owner. */
 function bucketOf(
   { world }: OracleContext,
   key: ReferenceKey,
   held: HeldKey,
-): ActingBucket | undefined {
-  const { node } = world.host(held.node as NodeId)
+): BucketSample | undefined {
+  const { node } = world.host(held.node)
   const store = storeOf(node.limiter, key)
   const row = store?.table.find(key.hash.hi, key.hash.lo) ?? NO_ROW
   if (store === undefined || row === NO_ROW || !store.table.hasFlag(row, ACTING)) return undefined
@@ -161,10 +131,9 @@ function bucketOf(
   if (store.ofKey(row) !== store) return undefined
   const level = store.level(row, held.limitIndex, held.nowMs) / held.limit.tokenUnits
   const isWhole = node.replica.membership.unreachable(held.nowMs).size === 0
-  return {
-    level,
-    hasPartitionMultiplier: !isWhole || store.table.hasFlag(row, PARTITION_MULTIPLIED),
-  }
+  const hasPartitionMultiplier = !isWhole || store.table.hasFlag(row, PARTITION_MULTIPLIED)
+  const { incarnation } = currentActorOf(world, held.node)
+  return { key, heldKey: held, incarnation, level, hasPartitionMultiplier }
 }
 
 function isSameBucket(then: BucketSample, now: BucketSample): boolean {
@@ -186,16 +155,14 @@ function unexplainedRise(then: BucketSample, now: BucketSample): number {
   return now.level - Math.max(0, then.level - drained) - explained
 }
 
+/** Also those under other limits of the key. */
 function receivedTokens(then: HeldKey, now: HeldKey): number {
-  return newTokens(then, now) + receivedElsewhere(then, now)
-}
-
-/** Tokens under other limits of the key. */
-function receivedElsewhere(then: HeldKey, now: HeldKey): number {
-  return now.elsewhere.reduce((sum, counts) => {
+  let tokens = newTokens(then, now)
+  for (const counts of now.elsewhere) {
     const former = then.elsewhere.find(({ table }) => table === counts.table)
-    return sum + newTokens(former, counts)
-  }, 0)
+    tokens += newTokens(former, counts)
+  }
+  return tokens
 }
 
 function newTokens(then: TableCounts | undefined, now: TableCounts): number {

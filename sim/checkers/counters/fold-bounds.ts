@@ -1,12 +1,10 @@
-import { FaultTimeline } from '../model/fault-timeline.ts'
+import { every } from '../model/check-times.ts'
 import { type HeldEvents, heldEvents } from '../model/held-events.ts'
-import { KeySample } from '../model/key-sample.ts'
-import type { Oracle, OracleContext } from '../oracle.ts'
+import { ROUNDING } from '../model/meter.ts'
+import type { Oracle } from '../oracle.ts'
 
-/** Intervals between two samples, because each one sorts all events that a node holds. */
-const EVERY_INTERVALS = 3
-/** Rounding error of sums of fractions, in tokens. */
-const ROUNDING = 1e-6
+/** Time between two samples, because each one sorts all events that a node holds. */
+const EVERY_MS = 300
 
 /**
  * Invariant 5: the fold of a node is never below the true level of the events that it holds. The
@@ -38,39 +36,24 @@ export const foldTightness: Oracle = foldOracle(
 
 type FoldCheck = (level: number, events: HeldEvents) => string | undefined
 
+/** Checks one node at a time, in turn. */
 function foldOracle(invariant: number, name: string, check: FoldCheck): Oracle {
   return {
     invariant,
     name,
-    watch(context) {
-      const sample = KeySample.of(context)
-      const timeline = FaultTimeline.of(context)
-      return {
-        onInterval() {
-          if (
-            sample.intervals % EVERY_INTERVALS !== 0 ||
-            timeline.hasInflatedCounts ||
-            timeline.rulesDiffer
-          )
-            return
-          checkSample(context, sample, check)
-        },
-      }
+    watch({ timeline, sample, report }) {
+      return every(EVERY_MS, (turn) => {
+        if (timeline.hasInflatedCounts || timeline.rulesDiffer) return
+        const { key, held } = sample
+        const heldKey = held[turn % Math.max(1, held.length)]
+        const level = heldKey?.levelAt(heldKey.nowMs)
+        if (key === undefined || heldKey === undefined || level === undefined) return
+        const events = heldEvents(key, heldKey)
+        const what = events && check(level, events)
+        if (what === undefined) return
+        const { node, limitIndex } = heldKey
+        report(`${node} folds ${key.name} (limit ${limitIndex}) to ${level.toFixed(3)}, ${what}`)
+      })
     },
   }
-}
-
-/** Checks one node at a time, in turn. */
-function checkSample({ report }: OracleContext, sample: KeySample, check: FoldCheck): void {
-  const { key, held } = sample
-  const heldKey = held[Math.floor(sample.intervals / EVERY_INTERVALS) % Math.max(1, held.length)]
-  if (key === undefined || heldKey === undefined) return
-  const level = heldKey.levelAt(heldKey.nowMs)
-  if (level === undefined) return
-  const events = heldEvents(key, heldKey)
-  const what = events === undefined ? undefined : check(level, events)
-  if (what === undefined) return
-  report(
-    `${heldKey.node} folds ${key.rule}/${key.hashHex} (limit ${heldKey.limitIndex}) to ${level.toFixed(3)}, ${what}`,
-  )
 }

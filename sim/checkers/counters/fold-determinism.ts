@@ -1,36 +1,30 @@
-import { type HeldKey, intervalsIn, KeySample } from '../model/key-sample.ts'
+import { every } from '../model/check-times.ts'
+import type { HeldKey } from '../model/key-sample.ts'
 import type { Oracle } from '../oracle.ts'
-
-const EVERY_INTERVALS = intervalsIn(500)
 
 /** Invariant 7: nodes with equal counts of a key compute the same level for the same time. */
 export const foldDeterminism: Oracle = {
   invariant: 7,
   name: 'equal state, equal level',
-  watch(context) {
-    const { report } = context
-    const sample = KeySample.of(context)
-    return {
-      onInterval() {
-        if (sample.intervals % EVERY_INTERVALS !== 0) return
-        // The time of the clock that is furthest ahead. Slices that its node has dropped no longer
-        // count.
-        const atMs = sample.held.reduce((latest, { nowMs }) => Math.max(latest, nowMs), 0)
-        const levels = new Map<string, { readonly held: HeldKey; readonly level: number }>()
-        for (const held of sample.held) {
-          const level = held.levelAt(atMs)
-          if (level === undefined) continue
-          const state = stateText(held)
-          const same = levels.get(state)
-          if (same === undefined) levels.set(state, { held, level })
-          else if (same.level !== level) {
-            report(
-              `${same.held.node} and ${held.node} have equal counts of ${sample.key?.hashHex} but the levels ${same.level} and ${level}`,
-            )
-          }
+  watch({ sample, report }) {
+    return every(500, () => {
+      // The time of the clock that is furthest ahead. Slices that its node has dropped no longer
+      // count.
+      const atMs = sample.held.reduce((latest, { nowMs }) => Math.max(latest, nowMs), 0)
+      const levels = new Map<string, { readonly held: HeldKey; readonly level: number }>()
+      for (const held of sample.held) {
+        const level = held.levelAt(atMs)
+        if (level === undefined) continue
+        const state = stateText(held)
+        const same = levels.get(state)
+        if (same === undefined) levels.set(state, { held, level })
+        else if (same.level !== level) {
+          report(
+            `${same.held.node} and ${held.node} have equal counts of ${sample.key?.hashHex} but the levels ${same.level} and ${level}`,
+          )
         }
-      },
-    }
+      }
+    })
   },
 }
 

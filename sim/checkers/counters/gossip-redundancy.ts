@@ -3,14 +3,9 @@ import type { CountsBlock } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { ruleOfSharedTable } from '../../../src/limiter/tables/shared-table.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
+import { type CountEntry, countEntriesOf } from '../../engine/network/count-entries.ts'
 import { findTable } from '../model/key-sample.ts'
-import {
-  currentActorOf,
-  penaltiesBySlice,
-  ReferenceModel,
-  tokensBySlice,
-} from '../model/reference-model.ts'
+import { currentActorOf, penaltiesBySlice, tokensBySlice } from '../model/reference-model.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 /** A stalled node sends up to this much later than it decides. The ledger records what is sent. */
@@ -36,9 +31,7 @@ export const gossipRedundancy: Oracle = {
   invariant: 10,
   name: 'gossip repeats recent counts',
   watch(context) {
-    const { world, report } = context
-    const model = ReferenceModel.of(context)
-    const timeline = FaultTimeline.of(context)
+    const { world, timeline, report } = context
     /** The times of each process's latest gossip, by its own clock. */
     const gossipTimes = new Map<string, number[]>()
     return {
@@ -54,19 +47,11 @@ export const gossipRedundancy: Oracle = {
         // Direct messages are not lost.
         if (type !== 'broadcast') return
         const [sinceMs] = previous
-        if (
-          sinceMs === undefined ||
-          previous.length < 2 ||
-          inputMs > 0 ||
-          byzantineBehaviour !== undefined
-        )
-          return
-        const duty = {
-          from,
-          sinceMs,
-          judgedFromMs: timeline.stalledUntilMs(from) + SEND_DELAY_MS_MAX,
-        }
-        for (const what of missingCounts(context, model, duty, message)) report(what)
+        if (sinceMs === undefined || previous.length < 2) return
+        if (inputMs > 0 || byzantineBehaviour !== undefined) return
+        const judgedFromMs = timeline.stalledUntilMs(from) + SEND_DELAY_MS_MAX
+        const duty = { from, sinceMs, judgedFromMs }
+        for (const what of missingCounts(context, duty, message)) report(what)
       },
     }
   },
@@ -74,7 +59,6 @@ export const gossipRedundancy: Oracle = {
 
 function missingCounts(
   context: OracleContext,
-  model: ReferenceModel,
   duty: GossipDuty,
   { counts }: GossipMessage,
 ): string[] {
@@ -86,48 +70,17 @@ function missingCounts(
   return counts.blocks
     .filter(({ rule }) => !isTableFull(context, duty.from, rule))
     .flatMap((block) =>
-      gossipedCountsIn(block, own).flatMap((gossiped) =>
-        describeMissing(context, model, duty, block, gossiped),
-      ),
+      countEntriesOf(block)
+        .filter(({ actor }) => actor === own)
+        .flatMap((gossiped) => describeMissing(context, duty, block, gossiped)),
     )
 }
 
-/** The counts of one key under one limit in a block, written by the sender. */
-interface GossipedCounts {
-  readonly hashHi: number
-  readonly hashLo: number
-  readonly limit: number
-  /** The slice of the first count. */
-  readonly firstSlice: number
-  readonly counts: readonly number[]
-}
-
-/**
- * Entries are flat: two words of hash, an actor, then for each limit an offset, a length and the
- * counts.
- */
-function gossipedCountsIn({ sliceMs, base, entries }: CountsBlock, own: number): GossipedCounts[] {
-  const all: GossipedCounts[] = []
-  for (let at = 0; at < entries.length; ) {
-    const [hashHi, hashLo, actor] = entries.slice(at, at + 3) as [number, number, number]
-    at += 3
-    for (let limit = 0; limit < sliceMs.length; limit++) {
-      const [offset, length] = entries.slice(at, at + 2) as [number, number]
-      const counts = entries.slice(at + 2, at + 2 + length)
-      at += 2 + length
-      const firstSlice = (base[limit] as number) + offset
-      if (actor === own) all.push({ hashHi, hashLo, limit, firstSlice, counts })
-    }
-  }
-  return all
-}
-
 function describeMissing(
-  { world }: OracleContext,
-  model: ReferenceModel,
+  { world, model }: OracleContext,
   { from, sinceMs, judgedFromMs }: GossipDuty,
   { rule: table, sliceMs, base }: CountsBlock,
-  { hashHi, hashLo, limit, firstSlice, counts }: GossipedCounts,
+  { hashHi, hashLo, limit, firstSlice, counts }: CountEntry,
 ): string[] {
   const rule = ruleOfSharedTable(table) ?? table
   const key = model.findByHash({ rule, hashHi, hashLo })

@@ -1,12 +1,12 @@
 import type { Counts, RequestedBuckets } from '../../../crdt/counts.ts'
-import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import { DIGEST_BUCKETS, digestBucketOf } from '../../../crdt/slice-digest.ts'
 import { Limiter } from '../../../src/limiter/limiter.ts'
-import { intervalsIn, KeySample } from '../model/key-sample.ts'
+import { countEntriesOf } from '../../engine/network/count-entries.ts'
+import { every } from '../model/check-times.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
-const EVERY_INTERVALS = intervalsIn(5_000)
 /** Rows for the keys of one digest bucket, with all their actors. */
 const ROWS_MAX = 512
 
@@ -19,15 +19,12 @@ export const mergeLaws: Oracle = {
   invariant: 3,
   name: 'merge laws',
   watch(context) {
-    const sample = KeySample.of(context)
-    return {
-      onInterval() {
-        const { key } = sample
-        if (key === undefined || sample.intervals % EVERY_INTERVALS !== 0) return
-        const what = violatedLaw(context, key, Math.floor(sample.intervals / EVERY_INTERVALS))
-        if (what !== undefined) context.report(`merging ${key.rule}/${key.hashHex} ${what}`)
-      },
-    }
+    const { sample, report } = context
+    return every(5_000, (turn) => {
+      const { key } = sample
+      const what = key && violatedLaw(context, key, turn)
+      if (what !== undefined) report(`merging ${key?.name} ${what}`)
+    })
   },
 }
 
@@ -58,11 +55,11 @@ function violatedLaw(context: OracleContext, key: ReferenceKey, turn: number): s
 const SCRATCH_ACTOR = { node: 'nobody' as NodeId, incarnation: 1 }
 const UNLIMITED = 1_000_000
 
-function scratchLimiter({ experiment }: OracleContext): Limiter {
+function scratchLimiter({ experiment, gossipIntervalMs }: OracleContext): Limiter {
   const options = {
     hashKey: { hi: 0, lo: 0 },
     keysMax: ROWS_MAX,
-    gossipIntervalMs: experiment.gossipIntervalMs ?? 500,
+    gossipIntervalMs,
     earlyFlushBurstShare: 1,
     aheadMsMax: UNLIMITED,
     numbersMax: UNLIMITED,
@@ -86,19 +83,10 @@ function countsOf(limiter: Limiter, { table, hash }: ReferenceKey, nowMs: number
 function countsText(limiter: Limiter, key: ReferenceKey, nowMs: number): string {
   const lines: string[] = []
   for (const { actors, blocks } of countsOf(limiter, key, nowMs)) {
-    for (const { rule, sliceMs, base, entries } of blocks) {
-      for (let at = 0; at < entries.length; ) {
-        const start = at
-        at += 3
-        for (let limit = 0; limit < sliceMs.length; limit++) at += 2 + (entries[at + 1] as number)
-        const {
-          node,
-          incarnation,
-          credit = false,
-        } = actors[entries[start + 2] as number] as Counts['actors'][number]
-        const [hi, lo] = entries.slice(start, start + 2)
-        const rest = entries.slice(start + 3, at).join()
-        lines.push(`${rule} ${base.join()} ${hi} ${lo} ${node}#${incarnation} ${credit} ${rest}`)
+    for (const block of blocks) {
+      for (const { actor, at, ...entry } of countEntriesOf(block)) {
+        const { node, incarnation, credit = false } = actors[actor] as Actor
+        lines.push(JSON.stringify([block.rule, block.base, node, incarnation, credit, entry]))
       }
     }
   }

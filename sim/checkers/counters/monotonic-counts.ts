@@ -1,4 +1,4 @@
-import { countsOfActor, type HeldKey, KeySample } from '../model/key-sample.ts'
+import { countsOfActor, type HeldKey } from '../model/key-sample.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
 
@@ -10,9 +10,7 @@ import type { Oracle } from '../oracle.ts'
 export const monotonicCounts: Oracle = {
   invariant: 9,
   name: 'no live count decreases',
-  watch(context) {
-    const { world, report } = context
-    const sample = KeySample.of(context)
+  watch({ world, sample, report }) {
     let previous: readonly HeldKey[] = []
     let previousKey: ReferenceKey | undefined
     const startCounts = new Map<string, number>()
@@ -26,7 +24,7 @@ export const monotonicCounts: Oracle = {
               ({ node, limitIndex }) => node === then.node && limitIndex === then.limitIndex,
             )
             const what = now === undefined ? undefined : decreasedCount(then, now)
-            if (what !== undefined) report(`${what} of ${key.rule}/${key.hashHex}`)
+            if (what !== undefined) report(`${what} of ${key.name}`)
           }
         }
         previous = held

@@ -1,10 +1,9 @@
 import type { Actor } from '../../../crdt/node-id.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
-import { countsOfActor, type HeldKey, heldByLiveNodes, KeySample } from '../model/key-sample.ts'
+import type { FaultTimeline } from '../model/fault-timeline.ts'
+import { countsOfActor, type HeldKey, heldByLiveNodes } from '../model/key-sample.ts'
 import {
   currentActorOf,
   penaltiesBySlice,
-  type ReferenceActor,
   type ReferenceKey,
   tokensBySlice,
 } from '../model/reference-model.ts'
@@ -32,18 +31,15 @@ export const ownCounts: Oracle = {
   invariant: 10,
   name: 'own counts are own admissions',
   watch(context) {
-    const { world, report } = context
-    const sample = KeySample.of(context)
-    const timeline = FaultTimeline.of(context)
+    const { world, sample, report } = context
     return {
       onInterval() {
         const { key } = sample
         if (key === undefined || sample.isNew) return
-        if (wrongCounts(context, timeline, key, sample.held).length === 0) return
+        if (wrongCounts(context, key, sample.held).length === 0) return
         // A decision is made just before the ledger records it, in the same instant.
         world.scheduleAt(world.nowMs, () => {
-          for (const what of wrongCounts(context, timeline, key, heldByLiveNodes(world, key)))
-            report(what)
+          for (const what of wrongCounts(context, key, heldByLiveNodes(world, key))) report(what)
         })
       },
     }
@@ -51,17 +47,15 @@ export const ownCounts: Oracle = {
 }
 
 function wrongCounts(
-  context: OracleContext,
-  timeline: FaultTimeline,
+  { world, timeline }: OracleContext,
   key: ReferenceKey,
   heldKeys: readonly HeldKey[],
 ): string[] {
   return heldKeys.flatMap((held) => {
     if (held.mayHaveEvicted || timeline.wasSlow(held.node)) return []
-    const self = currentActorOf(context.world, held.node)
-    const actor = key.actor(self)
+    const self = currentActorOf(world, held.node)
     return [
-      ...wrongAdmissions(timeline, key, actor, self, held),
+      ...wrongAdmissions(timeline, key, self, held),
       ...wrongRefunds(timeline, key, self, held),
     ]
   })
@@ -70,15 +64,13 @@ function wrongCounts(
 function wrongAdmissions(
   timeline: FaultTimeline,
   key: ReferenceKey,
-  actor: ReferenceActor | undefined,
   self: Actor,
   { limit, oldestSlice, newestSlice, node, counts, limitIndex }: HeldKey,
 ): string[] {
   const actorCounts = countsOfActor(counts, self)
-  const admittedBySlice =
-    actor === undefined ? [] : tokensBySlice(actor, limit, oldestSlice, newestSlice)
-  const penalties =
-    actor === undefined ? [] : penaltiesBySlice(actor, limit, oldestSlice, newestSlice)
+  const actor = key.actor(self)
+  const admittedBySlice = tokensBySlice(actor, limit, oldestSlice, newestSlice)
+  const penalties = penaltiesBySlice(actor, limit, oldestSlice, newestSlice)
   for (let slice = 0; slice <= newestSlice - oldestSlice; slice++) {
     const counted = actorCounts?.tokens[slice] ?? 0
     const admitted = admittedBySlice[slice] ?? 0
@@ -87,7 +79,7 @@ function wrongAdmissions(
       continue
     if (counted > admitted && timeline.hasLostLinkIn(node, limit, oldestSlice + slice)) continue
     return [
-      `${node} counts ${counted} of ${key.rule}/${key.hashHex} in slice ${oldestSlice + slice} (limit ${limitIndex}), but admitted ${admitted}`,
+      `${node} counts ${counted} of ${key.name} in slice ${oldestSlice + slice} (limit ${limitIndex}), but admitted ${admitted}`,
     ]
   }
   return []
@@ -105,6 +97,6 @@ function wrongRefunds(
   const requested = key.actor(self)?.refundedTokens ?? 0
   if (counted <= requested || timeline.hasLostLinks(node)) return []
   return [
-    `${node} counts ${counted} of ${key.rule}/${key.hashHex} as refunded (limit ${limitIndex}), but ${requested} were requested`,
+    `${node} counts ${counted} of ${key.name} as refunded (limit ${limitIndex}), but ${requested} were requested`,
   ]
 }

@@ -1,8 +1,7 @@
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { OWN_ACTORS } from '../../../src/limiter/store/actor-table.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
-import { type HeldKey, KeySample } from '../model/key-sample.ts'
+import type { HeldKey } from '../model/key-sample.ts'
 import { opensOnFirstHit } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
@@ -23,17 +22,14 @@ import type { Oracle } from '../oracle.ts'
 export const plausibleCounts: Oracle = {
   invariant: 23,
   name: 'counts are plausible',
-  watch(context) {
-    const sample = KeySample.of(context)
-    const timeline = FaultTimeline.of(context)
+  watch({ timeline, sample, report }) {
     return {
       onInterval() {
         const { key, held } = sample
         if (key === undefined || key.limits !== undefined || timeline.rulesDiffer) return
         for (const heldKey of held) {
           const what = implausibleCount(heldKey, key)
-          if (what !== undefined)
-            context.report(`${heldKey.node} holds of ${key.rule}/${key.hashHex} ${what}`)
+          if (what !== undefined) report(`${heldKey.node} holds of ${key.name} ${what}`)
         }
       },
     }

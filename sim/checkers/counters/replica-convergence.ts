@@ -2,8 +2,7 @@ import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
 import { RECOVERY_MS } from '../../engine/experiment.ts'
 import type { Fault } from '../../engine/faults/fault.ts'
 import { areLiveCountsEqual, hasConverged } from '../../engine/replica-convergence.ts'
-import { afterRecovery } from '../model/after-recovery.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
+import { afterRecovery } from '../model/check-times.ts'
 import { hasFullTable } from '../model/full-tables.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
@@ -20,8 +19,7 @@ export const replicaConvergence: Oracle = {
   invariant: 4,
   name: 'replicas converge',
   watch(context) {
-    const { world, report, experiment } = context
-    const timeline = FaultTimeline.of(context)
+    const { world, experiment, timeline, report } = context
     const hasLateFrames = experiment.faults.some(({ type }) => BLOCKING_FAULTS.has(type))
     return afterRecovery(context, () => {
       if (timeline.rulesDiffer || timeline.hasInflatedCounts || !canConverge(context)) return

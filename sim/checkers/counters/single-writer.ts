@@ -1,5 +1,5 @@
-import { FaultTimeline } from '../model/fault-timeline.ts'
-import { type HeldCounts, type HeldKey, heldByLiveNodes, KeySample } from '../model/key-sample.ts'
+import type { FaultTimeline } from '../model/fault-timeline.ts'
+import { type HeldCounts, type HeldKey, heldByLiveNodes } from '../model/key-sample.ts'
 import { currentActorOf, type ReferenceKey, tokensBySlice } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
 
@@ -17,10 +17,7 @@ import type { Oracle } from '../oracle.ts'
 export const singleWriter: Oracle = {
   invariant: 8,
   name: 'single writer',
-  watch(context) {
-    const { world, report } = context
-    const sample = KeySample.of(context)
-    const timeline = FaultTimeline.of(context)
+  watch({ world, timeline, sample, report }) {
     const excessCounts = (key: ReferenceKey, held: readonly HeldKey[]) =>
       held.flatMap((heldKey) =>
         heldKey.counts.flatMap((actorCounts) => {
@@ -29,8 +26,7 @@ export const singleWriter: Oracle = {
             actorCounts.incarnation === currentActorOf(world, heldKey.node).incarnation
           if (!isOwn && timeline.hasInflatedCounts) return []
           if (timeline.wasSlow(actorCounts.node)) return []
-          const what = describeExcess(key, heldKey, actorCounts, timeline)
-          return what === undefined ? [] : [what]
+          return describeExcess(key, heldKey, actorCounts, timeline) ?? []
         }),
       )
     return {
@@ -59,14 +55,13 @@ function describeExcess(
     const refunded = actorCounts.tokens.reduce((sum, tokens) => sum + tokens, 0)
     const requested = actor?.refundedTokens ?? 0
     if (refunded <= requested || timeline.hasLostLinks(actorCounts.node)) return undefined
-    return `${node} holds ${refunded} of ${key.rule}/${key.hashHex} refunded ${author()}, but ${requested} were requested`
+    return `${node} holds ${refunded} of ${key.name} refunded ${author()}, but ${requested} were requested`
   }
-  const admittedBySlice =
-    actor === undefined ? [] : tokensBySlice(actor, limit, oldestSlice, newestSlice)
+  const admittedBySlice = tokensBySlice(actor, limit, oldestSlice, newestSlice)
   const at = actorCounts.tokens.findIndex((tokens, slice) => {
     if (tokens <= (admittedBySlice[slice] ?? 0)) return false
     return !timeline.hasLostLinkIn(actorCounts.node, limit, oldestSlice + slice)
   })
   if (at < 0) return undefined
-  return `${node} holds ${actorCounts.tokens[at]} of ${key.rule}/${key.hashHex} in slice ${oldestSlice + at} ${author()}, but ${admittedBySlice[at] ?? 0} were admitted`
+  return `${node} holds ${actorCounts.tokens[at]} of ${key.name} in slice ${oldestSlice + at} ${author()}, but ${admittedBySlice[at] ?? 0} were admitted`
 }

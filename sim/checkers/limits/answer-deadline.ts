@@ -7,7 +7,6 @@ import {
 } from '../../../cluster/resource-limits.ts'
 import type { ClientRequest } from '../../engine/observer.ts'
 import { START_MS } from '../../engine/simulation.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
 import type { Oracle } from '../oracle.ts'
 
 const FORWARDING_MS_MAX = FORWARD_ATTEMPTS_MAX * FORWARD_TIMEOUT_MS_MAX
@@ -20,7 +19,7 @@ const LATE_TICKS_MS_MAX = FORWARD_ATTEMPTS_MAX * 2 * TICK_MS
  * A node decides a check itself after this many forward attempts, or when it has waited for an
  * ownership transfer.
  */
-export const ANSWER_DEADLINE_MS =
+const ANSWER_DEADLINE_MS =
   Math.max(FORWARDING_MS_MAX, OWNERSHIP_TRANSFER_MS_MAX) + LATE_TICKS_MS_MAX
 /** A joining node waits for a link to a member, and then for the answers of members. */
 const JOINING_DEADLINE_MS = FORWARDING_MS_MAX + OWNERSHIP_TRANSFER_MS_MAX + LATE_TICKS_MS_MAX
@@ -35,15 +34,13 @@ const REGIONS_WAIT_MS = (FORWARD_ATTEMPTS_MAX + 1) * REGION_WAIT_MS + FORWARD_TI
 export const answerDeadline: Oracle = {
   invariant: 13,
   name: 'answered in time',
-  watch(context) {
-    const { world, report } = context
-    const timeline = FaultTimeline.of(context)
+  watch({ world, experiment, timeline, report }) {
     const pending = new Map<number, ClientRequest>()
     const startCounts = new Map<number, number>()
     const askedWhileJoining = new Set<number>()
     const allowedMs = ({ id, request, action = 'check' }: ClientRequest) => {
       const nearMs = askedWhileJoining.has(id) ? JOINING_DEADLINE_MS : ANSWER_DEADLINE_MS
-      const nodeMs = nearMs + (context.experiment.regions === undefined ? 0 : REGIONS_WAIT_MS)
+      const nodeMs = nearMs + (experiment.regions === undefined ? 0 : REGIONS_WAIT_MS)
       // Refunds and penalties have no timeout, because a second node would count them twice.
       return action === 'check' ? Math.min(nodeMs, request.timeoutMs ?? nodeMs) : nodeMs
     }

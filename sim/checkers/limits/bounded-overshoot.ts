@@ -1,6 +1,6 @@
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
-import { type ReferenceKey, ReferenceModel } from '../model/reference-model.ts'
+import type { ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
 
 /**
@@ -17,10 +17,7 @@ export function boundedOvershoot(
   return {
     invariant: 1,
     name: 'bounded overshoot',
-    watch(context) {
-      const { world, report } = context
-      const model = ReferenceModel.of(context)
-      const exceeded = new Set<string>()
+    watch({ world, model, report }) {
       /** Tokens above the burst. 0 within the bound. */
       const excessOf = (key: ReferenceKey, index: number, atMs: number): number => {
         const { rate, burst } = key.policies[index] as LimitPolicy
@@ -31,18 +28,18 @@ export function boundedOvershoot(
       }
       const reportExcess = (key: ReferenceKey, index: number, { node, atMs }: Admission): void => {
         const { rule, hashHex, policies } = key
-        const name = `${rule}/${hashHex} (limit ${index})`
+        const name = `${key.name} (limit ${index})`
         const excess = excessOf(key, index, atMs)
-        if (excess === 0 || exceeded.has(name)) return
-        exceeded.add(name)
+        if (excess === 0) return
         report(
           `${node} raised ${name} ${excess.toFixed(2)} tokens above the burst of ${policies[index]?.burst}; the bound is ${boundOf(rule, hashHex, index)}, with ${world.liveNodes.length} live nodes`,
+          name,
         )
       }
       return {
         onAdmission(admission) {
-          const key = model.findByHashHex(admission.rule, admission.key)
-          key?.policies.forEach((_, index) => {
+          const key = model.keyOf(admission)
+          key.policies.forEach((_, index) => {
             if (excessOf(key, index, admission.atMs) === 0) return
             // A refund of the same turn may have come first, and be reported last.
             world.scheduleAt(admission.atMs, () => reportExcess(key, index, admission))

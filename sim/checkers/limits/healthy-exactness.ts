@@ -1,18 +1,15 @@
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import { createLimit } from '../../../src/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import { leasedRulesOf } from '../../engine/experiment.ts'
+import { getOrCreate } from '../../engine/maps.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
 import { START_MS } from '../../engine/simulation.ts'
-import { isSliding, type Meter, meterOf, slicedMeterOf } from '../model/meter.ts'
-import { type ReferenceKey, ReferenceModel } from '../model/reference-model.ts'
+import { isSliding, type Meter, meterOf, ROUNDING, slicedMeterOf } from '../model/meter.ts'
+import type { ReferenceKey } from '../model/reference-model.ts'
 import { SteadyPeriod } from '../model/steady-period.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 import { drainedInLease } from './lease-limits.ts'
-
-/** Rounding error of sums of fractions, in tokens. */
-const ROUNDING = 1e-6
 
 /**
  * Invariant 2: in a healthy cluster O = 0, and the ideal meter of all admissions and penalties
@@ -42,10 +39,8 @@ export const healthyExactness: Oracle = {
   name: 'exact while healthy',
   needsOneDecider: true,
   watch(context) {
-    const { world, report, experiment } = context
-    const model = ReferenceModel.of(context)
+    const { world, experiment, gossipIntervalMs, model, report } = context
     const steady = new SteadyPeriod(context)
-    const { gossipIntervalMs = GOSSIP_INTERVAL_MS } = experiment
     const sliceMeters = new SliceMeters(gossipIntervalMs, leasedRulesOf(experiment))
     let longestMs = 0
     let canBeExact = true
@@ -53,55 +48,52 @@ export const healthyExactness: Oracle = {
       onInterval() {
         canBeExact &&= steady.isApplicable
       },
-      onLeaseGrant({ rule, key, cost }) {
-        const referenceKey = model.findByHashHex(rule, key)
-        if (referenceKey === undefined) return
-        sliceMeters.admit(referenceKey, world.nowMs, cost)
-        steady.isExact(referenceKey, cost)
+      onLeaseGrant(entry) {
+        const key = model.keyOf(entry)
+        sliceMeters.admit(key, world.nowMs, entry.cost)
+        steady.isExact(key, entry.cost)
       },
-      onAdmission({ rule, key, cost, node, lease }) {
-        const referenceKey = model.findByHashHex(rule, key)
-        if (referenceKey === undefined) return
-        if (lease === undefined) sliceMeters.admit(referenceKey, world.nowMs, cost)
-        if (!steady.isExact(referenceKey, cost) || !canBeExact) return
-        const excess = excessTokens(context, referenceKey)
+      onAdmission(entry) {
+        const { cost, node, lease } = entry
+        const key = model.keyOf(entry)
+        if (lease === undefined) sliceMeters.admit(key, world.nowMs, cost)
+        if (!steady.isExact(key, cost) || !canBeExact) return
+        const excess = excessTokens(context, key)
         if (excess <= ROUNDING || !steady.isApplicable) return
         steady.reportIfUndisturbed(() => {
           // The node reports refunds of the same turn only after the admission.
-          const left = excess - referenceKey.refundedSince(world.nowMs)
+          const left = excess - key.refundedSince(world.nowMs)
           if (left <= ROUNDING) return
-          report(`${node} admitted ${cost} of ${rule}/${key}, ${left.toFixed(3)} above the burst`)
+          report(`${node} admitted ${cost} of ${key.name}, ${left.toFixed(3)} above the burst`)
         })
       },
-      onClaim({ rule, key }) {
-        const referenceKey = model.findByHashHex(rule, key)
-        if (referenceKey === undefined) return
-        sliceMeters.changeLimits(referenceKey, Math.floor(world.nowMs))
-        steady.onClaim(referenceKey)
+      onClaim(entry) {
+        const key = model.keyOf(entry)
+        sliceMeters.changeLimits(key, Math.floor(world.nowMs))
+        steady.onClaim(key)
       },
       onAdjustment(entry) {
-        const referenceKey = model.findByHashHex(entry.rule, entry.key)
-        if (referenceKey === undefined) return
-        sliceMeters.adjust(referenceKey, entry)
-        if (entry.action === 'penalise') steady.onPenalty(referenceKey, entry.cost)
+        const key = model.keyOf(entry)
+        sliceMeters.adjust(key, entry)
+        if (entry.action === 'penalise') steady.onPenalty(key, entry.cost)
       },
       onAnswer(clientAnswer) {
         const durationMs = clientAnswer.answeredMs - clientAnswer.requestedMs
         if (durationMs > longestMs) longestMs = durationMs
         const { answer, request } = clientAnswer
         if (answer.type !== 'answer' || answer.allowed || !canBeExact) return
-        const referenceKey = model.findByText(request.rule, request.key)
-        if (referenceKey === undefined || !steady.isExact(referenceKey, 0)) return
+        const key = model.findByText(request.rule, request.key)
+        if (key === undefined || !steady.isExact(key, 0)) return
         const isCached = answer.decidedBy === 'cache'
         const lateMs = isCached ? longestMs + 1 : durationMs
-        const refundsMs = lateMs + (isCached ? sliceMeters.gossipIntervalMs : 0)
-        const sinceMs = Math.max(referenceKey.limitsChangedMs, steady.exactSinceMs(referenceKey))
+        const refundsMs = lateMs + (isCached ? gossipIntervalMs : 0)
+        const sinceMs = Math.max(key.limitsChangedMs, steady.exactSinceMs(key))
         if (sinceMs >= world.nowMs - refundsMs - 1) return
-        const room = sliceMeters.leastRoom(referenceKey, world.nowMs, lateMs, refundsMs)
+        const room = sliceMeters.leastRoom(key, world.nowMs, lateMs, refundsMs)
         if (room < request.cost || !steady.isApplicable) return
         steady.reportIfUndisturbed(() => {
           // The node reports admissions of the same turn only after the refusal.
-          const left = sliceMeters.leastRoom(referenceKey, world.nowMs, lateMs, refundsMs)
+          const left = sliceMeters.leastRoom(key, world.nowMs, lateMs, refundsMs)
           if (left >= request.cost) report(describeRefusal(clientAnswer, left))
         })
       },
@@ -122,14 +114,14 @@ function excessTokens({ world }: OracleContext, key: ReferenceKey): number {
  * computed by whole slices.
  */
 class SliceMeters {
-  readonly gossipIntervalMs: number
+  readonly #gossipIntervalMs: number
   readonly #meters = new Map<ReferenceKey, readonly (Meter | undefined)[]>()
   /** The key's own meters to which these belong. */
   readonly #keyMeters = new Map<ReferenceKey, readonly Meter[]>()
   readonly #leaseRules: ReadonlySet<string>
 
   constructor(gossipIntervalMs: number, leaseRules: ReadonlySet<string>) {
-    this.gossipIntervalMs = gossipIntervalMs
+    this.#gossipIntervalMs = gossipIntervalMs
     this.#leaseRules = leaseRules
   }
 
@@ -167,7 +159,7 @@ class SliceMeters {
 
   /**
    * The smallest remaining room under all limits at any time in the last `lateMs`, in tokens.
-   * Refunds of the last `backMs` are subtracted.
+   * Refunds of the last `refundsMs` are subtracted.
    */
   leastRoom(key: ReferenceKey, nowMs: number, lateMs: number, refundsMs: number): number {
     const atMs = Math.floor(nowMs)
@@ -187,19 +179,16 @@ class SliceMeters {
   }
 
   #metersOf(key: ReferenceKey): readonly (Meter | undefined)[] {
-    let meters = this.#meters.get(key)
-    if (meters === undefined) {
-      meters = key.policies.map((policy) => this.#createMeter(policy, key.rule))
-      this.#meters.set(key, meters)
+    return getOrCreate(this.#meters, key, () => {
       this.#keyMeters.set(key, key.meters)
-    }
-    return meters
+      return key.policies.map((policy) => this.#createMeter(policy, key.rule))
+    })
   }
 
   /** Undefined if the level is that of the key's own meter. */
   #createMeter(policy: LimitPolicy, rule: string): Meter | undefined {
     if (isSliding(policy)) {
-      return slicedMeterOf(policy, createLimit(policy, this.gossipIntervalMs).sliceMs)
+      return slicedMeterOf(policy, createLimit(policy, this.#gossipIntervalMs).sliceMs)
     }
     return this.#leaseRules.has(rule) ? meterOf(policy) : undefined
   }

@@ -1,12 +1,10 @@
-import { GOSSIP_INTERVAL_MS, LEASE_MS } from '../../../cluster/resource-limits.ts'
+import { LEASE_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { createLimit } from '../../../src/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
 import { isDraining } from '../model/meter.ts'
-import { ReferenceModel } from '../model/reference-model.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 interface GrantedLease {
@@ -34,9 +32,7 @@ export const leaseLimits: Oracle = {
   invariant: 26,
   name: 'leases are respected',
   watch(context) {
-    const { world, report } = context
-    const model = ReferenceModel.of(context)
-    const timeline = FaultTimeline.of(context)
+    const { world, timeline, model, report } = context
     const granted = new Map<NodeId, Map<string, GrantedLease[]>>()
     /** When a node has given a key other limits. */
     const claimedMs = new Map<string, number>()
@@ -44,10 +40,11 @@ export const leaseLimits: Oracle = {
     return {
       onNodeStart: (node) => granted.delete(node),
       onClaim: ({ node, rule, key, atMs }) => claimedMs.set(`${node} ${rule}/${key}`, atMs),
-      onLeaseGrant({ node: granter, rule, key, cost: tokens, lease, atMs, limits }) {
+      onLeaseGrant(entry) {
+        const { node: granter, cost: tokens, lease, atMs, limits } = entry
         if (lease?.type !== 'granted') return
         const { to, forMs } = lease
-        const name = `${rule}/${key}`
+        const { name, policies } = model.keyOf(entry)
         if (forMs > LEASE_MS)
           report(`${granter} leased ${tokens} of ${name} to ${to} for ${forMs} ms`)
         const held = granted.get(to) ?? new Map<string, GrantedLease[]>()
@@ -61,24 +58,21 @@ export const leaseLimits: Oracle = {
           return one.granter === granter && isCounted && one.limits === limits
         })
         const sum = leased.reduce((all, one) => all + one.tokens, 0)
-        const burst = Math.min(
-          ...(model.findByHashHex(rule, key)?.policies ?? []).map((one) => one.burst),
-        )
+        const burst = Math.min(...policies.map((one) => one.burst))
         if (sum > burst / 2 && !timeline.rulesDiffer && !timeline.wasSlow(granter)) {
           report(`${granter} has leased ${sum} of ${name}, more than half of ${burst}`)
         }
       },
       onAdmission(entry) {
         if (entry.lease?.type !== 'spent') return
-        const name = `${entry.rule}/${entry.key}`
-        const policies = model.findByHashHex(entry.rule, entry.key)?.policies ?? []
+        const { name, policies } = model.keyOf(entry)
         let unleased = entry.cost
         const candidates = leasesOf(entry.node, name).sort(
           (one, other) => one.untilMs - other.untilMs,
         )
         for (const lease of candidates) {
           if (lease.limits !== entry.limits) continue
-          if (!isLeaseUsable(context, timeline, lease, entry, policies)) continue
+          if (!isLeaseUsable(context, lease, entry, policies)) continue
           const spent = Math.min(unleased, lease.tokensLeft)
           lease.tokensLeft -= spent
           unleased -= spent
@@ -100,13 +94,12 @@ export function drainedInLease(policy: LimitPolicy): number {
 const EXPIRY_STEP_MS = 11
 
 function isLeaseUsable(
-  { experiment }: OracleContext,
-  timeline: FaultTimeline,
+  { experiment, timeline, gossipIntervalMs }: OracleContext,
   { atMs, untilMs }: GrantedLease,
   entry: Admission,
   policies: readonly LimitPolicy[],
 ): boolean {
-  const { faults, gossipIntervalMs = GOSSIP_INTERVAL_MS } = experiment
+  const { faults } = experiment
   const isClockChanged =
     'clockDriftsPpm' in experiment || faults.some(({ type }) => type === 'clock-step')
   if (isClockChanged || timeline.wasSlow(entry.node)) return true

@@ -1,13 +1,11 @@
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { LimitPolicy, Rule } from '../../../src/limiter/policy.ts'
 import type { Experiment } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { OBSERVER_INTERVAL_MS } from '../../engine/observer.ts'
 import { mayChargeExtra } from '../../engine/workload/corrections.ts'
 import { countRetentionMs } from '../model/count-retention.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
 import { isDraining } from '../model/meter.ts'
-import { type ReferenceKey, ReferenceModel } from '../model/reference-model.ts'
+import type { ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
 
 /** Minimum duration of a measurement. */
@@ -55,15 +53,15 @@ export const rateAfterRecovery: Oracle = {
   invariant: 16,
   name: 'full rate after healing',
   needsOneDecider: true,
-  watch(context) {
-    const { world, experiment, report } = context
-    const timeline = FaultTimeline.of(context)
-    const model = ReferenceModel.of(context)
+  watch({ world, experiment, gossipIntervalMs, timeline, model, report }) {
     const measurableRules = new Set(
       experiment.rules.filter((rule) => isMeasurable(rule, experiment)).map(({ name }) => name),
     )
     const tallies = new Map<ReferenceKey, KeyTally>()
-    const gossipIntervalMs = experiment.gossipIntervalMs ?? GOSSIP_INTERVAL_MS
+    const tallyOf = (key: ReferenceKey) =>
+      getOrCreate(tallies, key, () => {
+        return { sinceMs: world.nowMs, requested: 0, admitted: 0, busyIntervals: 0 }
+      })
     const checkRate = (
       key: ReferenceKey,
       policy: LimitPolicy,
@@ -84,19 +82,16 @@ export const rateAfterRecovery: Oracle = {
       )
         return
       if (admitted >= expected * RATE_SHARE_MIN - 1) return
-      report(
-        `${admitted} of ${key.rule}/${key.hashHex} were admitted in ${durationMs} ms instead of ${expected}`,
-      )
+      report(`${admitted} of ${key.name} were admitted in ${durationMs} ms instead of ${expected}`)
     }
     return {
       onRequest({ request, action = 'check' }) {
         if (action !== 'check' || !measurableRules.has(request.rule)) return
         const key = model.findByText(request.rule, request.key)
-        if (key !== undefined) tallyOf(tallies, key, world.nowMs).requested += request.cost
+        if (key !== undefined) tallyOf(key).requested += request.cost
       },
-      onAdmission({ rule, key: name, cost }) {
-        const key = measurableRules.has(rule) ? model.findByHashHex(rule, name) : undefined
-        if (key !== undefined) tallyOf(tallies, key, world.nowMs).admitted += cost
+      onAdmission(entry) {
+        if (measurableRules.has(entry.rule)) tallyOf(model.keyOf(entry)).admitted += entry.cost
       },
       onInterval() {
         const isUndisturbed =
@@ -134,14 +129,4 @@ function measuredMs(policy: LimitPolicy): number {
 function expectedTokens(policy: LimitPolicy, durationMs: number): number {
   const { count, periodMs } = policy.rate
   return isDraining(policy) ? (durationMs * count) / periodMs : (durationMs / periodMs - 1) * count
-}
-
-function tallyOf(
-  tallies: Map<ReferenceKey, KeyTally>,
-  key: ReferenceKey,
-  sinceMs: number,
-): KeyTally {
-  return getOrCreate(tallies, key, () => {
-    return { sinceMs, requested: 0, admitted: 0, busyIntervals: 0 }
-  })
 }

@@ -1,11 +1,8 @@
-import { FaultTimeline } from '../model/fault-timeline.ts'
 import { InFlightChecks } from '../model/in-flight-checks.ts'
-import { type ReferenceKey, ReferenceModel } from '../model/reference-model.ts'
+import { ROUNDING } from '../model/meter.ts'
+import type { ReferenceKey } from '../model/reference-model.ts'
 import { SteadyPeriod } from '../model/steady-period.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
-
-/** Rounding error of sums of fractions, in tokens. */
-const ROUNDING = 1e-6
 
 /**
  * Invariant 21: `remaining` never exceeds the tokens that are available. In a healthy cluster (see
@@ -23,10 +20,8 @@ export const remainingTokens: Oracle = {
   name: 'remaining is available',
   needsOneDecider: true,
   watch(context) {
-    const { world, report } = context
-    const model = ReferenceModel.of(context)
+    const { world, timeline, model, report } = context
     const steady = new SteadyPeriod(context)
-    const timeline = FaultTimeline.of(context)
     const inFlight = new InFlightChecks()
     const admissions = new InstantAdmissions()
     const checkRemaining = (
@@ -39,28 +34,22 @@ export const remainingTokens: Oracle = {
       const room = roomOf(context, key, limitIndex) + tolerance
       if (remaining <= room || !steady.isExact(key, 0) || !steady.isApplicable) return
       steady.reportIfUndisturbed(() => {
-        const available = room + key.refundedSince(context.world.nowMs)
+        const available = room + key.refundedSince(world.nowMs)
         if (remaining <= available) return
         report(
-          `${node} returned remaining ${remaining} for ${key.rule}/${key.hashHex}, but ${available.toFixed(3)} were left`,
+          `${node} returned remaining ${remaining} for ${key.name}, but ${available.toFixed(3)} were left`,
         )
       })
     }
     return {
-      onAdmission({ rule, key, cost, node }) {
-        const referenceKey = model.findByHashHex(rule, key)
-        if (referenceKey === undefined) return
-        steady.isExact(referenceKey, cost)
-        admissions.add(node, referenceKey, cost, context.world.nowMs)
+      onAdmission(entry) {
+        const key = model.keyOf(entry)
+        steady.isExact(key, entry.cost)
+        admissions.add(entry.node, key, entry.cost, world.nowMs)
       },
-      onClaim({ rule, key }) {
-        const referenceKey = model.findByHashHex(rule, key)
-        if (referenceKey !== undefined) steady.onClaim(referenceKey)
-      },
-      onAdjustment({ rule, key, cost, action }) {
-        const referenceKey = model.findByHashHex(rule, key)
-        if (referenceKey !== undefined && action === 'penalise')
-          steady.onPenalty(referenceKey, cost)
+      onClaim: (entry) => steady.onClaim(model.keyOf(entry)),
+      onAdjustment(entry) {
+        if (entry.action === 'penalise') steady.onPenalty(model.keyOf(entry), entry.cost)
       },
       onAnswer({ answer, request, node, decider }) {
         if (answer.type !== 'answer') return

@@ -2,7 +2,6 @@ import { READY_MS } from '../../engine/experiment.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
 import { START_MS } from '../../engine/simulation.ts'
 import { type RecoveryProbe, recoveryProbeOf } from '../../engine/workload/recovery-probe.ts'
-import { FaultTimeline } from '../model/fault-timeline.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 /** By then all messages of the probe have arrived. */
@@ -20,8 +19,7 @@ export const retryAfter: Oracle = {
   name: 'retryAfter is exact',
   needsOneDecider: true,
   watch(context) {
-    const { world, experiment } = context
-    const timeline = FaultTimeline.of(context)
+    const { world, experiment, timeline } = context
     const probe = recoveryProbeOf(experiment)
     const handlers = new Map<number, (clientAnswer: ClientAnswer) => void>()
     if (probe !== undefined && !timeline.clocksDiffer && !timeline.rulesDiffer) {

@@ -5,7 +5,6 @@ import type { Fault } from '../../engine/faults/fault.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { OBSERVER_INTERVAL_MS, type Observer } from '../../engine/observer.ts'
 import { type Simulation, START_MS } from '../../engine/simulation.ts'
-import type { OracleContext } from '../oracle.ts'
 
 /**
  * A cluster is steady this long after the last disturbance. By then views, links and counts agree.
@@ -17,8 +16,6 @@ export const STEADY_AFTER_MS = 6_000
  * a simulation share one timeline. Times are those of the simulation.
  */
 export class FaultTimeline {
-  static readonly #byWorld = new WeakMap<Simulation, FaultTimeline>()
-
   /** When all faults end and recovery begins. */
   readonly recoveryStartMs: number
   /** Clocks of nodes differ, or may differ after a restart. */
@@ -45,16 +42,7 @@ export class FaultTimeline {
   /** Paths on which nothing arrives, as `from>to`. */
   readonly #cuts = new Set<string>()
 
-  static of({ world, experiment }: OracleContext): FaultTimeline {
-    const existing = FaultTimeline.#byWorld.get(world)
-    if (existing !== undefined) return existing
-    const timeline = new FaultTimeline(world, experiment)
-    world.addObserver(timeline.#observer)
-    FaultTimeline.#byWorld.set(world, timeline)
-    return timeline
-  }
-
-  private constructor(world: Simulation, experiment: Experiment) {
+  constructor(world: Simulation, experiment: Experiment) {
     this.#world = world
     this.recoveryStartMs = START_MS + READY_MS + experiment.safetyMs
     const { clockOffsetsMs = [], faults } = experiment
@@ -65,6 +53,7 @@ export class FaultTimeline {
       faults.some(({ type }) => type.startsWith('clock'))
     this.rulesDiffer = faults.some((fault) => fault.type === 'start' && fault.rules !== undefined)
     if (!areAllMembersReachable(world)) this.#lastDisturbanceMs = world.nowMs
+    world.addObserver(this.#observer)
   }
 
   /** The last disturbance. Negative infinity if there was none. */

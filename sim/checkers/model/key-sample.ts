@@ -7,10 +7,8 @@ import type { KeyStore } from '../../../src/limiter/store/key-store.ts'
 import { CREDIT, NO_ROW } from '../../../src/limiter/store/key-table.ts'
 import type { TableRow } from '../../../src/limiter/store/use-elsewhere.ts'
 import { limitsName } from '../../../src/limiter/tables/limits-name.ts'
-import { OBSERVER_INTERVAL_MS } from '../../engine/observer.ts'
 import type { Simulation } from '../../engine/simulation.ts'
-import type { OracleContext } from '../oracle.ts'
-import { type ReferenceKey, ReferenceModel } from './reference-model.ts'
+import type { ReferenceKey, ReferenceModel } from './reference-model.ts'
 
 /**
  * The counts that a node holds of one actor and one key, under one limit: admissions, or refunds if
@@ -58,27 +56,16 @@ const INTERVALS_PER_KEY = 2
  * are read once per interval.
  */
 export class KeySample {
-  static readonly #byWorld = new WeakMap<Simulation, KeySample>()
-
   readonly #world: Simulation
   readonly #model: ReferenceModel
   #held: readonly HeldKey[] = []
   #heldAtMs = -1
   #intervals = 0
 
-  static of(context: OracleContext): KeySample {
-    const { world } = context
-    const existing = KeySample.#byWorld.get(world)
-    if (existing !== undefined) return existing
-    const sample = new KeySample(world, ReferenceModel.of(context))
-    world.addObserver({ onInterval: () => sample.#onInterval() })
-    KeySample.#byWorld.set(world, sample)
-    return sample
-  }
-
-  private constructor(world: Simulation, model: ReferenceModel) {
+  constructor(world: Simulation, model: ReferenceModel) {
     this.#world = world
     this.#model = model
+    world.addObserver({ onInterval: () => this.#onInterval() })
   }
 
   /** Intervals so far. */
@@ -227,9 +214,4 @@ function newestHeldSlice(
     if (head > newest && counters.count(row, head) > 0) newest = head
   }
   return newest
-}
-
-/** The number of observer intervals in this many milliseconds. */
-export function intervalsIn(ms: number): number {
-  return Math.ceil(ms / OBSERVER_INTERVAL_MS)
 }

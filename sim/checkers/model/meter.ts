@@ -1,6 +1,9 @@
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
 import { SlidingSum } from './sliding-sum.ts'
 
+/** Rounding error of levels, which are sums of fractions, in tokens. */
+export const ROUNDING = 1e-6
+
 /**
  * An ideal meter of one limit. It does not use Weir's code. Values are tokens, and times are
  * milliseconds that never decrease. The level is, by algorithm:

@@ -7,7 +7,6 @@ import { ruleOfLimitsName } from '../../../src/limiter/tables/limits-name.ts'
 import { type Admission, isAdmittedCheck, keyHashHex } from '../../engine/admission-ledger.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import type { Simulation } from '../../engine/simulation.ts'
-import type { OracleContext } from '../oracle.ts'
 import { KeyMeters } from './key-meters.ts'
 
 /** What one process of a node took of one key, in order: admissions and penalties. */
@@ -30,6 +29,8 @@ export class ReferenceKey extends KeyMeters {
   readonly rule: string
   /** The key's hash in hex. */
   readonly hashHex: string
+  /** The rule and the hash, for reports. */
+  readonly name: string
   readonly hash: KeyHash
   readonly #actors: ReferenceActor[] = []
   /** The last time at which the key got other limits. */
@@ -46,6 +47,7 @@ export class ReferenceKey extends KeyMeters {
     super(rule)
     this.rule = rule.name
     this.hashHex = name
+    this.name = `${rule.name}/${name}`
     this.hash = {
       hi: Number.parseInt(name.slice(0, 8), 16),
       lo: Number.parseInt(name.slice(8), 16),
@@ -139,61 +141,54 @@ export class ReferenceKey extends KeyMeters {
  * share one model. It is updated before they see an admission.
  */
 export class ReferenceModel {
-  static readonly #byWorld = new WeakMap<Simulation, ReferenceModel>()
-
   /** Keys of rules that clients use, in the order of their first admission. */
   readonly keys: ReferenceKey[] = []
   readonly #world: Simulation
-  readonly #rules = new Map<string, Rule>()
+  readonly #rules: ReadonlyMap<string, Rule>
   readonly #byHashHex = new Map<string, Map<string, ReferenceKey>>()
   readonly #byText = new Map<string, Map<string, ReferenceKey>>()
 
-  static of({ world, experiment }: OracleContext): ReferenceModel {
-    const existing = ReferenceModel.#byWorld.get(world)
-    if (existing !== undefined) return existing
-    const model = new ReferenceModel(world)
-    for (const rule of experiment.rules) model.#rules.set(rule.name, rule)
-    const onEntry = (entry: Admission) => model.#apply(entry)
+  constructor(world: Simulation, rules: readonly Rule[]) {
+    this.#world = world
+    this.#rules = new Map(rules.map((rule) => [rule.name, rule]))
+    const onEntry = (entry: Admission) => this.#apply(entry)
     world.addObserver({
       onAdmission: onEntry,
       onLeaseGrant: onEntry,
       onAdjustment: onEntry,
       onClaim: onEntry,
     })
-    ReferenceModel.#byWorld.set(world, model)
-    return model
   }
 
-  private constructor(world: Simulation) {
-    this.#world = world
+  /** The key of an entry of the ledger. */
+  keyOf({ rule, key }: Admission): ReferenceKey {
+    return this.#findByHashHex(rule, key) ?? this.#addKey(rule, key)
   }
 
   /** Finds a key by its text. Undefined while nothing of it was admitted. */
   findByText(rule: string, text: string): ReferenceKey | undefined {
     const existing = this.#byText.get(rule)?.get(text)
     if (existing !== undefined) return existing
-    const key = this.findByHashHex(rule, this.#world.keyHashHex(rule, text))
+    const key = this.#findByHashHex(rule, this.#world.keyHashHex(rule, text))
     if (key === undefined) return undefined
     getOrCreate(this.#byText, rule, () => new Map()).set(text, key)
     return key
   }
 
-  findByHashHex(rule: string, name: string): ReferenceKey | undefined {
+  #findByHashHex(rule: string, name: string): ReferenceKey | undefined {
     return this.#byHashHex.get(rule)?.get(name)
   }
 
   /** `rule` may contain limits of the key, as in forwarded checks. */
   findByHash({ rule, hashHi, hashLo }: KeyRef): ReferenceKey | undefined {
-    return this.findByHashHex(ruleOfLimitsName(rule), keyHashHex(hashHi, hashLo))
+    return this.#findByHashHex(ruleOfLimitsName(rule), keyHashHex(hashHi, hashLo))
   }
 
   #apply(entry: Admission): void {
-    const { rule, key: name, node } = entry
-    const key = this.findByHashHex(rule, name) ?? this.#addKey(rule, name)
-    const host = this.#world.host(node)
-    const { incarnation } = host.node.replica.membership.self
+    const { node } = entry
+    const key = this.keyOf(entry)
     if (entry.action === 'claim') key.claim(entry)
-    else key.apply(entry, { node, incarnation }, host.nowMs)
+    else key.apply(entry, currentActorOf(this.#world, node), this.#world.host(node).nowMs)
   }
 
   #addKey(ruleName: string, name: string): ReferenceKey {
@@ -207,17 +202,18 @@ export class ReferenceModel {
 
 /** Tokens that an actor took in each slice from `from` to `to`. An actor's times never decrease. */
 export function tokensBySlice(
-  actor: ReferenceActor,
+  actor: ReferenceActor | undefined,
   slicing: Slicing,
   from: number,
   to: number,
-  isIncluded: (index: number) => boolean = () => true,
+  onlyPenalties = false,
 ): number[] {
   const tokens = new Array<number>(Math.max(0, to - from + 1)).fill(0)
+  if (actor === undefined) return tokens
   for (let at = actor.timesMs.length - 1; at >= 0; at--) {
     const slice = sliceAt(slicing, actor.timesMs[at] as number)
     if (slice < from) break
-    if (slice <= to && isIncluded(at))
+    if (slice <= to && (!onlyPenalties || actor.penalties.has(at)))
       tokens[slice - from] = (tokens[slice - from] as number) + (actor.costs[at] as number)
   }
   return tokens
@@ -225,12 +221,12 @@ export function tokensBySlice(
 
 /** The tokens of penalties in each slice. Counts may contain fewer. */
 export function penaltiesBySlice(
-  actor: ReferenceActor,
+  actor: ReferenceActor | undefined,
   slicing: Slicing,
   from: number,
   to: number,
 ): number[] {
-  return tokensBySlice(actor, slicing, from, to, (index) => actor.penalties.has(index))
+  return tokensBySlice(actor, slicing, from, to, true)
 }
 
 /** The actor of a node's current process. */

@@ -1,10 +1,9 @@
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import { createLimit } from '../../../src/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
 import { leasedRulesOf } from '../../engine/experiment.ts'
 import type { OracleContext } from '../oracle.ts'
 import { countRetentionMs } from './count-retention.ts'
-import { FaultTimeline, STEADY_AFTER_MS } from './fault-timeline.ts'
+import { STEADY_AFTER_MS } from './fault-timeline.ts'
 import { hasFullTable } from './full-tables.ts'
 import {
   isDraining,
@@ -48,9 +47,7 @@ interface Uncertainty {
  * full. An honest decider may then be exact by its own data, which the oracle does not have.
  */
 export class SteadyPeriod {
-  readonly #timeline: FaultTimeline
   readonly #context: OracleContext
-  readonly #gossipIntervalMs: number
   readonly #uncertainties = new Map<ReferenceKey, Uncertainty>()
   readonly #exactSinceMs = new Map<ReferenceKey, number>()
   readonly #overdrawnMs = new Map<ReferenceKey, number>()
@@ -59,8 +56,6 @@ export class SteadyPeriod {
 
   constructor(context: OracleContext) {
     this.#context = context
-    this.#gossipIntervalMs = context.experiment.gossipIntervalMs ?? GOSSIP_INTERVAL_MS
-    this.#timeline = FaultTimeline.of(context)
     const { rules } = context.experiment
     this.#localModeRules = new Set(rules.filter(({ local }) => local).map(({ name }) => name))
     this.#leaseRules = leasedRulesOf(context.experiment)
@@ -68,7 +63,7 @@ export class SteadyPeriod {
 
   /** Whether a decider can be exact in this experiment at all. */
   get isApplicable(): boolean {
-    const { clocksDiffer, rulesDiffer, hasInflatedCounts } = this.#timeline
+    const { clocksDiffer, rulesDiffer, hasInflatedCounts } = this.#context.timeline
     const { world } = this.#context
     if (clocksDiffer || rulesDiffer || hasInflatedCounts) return false
     return !hasFullTable(world, world.nodeIds)
@@ -80,7 +75,7 @@ export class SteadyPeriod {
    */
   isExact(key: ReferenceKey, passing: number): boolean {
     if (this.#localModeRules.has(key.rule)) return false
-    const { lastDisturbanceMs, isSteady } = this.#timeline
+    const { lastDisturbanceMs, isSteady } = this.#context.timeline
     const overdrawnMs = this.#overdrawnMsOf(key)
     if (Math.max(lastDisturbanceMs, overdrawnMs) === Number.NEGATIVE_INFINITY) return true
     if (!isSteady) {
@@ -104,7 +99,7 @@ export class SteadyPeriod {
   /** Must be called for every claim. If the level was not exact, it is not exact now either. */
   onClaim(key: ReferenceKey): void {
     const sinceMs = Math.max(
-      this.#timeline.lastDisturbanceMs + STEADY_AFTER_MS,
+      this.#context.timeline.lastDisturbanceMs + STEADY_AFTER_MS,
       this.#overdrawnMsOf(key),
     )
     const wasExact = (this.#exactSinceMs.get(key) ?? 0) >= sinceMs
@@ -133,9 +128,9 @@ export class SteadyPeriod {
    */
   reportIfUndisturbed(report: () => void): void {
     const { world } = this.#context
-    const { lastDisturbanceMs } = this.#timeline
+    const { lastDisturbanceMs } = this.#context.timeline
     const reportUnlessDisturbed = () => {
-      if (this.#timeline.lastDisturbanceMs === lastDisturbanceMs) report()
+      if (this.#context.timeline.lastDisturbanceMs === lastDisturbanceMs) report()
     }
     world.scheduleAt(world.nowMs, () => world.scheduleAt(world.nowMs, reportUnlessDisturbed))
   }
@@ -183,12 +178,12 @@ export class SteadyPeriod {
   /** R·n·w. */
   #drainedTokensMax(policy: LimitPolicy): number {
     const { count, periodMs } = policy.rate
-    return (countRetentionMs(policy, this.#gossipIntervalMs) * count) / periodMs
+    return (countRetentionMs(policy, this.#context.gossipIntervalMs) * count) / periodMs
   }
 
   /** A period and the slice in which it began. */
   #windowMs(policy: LimitPolicy): number {
-    return policy.rate.periodMs + createLimit(policy, this.#gossipIntervalMs).sliceMs
+    return policy.rate.periodMs + createLimit(policy, this.#context.gossipIntervalMs).sliceMs
   }
 }
 

@@ -1,6 +1,7 @@
 import type { Message } from '../../../cluster/message.ts'
 import { encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import type { Counts, CountsBlock } from '../../../crdt/counts.ts'
+import { countEntriesOf } from '../network/count-entries.ts'
 
 /**
  * The wrong behaviour of a byzantine node.
@@ -20,7 +21,9 @@ const INFLATION_FACTOR = 20
 export function encodeByzantine(message: Message, behaviour: ByzantineBehaviour): Uint8Array {
   switch (behaviour) {
     case 'inflate':
-      return encodeMessage('counts' in message ? withInflatedCounts(message) : message)
+      return encodeMessage(
+        'counts' in message ? { ...message, counts: inflateCounts(message.counts) } : message,
+      )
     case 'garble':
       return encodeMessage(message).map((byte, at) => (at % 3 === 0 ? byte ^ 0xa5 : byte))
     case 'foreign-version':
@@ -30,32 +33,15 @@ export function encodeByzantine(message: Message, behaviour: ByzantineBehaviour)
   }
 }
 
-function withInflatedCounts<CountsMessage extends { readonly counts: Counts }>(
-  message: CountsMessage,
-): CountsMessage {
-  return { ...message, counts: inflateCounts(message.counts) }
-}
-
 function inflateCounts(counts: Counts): Counts {
   return { ...counts, blocks: counts.blocks.map((block) => inflateBlock(block, counts.actors)) }
 }
 
-/**
- * Entries are flat: two words of hash, an actor, then for each limit an offset, a length and the
- * counts.
- */
 function inflateBlock(block: CountsBlock, actors: Counts['actors']): CountsBlock {
   const entries = [...block.entries]
-  for (let at = 0; at < entries.length; ) {
-    const isCredit = actors[entries[at + 2] as number]?.credit === true
-    at += 3
-    for (let limit = 0; limit < block.sliceMs.length; limit++) {
-      const length = entries[at + 1] as number
-      for (let count = at + 2; count < at + 2 + length; count++) {
-        entries[count] = (entries[count] as number) * (isCredit ? 1 : INFLATION_FACTOR)
-      }
-      at += 2 + length
-    }
+  for (const { actor, counts, at } of countEntriesOf(block)) {
+    if (actors[actor]?.credit === true) continue
+    for (const [index, count] of counts.entries()) entries[at + index] = count * INFLATION_FACTOR
   }
   return { ...block, entries }
 }

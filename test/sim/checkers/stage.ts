@@ -1,4 +1,5 @@
 import type { Oracle } from '../../../sim/checkers/oracle.ts'
+import { watch } from '../../../sim/checkers/watch.ts'
 import { type Experiment, READY_MS } from '../../../sim/engine/experiment.ts'
 import type { Observer } from '../../../sim/engine/observer.ts'
 import { Simulation, START_MS } from '../../../sim/engine/simulation.ts'
@@ -44,8 +45,7 @@ export function stage(oracle: Oracle, different: Partial<Experiment> = {}): Stag
   const world = new Simulation(experiment)
   const found: string[] = []
   world.runUntil(READY_MS)
-  const observer = oracle.watch({ world, experiment, report: (what) => found.push(what) })
-  world.addObserver(observer)
+  const [observer] = watch(world, experiment, [oracle], (_, what) => found.push(what)) as [Observer]
   world.scheduleFaults(experiment.faults, READY_MS)
   for (const flow of experiment.workload) {
     generateLoad(world, flow, START_MS + READY_MS, world.randomStream('workload'))
