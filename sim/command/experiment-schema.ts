@@ -1,6 +1,6 @@
 import { type TSchema, Type } from 'typebox'
 import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
-import type { Experiment } from '../engine/experiment.ts'
+import { type Experiment, POLICIES } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { NetworkOptions } from '../engine/network/network.ts'
 import type { RolloutStart } from '../engine/rollout-start.ts'
@@ -100,7 +100,7 @@ const rules = list(
     limits,
     individualLimits: Optional(list('a list of lists of limits', limits)),
     acceptsLimits: Optional(flag),
-    onPartition: Optional(words('majority', 'share', 'open', 'closed')),
+    onPartition: Optional(words(...POLICIES)),
     partitionWeights: Optional(words('nodes', 'demand')),
     leases: Optional(flag),
     regions: Optional(words('lease')),

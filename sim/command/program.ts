@@ -6,6 +6,7 @@ import { CommandError, type ExitCode } from '../../src/terminal/exit-code.ts'
 import { commanderLines } from '../../src/terminal/output.ts'
 import { alignColumns } from '../../src/terminal/table.ts'
 import type { Terminal } from '../../src/terminal/terminal.ts'
+import { POLICIES } from '../engine/experiment.ts'
 import { SCENARIOS } from '../scenarios/all.ts'
 import type { ClusterSetting } from '../scenarios/scenario.ts'
 import { STUDIES } from '../studies/all.ts'
@@ -259,8 +260,7 @@ function studySeedsOption(): Option {
 }
 
 function policyOption(): Option {
-  const policies: readonly OnPartition[] = ['majority', 'share', 'open', 'closed']
-  return new Option('--policy <policy>', 'policy of the sides of a split').choices(policies)
+  return new Option('--policy <policy>', 'policy of the sides of a split').choices(POLICIES)
 }
 
 function writeOption(): Option {

@@ -4,6 +4,7 @@ import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
 import { SETTLEMENT_RULE } from '../../src/limiter/settlement.ts'
 import { isDraining, type Meter, meterOf } from '../checkers/model/meter.ts'
 import type { Admission } from './admission-ledger.ts'
+import { getOrCreate } from './maps.ts'
 import type { ClientAnswer, Observer } from './observer.ts'
 import type { Simulation } from './simulation.ts'
 
@@ -66,16 +67,17 @@ export type CoverageCounts = Readonly<Record<CoveragePoint, number>>
 
 /** Adds up the coverage of several runs. */
 export function sumCoverage(all: readonly CoverageCounts[]): CoverageCounts {
-  const entries = COVERAGE_POINTS.map((point) => {
-    return [point, all.reduce((sum, one) => sum + one[point], 0)] as const
-  })
-  return Object.fromEntries(entries) as Record<CoveragePoint, number>
+  const sums = COVERAGE_POINTS.map((point) => [
+    point,
+    all.reduce((sum, one) => sum + one[point], 0),
+  ])
+  return Object.fromEntries(sums)
 }
 
 /** Counts the states that one run reaches. */
 export class Coverage {
+  readonly counts: Record<CoveragePoint, number> = sumCoverage([])
   readonly #world: Simulation
-  readonly #counts = new Map<CoveragePoint, number>()
   /** By key: the node that admitted it last, and when. */
   readonly #lastDeciders = new Map<string, { readonly node: NodeId; readonly atMs: number }>()
   readonly #limits = new Map<string, LimitPolicy>()
@@ -84,11 +86,6 @@ export class Coverage {
   constructor(world: Simulation, rules: readonly Rule[]) {
     this.#world = world
     for (const { name, limits } of rules) this.#limits.set(name, limits[0] as LimitPolicy)
-  }
-
-  get counts(): CoverageCounts {
-    const entries = COVERAGE_POINTS.map((point) => [point, this.#counts.get(point) ?? 0])
-    return Object.fromEntries(entries) as Record<CoveragePoint, number>
   }
 
   get observer(): Observer {
@@ -109,7 +106,7 @@ export class Coverage {
   }
 
   #increment(point: CoveragePoint): void {
-    this.#counts.set(point, (this.#counts.get(point) ?? 0) + 1)
+    this.counts[point] += 1
   }
 
   #onAdmission({ rule, key, node, atMs, cost, lease }: Admission): void {
@@ -122,8 +119,7 @@ export class Coverage {
     }
     const policy = this.#limits.get(rule)
     if (policy === undefined) return
-    const meter = this.#meters.get(key) ?? meterOf(policy)
-    this.#meters.set(key, meter)
+    const meter = getOrCreate(this.#meters, key, () => meterOf(policy))
     const isOver = last !== undefined && !isDraining(policy) && meter.levelAt(atMs) === 0
     if (isOver) this.#increment('window rolled over')
     if (meter.admit(atMs, cost) > policy.burst + 1) this.#increment('debt')

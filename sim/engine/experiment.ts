@@ -2,7 +2,8 @@ import { ANTI_ENTROPY_INTERVAL_MS, GOSSIP_INTERVAL_MS } from '../../cluster/reso
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { createRuleHasher } from '../../src/limiter/key-hash.ts'
-import type { Rule } from '../../src/limiter/policy.ts'
+import type { OnPartition, Rule } from '../../src/limiter/policy.ts'
+import { keyHashHex } from './admission-ledger.ts'
 import type { Fault } from './faults/fault.ts'
 import { hashKeyOf, nodeName } from './seeded-values.ts'
 import type { SimulationOptions } from './simulation-options.ts'
@@ -14,22 +15,7 @@ import type { Flow } from './workload/workload.ts'
  * Everything that determines a run, as plain data. An experiment can be drawn from a seed, written
  * to a file, shrunk and repeated. Times of faults and flows count from when the cluster is ready.
  */
-export interface Experiment
-  extends Pick<
-    SimulationOptions,
-    | 'seed'
-    | 'nodes'
-    | 'rules'
-    | 'network'
-    | 'keysMax'
-    | 'gossipIntervalMs'
-    | 'copies'
-    | 'regions'
-    | 'capacities'
-    | 'rollouts'
-    | 'clockOffsetsMs'
-    | 'clockDriftsPpm'
-  > {
+export interface Experiment extends Omit<SimulationOptions, 'recordsAnswers'> {
   readonly faults: readonly Fault[]
   readonly workload: readonly Flow[]
   /** Limits that keys of the workload get during the run, in order of time. Default: none. */
@@ -43,6 +29,8 @@ export interface Experiment
    */
   readonly safetyMs: number
 }
+
+export const POLICIES: readonly OnPartition[] = ['majority', 'share', 'open', 'closed']
 
 /** After this time all nodes of a new cluster have joined and hold the same state. */
 export const READY_MS = 4_000
@@ -72,6 +60,12 @@ export function preferenceListOf(
 ): NodeId[] {
   const { hi } = createRuleHasher(hashKeyOf(seed), rule.name).hash(key)
   return new Placement(nodesOf({ nodes })).preferenceList(hi, nodes)
+}
+
+/** The hash by which the nodes of a run identify a key, in hex. */
+export function keyHashHexOf(seed: number, rule: string, key: string): string {
+  const { hi, lo } = createRuleHasher(hashKeyOf(seed), rule).hash(key)
+  return keyHashHex(hi, lo)
 }
 
 /** Node ids in faults that the cluster does not have. */

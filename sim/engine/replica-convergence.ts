@@ -5,6 +5,7 @@ import { ELSEWHERE } from '../../src/limiter/store/actor-table.ts'
 import type { KeyStore } from '../../src/limiter/store/key-store.ts'
 import { HEAD, NO_ROW } from '../../src/limiter/store/key-table.ts'
 import type { Node } from '../../src/node/node.ts'
+import { getOrCreate } from './maps.ts'
 import type { Simulation } from './simulation.ts'
 
 /**
@@ -30,9 +31,7 @@ export function hasConverged(world: Simulation): boolean {
 export function areLiveCountsEqual(world: Simulation): boolean {
   const nodes = new Map(world.liveNodes.map((id) => [id, world.host(id).node]))
   const nowMs = Math.floor(Math.max(...world.liveNodes.map((id) => world.host(id).nowMs)))
-  const entries = new Map<string, ActorEntry>()
-  for (const [id, node] of nodes) collectEntries(id, node, nowMs, entries)
-  return [...entries.values()].every(({ writer, incarnation, countsByNode }) => {
+  return entriesOf(nodes, nowMs).every(({ writer, incarnation, countsByNode }) => {
     if (nodes.get(writer)?.replica.membership.self.incarnation !== incarnation) return true
     return countsByNode.size === nodes.size && new Set(countsByNode.values()).size === 1
   })
@@ -65,10 +64,8 @@ interface ActorEntry {
 }
 
 function areHolderCountsEqual(nodes: ReadonlyMap<NodeId, Node>, nowMs: number): boolean {
-  const entries = new Map<string, ActorEntry>()
-  for (const [id, node] of nodes) collectEntries(id, node, nowMs, entries)
   const [reference] = nodes.values()
-  for (const { hashHi, writer, countsByNode } of entries.values()) {
+  for (const { hashHi, writer, countsByNode } of entriesOf(nodes, nowMs)) {
     const replicas =
       reference?.replica.replicaSets.replicas(hashHi).filter((id) => nodes.has(id)) ?? []
     const [first, ...others] = countsByNode.has(writer) ? [...replicas, writer] : replicas
@@ -76,6 +73,12 @@ function areHolderCountsEqual(nodes: ReadonlyMap<NodeId, Node>, nowMs: number): 
     if (others.some((id) => countsByNode.get(id) !== counts)) return false
   }
   return true
+}
+
+function entriesOf(nodes: ReadonlyMap<NodeId, Node>, nowMs: number): ActorEntry[] {
+  const entries = new Map<string, ActorEntry>()
+  for (const [id, node] of nodes) collectEntries(id, node, nowMs, entries)
+  return [...entries.values()]
 }
 
 function collectEntries(
@@ -95,14 +98,8 @@ function collectEntries(
         const hashHi = table.hi(row)
         const { node, incarnation, credit } = limiter.actors.get(table.actor(row))
         const name = `${rule.name} ${hashHi} ${table.lo(row)} ${node} ${incarnation} ${credit}`
-        const entry = into.get(name) ?? {
-          hashHi,
-          writer: node,
-          incarnation,
-          countsByNode: new Map(),
-        }
-        entry.countsByNode.set(id, counts)
-        into.set(name, entry)
+        const create = () => ({ hashHi, writer: node, incarnation, countsByNode: new Map() })
+        getOrCreate(into, name, create).countsByNode.set(id, counts)
       }
     }
   }

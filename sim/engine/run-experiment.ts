@@ -2,16 +2,14 @@ import { idealAdmissions } from '../checkers/model/ideal-admissions.ts'
 import { overshootsOf } from '../checkers/model/overshoot.ts'
 import type { Oracle, Violation } from '../checkers/oracle.ts'
 import { watch } from '../checkers/watch.ts'
-import { isAdmittedCheck } from './admission-ledger.ts'
+import { isAdmittedCheck, keyHashHex } from './admission-ledger.ts'
 import { Coverage, type CoverageCounts } from './coverage.ts'
+import { entryIdOf } from './entry-ids.ts'
 import { type Experiment, READY_MS, RECOVERY_MS } from './experiment.ts'
 import { groupBy } from './maps.ts'
 import { type ClientRequest, OBSERVER_INTERVAL_MS } from './observer.ts'
 import { hasConverged } from './replica-convergence.ts'
-import type { RolloutStart } from './rollout-start.ts'
-import { randomStream } from './seeded-values.ts'
 import { Simulation, START_MS } from './simulation.ts'
-import { scheduleEntryChanges } from './workload/entry-changes.ts'
 import { runRecoveryProbe } from './workload/recovery-probe.ts'
 import { restoreExperiment } from './workload/repeating-calendar.ts'
 import { generateLoad } from './workload/workload.ts'
@@ -29,8 +27,6 @@ export interface ExperimentResult {
    */
   readonly convergedMs: number | undefined
   readonly coverage: CoverageCounts
-  /** The longest time between a request and its answer. Requests without an answer do not count. */
-  readonly slowestAnswerMs: number
   readonly events: number
   readonly virtualMs: number
   readonly traceHash: string
@@ -76,7 +72,7 @@ export function runExperiment(
   const convergedMs = waitForConvergence(world)
   const keys = keyResultsOf(experiment, world, requests)
   const { traceHash } = world
-  if (oracles.length > 0) runRecoveryProbe(world, experiment, READY_MS)
+  if (oracles.length > 0) runRecoveryProbe(world, experiment)
   return {
     experiment: savedExperiment,
     worst: keys.reduce((a, b) => (b.overshoot > a.overshoot ? b : a), keys[0] ?? EMPTY_RESULT),
@@ -84,10 +80,6 @@ export function runExperiment(
     violations,
     convergedMs,
     coverage: coverage.counts,
-    slowestAnswerMs: world.answers.reduce(
-      (max, seen) => Math.max(max, seen.answeredMs - seen.requestedMs),
-      0,
-    ),
     events: world.events,
     virtualMs: world.nowMs - START_MS,
     traceHash,
@@ -96,15 +88,27 @@ export function runExperiment(
 
 /** Schedules an experiment's faults and load in a cluster that has just become ready. */
 export function startFaultsAndLoad(world: Simulation, experiment: Experiment): void {
-  world.scheduleFaults(experiment.faults, READY_MS)
-  for (const change of experiment.limitChanges ?? []) {
-    world.scheduleAt(START_MS + READY_MS + change.atMs, () => world.individualLimits.change(change))
+  const { faults, limitChanges = [], entryChanges = [], rollouts = [] } = experiment
+  const readyMs = START_MS + READY_MS
+  world.scheduleFaults(faults, READY_MS)
+  for (const change of limitChanges) {
+    world.scheduleAt(readyMs + change.atMs, () => world.individualLimits.change(change))
   }
-  scheduleEntryChanges(world, experiment.entryChanges ?? [], READY_MS)
-  const { seed, rollouts = [] } = experiment
-  scheduleRollouts(world, rollouts, { seed, readyMs: READY_MS })
+  for (const { atMs, node, entry, value } of entryChanges) {
+    world.scheduleAt(readyMs + atMs, () => {
+      const change = { id: entryIdOf(entry), value }
+      world.host(node).changeEntry(change, (write) => world.confirmedEntryWrites.push(write))
+    })
+  }
+  for (const [index, start] of rollouts.entries()) {
+    const random = world.randomStream(`rollout ${index}`)
+    const keySeed = keyHashHex(random.nextInt(2 ** 31), random.nextInt(2 ** 31))
+    world.scheduleAt(readyMs + start.atMs, () =>
+      world.host(start.node).startRollout(start, keySeed),
+    )
+  }
   experiment.workload.forEach((flow, index) => {
-    generateLoad(world, flow, START_MS + READY_MS, world.randomStream(`workload ${index}`))
+    generateLoad(world, flow, readyMs, world.randomStream(`workload ${index}`))
   })
 }
 
@@ -144,10 +148,9 @@ function collectViolations(
 
 /** Runs the whole recovery phase. Returns when the replicas became equal for good. */
 function waitForConvergence(world: Simulation): number | undefined {
-  const recoveryStartMs = world.nowMs
   let convergedMs: number | undefined
   for (let waitedMs = 0; waitedMs < RECOVERY_MS; waitedMs += OBSERVER_INTERVAL_MS) {
-    world.runUntil(recoveryStartMs - START_MS + waitedMs + OBSERVER_INTERVAL_MS)
+    world.runFor(OBSERVER_INTERVAL_MS)
     if (hasConverged(world)) convergedMs ??= waitedMs + OBSERVER_INTERVAL_MS
     else convergedMs = undefined
   }
@@ -188,23 +191,4 @@ function keyResultsOf(
     }
   }
   return results
-}
-
-function scheduleRollouts(
-  world: Simulation,
-  rollouts: readonly RolloutStart[],
-  { seed, readyMs }: { readonly seed: number; readonly readyMs: number },
-): void {
-  for (const [index, start] of rollouts.entries()) {
-    const random = randomStream(seed, `rollout ${index}`)
-    const word = () =>
-      random
-        .nextInt(2 ** 31)
-        .toString(16)
-        .padStart(8, '0')
-    const keySeed = word() + word()
-    world.scheduleAt(START_MS + readyMs + start.atMs, () => {
-      world.host(start.node).startRollout(start, keySeed)
-    })
-  }
 }

@@ -20,7 +20,6 @@ export interface SimulationOptions {
   /** Whether `answers` collects the answers to clients. Default: true. */
   readonly recordsAnswers?: boolean
   readonly gossipIntervalMs?: number
-  readonly forwardTimeoutMs?: number
   /** How many nodes hold each key. Default: as in production. */
   readonly copies?: CopiesWanted
   /** Default: all nodes are in one place. */

@@ -172,6 +172,10 @@ export class Simulation implements HostObserver, FaultTarget {
     this.network.runUntil(START_MS + untilMs)
   }
 
+  runFor(ms: number): void {
+    this.network.runUntil(this.nowMs + ms)
+  }
+
   onSend(from: NodeId, outbound: OutboundMessage, frameBytes: number): void {
     this.#trace.addEvent(this.nowMs - START_MS, from, NUMBERS.message[outbound.message.type])
     this.#trace.addWord(frameBytes)
@@ -285,7 +289,7 @@ export class Simulation implements HostObserver, FaultTarget {
         hashKey: this.#hashKey,
         keysMax: options.keysMax ?? 1_024,
         gossipIntervalMs: options.gossipIntervalMs ?? 500,
-        forwardTimeoutMs: options.forwardTimeoutMs ?? 150,
+        forwardTimeoutMs: 150,
         joinsCluster: options.nodes > 1,
         copies: options.copies,
         ...descriptionOf(options, this.nodeIds.indexOf(id)),

@@ -6,7 +6,7 @@ import {
 } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { OnPartition } from '../../src/limiter/policy.ts'
-import { nodesOf } from '../engine/experiment.ts'
+import { nodesOf, POLICIES } from '../engine/experiment.ts'
 import {
   B,
   type ClusterSetting,
@@ -19,7 +19,6 @@ import {
   threeNodes,
 } from './scenario.ts'
 
-export const POLICIES: readonly OnPartition[] = ['majority', 'share', 'open', 'closed']
 const SPLIT_AT_MS = 1_000
 const SPLIT_MS = 30_000
 

@@ -1,9 +1,6 @@
-import { createRuleHasher } from '../../src/limiter/key-hash.ts'
 import { SETTLEMENT_RULE } from '../../src/limiter/settlement.ts'
 import { answerDeadline } from '../../src/node/pending-checks.ts'
-import { keyHashHex } from '../engine/admission-ledger.ts'
-import type { Experiment } from '../engine/experiment.ts'
-import { hashKeyOf } from '../engine/seeded-values.ts'
+import { type Experiment, keyHashHexOf } from '../engine/experiment.ts'
 import { SETTLE_ATTEMPTS_MAX } from '../engine/workload/corrections.ts'
 import { type Flow, keyNames } from '../engine/workload/workload.ts'
 
@@ -17,11 +14,7 @@ export class DemandBound {
 
   /** `key` is the key's hash in hex. */
   constructor(experiment: Experiment, rule: string, key: string) {
-    const hasher = createRuleHasher(hashKeyOf(experiment.seed), rule)
-    const isThisKey = (name: string): boolean => {
-      const { hi, lo } = hasher.hash(name)
-      return keyHashHex(hi, lo) === key
-    }
+    const isThisKey = (name: string) => keyHashHexOf(experiment.seed, rule, name) === key
     this.#isSettlementKey = rule === SETTLEMENT_RULE.name
     this.#flows = experiment.workload.filter(
       (flow) => flow.rule === rule && keyNames(flow.keys).some(isThisKey),

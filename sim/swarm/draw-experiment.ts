@@ -56,34 +56,36 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
   )
   const networkRandom = randomStream(seed, 'draw weather')
   const context = { seed, nodes, rules, safetyMs }
-  const drawnWorkload = drawWorkload(context, randomStream(seed, 'draw workload'))
-  const workload =
-    seed > RECORDED_SEEDS
-      ? withTimeouts(drawnWorkload, randomStream(seed, 'draw timeouts'))
-      : drawnWorkload
+  const workload = drawWorkload(context, randomStream(seed, 'draw workload'))
   const reserves = workload.some(({ corrections = [] }) => {
     return corrections.some(({ type }) => type === 'settle')
   })
-  const limitsRandom = randomStream(seed, 'draw limit changes')
-  const limitChanges =
-    seed > RECORDED_SEEDS ? drawLimitChanges(context, workload, limitsRandom) : []
-  const entryChanges =
-    seed > RECORDED_SEEDS ? drawEntryChanges(context, randomStream(seed, 'draw entry changes')) : []
-  const faults = drawFaults(context, workload, randomStream(seed, 'draw faults'))
-  const acceptingRules = withIndividualLimits(rules, limitChanges, limitsRandom)
-  return {
+  const experiment = {
     ...context,
-    rules: reserves ? [...acceptingRules, SETTLEMENT_RULE] : acceptingRules,
+    rules: reserves ? [...rules, SETTLEMENT_RULE] : rules,
     network: drawNetwork(networkRandom),
-    ...(chanceOneIn(2, networkRandom)
-      ? { clockOffsetsMs: drawClockOffsets(nodes, networkRandom) }
-      : {}),
-    faults:
-      seed > RECORDED_SEEDS ? withTornSnapshots(faults, randomStream(seed, 'draw disks')) : faults,
+    ...(chanceOneIn(2, networkRandom) && {
+      clockOffsetsMs: drawClockOffsets(nodes, networkRandom),
+    }),
+    faults: drawFaults(context, workload, randomStream(seed, 'draw faults')),
     workload,
-    ...(seed > RECORDED_SEEDS && { hasAutomaticLeases: true }),
-    ...(limitChanges.length > 0 ? { limitChanges } : {}),
-    ...(entryChanges.length > 0 ? { entryChanges } : {}),
+  }
+  return seed > RECORDED_SEEDS ? withUnrecordedParts(experiment) : experiment
+}
+
+function withUnrecordedParts(experiment: Experiment): Experiment {
+  const { seed, rules, faults, workload } = experiment
+  const limitsRandom = randomStream(seed, 'draw limit changes')
+  const limitChanges = drawLimitChanges(experiment, limitsRandom)
+  const entryChanges = drawEntryChanges(experiment, randomStream(seed, 'draw entry changes'))
+  return {
+    ...experiment,
+    rules: withIndividualLimits(rules, limitChanges, limitsRandom),
+    faults: withTornSnapshots(faults, randomStream(seed, 'draw disks')),
+    workload: withTimeouts(workload, randomStream(seed, 'draw timeouts')),
+    hasAutomaticLeases: true,
+    ...(limitChanges.length > 0 && { limitChanges }),
+    ...(entryChanges.length > 0 && { entryChanges }),
   }
 }
 

@@ -87,8 +87,8 @@ class FaultPlanner {
     const type = pick(INCIDENTS, random)
     switch (type) {
       case 'split':
-        this.#addFault({ atMs, type, sides: this.#drawSides() })
-        this.#addFault({ atMs: this.#drawEndMs(atMs, 500, 15_000), type: 'heal' })
+        this.#faults.push({ atMs, type, sides: this.#drawSides() })
+        this.#faults.push({ atMs: this.#drawEndMs(atMs, 500, 15_000), type: 'heal' })
         break
       case 'cut':
       case 'cut-one-way':
@@ -110,11 +110,11 @@ class FaultPlanner {
     const other = first === owner ? second : first
     const [from, to] = chanceOneIn(2, random) ? [owner, other] : [other, owner]
     if (type === 'clog') {
-      this.#addFault({ atMs, type, from, to, forMs: randomInt(50, 5_000, random) })
+      this.#faults.push({ atMs, type, from, to, forMs: randomInt(50, 5_000, random) })
       return
     }
-    this.#addFault(type === 'cut' ? { atMs, type, a: from, b: to } : { atMs, type, from, to })
-    this.#addFault({ atMs: this.#drawEndMs(atMs, 500, 15_000), type: 'heal' })
+    this.#faults.push(type === 'cut' ? { atMs, type, a: from, b: to } : { atMs, type, from, to })
+    this.#faults.push({ atMs: this.#drawEndMs(atMs, 500, 15_000), type: 'heal' })
   }
 
   #addTargetedCrash(atMs: number): void {
@@ -125,8 +125,8 @@ class FaultPlanner {
     const endMs = this.#drawEndMs(atMs, 1_500, 6_000)
     if (!this.#reserveNode(node, atMs, endMs, true)) return
     const checks = Math.min(2 * burst, TARGETED_CRASH_CHECKS_MAX)
-    this.#addFault({ atMs, type: 'targeted-crash', node, rule: rule.name, key, checks })
-    this.#addFault({ atMs: endMs, type: 'start', node })
+    this.#faults.push({ atMs, type: 'targeted-crash', node, rule: rule.name, key, checks })
+    this.#faults.push({ atMs: endMs, type: 'start', node })
   }
 
   #addNodeFault(
@@ -140,40 +140,37 @@ class FaultPlanner {
     if (!this.#reserveNode(node, atMs, endMs, isDown)) return
     switch (type) {
       case 'crash':
-        this.#addFault({ atMs, type: 'kill', node })
+        this.#faults.push({ atMs, type: 'kill', node })
         break
       case 'power-off':
-        this.#addFault({ atMs, type, node })
+        this.#faults.push({ atMs, type, node })
         break
       case 'leave':
-        this.#addFault({ atMs, type, node, drainMs: randomInt(100, 2_000, random) })
+        this.#faults.push({ atMs, type, node, drainMs: randomInt(100, 2_000, random) })
         break
-      case 'pause':
-        this.#addFault({
-          atMs,
-          type,
-          node,
-          forMs: Math.min(endMs - atMs, randomInt(50, 6_000, random)),
-        })
+      case 'pause': {
+        const forMs = Math.min(endMs - atMs, randomInt(50, 6_000, random))
+        this.#faults.push({ atMs, type, node, forMs })
         break
+      }
       case 'slow': {
         const forMs = Math.min(endMs - atMs, randomInt(500, 5_000, random))
-        this.#addFault({ atMs, type, node, inputMs: pick(INPUT_MS, random), forMs })
+        this.#faults.push({ atMs, type, node, inputMs: pick(INPUT_MS, random), forMs })
         break
       }
       case 'clock-step': {
         const byMs = randomInt(-CLOCK_STEP_MS_MAX, CLOCK_STEP_MS_MAX, random)
-        this.#addFault({ atMs, type, node, byMs })
-        this.#addFault({ atMs, type: 'kill', node })
+        this.#faults.push({ atMs, type, node, byMs })
+        this.#faults.push({ atMs, type: 'kill', node })
         break
       }
       case 'byzantine': {
         const lie = pick(['inflate', 'garble', 'foreign-version'] as const, random)
-        this.#addFault({ atMs, type, node, lie })
-        this.#addFault({ atMs: endMs, type: 'kill', node })
+        this.#faults.push({ atMs, type, node, lie })
+        this.#faults.push({ atMs: endMs, type: 'kill', node })
       }
     }
-    if (isDown || type === 'byzantine') this.#addFault({ atMs: endMs, type: 'start', node })
+    if (isDown || type === 'byzantine') this.#faults.push({ atMs: endMs, type: 'start', node })
   }
 
   /** Draws two or three sides, or isolates every node. */
@@ -203,9 +200,5 @@ class FaultPlanner {
 
   #drawEndMs(atMs: number, min: number, max: number): number {
     return Math.min(atMs + randomInt(min, max, this.#random), this.#context.safetyMs)
-  }
-
-  #addFault(fault: Fault): void {
-    this.#faults.push(fault)
   }
 }

@@ -1,9 +1,10 @@
 import type { Random } from '../../cluster/random.ts'
 import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import { isDraining } from '../checkers/model/meter.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { EntryChange } from '../engine/workload/entry-changes.ts'
 import type { LimitChange } from '../engine/workload/individual-limits.ts'
-import { type Flow, keyNames } from '../engine/workload/workload.ts'
+import { keyNames } from '../engine/workload/workload.ts'
 import { drawLimit } from './draw-rules.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
@@ -18,8 +19,7 @@ const FACTORS: readonly number[] = [0.1, 0.5, 2, 10]
  * tokens, other periods and algorithms, none at all, and those of the rule again.
  */
 export function drawLimitChanges(
-  { rules, safetyMs }: Pick<Experiment, 'rules' | 'safetyMs'>,
-  workload: readonly Flow[],
+  { rules, workload, safetyMs }: Experiment,
   random: Random,
 ): LimitChange[] {
   const changes = workload.flatMap((flow) => {
@@ -78,9 +78,11 @@ function drawOther(random: Random): LimitPolicy {
 
 function withBurst(limit: LimitPolicy, min: number): LimitPolicy {
   if (limit.burst >= min) return limit
-  const type = limit.algorithm?.type ?? 'token-bucket'
-  const isBucket = type === 'token-bucket' || type === 'leaky-bucket'
-  return { ...limit, burst: min, rate: isBucket ? limit.rate : { ...limit.rate, count: min } }
+  return {
+    ...limit,
+    burst: min,
+    rate: isDraining(limit) ? limit.rate : { ...limit.rate, count: min },
+  }
 }
 
 const CHANGES_MAX = 200
@@ -88,10 +90,7 @@ const CHANGES_MAX = 200
 const ENTRIES = 50
 
 /** In a third of all runs, operators change limits on all nodes at any time. */
-export function drawEntryChanges(
-  experiment: Pick<Experiment, 'nodes' | 'safetyMs'>,
-  random: Random,
-): EntryChange[] {
+export function drawEntryChanges(experiment: Experiment, random: Random): EntryChange[] {
   if (!chanceOneIn(3, random)) return []
   const nodes = nodesOf(experiment)
   const changes = Array.from({ length: randomInt(1, CHANGES_MAX, random) }, (_, index) => ({

@@ -1,7 +1,7 @@
 import type { Random } from '../../cluster/random.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
-import { type Experiment, nodesOf } from '../engine/experiment.ts'
+import { type Experiment, nodesOf, POLICIES } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { randomStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
@@ -48,7 +48,7 @@ function drawRule(random: Random): Rule {
   return {
     name: RULE,
     limits: pick([[bucket], [bucket], [window], [bucket, window]], random),
-    onPartition: pick(['majority', 'share', 'open', 'closed'], random),
+    onPartition: pick(POLICIES, random),
     regions: 'lease',
   }
 }

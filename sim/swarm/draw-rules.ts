@@ -1,5 +1,6 @@
 import type { Random } from '../../cluster/random.ts'
-import type { Algorithm, LimitPolicy, OnPartition, Rate, Rule } from '../../src/limiter/policy.ts'
+import type { Algorithm, LimitPolicy, Rate, Rule } from '../../src/limiter/policy.ts'
+import { POLICIES } from '../engine/experiment.ts'
 import { RepeatingCalendar } from '../engine/workload/repeating-calendar.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
@@ -13,7 +14,6 @@ const RATES: readonly Rate[] = [
   { count: 1_000, periodMs: 1_000 },
 ]
 const BURSTS: readonly number[] = [1, 3, 10, 30, 100, 300, 1_000]
-const POLICIES: readonly OnPartition[] = ['majority', 'share', 'open', 'closed']
 /** A bucket that refills more slowly is not emptied twice in a run. */
 const FILL_MS_MAX = 60_000
 /** Lengths of windows. A run contains about fifty of the shortest ones and two of the longest. */

@@ -20,15 +20,10 @@ type DrawContext = Pick<Experiment, 'nodes' | 'rules' | 'safetyMs'>
 export function drawWorkload(context: DrawContext, random: Random): Flow[] {
   const flowCounts = context.rules.map(() => randomInt(1, 2, random))
   const flows = flowCounts.reduce((sum, count) => sum + count, 0)
+  const checks = Math.floor((context.safetyMs * CHECKS_PER_MS_MAX) / flows)
   return context.rules.flatMap((rule, index) =>
     Array.from({ length: flowCounts[index] ?? 1 }, (_, kind) =>
-      drawFlow(
-        context,
-        rule,
-        `${rule.name}-k${kind + 1}`,
-        Math.floor((context.safetyMs * CHECKS_PER_MS_MAX) / flows),
-        random,
-      ),
+      drawFlow(context, rule, `${rule.name}-k${kind + 1}`, checks, random),
     ),
   )
 }
@@ -47,7 +42,8 @@ function drawFlow(
     : safetyMs
   const periodMs = untilMs - fromMs
   const keys = pick(KEY_COUNTS, random)
-  const { arrivals, everyMs } = drawArrivals(periodMs, checks, random)
+  const everyMs = Math.max(1, Math.ceil(periodMs / checks))
+  const arrivals = drawArrivals(everyMs, random)
   const meanCost = (pick(DEMANDS_PER_RATE, random) * keys * everyMs * tightestRate(rule)) | 0
   const max = Math.max(1, Math.min(2 * meanCost, costMax(rule)))
   return {
@@ -120,30 +116,18 @@ const CORRECTION_DELAYS_MS: readonly MsRange[] = [
   { min: 1_000, max: 3_000 },
 ]
 
-/** Draws an arrival pattern and its average interval. */
-function drawArrivals(
-  periodMs: number,
-  checks: number,
-  random: Random,
-): { readonly arrivals: ArrivalPattern; readonly everyMs: number } {
-  const everyMs = Math.max(1, Math.ceil(periodMs / checks))
-  switch (pick(['steady', 'steady', 'bursts', 'clients', 'polite'] as const, random)) {
-    case 'steady':
-      return { arrivals: { type: 'steady', everyMs }, everyMs }
-    case 'bursts': {
-      const size = pick([5, 50, 200], random)
-      return { arrivals: { type: 'bursts', checks: size, everyMs: size * everyMs }, everyMs }
-    }
-    case 'clients': {
-      const clients = pick([1, 5, 20], random)
-      return { arrivals: { type: 'clients', clients, thinkMs: clients * everyMs }, everyMs }
-    }
-    case 'polite': {
-      const clients = pick([2, 10, 50], random)
-      return { arrivals: { type: 'polite', clients, thinkMs: clients * everyMs }, everyMs }
-    }
-  }
+/** Draws an arrival pattern with this average interval. */
+function drawArrivals(everyMs: number, random: Random): ArrivalPattern {
+  const type = pick(['steady', 'steady', 'bursts', 'clients', 'polite'] as const, random)
+  if (type === 'steady') return { type, everyMs }
+  const size = pick(ARRIVAL_SIZES[type], random)
+  return type === 'bursts'
+    ? { type, checks: size, everyMs: size * everyMs }
+    : { type, clients: size, thinkMs: size * everyMs }
 }
+
+/** Checks of a burst, or clients. */
+const ARRIVAL_SIZES = { bursts: [5, 50, 200], clients: [1, 5, 20], polite: [2, 10, 50] }
 
 function drawOrigins({ nodes }: DrawContext, random: Random): Flow['origins'] {
   if (chanceOneIn(4, random)) return 'sticky'

@@ -2,15 +2,12 @@ import { overshootBound, partsOvershoot } from '../../cluster/partition/partitio
 import { GOSSIP_INTERVAL_MS, GOSSIP_JITTER, TICK_MS } from '../../cluster/resource-limits.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { createRuleHasher } from '../../src/limiter/key-hash.ts'
 import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
 import { drainedInLease } from '../checkers/limits/lease-limits.ts'
 import { isDraining, isSliding, opensOnFirstHit } from '../checkers/model/meter.ts'
-import { keyHashHex } from '../engine/admission-ledger.ts'
-import { type Experiment, nodesOf } from '../engine/experiment.ts'
+import { type Experiment, keyHashHexOf, nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { getOrCreate } from '../engine/maps.ts'
-import { hashKeyOf } from '../engine/seeded-values.ts'
 import type { RepeatingCalendar } from '../engine/workload/repeating-calendar.ts'
 import { DemandBound } from './demand-bound.ts'
 import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
@@ -110,8 +107,7 @@ function limitsOfKey(
 ): readonly (readonly LimitPolicy[])[] {
   const own = limitChanges.flatMap(({ rule: name, key, limits }) => {
     if (name !== rule.name || typeof limits === 'string') return []
-    const { hi, lo } = createRuleHasher(hashKeyOf(seed), name).hash(key)
-    return keyHashHex(hi, lo) === hashHex ? [limits] : []
+    return keyHashHexOf(seed, name, key) === hashHex ? [limits] : []
   })
   const tried = rollouts.filter((rollout) => rollout.rule === rule.name)
   return [rule.limits, ...own, ...tried.map(({ limits }) => limits)]

@@ -1,10 +1,7 @@
-import { createRuleHasher } from '../../src/limiter/key-hash.ts'
 import { boundedOvershoot } from '../checkers/limits/bounded-overshoot.ts'
 import type { Oracle, Violation } from '../checkers/oracle.ts'
-import { keyHashHex } from '../engine/admission-ledger.ts'
-import type { Experiment } from '../engine/experiment.ts'
+import { type Experiment, keyHashHexOf } from '../engine/experiment.ts'
 import { type ExperimentResult, type KeyResult, runExperiment } from '../engine/run-experiment.ts'
-import { hashKeyOf } from '../engine/seeded-values.ts'
 import { overshootBoundOf } from './overshoot-bound.ts'
 
 /** The result of a run, compared with the bound for its faults. */
@@ -18,10 +15,12 @@ export interface BoundedResult {
 export function runWithBound(experiment: Experiment, oracles: readonly Oracle[]): BoundedResult {
   const bound = overshootBoundOf(experiment)
   const result = runExperiment(experiment, [...oracles, boundedOvershoot(bound)])
-  const hashKey = hashKeyOf(experiment.seed)
   const bounded = result.keys.map((keyResult) => {
-    const { hi, lo } = createRuleHasher(hashKey, keyResult.rule).hash(keyResult.key)
-    return { ...keyResult, bound: bound(keyResult.rule, keyHashHex(hi, lo), keyResult.limitIndex) }
+    const { rule, key, limitIndex } = keyResult
+    return {
+      ...keyResult,
+      bound: bound(rule, keyHashHexOf(experiment.seed, rule, key), limitIndex),
+    }
   })
   const unbounded = { ...result.worst, bound: 0 }
   const tightest = bounded.reduce(
@@ -32,12 +31,10 @@ export function runWithBound(experiment: Experiment, oracles: readonly Oracle[])
   return { result, tightest }
 }
 
-/** Whether a run violated the same invariant, according to the same oracle. */
-export function hasViolation(
-  { violations }: Pick<ExperimentResult, 'violations'>,
-  { invariant, oracle }: Pick<Violation, 'invariant' | 'oracle'>,
-): boolean {
-  return violations.some(
-    (violation) => violation.invariant === invariant && violation.oracle === oracle,
-  )
+/** The first violation of a run that the same oracle has found. */
+export function sameViolation(
+  { violations }: ExperimentResult,
+  { invariant, oracle }: Violation,
+): Violation | undefined {
+  return violations.find((other) => other.invariant === invariant && other.oracle === oracle)
 }

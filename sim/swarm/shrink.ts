@@ -1,5 +1,6 @@
-import { type Experiment, nodesOf } from '../engine/experiment.ts'
+import type { Experiment } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
+import { nodeName } from '../engine/seeded-values.ts'
 import type { Correction } from '../engine/workload/corrections.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 
@@ -41,47 +42,39 @@ type ShrinkStep = (experiment: Experiment, fails: StillFails<Experiment>) => Exp
 /** The time first: all later steps then take less time. */
 const SHRINK_STEPS: readonly ShrinkStep[] = [
   shorterTime,
-  fewerFaults,
-  fewerFlows,
+  fewerOf('faults'),
+  fewerOf('workload'),
+  fewerRules,
   ...CHANGE_LISTS.map(fewerOf),
   fewerChecks,
   fewerNodes,
   simplerNetwork,
 ]
 
-function fewerFaults(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
-  const faults = minimise(experiment.faults, (subset) => fails({ ...experiment, faults: subset }))
-  return faults === experiment.faults ? experiment : { ...experiment, faults }
-}
-
 /**
- * Also removes rules that nothing uses, and the internal rule for settlements with the last flow
- * that settles.
+ * Removes rules that nothing uses, and the internal rule for settlements with the last flow that
+ * settles.
  */
-function fewerFlows(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
-  const withFlows = (workload: readonly Flow[]): Experiment => ({ ...experiment, workload })
-  const workload = minimise(experiment.workload, (subset) => fails(withFlows(subset)))
-  const smaller = workload === experiment.workload ? experiment : withFlows(workload)
-  const { limitChanges = [], rollouts = [] } = smaller
-  const users = [...smaller.workload, ...smaller.faults, ...limitChanges, ...rollouts]
-  const rules = smaller.rules.filter((rule) =>
+function fewerRules(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
+  const { workload, faults, limitChanges = [], rollouts = [] } = experiment
+  const users = [...workload, ...faults, ...limitChanges, ...rollouts]
+  const rules = experiment.rules.filter((rule) =>
     rule.isInternal === true
-      ? smaller.workload.some((flow) => flow.corrections?.some(({ type }) => type === 'settle'))
+      ? workload.some((flow) => flow.corrections?.some(({ type }) => type === 'settle'))
       : users.some((user) => 'rule' in user && user.rule === rule.name),
   )
-  return rules.length === smaller.rules.length
-    ? smaller
-    : firstFailing(fails, [{ ...smaller, rules }], smaller)
+  const smaller = { ...experiment, rules }
+  return rules.length < experiment.rules.length && fails(smaller) ? smaller : experiment
 }
 
-/** A step that removes items of one of the lists of changes. */
-function fewerOf(name: ChangeList): ShrinkStep {
+/** A step that removes items of one list. */
+function fewerOf(name: 'faults' | 'workload' | ChangeList): ShrinkStep {
   return (experiment, fails) => {
-    const changes: readonly unknown[] | undefined = experiment[name]
-    if (changes === undefined) return experiment
+    const items: readonly unknown[] | undefined = experiment[name]
+    if (items === undefined) return experiment
     const withSubset = (subset: readonly unknown[]) => ({ ...experiment, [name]: subset })
-    const fewest = minimise(changes, (subset) => fails(withSubset(subset)))
-    return fewest === changes ? experiment : withSubset(fewest)
+    const fewest = minimise(items, (subset) => fails(withSubset(subset)))
+    return fewest === items ? experiment : withSubset(fewest)
   }
 }
 
@@ -170,7 +163,7 @@ function fewerCorrections(
   index: number,
   fails: StillFails<Experiment>,
 ): Experiment {
-  const { corrections = NO_CORRECTIONS, ...plain } = experiment.workload[index] as Flow
+  const { corrections = [], ...plain } = experiment.workload[index] as Flow
   const withCorrections = (subset: readonly Correction[]): Experiment => {
     const flow = subset.length === 0 ? plain : { ...plain, corrections: subset }
     return { ...experiment, workload: experiment.workload.with(index, flow) }
@@ -178,8 +171,6 @@ function fewerCorrections(
   const fewest = minimise(corrections, (subset) => fails(withCorrections(subset)))
   return fewest === corrections ? experiment : withCorrections(fewest)
 }
-
-const NO_CORRECTIONS: readonly Correction[] = []
 
 /** Undefined if there is nothing to change. */
 type FlowChange = (flow: Flow) => Flow | undefined
@@ -225,18 +216,10 @@ function withHalfTheChecks(flow: Flow): Flow | undefined {
 function fewerNodes(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
   let fewest = experiment
   while (fewest.nodes > 1) {
-    const last = nodesOf(fewest).at(-1)
-    if (
-      last === undefined ||
-      JSON.stringify([fewest.faults, fewest.workload, fewest.entryChanges]).includes(`"${last}"`)
-    )
-      break
+    const { nodes, faults, workload, entryChanges } = fewest
+    if (JSON.stringify([faults, workload, entryChanges]).includes(`"${nodeName(nodes - 1)}"`)) break
     const clockOffsetsMs = fewest.clockOffsetsMs?.slice(0, -1)
-    const smaller = {
-      ...fewest,
-      nodes: fewest.nodes - 1,
-      ...(clockOffsetsMs === undefined ? {} : { clockOffsetsMs }),
-    }
+    const smaller = { ...fewest, nodes: nodes - 1, ...(clockOffsetsMs && { clockOffsetsMs }) }
     if (!fails(smaller)) break
     fewest = smaller
   }
@@ -247,24 +230,13 @@ function fewerNodes(experiment: Experiment, fails: StillFails<Experiment>): Expe
 function simplerNetwork(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
   let simplest = experiment
   const { clockOffsetsMs, ...withoutOffsets } = experiment
-  if (clockOffsetsMs !== undefined) simplest = firstFailing(fails, [withoutOffsets], simplest)
+  if (clockOffsetsMs !== undefined && fails(withoutOffsets)) simplest = withoutOffsets
   for (const kind of Object.keys(simplest.network ?? {})) {
     const network = Object.entries(simplest.network ?? {}).filter(([name]) => name !== kind)
-    simplest = firstFailing(
-      fails,
-      [{ ...simplest, network: Object.fromEntries(network) }],
-      simplest,
-    )
+    const simpler = { ...simplest, network: Object.fromEntries(network) }
+    if (fails(simpler)) simplest = simpler
   }
   return simplest
-}
-
-function firstFailing(
-  fails: StillFails<Experiment>,
-  candidates: readonly Experiment[],
-  otherwise: Experiment,
-): Experiment {
-  return candidates.find((candidate) => fails(candidate)) ?? otherwise
 }
 
 /** Whether a smaller case still fails in the same way as the original one. */

@@ -8,7 +8,7 @@ import { START_MS } from '../../engine/simulation.ts'
 import { findScenario } from '../../scenarios/all.ts'
 import type { ClusterSetting } from '../../scenarios/scenario.ts'
 import { type DrawOptions, drawExperiment } from '../../swarm/draw-experiment.ts'
-import { hasViolation, runWithBound } from '../../swarm/run-with-bound.ts'
+import { runWithBound, sameViolation } from '../../swarm/run-with-bound.ts'
 import { shrink } from '../../swarm/shrink.ts'
 
 /** One run, as data that can be sent to another thread. */
@@ -85,14 +85,12 @@ const SHRINK_MS_MAX = 120_000
 
 function runShrink({ experiment, violated }: Extract<Job, { type: 'shrink' }>): JobResult {
   const endMs = performance.now() + SHRINK_MS_MAX
+  const violationOf = (one: Experiment) =>
+    sameViolation(runWithBound(one, ORACLES).result, violated)
   const smallest = shrink(experiment, (smaller) => {
-    if (performance.now() > endMs) return false
-    return hasViolation(runWithBound(smaller, ORACLES).result, violated)
+    return performance.now() <= endMs && violationOf(smaller) !== undefined
   })
-  const violation = runWithBound(smallest, ORACLES).result.violations.find(
-    ({ invariant, oracle }) => invariant === violated.invariant && oracle === violated.oracle,
-  )
-  return { type: 'shrunk', experiment: smallest, violated: violation ?? violated }
+  return { type: 'shrunk', experiment: smallest, violated: violationOf(smallest) ?? violated }
 }
 
 function rowOf(

@@ -50,9 +50,12 @@ export function injectFault(world: FaultTarget, fault: Fault): void {
       world.host(fault.node).pause(fault.forMs)
       if (fault.suspendsMachine === true) world.stopClock(fault.node, fault.forMs)
       break
-    case 'slow':
-      slowDown(world, fault)
+    case 'slow': {
+      const host = world.host(fault.node)
+      host.inputMs = fault.inputMs
+      world.scheduleAt(world.nowMs + fault.forMs, () => host.resume())
       break
+    }
     case 'clog':
       network.clog(fault.from, fault.to, fault.forMs)
       break
@@ -91,30 +94,12 @@ export function injectFault(world: FaultTarget, fault: Fault): void {
   }
 }
 
-function slowDown(
-  world: FaultTarget,
-  { node, inputMs, forMs }: Extract<Fault, { type: 'slow' }>,
-): void {
-  const host = world.host(node)
-  host.inputMs = inputMs
-  world.scheduleAt(world.nowMs + forMs, () => host.resume())
-}
-
 function cutBetweenSides(network: Network, sides: readonly (readonly NodeId[])[]): void {
   sides.forEach((side, index) => {
     for (const other of sides.slice(index + 1)) {
       for (const a of side) for (const b of other) network.cut(a, b)
     }
   })
-}
-
-/** What the adversary needs of the simulation. */
-interface CrashTarget {
-  readonly nowMs: number
-  readonly liveNodes: readonly NodeId[]
-  scheduleAt(atMs: number, callback: () => void): void
-  sendRequest(node: NodeId, request: CheckRequest): void
-  kill(node: NodeId): void
 }
 
 /**
@@ -124,7 +109,7 @@ interface CrashTarget {
  * nodes. None of them can know of the first burst, so this is the highest possible cost of an
  * owner's death.
  */
-function targetedCrash(world: CrashTarget, { node, rule, key, checks }: TargetedCrash): Observer {
+function targetedCrash(world: FaultTarget, { node, rule, key, checks }: TargetedCrash): Observer {
   let isWaiting = true
   return {
     onSend(from, outbound) {

@@ -1,5 +1,5 @@
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
-import type { Experiment } from '../experiment.ts'
+import { type Experiment, READY_MS } from '../experiment.ts'
 import { type Simulation, START_MS } from '../simulation.ts'
 import { type Flow, generateLoad, keyNames } from './workload.ts'
 
@@ -66,10 +66,10 @@ export function recoveryProbeOf({
   return undefined
 }
 
-/** Runs the probe to its end. `readyMs` counts from the start of the simulation. */
-export function runRecoveryProbe(world: Simulation, experiment: Experiment, readyMs: number): void {
+/** Runs the probe to its end. */
+export function runRecoveryProbe(world: Simulation, experiment: Experiment): void {
   const probe = recoveryProbeOf(experiment)
   if (probe === undefined) return
-  generateLoad(world, probe.flow, START_MS + readyMs, world.randomStream('probe'))
-  world.runUntil(readyMs + probe.endMs)
+  generateLoad(world, probe.flow, START_MS + READY_MS, world.randomStream('probe'))
+  world.runUntil(READY_MS + probe.endMs)
 }

@@ -92,39 +92,33 @@ function jitteredIntervalMs(
 function generateClosedLoop(
   world: Simulation,
   generator: LoadGenerator,
-  {
-    type,
-    clients,
-    thinkMs,
-  }: { readonly type: string; readonly clients: number; readonly thinkMs: number },
+  { type, clients, thinkMs }: Extract<ArrivalPattern, { readonly clients: number }>,
   period: { readonly fromMs: number; readonly untilMs: number; readonly random: Random },
 ): void {
-  const clientsByRequest = new Map<number, number>()
-  let currentClient: number | undefined
-  const scheduleRequest = (client: number, atMs: number) => {
+  const pending = new Set<number>()
+  let isSending = false
+  const scheduleRequest = (atMs: number) => {
     if (atMs >= period.untilMs) return
     world.scheduleAt(atMs, () => {
-      currentClient = client
+      isSending = true
       const id = generator.sendCheck()
-      currentClient = undefined
-      if (id === undefined) scheduleRequest(client, world.nowMs + thinkMs)
+      isSending = false
+      if (id === undefined) scheduleRequest(world.nowMs + thinkMs)
     })
   }
   world.addObserver({
     // This runs before `onAnswer`, which an owner calls immediately.
     onRequest({ id }) {
-      if (currentClient !== undefined) clientsByRequest.set(id, currentClient)
+      if (isSending) pending.add(id)
     },
     onAnswer({ id, answer }) {
-      const client = clientsByRequest.get(id)
-      if (client === undefined) return
-      clientsByRequest.delete(id)
+      if (!pending.delete(id)) return
       const retryAfterMs = answer.type === 'answer' ? answer.retryAfterMs : 0
-      scheduleRequest(client, world.nowMs + Math.max(thinkMs, type === 'polite' ? retryAfterMs : 0))
+      scheduleRequest(world.nowMs + Math.max(thinkMs, type === 'polite' ? retryAfterMs : 0))
     },
   })
   for (let client = 0; client < clients; client++) {
-    scheduleRequest(client, period.fromMs + period.random.nextInt(Math.max(1, Math.ceil(thinkMs))))
+    scheduleRequest(period.fromMs + period.random.nextInt(Math.max(1, Math.ceil(thinkMs))))
   }
 }
 
