@@ -6,3 +6,8 @@ export function formatNumber(value: number, digits = 3): string {
   const [integer = '', ...fraction] = text.split('.')
   return [integer.replace(/\B(?=(\d{3})+$)/g, ','), ...fraction].join('.')
 }
+
+/** Rounded down, so that 100% means the complete bound. */
+export function formatBoundShare(share: number): string {
+  return `${Math.floor(share * 100)}%`
+}

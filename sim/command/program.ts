@@ -15,9 +15,9 @@ import type { CommandContext } from './context.ts'
 import { readExperiment } from './experiment-file.ts'
 import { type ProgressDisplay, stderrDisplay } from './output/progress-display.ts'
 import { runSavedExperiment, scenarioExperiment, showState } from './run-file.ts'
-import { runScenarios } from './scenarios.ts'
+import { runScenarios, type ScenarioCommandOptions } from './scenarios.ts'
 import { runStudy } from './study.ts'
-import { drawOptionsOf, runSwarm } from './swarm.ts'
+import { drawOptionsOf, runSwarm, type SwarmCommandOptions } from './swarm.ts'
 
 /** How the user started the simulator, and where it shows progress. */
 export interface Invocation {
@@ -32,24 +32,12 @@ export async function simulate(
   { caller, screen }: Invocation = { caller: 'weir sim', screen: stderrDisplay() },
 ): Promise<ExitCode> {
   let exit: ExitCode = 'ok'
-  const finish = async (command: ExitCode | Promise<ExitCode>) => {
-    exit = await command
+  const start: Start = async (threads, command) => {
+    exit = await command({ terminal, screen, caller, args, threads })
   }
   try {
     const commandArgs = expandScenarioName(args)
-    const program = buildProgram(
-      caller,
-      terminal,
-      (threads) => ({
-        terminal,
-        screen,
-        caller,
-        args,
-        threads,
-      }),
-      finish,
-    )
-    await program.parseAsync(commandArgs, { from: 'user' })
+    await buildProgram(caller, terminal, start).parseAsync(commandArgs, { from: 'user' })
     return exit
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 'ok' : 'usage'
@@ -77,8 +65,11 @@ function expandScenarioName(args: readonly string[]): readonly string[] {
   })
 }
 
-type Finish = (command: ExitCode | Promise<ExitCode>) => Promise<void>
-type ContextFactory = (threads: number) => CommandContext
+/** Runs a command with this many threads, and keeps its exit code. */
+type Start = (
+  threads: number,
+  command: (context: CommandContext) => ExitCode | Promise<ExitCode>,
+) => Promise<void>
 
 interface Flags {
   readonly nodes?: number
@@ -91,12 +82,7 @@ interface Flags {
   readonly threads: number
 }
 
-function buildProgram(
-  caller: string,
-  terminal: Terminal,
-  context: ContextFactory,
-  finish: Finish,
-): Command {
+function buildProgram(caller: string, terminal: Terminal, start: Start): Command {
   const program = new Command(caller)
   program
     .description('Runs clusters in virtual time and measures the effects of faults.')
@@ -108,11 +94,11 @@ function buildProgram(
     })
     .showHelpAfterError('(use --help for more information)')
     .helpCommand(false)
-  addScenario(program, context, finish)
-  addAll(program, context, finish)
-  addSwarm(program, context, finish)
-  addRun(program, context, finish)
-  addStudies(program, context, finish)
+  addScenario(program, start)
+  addAll(program, start)
+  addSwarm(program, start)
+  addRun(program, start)
+  addStudies(program, start)
   program
     .command('list')
     .description('list all scenarios and studies')
@@ -122,7 +108,7 @@ function buildProgram(
   return program
 }
 
-function addScenario(program: Command, context: ContextFactory, finish: Finish): void {
+function addScenario(program: Command, start: Start): void {
   const command = program
     .command(SCENARIO)
     .usage('<name> [options]; "scenario" can be omitted')
@@ -135,19 +121,17 @@ function addScenario(program: Command, context: ContextFactory, finish: Finish):
     .addOption(writeOption())
     .addOption(reportOption())
     .addOption(threadsOption())
-    .action(async (name: string, flags: TableFlags) => {
-      const { seed, seeds = 1, json = false, report, threads, until, write } = flags
-      const setting = settingOf(flags)
-      if (until !== undefined) {
-        const experiment = scenarioExperiment(name, seed, setting)
-        return finish(showState(experiment, until, context(threads)))
-      }
-      const options = { name, seed, seeds, setting, json, report, write }
-      return finish(runScenarios(options, context(threads)))
-    })
+    .action((name: string, flags: TableFlags) =>
+      start(flags.threads, (context) => {
+        const { seed, until } = flags
+        const setting = settingOf(flags)
+        if (until === undefined) return runScenarios({ ...flags, name, setting }, context)
+        return showState(scenarioExperiment(name, seed, setting), until, context)
+      }),
+    )
 }
 
-function addAll(program: Command, context: ContextFactory, finish: Finish): void {
+function addAll(program: Command, start: Start): void {
   withCommonOptions(program.command('all').description('run every scenario'))
     .option(
       '--seeds <count>',
@@ -158,25 +142,15 @@ function addAll(program: Command, context: ContextFactory, finish: Finish): void
     .addOption(writeOption())
     .addOption(reportOption())
     .addOption(threadsOption())
-    .action(({ seed, seeds = 1, json = false, report, threads, write, ...flags }: TableFlags) => {
-      const setting = settingOf(flags)
-      const options = { name: undefined, seed, seeds, setting, json, report, write }
-      return finish(runScenarios(options, context(threads)))
+    .action((flags: TableFlags) => {
+      const options = { ...flags, name: undefined, setting: settingOf(flags) }
+      return start(flags.threads, (context) => runScenarios(options, context))
     })
 }
 
-interface TableFlags extends Flags {
-  readonly write?: string
-}
+type TableFlags = Flags & Pick<ScenarioCommandOptions, 'seeds' | 'write'>
 
-interface SwarmFlags extends Flags {
-  readonly regions?: boolean
-  readonly minutes?: number
-  readonly seconds?: number
-  readonly save?: string
-}
-
-function addSwarm(program: Command, context: ContextFactory, finish: Finish): void {
+function addSwarm(program: Command, start: Start): void {
   withCommonOptions(
     program.command('swarm').description('run random experiments and check all invariants'),
   )
@@ -195,18 +169,15 @@ function addSwarm(program: Command, context: ContextFactory, finish: Finish): vo
     .addOption(untilOption())
     .option('--regions', 'put the nodes into 2 to 5 regions that divide the limits')
     .addOption(threadsOption())
-    .action((flags: SwarmFlags) => {
-      const { seed, seeds = 100, minutes, nodes, seconds, json = false, save, threads } = flags
-      const { until } = flags
-      const size = { nodes, seconds, regions: flags.regions }
-      if (until !== undefined) {
-        return finish(showState(drawExperiment(seed, drawOptionsOf(size)), until, context(threads)))
-      }
-      return finish(runSwarm({ seed, seeds, minutes, ...size, json, save }, context(threads)))
-    })
+    .action((flags: Flags & SwarmCommandOptions) =>
+      start(flags.threads, (context) => {
+        if (flags.until === undefined) return runSwarm(flags, context)
+        return showState(drawExperiment(flags.seed, drawOptionsOf(flags)), flags.until, context)
+      }),
+    )
 }
 
-function addRun(program: Command, context: ContextFactory, finish: Finish): void {
+function addRun(program: Command, start: Start): void {
   program
     .command('run')
     .argument('<file>', 'a saved experiment')
@@ -215,14 +186,15 @@ function addRun(program: Command, context: ContextFactory, finish: Finish): void
     .addOption(untilOption())
     .action((file: string, { json = false, until }: Pick<Flags, 'json' | 'until'>) => {
       const experiment = readExperiment(file)
-      const commandContext = context(1)
-      if (until !== undefined) return finish(showState(experiment, until, commandContext))
-      const repeat = `${commandContext.caller} run ${file}`
-      return finish(runSavedExperiment(experiment, { json, repeat }, commandContext))
+      return start(1, (context) => {
+        if (until !== undefined) return showState(experiment, until, context)
+        const repeat = `${context.caller} run ${file}`
+        return runSavedExperiment(experiment, { json, repeat }, context)
+      })
     })
 }
 
-function addStudies(program: Command, context: ContextFactory, finish: Finish): void {
+function addStudies(program: Command, start: Start): void {
   for (const study of STUDIES) {
     const command = withCommonOptions(program.command(study.name).description(study.summary))
     if (study.supportedOptions.includes('seeds')) command.addOption(studySeedsOption())
@@ -231,7 +203,7 @@ function addStudies(program: Command, context: ContextFactory, finish: Finish): 
       .addOption(reportOption())
       .action(({ seed, seeds, nodes, policy, json = false, report }: Flags) => {
         const options = { seed, seeds, nodes, onPartition: policy }
-        return finish(runStudy(study, options, { json, report }, context(1)))
+        return start(1, (context) => runStudy(study, options, { json, report }, context))
       })
   }
 }
@@ -281,7 +253,7 @@ function untilOption(): Option {
   ).argParser(integerBetween(0, 100_000_000))
 }
 
-function settingOf({ nodes, policy }: Pick<Flags, 'nodes' | 'policy'>): Partial<ClusterSetting> {
+function settingOf({ nodes, policy }: Flags): Partial<ClusterSetting> {
   return {
     ...(nodes === undefined ? {} : { nodes }),
     ...(policy === undefined ? {} : { onPartition: policy }),
@@ -307,6 +279,8 @@ function listLines({ bold }: Pick<Terminal, 'bold' | 'columns'>): string[] {
   return [
     bold('Scenarios'),
     ...alignColumns(scenarios),
-    ...(studies.length === 0 ? [] : ['', bold('Studies'), ...alignColumns(studies)]),
+    '',
+    bold('Studies'),
+    ...alignColumns(studies),
   ]
 }

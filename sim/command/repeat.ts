@@ -15,10 +15,10 @@ export function scenarioCommand(
 
 /** The size of random experiments. */
 export interface SwarmSize {
-  readonly nodes: number | undefined
+  readonly nodes?: number
   /** Virtual time of each run. */
-  readonly seconds: number | undefined
-  readonly regions?: boolean | undefined
+  readonly seconds?: number
+  readonly regions?: boolean
 }
 
 export function swarmCommand(caller: string, seed: number, size: SwarmSize): string {

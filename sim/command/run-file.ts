@@ -40,9 +40,7 @@ export async function runSavedExperiment(
 ): Promise<ExitCode> {
   const pool = new WorkerPool(1)
   const progress = new ProgressReporter(screen, () => pool.inProgress)
-  const result = await pool.run({ type: 'experiment', experiment }).finally(() => progress.end())
-  if (result.type !== 'row') throw new Error(`an experiment gives a row, not ${result.type}`)
-  const { row } = result
+  const row = await pool.run({ type: 'experiment', experiment }).finally(() => progress.end())
   progress.add(row)
   if (json) {
     terminal.print(JSON.stringify({ ...runSummaryOf(row, repeat), violations: row.violations }))

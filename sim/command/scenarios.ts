@@ -29,10 +29,10 @@ export interface ScenarioCommandOptions {
   readonly seed: number
   readonly seeds: number
   readonly setting: Partial<ClusterSetting>
-  readonly json: boolean
-  readonly report: string | undefined
+  readonly json?: boolean
+  readonly report?: string
   /** A Markdown file. The results replace the lines of its scenario table. */
-  readonly write?: string | undefined
+  readonly write?: string
 }
 
 /** Runs scenarios with consecutive seeds. Any violation makes the command fail. */
@@ -78,20 +78,24 @@ async function runAll(
   { threads, screen }: CommandContext,
   onRow: (row: RunRow) => void,
 ): Promise<{ readonly results: readonly ScenarioRuns[]; readonly summary: string }> {
+  const { seed, setting } = options
   const seedsOf = (name: string) =>
     options.name === undefined ? seedsFor(name, options.seeds) : options.seeds
   const runs = names.reduce((sum, name) => sum + seedsOf(name), 0)
   const pool = new WorkerPool(Math.min(threads, runs))
   const progress = new ProgressReporter(screen, () => pool.inProgress)
   progress.setCompletedShare(() => progress.done / runs)
-  const onFinish = (row: RunRow) => {
-    progress.add(row)
-    onRow(row)
+  const runScenario = async (name: string): Promise<ScenarioRuns> => {
+    const rows = Array.from({ length: seedsOf(name) }, async (_, index) => {
+      const row = await pool.run({ type: 'scenario', name, seed: seed + index, setting })
+      progress.add(row)
+      onRow(row)
+      return row
+    })
+    return { formula: findScenario(name).formula, rows: await Promise.all(rows) }
   }
   try {
-    const results = await Promise.all(
-      names.map((name) => runSeeds(name, { ...options, seeds: seedsOf(name) }, pool, onFinish)),
-    )
+    const results = await Promise.all(names.map(runScenario))
     return { results, summary: progress.summary }
   } finally {
     progress.end()
@@ -107,23 +111,6 @@ const LARGE_CLUSTER_SEED_SHARE = 1 / 20
 function seedsFor(name: string, seeds: number): number {
   const { setting } = findScenario(name)
   return setting.nodes > LARGE_NODES ? Math.ceil(seeds * LARGE_CLUSTER_SEED_SHARE) : seeds
-}
-
-async function runSeeds(
-  name: string,
-  { seed, seeds, setting }: ScenarioCommandOptions,
-  pool: WorkerPool,
-  onFinish: (row: RunRow) => void,
-): Promise<ScenarioRuns> {
-  const rows = await Promise.all(
-    Array.from({ length: seeds }, async (_, index) => {
-      const result = await pool.run({ type: 'scenario', name, seed: seed + index, setting })
-      if (result.type !== 'row') throw new Error(`a scenario gives a row, not ${result.type}`)
-      onFinish(result.row)
-      return result.row
-    }),
-  )
-  return { formula: findScenario(name).formula, rows }
 }
 
 /** The scenarios as a report: each worst run with its bound. */

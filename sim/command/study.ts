@@ -62,12 +62,6 @@ function tableLines(
   const heading = columns.map(({ label }) => label)
   const text = (cell: string | number) =>
     typeof cell === 'number' ? cell.toLocaleString('en-US') : cell
-  return [
-    title,
-    ...renderTable(
-      heading,
-      rows.map((row) => row.map(text)),
-      terminal,
-    ),
-  ]
+  const cells = rows.map((row) => row.map(text))
+  return [title, ...renderTable(heading, cells, terminal)]
 }

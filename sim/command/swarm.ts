@@ -2,8 +2,10 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CommandError, type ExitCode } from '../../src/terminal/exit-code.ts'
 import { alignColumns } from '../../src/terminal/table.ts'
+import { formatBoundShare } from '../charts/format-number.ts'
 import type { Violation } from '../checkers/oracle.ts'
 import { COVERAGE_POINTS, type CoverageCounts, sumCoverage } from '../engine/coverage.ts'
+import { errorMessage } from '../report/write-error.ts'
 import { type DrawOptions, drawExperiment, safetyMsIn } from '../swarm/draw-experiment.ts'
 import { type Regression, regressionName } from '../swarm/regression.ts'
 import type { CommandContext } from './context.ts'
@@ -18,13 +20,13 @@ export interface SwarmCommandOptions extends SwarmSize {
   readonly seed: number
   readonly seeds: number
   /** Runs as many seeds as possible in this time. */
-  readonly minutes: number | undefined
-  readonly json: boolean
+  readonly minutes?: number
+  readonly json?: boolean
   /**
    * Folder for failing experiments. Default: the repository's regressions, if the command runs in
    * it.
    */
-  readonly save: string | undefined
+  readonly save?: string
 }
 
 /** With fewer seeds some states may not occur by chance. */
@@ -93,14 +95,13 @@ async function runSeeds(
   const runNext = async () => {
     while (started < seedsMax && progress.elapsedMs < untilMs) {
       const index = started++
-      const result = await pool.run({
+      const row = await pool.run({
         type: 'swarm',
         seed: seed + index,
         options: drawOptionsOf(size),
       })
-      if (result.type !== 'row') throw new Error(`a seed gives a row, not ${result.type}`)
-      rows[index] = result.row
-      onRow(result.row)
+      rows[index] = row
+      onRow(row)
     }
   }
   await Promise.all(Array.from({ length: threads }, runNext))
@@ -130,10 +131,7 @@ async function shrinkAndSave(
     pool.run({ type: 'shrink', experiment: drawExperiment(row.seed, drawOptions), violated }),
   )
   for (const job of jobs) {
-    const result = await job
-    if (result.type !== 'shrunk')
-      throw new Error(`shrinking gives an experiment, not ${result.type}`)
-    const { experiment, violated } = result
+    const { experiment, violated } = await job
     const file = saveRegression({ experiment, violated }, options.save)
     const { faults, workload, nodes } = experiment
     terminal.printError(
@@ -150,7 +148,7 @@ function saveRegression(regression: Regression, saveFolder: string | undefined):
     mkdirSync(folder, { recursive: true })
     writeFileSync(file, `${JSON.stringify(regression, null, 2)}\n`)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = errorMessage(cause)
     throw new CommandError(`cannot save ${file}: ${why}`, { exit: 'configuration', cause })
   }
   return file
@@ -175,7 +173,7 @@ function summaryLines(
     '',
     seeds,
     `${formatCount(rows.filter(({ violations }) => violations.length > 0).length)} of ${formatCount(rows.length)} seeds violated an invariant`,
-    `highest overshoot ${formatTokens(highest)} tokens, at most ${Math.floor(tightest * 100)}% of a bound`,
+    `highest overshoot ${formatTokens(highest)} tokens, at most ${formatBoundShare(tightest)} of a bound`,
     progress.summary,
   ]
 }

@@ -1,5 +1,6 @@
 import { renderTable } from '../../../src/terminal/table.ts'
 import type { Terminal } from '../../../src/terminal/terminal.ts'
+import { formatBoundShare } from '../../charts/format-number.ts'
 import type { Violation } from '../../checkers/oracle.ts'
 import type { RunRow } from '../workers/job.ts'
 import { formatTokens } from './format-number.ts'
@@ -57,10 +58,10 @@ export function scenarioTable(
   return renderTable(TABLE_HEADER, results.map(tableCells), terminal)
 }
 
-export function tableCells({ formula, rows }: ScenarioRuns): string[] {
+function tableCells({ formula, rows }: ScenarioRuns): string[] {
   const worst = worstRun(rows)
   const { scenario, bound, overshoot, seed } = worst
-  const tightness = bound > 0 ? `${Math.floor((overshoot / bound) * 100)}%` : '-'
+  const tightness = bound > 0 ? formatBoundShare(overshoot / bound) : '-'
   return [
     scenario,
     formula,
@@ -88,16 +89,13 @@ function formatVerdict(rows: readonly RunRow[]): string {
 export function failureLines(row: RunRow, repeat: string): string[] {
   const { scenario, seed, overshoot, bound, violations } = row
   const excess = `the overshoot is ${formatTokens(overshoot)}, the bound ${formatTokens(bound)}`
-  return [
-    ...(row.withinBound ? [] : [`${scenario}, seed ${seed}: ${excess}`]),
-    ...violations
-      .slice(0, VIOLATIONS_SHOWN_MAX)
-      .map((violation) => `${scenario}, seed ${seed}: ${formatViolation(violation)}`),
-    ...(violations.length > VIOLATIONS_SHOWN_MAX
-      ? [`${scenario}, seed ${seed}: ${violations.length - VIOLATIONS_SHOWN_MAX} more violations`]
-      : []),
-    `  repeat: ${repeat}`,
+  const hidden = violations.length - VIOLATIONS_SHOWN_MAX
+  const failures = [
+    ...(row.withinBound ? [] : [excess]),
+    ...violations.slice(0, VIOLATIONS_SHOWN_MAX).map(formatViolation),
+    ...(hidden > 0 ? [`${hidden} more violations`] : []),
   ]
+  return [...failures.map((text) => `${scenario}, seed ${seed}: ${text}`), `  repeat: ${repeat}`]
 }
 
 const VIOLATIONS_SHOWN_MAX = 3

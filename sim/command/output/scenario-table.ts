@@ -1,6 +1,7 @@
 import { constants } from 'node:fs'
 import { access, readFile, writeFile } from 'node:fs/promises'
 import { CommandError } from '../../../src/terminal/exit-code.ts'
+import { errorMessage } from '../../report/write-error.ts'
 import { SCENARIOS } from '../../scenarios/all.ts'
 import { formatTokens } from './format-number.ts'
 import { readSection, replaceSection } from './markdown-section.ts'
@@ -32,11 +33,8 @@ export async function assertTableWritable(file: string): Promise<void> {
     readSection(await readFile(file, 'utf8'), SECTION)
     await access(file, constants.W_OK)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
-    throw new CommandError(`cannot write the table into ${file}: ${why}`, {
-      exit: 'configuration',
-      cause,
-    })
+    const message = `cannot write the table into ${file}: ${errorMessage(cause)}`
+    throw new CommandError(message, { exit: 'configuration', cause })
   }
 }
 

@@ -8,6 +8,7 @@ import { START_MS } from '../../engine/simulation.ts'
 import { findScenario } from '../../scenarios/all.ts'
 import type { ClusterSetting } from '../../scenarios/scenario.ts'
 import { type DrawOptions, drawExperiment } from '../../swarm/draw-experiment.ts'
+import type { Regression } from '../../swarm/regression.ts'
 import { runWithBound, sameViolation } from '../../swarm/run-with-bound.ts'
 import { shrink } from '../../swarm/shrink.ts'
 
@@ -46,9 +47,7 @@ export interface RunRow {
   readonly virtualMs: number
 }
 
-export type JobResult =
-  | { readonly type: 'row'; readonly row: RunRow }
-  | { readonly type: 'shrunk'; readonly experiment: Experiment; readonly violated: Violation }
+export type JobResult<Of extends Job = Job> = Of extends { type: 'shrink' } ? Regression : RunRow
 
 /** The progress of a job. */
 export interface JobProgress {
@@ -64,7 +63,7 @@ export function runJob(job: Job, progress: (at: JobProgress) => void): JobResult
       const setting = { ...scenario.setting, ...job.setting }
       const result = runExperiment(scenario.experiment(job.seed, setting), oracles)
       const bound = scenario.bound(setting)
-      return { type: 'row', row: rowOf(job.name, result, { ...result.worst, bound }) }
+      return rowOf(job.name, result, { ...result.worst, bound })
     }
     case 'swarm':
       return runBounded('swarm', drawExperiment(job.seed, job.options), oracles)
@@ -75,22 +74,22 @@ export function runJob(job: Job, progress: (at: JobProgress) => void): JobResult
   }
 }
 
-function runBounded(name: string, experiment: Experiment, oracles: readonly Oracle[]): JobResult {
+function runBounded(name: string, experiment: Experiment, oracles: readonly Oracle[]): RunRow {
   const { result, tightest } = runWithBound(experiment, oracles)
-  return { type: 'row', row: rowOf(name, result, tightest) }
+  return rowOf(name, result, tightest)
 }
 
 /** A smaller experiment is only a help for people, who wait for it. */
 const SHRINK_MS_MAX = 120_000
 
-function runShrink({ experiment, violated }: Extract<Job, { type: 'shrink' }>): JobResult {
+function runShrink({ experiment, violated }: Extract<Job, { type: 'shrink' }>): Regression {
   const endMs = performance.now() + SHRINK_MS_MAX
   const violationOf = (one: Experiment) =>
     sameViolation(runWithBound(one, ORACLES).result, violated)
   const smallest = shrink(experiment, (smaller) => {
     return performance.now() <= endMs && violationOf(smaller) !== undefined
   })
-  return { type: 'shrunk', experiment: smallest, violated: violationOf(smallest) ?? violated }
+  return { experiment: smallest, violated: violationOf(smallest) ?? violated }
 }
 
 function rowOf(

@@ -50,8 +50,12 @@ export class WorkerPool {
   }
 
   /** Jobs start in the order of the calls. */
-  run(job: Job): Promise<JobResult> {
-    if (this.#threads.length === 0) return this.#runLocally(job)
+  run<Of extends Job>(job: Of): Promise<JobResult<Of>> {
+    const result = this.#threads.length === 0 ? this.#runLocally(job) : this.#enqueue(job)
+    return result as Promise<JobResult<Of>>
+  }
+
+  #enqueue(job: Job): Promise<JobResult> {
     return new Promise((resolve, reject) => {
       this.#queue.push({ job, resolve, reject })
       this.#startNext()
