@@ -1,6 +1,11 @@
 import type { JsonObject } from './chart-spec.ts'
 import { PLOT } from './theme.ts'
 
+export interface Point {
+  readonly x: number
+  readonly y: number
+}
+
 export interface AxisOptions {
   /** With the unit. */
   readonly title: string
@@ -21,7 +26,8 @@ export class Axis {
   readonly #isLog: boolean
   readonly #range: readonly [from: number, to: number]
 
-  constructor(channel: 'x' | 'y', options: AxisOptions, values: readonly number[]) {
+  constructor(channel: 'x' | 'y', options: AxisOptions, points: readonly Point[]) {
+    const values = points.map((point) => point[channel])
     const { title, scale = 'linear', format } = options
     this.#channel = channel
     this.#isLog = scale === 'log'

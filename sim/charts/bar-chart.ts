@@ -1,6 +1,6 @@
 import { Axis, type AxisOptions } from './axis.ts'
 import type { ChartSpec, JsonObject, Layer } from './chart-spec.ts'
-import { formatNumber } from './format-number.ts'
+import { formatBoundShare, formatNumber } from './format-number.ts'
 import { COLOURS, chart, FONT_SIZE, PLOT, seriesColour } from './theme.ts'
 
 export interface Bar {
@@ -59,6 +59,6 @@ function colourOf(value: number, bound: number | undefined, isMuted: boolean): s
 /** `49.8 of 51 (97%)`, or only the value if there is no bound. */
 function labelOf(value: number, bound: number | undefined): string {
   if (bound === undefined) return formatNumber(value)
-  const share = bound > 0 ? ` (${Math.floor((value / bound) * 100)}%)` : ''
+  const share = bound > 0 ? ` (${formatBoundShare(value / bound)})` : ''
   return `${formatNumber(value)} of ${formatNumber(bound)}${share}`
 }

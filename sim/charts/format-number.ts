@@ -11,3 +11,23 @@ export function formatNumber(value: number, digits = 3): string {
 export function formatBoundShare(share: number): string {
   return `${Math.floor(share * 100)}%`
 }
+
+/** A share as a percentage: 0.4%, 12%, 100%. */
+export function formatPercent(share: number): string {
+  const percent = share * 100
+  return `${percent >= 10 || percent === 0 ? Math.round(percent) : Number(percent.toPrecision(2))}%`
+}
+
+/** With one decimal, for shares that differ by little: 99.3%. */
+export function formatPercentTenths(share: number): string {
+  return `${(share * 100).toFixed(1)}%`
+}
+
+export function formatMs(ms: number): string {
+  return `${formatNumber(ms)} ms`
+}
+
+/** Rounds a number for a table, which prints numbers unchanged. */
+export function roundTo(value: number, digits = 0): number {
+  return Number(value.toFixed(digits))
+}

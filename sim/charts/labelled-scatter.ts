@@ -1,4 +1,4 @@
-import { Axis, type AxisOptions } from './axis.ts'
+import { Axis, type AxisOptions, type Point } from './axis.ts'
 import type { ChartSpec, Layer } from './chart-spec.ts'
 import { BOLD, COLOURS, chart, FONT_SIZE, PLOT, seriesColour, textAt, textWidth } from './theme.ts'
 
@@ -8,26 +8,16 @@ export interface LabelledScatter {
   readonly y: AxisOptions
 }
 
-export interface LabelledPoint {
+export interface LabelledPoint extends Point {
   readonly name: string
-  readonly x: number
-  readonly y: number
   /** The subject of the chart. */
   readonly highlight?: boolean
 }
 
 /** Compares a few named alternatives by two measures, such as latency and accuracy. */
 export function labelledScatter({ points, x, y }: LabelledScatter): ChartSpec {
-  const xAxis = new Axis(
-    'x',
-    x,
-    points.map((point) => point.x),
-  )
-  const yAxis = new Axis(
-    'y',
-    y,
-    points.map((point) => point.y),
-  )
+  const xAxis = new Axis('x', x, points)
+  const yAxis = new Axis('y', y, points)
   const dots = points.map((point) => {
     return { text: point.name, x: xAxis.pixelOf(point.x), y: yAxis.pixelOf(point.y) }
   })
@@ -59,9 +49,7 @@ export function labelledScatter({ points, x, y }: LabelledScatter): ChartSpec {
 }
 
 /** The position of a label: its left or right end, and its middle line, in pixels. */
-interface LabelPosition {
-  readonly x: number
-  readonly y: number
+interface LabelPosition extends Point {
   readonly align: 'left' | 'right'
 }
 

@@ -1,11 +1,6 @@
-import { Axis, type AxisOptions } from './axis.ts'
+import { Axis, type AxisOptions, type Point } from './axis.ts'
 import type { ChartSpec, JsonObject, Layer } from './chart-spec.ts'
 import { BOLD, COLOURS, chart, FONT_SIZE, PLOT, seriesColour, textAt } from './theme.ts'
-
-export interface Point {
-  readonly x: number
-  readonly y: number
-}
 
 export interface Series {
   readonly name: string
@@ -37,16 +32,8 @@ const DOTS_MAX = 20
 /** Values that depend on one parameter or on the time. The lines have their names at their ends. */
 export function lineChart({ x, y, series, periods = [] }: LineChart): ChartSpec {
   const all = series.flatMap(({ points = [], formula = [] }) => [...points, ...formula])
-  const xAxis = new Axis(
-    'x',
-    x,
-    all.map((point) => point.x),
-  )
-  const yAxis = new Axis(
-    'y',
-    y,
-    all.map((point) => point.y),
-  )
+  const xAxis = new Axis('x', x, all)
+  const yAxis = new Axis('y', y, all)
   const line = (points: readonly Point[], style: JsonObject): Layer => ({
     data: { values: points.map((point) => ({ x: point.x, y: point.y })) },
     mark: { type: 'line', clip: points.length > DOTS_MAX, ...style },

@@ -1,4 +1,4 @@
-import { type Meter, meterOf } from '../../checkers/model/meter.ts'
+import { type Meter, meterOf, ROUNDING } from '../../checkers/model/meter.ts'
 import { getOrCreate, groupBy } from '../../engine/maps.ts'
 import { quantile } from '../statistics.ts'
 import type { ArchitectureRun } from './architecture.ts'
@@ -50,8 +50,7 @@ export function idealDecisions(arrivals: readonly Arrival[]): boolean[] {
   const meters = new Map<string, Meter>()
   return arrivals.map(({ atMs, key, cost }) => {
     const meter = getOrCreate(meters, key, () => meterOf(LIMIT))
-    // Tolerates the rounding error of levels, which are sums of fractions.
-    if (meter.levelAt(atMs) + cost > LIMIT.burst + 1e-6) return false
+    if (meter.levelAt(atMs) + cost > LIMIT.burst + ROUNDING) return false
     meter.admit(atMs, cost)
     return true
   })

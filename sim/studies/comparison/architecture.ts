@@ -42,7 +42,3 @@ export interface ArchitectureRun {
   /** All messages on the network, including replies and relays. */
   readonly messages: Readonly<Partial<Record<PhaseName, number>>>
 }
-
-export function clientResultOf(allowed: boolean): ClientResult {
-  return allowed ? 'allowed' : 'refused'
-}

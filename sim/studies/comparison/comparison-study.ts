@@ -1,12 +1,18 @@
 import type { OnPartition } from '../../../src/limiter/policy.ts'
+import type { Point } from '../../charts/axis.ts'
 import { barChart } from '../../charts/bar-chart.ts'
-import { formatNumber } from '../../charts/format-number.ts'
+import {
+  formatMs,
+  formatNumber,
+  formatPercent,
+  formatPercentTenths,
+  roundTo,
+} from '../../charts/format-number.ts'
 import { labelledScatter } from '../../charts/labelled-scatter.ts'
-import { lineChart, type Point } from '../../charts/line-chart.ts'
+import { lineChart } from '../../charts/line-chart.ts'
 import { type Cell, type Fact, type Figure, type Table, tableOf } from '../../charts/report.ts'
 import { COLOURS } from '../../charts/theme.ts'
 import { boundOfSplit, splitInTwo } from '../../scenarios/splits.ts'
-import { formatMs, formatPercent, formatPercentTenths, roundTo } from '../format.ts'
 import { GridRunner, type Study } from '../study.ts'
 import { idealDecisions, metricsOf, type RunMetrics, type RunReport } from './accuracy-metrics.ts'
 import type { Architecture, ModelAdmission } from './architecture.ts'

@@ -1,5 +1,6 @@
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
 import { type Meter, meterOf } from '../../checkers/model/meter.ts'
+import { getOrCreate } from '../../engine/maps.ts'
 import type { ModelAdmission, TimedResult } from './architecture.ts'
 import type { MeterHistory } from './meter-history.ts'
 import type { Arrival } from './workload.ts'
@@ -49,11 +50,7 @@ export function wronglyRefused(
 ): AvoidableRefusal[] {
   const tolerance = limit.rate.count / limit.rate.periodMs
   const meters = new Map<string, Meter>()
-  const meterOfKey = (key: string): Meter => {
-    const meter = meters.get(key) ?? meterOf(limit)
-    meters.set(key, meter)
-    return meter
-  }
+  const meterOfKey = (key: string) => getOrCreate(meters, key, () => meterOf(limit))
   const inOrder = [...refusals].sort((a, b) => a.answeredMs - b.answeredMs)
   const admissions = [...allAdmissions].sort((a, b) => a.atMs - b.atMs)
   let next = 0

@@ -1,8 +1,14 @@
 import type { PartitionLimit } from '../../../cluster/partition/partition-policy.ts'
 import type { OnPartition } from '../../../src/limiter/policy.ts'
+import type { Point } from '../../charts/axis.ts'
 import { barChart } from '../../charts/bar-chart.ts'
-import { formatNumber } from '../../charts/format-number.ts'
-import { lineChart, type Point } from '../../charts/line-chart.ts'
+import {
+  formatBoundShare,
+  formatNumber,
+  formatPercent,
+  roundTo,
+} from '../../charts/format-number.ts'
+import { lineChart } from '../../charts/line-chart.ts'
 import { type Fact, type Figure, type Table, tableOf } from '../../charts/report.ts'
 import { COLOURS } from '../../charts/theme.ts'
 import { B, R } from '../../scenarios/scenario.ts'
@@ -13,7 +19,6 @@ import {
   SPLIT_FORMULAS,
   splitInTwo,
 } from '../../scenarios/splits.ts'
-import { formatPercent, roundTo } from '../format.ts'
 import { GridRunner, type Study } from '../study.ts'
 import { runSplit, SPLIT_AT_MS, SPLIT_MS, type SplitRun, STANDINGS_MS } from './split-run.ts'
 
@@ -242,9 +247,4 @@ function formatStanding(standing: PartitionLimit | undefined): string {
 
 function boundShare({ run, bound }: OverloadRun): number {
   return bound > 0 ? run.overshoot / bound : 0
-}
-
-/** Rounded down, so that 100% means the complete bound. */
-function formatBoundShare(share: number): string {
-  return `${Math.floor(share * 100)}%`
 }

@@ -1,14 +1,13 @@
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
-import { formatNumber } from '../../charts/format-number.ts'
+import { formatMs, formatNumber, formatPercent, roundTo } from '../../charts/format-number.ts'
 import { lineChart, type Series } from '../../charts/line-chart.ts'
 import { type Figure, type Table, tableOf } from '../../charts/report.ts'
-import { nodesOf, READY_MS } from '../../engine/experiment.ts'
+import { nodesOf } from '../../engine/experiment.ts'
 import type { NetworkOptions } from '../../engine/network/network.ts'
 import { replay } from '../../engine/replay.ts'
 import { hasConverged } from '../../engine/replica-convergence.ts'
 import { hotKey, steady } from '../../scenarios/scenario.ts'
 import { splitInTwo } from '../../scenarios/splits.ts'
-import { formatMs, formatPercent, roundTo } from '../format.ts'
 import { mean, quantile } from '../statistics.ts'
 import { GridRunner, type Study } from '../study.ts'
 import { FANOUT, HOP_MS, hopCount, pushRounds, relayMs, serfRounds } from './epidemic-model.ts'
@@ -253,12 +252,11 @@ const WAIT_MS_MAX = 20_000
 export function recoveryTimeMs(seed: number, nodes: number): number | undefined {
   const experiment = splitInHalves(seed, { nodes, onPartition: 'share' })
   const world = replay(experiment, experiment.safetyMs)
-  const healedMs = READY_MS + experiment.safetyMs
   world.recoverAll()
   let waitedMs = 0
   while (waitedMs < WAIT_MS_MAX && !hasConverged(world)) {
     waitedMs += POLL_INTERVAL_MS
-    world.runUntil(healedMs + waitedMs)
+    world.runFor(POLL_INTERVAL_MS)
   }
   return waitedMs < WAIT_MS_MAX ? waitedMs : undefined
 }

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/limiter/policy.ts'
-import { Simulation, START_MS } from '../../engine/simulation.ts'
+import { Simulation } from '../../engine/simulation.ts'
 import { sentTraffic } from '../sent-traffic.ts'
 import { SCALE_LIMIT, startCluster } from './scale-run.ts'
 
@@ -38,7 +38,7 @@ export function measureReplicationTraffic({
   const keysMax = 2 * keysPerNode * nodes
   const world = new Simulation({ seed, nodes, rules: [rule], keysMax, recordsAnswers: false })
   startCluster(world)
-  world.runUntil(world.nowMs - START_MS + STABLE_MS)
+  world.runFor(STABLE_MS)
   const idleBytesPerS = measureBytesPerS(world)
   useOwnedKeys(world, rule, keysPerNode)
   const busyBytesPerS = measureBytesPerS(world)
@@ -53,11 +53,9 @@ export function measureReplicationTraffic({
 
 /** The average of all nodes, in bytes per second. */
 function measureBytesPerS(world: Simulation): number {
-  const [{ bytes }, sinceMs] = [sentTraffic(world), world.nowMs]
-  world.runUntil(sinceMs - START_MS + MEASURED_MS)
-  return (
-    ((sentTraffic(world).bytes - bytes) * 1_000) / (world.nowMs - sinceMs) / world.nodeIds.length
-  )
+  const { bytes } = sentTraffic(world)
+  world.runFor(MEASURED_MS)
+  return ((sentTraffic(world).bytes - bytes) * 1_000) / MEASURED_MS / world.nodeIds.length
 }
 
 /** Starts checks that continue until the end. */

@@ -2,7 +2,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy, Rule } from '../../../src/limiter/policy.ts'
 import { type Meter, meterOf } from '../../checkers/model/meter.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
-import { Simulation, START_MS } from '../../engine/simulation.ts'
+import { Simulation } from '../../engine/simulation.ts'
 import { sentTraffic } from '../sent-traffic.ts'
 
 export interface ScaleOptions {
@@ -71,13 +71,12 @@ export function measureScale(options: ScaleOptions): ScaleResult {
   })
   const before = sentTraffic(world)
   generateScaleLoad(world, accuracyMeter, options)
-  const fromMs = world.nowMs - START_MS
   const half = loadMs / 2
-  world.runUntil(fromMs + half)
+  world.runFor(half)
   const healthy = accuracyMeter.accuracy()
   const traffic = sentTraffic(world)
   if (nodes > 1) world.kill(world.nodeIds[0] as NodeId)
-  world.runUntil(fromMs + loadMs + DRAIN_MS)
+  world.runFor(half + DRAIN_MS)
   const perNodePerS = (sent: number) => (sent * 1_000) / half / nodes
   return {
     nodes,

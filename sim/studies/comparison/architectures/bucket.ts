@@ -1,3 +1,4 @@
+import { ROUNDING } from '../../../checkers/model/meter.ts'
 import { getOrCreate } from '../../../engine/maps.ts'
 import { LIMIT } from '../conditions.ts'
 
@@ -54,9 +55,6 @@ class Bucket {
     this.#lastMs = nowMs
   }
 }
-
-/** Rounding error of levels, which are sums of fractions. */
-const ROUNDING = 1e-6
 
 /** One bucket for each requested key, at a share of the limit. */
 export class KeyBuckets {

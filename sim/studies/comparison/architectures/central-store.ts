@@ -1,4 +1,4 @@
-import { type Architecture, type ClientResult, clientResultOf } from '../architecture.ts'
+import type { Architecture } from '../architecture.ts'
 import type { Arrival } from '../workload.ts'
 import { KeyBuckets } from './bucket.ts'
 import { type ArchitectureModel, type ModelNetwork, runModel } from './model-network.ts'
@@ -34,23 +34,14 @@ function centralStore(world: ModelNetwork, mode: 'open' | 'closed'): Architectur
   const store = world.addHost(0)
   const buckets = new KeyBuckets()
   const clients = world.servers.map((node) => new StoreClient(world, node, store))
-  const serve = (arrival: Arrival): boolean => {
-    const allowed = buckets.of(arrival.key).take(arrival.cost, world.nowMs)
-    if (allowed) world.recordAdmission(arrival)
-    return allowed
-  }
-  const withoutStore = (arrival: Arrival): ClientResult => {
-    if (mode === 'closed') return 'failed'
-    world.recordAdmission(arrival)
-    return 'allowed'
-  }
+  const withoutStore = (arrival: Arrival) =>
+    mode === 'open' ? world.decide(arrival, true) : 'failed'
   return {
     criticalHost: store,
     check(arrival, answer) {
       clients[arrival.node]?.request(
-        () => serve(arrival),
-        (allowed) =>
-          answer(allowed === undefined ? withoutStore(arrival) : clientResultOf(allowed)),
+        () => world.decide(arrival, buckets.of(arrival.key).take(arrival.cost, world.nowMs)),
+        (result) => answer(result ?? withoutStore(arrival)),
       )
     },
   }
@@ -87,8 +78,7 @@ function localModel(world: ModelNetwork, share: number): ArchitectureModel {
     check(arrival, answer) {
       const { node, key, cost } = arrival
       const allowed = servers[node]?.of(key).take(cost, world.nowMs) === true
-      if (allowed) world.recordAdmission(arrival)
-      answer(clientResultOf(allowed))
+      answer(world.decide(arrival, allowed))
     },
     onRestart(node) {
       servers[node] = new KeyBuckets(share)

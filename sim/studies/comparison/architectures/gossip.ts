@@ -1,6 +1,6 @@
 import { GOSSIP_INTERVAL_MS } from '../../../../cluster/resource-limits.ts'
 import { getOrCreate } from '../../../engine/maps.ts'
-import { type Architecture, clientResultOf } from '../architecture.ts'
+import type { Architecture } from '../architecture.ts'
 import { KeyBuckets } from './bucket.ts'
 import {
   type ArchitectureModel,
@@ -36,8 +36,7 @@ function gossipModel(world: ModelNetwork): ArchitectureModel {
   return {
     check(arrival, answer) {
       const allowed = members[arrival.node]?.take(arrival.key, arrival.cost) === true
-      if (allowed) world.recordAdmission(arrival)
-      answer(clientResultOf(allowed))
+      answer(world.decide(arrival, allowed))
     },
     onRestart(node) {
       const restarted = new GossipMember(world, node, 2)

@@ -1,4 +1,4 @@
-import { type Architecture, clientResultOf } from '../architecture.ts'
+import type { Architecture } from '../architecture.ts'
 import { KeyBuckets } from './bucket.ts'
 import {
   type ArchitectureModel,
@@ -43,8 +43,7 @@ function hierarchyModel(world: ModelNetwork): ArchitectureModel {
     criticalHost: top.place,
     check(arrival, answer) {
       const allowed = edges[arrival.node]?.take(arrival.key, arrival.cost) === true
-      if (allowed) world.recordAdmission(arrival)
-      answer(clientResultOf(allowed))
+      answer(world.decide(arrival, allowed))
     },
   }
 }

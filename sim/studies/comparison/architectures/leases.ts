@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../../engine/maps.ts'
-import { type Architecture, type ClientResult, clientResultOf } from '../architecture.ts'
+import type { Architecture, ClientResult } from '../architecture.ts'
 import type { Arrival } from '../workload.ts'
 import { KeyBuckets } from './bucket.ts'
 import {
@@ -74,7 +74,7 @@ class LeaseClient {
   check(arrival: Arrival, answer: (result: ClientResult) => void): void {
     const lease = this.#leaseOf(arrival.key)
     if (this.#spend(lease, arrival)) {
-      answer('allowed')
+      answer(this.#world.decide(arrival, true))
       return
     }
     // Only one request per key is pending at a time. Other checks share its result.
@@ -120,7 +120,7 @@ class LeaseClient {
     }
     const unserved = pending.filter(({ arrival, answer }) => {
       if (!this.#spend(lease, arrival)) return true
-      answer('allowed')
+      answer(this.#world.decide(arrival, true))
       return false
     })
     // If the store granted nothing, it has nothing for the other checks either. Otherwise it may
@@ -133,8 +133,7 @@ class LeaseClient {
     const { nowMs } = this.#world
     for (const { arrival, answer } of pending) {
       const allowed = this.#fallbackBuckets.of(arrival.key).take(arrival.cost, nowMs)
-      if (allowed) this.#world.recordAdmission(arrival)
-      answer(clientResultOf(allowed))
+      answer(this.#world.decide(arrival, allowed))
     }
   }
 
@@ -142,7 +141,6 @@ class LeaseClient {
     this.#dropExpired(lease)
     if (lease.tokens < arrival.cost) return false
     lease.tokens -= arrival.cost
-    this.#world.recordAdmission(arrival)
     return true
   }
 

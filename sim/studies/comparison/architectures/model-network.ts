@@ -108,9 +108,10 @@ export class ModelNetwork {
     })
   }
 
-  /** Records admitted tokens at the current time. */
-  recordAdmission({ key, cost }: Pick<Arrival, 'key' | 'cost'>): void {
-    this.admissions.push({ atMs: this.#nowMs, key, cost })
+  /** Records the tokens of an allowed check at the current time. Returns the client's result. */
+  decide({ key, cost }: Arrival, allowed: boolean): ClientResult {
+    if (allowed) this.admissions.push({ atMs: this.#nowMs, key, cost })
+    return allowed ? 'allowed' : 'refused'
   }
 
   runUntil(untilMs: number): void {

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { OnPartition } from '../../../../src/limiter/policy.ts'
+import { READY_MS } from '../../../engine/experiment.ts'
 import type { Fault } from '../../../engine/faults/fault.ts'
 import { Simulation, START_MS } from '../../../engine/simulation.ts'
 import { sentTraffic } from '../../sent-traffic.ts'
@@ -48,8 +49,6 @@ export const weirShare: Architecture = {
 }
 
 const RULE_NAME = 'compared'
-/** A cluster needs this long to start and to agree on its members. */
-const READY_MS = 4_000
 
 function runWeir(
   { seed, nodes, arrivals }: ComparisonInput,
