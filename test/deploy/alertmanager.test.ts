@@ -1,27 +1,18 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { findProgram, freePorts } from '../../bench/harness/program.ts'
 import { Program } from '../support/proxy-program.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 import { readRepositoryFile } from './read-file.ts'
 
 const NAME = 'prometheus-alertmanager'
 const found = [findProgram('prometheus', '--version'), findProgram(NAME, '--version')]
-const folder = mkdtempSync(join(tmpdir(), 'weir-alertmanager-'))
-const programs: Program[] = []
-
-afterAll(async () => {
-  await Promise.all(programs.map((program) => program.stop()))
-  rmSync(folder, { recursive: true, force: true })
-})
+const { folder, write } = temporaryFolder()
 
 async function start(name: string, config: string, port: number, ...words: string[]) {
-  const file = join(folder, `${name}.yml`)
-  writeFileSync(file, config)
+  const file = write(`${name}.yml`, config)
   const address = `--web.listen-address=127.0.0.1:${port}`
   const program = new Program(name, [`--config.file=${file}`, address, ...words], folder)
-  programs.push(program)
+  onTestFinished(() => program.stop())
   await program.listening(port)
 }
 
@@ -33,7 +24,7 @@ test('Alertmanager gets the alerts of Prometheus', async ({ skip }) => {
   const config = readRepositoryFile('deploy/prometheus/alertmanager.yml')
   await start(NAME, config, manager, '--cluster.listen-address=', `--storage.path=${folder}`)
   const alerts = readRepositoryFile('deploy/prometheus/alerts.yml')
-  writeFileSync(join(folder, 'alerts.yml'), alerts.replaceAll('for: 1m', 'for: 0s'))
+  write('alerts.yml', alerts.replaceAll('for: 1m', 'for: 0s'))
   const jobs = readRepositoryFile('deploy/prometheus/prometheus.yml')
     .replaceAll(/weir-\d:8080/g, `127.0.0.1:${stopped}`)
     .replace('alertmanager:9093', `127.0.0.1:${manager}`)

@@ -1,12 +1,10 @@
-import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { findProgram } from '../../bench/harness/program.ts'
 import type { Priority } from '../../src/rules/priority.ts'
 import { ADVICE } from '../../src/runtime/health/doctor-checks.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
+import { promtool } from './promtool.ts'
 import { readRepositoryFile } from './read-file.ts'
 
 const text = readRepositoryFile('deploy/prometheus/alerts.yml')
@@ -216,9 +214,7 @@ function toPromtoolTest(
   }
 }
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-alerts-'))
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
-// The package `prometheus` contains `promtool`.
+const { write } = temporaryFolder()
 const found = findProgram('prometheus', '--version')
 
 describe('each alert', () => {
@@ -229,7 +225,7 @@ describe('each alert', () => {
   test.for(alerts)('$alert fires only if something is wrong', ({ alert }, { skip }) => {
     if (found !== true) return skip(found)
     const example = CASES[alert] as Case
-    writeFileSync(join(folder, 'alerts.yml'), text)
+    write('alerts.yml', text)
     const faults = [example.fault, ...(example.otherFaults ?? [])]
     const { health, interval, afterMinutes } = example
     const intervals = interval === undefined ? [...SECONDS.keys()] : [interval]
@@ -237,19 +233,8 @@ describe('each alert', () => {
       ...faults.map((fault) => toPromtoolTest(fault, [alert], each, afterMinutes)),
       toPromtoolTest(health, [], each, afterMinutes),
     ])
-    const file = join(folder, `${alert}.yml`)
-    writeFileSync(
-      file,
-      stringify({
-        rule_files: ['alerts.yml'],
-        evaluation_interval: example.interval ?? '15s',
-        tests,
-      }),
-    )
-    const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], {
-      encoding: 'utf8',
-    })
-    expect(status, `${stdout}${stderr}`).toBe(0)
+    const suite = { rule_files: ['alerts.yml'], evaluation_interval: interval ?? '15s', tests }
+    promtool('test', 'rules', write(`${alert}.yml`, stringify(suite)))
   })
 
   test.each(alerts)('$alert has a runbook', ({ alert, annotations }) => {

@@ -1,10 +1,8 @@
-import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { findProgram } from '../../bench/harness/program.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
+import { promtool } from './promtool.ts'
 import { readRepositoryFile } from './read-file.ts'
 
 // `promtool` reads the configuration and the queries. The reference of metrics, which has a test of
@@ -39,30 +37,20 @@ function metricOf(series: string): string {
   return metrics.has(series) ? series : series.replace(/_(bucket|sum|count)$/, '')
 }
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-promtool-'))
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
-// The package `prometheus` contains `promtool`.
+const { write } = temporaryFolder()
 const found = findProgram('prometheus', '--version')
-
-function promtool(...words: string[]) {
-  const { status, stdout, stderr } = spawnSync('promtool', words, { encoding: 'utf8' })
-  return { status, output: `${stdout}${stderr}` }
-}
 
 describe('Prometheus', () => {
   const text = readRepositoryFile('deploy/prometheus/prometheus.yml')
 
   test('accepts its configuration', ({ skip }) => {
     if (found !== true) return skip(found)
-    const file = join(folder, 'prometheus.yml')
-    writeFileSync(file, text)
-    writeFileSync(join(folder, 'alerts.yml'), readRepositoryFile('deploy/prometheus/alerts.yml'))
+    const file = write('prometheus.yml', text)
+    write('alerts.yml', readRepositoryFile('deploy/prometheus/alerts.yml'))
     const manual = readRepositoryFile('docs/kubernetes.md')
     const [, job = ''] = /```yaml\n(scrape_configs:.*?)```/s.exec(manual) ?? []
-    const kubernetes = join(folder, 'kubernetes.yml')
-    writeFileSync(kubernetes, job)
-    const { status, output } = promtool('check', 'config', file, kubernetes)
-    expect(status, output).toBe(0)
+    const kubernetes = write('kubernetes.yml', job)
+    promtool('check', 'config', file, kubernetes)
   })
 
   test('accepts the queries of the dashboard', ({ skip }) => {
@@ -70,10 +58,8 @@ describe('Prometheus', () => {
     const rules = queries.map(({ expr }, index) => {
       return { record: `query:${index}`, expr: expr.replaceAll('$__rate_interval', '20s') }
     })
-    const file = join(folder, 'queries.yml')
-    writeFileSync(file, stringify({ groups: [{ name: 'dashboard', rules }] }))
-    const { status, output } = promtool('check', 'rules', file)
-    expect(status, output).toBe(0)
+    const file = write('queries.yml', stringify({ groups: [{ name: 'dashboard', rules }] }))
+    promtool('check', 'rules', file)
   })
 
   test('counts the nodes of each release once, whatever it calls their names', ({ skip }) => {
@@ -95,10 +81,8 @@ describe('Prometheus', () => {
       input_series: series.map((each) => ({ series: each, values: '1' })),
       promql_expr_test: [{ expr, eval_time: '0s', exp_samples: expected }],
     }
-    const file = join(folder, 'releases.yml')
-    writeFileSync(file, stringify({ tests: [example] }))
-    const { status, output } = promtool('test', 'rules', file)
-    expect(status, output).toBe(0)
+    const file = write('releases.yml', stringify({ tests: [example] }))
+    promtool('test', 'rules', file)
   })
 
   test('reads every node, as often as the data source says', () => {

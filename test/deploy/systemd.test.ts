@@ -1,8 +1,6 @@
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { folderOfTest } from '../support/temporary-folder.ts'
 import { readRepositoryFile } from './read-file.ts'
 
 const unit = readRepositoryFile('deploy/weir.service')
@@ -11,12 +9,10 @@ test('systemd accepts the unit', ({ skip }) => {
   if (spawnSync('systemd-analyze', ['--version']).status !== 0) {
     return skip('systemd is not installed')
   }
-  const folder = mkdtempSync(join(tmpdir(), 'weir-systemd-'))
-  const file = join(folder, 'weir.service')
   // It also looks for the program, and the user need not exist.
-  writeFileSync(file, unit.replace('=weir serve', `=${process.execPath} serve`))
+  const text = unit.replace('=weir serve', `=${process.execPath} serve`)
+  const file = folderOfTest().write('weir.service', text)
   const { status, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' })
-  rmSync(folder, { recursive: true })
   expect(stderr).toBe('')
   expect(status).toBe(0)
 })
