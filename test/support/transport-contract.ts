@@ -46,43 +46,39 @@ export function transportContract(
       await harness.stop()
     })
 
-    async function start(nodeName: string): Promise<Station> {
-      const { transport, addresses } = await harness.start(nodeName)
-      const heard = new Recorder(transport)
-      return { transport: heard.guarded, addresses, id: transport.self, heard }
+    const stage: Stage = {
+      until: (what, condition) => harness.until(what, condition),
+      settle: () => harness.settle(),
+      kill: (nodeName) => harness.kill(nodeName),
+      async start(nodeName) {
+        const { transport, addresses } = await harness.start(nodeName)
+        const heard = new Recorder(transport)
+        return { transport: heard.guarded, addresses, id: transport.self, heard }
+      },
+      async linkedPair() {
+        const a = await stage.start('a')
+        const b = await stage.start('b')
+        a.transport.addPeer(b.id, b.addresses)
+        await stage.untilLinked(a, b)
+        return [a, b]
+      },
+      untilLinked: (a, b) =>
+        stage.until('both ends are linked', () => a.heard.isLinked(b.id) && b.heard.isLinked(a.id)),
     }
-
-    async function linkedPair(): Promise<[Station, Station]> {
-      const a = await start('a')
-      const b = await start('b')
-      a.transport.addPeer(b.id, b.addresses)
-      await untilLinked(a, b)
-      return [a, b]
-    }
-
-    function untilLinked(a: Station, b: Station): Promise<void> {
-      return harness.until(
-        'both ends are linked',
-        () => a.heard.isLinked(b.id) && b.heard.isLinked(a.id),
-      )
-    }
-
-    delivery(() => ({ harness, start, linkedPair, untilLinked }))
-    links(() => ({ harness, start, linkedPair, untilLinked }))
-    knowledge(() => ({ harness, start, linkedPair, untilLinked }))
+    delivery(stage)
+    links(stage)
+    knowledge(stage)
   })
 }
 
-interface Stage {
-  readonly harness: TransportHarness
+interface Stage extends Pick<TransportHarness, 'until' | 'settle' | 'kill'> {
   start(name: string): Promise<Station>
   linkedPair(): Promise<[Station, Station]>
   untilLinked(a: Station, b: Station): Promise<void>
 }
 
-function delivery(stage: () => Stage): void {
+function delivery({ until, start, linkedPair, untilLinked }: Stage): void {
   test('frames arrive whole and in order, in both directions, under their author', async () => {
-    const { harness, linkedPair } = stage()
     const [a, b] = await linkedPair()
     const sizes = [0, 1, 5, FRAME_BYTES_MAX, 1_000, 3, 40_000, FRAME_BYTES_MAX, 2]
     const frames = sizes.map((size, index) => new Uint8Array(size).fill(index + 1))
@@ -90,7 +86,7 @@ function delivery(stage: () => Stage): void {
       expect(a.transport.send(b.id, frame)).toBe(true)
       expect(b.transport.send(a.id, frame)).toBe(true)
     }
-    await harness.until(
+    await until(
       'all frames have arrived',
       () => a.heard.from(b.id).length >= sizes.length && b.heard.from(a.id).length >= sizes.length,
     )
@@ -100,28 +96,25 @@ function delivery(stage: () => Stage): void {
   })
 
   test('a thousand frames of many turns arrive in order', async () => {
-    const { harness, linkedPair } = stage()
     const [a, b] = await linkedPair()
     for (let number = 0; number < 1_000; number++) {
       a.transport.send(b.id, numbered(number))
-      if (number % 100 === 99) await harness.until('a turn has passed', () => true)
+      if (number % 100 === 99) await until('a turn has passed', () => true)
     }
-    await harness.until('all frames have arrived', () => b.heard.frames.length >= 1_000)
+    await until('all frames have arrived', () => b.heard.frames.length >= 1_000)
     expect(b.heard.from(a.id).map(numberOf)).toEqual(Array.from({ length: 1_000 }, (_, i) => i))
   })
 
   test('the sender may reuse its buffer at once', async () => {
-    const { harness, linkedPair } = stage()
     const [a, b] = await linkedPair()
     const buffer = Uint8Array.of(1, 2, 3)
     a.transport.send(b.id, buffer)
     buffer.fill(9)
-    await harness.until('the frame has arrived', () => b.heard.frames.length === 1)
+    await until('the frame has arrived', () => b.heard.frames.length === 1)
     expect(b.heard.from(a.id)).toEqual([Uint8Array.of(1, 2, 3)])
   })
 
   test('sending to somebody without a link returns false', async () => {
-    const { start } = stage()
     const a = await start('a')
     const b = await start('b')
     expect(a.transport.send(b.id, Uint8Array.of(1))).toBe(false)
@@ -130,7 +123,6 @@ function delivery(stage: () => Stage): void {
   })
 
   test('a broadcast reaches all others under its author, and never its author', async () => {
-    const { harness, start, untilLinked } = stage()
     const stations = await Promise.all(['a', 'b', 'c'].map(start))
     const [a, b, c] = stations as [Station, Station, Station]
     // In a row: what a says must be relayed by b to reach c, and is still a's.
@@ -139,7 +131,7 @@ function delivery(stage: () => Stage): void {
     await untilLinked(a, b)
     await untilLinked(b, c)
     let round = 0
-    await harness.until('everybody has heard everybody else', () => {
+    await until('everybody has heard everybody else', () => {
       // A broadcast may vanish: repeat it.
       round += 1
       for (const { transport, id } of stations) transport.broadcast(spoken(id, round))
@@ -152,33 +144,30 @@ function delivery(stage: () => Stage): void {
   })
 }
 
-function links(stage: () => Stage): void {
+function links({ until, settle, kill, start, linkedPair, untilLinked }: Stage): void {
   test('linked is told once at each end, although both dial', async () => {
-    const { harness, start, untilLinked } = stage()
     const a = await start('a')
     const b = await start('b')
     a.transport.addPeer(b.id, b.addresses)
     b.transport.addPeer(a.id, a.addresses)
     a.transport.addPeer(b.id, b.addresses)
     await untilLinked(a, b)
-    await harness.settle()
+    await settle()
     expect(a.heard.linkEvents).toEqual([`linked ${b.id}`])
     expect(b.heard.linkEvents).toEqual([`linked ${a.id}`])
   })
 
   test('knowing oneself is nothing', async () => {
-    const { harness, start } = stage()
     const a = await start('a')
     a.transport.addPeer(a.id, a.addresses)
-    await harness.settle()
+    await settle()
     expect(a.heard.linkEvents).toEqual([])
   })
 
   test('a killed peer is unlinked once, then refused', async () => {
-    const { harness, linkedPair } = stage()
     const [a, b] = await linkedPair()
-    await harness.kill('b')
-    await harness.until('a knows', () => a.heard.linkEvents.includes(`refused ${b.id}`))
+    await kill('b')
+    await until('a knows', () => a.heard.linkEvents.includes(`refused ${b.id}`))
     expect(a.heard.linkEvents.slice(0, 3)).toEqual([
       `linked ${b.id}`,
       `unlinked ${b.id}`,
@@ -188,61 +177,53 @@ function links(stage: () => Stage): void {
   })
 
   test('a peer that comes back is linked again, and nothing from before is repeated', async () => {
-    const { harness, start, linkedPair, untilLinked } = stage()
     const [a, b] = await linkedPair()
-    await harness.kill('b')
-    await harness.until('a knows', () => a.heard.linkEvents.includes(`unlinked ${b.id}`))
+    await kill('b')
+    await until('a knows', () => a.heard.linkEvents.includes(`unlinked ${b.id}`))
     const again = await start('b')
     await untilLinked(a, again)
     a.transport.send(again.id, Uint8Array.of(2))
     again.transport.send(a.id, Uint8Array.of(3))
-    await harness.until(
-      'both have heard',
-      () => again.heard.frames.length > 0 && a.heard.frames.length > 0,
-    )
+    await until('both have heard', () => again.heard.frames.length > 0 && a.heard.frames.length > 0)
     expect(again.heard.from(a.id)).toEqual([Uint8Array.of(2)])
     expect(a.heard.from(b.id)).toEqual([Uint8Array.of(3)])
   })
 
   test('a peer is linked once it starts, however long it was known before', async () => {
-    const { harness, start, linkedPair, untilLinked } = stage()
     const [a, b] = await linkedPair()
-    await harness.kill('b')
+    await kill('b')
     const times = (event: string) => a.heard.linkEvents.filter((seen) => seen === event).length
-    await harness.until('a was refused twice', () => times(`refused ${b.id}`) >= 2)
+    await until('a was refused twice', () => times(`refused ${b.id}`) >= 2)
     await untilLinked(a, await start('b'))
     expect(times(`linked ${b.id}`)).toBe(2)
   })
 }
 
-function knowledge(stage: () => Stage): void {
+function knowledge({ until, settle, kill, start, linkedPair, untilLinked }: Stage): void {
   test('a forgotten peer is unlinked at both ends, and not dialled again', async () => {
-    const { harness, linkedPair } = stage()
     const [a, b] = await linkedPair()
     a.transport.removePeer(b.id)
     expect(a.transport.send(b.id, Uint8Array.of(1))).toBe(false)
-    await harness.until('both ends know', () => !a.heard.isLinked(b.id) && !b.heard.isLinked(a.id))
-    await harness.settle()
+    await until('both ends know', () => !a.heard.isLinked(b.id) && !b.heard.isLinked(a.id))
+    await settle()
     expect(a.heard.linkEvents).toEqual([`linked ${b.id}`, `unlinked ${b.id}`])
     expect(b.heard.linkEvents).toEqual([`linked ${a.id}`, `unlinked ${a.id}`])
   })
 
   test('a forgotten peer can be known again', async () => {
-    const { harness, linkedPair, untilLinked } = stage()
     const [a, b] = await linkedPair()
     a.transport.removePeer(b.id)
-    await harness.until('a knows', () => !a.heard.isLinked(b.id))
+    await until('a knows', () => !a.heard.isLinked(b.id))
     a.transport.addPeer(b.id, b.addresses)
     await untilLinked(a, b)
   })
 
   test('mentioning a dead peer again and again does not hurry its dialling', async () => {
-    const { harness, linkedPair } = stage()
     const [a, b] = await linkedPair()
-    await harness.kill('b')
+    await kill('b')
     const refusals = () => a.heard.linkEvents.filter((seen) => seen === `refused ${b.id}`).length
     let mentions = 0
-    await harness.until('a was refused three times', () => {
+    await until('a was refused three times', () => {
       a.transport.addPeer(b.id, b.addresses)
       mentions += 1
       return refusals() >= 3
@@ -251,13 +232,12 @@ function knowledge(stage: () => Stage): void {
   })
 
   test('later addresses replace earlier ones', async () => {
-    const { harness, start, untilLinked } = stage()
     const a = await start('a')
     const b = await start('b')
     const c = await start('c')
     // At c's address somebody else answers than b.
     a.transport.addPeer(b.id, c.addresses)
-    await harness.settle()
+    await settle()
     expect(a.heard.linkEvents).toEqual([])
     a.transport.addPeer(b.id, b.addresses)
     await untilLinked(a, b)
