@@ -1,5 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
 
 export interface ScriptedReply {
   readonly status: number
@@ -42,9 +43,7 @@ export class ScriptedServer {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const chunks: Buffer[] = []
-    for await (const chunk of request) chunks.push(chunk as Buffer)
-    const body: unknown = JSON.parse(Buffer.concat(chunks).toString() || 'null')
+    const body: unknown = JSON.parse((await text(request)) || 'null')
     const reply = this.script(body, this.asked.push(body))
     if (reply === 'silence') return
     if (reply === 'reset') {

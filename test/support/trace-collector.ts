@@ -1,5 +1,6 @@
-import { createServer, type IncomingMessage } from 'node:http'
+import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { buffer } from 'node:stream/consumers'
 import protobuf from 'protobufjs'
 
 /** The part of a span in OTLP that tests read. */
@@ -58,7 +59,7 @@ export class TraceCollector {
   readonly #server = createServer((request, response) => {
     const mediaType = request.headers['content-type']
     this.mediaTypes.add(mediaType)
-    void readBody(request).then((body) => {
+    void buffer(request).then((body) => {
       this.text += body.toString('latin1')
       const traces = mediaType === PROTOBUF ? decode(body) : JSON.parse(body.toString())
       for (const span of spansOf(traces as OtlpBody)) this.spans.push(span)
@@ -81,12 +82,6 @@ export class TraceCollector {
     this.#server.close()
     this.#server.closeAllConnections()
   }
-}
-
-async function readBody(request: IncomingMessage): Promise<Buffer> {
-  const chunks: Buffer[] = []
-  for await (const chunk of request) chunks.push(chunk as Buffer)
-  return Buffer.concat(chunks)
 }
 
 function decode(body: Buffer): unknown {
