@@ -71,7 +71,8 @@ function isDuring({ wantedMs, doneMs }: CheckRecord, outage: Span | undefined): 
   return outage !== undefined && doneMs >= outage.fromMs && wantedMs <= outage.toMs
 }
 
-function oddOf(log: readonly CheckRecord[]): Record<number, number> {
+/** Answers that are no decision, by status. */
+export function oddOf(log: readonly CheckRecord[]): Record<number, number> {
   const odd: Record<number, number> = {}
   for (const { status } of log)
     if (status !== 0 && status !== 200) odd[status] = (odd[status] ?? 0) + 1

@@ -17,6 +17,6 @@ rules:
 `
 }
 
-function limitText({ rate, burst }: LimitPolicy): string {
+export function limitText({ rate, burst }: LimitPolicy): string {
   return `{ rate: ${rate.count}/${rate.periodMs}ms, burst: ${burst} }`
 }

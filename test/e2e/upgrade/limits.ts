@@ -1,4 +1,5 @@
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import { limitText } from '../../chaos/rules.ts'
 
 /** Each has a rule of its own, and each of its keys is used up before the first node stops. */
 export const LIMITS = {
@@ -26,8 +27,4 @@ export function rulesText(): string {
   })
   const overridden = '  - { name: override, limits: [{ rate: 1000000/d }] }'
   return ['version: 1', 'rules:', ...rules, overridden, 'overrides:', ...overrides, ''].join('\n')
-}
-
-function limitText({ rate, burst }: LimitPolicy): string {
-  return `{ rate: ${rate.count}/${rate.periodMs}ms, burst: ${burst} }`
 }

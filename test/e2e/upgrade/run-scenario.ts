@@ -1,6 +1,6 @@
 import { setTimeout as after } from 'node:timers/promises'
 import type { CheckRecord } from '../../chaos/check-record.ts'
-import { tokensByFallbacks } from '../../chaos/judge.ts'
+import { oddOf, tokensByFallbacks } from '../../chaos/judge.ts'
 import { Load, USUAL } from '../../chaos/load.ts'
 import { KEYS, LIMIT_NAMES, LIMITS, type LimitName, rulesText } from './limits.ts'
 import { type Life, MixedCluster } from './mixed-cluster.ts'
@@ -109,13 +109,6 @@ function admittedShare(
   const toMs = log.reduce((max, { doneMs }) => Math.max(max, doneMs), 0)
   const tokens = log.filter(isCounted).reduce((sum, { cost }) => sum + cost, 0)
   return tokens / (KEYS * (burst + (rate.count * (toMs - fromMs)) / rate.periodMs))
-}
-
-function oddOf(log: readonly CheckRecord[]): Record<number, number> {
-  const odd: Record<number, number> = {}
-  for (const { status } of log)
-    if (status !== 0 && status !== 200) odd[status] = (odd[status] ?? 0) + 1
-  return odd
 }
 
 /** The metrics are read before a node stops. The log has what came later. */
