@@ -59,6 +59,16 @@ export class FaultProxy {
     this.#way(from, to).held = true
   }
 
+  /** Cuts all ways between two groups of nodes, in both directions. */
+  separate(here: readonly string[], there: readonly string[]): void {
+    for (const one of here) {
+      for (const other of there) {
+        this.cut(one, other)
+        this.cut(other, one)
+      }
+    }
+  }
+
   slow(from: string, to: string, delayMs: number): void {
     this.#way(from, to).delayMs = delayMs
   }

@@ -56,7 +56,7 @@ export async function inject(fault: Fault, cluster: ChaosCluster, spare = ''): P
     logged = await load.stop()
   }
   await cluster.heal()
-  const unprepared = fault.joins ? linesOf('hand_over_missed', cluster.lives, since).length : 0
+  const unprepared = fault.joins ? linesOf('hand_over_missed', cluster.nodes, since).length : 0
   const usual = fault.bound(struck?.lastedMs ?? 0)
   // A bound of 0 is that of an owner that answers in time; who stands in for it adds what he
   // admits, and no more.
@@ -64,10 +64,10 @@ export async function inject(fault: Fault, cluster: ChaosCluster, spare = ''): P
   const bound =
     usual + Math.min(stoodIn, gossipDelayBound.bound()) + unprepared * gossipDelayBound.bound()
   const judgement = judge(logged.log, bound, struck)
-  const lines = memberLines(cluster.lives, since)
+  const lines = memberLines(cluster.nodes, since)
   const detection = detectionOf(cluster.names, cluster.incidents.since(sinceMs), lines)
   const deaths = falseDeaths(cluster.incidents, lines)
-  const told = [...deaths, ...warningLines(cluster.lives, since), ...detection.unnoticed]
+  const told = [...deaths, ...warningLines(cluster.nodes, since), ...detection.unnoticed]
   const violations = [...violationsOf(judgement), ...told]
   const named = { fault: fault.name, unprepared, stoodIn }
   return { ...named, ...judgement, ...detection, falseDeaths: deaths, violations }

@@ -99,7 +99,7 @@ async function inOneCluster(
   say: Say,
 ): Promise<Told> {
   const told: Told = { outcomes: [], failures: [] }
-  let cluster = await ChaosCluster.start(environment, NODES[environment])
+  let cluster = await ChaosCluster.on(environment, NODES[environment])
   try {
     for (let turn = 1; turn <= times; turn++)
       for (const fault of faults.filter(({ inARow = 1 }) => (turn - 1) % inARow === 0)) {
@@ -111,12 +111,12 @@ async function inOneCluster(
           const why = error instanceof Error ? error.message : String(error)
           told.failures.push({ fault: fault.name, why })
           say(`${turn}/${times} ${fault.name}: ${why}`)
-          await cluster.end()
-          cluster = await ChaosCluster.start(environment, NODES[environment])
+          await cluster.stop()
+          cluster = await ChaosCluster.on(environment, NODES[environment])
         }
       }
   } finally {
-    await cluster.end()
+    await cluster.stop()
   }
   return told
 }

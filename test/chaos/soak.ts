@@ -77,9 +77,9 @@ async function capacityOf({ doors }: ChaosCluster): Promise<number> {
 }
 
 async function soak(minutes: number, say: Say): Promise<Soaked> {
-  const cluster = await ChaosCluster.start('loopback', NODES.loopback)
+  const cluster = await ChaosCluster.on('loopback', NODES.loopback)
   const memory = new Memory()
-  const sampling = setInterval(() => memory.sample(cluster.running), SAMPLE_MS)
+  const sampling = setInterval(() => memory.sample(cluster.live), SAMPLE_MS)
   try {
     const capacity = await capacityOf(cluster)
     const perSecond = capacity * LOAD_SHARE
@@ -97,12 +97,12 @@ async function soak(minutes: number, say: Say): Promise<Soaked> {
       stopped = await load.stop()
     }
     const { asked, slowestMs, log } = stopped
-    const told = warningLines(cluster.lives, new Map())
+    const told = warningLines(cluster.nodes, new Map())
     const measured = { perSecond, asked, odd: log.length, slowestMs, outcomes }
     return { minutes, ...measured, complaints: told, memory: memory.rows() }
   } finally {
     clearInterval(sampling)
-    await cluster.end()
+    await cluster.stop()
   }
 }
 

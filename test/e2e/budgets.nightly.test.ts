@@ -2,7 +2,7 @@ import { setTimeout as after } from 'node:timers/promises'
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest'
 import { envoyPackage } from '../support/envoy/envoy.ts'
 import { GatewayCluster } from '../support/envoy/gateway-cluster.ts'
-import { within } from '../support/real-node.ts'
+import { endNode, within } from '../support/real-node.ts'
 
 // A real Envoy asks without hits before each request, and reports its cost afterwards.
 
@@ -28,7 +28,7 @@ afterEach(() => cluster.stop())
 
 /** Resolves when Envoy asks the node no more. */
 async function end(name: string, signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-  await cluster.end(name, signal)
+  await endNode(cluster.named(name), signal)
   await within(10_000, async () => !(await cluster.endpoint(name)).isHealthy)
 }
 
@@ -43,7 +43,7 @@ test.for([1, 3])(
   'a budget ends when it is exceeded, with %i of three nodes',
   async (count, { skip }) => {
     if (found !== true) return skip(found)
-    await cluster.start(RULES, 'loopback', '1s')
+    await cluster.open(RULES, 'loopback', '1s')
     for (const name of cluster.names.slice(count)) await end(name, 'SIGTERM')
     const statuses: number[] = []
     for (const cost of [40, 50, 10, 0, 30, 5, 200, 1]) statuses.push(await request('zoe', cost))
@@ -53,7 +53,7 @@ test.for([1, 3])(
 
 test('the next owner knows that a budget is exceeded', async ({ skip }) => {
   if (found !== true) return skip(found)
-  await cluster.start(RULES, 'loopback', '1s')
+  await cluster.open(RULES, 'loopback', '1s')
   const requests = (cost: number) => Promise.all(USERS.map((user) => request(user, cost)))
   for (const cost of [70, 60]) expect(await requests(cost)).toEqual(USERS.map(() => 200))
   for (const name of ['n1', 'n2']) {

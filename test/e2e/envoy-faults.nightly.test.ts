@@ -52,7 +52,7 @@ async function runRounds(timeout: string, firstPhase: number): Promise<Phase[][]
   const cluster = new GatewayCluster()
   let load: OpenLoop | undefined
   try {
-    await cluster.start(RULES, 'proxied', timeout)
+    await cluster.open(RULES, 'proxied', timeout)
     load = startLoad(cluster)
     await after(WARM_UP_MS)
     await load.takeLog()

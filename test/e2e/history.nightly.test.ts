@@ -1,12 +1,12 @@
 import { setTimeout as after } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { UsageList } from '../../src/limited-keys/usage/cluster-usage.ts'
 import type { EventList } from '../../src/runtime/timeline/cluster-timeline.ts'
 import { ChaosCluster } from '../chaos/cluster.ts'
-import type { FaultProxy } from '../chaos/fault-proxy.ts'
-import { getJson, poolTo } from '../chaos/node-client.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import { getJson } from '../chaos/node-client.ts'
+import { admittedBy } from '../support/node-requests.ts'
 import { endNode, within } from '../support/real-node.ts'
+import { clusterOfTest } from '../support/test-clusters.ts'
 
 // What operators ask after a bad night: the answers must survive it.
 
@@ -17,24 +17,13 @@ const ROUND = 40
 
 let cluster: ChaosCluster
 beforeAll(async () => {
-  cluster = await ChaosCluster.start('proxied', 3, false)
+  cluster = await ChaosCluster.on('proxied', 3, false)
 }, 60_000)
-afterAll(() => cluster.end())
+afterAll(() => cluster.stop())
 
 /** Sends checks to each node. Returns how many were admitted, by what the clients were told. */
 async function send(): Promise<number> {
-  const admitted = cluster.doors.map(async (door) => {
-    const pool = poolTo(door, { connections: 1 })
-    let allowed = 0
-    for (let sent = 0; sent < ROUND; sent++) {
-      const path = '/v1/gate?rule=demo&key=acme'
-      const { statusCode, body } = await pool.request({ method: 'GET', path })
-      await body.dump()
-      if (statusCode < 300) allowed += 1
-    }
-    await pool.destroy()
-    return allowed
-  })
+  const admitted = cluster.live.map((node) => admittedBy([node], 'demo', 'acme', ROUND))
   return (await Promise.all(admitted)).reduce((sum, allowed) => sum + allowed, 0)
 }
 
@@ -55,18 +44,14 @@ test('usage and events survive a kill, a split, and restarts of one and all node
   await cluster.heal()
   admitted += await send()
 
-  const proxy = cluster.environment.proxy as FaultProxy
-  for (const other of ['n1', 'n2']) {
-    proxy.cut('n3', other)
-    proxy.cut(other, 'n3')
-  }
+  cluster.proxy.separate(['n3'], ['n1', 'n2'])
   await after(SPLIT_MS)
   admitted += await send()
-  proxy.mend()
+  cluster.proxy.mend()
   await cluster.heal()
   await restartAll()
 
-  const { admin } = cluster.node('n2')
+  const { admin } = cluster.named('n2')
   const usage = (await getJson(admin, '/api/v1/usage?rule=demo&key=acme')) as UsageList
   expect(usage).toMatchObject({ used: admitted, usedMore: 0, missing: [] })
   const { events } = (await getJson(admin, '/api/v1/events')) as EventList
@@ -78,8 +63,7 @@ test('usage and events survive a kill, a split, and restarts of one and all node
 }, 300_000)
 
 test('without data directories, events stay while one node after the other is replaced', async () => {
-  const nodes = await RealCluster.start(3)
-  onTestFinished(() => nodes.stop())
+  const nodes = await clusterOfTest(3)
   await endNode(nodes.named('n3'), 'SIGKILL')
   const textsAt = async (name: string) => {
     const { events } = (await getJson(nodes.named(name).admin, '/api/v1/events')) as EventList

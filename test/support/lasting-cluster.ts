@@ -1,26 +1,39 @@
 import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import type { NodeSetup } from '../chaos/environment.ts'
 import { type Environment, type EnvironmentName, prepareEnvironment } from '../chaos/environment.ts'
-import { clusterOf, inspectionOf, RealCluster } from './real-cluster.ts'
-import { endNode, isAlive, type RealNode, within } from './real-node.ts'
+import type { FaultProxy } from '../chaos/fault-proxy.ts'
+import { linesOf } from '../chaos/log-lines.ts'
+import { clusterOf, RealCluster } from './real-cluster.ts'
+import { endNode, endNodes, type RealNode, within } from './real-node.ts'
 
-const NAMES = ['n1', 'n2', 'n3'] as const
-
-/** Three nodes with data directories, which have the same addresses again after a restart. */
+/** Nodes with data directories, which have the same addresses again after a restart. */
 export class LastingCluster extends RealCluster {
+  readonly names: readonly string[]
   #environment: Environment | undefined
+
+  constructor(count = 3) {
+    super()
+    this.names = Array.from({ length: count }, (_, index) => `n${index + 1}`)
+  }
 
   /** With `proxied`, the nodes can be separated. */
   async open(rules: string, on: EnvironmentName = 'loopback'): Promise<void> {
     await this.prepare(rules)
-    this.#environment = await prepareEnvironment(on, NAMES, this.folder, (name) => {
+    this.#environment = await prepareEnvironment(on, this.names, this.folder, (name) => {
       return this.live.find((node) => node.name === name)?.pid
     })
-    await this.startMissing()
+    await this.heal()
   }
 
-  get live(): readonly RealNode[] {
-    return this.nodes.filter(isAlive)
+  get environment(): Environment {
+    if (this.#environment === undefined) throw new Error('the cluster is not open')
+    return this.#environment
+  }
+
+  get proxy(): FaultProxy {
+    const { proxy } = this.environment
+    if (proxy === undefined) throw new Error('the environment has no proxies')
+    return proxy
   }
 
   override named(name: string): RealNode {
@@ -30,42 +43,27 @@ export class LastingCluster extends RealCluster {
   }
 
   /** Starts the nodes that do not run, and waits until all are linked. */
-  async startMissing(): Promise<void> {
-    const running = this.live.map(({ name }) => name)
-    const missing = NAMES.filter((name) => !running.includes(name))
-    await Promise.all(missing.map((name) => this.#start(name)))
-    await this.settled(NAMES.length)
+  async heal(): Promise<void> {
+    const missing = this.names.filter((name) => !this.live.some((node) => node.name === name))
+    await Promise.all(missing.map((name) => this.startNamed(name)))
+    await this.settled(this.names.length)
   }
 
-  async #start(name: string): Promise<void> {
-    const setups = this.#environment?.setups ?? new Map()
+  /** With the identity in its data directory, a node has the same place on the ring each time. */
+  async startNamed(name: string, moreFlags: readonly string[] = []): Promise<void> {
+    const { setups } = this.environment
     const seeds = [...setups].filter(([other]) => other !== name).map(([, { seed }]) => seed)
-    const flags = setups.get(name)?.flags ?? []
-    await this.launch(name, seeds, [...flags, '--data-dir', join(this.folder, name)])
+    const { flags, under } = setups.get(name) as NodeSetup
+    const all = [...flags, ...this.dataFlags(name), ...moreFlags]
+    await this.launch(name, seeds, all, undefined, under)
   }
 
   /** Ends one node when the others have its counts, and starts those that were ended before. */
   async replaceOwner(name: string, signal: 'SIGKILL' | 'SIGTERM', rule: string): Promise<void> {
-    await this.startMissing()
+    await this.heal()
     await this.nextGossipOf(this.named(name), rule)
-    await this.end([this.named(name)], signal)
-    await this.settled(NAMES.length - 1)
-  }
-
-  async end(nodes: readonly RealNode[], signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-    await Promise.all(nodes.map((node) => endNode(node, signal)))
-  }
-
-  /** Waits until each node has written what it knows by now. */
-  async nextSnapshots(): Promise<void> {
-    const nowSeconds = Date.now() / 1_000
-    await within(40_000, async () => {
-      const texts = this.live.map(async ({ url }) => (await fetch(`${url}/metrics`)).text())
-      return (await Promise.all(texts)).every((text) => {
-        const [, seconds] = /^rate_limiter_snapshot_timestamp_seconds (.+)$/m.exec(text) ?? []
-        return Number(seconds) > nowSeconds
-      })
-    })
+    await endNode(this.named(name), signal)
+    await this.settled(this.names.length - 1)
   }
 
   writeRules(rules: string): void {
@@ -77,30 +75,35 @@ export class LastingCluster extends RealCluster {
     signal: 'SIGKILL' | 'SIGTERM',
     whileDown: () => void = () => undefined,
   ): Promise<void> {
-    await this.end(this.live, signal)
+    await endNodes(this.live, signal)
     whileDown()
-    await this.startMissing()
+    await this.heal()
   }
 
   /** Writes the rules file, and returns when all nodes have read it. */
   async changeRules(rules: string): Promise<void> {
-    const logs = this.live.map(({ log }) => ({ log, length: log.length }))
+    const since = this.logLengths
     this.writeRules(rules)
     for (const { process: child } of this.live) child.kill('SIGHUP')
-    await within(30_000, async () =>
-      logs.every(({ log, length }) => {
-        return log.slice(length).some((line) => line.includes('"event":"rules_changed"'))
-      }),
-    )
+    await this.logged('rules_changed', since)
+  }
+
+  /** How much each process has logged by now. */
+  get logLengths(): ReadonlyMap<RealNode, number> {
+    return new Map(this.nodes.map((node) => [node, node.log.length]))
+  }
+
+  /** Resolves when each node that runs has logged an event since then. */
+  async logged(event: string, since: ReadonlyMap<RealNode, number>): Promise<void> {
+    const { live } = this
+    const hasLogged = (node: RealNode) => linesOf(event, [node], since).length > 0
+    await within(60_000, async () => live.every(hasLogged))
   }
 
   /** Nothing passes between the first node and the others, which have noticed that. */
   async cutOffFirst(): Promise<void> {
-    const [first, ...others] = NAMES
-    for (const other of others) {
-      this.#environment?.proxy?.cut(first, other)
-      this.#environment?.proxy?.cut(other, first)
-    }
+    const others = this.names.slice(1)
+    this.proxy.separate(['n1'], others)
     await within(15_000, async () => {
       const seen = await Promise.all(others.map((other) => clusterOf(this.named(other))))
       return seen.every(({ members }) => members.some(({ state }) => state === 'suspect'))
@@ -108,22 +111,8 @@ export class LastingCluster extends RealCluster {
   }
 
   async mend(): Promise<void> {
-    this.#environment?.proxy?.mend()
-    await this.settled(NAMES.length)
-  }
-
-  /** Waits until the other nodes have all present counts of a node. `rule` has a slow limit. */
-  async nextGossipOf(node: RealNode, rule: string): Promise<void> {
-    for (let number = 0; ; number++) {
-      const key = `gossip-${node.name}-${number}-${performance.now()}`
-      if ((await inspectionOf(node, rule, key)).owners[0] !== node.name) continue
-      await fetch(`${node.url}/v1/gate?rule=${rule}&key=${key}`)
-      await within(10_000, async () => {
-        const seen = await Promise.all(this.live.map((other) => inspectionOf(other, rule, key)))
-        return seen.every(({ limits }) => limits.some(({ counts }) => counts.length > 0))
-      })
-      return
-    }
+    this.proxy.mend()
+    await this.settled(this.names.length)
   }
 
   override async stop(): Promise<void> {

@@ -1,4 +1,4 @@
-import { fetchJson } from './json-requests.ts'
+import { checkAt } from './node-requests.ts'
 import type { RealNode } from './real-node.ts'
 
 /** The answer to a change of a limit at run time. */
@@ -24,10 +24,6 @@ export async function changeLimit(
 
 /** The limit of a key of the rule `slow` on each node. */
 export function limitsOf(nodes: readonly RealNode[], key: string): Promise<readonly number[]> {
-  return Promise.all(
-    nodes.map(async ({ url }) => {
-      const check = { rule: 'slow', key, cost: 0 }
-      return (await fetchJson<{ limit: number }>(`${url}/v1/check`, check)).limit
-    }),
-  )
+  const check = { rule: 'slow', key, cost: 0 }
+  return Promise.all(nodes.map(async (node) => (await checkAt(node, check)).limit))
 }

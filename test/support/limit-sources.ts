@@ -4,7 +4,7 @@ import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import type { Answer } from '../../src/limiter/check.ts'
 import type { OnPartition } from '../../src/limiter/policy.ts'
 import type { NodeStatus } from '../../src/runtime/node-api.ts'
-import { sendJson } from './json-requests.ts'
+import { fetchJson, sendJson } from './json-requests.ts'
 import type { LastingCluster } from './lasting-cluster.ts'
 import { changeLimit } from './limit-changes.ts'
 import { type RealNode, within } from './real-node.ts'
@@ -29,7 +29,7 @@ export interface ChangingRule {
   readonly onPartition?: OnPartition
 }
 
-/** A rule with a slow limit, for `LastingCluster.nextGossipOf`. */
+/** A rule with a slow limit, for `RealCluster.nextGossipOf`. */
 export const MARKER = 'marker'
 
 /** A rollout selects one key of ten, and certainly one of so many. */
@@ -112,13 +112,11 @@ export class ChangingLimits {
    * Asks one node after the other, until the owner of the key answers. A node that decides for a late
    * owner only knows its share of the limit.
    */
-  async look(rule: ChangingRule, key: string): Promise<Answer> {
-    let answer: Answer | undefined
-    await within(10_000, async () => {
-      answer = await this.takeAt(this.#nextNode, rule, key, 0)
-      return answer.decidedBy === 'owner'
+  look(rule: ChangingRule, key: string): Promise<Answer> {
+    return within(10_000, async () => {
+      const answer = await this.takeAt(this.#nextNode, rule, key, 0)
+      return answer.decidedBy === 'owner' && answer
     })
-    return answer as Answer
   }
 
   /** Asks one node, which may have to decide for the owner. */
@@ -172,8 +170,7 @@ export class ChangingLimits {
   async #haveSameRules(): Promise<void> {
     await within(10_000, async () => {
       const versions = this.#cluster.live.map(async ({ admin }) => {
-        const { rules } = (await (await fetch(`${admin}/api/v1/status`)).json()) as NodeStatus
-        return rules.version
+        return (await fetchJson<NodeStatus>(`${admin}/api/v1/status`)).rules.version
       })
       return new Set(await Promise.all(versions)).size === 1
     })
@@ -231,13 +228,12 @@ export class ChangingLimits {
 
   /** Asks a node, as soon as it is not overloaded. */
   async #post<T>({ url }: RealNode, body: object): Promise<T> {
-    let response: Response | undefined
-    await within(30_000, async () => {
-      response = await sendJson(`${url}/v1/check`, body)
-      return response.status !== 503
+    const response = await within(30_000, async () => {
+      const reply = await sendJson(`${url}/v1/check`, body)
+      return reply.status !== 503 && reply
     })
-    const text = (await response?.text()) ?? ''
-    if (!response?.ok) throw new Error(`${JSON.stringify(body)}: ${text}`)
+    const text = await response.text()
+    if (!response.ok) throw new Error(`${JSON.stringify(body)}: ${text}`)
     return JSON.parse(text) as T
   }
 }

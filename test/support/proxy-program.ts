@@ -1,7 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { isListening } from '../../bench/harness/program.ts'
-import { within } from './real-node.ts'
+import { stopProcess, within } from './real-node.ts'
 
 const START_MS_MAX = 15_000
 
@@ -28,10 +27,7 @@ export class Program {
     })
   }
 
-  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
-    if (this.process.exitCode !== null || this.process.signalCode !== null) return
-    const ended = once(this.process, 'exit')
-    this.process.kill(signal)
-    await ended
+  stop(signal: 'SIGKILL' | 'SIGTERM' = 'SIGTERM'): Promise<void> {
+    return stopProcess(this.process, signal)
   }
 }

@@ -1,11 +1,11 @@
-import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { writePreSharedKey } from '../../src/cli/commands/keygen.ts'
 import type { ClusterStatus, KeyInspection } from '../../src/runtime/node-api.ts'
 import { fetchJson } from './json-requests.ts'
-import { isAlive, type RealNode, startNode, within } from './real-node.ts'
+import { readMetric } from './metric-values.ts'
+import { endNodes, isAlive, type RealNode, startNode, within } from './real-node.ts'
 
 /** Fast, as everywhere; and slow, so that its counts are still there when nodes are compared. */
 export const RULES = `version: 1
@@ -21,23 +21,38 @@ export class RealCluster {
   readonly folder = mkdtempSync(join(tmpdir(), 'weir-e2e-'))
   readonly secretFile = join(this.folder, 'secret.key')
   readonly rulesFile = join(this.folder, 'rules.yaml')
+  /** Every process that was started, with its log. */
   readonly nodes: RealNode[] = []
+
+  constructor() {
+    // A paused node would outlive this process otherwise, and so would the files.
+    process.once('exit', this.#abandon)
+  }
 
   static async start(
     count: number,
-    rules = RULES,
-    flags: readonly string[] = [],
+    rules?: string,
+    flags?: readonly string[],
   ): Promise<RealCluster> {
     const cluster = new RealCluster()
-    await cluster.prepare(rules)
-    const first = await cluster.launch('n1', [], flags)
+    await cluster.startNodes(count, rules, flags)
+    return cluster
+  }
+
+  /** Starts n1, n2 and so on, and waits until all are linked. */
+  async startNodes(count: number, rules = RULES, flags: readonly string[] = []): Promise<void> {
+    await this.prepare(rules)
+    const first = await this.launch('n1', [], flags)
     const others = Array.from({ length: count - 1 }, (_, index) =>
-      cluster.launch(`n${index + 2}`, first.peer, flags),
+      this.launch(`n${index + 2}`, first.peer, flags),
     )
     await Promise.all(others)
-    cluster.nodes.sort((a, b) => (a.name < b.name ? -1 : 1))
-    await cluster.settled(count)
-    return cluster
+    this.nodes.sort((a, b) => (a.name < b.name ? -1 : 1))
+    await this.settled(count)
+  }
+
+  get live(): readonly RealNode[] {
+    return this.nodes.filter(isAlive)
   }
 
   /** Writes what every node needs. */
@@ -63,13 +78,18 @@ export class RealCluster {
     return node
   }
 
+  /** The flags for the data directory of a node. */
+  dataFlags(name: string): string[] {
+    return ['--data-dir', join(this.folder, name)]
+  }
+
   /** Nodes that keep their data; those of an earlier start are found again by their names. */
   async launchWithData(
     [first = '', ...others]: readonly string[],
     flags: readonly string[] = [],
   ): Promise<RealNode[]> {
     const launch = (name: string, seeds?: readonly string[]) =>
-      this.launch(name, seeds, ['--data-dir', join(this.folder, name), ...flags])
+      this.launch(name, seeds, [...this.dataFlags(name), ...flags])
     const seed = await launch(first)
     const nodes = [seed, ...(await Promise.all(others.map((name) => launch(name, seed.peer))))]
     await this.settled(nodes.length)
@@ -79,27 +99,58 @@ export class RealCluster {
   /** Resolves when every live node sees exactly so many active, linked members. */
   async settled(count: number): Promise<void> {
     await within(15_000, async () => {
-      const live = this.nodes.filter(isAlive)
-      const seen = await Promise.all(live.map((node) => clusterOf(node)))
-      return seen.every(({ members }) => {
-        const active = members.filter(({ state, self, linked }) => {
-          return state === 'active' && (self || linked)
-        })
-        return active.length === count
-      })
+      const seen = await Promise.all(this.live.map(clusterOf))
+      return seen.every((status) => reachedMembers(status) === count)
+    })
+  }
+
+  /** Waits until the other nodes have all present counts of a node. `rule` has a slow limit. */
+  async nextGossipOf(node: RealNode, rule: string): Promise<void> {
+    const key = await keyOwnedBy(node, rule, `gossip-${node.name}-${performance.now()}`)
+    await fetch(`${node.url}/v1/gate?rule=${rule}&key=${key}`)
+    await within(10_000, async () => {
+      const seen = await Promise.all(this.live.map((other) => inspectionOf(other, rule, key)))
+      return seen.every(({ limits }) => limits.some(({ counts }) => counts.length > 0))
+    })
+  }
+
+  /** Waits until each node has written what it knows by now. */
+  async nextSnapshots(): Promise<void> {
+    const nowSeconds = Date.now() / 1_000
+    const metric = 'rate_limiter_snapshot_timestamp_seconds'
+    await within(40_000, async () => {
+      const times = await Promise.all(this.live.map(({ url }) => readMetric(url, metric)))
+      return times.every((seconds) => seconds > nowSeconds)
     })
   }
 
   async stop(): Promise<void> {
-    for (const { process: child } of this.nodes) child.kill('SIGKILL')
-    await Promise.all(this.nodes.filter(isAlive).map((node) => once(node.process, 'exit')))
-    rmSync(this.folder, { recursive: true, force: true })
+    await endNodes(this.live, 'SIGKILL')
+    process.off('exit', this.#abandon)
+    this.#abandon()
   }
 
   named(name: string): RealNode {
     const node = this.nodes.find((candidate) => candidate.name === name)
     if (node === undefined) throw new Error(`no node is called ${name}`)
     return node
+  }
+
+  readonly #abandon = (): void => {
+    for (const node of this.live) node.process.kill('SIGKILL')
+    rmSync(this.folder, { recursive: true, force: true })
+  }
+}
+
+/** The number of active members that a node is linked to, and itself. */
+export function reachedMembers({ members }: ClusterStatus): number {
+  return members.filter(({ state, self, linked }) => state === 'active' && (self || linked)).length
+}
+
+export async function keyOwnedBy(owner: RealNode, rule: string, prefix: string): Promise<string> {
+  for (let index = 0; ; index++) {
+    const key = `${prefix}-${index}`
+    if ((await inspectionOf(owner, rule, key)).owners[0] === owner.name) return key
   }
 }
 

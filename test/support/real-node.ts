@@ -1,5 +1,6 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
 import { isRunning, startWeir } from '../../bench/harness/weir-process.ts'
 import type { ServeAnnouncement } from '../../src/cli/server/serve-context.ts'
 
@@ -37,16 +38,32 @@ export async function endNode(
   return code
 }
 
-/** Polls until something holds. */
-export async function within(
-  deadlineMs: number,
-  holds: () => Promise<boolean>,
-  everyMs = 20,
+export async function endNodes(
+  nodes: readonly RealNode[],
+  signal: 'SIGKILL' | 'SIGTERM',
 ): Promise<void> {
+  await Promise.all(nodes.map((node) => endNode(node, signal)))
+}
+
+/** Ends any process, if it runs. */
+export async function stopProcess(
+  child: ChildProcess | undefined,
+  signal: 'SIGKILL' | 'SIGTERM',
+): Promise<void> {
+  if (child !== undefined && isRunning(child)) await endNode({ process: child }, signal)
+}
+
+/** Polls until the result is neither false nor undefined, and returns it. */
+export async function within<T>(
+  deadlineMs: number,
+  read: () => Promise<T | false | undefined>,
+  everyMs = 20,
+): Promise<T> {
   const end = performance.now() + deadlineMs
   for (;;) {
-    if (await holds()) return
+    const result = await read()
+    if (result !== false && result !== undefined) return result
     if (performance.now() > end) throw new Error(`did not come true within ${deadlineMs} ms`)
-    await new Promise((resume) => setTimeout(resume, everyMs))
+    await delay(everyMs)
   }
 }

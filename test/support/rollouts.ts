@@ -23,12 +23,9 @@ interface Answers {
 }
 
 /** Checks all keys once at the node, as soon as it is not overloaded. */
-export async function checkAll({ url }: RealNode, cost = 1): Promise<Answers> {
-  const body = { rule: 'per-user', keys: KEYS, cost }
-  let answers: Answers | undefined
-  await within(30_000, async () => {
-    answers = (await fetchJson<{ answers?: Answers }>(`${url}/v1/check`, body)).answers
-    return answers !== undefined
+export function checkAll({ url }: RealNode, cost = 1, keys = KEYS): Promise<Answers> {
+  const body = { rule: 'per-user', keys, cost }
+  return within(30_000, async () => {
+    return (await fetchJson<{ answers?: Answers }>(`${url}/v1/check`, body)).answers
   })
-  return answers as Answers
 }

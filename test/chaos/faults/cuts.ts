@@ -8,7 +8,6 @@ import {
 } from '../../../sim/scenarios/splits.ts'
 import type { OnPartition } from '../../../src/limiter/policy.ts'
 import { nowMs } from '../check-record.ts'
-import type { FaultProxy } from '../fault-proxy.ts'
 import type { NetworkLinks } from '../network-links.ts'
 import { asIn, type Fault, next, type Stage } from './fault.ts'
 
@@ -64,9 +63,9 @@ export const CUTS: readonly Fault[] = [
     story: 'nothing passes from the owner to its successor for 7 s; the other way is open',
     async strike(stage) {
       const { cluster, owner } = stage
-      proxyOf(stage).cut(owner, next(stage))
+      cluster.proxy.cut(owner, next(stage))
       await after(CUT_MS)
-      proxyOf(stage).mend()
+      cluster.proxy.mend()
       await cluster.heal()
       await after(1_000)
     },
@@ -78,14 +77,13 @@ export const CUTS: readonly Fault[] = [
     story: 'everything from and to the owner comes 100 ms later, for 7 s',
     formula: 'B + R·(Δ + 100 ms)',
     bound: () => B + R * (GOSSIP_DELAY_S + DELAY_MS / 1_000),
-    async strike(stage) {
-      const { owner, successors } = stage
+    async strike({ cluster, owner, successors }) {
       for (const other of successors) {
-        proxyOf(stage).slow(owner, other, DELAY_MS)
-        proxyOf(stage).slow(other, owner, DELAY_MS)
+        cluster.proxy.slow(owner, other, DELAY_MS)
+        cluster.proxy.slow(other, owner, DELAY_MS)
       }
       await after(CUT_MS)
-      proxyOf(stage).mend()
+      cluster.proxy.mend()
       await after(2_000)
     },
   },
@@ -104,10 +102,6 @@ function split(
   }
 }
 
-function proxyOf({ cluster }: Stage): FaultProxy {
-  return cluster.environment.proxy as FaultProxy
-}
-
 function twoToOne(stage: Stage): readonly (readonly string[])[] {
   return [[stage.owner, next(stage)], stage.successors.slice(1)]
 }
@@ -119,13 +113,9 @@ async function apart(stage: Stage, sides: readonly (readonly string[])[], forMs:
   const [here = [], there = []] = sides
   const smaller = here.length < there.length ? here : there
   for (const name of smaller) cluster.incidents.begin({ type: 'cut off', name })
-  for (const a of here)
-    for (const b of there) {
-      proxyOf(stage).cut(a, b)
-      proxyOf(stage).cut(b, a)
-    }
+  cluster.proxy.separate(here, there)
   await after(forMs)
-  proxyOf(stage).mend()
+  cluster.proxy.mend()
   await cluster.heal()
   const lastedMs = nowMs() - fromMs
   await after(1_000)

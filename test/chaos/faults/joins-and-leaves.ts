@@ -1,7 +1,7 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { noOvershoot } from '../../../sim/scenarios/scenario.ts'
 import { nowMs } from '../check-record.ts'
-import { DEMO, HALF } from '../rules.ts'
+import { DEMO, HALF, rulesText } from '../rules.ts'
 import { asIn, type Fault, NODES, type Stage, usual } from './fault.ts'
 
 /** Nodes come and go in order, and limits change. */
@@ -38,7 +38,7 @@ export const JOINS_AND_LEAVES: readonly Fault[] = [
     story: 'a node joins and takes the saturated key over',
     async prepare({ cluster, owner, successors }) {
       await cluster.leave(owner)
-      await cluster.settled(successors)
+      await cluster.settled(successors.length)
     },
     async strike({ cluster }) {
       await cluster.heal()
@@ -75,6 +75,6 @@ export const JOINS_AND_LEAVES: readonly Fault[] = [
 
 async function rewritten({ cluster }: Stage, limit: typeof DEMO): Promise<void> {
   const since = cluster.logLengths
-  cluster.writeRules(limit)
+  cluster.writeRules(rulesText(limit))
   await cluster.logged('rules_changed', since)
 }

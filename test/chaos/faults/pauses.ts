@@ -21,7 +21,7 @@ function pause(name: string, whom: string, forMs: number, victim: (stage: Stage)
     name,
     story: `SIGSTOP of ${whom} for ${forMs / 1_000} s`,
     async strike(stage) {
-      stage.cluster.stop(victim(stage))
+      stage.cluster.pause(victim(stage))
       await after(forMs)
       stage.cluster.wake(victim(stage))
       await after(1_000)

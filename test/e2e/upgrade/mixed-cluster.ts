@@ -1,11 +1,9 @@
-import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
-import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
-import { clusterOf } from '../../support/real-cluster.ts'
-import { endNode, isAlive, type RealNode, startNode, within } from '../../support/real-node.ts'
+import { readMetric } from '../../support/metric-values.ts'
+import { RealCluster } from '../../support/real-cluster.ts'
+import { endNode, isAlive, type RealNode, within } from '../../support/real-node.ts'
 import { releasedCommand } from './released-build.ts'
 
 export type Version = 'old' | 'new'
@@ -30,7 +28,8 @@ const POLL_MS = 50
 /** Nodes of two versions on loopback. Each keeps its name and its addresses when it is replaced. */
 export class MixedCluster {
   readonly lives: Life[] = []
-  readonly #folder = mkdtempSync(join(tmpdir(), 'weir-upgrade-'))
+  readonly #cluster = new RealCluster()
+  readonly #newRulesFile = join(this.#cluster.folder, 'new.yaml')
   readonly #host: string
   readonly #firstPort: number
   #addressCount = 0
@@ -43,7 +42,6 @@ export class MixedCluster {
     this.#keepsData = keepsData
     this.#firstPort = firstPort
     this.#host = firstPort === 0 ? loopbackHost() : '127.0.0.1'
-    process.once('exit', this.#abandon)
   }
 
   /** `firstPort`: the nodes listen at this port and the next ones. 0: at any free ports. */
@@ -56,13 +54,12 @@ export class MixedCluster {
   ): Promise<MixedCluster> {
     const cluster = new MixedCluster(keepsData, firstPort, ofNew)
     try {
-      await writePreSharedKey(cluster.#path('secret.key'))
-      writeFileSync(cluster.#path('old.yaml'), rules)
-      writeFileSync(cluster.#path('new.yaml'), ofNew?.rules ?? rules)
+      await cluster.#cluster.prepare(rules)
+      writeFileSync(cluster.#newRulesFile, ofNew?.rules ?? rules)
       const [first, ...others] = versions.map((version, at) => [`n${at + 1}`, version] as const)
       if (first !== undefined) await cluster.#launch(...first)
       await Promise.all(others.map((other) => cluster.#launch(...other)))
-      await cluster.#joined()
+      await cluster.#cluster.settled(versions.length)
       return cluster
     } catch (error) {
       await cluster.end()
@@ -96,10 +93,7 @@ export class MixedCluster {
   async end(): Promise<void> {
     const living = this.lives.filter(({ node }) => isAlive(node))
     await Promise.allSettled(living.map(countBlockedPeers))
-    const exits = living.map(({ node }) => once(node.process, 'exit'))
-    this.#abandon()
-    process.off('exit', this.#abandon)
-    await Promise.all(exits)
+    await this.#cluster.stop()
   }
 
   async #launch(name: string, version: Version): Promise<void> {
@@ -112,14 +106,22 @@ export class MixedCluster {
     const others = [...this.#running.values()].filter(({ node }) => node.name !== name)
     const seeds = others.map(({ node }) => peerAddress(node))
     const flags = [
-      ...['--listen', addresses.listen, '--admin', addresses.admin],
-      ...['--peer-listen', addresses.peer, '--seeds', seeds.join(',') || 'none'],
-      ...['--rules', this.#path(`${version}.yaml`), '--secret-file', this.#path('secret.key')],
-      ...(this.#keepsData ? ['--data-dir', this.#path(name)] : []),
-      ...(version === 'new' ? (this.#ofNew?.flagsOf(name) ?? []) : []),
+      ...[
+        '--listen',
+        addresses.listen,
+        '--admin',
+        addresses.admin,
+        '--peer-listen',
+        addresses.peer,
+      ],
+      ...(this.#keepsData ? this.#cluster.dataFlags(name) : []),
     ]
+    if (version === 'new') {
+      flags.push('--rules', this.#newRulesFile, ...(this.#ofNew?.flagsOf(name) ?? []))
+    }
     const program = version === 'old' ? releasedCommand() : WEIR_COMMAND
-    const life = { version, node: await startNode(name, flags, [], program), blockedPeers: 0 }
+    const node = await this.#cluster.launch(name, seeds, flags, program)
+    const life = { version, node, blockedPeers: 0 }
     this.#running.set(name, life)
     this.lives.push(life)
   }
@@ -129,38 +131,10 @@ export class MixedCluster {
     return `${this.#host}:${port}`
   }
 
-  /** Resolves when every node is linked to all others. */
-  async #joined(): Promise<void> {
-    await within(
-      READY_MS_MAX,
-      async () => {
-        const seen = await Promise.all(
-          [...this.#running.values()].map(({ node }) => clusterOf(node)),
-        )
-        return seen.every(({ members }) => {
-          const linked = members.filter(({ state, self, linked }) => {
-            return state === 'active' && (self || linked)
-          })
-          return linked.length === this.#running.size
-        })
-      },
-      POLL_MS,
-    )
-  }
-
   #life(name: string): Life {
     const life = this.#running.get(name)
     if (life === undefined) throw new Error(`no node is called ${name}`)
     return life
-  }
-
-  #path(name: string): string {
-    return join(this.#folder, name)
-  }
-
-  readonly #abandon = (): void => {
-    for (const { node } of this.lives) if (isAlive(node)) node.process.kill('SIGKILL')
-    rmSync(this.#folder, { recursive: true, force: true })
   }
 }
 
@@ -182,7 +156,6 @@ function peerAddress({ peer }: RealNode): string {
 }
 
 async function countBlockedPeers(life: Life): Promise<void> {
-  const text = await (await fetch(`${life.node.admin}/metrics`)).text()
-  const count = /^rate_limiter_peers_distrusted_total (\d+)/m.exec(text)?.[1]
-  life.blockedPeers = Number(count ?? 0)
+  life.blockedPeers =
+    (await readMetric(life.node.admin, 'rate_limiter_peers_distrusted_total')) || 0
 }

@@ -1,6 +1,7 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { gossipDelayBound, noOvershoot, threeNodes } from '../../../sim/scenarios/scenario.ts'
 import { boundOfSplit, splitInTwo } from '../../../sim/scenarios/splits.ts'
+import { endNode } from '../real-node.ts'
 import type { GatewayCluster } from './gateway-cluster.ts'
 
 const PAUSE_MS = 1_000
@@ -36,9 +37,9 @@ export const FAULTS: readonly Fault[] = [
     hasGoal: true,
     bound: gossipDelayBound.bound,
     async inject(cluster, node) {
-      await cluster.end(node, 'SIGKILL')
+      await endNode(cluster.named(node), 'SIGKILL')
       await after(DEAD_MS)
-      await cluster.launch(node)
+      await cluster.startNamed(node)
     },
   },
   {
@@ -46,9 +47,10 @@ export const FAULTS: readonly Fault[] = [
     hasGoal: true,
     bound: () => boundOfSplit(splitInTwo(1), CUT_MS / 1_000)(threeNodes),
     async inject(cluster, node) {
-      cluster.disconnect(node)
+      const others = cluster.names.filter((name) => name !== node)
+      cluster.proxy.separate([node], others)
       await after(CUT_MS)
-      cluster.reconnect()
+      cluster.proxy.mend()
     },
   },
   {
@@ -57,9 +59,9 @@ export const FAULTS: readonly Fault[] = [
     hasGoal: false,
     bound: gossipDelayBound.bound,
     async inject(cluster, node) {
-      cluster.node(node).process.kill('SIGSTOP')
+      cluster.named(node).process.kill('SIGSTOP')
       await after(PAUSE_MS)
-      cluster.node(node).process.kill('SIGCONT')
+      cluster.named(node).process.kill('SIGCONT')
     },
   },
 ]
