@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { TokenBucket } from '../../src/rls/quota-protocol.ts'
@@ -9,13 +6,14 @@ import { bucketOf } from '../support/envoy/quota-client.ts'
 import { QuotaEnvoy } from '../support/envoy/quota-envoy.ts'
 import { RecordingQuotas } from '../support/envoy/recording-quotas.ts'
 import { startRateLimitServer } from '../support/rate-limit-servers.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Envoy confirms no assignment and has its own clock, so these tests wait for fixed times.
 const DELIVERY_MS = 200
 const WAITING = { timeout: 15_000 }
 
 const found = envoyPackage.install()
-const folder = mkdtempSync(join(tmpdir(), 'weir-quota-'))
+const { folder } = temporaryFolder()
 const quotas = new RecordingQuotas()
 const otherQuotas = new RecordingQuotas()
 const node = await startRateLimitServer(undefined, undefined, quotas)
@@ -33,7 +31,6 @@ afterAll(async () => {
   await envoy?.kill()
   await Promise.all([node.server.close(), other.server.close()])
   envoyPackage.remove()
-  rmSync(folder, { recursive: true })
 })
 
 /** A bucket that gains no whole token during a test. */

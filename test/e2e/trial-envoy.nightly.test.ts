@@ -1,11 +1,11 @@
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { freePorts } from '../chaos/free-ports.ts'
-import { envoyCommand, envoyPackage } from '../support/envoy/envoy.ts'
+import { envoyPackage, startEnvoy } from '../support/envoy/envoy.ts'
 import { answerWith200, assignment, listener } from '../support/envoy/envoy-config.ts'
-import { Program } from '../support/proxy-program.ts'
+import type { Program } from '../support/proxy-program.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 
 const MANUAL = resolve(import.meta.dirname, '../../docs/migration.md')
@@ -33,17 +33,10 @@ let admin = ''
 beforeAll(async () => {
   if (found !== true) return
   const [clients = 0, adminPort = 0, upstream = 0, weir = 0, present = 0] = await freePorts(5)
-  await clusters.weir.prepare(rules(10))
-  await clusters.weir.launch('weir', [], ['--rls', `127.0.0.1:${weir}`])
-  await clusters.present.prepare(rules(21))
-  await clusters.present.launch('present', [], ['--rls', `127.0.0.1:${present}`])
+  await clusters.weir.startNodes(1, rules(10), ['--rls', `127.0.0.1:${weir}`])
+  await clusters.present.startNodes(1, rules(21), ['--rls', `127.0.0.1:${present}`])
   const ports = { clients, admin: adminPort, upstream, weir, present }
-  const { folder } = clusters.weir
-  const file = join(folder, 'envoy.json')
-  writeFileSync(file, JSON.stringify(envoyConfig(ports)))
-  const words = ['--use-dynamic-base-id', '--concurrency', '1', '--log-level', 'error', '-c', file]
-  envoy = new Program(envoyCommand(), words, folder)
-  await envoy.listening(clients)
+  envoy = await startEnvoy(clusters.weir.folder, envoyConfig(ports), clients)
   url = `http://127.0.0.1:${clients}`
   admin = `http://127.0.0.1:${adminPort}`
 }, 120_000)

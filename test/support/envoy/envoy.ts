@@ -12,6 +12,16 @@ export function envoyCommand(): string {
   return join(envoyPackage.folder, 'envoy/_bin/envoy')
 }
 
+/** Starts Envoy with a configuration, and waits until it listens at the port. */
+export async function startEnvoy(folder: string, config: object, port: number): Promise<Program> {
+  const file = join(folder, `envoy-${port}.json`)
+  writeFileSync(file, JSON.stringify(config))
+  const words = ['--disable-hot-restart', '--concurrency', '1', '--log-level', 'error', '-c', file]
+  const program = new Program(envoyCommand(), words, folder)
+  await program.listening(port)
+  return program
+}
+
 /** What Envoy knows about a node. */
 export interface Endpoint {
   readonly port: number
@@ -35,20 +45,7 @@ export class Envoy {
   static async start(folder: string, nodes: readonly number[], timeout?: string): Promise<Envoy> {
     const [clients = 0, admin = 0, upstream = 0] = await freePorts(3)
     const ports = { clients, admin, upstream, nodes }
-    const file = join(folder, 'envoy.json')
-    writeFileSync(file, JSON.stringify(envoyConfig(ports, timeout)))
-    const words = [
-      '--use-dynamic-base-id',
-      '--concurrency',
-      '1',
-      '--log-level',
-      'error',
-      '-c',
-      file,
-    ]
-    const program = new Program(envoyCommand(), words, folder)
-    await program.listening(clients)
-    return new Envoy(ports, program)
+    return new Envoy(ports, await startEnvoy(folder, envoyConfig(ports, timeout), clients))
   }
 
   /** Requests that passed without an answer of a node. */
