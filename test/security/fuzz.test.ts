@@ -1,10 +1,8 @@
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { propertyRuns } from '../support/property-runs.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 import { MUTATIONS_MAX, mutated } from './fuzz/mutation.ts'
 import { corpus, keep, search, TARGETS } from './fuzz/search.ts'
 import type { Target } from './fuzz/target.ts'
@@ -40,7 +38,7 @@ test('the deepest input can be written with half of the stack of a process', () 
 })
 
 test('an input that fails is found, made small, kept, and read again', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'weir-fuzz-'))
+  const { folder } = folderOfTest()
   const planted: Target<readonly number[]> = {
     name: 'planted',
     inputs: fc.array(fc.nat(1_000), { maxLength: 50 }),
@@ -50,5 +48,4 @@ test('an input that fails is found, made small, kept, and read again', async () 
   expect(found).toEqual({ target: 'planted', input: [701], found: 'above 700' })
   if (found !== undefined) keep(found, folder)
   expect(corpus(folder).map(([, kept]) => kept)).toEqual([found])
-  rmSync(folder, { recursive: true })
 })

@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import type { Message } from '../../cluster/message.ts'
 import { COUNT_NUMBERS_MAX } from '../../cluster/resource-limits.ts'
-import type { NodeId } from '../../crdt/node-id.ts'
 import { sliceAt } from '../../crdt/sliced-counter.ts'
 import { createNode } from '../../src/index.ts'
 import type { Limit } from '../../src/limiter/limit.ts'
 import { attackedCluster, deliver } from '../support/attacked-cluster.ts'
 import { postCheck } from '../support/http-servers.ts'
+import { metricOf } from '../support/metric-values.ts'
+import { n1, n2 } from '../support/nodes.ts'
 
 // New keys without end take no more memory than was set aside, and do not free who is being
 // refused.
@@ -32,15 +33,14 @@ describe('a flood of new keys', () => {
       expect(await node.check(watched)).toMatchObject({ allowed: false })
     }
     const { body } = await node.app.inject('/metrics')
-    expect(Number(/^rate_limiter_keys (\d+)$/m.exec(body)?.[1])).toBeLessThanOrEqual(KEYS_MAX)
-    expect(Number(/^rate_limiter_keys_evicted_total (\d+)$/m.exec(body)?.[1])).toBeGreaterThan(0)
+    expect(metricOf(body, 'rate_limiter_keys')).toBeLessThanOrEqual(KEYS_MAX)
+    expect(metricOf(body, 'rate_limiter_keys_evicted_total')).toBeGreaterThan(0)
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(GROWTH_BYTES_MAX)
     await node.close()
   })
 
   it('in gossip stays within the ceiling, and refuses whom it refused before', () => {
     const { made, victim } = attackedCluster({ keysMax: KEYS_MAX })
-    const [n1, n2] = ['n1', 'n2'] as [NodeId, NodeId]
     const key = made.keyOwnedBy(n1)
     while (made.check(n1, { rule: 'demo', key, cost: 1 }).allowed);
     const table = victim.limiter.rule('demo')?.store.table

@@ -9,13 +9,12 @@ import type { Limit } from '../../src/limiter/limit.ts'
 import { HEAD, NO_ROW } from '../../src/limiter/store/key-table.ts'
 import type { Node } from '../../src/node/node.ts'
 import { attackedCluster, deliver, stateOf } from '../support/attacked-cluster.ts'
-import { messages } from '../support/messages.ts'
+import { anyMessage } from '../support/messages.ts'
+import { n1, n2, n3 } from '../support/nodes.ts'
 import type { VirtualCluster } from '../support/virtual-cluster.ts'
 
 // A member that has the key can say what it likes of itself, within what a limit admits, and
 // nothing of others.
-
-const [n1, n2, n3] = ['n1', 'n2', 'n3'] as NodeId[] as [NodeId, NodeId, NodeId]
 
 /** Every count a node holds of these authors' actors, as comparable text. */
 function countsOf(node: Node, nowMs: number, authors: readonly NodeId[]): string[] {
@@ -111,9 +110,9 @@ describe('a frame of a peer that lies', () => {
 
   it('of any kind and content neither throws nor stops the node from answering', () => {
     const { made, victim } = attackedCluster()
-    const any = fc.oneof(...Object.values(messages))
     const key = made.keyOwnedBy(n1)
-    const property = fc.property(any, fc.constantFrom(n2, n3, 'n9' as NodeId), (message, from) => {
+    const senders = fc.constantFrom(n2, n3, 'n9' as NodeId)
+    const property = fc.property(anyMessage, senders, (message, from) => {
       deliver(victim, from, message, made.nowMs)
       victim.tick(made.nowMs)
       const answer = victim.check({ rule: 'demo', key, cost: 0 }, made.nowMs)

@@ -6,6 +6,7 @@ import type { WeirNode } from '../../src/index.ts'
 import { attackedCluster, deliver } from '../support/attacked-cluster.ts'
 import { orderedIdentities } from '../support/hostile-peer.ts'
 import { Libp2pTransports, until } from '../support/libp2p-transports.ts'
+import { n2 } from '../support/nodes.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
 import { within } from '../support/real-node.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
@@ -50,13 +51,8 @@ describe('a member that tells of others', () => {
   ])('%s', (_, list, members) => {
     const allowed = list && new Set(list as NodeId[])
     const { made, victim } = attackedCluster({ allowed })
-    const record = { ...made.node('n2' as NodeId).replica.membership.self, id: 'n9' as NodeId }
-    deliver(
-      victim,
-      'n2' as NodeId,
-      { type: 'membership-sync', view: 0, members: [record] },
-      made.nowMs,
-    )
+    const record = { ...made.node(n2).replica.membership.self, id: 'n9' as NodeId }
+    deliver(victim, n2, { type: 'membership-sync', view: 0, members: [record] }, made.nowMs)
     expect(victim.replica.membership.records.map(({ id }) => id).sort()).toEqual(members)
   })
 })

@@ -19,7 +19,10 @@ import { parseRulesValue } from '../../src/rules/load.ts'
 import { ReservationIds } from '../../src/runtime/reservations.ts'
 import { Runtime } from '../../src/runtime/runtime.ts'
 import { createWallClock } from '../../src/runtime/timing/clock.ts'
+import { stateOf } from '../support/attacked-cluster.ts'
 import { Libp2pTransports, until } from '../support/libp2p-transports.ts'
+import { metricOf } from '../support/metric-values.ts'
+import { memberRecord, nodeOptions } from '../support/nodes.ts'
 import { Recorder } from '../support/transport-recorder.ts'
 
 // A peer that has the key and sends frames that make no sense changes nothing, is counted, slowed,
@@ -51,25 +54,9 @@ class Victim {
   constructor(transport: Libp2pTransport) {
     this.#transport = transport
     const book = parseRulesValue(RULES)
-    const self = {
-      id: transport.self,
-      name: 'victim',
-      incarnation: 1,
-      refutation: 0,
-      state: 'joining' as const,
-      addresses: transport.addresses,
-    }
-    const options = {
-      gossipIntervalMs: 500,
-      forwardTimeoutMs: 150,
-      joinsCluster: false,
-      keysMax: 1_000,
-    }
-    this.node = new Node(
-      { self, rules: book.coreRules, hashKey: { hi: 1, lo: 2 }, ...options },
-      seededRandom(1),
-      Date.now(),
-    )
+    const { addresses } = transport
+    const self = memberRecord(transport.self, 'joining', { name: 'victim', addresses })
+    this.node = new Node(nodeOptions(book.coreRules, { self }), seededRandom(1), Date.now())
     this.runtime = new Runtime({
       node: this.node,
       book,
@@ -90,18 +77,12 @@ class Victim {
     return this.#transport.self
   }
 
-  /** A digest of all counts, and who is taken for a member. */
   state(): string {
-    const digests = this.node.limiter.digest(Number.MAX_SAFE_INTEGER, Date.now())
-    const { records, placement } = this.node.replica.membership
-    const sums = digests.map(({ rule, limit, buckets }) => [rule, limit, ...buckets])
-    return JSON.stringify([sums, records, placement.view])
+    return stateOf(this.node, Date.now())
   }
 
   async counted(metric: string): Promise<number> {
-    const text = await this.#metrics.exposition()
-    const lines = text.matchAll(new RegExp(`^${metric}(?:\\{[^}]*\\})? (\\d+)$`, 'gm'))
-    return [...lines].reduce((sum, [, count]) => sum + Number(count), 0)
+    return metricOf(await this.#metrics.exposition(), metric)
   }
 }
 

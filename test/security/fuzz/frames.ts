@@ -8,6 +8,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { Node } from '../../../src/node/node.ts'
 import { outsideLimits } from '../../support/message-limits.ts'
 import { anyMessage } from '../../support/messages.ts'
+import { nodeOptions } from '../../support/nodes.ts'
 import { mutated, mutations } from './mutation.ts'
 import type { Target } from './target.ts'
 
@@ -83,25 +84,7 @@ export const FRAMES: Target<readonly Sent[]> = {
 }
 
 function newNode(): Node {
-  const self = {
-    id: 'n1' as NodeId,
-    name: 'n1',
-    incarnation: 1,
-    refutation: 0,
-    state: 'joining' as const,
-    addresses: [],
-  }
-  const options = {
-    gossipIntervalMs: 500,
-    forwardTimeoutMs: 150,
-    joinsCluster: false,
-    keysMax: KEYS_MAX,
-  }
-  const node = new Node(
-    { self, rules: [DEMO], hashKey: { hi: 1, lo: 2 }, ...options },
-    seededRandom(1),
-    START_MS,
-  )
+  const node = new Node(nodeOptions([DEMO], { keysMax: KEYS_MAX }), seededRandom(1), START_MS)
   for (const peer of ['n2', 'n3'])
     node.receive(peer as NodeId, { type: 'link-up', protocolVersion: PROTOCOL_VERSION }, START_MS)
   return node
