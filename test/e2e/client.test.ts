@@ -1,25 +1,21 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { parseRetryAfterMs } from '../../src/client/failure.ts'
 import { type Client, createClient } from '../../src/client/index.ts'
-import { RealCluster } from '../support/real-cluster.ts'
 import { type RealNode, within } from '../support/real-node.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 const KEYS = Array.from({ length: 30 }, (_, number) => `user-${number}`)
 const LEARN_MS_MAX = 5_000
 
-let cluster: RealCluster
+const cluster = temporaryCluster(3)
 let client: Client
 
-beforeAll(async () => {
-  cluster = await RealCluster.start(3)
+beforeAll(() => {
   const url = cluster.nodes.map((node) => node.url)
   // Long enough for a busy machine. A node that does not respond costs half of it.
   client = createClient({ url, onFailure: 'closed', deadlineMs: 2_000 })
 })
-afterAll(async () => {
-  await client.close()
-  await cluster.stop()
-})
+afterAll(() => client.close())
 
 async function checkKeys() {
   return Promise.all(KEYS.map((key) => client.check({ rule: 'demo', key })))

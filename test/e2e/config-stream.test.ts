@@ -1,15 +1,12 @@
 import { afterAll, expect, test } from 'vitest'
 import { ConfigServer } from '../support/config-server.ts'
 import { RateLimitClient } from '../support/rate-limit-client.ts'
-import { RealCluster, RULES } from '../support/real-cluster.ts'
+import { RULES } from '../support/real-cluster.ts'
 import type { RealNode } from '../support/real-node.ts'
+import { clusterOfTest } from '../support/test-clusters.ts'
 
 const server = new ConfigServer()
-let cluster: RealCluster | undefined
-afterAll(async () => {
-  await cluster?.stop()
-  await server.close()
-})
+afterAll(() => server.close())
 
 const limitOf = (requests_per_unit: number) => ({
   domain: 'shop',
@@ -31,7 +28,7 @@ test('a cluster enforces the limits of a gateway, also while the gateway is away
   const source = ['--rules', 'none', '--rls-config', `xds://127.0.0.1:${port}`]
   const flags = [...source, '--rls', '127.0.0.1:0']
   server.serve(limitOf(6))
-  cluster = await RealCluster.start(3, RULES, flags)
+  const cluster = await clusterOfTest(3, RULES, flags)
   const [first, ...others] = cluster.nodes as [RealNode, RealNode, RealNode]
   const codes: unknown[] = []
   for (let calls = 0; calls < 7; calls++) {

@@ -1,17 +1,13 @@
-import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
 import express from 'express'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { createClient } from '../../src/client/index.ts'
 import { rateLimit as limitExpress } from '../../src/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../src/middleware/fastify.ts'
 import type { Source } from '../../src/middleware/limiter-adapter.ts'
 import { createFastify } from '../middleware/apps.ts'
-import { RealCluster } from '../support/real-cluster.ts'
-import { openClient } from '../support/test-servers.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
+import { openClient, serveHttp } from '../support/test-servers.ts'
 
-/** The first of the ports to use, for machines that several people share. Default: free ones. */
-const FIRST_PORT = Number(process.env.TEST_PORTS ?? 0)
 const RULES = `version: 1
 rules:
   - name: login
@@ -20,26 +16,7 @@ rules:
 const USERS = 10
 const REQUESTS = 5
 
-const cluster = new RealCluster()
-let ports = 0
-
-beforeAll(async () => {
-  await cluster.prepare(RULES)
-  const first = await cluster.launch('n1', [], listeners())
-  await cluster.launch('n2', first.peer, listeners())
-  await cluster.launch('n3', first.peer, listeners())
-  await cluster.settled(3)
-})
-afterAll(() => cluster.stop())
-
-function nextPort(): number {
-  return FIRST_PORT === 0 ? 0 : FIRST_PORT + ports++
-}
-
-function listeners(): string[] {
-  const flags = ['--listen', '--admin', '--peer-listen']
-  return flags.flatMap((flag) => [flag, `127.0.0.1:${nextPort()}`])
-}
+const cluster = temporaryCluster(3, RULES)
 
 const key = ({ headers }: { headers: NodeJS.Dict<unknown> }) => `${headers['x-user']}`
 const OPTIONS = { rule: 'login', key, count: 'failed' } as const
@@ -48,7 +25,7 @@ async function startFastify(source: Source): Promise<string> {
   const app = createFastify()
   await app.register(limitFastify, { ...source, ...OPTIONS })
   app.get('/', () => 'welcome')
-  return app.listen({ host: '127.0.0.1', port: nextPort() })
+  return app.listen({ host: '127.0.0.1', port: 0 })
 }
 
 async function startExpress(source: Source): Promise<string> {
@@ -56,10 +33,7 @@ async function startExpress(source: Source): Promise<string> {
   app.get('/', (_request, response) => {
     response.send('welcome')
   })
-  const server = app.listen(nextPort(), '127.0.0.1')
-  onTestFinished(() => server.close().closeAllConnections())
-  await once(server, 'listening')
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  return serveHttp(app)
 }
 
 /**

@@ -1,20 +1,16 @@
 import { once } from 'node:events'
 import { setTimeout as after } from 'node:timers/promises'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import type { RealNode } from '../support/real-node.ts'
 import { within } from '../support/real-node.ts'
+import { emptyCluster } from '../support/test-clusters.ts'
 
 const DRAIN_MS = 1_500
 
-let cluster: RealCluster
-beforeEach(async () => {
-  cluster = new RealCluster()
-  await cluster.prepare()
-})
-afterEach(() => cluster.stop())
-
-const drainFlags = (ms: number) => ['--drain-ms', `${ms}`]
+async function startNode(drainMs: number): Promise<RealNode> {
+  return (await emptyCluster()).launch('n1', [], ['--drain-ms', `${drainMs}`])
+}
 
 /** Each request has a connection of its own, as those of clients that have just found the node. */
 async function ask(url: string, path: string): Promise<{ status: number; connection: unknown }> {
@@ -25,7 +21,7 @@ async function ask(url: string, path: string): Promise<{ status: number; connect
 const CHECK = '/v1/gate?rule=demo&key=ada'
 
 test('a stopping node answers new connections for the drain time, and is not ready', async () => {
-  const node = await cluster.launch('n1', [], drainFlags(DRAIN_MS))
+  const node = await startNode(DRAIN_MS)
   expect((await ask(node.url, '/readyz')).status).toBe(200)
   const exited = once(node.process, 'exit')
   const startMs = performance.now()
@@ -39,7 +35,7 @@ test('a stopping node answers new connections for the drain time, and is not rea
 })
 
 test('a second signal ends a draining node at once', async () => {
-  const node = await cluster.launch('n1', [], drainFlags(60_000))
+  const node = await startNode(60_000)
   const exited = once(node.process, 'exit')
   node.process.kill('SIGTERM')
   await within(1_000, async () => (await ask(node.url, '/readyz')).status === 503)

@@ -1,11 +1,10 @@
-import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
 import { afterEach, expect, test } from 'vitest'
 import { RealCluster } from '../support/real-cluster.ts'
-import { startNode } from '../support/real-node.ts'
+import { endNode, startNode } from '../support/real-node.ts'
 
 const cluster = new RealCluster()
 afterEach(() => cluster.stop())
@@ -27,6 +26,5 @@ test('a node without free file descriptors keeps the limits of a folder', async 
   await after(2_500)
   expect(node.process.exitCode).toBe(null)
   for (const socket of sockets) socket.destroy()
-  node.process.kill('SIGTERM')
-  expect(await once(node.process, 'exit')).toEqual([0, null])
+  expect(await endNode(node, 'SIGTERM')).toBe(0)
 })

@@ -1,15 +1,12 @@
-import { once } from 'node:events'
 import { afterEach, expect, test } from 'vitest'
 import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { expectPromisedAnswers, type FirstSteps, startFirstSteps } from '../support/first-steps.ts'
+import { stopProcess } from '../support/real-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 const { write } = temporaryFolder()
 let cluster: FirstSteps | undefined
-afterEach(async () => {
-  cluster?.process.kill('SIGTERM')
-  if (cluster !== undefined) await once(cluster.process, 'exit')
-})
+afterEach(() => stopProcess(cluster?.process, 'SIGTERM'))
 
 test('the commands that weir dev prints have the printed answers, also for rules with tiers', async () => {
   const rules = write(

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { writePreSharedKey } from '../../src/cli/commands/keygen.ts'
-import { RealCluster } from '../support/real-cluster.ts'
 import { endNode, isAlive, type RealNode, within } from '../support/real-node.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 // The procedures of docs/security.md, as they are written there.
 
@@ -11,16 +11,12 @@ const TOKENS = ['a1b2c3d4'.repeat(8), 'ffffffff'.repeat(8)] as const
 const BURST = 60
 const PER_MS = 60 / 60_000
 
-let cluster: RealCluster
-beforeAll(async () => {
-  cluster = await RealCluster.start(3)
-})
-afterAll(() => cluster.stop())
+const cluster = temporaryCluster(3)
 
 /** Asks every node that lives, and counts what was admitted. */
 async function ask(times: number): Promise<number> {
   let admitted = 0
-  for (const { url } of cluster.nodes.filter(isAlive)) {
+  for (const { url } of cluster.live) {
     for (let asked = 0; asked < times; asked++) {
       const { status } = await fetch(`${url}/v1/gate?rule=slow&key=rotated`)
       expect([204, 429]).toContain(status)
@@ -48,7 +44,7 @@ describe("the cluster's key", () => {
       admitted += await ask(30)
     }
     await cluster.settled(3)
-    expect(cluster.nodes.filter(isAlive)).toHaveLength(3)
+    expect(cluster.live).toHaveLength(3)
     const elapsedMs = performance.now() - startMs
     expect(admitted).toBeGreaterThan(BURST)
     expect(admitted).toBeLessThanOrEqual(2 * (BURST + PER_MS * elapsedMs))

@@ -1,10 +1,12 @@
 import { setTimeout as after } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { RefusalList } from '../../src/limited-keys/refusals/cluster-refusals.ts'
 import type { TopList, TopOfRule } from '../../src/limited-keys/top/cluster-top-keys.ts'
 import type { TopOrder } from '../../src/limited-keys/top/top-keys.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import { fetchJson } from '../support/json-requests.ts'
 import { type RealNode, within } from '../support/real-node.ts'
+import { checkAll } from '../support/rollouts.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 const KEYS = 1_000_000
 const BATCHES = 600
@@ -17,42 +19,19 @@ rules:
     limits: [{ rate: ${LIMIT}/d, burst: ${LIMIT} }]
 `
 
-let cluster: RealCluster
-beforeAll(async () => {
-  cluster = await RealCluster.start(3, RULES)
-}, 60_000)
-afterAll(() => cluster.stop())
+const cluster = temporaryCluster(3, RULES)
 
 /** Keys by Zipf's law: the one of rank r has a share that is proportional to 1 / r. */
 function drawKeys(): string[] {
   return Array.from({ length: BATCH_KEYS }, () => `user-${Math.floor(KEYS ** Math.random())}`)
 }
 
-/** Checks the keys as soon as the node is not overloaded. Returns which of them are allowed. */
-async function check({ url }: RealNode, keys: readonly string[]): Promise<readonly boolean[]> {
-  const request = {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ rule: 'per-user', keys }),
-  }
-  let allowed: readonly boolean[] | undefined
-  await within(30_000, async () => {
-    const body = (await (await fetch(`${url}/v1/check`, request)).json()) as Answers
-    allowed = body.answers?.allowed
-    return allowed !== undefined
-  })
-  return allowed ?? []
-}
-
-interface Answers {
-  readonly answers?: { readonly allowed: readonly boolean[] }
-}
-
 test('the top keys of a skewed load of a million keys are those that were refused', async () => {
   const counts = { refused: new Map<string, number>(), used: new Map<string, number>() }
   for (let batch = 0; batch < BATCHES; batch++) {
     const keys = drawKeys()
-    const allowed = await check(cluster.nodes[batch % cluster.nodes.length] as RealNode, keys)
+    const node = cluster.nodes[batch % cluster.nodes.length] as RealNode
+    const { allowed } = await checkAll(node, 1, keys)
     for (const [index, key] of keys.entries()) {
       const numbers = allowed[index] ? counts.used : counts.refused
       numbers.set(key, (numbers.get(key) ?? 0) + 1)
@@ -60,12 +39,11 @@ test('the top keys of a skewed load of a million keys are those that were refuse
   }
   const summaryOf = async (order: TopOrder) => {
     const path = `/api/v1/top?rule=per-user&sort=${order}&limit=50`
-    let list: TopList | undefined
-    await within(30_000, async () => {
-      list = (await (await fetch(`${cluster.nodes[0]?.admin}${path}`)).json()) as TopList
-      return list.missing.length === 0
+    const list = await within(30_000, async () => {
+      const top = await fetchJson<TopList>(`${cluster.nodes[0]?.admin}${path}`)
+      return top.missing.length === 0 && top
     })
-    return compare(list?.rules[0] as TopOfRule, counts[order])
+    return compare(list.rules[0] as TopOfRule, counts[order])
   }
   const refused = await summaryOf('refused')
   const used = await summaryOf('used')
@@ -80,18 +58,14 @@ test('refusals of all nodes are listed by each', async () => {
   // The load above has used up what its last second can list.
   await after(1_000)
   for (const node of cluster.nodes) {
-    await check(node, new Array(2 * LIMIT).fill(`client of ${node.name}`))
+    await checkAll(node, 1, new Array(2 * LIMIT).fill(`client of ${node.name}`))
   }
   for (const { admin } of cluster.nodes) {
     await within(10_000, async () => {
-      const { refusals } = (await (await fetch(`${admin}/api/v1/refusals`)).json()) as RefusalList
+      const { refusals } = await fetchJson<RefusalList>(`${admin}/api/v1/refusals`)
       const seen = refusals.filter(({ key }) => key?.startsWith('client of '))
-      return (
-        seen
-          .map(({ node, key }) => `${key} at ${node}`)
-          .sort()
-          .join() === CLIENTS
-      )
+      const texts = seen.map(({ node, key }) => `${key} at ${node}`)
+      return texts.sort().join() === CLIENTS
     })
   }
 })

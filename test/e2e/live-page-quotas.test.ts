@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { browserOfTest, openPage } from '../support/browser.ts'
 import { bucketOf, QuotaClient } from '../support/envoy/quota-client.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import { clusterOfTest } from '../support/test-clusters.ts'
 
 const RULES = `version: 1
 rules:
@@ -15,8 +15,7 @@ test('the page shows quotas only while there are some, and their keys as text', 
   skip,
 }) => {
   const browser = await browserOfTest(skip)
-  const cluster = await RealCluster.start(1, RULES, ['--rls', '127.0.0.1:0'])
-  onTestFinished(() => cluster.stop())
+  const cluster = await clusterOfTest(1, RULES, ['--rls', '127.0.0.1:0'])
   const { admin, rls } = cluster.named('n1')
   const { page, complaints } = await openPage(browser, admin)
   const section = page.locator('#quotas')

@@ -5,6 +5,7 @@ import type { Browser } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
 import type { LimitPage } from '../../src/managed-limits/limit-list.ts'
 import { launchBrowser, NO_BROWSER, openPage } from '../support/browser.ts'
+import { fetchJson, sendJson } from '../support/json-requests.ts'
 import { changeLimit } from '../support/limit-changes.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 
@@ -31,11 +32,7 @@ afterAll(async () => {
 const open = (options = {}) => openPage(browser, cluster.named('n1').admin, options)
 
 async function check(rule: string, key: string, cost = 1): Promise<void> {
-  const answer = await fetch(`${cluster.named('n2').url}/v1/check`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ rule, key, cost }),
-  })
+  const answer = await sendJson(`${cluster.named('n2').url}/v1/check`, { rule, key, cost })
   expect(answer.status).toBe(200)
 }
 
@@ -71,7 +68,7 @@ test('changes and removes a limit on all nodes, and undoes it', async () => {
 
   const listed = async () => {
     const url = `${cluster.named('n3').admin}/api/v1/rate-limits?rule=slow&key=acme`
-    return ((await (await fetch(url)).json()) as { limits: { limits: unknown }[] }).limits
+    return (await fetchJson<LimitPage>(url)).limits
   }
   expect(await listed()).toMatchObject([{ limits: [{ rate: '500/m' }], reason: MARKUP }])
   await page.getByRole('button', { name: 'Remove the limits of acme' }).click()
@@ -102,9 +99,8 @@ test('changes the first limit of a key, and keeps its other limits', async () =>
 })
 
 test('asks before it removes a complete rule', async () => {
-  const headers = { 'content-type': 'application/json' }
-  const body = JSON.stringify({ name: 'uploads', key: '{host}', limits: [{ rate: '10/m' }] })
-  await fetch(`${cluster.named('n1').admin}/api/v1/rate-limits`, { method: 'POST', headers, body })
+  const rule = { name: 'uploads', key: '{host}', limits: [{ rate: '10/m' }] }
+  await changeLimit(cluster.named('n1'), 'POST', '', rule)
   const { page, complaints } = await open()
   await page.getByRole('button', { name: 'Remove the limits of uploads' }).click()
   await page.getByRole('dialog').getByText('rule uploads is removed').waitFor()

@@ -1,17 +1,13 @@
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { LimitPage } from '../../src/managed-limits/limit-list.ts'
 import { limitsText } from '../../src/managed-limits/limits-text.ts'
 import { browserOfTest, openPage } from '../support/browser.ts'
 import { fetchJson } from '../support/json-requests.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 // The live page of a real node. What it can do is tested in live-page.nightly.test.ts.
 
-let cluster: RealCluster
-beforeAll(async () => {
-  cluster = await RealCluster.start(1)
-})
-afterAll(() => cluster.stop())
+const cluster = temporaryCluster(1)
 
 test('the page has all its files, and each is sent only once', async () => {
   const { admin } = cluster.named('n1')

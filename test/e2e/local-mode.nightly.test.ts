@@ -1,6 +1,6 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { admitted, load, spanSeconds } from '../support/load.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 // Three real processes that all decide the same key. What clients saw is the only evidence.
 
@@ -16,12 +16,7 @@ rules:
     decided_by: local
 `
 
-let cluster: RealCluster
-
-beforeAll(async () => {
-  cluster = await RealCluster.start(NODES, RULES)
-})
-afterAll(async () => cluster.stop())
+const cluster = temporaryCluster(NODES, RULES)
 
 describe('three nodes that all decide a key', () => {
   test('answer by themselves, and admit no more above the limit than they may be ahead of each other', async () => {

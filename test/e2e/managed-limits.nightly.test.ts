@@ -1,20 +1,23 @@
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, expect, test } from 'vitest'
+import { beforeEach, expect, test } from 'vitest'
 import { writePreSharedKey } from '../../src/cli/commands/keygen.ts'
+import { sendJson } from '../support/json-requests.ts'
 import { changeLimit, limitsOf } from '../support/limit-changes.ts'
-import { RealCluster } from '../support/real-cluster.ts'
-import { type RealNode, within } from '../support/real-node.ts'
+import type { RealCluster } from '../support/real-cluster.ts'
+import { endNode, endNodes, type RealNode, within } from '../support/real-node.ts'
+import { emptyCluster } from '../support/test-clusters.ts'
 import { releasedCommand, releaseMissing } from './upgrade/released-build.ts'
 
 // Limits that are set at run time, while real nodes fail.
 
 let cluster: RealCluster
-afterEach(() => cluster.stop())
+beforeEach(async () => {
+  cluster = await emptyCluster()
+})
 
-async function launch(name: string, seeds: readonly string[] = []): Promise<RealNode> {
-  return cluster.launch(name, seeds, ['--data-dir', join(cluster.folder, name)])
+function launch(name: string, seeds: readonly string[] = [], flags: readonly string[] = []) {
+  return cluster.launch(name, seeds, [...cluster.dataFlags(name), ...flags])
 }
 
 function limitOf(key: string, perMinute: number): object {
@@ -30,30 +33,22 @@ async function historyOf({ admin }: RealNode, id: string): Promise<readonly stri
 }
 
 test('a change survives the node that has confirmed it', async () => {
-  cluster = new RealCluster()
-  await cluster.prepare()
   const n1 = await launch('n1')
   const others = [await launch('n2', n1.peer), await launch('n3', n1.peer)]
   await cluster.settled(3)
   for (let limit = 101; limit <= 110; limit++)
     await changeLimit(n1, 'POST', '', limitOf('acme', limit))
-  const ended = once(n1.process, 'exit')
-  n1.process.kill('SIGKILL')
-  await ended
+  await endNode(n1, 'SIGKILL')
   await within(5_000, async () => (await limitsOf(others, 'acme')).every((limit) => limit === 110))
 })
 
 test('two clusters that merge agree, and the history explains what was lost', async () => {
-  cluster = new RealCluster()
-  await cluster.prepare()
   const [n1, alone] = [await launch('n1'), await launch('n3')]
   const n2 = await launch('n2', n1.peer)
   const { id } = await changeLimit(alone, 'POST', '', { ...limitOf('acme', 11), reason: 'alone' })
   await changeLimit(alone, 'POST', '', limitOf('only-there', 13))
   await changeLimit(n1, 'POST', '', { ...limitOf('acme', 12), reason: 'later' })
-  const body = JSON.stringify({ address: n1.peer[0] })
-  const headers = { 'content-type': 'application/json' }
-  await fetch(`${alone.admin}/api/v1/cluster/join`, { method: 'POST', headers, body })
+  await sendJson(`${alone.admin}/api/v1/cluster/join`, { address: n1.peer[0] })
   const nodes = [n1, n2, alone]
   await within(60_000, async () => {
     const limits = [await limitsOf(nodes, 'acme'), await limitsOf(nodes, 'only-there')]
@@ -66,15 +61,10 @@ test('two clusters that merge agree, and the history explains what was lost', as
 }, 300_000)
 
 test('without the texts of keys, limits are the same on all nodes and after restarts', async () => {
-  cluster = new RealCluster()
-  await cluster.prepare()
-  const start = async (name: string, flags: readonly string[], seeds?: readonly string[]) => {
-    return cluster.launch(name, seeds, ['--data-dir', join(cluster.folder, name), ...flags])
-  }
   const hashing = ['--limit-keys', 'hash']
-  const n1 = await start('n1', hashing)
-  const n2 = await start('n2', hashing, n1.peer)
-  const plain = await start('n3', [], n1.peer)
+  const n1 = await launch('n1', [], hashing)
+  const n2 = await launch('n2', n1.peer, hashing)
+  const plain = await launch('n3', n1.peer)
   await cluster.settled(3)
   await changeLimit(n1, 'POST', '?wait=all', limitOf('acme', 500))
   expect(await limitsOf([n1, n2, plain], 'acme')).toEqual([500, 500, 500])
@@ -83,17 +73,14 @@ test('without the texts of keys, limits are the same on all nodes and after rest
   await changeLimit(plain, 'POST', '?wait=all', limitOf('globex', 600))
   await within(5_000, async () => n1.log.some((line) => line.includes('key_texts_stored')))
 
-  const nodes = [n1, n2, plain]
-  for (const { process: child } of nodes) child.kill('SIGTERM')
-  await Promise.all(nodes.map(({ process: child }) => once(child, 'exit')))
-  const again = await start('n1', hashing)
+  await endNodes([n1, n2, plain], 'SIGTERM')
+  const again = await launch('n1', [], hashing)
   expect(await limitsOf([again], 'acme')).toEqual([500])
-  again.process.kill('SIGTERM')
-  await once(again.process, 'exit')
+  await endNode(again, 'SIGTERM')
 
   const secretFile = join(cluster.folder, 'new.key')
   await writePreSharedKey(secretFile)
-  const rotated = await start('n1', [...hashing, '--secret-file', secretFile])
+  const rotated = await launch('n1', [], [...hashing, '--secret-file', secretFile])
   expect(await limitsOf([rotated], 'globex')).toEqual([600])
   expect(await limitsOf([rotated], 'acme')).toEqual([60])
   expect(rotated.log.filter((line) => line.includes('limits_lost'))).toHaveLength(1)
@@ -101,9 +88,7 @@ test('without the texts of keys, limits are the same on all nodes and after rest
 
 test('nodes of the previous release get a change, and make one for all nodes', async ({ skip }) => {
   const missing = releaseMissing()
-  cluster = new RealCluster()
   skip(missing !== undefined, missing)
-  await cluster.prepare()
   const n1 = await launch('n1')
   const n2 = await launch('n2', n1.peer)
   const old = await cluster.launch('old', n1.peer, [], releasedCommand())

@@ -1,25 +1,18 @@
-import { once } from 'node:events'
 import { statSync, truncateSync } from 'node:fs'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { changeLimit, limitsOf } from '../support/limit-changes.ts'
-import { RealCluster } from '../support/real-cluster.ts'
-import { endNode, type RealNode, within } from '../support/real-node.ts'
+import { endNode, endNodes, type RealNode, within } from '../support/real-node.ts'
+import { emptyCluster } from '../support/test-clusters.ts'
 
 // Limits that are set at run time, on three real nodes.
 
 const LINES = 30_000
 
-let cluster: RealCluster
-beforeEach(async () => {
-  cluster = new RealCluster()
-  await cluster.prepare()
-})
-afterEach(() => cluster.stop())
-
 test('a change on one node applies on all, also after all have restarted', async () => {
+  const cluster = await emptyCluster()
   const names = ['n1', 'n2', 'n3']
   const nodes = await cluster.launchWithData(names)
   const [n1, n2, n3] = nodes as [RealNode, RealNode, RealNode]
@@ -30,7 +23,7 @@ test('a change on one node applies on all, also after all have restarted', async
   await changeLimit(n2, 'POST', '?wait=all', { rule: 'slow', limits: [{ rate: '70/m' }] })
   await within(5_000, async () => (await limitsOf(nodes, 'other')).every((limit) => limit === 70))
 
-  await Promise.all(nodes.map((node) => endNode(node, 'SIGKILL')))
+  await endNodes(nodes, 'SIGKILL')
   const again = await cluster.launchWithData(names)
   expect(await limitsOf(again, 'acme')).toEqual([500, 500, 500])
   expect(await limitsOf(again, 'other')).toEqual([70, 70, 70])
@@ -47,6 +40,7 @@ test('a change on one node applies on all, also after all have restarted', async
 })
 
 test('a node whose log is cut in half, or empty, says so and gets the limits from the others', async () => {
+  const cluster = await emptyCluster()
   const [n1, n2] = (await cluster.launchWithData(['n1', 'n2'])) as [RealNode, RealNode]
   const keys = ['a', 'b', 'c', 'd', 'e']
   for (const key of keys) {
@@ -57,7 +51,7 @@ test('a node whose log is cut in half, or empty, says so and gets the limits fro
   for (const part of [0.5, 0]) {
     await endNode(node, 'SIGTERM')
     truncateSync(file, Math.floor(statSync(file).size * part))
-    node = await cluster.launch('n1', n2.peer, ['--data-dir', join(cluster.folder, 'n1')])
+    node = await cluster.launch('n1', n2.peer, cluster.dataFlags('n1'))
     expect(node.log.join('\n')).toContain('"event":"limits_cut"')
     await cluster.settled(2)
     for (const key of keys) expect(await limitsOf([node], key)).toEqual([9])
@@ -76,14 +70,12 @@ async function importUntilKilled(node: RealNode, lines: readonly string[]): Prom
       acknowledged = Math.max(acknowledged, Number(count))
     })
   })
-  const ended = once(node.process, 'exit')
   for (let at = 0; at < lines.length && acknowledged < lines.length / 3; at += 500) {
     upload.write(`${lines.slice(at, at + 500).join('\n')}\n`)
     await delay(10)
   }
   await within(30_000, async () => acknowledged >= lines.length / 3)
-  node.process.kill('SIGKILL')
-  await ended
+  await endNode(node, 'SIGKILL')
   return acknowledged
 }
 
@@ -94,6 +86,7 @@ async function exportedKeys({ admin }: RealNode): Promise<readonly string[]> {
 }
 
 test('every acknowledged line of an import survives the node, exactly once', async () => {
+  const cluster = await emptyCluster()
   const [n1, n2] = (await cluster.launchWithData(['n1', 'n2', 'n3'])) as [RealNode, RealNode]
   const lines = Array.from({ length: LINES }, (_, index) => {
     return JSON.stringify({ rule: 'slow', key: `k${index}`, limits: [{ rate: `${index + 1}/m` }] })

@@ -1,16 +1,13 @@
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import type { DoctorResult } from '../../src/runtime/health/doctor-result.ts'
 import type { EventList } from '../../src/runtime/timeline/cluster-timeline.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
-import { clusterOf, RealCluster } from '../support/real-cluster.ts'
+import { clusterOf } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
-let cluster: RealCluster
-beforeAll(async () => {
-  cluster = await RealCluster.start(3, undefined, ['--forget-after-ms', '60000'])
-})
-afterAll(() => cluster.stop())
+const cluster = temporaryCluster(3, undefined, ['--forget-after-ms', '60000'])
 
 async function weir(node: string, ...words: string[]): Promise<string> {
   const terminal = new RecordedTerminal()

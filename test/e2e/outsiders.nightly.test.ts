@@ -5,26 +5,25 @@ import { readPreSharedKey } from '../../cluster/libp2p/security/pre-shared-key.t
 import { createLibp2pTransport, type Libp2pTransport } from '../../cluster/libp2p/transport.ts'
 import { FRAME_BYTES_MAX } from '../../cluster/resource-limits.ts'
 import { writePreSharedKey } from '../../src/cli/commands/keygen.ts'
-import { clusterOf, inspectionOf, RealCluster } from '../support/real-cluster.ts'
+import { readMetric } from '../support/metric-values.ts'
+import { admittedBy } from '../support/node-requests.ts'
+import { clusterOf, inspectionOf } from '../support/real-cluster.ts'
 import { isAlive, type RealNode, within } from '../support/real-node.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 // Who does not belong, and what makes no sense, changes nothing.
 
 const WATCH_MS = 3_000
 const KEY = 'watched'
 
-let cluster: RealCluster
+const cluster = temporaryCluster(3)
 
 beforeAll(async () => {
-  cluster = await RealCluster.start(3)
-  for (let taken = 0; taken < 20; taken++) {
-    await fetch(`${(cluster.nodes[0] as RealNode).url}/v1/gate?rule=slow&key=${KEY}`)
-  }
+  await admittedBy([cluster.named('n1')], 'slow', KEY, 20)
   // What gossip loses while its mesh forms is found by anti-entropy: every 5 s, with one of the
   // others at random.
   await within(25_000, async () => new Set(await states()).size === 1)
 })
-afterAll(async () => cluster.stop())
 
 /**
  * A digest of everything each of the three nodes holds of the key, and of whom it takes for
@@ -109,8 +108,6 @@ describe('a peer that has the key and talks rubbish', () => {
   })
 })
 
-async function malformedFrames({ admin }: RealNode): Promise<number> {
-  const metrics = await (await fetch(`${admin}/metrics`)).text()
-  const lines = metrics.matchAll(/^rate_limiter_malformed_frames_total\{[^}]*\} (\d+)$/gm)
-  return [...lines].reduce((sum, [, count]) => sum + Number(count), 0)
+function malformedFrames({ admin }: RealNode): Promise<number> {
+  return readMetric(admin, 'rate_limiter_malformed_frames_total')
 }

@@ -1,7 +1,7 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { ClosedLoopClients, type Outcomes } from '../support/closed-loop-clients.ts'
-import { RealCluster } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'
+import { emptyCluster } from '../support/test-clusters.ts'
 
 /** The turns of the event loop with all of the load. Much longer than a node accepts. */
 const TURN_MS = 700
@@ -14,29 +14,19 @@ const REJECTED = 250
 const OUTCOMES = 100
 const DEADLINE_MS = 60_000
 
-let cluster: RealCluster
-let clients: ClosedLoopClients | undefined
-beforeEach(async () => {
-  cluster = new RealCluster()
-  await cluster.prepare()
-})
-afterEach(async () => {
-  await clients?.stop()
-  await cluster.stop()
-})
-
 /** Sends more batches than the node can answer in time, and single checks of others. */
 async function overload(
   flags: readonly string[],
   batchHeaders: Record<string, string>,
   checkHeaders: readonly Record<string, string>[],
 ): Promise<{ batches: Outcomes; checks: readonly Outcomes[] }> {
-  const { url } = await cluster.launch('n1', [], flags)
-  clients = new ClosedLoopClients(url)
+  const { url } = await (await emptyCluster()).launch('n1', [], flags)
+  const clients = new ClosedLoopClients(url)
+  onTestFinished(() => clients.stop())
   const batchMs = await clients.timeOf(BATCH_KEYS)
   const connections = Math.min(500, Math.ceil(TURN_MS / batchMs))
   const checks = checkHeaders.map((headers) => {
-    return clients?.start({ headers, connections: 10, keys: 1, pauseMs: 10 }) as Outcomes
+    return clients.start({ headers, connections: 10, keys: 1, pauseMs: 10 })
   })
   const batches = clients.start({ headers: batchHeaders, connections, keys: BATCH_KEYS })
   await within(DEADLINE_MS, async () => batches.rejected >= REJECTED_FIRST)

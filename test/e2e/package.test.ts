@@ -1,14 +1,13 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import nodeModule from 'node:module'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { repository } from '../support/repository-copy.ts'
 import { folderOfTest, temporaryFolder } from '../support/temporary-folder.ts'
 
 // What `npm pack` makes, installed into an empty project. The other ways to install Weir are in
 // installations.nightly.test.ts.
-
-const repository = resolve(import.meta.dirname, '../..')
 
 interface Manifest {
   readonly version: string

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePort, isListening } from '../../bench/harness/program.ts'
@@ -8,12 +8,12 @@ import { sendJson } from '../support/json-requests.ts'
 import { Program } from '../support/proxy-program.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'
+import { repository } from '../support/repository-copy.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Runs the code of docs/recipes.md on two servers, each with its sidecar. Requests alternate between
 // them, so each limit must be one for both.
 
-const repository = resolve(import.meta.dirname, '../..')
 const page = readFileSync(join(repository, 'docs/recipes.md'), 'utf8')
 const [express = '', fastify = ''] = page.split('## The same with Fastify')
 const { folder: project, write } = temporaryFolder()
@@ -84,11 +84,7 @@ class Servers {
   #turn = 0
 
   async start(framework: string): Promise<void> {
-    const flags = ['--forward-timeout-ms', '1000']
-    await this.#cluster.prepare(blocks(express, 'yaml'))
-    const first = await this.#cluster.launch('n1', [], flags)
-    await this.#cluster.launch('n2', first.peer, flags)
-    await this.#cluster.settled(2)
+    await this.#cluster.startNodes(2, blocks(express, 'yaml'), ['--forward-timeout-ms', '1000'])
     for (const sidecar of this.#cluster.nodes) {
       const port = await freePort()
       const words = [`${framework}.js`, `${port}`, sidecar.url]

@@ -1,7 +1,9 @@
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
+import type { Answer } from '../../src/limiter/check.ts'
 import { fetchJson } from '../support/json-requests.ts'
-import { inspectionOf, RealCluster } from '../support/real-cluster.ts'
-import { endNode, isAlive, type RealNode, within } from '../support/real-node.ts'
+import { keyOwnedBy } from '../support/real-cluster.ts'
+import { endNode, type RealNode } from '../support/real-node.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 const LIMIT = 50
 const RULES = `version: 1
@@ -11,29 +13,9 @@ rules:
   - { name: tokens, limits: [{ rate: 1000/d }] }
 `
 
-let cluster: RealCluster
+const cluster = temporaryCluster(3, RULES)
 
-beforeAll(async () => {
-  cluster = await RealCluster.start(3, RULES)
-})
-afterAll(async () => cluster.stop())
-
-interface Answer {
-  readonly allowed: boolean
-  readonly limit: number
-  readonly remaining: number
-  readonly retryAfterMs: number
-  readonly reservation: string
-}
-
-const post = fetchJson<Answer>
-
-async function keyOwnedBy(owner: RealNode, rule: string, prefix: string): Promise<string> {
-  for (let index = 0; ; index++) {
-    const key = `${prefix}-${index}`
-    if ((await inspectionOf(owner, rule, key)).owners[0] === owner.name) return key
-  }
-}
+const post = fetchJson<Answer & { readonly reservation: string }>
 
 /** Asks all nodes in turn, 40 times a second, until a reset key is refused for a while again. */
 async function admittedAfterReset(key: string, resetting: RealNode): Promise<number> {
@@ -93,12 +75,12 @@ test('a settlement describes the key by the limits that it has now, at every nod
 /** Returns whether a settlement has returned tokens that a reset had returned before. */
 async function returnsTwice(key: string, changeOwner: () => Promise<void>): Promise<boolean> {
   const check = { rule: 'jobs', key, cost: 4 }
-  const [first] = cluster.nodes.filter(isAlive) as [RealNode]
+  const first = cluster.live[0] as RealNode
   const { reservation } = await post(`${first.url}/v1/reserve`, check)
   await post(`${first.admin}/v1/reset`, { rule: 'jobs', key })
   expect(await post(`${first.url}/v1/check`, check)).toMatchObject({ allowed: true })
   await changeOwner()
-  const [second] = cluster.nodes.filter(isAlive).reverse() as [RealNode]
+  const second = cluster.live.at(-1) as RealNode
   await post(`${second.url}/v1/settle`, { reservation, cost: 0 })
   return (await post(`${second.url}/v1/check`, check)).allowed
 }
@@ -111,23 +93,12 @@ test('a settlement returns no tokens that a reset has returned', async () => {
 })
 
 test.each(['SIGTERM', 'SIGKILL'] as const)('also if the owner ends by %s', async (signal) => {
-  const owner = cluster.nodes.findLast(isAlive) as RealNode
-  const others = cluster.nodes.filter((node) => isAlive(node) && node !== owner)
+  const owner = cluster.live.at(-1) as RealNode
   const key = await keyOwnedBy(owner, 'jobs', signal)
   const isReturned = await returnsTwice(key, async () => {
-    await nextGossipOf(owner, others)
+    await cluster.nextGossipOf(owner, 'tokens')
     await endNode(owner, signal)
-    await cluster.settled(others.length)
+    await cluster.settled(cluster.live.length)
   })
   expect(isReturned).toBe(false)
 })
-
-/** Waits until the others have all present counts of a node. */
-async function nextGossipOf(node: RealNode, others: readonly RealNode[]): Promise<void> {
-  const key = await keyOwnedBy(node, 'tokens', `gossip-${node.name}`)
-  await post(`${node.url}/v1/check`, { rule: 'tokens', key })
-  await within(10_000, async () => {
-    const seen = await Promise.all(others.map((other) => inspectionOf(other, 'tokens', key)))
-    return seen.every(({ limits }) => limits.some(({ counts }) => counts.length > 0))
-  })
-}

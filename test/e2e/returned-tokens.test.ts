@@ -1,9 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { Answer } from '../../src/limiter/check.ts'
 import { fetchJson } from '../support/json-requests.ts'
-import { inspectionOf, RealCluster } from '../support/real-cluster.ts'
+import { inspectionOf } from '../support/real-cluster.ts'
 import { type RealNode, within } from '../support/real-node.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 // Real processes, one of which stands still for some time. All tokens that were given back must be
 // free afterwards.
@@ -28,11 +29,7 @@ ${POLICIES.flatMap((policy) =>
 ).join('\n')}
 `
 
-let cluster: RealCluster
-beforeAll(async () => {
-  cluster = await RealCluster.start(3, RULES)
-})
-afterAll(async () => cluster.stop())
+const cluster = temporaryCluster(3, RULES)
 
 interface Reserved extends Answer {
   readonly reservation?: string

@@ -1,9 +1,7 @@
-import { once } from 'node:events'
-import { join } from 'node:path'
-import { afterEach, expect, test } from 'vitest'
-import { RealCluster } from '../support/real-cluster.ts'
-import { type RealNode, within } from '../support/real-node.ts'
+import { expect, test } from 'vitest'
+import { endNodes, type RealNode, within } from '../support/real-node.ts'
 import { checkAll, KEYS, rolloutOn, startRollout } from '../support/rollouts.ts'
+import { emptyCluster } from '../support/test-clusters.ts'
 
 const RULES = `version: 1
 rules:
@@ -11,24 +9,13 @@ rules:
     limits: [{ rate: 100/h, burst: 100 }]
 `
 
-let cluster: RealCluster
-afterEach(() => cluster.stop())
-
-async function startNodes(): Promise<readonly [RealNode, RealNode, RealNode]> {
-  const launch = (name: string, seeds: readonly string[]) =>
-    cluster.launch(name, seeds, ['--data-dir', join(cluster.folder, name)])
-  const first = await launch('n1', [])
-  const [second, third] = await Promise.all([launch('n2', first.peer), launch('n3', first.peer)])
-  await cluster.settled(3)
-  return [first, second, third]
-}
+const NAMES = ['n1', 'n2', 'n3']
 
 test('a rollout continues with its counts after all nodes were killed', async () => {
-  cluster = new RealCluster()
-  await cluster.prepare(RULES)
-  const nodes = await startNodes()
+  const cluster = await emptyCluster(RULES)
+  const nodes = await cluster.launchWithData(NAMES)
   const limits = [{ rate: '200/h', burst: 200 }]
-  const { id } = await startRollout(nodes[0], { limits, observe: '1m' })
+  const { id } = await startRollout(cluster.named('n1'), { limits, observe: '1m' })
   for (const node of nodes) await checkAll(node)
   const countsOn = async (node: RealNode) => {
     const { canaries, others } = await rolloutOn(node, id)
@@ -39,10 +26,9 @@ test('a rollout continues with its counts after all nodes were killed', async ()
     const counts = await Promise.all(nodes.map(countsOn))
     return counts.every((count) => count === 3 * KEYS.length)
   })
-  for (const { process: child } of nodes) child.kill('SIGKILL')
-  await Promise.all(nodes.map(({ process: child }) => once(child, 'exit')))
+  await endNodes(nodes, 'SIGKILL')
 
-  const [again] = await startNodes()
+  const [again] = (await cluster.launchWithData(NAMES)) as [RealNode]
   expect(await rolloutOn(again, id)).toMatchObject({ state: 'running' })
   expect(await countsOn(again)).toBe(3 * KEYS.length)
   await within(90_000, async () => (await rolloutOn(again, id)).state === 'promoted', 500)

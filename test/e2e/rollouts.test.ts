@@ -1,10 +1,11 @@
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { positionOf } from '../../src/rollouts/trial/trial-reviewer.ts'
-import { clusterOf, RealCluster } from '../support/real-cluster.ts'
-import { endNode, isAlive, type RealNode, within } from '../support/real-node.ts'
+import { clusterOf } from '../support/real-cluster.ts'
+import { endNode, type RealNode, within } from '../support/real-node.ts'
 import { checkAll, KEYS, rolloutOn, startRollout } from '../support/rollouts.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 // Rollouts on three real processes. What clients saw shows who was affected.
 
@@ -14,12 +15,7 @@ rules:
     limits: [{ rate: 100/h, burst: 100 }]
 `
 
-let cluster: RealCluster
-
-beforeAll(async () => {
-  cluster = await RealCluster.start(3, RULES)
-})
-afterAll(async () => cluster.stop())
+const cluster = temporaryCluster(3, RULES)
 
 /** Sends checks to all live nodes until the rollout ends. Returns the keys that were refused. */
 async function checkUntilEnd(id: string): Promise<ReadonlySet<string>> {
@@ -27,7 +23,7 @@ async function checkUntilEnd(id: string): Promise<ReadonlySet<string>> {
   await within(
     60_000,
     async () => {
-      const live = cluster.nodes.filter(isAlive)
+      const live = cluster.live
       for (const node of live) {
         const { allowed } = await checkAll(node)
         for (const [index, key] of KEYS.entries()) if (!allowed[index]) refused.add(key)
@@ -65,7 +61,7 @@ test('a harmless limit applies to all keys, also if the deciding node is killed'
   const decider = placement.owner(positionOf(id))
   const name = members.find((member) => member.id === decider)?.name as string
   await endNode(cluster.named(name), 'SIGKILL')
-  const live = cluster.nodes.filter(isAlive)
+  const live = cluster.live
   expect(live).toHaveLength(2)
 
   await checkUntilEnd(id)

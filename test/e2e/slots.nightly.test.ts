@@ -1,6 +1,6 @@
-import { expect, onTestFinished, test } from 'vitest'
-import { createClient } from '../../src/client/index.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import { expect, test } from 'vitest'
+import { clusterOfTest } from '../support/test-clusters.ts'
+import { openClient } from '../support/test-servers.ts'
 
 const RULES = `version: 1
 rules:
@@ -15,19 +15,14 @@ test.for([
   ['the owner dies after half of the answers', REQUESTS / 2],
   ['the owner dies after the first answer', 1],
 ] as const)('400 requests at once start at 50/s: %s', async ([name, killAfter]) => {
-  const cluster = await RealCluster.start(3, RULES)
-  onTestFinished(() => cluster.stop())
+  const cluster = await clusterOfTest(3, RULES)
   const url = cluster.nodes.map((node) => node.url)
-  const client = createClient({ url, onFailure: 'closed', deadlineMs: 5_000 })
-  onTestFinished(() => client.close())
+  const client = openClient(url, { onFailure: 'closed' })
   const state = await client.check({ ...CHECK, cost: 0 })
   const owner = cluster.named('owner' in state ? state.owner : '')
   // The others forward the checks, so each knows only a part of the slots.
   const others = cluster.nodes.filter((node) => node !== owner)
-  const clients = others.map(({ url }) =>
-    createClient({ url, onFailure: 'closed', deadlineMs: 5_000 }),
-  )
-  onTestFinished(async () => void (await Promise.all(clients.map((one) => one.close()))))
+  const clients = others.map(({ url }) => openClient(url, { onFailure: 'closed' }))
 
   let answered = 0
   const firstMs = performance.now()

@@ -1,10 +1,12 @@
-import { once } from 'node:events'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/resource-limits.ts'
 import { sendJson } from '../support/json-requests.ts'
 import { admitted, askedSeconds, load, type Seen, spanSeconds } from '../support/load.ts'
-import { clusterOf, inspectionOf, RealCluster } from '../support/real-cluster.ts'
-import { isAlive, type RealNode } from '../support/real-node.ts'
+import { admittedBy } from '../support/node-requests.ts'
+import { clusterOf, inspectionOf } from '../support/real-cluster.ts'
+import type { RealNode } from '../support/real-node.ts'
+import { endNode } from '../support/real-node.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 // Three real processes under real load. What clients saw is the only evidence.
 
@@ -19,15 +21,13 @@ const FAILED_MS_MAX = FORWARD_TIMEOUT_MS_MAX + 500
 
 const hot = { rule: 'demo', durationMs: DURATION_MS, workers: 5, connections: 20 }
 
-let cluster: RealCluster
+const cluster = temporaryCluster(3)
 let keys = 0
 
 beforeAll(async () => {
-  cluster = await RealCluster.start(3)
   // Let every process compile its hot path first: a cold start is not what is measured.
   await load({ ...hot, urls: urls(), key: freshKey(), durationMs: 1_500 })
 })
-afterAll(async () => cluster.stop())
 
 function urls(): string[] {
   return cluster.nodes.map((node) => node.url)
@@ -58,10 +58,7 @@ describe('three nodes, one key at 100/s with burst 100, a hundred clients on all
 describe('three nodes', () => {
   test('hold equal replicas on all nodes within 1.5 s of the last check', async () => {
     const key = freshKey()
-    for (let asked = 0; asked < 30; asked++) {
-      const { url } = cluster.nodes[asked % 3] as RealNode
-      await fetch(`${url}/v1/gate?rule=slow&key=${key}`)
-    }
+    await admittedBy(cluster.nodes, 'slow', key, 30)
     const lastMs = performance.now()
     const counts = async (node: RealNode) =>
       (await inspectionOf(node, 'slow', key)).limits.flatMap((limit) => limit.counts)
@@ -114,10 +111,9 @@ describe('a node that goes', () => {
   })
 
   test('by SIGTERM under load: no answer is lost, and it exits with 0 within 20 s', async () => {
-    const replacement = await cluster.launch('n4', (cluster.nodes.find(isAlive) as RealNode).peer)
+    const replacement = await cluster.launch('n4', (cluster.live[0] as RealNode).peer)
     await cluster.settled(3)
-    const live = cluster.nodes.filter(isAlive)
-    const log: Seen[] = []
+    const live = cluster.live
     const loading = load({
       ...hot,
       durationMs: 4_000,
@@ -126,11 +122,9 @@ describe('a node that goes', () => {
     })
     await new Promise((resume) => setTimeout(resume, 1_000))
     const askedMs = performance.now()
-    replacement.process.kill('SIGTERM')
-    const [code] = await once(replacement.process, 'exit')
-    expect(code).toBe(0)
+    expect(await endNode(replacement, 'SIGTERM')).toBe(0)
     expect(performance.now() - askedMs).toBeLessThan(20_000)
-    log.push(...(await loading))
+    const log = await loading
     report('stopped under load', log)
     // A refused connection, or a 503 from a closing server, means: retry elsewhere. Nothing else is
     // lost.

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { sendJson } from '../support/json-requests.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'
 import { type ReceivedSpan, TraceCollector } from '../support/trace-collector.ts'
@@ -21,12 +22,9 @@ afterAll(async () => {
   vi.unstubAllEnvs()
 })
 
-async function check(key: string, headers: Record<string, string> = {}) {
-  const response = await fetch(`${cluster.named('n1').url}/v1/check`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', ...headers },
-    body: JSON.stringify({ rule: 'slow', key }),
-  })
+async function check(key: string, headers: Record<string, string>) {
+  const { url } = cluster.named('n1')
+  const response = await sendJson(`${url}/v1/check`, { rule: 'slow', key }, headers)
   return (await response.json()) as { owner: string; allowed: boolean }
 }
 

@@ -1,12 +1,12 @@
 import { RateLimiterMemory, RateLimiterRes } from 'rate-limiter-flexible'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type {
   ComparedRule,
   ComparisonList,
 } from '../../src/limited-keys/comparison/cluster-comparison.ts'
 import { fetchJson } from '../support/json-requests.ts'
-import { RealCluster } from '../support/real-cluster.ts'
 import type { RealNode } from '../support/real-node.ts'
+import { temporaryCluster } from '../support/test-clusters.ts'
 
 const LIMIT = 5
 const CHECKS = 10
@@ -21,12 +21,8 @@ overrides:
   - { rule: per-user, key: generous, limits: [{ rate: 8/h, algorithm: fixed-window, opens: first-hit }] }
 `
 
-let cluster: RealCluster
-beforeAll(async () => {
-  // If an owner is late on a busy machine, another node must not decide with fewer counts.
-  cluster = await RealCluster.start(3, RULES, ['--forward-timeout-ms', '1000'])
-}, 60_000)
-afterAll(() => cluster.stop())
+// If an owner is late on a busy machine, another node must not decide with fewer counts.
+const cluster = temporaryCluster(3, RULES, ['--forward-timeout-ms', '1000'])
 
 /** The limiter that the application has. */
 const present = new RateLimiterMemory({ points: LIMIT, duration: 3_600 })

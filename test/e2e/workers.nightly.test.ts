@@ -1,15 +1,18 @@
 import { type ChildProcess, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
-import { getPriority, tmpdir } from 'node:os'
+import { getPriority } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { startWeir, WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import type { ServeAnnouncement, WorkersAnnouncement } from '../../src/cli/server/serve-context.ts'
 import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
+import { readMetric } from '../support/metric-values.ts'
+import { admittedBy } from '../support/node-requests.ts'
 import { clusterOf } from '../support/real-cluster.ts'
-import { startNode, within } from '../support/real-node.ts'
+import { endNode, startNode, within } from '../support/real-node.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 
 // Workers are real processes behind one port. What their clients see is the evidence.
 
@@ -35,7 +38,7 @@ let folder: string
 let host: Host | undefined
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'weir-workers-'))
+  folder = folderOfTest().folder
   writeFileSync(join(folder, 'rules.yaml'), rulesOf(BURST))
 })
 
@@ -44,7 +47,6 @@ afterEach(async () => {
   if (host !== undefined && isProcess(host.pid)) host.process.kill('SIGKILL')
   await allEnd()
   host = undefined
-  rmSync(folder, { recursive: true, force: true })
 })
 
 function serveArgs(...flags: string[]): string[] {
@@ -183,10 +185,8 @@ test('metrics are of one worker each, at its own port, and not at the shared one
   expect((await fetch(`${running.url}/readyz`)).status).toBe(200)
 })
 
-async function checksCounted({ admin }: ServeAnnouncement): Promise<number> {
-  const text = await (await fetch(`${admin}/metrics`)).text()
-  const counted = text.matchAll(/^rate_limiter_checks_total\{.*rule="r".*\} (\d+)$/gm)
-  return [...counted].reduce((sum, [, count]) => sum + Number(count), 0)
+function checksCounted({ admin }: ServeAnnouncement): Promise<number> {
+  return readMetric(admin, 'rate_limiter_checks_total', 'rule="r"')
 }
 
 test('a worker that is killed comes back to its place, and meanwhile the other answers', async () => {
@@ -244,7 +244,7 @@ test('SIGTERM, even to all processes at once, has them leave in order to who sta
       `127.0.0.1:0,unix:${socket}`,
     )
     const keys = Array.from({ length: 12 }, (_, at) => `key-${at}`)
-    await Promise.all(keys.map((key) => take(running.url, key, 50)))
+    await Promise.all(keys.map((key) => take(running, key, 50)))
     expect(statSync(socket).isSocket()).toBe(true)
 
     for (const { pid } of [...running.workers, running]) process.kill(pid, 'SIGTERM')
@@ -254,7 +254,7 @@ test('SIGTERM, even to all processes at once, has them leave in order to who sta
     expect(existsSync(socket)).toBe(false)
     // One after the other: nobody hands over to one that is leaving, too.
     expect(timeOf(running, 'w-2', 'stopping') >= timeOf(running, 'w-1', 'stopped')).toBe(true)
-    const left = await Promise.all(keys.map((key) => allowedOf(stays.url, key, 20)))
+    const left = await Promise.all(keys.map((key) => admittedBy([stays], 'r', key, 20)))
     expect(Math.max(...left)).toBeLessThanOrEqual(BURST - 50)
   } finally {
     stays.process.kill('SIGKILL')
@@ -289,30 +289,18 @@ function timeOf({ log }: Host, node: string, event: string): string {
  * Asks until so many were allowed: a machine that is full may shed some, or take a member's silence
  * for a split.
  */
-async function take(url: string, key: string, tokens: number): Promise<void> {
+async function take(host: Host, key: string, tokens: number): Promise<void> {
   let taken = 0
   await within(30_000, async () => {
-    taken += await allowedOf(url, key, tokens - taken)
+    taken += await admittedBy([host], 'r', key, tokens - taken)
     return taken === tokens
   })
-}
-
-/** How many of so many are allowed. */
-async function allowedOf(url: string, key: string, times: number): Promise<number> {
-  let allowed = 0
-  for (let asked = 0; asked < times; asked++) {
-    const { status } = await fetch(`${url}/v1/gate?rule=r&key=${key}`)
-    if (status === 204) allowed += 1
-  }
-  return allowed
 }
 
 test('a worker that is stuck is killed in the end, and the one after it leaves in order', async () => {
   const running = await start()
   process.kill((running.workers[0] as ServeAnnouncement).pid, 'SIGSTOP')
-  running.process.kill('SIGTERM')
-  const [code] = await once(running.process, 'exit')
-  expect(code).toBe(EXIT_CODES.failure)
+  expect(await endNode(running, 'SIGTERM')).toBe(EXIT_CODES.failure)
   await allEnd()
   expect(running.log).toContainEqual(
     expect.objectContaining({ event: 'stop_timeout', worker: 'w-1' }),

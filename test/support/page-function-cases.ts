@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto'
-import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'
 import { createServer, type Server, type Socket } from 'node:net'
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
 import { sendJson } from './json-requests.ts'
 import { type Language, PageFunction } from './page-functions.ts'
-import { RealCluster } from './real-cluster.ts'
+import { temporaryCluster } from './test-clusters.ts'
+import { listenLocally } from './test-servers.ts'
 
 const RULES = `version: 1
 rules:
@@ -21,40 +21,25 @@ const RETRIES = 3
  * with servers in the place of nodes in trouble.
  */
 export function testPageFunctions(languages: readonly Language[], isInstalling: boolean): void {
-  const cluster = new RealCluster()
+  const cluster = temporaryCluster(1, RULES)
   let live = ''
   let stopped = ''
   beforeAll(async () => {
-    await cluster.prepare(RULES)
-    const [data, admin, unused] = await freePorts(3)
-    live = `127.0.0.1:${data}`
-    stopped = `127.0.0.1:${unused}`
-    const listeners = ['--listen', live, '--admin', `127.0.0.1:${admin}`, '--peer-listen', 'none']
-    await cluster.launch('n1', [], listeners)
+    live = new URL(cluster.named('n1').url).host
+    stopped = `127.0.0.1:${(await freePorts(1))[0]}`
   })
-  afterAll(() => cluster.stop())
 
   describe.each(languages)('$name', (language) => {
     const page = new PageFunction(language)
-    const servers: FaultyServer[] = []
     let found: true | string
     beforeAll(() => {
       found = page.start([stopped, live], isInstalling)
-    })
-    afterEach(async () => {
-      for (const server of servers.splice(0)) await server.stop()
     })
     afterAll(() => page.stop())
 
     test.for(Object.entries(CASES))('%s', { retry: RETRIES }, async ([, run], { skip }) => {
       if (found !== true) return skip(found)
-      const start = async (server: Server) => {
-        const faulty = new FaultyServer(server)
-        servers.push(faulty)
-        await faulty.start()
-        return faulty
-      }
-      await run({ language, page, live, stopped, start })
+      await run({ language, page, live, stopped })
     })
   })
 }
@@ -66,8 +51,6 @@ interface Stand {
   readonly live: string
   /** An address where nothing listens. */
   readonly stopped: string
-  /** Starts a server that ends with the test. */
-  start(server: Server): Promise<FaultyServer>
 }
 
 const CASES: Readonly<Record<string, (stand: Stand) => Promise<void>>> = {
@@ -86,14 +69,14 @@ const CASES: Readonly<Record<string, (stand: Stand) => Promise<void>>> = {
     expect(await askTwice(page, [stopped, live])).toEqual(ONCE)
   },
 
-  async 'asks the next node if the first accepts connections and never answers'(stand) {
-    const silent = await stand.start(createServer())
-    expect(await askTwice(stand.page, [silent.address, stand.live])).toEqual(ONCE)
+  async 'asks the next node if the first accepts connections and never answers'({ page, live }) {
+    const silent = await startFaulty(createServer())
+    expect(await askTwice(page, [silent.address, live])).toEqual(ONCE)
     expect(silent.connections).toBeGreaterThan(0)
   },
 
-  async 'asks the next node if the first answers 503'({ page, live, start }) {
-    const overloaded = await start(
+  async 'asks the next node if the first answers 503'({ page, live }) {
+    const overloaded = await startFaulty(
       createHttpServer((_, response) => response.writeHead(503).end('{"status":503}')),
     )
     expect(await askTwice(page, [overloaded.address, live])).toEqual(ONCE)
@@ -114,17 +97,17 @@ const CASES: Readonly<Record<string, (stand: Stand) => Promise<void>>> = {
     expect(await page.ask({ ...question, key: 'a'.repeat(257) })).toMatch(/^error: .*invalid_key/)
   },
 
-  async 'reports a server that is not a node'({ page, live, start }) {
-    const other = await start(createHttpServer((_, response) => response.end('welcome')))
+  async 'reports a server that is not a node'({ page, live }) {
+    const other = await startFaulty(createHttpServer((_, response) => response.end('welcome')))
     const question = { nodes: [other.address, live], rule: 'login', key: 'alice', fallback: 0 }
     expect(await page.ask(question)).toBe('error: welcome')
   },
 
-  async 'uses a connection again, unless the node has closed it'({ language, page, start }) {
+  async 'uses a connection again, unless the node has closed it'({ language, page }) {
     const server = createHttpServer((_, response) =>
       response.writeHead(429, { 'retry-after': '7' }).end('{"retryAfterMs":7000}'),
     )
-    const node = await start(server)
+    const node = await startFaulty(server)
     const question = { nodes: [node.address], rule: 'login', key: 'alice', fallback: 0 }
     for (let asked = 0; asked < 3; asked++) expect(await page.ask(question)).toBe('7')
     expect(node.connections).toBe(language.keepsConnections ? 1 : 3)
@@ -150,31 +133,16 @@ async function askTwice(
   return [await page.ask(question), await page.ask(question)]
 }
 
-/** A server in the place of a node in trouble. */
-class FaultyServer {
-  address = ''
-  connections = 0
-  readonly #server: Server
-  readonly #sockets: Socket[] = []
-
-  constructor(server: Server) {
-    this.#server = server
-    server.on('connection', (socket: Socket) => {
-      this.connections += 1
-      this.#sockets.push(socket.on('error', () => undefined))
-    })
-  }
-
-  async start(): Promise<void> {
-    const [port] = await freePorts(1)
-    this.address = `127.0.0.1:${port}`
-    this.#server.listen(port, '127.0.0.1')
-    await once(this.#server, 'listening')
-  }
-
-  async stop(): Promise<void> {
-    for (const socket of this.#sockets) socket.destroy()
-    this.#server.close()
-    await once(this.#server, 'close')
-  }
+/** A server in the place of a node in trouble. It ends with the test. */
+async function startFaulty(server: Server) {
+  const faulty = { address: `127.0.0.1:${await listenLocally(server)}`, connections: 0 }
+  const sockets: Socket[] = []
+  server.on('connection', (socket: Socket) => {
+    faulty.connections += 1
+    sockets.push(socket.on('error', () => undefined))
+  })
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy()
+  })
+  return faulty
 }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface, type Interface } from 'node:readline'
 import { findProgram } from '../../bench/harness/program.ts'
+import { stopProcess } from './real-node.ts'
 
 const PAGE = resolve(import.meta.dirname, '../../docs/other-languages.md')
 /** The nodes in the examples of the page. */
@@ -244,11 +245,7 @@ export class PageFunction {
   }
 
   async stop(): Promise<void> {
-    const child = this.#process
-    if (child !== undefined && child.exitCode === null) {
-      child.kill('SIGKILL')
-      await once(child, 'exit')
-    }
+    await stopProcess(this.#process, 'SIGKILL')
     rmSync(this.#folder, { recursive: true })
   }
 

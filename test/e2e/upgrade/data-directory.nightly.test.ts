@@ -1,8 +1,9 @@
-import { join } from 'node:path'
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { changeLimit, limitsOf } from '../../support/limit-changes.ts'
-import { clusterOf, RealCluster } from '../../support/real-cluster.ts'
+import { checkAt } from '../../support/node-requests.ts'
+import { clusterOf } from '../../support/real-cluster.ts'
 import { endNode, type RealNode } from '../../support/real-node.ts'
+import { emptyCluster } from '../../support/test-clusters.ts'
 import { PREVIOUS_RELEASE, RELEASES, releasedCommand, releaseMissing } from './released-build.ts'
 
 // A single node is stopped, and another release continues with its data directory.
@@ -23,22 +24,10 @@ const LEFT = [
   ['window', 'vip', 16],
 ] as const
 
-let cluster: RealCluster
-afterEach(() => cluster.stop())
-
-function launch(program?: string): Promise<RealNode> {
-  return cluster.launch('n1', [], ['--data-dir', join(cluster.folder, 'data')], program)
-}
-
 /** Returns what is left of each key. */
-function take({ url }: RealNode, cost: number): Promise<readonly number[]> {
+function take(node: RealNode, cost: number): Promise<readonly number[]> {
   return Promise.all(
-    LEFT.map(async ([rule, key]) => {
-      const headers = { 'content-type': 'application/json' }
-      const body = JSON.stringify({ rule, key, cost })
-      const reply = await fetch(`${url}/v1/check`, { method: 'POST', headers, body })
-      return ((await reply.json()) as { readonly remaining: number }).remaining
-    }),
+    LEFT.map(async ([rule, key]) => (await checkAt(node, { rule, key, cost })).remaining),
   )
 }
 
@@ -47,9 +36,9 @@ test.for(RELEASES)(
   { timeout: 600_000 },
   async (release, { skip }) => {
     const missing = releaseMissing(release)
-    cluster = new RealCluster()
     skip(missing !== undefined, missing)
-    await cluster.prepare(RULES)
+    const cluster = await emptyCluster(RULES)
+    const launch = (program?: string) => cluster.launch('n1', [], cluster.dataFlags('n1'), program)
     const left = LEFT.map(([, , remaining]) => remaining)
     // Release 0.1.0 has no limits at run time.
     const limit = release === '0.1.0' ? 60 : 500

@@ -1,6 +1,8 @@
-import { expect, onTestFinished, test } from 'vitest'
-import { RealCluster } from '../../support/real-cluster.ts'
+import { expect, test } from 'vitest'
+import type { Answer } from '../../../src/limiter/check.ts'
+import { fetchJson } from '../../support/json-requests.ts'
 import { endNode, type RealNode, within } from '../../support/real-node.ts'
+import { emptyCluster } from '../../support/test-clusters.ts'
 import { PREVIOUS_RELEASE, releasedCommand, releaseMissing } from './released-build.ts'
 
 const RULES = `version: 1
@@ -10,23 +12,14 @@ rules:
 `
 const KEYS = Array.from({ length: 20 }, (_, at) => `user-${at}`)
 
-interface Answer {
-  readonly allowed: boolean
-  readonly owner: string
-}
-
-async function post({ url }: RealNode, path: string, key: string, cost: number): Promise<Answer> {
-  const body = JSON.stringify({ rule: 'tokens', key, cost })
-  const headers = { 'content-type': 'application/json' }
-  return (await (await fetch(`${url}${path}`, { method: 'POST', headers, body })).json()) as Answer
+function post({ url }: RealNode, path: string, key: string, cost: number): Promise<Answer> {
+  return fetchJson(url + path, { rule: 'tokens', key, cost })
 }
 
 test('a node of the previous release knows the debts of a dead owner', async ({ skip }) => {
   const missing = releaseMissing(PREVIOUS_RELEASE)
   skip(missing !== undefined, missing)
-  const cluster = new RealCluster()
-  onTestFinished(() => cluster.stop())
-  await cluster.prepare(RULES)
+  const cluster = await emptyCluster(RULES)
   const old = await cluster.launch('n1', [], [], releasedCommand())
   const owner = await cluster.launch('n2', old.peer)
   await cluster.settled(2)

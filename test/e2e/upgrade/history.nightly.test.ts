@@ -1,23 +1,19 @@
-import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import type { UsageList } from '../../../src/limited-keys/usage/cluster-usage.ts'
 import type { EventList } from '../../../src/runtime/timeline/cluster-timeline.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
-import { RealCluster } from '../../support/real-cluster.ts'
 import { endNode, type RealNode } from '../../support/real-node.ts'
+import { emptyCluster } from '../../support/test-clusters.ts'
 import { PREVIOUS_RELEASE, releasedCommand, releaseMissing } from './released-build.ts'
 
 test('events and usage survive an upgrade, a rollback and another upgrade', async ({ skip }) => {
   const missing = releaseMissing(PREVIOUS_RELEASE)
   skip(missing !== undefined, missing)
-  const cluster = new RealCluster()
-  onTestFinished(() => cluster.stop())
-  await cluster.prepare()
+  const cluster = await emptyCluster()
   const old = await cluster.launch('n1', [], [], releasedCommand())
   const start = async (program?: string): Promise<RealNode> => {
-    const flags = ['--data-dir', join(cluster.folder, 'n2')]
-    const node = await cluster.launch('n2', old.peer, flags, program)
+    const node = await cluster.launch('n2', old.peer, cluster.dataFlags('n2'), program)
     await cluster.settled(2)
     return node
   }

@@ -1,7 +1,9 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Edit } from '../../defects/defect.ts'
-import { clusterOf, RealCluster } from '../../support/real-cluster.ts'
+import { checkAt } from '../../support/node-requests.ts'
+import { clusterOf, type RealCluster } from '../../support/real-cluster.ts'
 import { type RealNode, within } from '../../support/real-node.ts'
+import { clusterOfTest } from '../../support/test-clusters.ts'
 import { ModifiedBuild } from './modified-build.ts'
 
 // Two nodes of this build next to one that differs as a later release may.
@@ -40,18 +42,11 @@ const OTHER_SALT: Edit = {
 /** On a busy machine a forwarded check may time out, and two nodes count it. */
 const TIMEOUTS_MAX = 5
 
-let cluster: RealCluster | undefined
-let build: ModifiedBuild | undefined
-
-afterEach(async () => {
-  await cluster?.stop()
-  build?.remove()
-})
-
 /** Two current nodes, and `n3` with the edit. */
 async function startBeside(edit: Edit): Promise<{ cluster: RealCluster; later: RealNode }> {
-  build = new ModifiedBuild(edit)
-  cluster = await RealCluster.start(2, RULES)
+  const build = new ModifiedBuild(edit)
+  onTestFinished(() => build.remove())
+  const cluster = await clusterOfTest(2, RULES)
   const later = await cluster.launch('n3', cluster.named('n1').peer, [], build.command)
   return { cluster, later }
 }
@@ -60,11 +55,8 @@ async function startBeside(edit: Edit): Promise<{ cluster: RealCluster; later: R
 async function admitted(nodes: readonly RealNode[]): Promise<number> {
   let count = 0
   for (let check = 0; check < 300; check++) {
-    const { url } = nodes[check % nodes.length] as RealNode
-    const body = JSON.stringify({ rule: 'daily', key: 'a' })
-    const headers = { 'content-type': 'application/json' }
-    const reply = await fetch(`${url}/v1/check`, { method: 'POST', headers, body })
-    if (((await reply.json()) as { allowed: boolean }).allowed) count += 1
+    const node = nodes[check % nodes.length] as RealNode
+    if ((await checkAt(node, { rule: 'daily', key: 'a' })).allowed) count += 1
   }
   return count
 }
