@@ -34,12 +34,9 @@ export function examine({ name, seed }: Trial): readonly Violation[] {
 }
 
 function experimentOf(name: string, seed: number): { experiment: Experiment; bound: BoundOf } {
-  if (name === SWARM) {
-    const experiment = drawExperiment(seed)
-    return { experiment, bound: overshootBoundOf(experiment) }
-  }
-  if (name.endsWith('.json')) {
-    const experiment = readExperiment(join('test/sim/regressions', name))
+  if (name === SWARM || name.endsWith('.json')) {
+    const experiment =
+      name === SWARM ? drawExperiment(seed) : readExperiment(join('test/sim/regressions', name))
     return { experiment, bound: overshootBoundOf(experiment) }
   }
   const scenario = findScenario(name)

@@ -152,7 +152,7 @@ describe('the malformed frames oracle (23)', () => {
     scene.run(10)
     for (let frame = 0; frame < 16; frame++) scene.observer.onMalformedFrame?.(n1, n2)
     const hash = scene.world.keyHash('demo', 'hot')
-    scene.ruleOf(0).decide(hash, 1, Math.floor(scene.world.nowMs))
+    scene.ruleOf(n1).decide(hash, 1, Math.floor(scene.world.nowMs))
     scene.run(0)
     expect(scene.found).toEqual(['a malformed frame changed the state of n1'])
   })

@@ -2,9 +2,11 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import { healthyExactness } from '../../../sim/checkers/limits/healthy-exactness.ts'
 import { noStarvation } from '../../../sim/checkers/limits/no-starvation.ts'
 import { rateAfterRecovery } from '../../../sim/checkers/limits/rate-after-recovery.ts'
+import { demoRule } from '../../../sim/scenarios/scenario.ts'
 import type { Decision } from '../../../src/limiter/decision.ts'
 import { RuleState } from '../../../src/limiter/tables/rule-state.ts'
-import { EXPERIMENT, FLOOD, stage } from './stage.ts'
+import { n1, n2, n3 } from '../../support/nodes.ts'
+import { FLOOD, stage } from './stage.ts'
 
 afterEach(() => vi.restoreAllMocks())
 
@@ -50,27 +52,21 @@ describe('the starvation oracle (15)', () => {
     expect(scene.found[0]).toMatch(/admitted nothing of demo/)
   })
 
-  test('reports one side of a split that admits nothing, except under closed', () => {
-    for (const [onPartition, times] of [
-      ['share', 1],
-      ['closed', 0],
-    ] as const) {
-      const scene = stage(noStarvation, {
-        rules: EXPERIMENT.rules.map((rule) => ({ ...rule, onPartition })),
-        faults: [
-          { atMs: 100, type: 'split', sides: [['n1'], ['n2', 'n3']].map((side) => side as never) },
-        ],
-      })
-      scene.run(200)
-      const ruleState = scene.world.host(scene.world.nodeIds[0] as never).node.limiter.rule('demo')
-      if (ruleState !== undefined) {
-        const decide = ruleState.decide.bind(ruleState)
-        vi.spyOn(ruleState, 'decide').mockImplementation((...args) => refused(decide(...args)))
-      }
-      scene.run(14_000)
-      expect(scene.found.filter((what) => what.startsWith('n1 admitted'))).toHaveLength(times)
-    }
-  }, 60_000)
+  test.each([
+    ['share', 1],
+    ['closed', 0],
+  ] as const)('reports a side that admits nothing under %s %i times', (onPartition, times) => {
+    const scene = stage(noStarvation, {
+      rules: [demoRule(onPartition)],
+      faults: [{ atMs: 100, type: 'split', sides: [[n1], [n2, n3]] }],
+    })
+    scene.run(200)
+    const ruleState = scene.ruleOf(n1)
+    const decide = ruleState.decide.bind(ruleState)
+    vi.spyOn(ruleState, 'decide').mockImplementation((...args) => refused(decide(...args)))
+    scene.run(14_000)
+    expect(scene.found.filter((what) => what.startsWith('n1 admitted'))).toHaveLength(times)
+  })
 })
 
 describe('the recovery rate oracle (16)', () => {

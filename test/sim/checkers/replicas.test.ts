@@ -1,5 +1,4 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import type { NodeId } from '../../../crdt/node-id.ts'
 import { bucketSafety } from '../../../sim/checkers/counters/acting-owner-bucket.ts'
 import { foldTightness } from '../../../sim/checkers/counters/fold-bounds.ts'
 import { foldDeterminism } from '../../../sim/checkers/counters/fold-determinism.ts'
@@ -8,6 +7,7 @@ import type { Adjustment } from '../../../src/limiter/check.ts'
 import type { Limit } from '../../../src/limiter/limit.ts'
 import { Limiter } from '../../../src/limiter/limiter.ts'
 import { KeyStore } from '../../../src/limiter/store/key-store.ts'
+import { n1, n2, n3 } from '../../support/nodes.ts'
 import { CHECK, stage } from './stage.ts'
 
 afterEach(() => vi.restoreAllMocks())
@@ -25,7 +25,7 @@ function changeFold(change: (units: number) => number): void {
 
 describe('the merge oracle (3)', () => {
   test('reports merges that depend on the order', () => {
-    const sides = [['n1'], ['n2', 'n3']] as unknown as NodeId[][]
+    const sides = [[n1], [n2, n3]]
     const scene = stage(mergeLaws, { faults: [{ atMs: 100, type: 'split', sides }] })
     const merge = Limiter.prototype.merge
     vi.spyOn(Limiter.prototype, 'merge').mockImplementation(function (this: Limiter, ...args) {
@@ -52,7 +52,7 @@ describe('the fold oracles', () => {
 
   test('report different levels for equal counts (7)', () => {
     const scene = stage(foldDeterminism, { workload: [] })
-    scene.world.sendRequest(scene.world.nodeIds[0] as never, CHECK)
+    scene.world.sendRequest(n1, CHECK)
     scene.run(1_500)
     expect(scene.found).toEqual([])
     let calls = 0
@@ -60,7 +60,7 @@ describe('the fold oracles', () => {
       calls += 1
       return units + calls
     })
-    scene.world.sendRequest(scene.world.nodeIds[0] as never, CHECK)
+    scene.world.sendRequest(n1, CHECK)
     scene.run(2_000)
     expect(scene.found[0]).toMatch(/have equal counts/)
   })
@@ -82,9 +82,9 @@ test.each<[string, readonly Adjustment[], number, boolean]>([
     for (const action of actions) {
       world.ledger.record({ atMs: world.nowMs, node, rule: 'demo', key, cost: 1, action })
     }
-    const owner = world.nodeIds.indexOf(node)
-    const { store } = scene.ruleOf(owner)
-    const row = scene.rowOf(owner)
+    const { store } = scene.ruleOf(node)
+    const { hi, lo } = world.keyHash('demo', 'hot')
+    const row = store.table.find(hi, lo)
     const { tokenUnits } = store.limits[0] as Limit
     store.setLevel(row, 0, store.level(row, 0, nowMs) + tokens * tokenUnits, nowMs)
     scene.run(1_000)

@@ -1,10 +1,11 @@
+import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Oracle } from '../../../sim/checkers/oracle.ts'
 import { watch } from '../../../sim/checkers/watch.ts'
 import { type Experiment, READY_MS } from '../../../sim/engine/experiment.ts'
 import type { Observer } from '../../../sim/engine/observer.ts'
 import { Simulation, START_MS } from '../../../sim/engine/simulation.ts'
 import { generateLoad } from '../../../sim/engine/workload/workload.ts'
-import { flood } from '../../../sim/scenarios/scenario.ts'
+import { bucket, flood } from '../../../sim/scenarios/scenario.ts'
 import type { CheckRequest } from '../../../src/limiter/check.ts'
 import type { RuleState } from '../../../src/limiter/tables/rule-state.ts'
 
@@ -17,7 +18,7 @@ export const CHECK: CheckRequest = { rule: 'demo', key: 'hot', cost: 1 }
 export const EXPERIMENT: Experiment = {
   seed: 1,
   nodes: 3,
-  rules: [{ name: 'demo', limits: [{ rate: { count: 100, periodMs: 1_000 }, burst: 100 }] }],
+  rules: [{ name: 'demo', limits: [bucket(100, 100)] }],
   faults: [],
   workload: [FLOOD],
   safetyMs: 60_000,
@@ -35,9 +36,7 @@ export interface Stage {
   /** Continues the simulation for this long. */
   run(forMs: number): void
   /** A node's state of the hot key's rule. */
-  ruleOf(index: number): RuleState
-  /** The hot key's row in that state. */
-  rowOf(index: number): number
+  ruleOf(node: NodeId): RuleState
 }
 
 export function stage(oracle: Oracle, different: Partial<Experiment> = {}): Stage {
@@ -50,25 +49,6 @@ export function stage(oracle: Oracle, different: Partial<Experiment> = {}): Stag
   for (const flow of experiment.workload) {
     generateLoad(world, flow, START_MS + READY_MS, world.randomStream('workload'))
   }
-  let untilMs = READY_MS
-  const ruleOf = (index: number) => {
-    const id = world.nodeIds[index]
-    const rule = id === undefined ? undefined : world.host(id).node.limiter.rule('demo')
-    if (rule === undefined) throw new Error('no such node')
-    return rule
-  }
-  return {
-    world,
-    observer,
-    found,
-    run(forMs) {
-      untilMs += forMs
-      world.runUntil(untilMs)
-    },
-    ruleOf,
-    rowOf(index) {
-      const { hi, lo } = world.keyHash('demo', 'hot')
-      return ruleOf(index).store.table.find(hi, lo)
-    },
-  }
+  const ruleOf = (node: NodeId) => world.host(node).node.limiter.rule('demo') as RuleState
+  return { world, observer, found, run: (forMs) => world.runFor(forMs), ruleOf }
 }

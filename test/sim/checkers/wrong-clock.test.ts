@@ -1,35 +1,33 @@
 import { expect, test } from 'vitest'
 import { ORACLES } from '../../../sim/checkers/all.ts'
-import { type Experiment, nodesOf } from '../../../sim/engine/experiment.ts'
+import type { Experiment } from '../../../sim/engine/experiment.ts'
 import { runExperiment } from '../../../sim/engine/run-experiment.ts'
-import { demoRule } from '../../../sim/scenarios/scenario.ts'
+import { nodeName } from '../../../sim/engine/seeded-values.ts'
+import { demoRule, splitFor } from '../../../sim/scenarios/scenario.ts'
+import { n1, n2, n3 } from '../../support/nodes.ts'
 
 const HOUR_MS = 3_600_000
 const CHANGES = 150
 
 /** Operators change limits on all nodes. The clock of the first is wrong until it restarts. */
 function experimentOf(seed: number, wrongMs: number): Experiment {
-  const nodes = 3
-  const members = nodesOf({ nodes })
-  const [wrong, ...others] = members as [(typeof members)[number]]
   return {
     seed,
-    nodes,
+    nodes: 3,
     rules: [demoRule('share')],
     clockOffsetsMs: [wrongMs, 0, 0],
     workload: [],
     entryChanges: Array.from({ length: CHANGES }, (_, turn) => ({
       atMs: turn * 100,
-      node: members[turn % nodes] ?? wrong,
+      node: nodeName(turn % 3),
       entry: `limit-${turn % 10}`,
       value: turn % 7 === 0 ? null : `value ${turn}`,
     })),
     faults: [
-      { atMs: 3_000, type: 'split', sides: [[wrong], others] },
-      { atMs: 5_000, type: 'heal' },
-      { atMs: 8_000, type: 'kill', node: wrong },
-      { atMs: 8_000, type: 'clock-step', node: wrong, byMs: -wrongMs },
-      { atMs: 9_000, type: 'start', node: wrong },
+      ...splitFor([[n1], [n2, n3]], 3_000, 2_000),
+      { atMs: 8_000, type: 'kill', node: n1 },
+      { atMs: 8_000, type: 'clock-step', node: n1, byMs: -wrongMs },
+      { atMs: 9_000, type: 'start', node: n1 },
     ],
     safetyMs: CHANGES * 100,
   }

@@ -2,7 +2,7 @@ import { PART_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { overshootOf } from '../../../sim/checkers/model/overshoot.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
-import { Simulation, START_MS } from '../../../sim/engine/simulation.ts'
+import { Simulation } from '../../../sim/engine/simulation.ts'
 import type { Answer } from '../../../src/limiter/check.ts'
 import type { LimitPolicy } from '../../../src/limiter/policy.ts'
 import { Quotas } from '../../../src/rls/quotas/quotas.ts'
@@ -88,7 +88,7 @@ export class ProxyCluster {
   /** Returns how many requests are admitted meanwhile. */
   run(forMs: number): number {
     const before = this.admittedMs.length
-    this.world.runUntil(this.world.nowMs - START_MS + forMs)
+    this.world.runFor(forMs)
     return this.admittedMs.length - before
   }
 

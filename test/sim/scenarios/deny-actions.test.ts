@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
 import type { ClientAction } from '../../../sim/engine/observer.ts'
-import { Simulation, START_MS } from '../../../sim/engine/simulation.ts'
+import { Simulation } from '../../../sim/engine/simulation.ts'
 import type { Answer, CheckRequest } from '../../../src/limiter/check.ts'
 import { DenyActions } from '../../../src/rules/evaluation/deny-actions.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
@@ -39,13 +39,12 @@ function startCluster(rule: object) {
     while (result === undefined) {
       deliver()
       await new Promise((resolve) => setImmediate(resolve))
-      if (result === undefined) world.runUntil(world.nowMs - START_MS + 1)
+      if (result === undefined) world.runFor(1)
     }
     return result
   }
   world.runUntil(READY_MS)
-  const passTime = (ms: number) => world.runUntil(world.nowMs - START_MS + ms)
-  return { clients, check, passTime }
+  return { world, clients, check }
 }
 
 test.each([
@@ -55,7 +54,7 @@ test.each([
   [{ limits: [{ rate: '5/m' }], drain_on_deny: true, block: '30s' }, 48_000],
   [{ limits: [{ rate: '5/m' }], drain_on_deny: true, block: '10m' }, 600_000],
 ])('at every node, a retry succeeds after the returned time: %j', async (rule, waitMs) => {
-  const { clients, check, passTime } = startCluster(rule)
+  const { world, clients, check } = startCluster(rule)
   for (const [index, client] of clients.entries()) {
     const key = `key-${index}`
     await check(client, key, 2)
@@ -63,7 +62,7 @@ test.each([
       const refusal = await check(client, key, 4)
       expect(refusal.allowed).toBe(false)
       expect(Math.abs(refusal.retryAfterMs - expectedMs)).toBeLessThan(50)
-      passTime(expectedMs === waitMs ? 1_000 : refusal.retryAfterMs)
+      world.runFor(expectedMs === waitMs ? 1_000 : refusal.retryAfterMs)
     }
     expect(await check(client, key, 4)).toMatchObject({ allowed: true })
   }

@@ -1,11 +1,9 @@
-import { expect, test } from 'vitest'
-import { ORACLES } from '../../../sim/checkers/all.ts'
-import { isWithinBound } from '../../../sim/checkers/model/within-bound.ts'
+import { test } from 'vitest'
 import type { Experiment } from '../../../sim/engine/experiment.ts'
-import { runExperiment } from '../../../sim/engine/run-experiment.ts'
 import { keyNames } from '../../../sim/engine/workload/workload.ts'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
 import type { Rule } from '../../../src/limiter/policy.ts'
+import { expectWithinBound } from '../bounds/expect-within-bound.ts'
 
 // A key with limits of its own has the same bounds as one with equal limits of its rule.
 
@@ -37,15 +35,11 @@ function withIndividualLimits(experiment: Experiment): Experiment {
   }
 }
 
-test.each(chosen.map((scenario) => [scenario.name, scenario] as const))(
-  '%s has its bound for keys with limits of their own',
+test.each(chosen)(
+  '$name has its bound for keys with limits of their own',
   { timeout: SCENARIO_TIMEOUT_MS },
-  (_, { setting, experiment, bound }) => {
-    const { worst, violations } = runExperiment(
-      withIndividualLimits(experiment(1, setting)),
-      ORACLES,
-    )
-    expect(violations).toEqual([])
-    expect(isWithinBound(worst.overshoot, bound(setting))).toBe(true)
+  (scenario) => {
+    const experiment = withIndividualLimits(scenario.experiment(1, scenario.setting))
+    expectWithinBound({ ...scenario, experiment: () => experiment }, 1)
   },
 )

@@ -2,29 +2,14 @@ import { describe, expect, test } from 'vitest'
 import { type Experiment, READY_MS } from '../../../sim/engine/experiment.ts'
 import { startFaultsAndLoad } from '../../../sim/engine/run-experiment.ts'
 import { Simulation } from '../../../sim/engine/simulation.ts'
+import { bucket, steady } from '../../../sim/scenarios/scenario.ts'
 
 // The effect of leases: the share of a key's checks that are forwarded.
 
 /** A key with a demand of 0.8 of its rate, at random nodes, for two seconds. */
 function hot(nodes: number, leases: boolean): Experiment {
-  const limit = { rate: { count: 5_000, periodMs: 1_000 }, burst: 5_000 }
-  return {
-    seed: 1,
-    nodes,
-    rules: [{ name: 'demo', limits: [limit], leases }],
-    faults: [],
-    workload: [
-      {
-        rule: 'demo',
-        keys: { name: 'hot', count: 1 },
-        fromMs: 0,
-        untilMs: 2_000,
-        arrivals: { type: 'steady', everyMs: 0.25 },
-        origins: 'anywhere',
-      },
-    ],
-    safetyMs: 2_000,
-  }
+  const rules = [{ name: 'demo', limits: [bucket(5_000, 5_000)], leases }]
+  return { seed: 1, nodes, rules, faults: [], workload: [steady(4_000, 0, 2_000)], safetyMs: 2_000 }
 }
 
 function shareForwarded(experiment: Experiment): number {

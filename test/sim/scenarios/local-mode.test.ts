@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
 import type { ClientAnswer } from '../../../sim/engine/observer.ts'
-import { Simulation, START_MS } from '../../../sim/engine/simulation.ts'
+import { Simulation } from '../../../sim/engine/simulation.ts'
 import type { Answer, Rejection } from '../../../src/limiter/check.ts'
 import type { Rule } from '../../../src/limiter/policy.ts'
 
@@ -34,7 +34,7 @@ function cluster(nodes: number, options: Options = {}) {
     world.sendRequest(node as NodeId, { rule: 'demo', key: 'hot', cost })
     return (world.answers.at(-1) as ClientAnswer).answer
   }
-  const pass = (ms: number) => world.runUntil(world.nowMs - START_MS + ms)
+  const pass = (ms: number) => world.runFor(ms)
   return {
     world,
     nodes: world.nodeIds,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { bucketSafety } from '../../../sim/checkers/counters/acting-owner-bucket.ts'
-import type { Oracle } from '../../../sim/checkers/oracle.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
+import { replay } from '../../../sim/engine/replay.ts'
 import { runExperiment } from '../../../sim/engine/run-experiment.ts'
 import { START_MS } from '../../../sim/engine/simulation.ts'
 import { findScenario } from '../../../sim/scenarios/all.ts'
@@ -12,19 +12,13 @@ function ratesOf(name: string, fromMs: number, untilMs: number): number[] {
   const scenario = findScenario(name)
   const experiment = scenario.experiment(1, scenario.setting)
   const rates = new Map<string | undefined, number>()
-  const meter: Oracle = {
-    invariant: 0,
-    name: 'meter',
-    watch: ({ world }) => ({
-      onAnswer({ node, answer, answeredMs }) {
-        const atMs = answeredMs - START_MS - READY_MS
-        if (atMs < fromMs || atMs >= untilMs || answer.type !== 'answer' || !answer.allowed) return
-        const region = experiment.regions?.names[world.nodeIds.indexOf(node)]
-        rates.set(region, (rates.get(region) ?? 0) + 1_000 / (untilMs - fromMs))
-      },
-    }),
+  const world = replay(experiment, untilMs)
+  for (const { node, answer, answeredMs } of world.answers) {
+    const atMs = answeredMs - START_MS - READY_MS
+    if (atMs < fromMs || atMs >= untilMs || answer.type !== 'answer' || !answer.allowed) continue
+    const region = experiment.regions?.names[world.nodeIds.indexOf(node)]
+    rates.set(region, (rates.get(region) ?? 0) + 1_000 / (untilMs - fromMs))
   }
-  runExperiment(experiment, [meter])
   return [...rates.values()]
 }
 

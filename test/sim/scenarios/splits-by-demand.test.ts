@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
-import { startFaultsAndLoad } from '../../../sim/engine/run-experiment.ts'
-import { Simulation, START_MS } from '../../../sim/engine/simulation.ts'
+import { replay } from '../../../sim/engine/replay.ts'
+import { START_MS } from '../../../sim/engine/simulation.ts'
 import { findScenario } from '../../../sim/scenarios/all.ts'
 import { AT_MS, SPLIT_MS } from '../../../sim/scenarios/splits-by-demand.ts'
 
@@ -10,12 +10,8 @@ import { AT_MS, SPLIT_MS } from '../../../sim/scenarios/splits-by-demand.ts'
  * below the limit, so an ideal limiter would refuse none.
  */
 function wronglyRefused(name: string, seed: number): number {
-  const { experiment: experimentOf, setting } = findScenario(name)
-  const experiment = experimentOf(seed, setting)
-  const world = new Simulation(experiment)
-  world.runUntil(READY_MS)
-  startFaultsAndLoad(world, experiment)
-  world.runUntil(READY_MS + AT_MS + SPLIT_MS)
+  const { experiment, setting } = findScenario(name)
+  const world = replay(experiment(seed, setting), AT_MS + SPLIT_MS)
   const fromMs = START_MS + READY_MS + AT_MS
   const during = world.answers.filter(({ answeredMs }) => answeredMs >= fromMs)
   const refused = during.filter(({ answer }) => answer.type !== 'answer' || !answer.allowed)

@@ -1,14 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { keyHashHex } from '../../../sim/engine/admission-ledger.ts'
-import { type Experiment, preferenceListOf } from '../../../sim/engine/experiment.ts'
+import { type Experiment, keyHashHexOf, preferenceListOf } from '../../../sim/engine/experiment.ts'
 import type { Fault } from '../../../sim/engine/faults/fault.ts'
-import { hashKeyOf } from '../../../sim/engine/seeded-values.ts'
-import { demoRule, flood } from '../../../sim/scenarios/scenario.ts'
+import { demoRule, flood, splitFor, steady } from '../../../sim/scenarios/scenario.ts'
 import { overshootBoundOf } from '../../../sim/swarm/overshoot-bound.ts'
 import { runWithBound } from '../../../sim/swarm/run-with-bound.ts'
-import { createRuleHasher } from '../../../src/limiter/key-hash.ts'
 import type { Algorithm, Rule } from '../../../src/limiter/policy.ts'
+import { ALIGNED, FIRST_HIT, SLIDING } from '../../support/policies.ts'
 
 const rule = demoRule('share')
 const place = { seed: 3, nodes: 5 }
@@ -35,18 +33,15 @@ function experiment(faults: readonly Fault[], more: Partial<Experiment> = {}): E
 function split(healMs: number): Fault[] {
   const near = [owner, second]
   const far = [third, fourth]
-  return [
-    { atMs: 5_000, type: 'split', sides: [near, far] },
-    { atMs: healMs, type: 'heal' },
-  ]
+  return splitFor([near, far], 5_000, healMs - 5_000)
 }
 
 const killed: Fault[] = [{ atMs: 5_000, type: 'kill', node: owner }]
 
 /** R = B = 100. */
 function bound(faults: readonly Fault[], more: Partial<Experiment> = {}): number {
-  const { hi, lo } = createRuleHasher(hashKeyOf(place.seed), rule.name).hash('hot')
-  return overshootBoundOf(experiment(faults, more))(rule.name, keyHashHex(hi, lo), 0)
+  const key = keyHashHexOf(place.seed, rule.name, 'hot')
+  return overshootBoundOf(experiment(faults, more))(rule.name, key, 0)
 }
 
 describe('the bound of an experiment', () => {
@@ -81,9 +76,7 @@ describe('the bound of an experiment', () => {
   })
 
   test('is at most the demand', () => {
-    const steady = { type: 'steady', everyMs: 100 } as const
-    const rarely = { ...flood(0, 20_000), arrivals: steady }
-    expect(bound(killed, { workload: [rarely] })).toBeLessThan(30)
+    expect(bound(killed, { workload: [steady(10, 0, 20_000)] })).toBeLessThan(30)
     expect(bound(killed, { workload: [flood(9_000, 20_000)] })).toBe(0)
   })
 
@@ -117,9 +110,9 @@ describe('the bound of a window', () => {
   const under = (algorithm: Algorithm) => ({
     rules: [{ ...rule, limits: rule.limits.map((limit) => ({ ...limit, algorithm })) }],
   })
-  const aligned = under({ type: 'fixed-window', opens: 'aligned' })
-  const sliding = under({ type: 'sliding-window' })
-  const firstHit = under({ type: 'fixed-window', opens: 'first-hit' })
+  const aligned = under(ALIGNED)
+  const sliding = under(SLIDING)
+  const firstHit = under(FIRST_HIT)
 
   test('is 0 without faults', () => {
     for (const rules of [aligned, sliding, firstHit]) expect(bound([], rules)).toBe(0)

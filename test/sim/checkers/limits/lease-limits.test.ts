@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { leaseLimits } from '../../../../sim/checkers/limits/lease-limits.ts'
-import type { LimitPolicy } from '../../../../src/limiter/policy.ts'
 import { n1, n2 } from '../../../support/nodes.ts'
+import { ALIGNED, limitBy } from '../../../support/policies.ts'
 import { type Stage, stage } from '../stage.ts'
 
 /** Records a lease that n1 grants to n2. */
@@ -55,11 +55,7 @@ describe('the lease oracle (26)', () => {
   })
 
   test('reports a lease that is spent in another window', () => {
-    const limit: LimitPolicy = {
-      rate: { count: 100, periodMs: 1_000 },
-      burst: 100,
-      algorithm: { type: 'fixed-window', opens: 'aligned' },
-    }
+    const limit = limitBy(ALIGNED, 100, 1_000)
     const scene = stage(leaseLimits, { ...quiet, rules: [{ name: 'demo', limits: [limit] }] })
     scene.run(950 - (scene.world.nowMs % 1_000))
     grant(scene, 20)

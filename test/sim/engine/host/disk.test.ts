@@ -1,14 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { SNAPSHOT_INTERVAL_MS } from '../../../../cluster/resource-limits.ts'
-import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { Fault } from '../../../../sim/engine/faults/fault.ts'
 import type { SnapshotReadResult } from '../../../../sim/engine/host/snapshots.ts'
 import { runExperiment } from '../../../../sim/engine/run-experiment.ts'
 import { Simulation, START_MS } from '../../../../sim/engine/simulation.ts'
 import { findScenario } from '../../../../sim/scenarios/all.ts'
-import { threeNodes } from '../../../../sim/scenarios/scenario.ts'
-
-const n1 = 'n1' as NodeId
+import { crashFor, threeNodes } from '../../../../sim/scenarios/scenario.ts'
+import { n1 } from '../../../support/nodes.ts'
 
 /** One node with a slow limit. Half of its burst is taken at the start. */
 class World {
@@ -40,10 +38,7 @@ class World {
 
 const DOWN_MS = SNAPSHOT_INTERVAL_MS + 2_000
 const UP_MS = DOWN_MS + 100
-const crash: readonly Fault[] = [
-  { atMs: DOWN_MS, type: 'kill', node: n1 },
-  { atMs: UP_MS, type: 'start', node: n1 },
-]
+const crash = crashFor(n1, DOWN_MS, UP_MS - DOWN_MS)
 
 describe("a host's disk", () => {
   test('keeps the snapshot for the next process', () => {

@@ -1,9 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import type { NodeId } from '../../../../crdt/node-id.ts'
 import { WallClock } from '../../../../sim/engine/host/wall-clock.ts'
 import { Simulation, START_MS } from '../../../../sim/engine/simulation.ts'
-
-const n1 = 'n1' as NodeId
+import { n1 } from '../../../support/nodes.ts'
 
 function world(clocks: { clockOffsetsMs?: number[]; clockDriftsPpm?: number[] } = {}) {
   const limit = { rate: { count: 1_000, periodMs: 1_000 }, burst: 1_000 }
