@@ -26,7 +26,7 @@ const OBSERVE_MS = 4_000
 const SAFETY_MS = 12_000
 
 /**
- * Starts a rollout of `limit`. `plan` gets the node that ends it, unless it fails, and the others.
+ * Starts a rollout of `limit`. `plan` gets the node that has to end it, and the other nodes.
  */
 function rollout(
   limit: LimitPolicy,

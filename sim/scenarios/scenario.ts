@@ -91,8 +91,8 @@ export function splitFor(
 }
 
 /**
- * The preference list of the hot key. With one node there is no successor, and the command refuses
- * an experiment whose faults name it.
+ * The preference list of the hot key. With one node the successor is undefined. The command refuses
+ * an experiment whose faults need it.
  */
 export type Members = readonly [owner: NodeId, successor: NodeId, ...others: NodeId[]]
 

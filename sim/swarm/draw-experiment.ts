@@ -73,6 +73,7 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
   return seed > RECORDED_SEEDS ? withUnrecordedParts(experiment) : experiment
 }
 
+/** Adds what the recorded seeds do not draw. */
 function withUnrecordedParts(experiment: Experiment): Experiment {
   const { seed, rules, faults, workload } = experiment
   const limitsRandom = randomStream(seed, 'draw limit changes')

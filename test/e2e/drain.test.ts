@@ -2,8 +2,7 @@ import { once } from 'node:events'
 import { setTimeout as after } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
-import type { RealNode } from '../support/real-node.ts'
-import { within } from '../support/real-node.ts'
+import { type RealNode, within } from '../support/real-node.ts'
 import { emptyCluster } from '../support/test-clusters.ts'
 
 const DRAIN_MS = 1_500

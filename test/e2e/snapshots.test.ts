@@ -2,8 +2,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { writePreSharedKey } from '../../src/cli/commands/keygen.ts'
 import { admittedBy } from '../support/node-requests.ts'
-import type { RealNode } from '../support/real-node.ts'
-import { endNodes } from '../support/real-node.ts'
+import { endNodes, type RealNode } from '../support/real-node.ts'
 import { emptyCluster } from '../support/test-clusters.ts'
 
 // Real processes, all of which end at once, and what their clients may then take. The rule `slow`

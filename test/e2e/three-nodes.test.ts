@@ -4,8 +4,7 @@ import { sendJson } from '../support/json-requests.ts'
 import { admitted, askedSeconds, load, type Seen, spanSeconds } from '../support/load.ts'
 import { admittedBy } from '../support/node-requests.ts'
 import { clusterOf, inspectionOf } from '../support/real-cluster.ts'
-import type { RealNode } from '../support/real-node.ts'
-import { endNode } from '../support/real-node.ts'
+import { endNode, type RealNode } from '../support/real-node.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'
 
 // Three real processes under real load. What clients saw is the only evidence.

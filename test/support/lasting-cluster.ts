@@ -1,6 +1,10 @@
 import { writeFileSync } from 'node:fs'
-import type { NodeSetup } from '../chaos/environment.ts'
-import { type Environment, type EnvironmentName, prepareEnvironment } from '../chaos/environment.ts'
+import {
+  type Environment,
+  type EnvironmentName,
+  type NodeSetup,
+  prepareEnvironment,
+} from '../chaos/environment.ts'
 import type { FaultProxy } from '../chaos/fault-proxy.ts'
 import { linesOf } from '../chaos/log-lines.ts'
 import { clusterOf, RealCluster } from './real-cluster.ts'

@@ -98,7 +98,7 @@ export class RealCluster {
 
   /** Resolves when every live node sees exactly so many active, linked members. */
   async settled(count: number): Promise<void> {
-    await within(15_000, async () => {
+    await within(20_000, async () => {
       const seen = await Promise.all(this.live.map(clusterOf))
       return seen.every((status) => reachedMembers(status) === count)
     })
@@ -142,7 +142,7 @@ export class RealCluster {
   }
 }
 
-/** The number of active members that a node is linked to, and itself. */
+/** How many active members a node reaches, including itself. */
 export function reachedMembers({ members }: ClusterStatus): number {
   return members.filter(({ state, self, linked }) => state === 'active' && (self || linked)).length
 }

@@ -22,7 +22,7 @@ interface Answers {
   readonly limit: readonly number[]
 }
 
-/** Checks all keys once at the node, as soon as it is not overloaded. */
+/** Checks the keys at the node, as soon as it is not overloaded. */
 export function checkAll({ url }: RealNode, cost = 1, keys = KEYS): Promise<Answers> {
   const body = { rule: 'per-user', keys, cost }
   return within(30_000, async () => {

@@ -18,7 +18,10 @@ export async function startEnvoy(folder: string, config: object, port: number): 
   writeFileSync(file, JSON.stringify(config))
   const words = ['--disable-hot-restart', '--concurrency', '1', '--log-level', 'error', '-c', file]
   const program = new Program(envoyCommand(), words, folder)
-  await program.listening(port)
+  await program.listening(port).catch(async (error) => {
+    await program.stop('SIGKILL')
+    throw error
+  })
   return program
 }
 
