@@ -45,9 +45,9 @@ interface PeerHealth {
   readonly circuitBreaker: CircuitBreaker
   readonly latencies: LatencyHistogram
   lastReplyMs: number
-  /** Until then, checks with a deadline skip this peer ... */
+  /** Until then, checks with a short deadline skip this peer. */
   lateUntilMs: number
-  /** ... if they would ask a second node within this time, in which it has answered nothing. */
+  /** How long it has not answered. A deadline is short if it is at most twice as far away. */
   silentMs: number
 }
 

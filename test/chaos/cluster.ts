@@ -13,7 +13,7 @@ const HEALED_MS_MAX = 60_000
 /** Whether it is, is asked so often: it costs every node an answer. */
 const LOOK_MS = 100
 
-/** Real nodes that can be ended, paused and started again, with a record of these incidents. */
+/** A test can end, pause and restart these real nodes. The cluster records each such fault. */
 export class ChaosCluster extends LastingCluster {
   readonly incidents = new Incidents()
 

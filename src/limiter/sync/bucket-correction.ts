@@ -59,8 +59,8 @@ export function applyRemoteAdmissions(
 }
 
 /**
- * The same for holders of parts during a partition. They admit all the time, and the fold, which drains at
- * the full rate, would forget a part of each report.
+ * Adds the tokens that holders of parts admit during a partition. They admit all the time. The fold
+ * drains at the full rate, so it would forget a part of each report.
  */
 export function applyAdmissionsOfHolders(
   store: KeyStore,
