@@ -74,9 +74,14 @@ export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNo
     transports: [(components) => sharedPort.share(tcp({ listenOpts: EXCLUSIVE_PORT })(components))],
     connectionEncrypters: [noise()],
     streamMuxers: [
-      // A peer can make this node buffer this much per stream, so the window stays at its minimum
-      // size.
-      yamux({ maxStreamWindowSize: 256 * 1024, maxInboundStreams: 64, maxOutboundStreams: 64 }),
+      yamux({
+        // A peer can make this node buffer this much per stream, so it stays at its minimum.
+        maxStreamWindowSize: 256 * 1024,
+        maxInboundStreams: 64,
+        maxOutboundStreams: 64,
+        // libp2p's pings do the same.
+        enableKeepAlive: false,
+      }),
     ],
     ...(options.preSharedKey !== undefined && {
       connectionProtector: preSharedKey({ psk: options.preSharedKey }),
@@ -99,7 +104,7 @@ export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNo
       // Only the redial loop reconnects.
       reconnectRetries: 0,
     },
-    // A ping needs a stream, which costs 0.7 ms. The heartbeats detect failures faster.
+    // A ping needs a stream, which costs 0.7 ms. Heartbeats and keepalives detect failures faster.
     connectionMonitor: { pingInterval: PING_INTERVAL_MS },
     services: {
       // Gossipsub uses it to learn which peers support gossipsub.

@@ -19,7 +19,8 @@ export const LINK_OPEN_TIMEOUT_MS = 2_000
  */
 export const DIRECT_SOCKET_TIMEOUT_MS = 2_000
 /**
- * How often both ends of a direct socket send a keepalive. libp2p's pings use another connection.
+ * How often each link is checked. An unused link gets a keepalive. A peer that has no gossip stream
+ * twice in a row is connected anew.
  */
 export const KEEPALIVE_INTERVAL_MS = 5_000
 /**
@@ -85,11 +86,6 @@ export const GOSSIP_RPC_BYTES_MAX = 4 * 1024 * 1024
  * frames, with their signatures, take half of an RPC.
  */
 export const IWANT_MESSAGES_MAX = 32
-/**
- * How often the adapter looks for linked peers without gossip. Such a peer is connected anew when
- * it is found twice in a row.
- */
-export const GOSSIP_CHECK_INTERVAL_MS = 5_000
 
 /**
  * A peer that has sent nothing for this many gossip intervals gets no gossip until it sends again.
@@ -114,8 +110,11 @@ export const PEER_BLOCK_MS = 60_000
 /** Maximum number of peers with remembered invalid frames. */
 export const BLOCKLIST_PEERS_MAX = 1_024
 
-/** Interval of libp2p's pings. libp2p closes connections that do not answer. */
-export const PING_INTERVAL_MS = 10_000
+/**
+ * Interval of libp2p's pings. They find a lost connection beside a direct socket that still works.
+ * Until then, anti-entropy replaces its gossip.
+ */
+export const PING_INTERVAL_MS = 30_000
 
 /** Time for a node to accept a connection that it has opened to itself. */
 export const OWN_CONNECTION_MS = 500

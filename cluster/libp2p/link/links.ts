@@ -8,8 +8,8 @@ import { asError, errorCodeOf, type Libp2pFault, type OnFault } from '../fault.t
 import type { Libp2pNode } from '../libp2p-node.ts'
 import {
   CONGESTED_BYTES,
-  GOSSIP_CHECK_INTERVAL_MS,
   GOSSIP_STREAM_MS,
+  KEEPALIVE_INTERVAL_MS,
   LINK_OPEN_TIMEOUT_MS,
 } from '../resource-limits.ts'
 import { openDirectSocket } from './direct-socket.ts'
@@ -47,7 +47,7 @@ export class Links {
   readonly #listener: LinkListener
   readonly #onFault: OnFault
   readonly #gossipStreams: GossipStreams
-  readonly #gossipCheck: NodeJS.Timeout
+  readonly #checkTimer: NodeJS.Timeout
   readonly #channels = new Map<NodeId, PeerChannel>()
   readonly #openingPeers = new Set<NodeId>()
   /** Peers that connected before `acceptPeers`. Undefined afterwards. */
@@ -71,10 +71,7 @@ export class Links {
     this.#protocols = new LinkProtocols(topic)
     this.#listener = events
     this.#gossipStreams = new GossipStreams(dependencies.node.services.pubsub)
-    this.#gossipCheck = setInterval(
-      () => this.#reconnectWithoutGossip(),
-      GOSSIP_CHECK_INTERVAL_MS,
-    ).unref()
+    this.#checkTimer = setInterval(() => this.#checkLinks(), KEEPALIVE_INTERVAL_MS).unref()
   }
 
   /**
@@ -115,8 +112,10 @@ export class Links {
     }
   }
 
-  /** Gossipsub drops a peer for a message that it cannot read, and keeps the connection. */
-  #reconnectWithoutGossip(): void {
+  /** One timer for all links, because each wake-up costs processor time. */
+  #checkLinks(): void {
+    for (const { keepalive } of this.#channels.values()) keepalive.check()
+    // Gossipsub drops a peer for a message that it cannot read, and keeps the connection.
     for (const peer of this.#gossipStreams.findLost(this.#channels.keys())) {
       this.#closeConnections(peer, new Error('there is no gossip with this peer'))
     }
@@ -161,7 +160,7 @@ export class Links {
   }
 
   abort(): void {
-    clearInterval(this.#gossipCheck)
+    clearInterval(this.#checkTimer)
     this.#sharedPort.closeUnidentified()
     for (const channel of this.#channels.values()) channel.abort(undefined)
     for (const connection of this.#node.getConnections()) {

@@ -1,9 +1,11 @@
 import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
+import type { Keepalive } from './keepalive.ts'
 
 /** Carries the frames between two peers: complete and in order, until it ends. */
 export interface PeerChannel {
   /** Bytes of frames that the operating system has not accepted yet. */
   readonly queuedBytes: number
+  readonly keepalive: Keepalive
   /** Queues a copy of the frame. Returns false if the channel is closed; then nothing is sent. */
   send(frame: Uint8Array): boolean
   /**

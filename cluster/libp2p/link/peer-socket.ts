@@ -1,17 +1,18 @@
 import type { Duplex } from 'node:stream'
 import { FRAME_BYTES_MAX } from '../../resource-limits.ts'
-import {
-  KEEPALIVE_INTERVAL_MS,
-  KEEPALIVES_MISSED_MAX,
-  SEND_QUEUE_BYTES_MAX,
-} from '../resource-limits.ts'
+import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
 import { encodeFrame, FrameDecoder, KEEPALIVE } from './frame-codec.ts'
+import { Keepalive } from './keepalive.ts'
 import { type PeerChannel, SendQueueFullError } from './peer-channel.ts'
 
 const NO_FRAMES: Iterable<Uint8Array> = []
 
 /** A direct socket between two peers that carries only their frames; see `openDirectSocket`. */
 export class PeerSocket implements PeerChannel {
+  readonly keepalive = new Keepalive(
+    () => this.#write(KEEPALIVE),
+    (error) => this.abort(error),
+  )
   readonly #socket: Duplex
   readonly #closed: Promise<void>
   readonly #decoder = new FrameDecoder(FRAME_BYTES_MAX)
@@ -22,14 +23,11 @@ export class PeerSocket implements PeerChannel {
   #isOpen = true
   #isCorked = false
   #pauseTimer: NodeJS.Timeout | undefined
-  #keepalivesMissed = 0
 
   constructor(socket: Duplex) {
     this.#socket = socket
-    const keepaliveTimer = setInterval(() => this.#sendKeepalive(), KEEPALIVE_INTERVAL_MS).unref()
     this.#closed = new Promise((resolve) => {
       socket.once('close', () => {
-        clearInterval(keepaliveTimer)
         clearTimeout(this.#pauseTimer)
         this.#isOpen = false
         resolve()
@@ -43,8 +41,11 @@ export class PeerSocket implements PeerChannel {
   }
 
   send(frame: Uint8Array): boolean {
+    return this.#write(encodeFrame(frame))
+  }
+
+  #write(encoded: Uint8Array): boolean {
     if (!this.#isOpen || this.#socket.writableEnded) return false
-    const encoded = encodeFrame(frame)
     const queuedBytes = this.#socket.writableLength + encoded.byteLength
     if (queuedBytes > SEND_QUEUE_BYTES_MAX) {
       this.abort(new SendQueueFullError(queuedBytes))
@@ -52,13 +53,14 @@ export class PeerSocket implements PeerChannel {
     }
     this.#corkWrites()
     this.#socket.write(encoded)
+    this.keepalive.onSent()
     return true
   }
 
   async run(onFrame: (frame: Uint8Array) => void): Promise<Error | undefined> {
     this.#onFrame = onFrame
     this.#socket.on('data', (chunk) => {
-      this.#keepalivesMissed = 0
+      this.keepalive.onReceived()
       this.#undeliveredFrames = this.#decoder.decode(chunk)
       this.#deliverFrames()
     })
@@ -109,17 +111,5 @@ export class PeerSocket implements PeerChannel {
       this.#isCorked = false
       this.#socket.uncork()
     })
-  }
-
-  /**
-   * If packets are silently dropped, a socket stays open for a quarter of an hour, so both ends
-   * send keepalives. Missed keepalives are counted, not timed: a stall of this process counts as
-   * only one.
-   */
-  #sendKeepalive(): void {
-    if (++this.#keepalivesMissed > KEEPALIVES_MISSED_MAX) {
-      const seconds = (KEEPALIVES_MISSED_MAX * KEEPALIVE_INTERVAL_MS) / 1_000
-      this.abort(new Error(`nothing has been heard of the peer for ${seconds} s`))
-    } else if (!this.#socket.writableEnded) this.#socket.write(KEEPALIVE)
   }
 }

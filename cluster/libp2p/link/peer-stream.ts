@@ -2,7 +2,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { FRAME_BYTES_MAX } from '../../resource-limits.ts'
 import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
-import { encodeFrame, FrameDecoder } from './frame-codec.ts'
+import { encodeFrame, FrameDecoder, KEEPALIVE } from './frame-codec.ts'
+import { Keepalive } from './keepalive.ts'
 import { type PeerChannel, SendQueueFullError } from './peer-channel.ts'
 
 /**
@@ -13,6 +14,10 @@ import { type PeerChannel, SendQueueFullError } from './peer-channel.ts'
  * share one. A single frame leaves in the same turn and does not wait for others.
  */
 export class PeerStream implements PeerChannel {
+  readonly keepalive = new Keepalive(
+    () => this.#write(KEEPALIVE),
+    (error) => this.abort(error),
+  )
   readonly #stream: Stream
   #queue: Uint8Array[] = []
   #queuedBytes = 0
@@ -33,8 +38,11 @@ export class PeerStream implements PeerChannel {
   }
 
   send(frame: Uint8Array): boolean {
+    return this.#write(encodeFrame(frame))
+  }
+
+  #write(encoded: Uint8Array): boolean {
     if (!this.#isOpen || this.#isClosing) return false
-    const encoded = encodeFrame(frame)
     const queuedBytes = this.#queuedBytes + encoded.byteLength
     if (queuedBytes > SEND_QUEUE_BYTES_MAX) {
       this.abort(new SendQueueFullError(queuedBytes))
@@ -42,6 +50,7 @@ export class PeerStream implements PeerChannel {
     }
     this.#queue.push(encoded)
     this.#queuedBytes = queuedBytes
+    this.keepalive.onSent()
     this.#wakeWriter?.()
     return true
   }
@@ -79,6 +88,7 @@ export class PeerStream implements PeerChannel {
     const decoder = new FrameDecoder(FRAME_BYTES_MAX)
     try {
       for await (const chunk of this.#stream.source) {
+        this.keepalive.onReceived()
         for (const frame of decoder.decode(chunk.subarray())) {
           if (!this.#isOpen) return this.#failure
           onFrame(frame)

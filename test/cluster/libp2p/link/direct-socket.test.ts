@@ -6,11 +6,15 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { createServer, type TLSSocket } from 'node:tls'
 import type { Connection, Stream } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
-import { afterEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createLibp2pNode, type Libp2pNode } from '../../../../cluster/libp2p/libp2p-node.ts'
 import { openDirectSocket } from '../../../../cluster/libp2p/link/direct-socket.ts'
 import { encodeFrame } from '../../../../cluster/libp2p/link/frame-codec.ts'
 import { SharedPort, TOKEN_BYTES } from '../../../../cluster/libp2p/link/shared-port.ts'
+import {
+  KEEPALIVE_INTERVAL_MS,
+  KEEPALIVES_MISSED_MAX,
+} from '../../../../cluster/libp2p/resource-limits.ts'
 import { createIdentity } from '../../../../cluster/libp2p/security/identity.ts'
 import { Authority } from '../../../support/certificates.ts'
 import { HostilePeers, orderedIdentities, TOPIC } from '../../../support/hostile-peer.ts'
@@ -212,5 +216,19 @@ describe('a link', () => {
     await until('it is linked', () => recorder.linkEvents.length === 1)
     expect(connection.status).toBe('open')
     expect(transports.faults('node').map(({ type }) => type)).toEqual(['no-shortcut'])
+  })
+
+  test('on a libp2p stream is closed if the peer sends nothing', async () => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const [low, high] = await orderedIdentities()
+    const node = await transports.start('node', { privateKey: low })
+    const recorder = new Recorder(node)
+    await (await hostiles.start(high)).dial(multiaddr(node.addresses[0]))
+    await until('it is linked', () => recorder.linkEvents.length === 1)
+    vi.advanceTimersByTime((KEEPALIVES_MISSED_MAX + 1) * KEEPALIVE_INTERVAL_MS)
+    await until('the link is closed', () => recorder.linkEvents.length === 2)
+    const error = new Error('nothing has been heard of the peer for 15 s')
+    expect(transports.faults('node').at(-1)).toMatchObject({ type: 'link-failed', error })
   })
 })

@@ -4,10 +4,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import { encodeFrame, OversizeFrameError } from '../../../../cluster/libp2p/link/frame-codec.ts'
 import { SendQueueFullError } from '../../../../cluster/libp2p/link/peer-channel.ts'
 import { PeerSocket } from '../../../../cluster/libp2p/link/peer-socket.ts'
-import {
-  KEEPALIVE_INTERVAL_MS,
-  KEEPALIVES_MISSED_MAX,
-} from '../../../../cluster/libp2p/resource-limits.ts'
+import { KEEPALIVES_MISSED_MAX } from '../../../../cluster/libp2p/resource-limits.ts'
 import { FRAME_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
 import { until } from '../../../support/libp2p-transports.ts'
 
@@ -109,7 +106,6 @@ describe('the other end of a peer socket', () => {
   })
 
   test('gets keepalives, which are not frames, and is closed if it sends nothing', async () => {
-    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
     const [near, far] = await pair()
     const received: Uint8Array[] = []
     const peerSocket = new PeerSocket(near)
@@ -118,7 +114,7 @@ describe('the other end of a peer socket', () => {
     void other.run((frame) => received.push(frame))
     for (let interval = 0; interval <= 2 * KEEPALIVES_MISSED_MAX; interval++) {
       const before = [near.bytesRead, far.bytesRead]
-      vi.advanceTimersByTime(KEEPALIVE_INTERVAL_MS)
+      for (const { keepalive } of [peerSocket, other]) keepalive.check()
       await until('both have heard the other', () => {
         return near.bytesRead > (before[0] ?? 0) && far.bytesRead > (before[1] ?? 0)
       })
@@ -126,11 +122,19 @@ describe('the other end of a peer socket', () => {
     other.send(Uint8Array.of(1))
     await until('a frame comes as ever', () => received.length > 0)
     expect(received).toEqual([Uint8Array.of(1)])
-    far.pause()
-    vi.spyOn(far, 'write').mockReturnValue(true)
-    vi.advanceTimersByTime((KEEPALIVES_MISSED_MAX + 1) * KEEPALIVE_INTERVAL_MS)
+    for (let missed = 0; missed <= KEEPALIVES_MISSED_MAX; missed++) peerSocket.keepalive.check()
     expect(await ended).toEqual(new Error('nothing has been heard of the peer for 15 s'))
-    vi.useRealTimers()
+  })
+
+  test('sends no keepalive after a frame', async () => {
+    const [near] = await pair()
+    const written = vi.spyOn(near, 'write')
+    const peerSocket = new PeerSocket(near)
+    peerSocket.send(Uint8Array.of(1))
+    peerSocket.keepalive.check()
+    expect(written).toHaveBeenCalledTimes(1)
+    peerSocket.keepalive.check()
+    expect(written).toHaveBeenCalledTimes(2)
   })
 
   test('is closed without an error on request', async () => {
