@@ -36,6 +36,16 @@ export type LinkChange =
   | { readonly type: 'link-down' }
   | { readonly type: 'connection-refused' }
 
+/** Nodes send these also when no client asks anything. */
+const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([
+  'heartbeat',
+  'digest',
+  'repair',
+  'entry-root',
+  'question',
+  'report',
+])
+
 /**
  * The cluster side of one node: it creates the components and connects them. It does no I/O.
  *
@@ -152,6 +162,7 @@ export class Replica {
 
   /** Whether this node decides the keys it owns. False while it waits for counts of other nodes. */
   canDecide(nowMs: number): boolean {
+    this.#tickSchedule.usedMs = nowMs
     this.#detectStall(nowMs)
     return !this.#ownershipTransfer.isPending
   }
@@ -183,6 +194,7 @@ export class Replica {
    * none after `deadline.isAnswered` is set.
    */
   forward(route: NodeId | 'wait', check: InFlightCheck, nowMs: number): void {
+    this.#tickSchedule.usedMs = nowMs
     this.#requestRouter.dispatch(check, route, nowMs)
   }
 
@@ -192,6 +204,7 @@ export class Replica {
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
     if (!this.#isExpected(from, message)) return
+    if (!ROUTINE.has(message.type)) this.#tickSchedule.usedMs = nowMs
     this.#detectStall(nowMs)
     switch (message.type) {
       case 'link-up':

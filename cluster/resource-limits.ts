@@ -73,6 +73,13 @@ export const TICK_MS = 10
  * keys. Shorter: an idle node takes more processor time.
  */
 export const IDLE_TICK_MS = 100
+/** A node rests when it has had no check for this long, and only routine messages. */
+export const REST_AFTER_MS = 10_000
+/**
+ * How long a resting node sleeps at most. Longer: it takes too much of a stall for its sleep, and
+ * suspects healthy peers after it.
+ */
+export const REST_TICK_MS = 300
 
 /** How long a forwarded check may wait for its slot; as `MAX_WAIT_MS` of the limiter. */
 export const SLOT_WAIT_MS_MAX = 60_000

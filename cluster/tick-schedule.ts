@@ -4,7 +4,7 @@ import type { GossipSchedule } from './gossip/gossip-schedule.ts'
 import type { Heartbeats } from './membership/heartbeats.ts'
 import type { Membership } from './membership/membership.ts'
 import type { ReplicatedState } from './replicated-state.ts'
-import { IDLE_TICK_MS, TICK_MS } from './resource-limits.ts'
+import { IDLE_TICK_MS, REST_AFTER_MS, REST_TICK_MS, TICK_MS } from './resource-limits.ts'
 import type { Forwarder } from './routing/forwarder.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 
@@ -26,10 +26,13 @@ export class TickSchedule {
   #tickedMs: number
   /** When the node must be called again. If that comes later, this process was stalled. */
   dueMs: number
+  /** When the last check arrived, or the last message that is not routine. */
+  usedMs: number
 
   constructor(parts: TickedParts, nowMs: number) {
     this.#parts = parts
     this.#tickedMs = nowMs
+    this.usedMs = nowMs
     this.dueMs = nowMs + TICK_MS
   }
 
@@ -51,7 +54,7 @@ export class TickSchedule {
     const ticks = Math.round((nowMs - this.#tickedMs) / TICK_MS)
     this.#tickedMs = nowMs
     this.dueMs = this.#findNext(nowMs)
-    return Math.max(1, Math.min(ticks, IDLE_TICK_MS / TICK_MS))
+    return Math.max(1, Math.min(ticks, this.#sleepMsMax(nowMs) / TICK_MS))
   }
 
   #findNext(nowMs: number): number {
@@ -63,7 +66,11 @@ export class TickSchedule {
       heartbeats.nextCheckMs,
       gossipSchedule.nextGossipMs,
     )
-    return Math.max(soonMs, Math.min(dueMs, nowMs + IDLE_TICK_MS))
+    return Math.max(soonMs, Math.min(dueMs, nowMs + this.#sleepMsMax(nowMs)))
+  }
+
+  #sleepMsMax(nowMs: number): number {
+    return nowMs - this.usedMs < REST_AFTER_MS ? IDLE_TICK_MS : REST_TICK_MS
   }
 
   /** Whether a part continues with something at every tick. */

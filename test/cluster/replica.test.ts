@@ -1,6 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { seededRandom } from '../../cluster/random.ts'
-import { FORWARD_TIMEOUT_MS_MAX, JOIN_TIMEOUT_MS, TICK_MS } from '../../cluster/resource-limits.ts'
+import {
+  FORWARD_TIMEOUT_MS_MAX,
+  IDLE_TICK_MS,
+  JOIN_TIMEOUT_MS,
+  REST_AFTER_MS,
+  REST_TICK_MS,
+  TICK_MS,
+} from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { Node } from '../../src/node/node.ts'
 import { n1, n2, n3, nodeOptions } from '../support/nodes.ts'
@@ -80,6 +87,29 @@ describe('a node without work', () => {
     cluster.network.isolate(n2)
     cluster.ask(n1, { key: cluster.keyOwnedBy(n2) })
     expect(sleepMs()).toBeLessThanOrEqual(FORWARD_TIMEOUT_MS_MAX)
+  })
+
+  test('rests although peers send heartbeats and digests, until a check arrives', () => {
+    const cluster = settledCluster()
+    const { replica } = cluster.node(n1)
+    const longestSleepMs = (forMs: number) => {
+      const sleeps = Array.from({ length: forMs / TICK_MS }, () => {
+        cluster.advance(TICK_MS)
+        return replica.nextTickMs(cluster.nowMs) - cluster.nowMs
+      })
+      return Math.max(...sleeps)
+    }
+    cluster.advance(2 * REST_AFTER_MS)
+    expect(longestSleepMs(2_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)
+    // This node owns the first key, and is asked for the second one.
+    for (const [asked, owner] of [
+      [n2, n1],
+      [n1, n2],
+    ] as const) {
+      cluster.check(asked, { key: cluster.keyOwnedBy(owner) })
+      expect(longestSleepMs(REST_AFTER_MS - 1_000)).toBeLessThanOrEqual(IDLE_TICK_MS)
+      expect(longestSleepMs(5_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)
+    }
   })
 
   test('takes no sleep for a stall', () => {

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { IDLE_TICK_MS, TICK_MS } from '../../cluster/resource-limits.ts'
+import { REST_TICK_MS, TICK_MS } from '../../cluster/resource-limits.ts'
 import { TickTimer } from '../../src/runtime/timing/tick-timer.ts'
 
 function timer(onTick: () => void = () => undefined) {
@@ -33,10 +33,10 @@ test('the earliest plan counts', () => {
   expect(ticksAfter(2)).toBe(1)
 })
 
-test('a node never sleeps longer than an idle one, whatever its clock says', () => {
+test('a node never sleeps longer than a resting one, whatever its clock says', () => {
   const { timer: planned, ticksAfter } = timer()
   planned.plan(1_000_000, 0)
-  expect(ticksAfter(IDLE_TICK_MS + 1)).toBe(1)
+  expect(ticksAfter(REST_TICK_MS + 1)).toBe(1)
 })
 
 test('a node whose tick was late has the next one soon', () => {

@@ -1,4 +1,4 @@
-import { IDLE_TICK_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { REST_TICK_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
 
 /** Calls a node when its next tick is due. Times are those of the node. */
 export class TickTimer {
@@ -31,7 +31,7 @@ export class TickTimer {
    */
   plan(nextMs: number, nowMs: number): void {
     const soonMs = nowMs + TICK_MS
-    const dueMs = this.#isLate ? soonMs : Math.min(nextMs, nowMs + IDLE_TICK_MS)
+    const dueMs = this.#isLate ? soonMs : Math.min(nextMs, nowMs + REST_TICK_MS)
     if (!this.#isRunning || dueMs >= this.#dueMs) return
     this.#dueMs = dueMs
     this.isAsleep = dueMs > soonMs
