@@ -1,4 +1,4 @@
-import { watch } from 'node:fs'
+import { type Stats, watch } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import type { Logger } from 'pino'
@@ -81,28 +81,27 @@ async function watchFolder(
   { compare, onChange }: ChangeHandlers,
   log: Logger,
 ): Promise<void> {
-  if (await isFolder(path)) return watchEntries(path, log, () => void compare())
+  if ((await statsOf(path))?.isDirectory()) return watchEntries(path, log, () => void compare())
   watchEntries(dirname(path), log, (name) => {
     if (isRelevantChange(name, path)) onChange()
   })
 }
 
-async function isFolder(path: string): Promise<boolean> {
-  const stats = await stat(path).catch(() => undefined)
-  return stats?.isDirectory() === true
+function statsOf(path: string): Promise<Stats | undefined> {
+  return stat(path).catch(() => undefined)
 }
 
 /** Differs after each write, and if another file has taken the place. */
 async function versionOf(path: string): Promise<string> {
-  if (!(await isFolder(path))) return versionOfFile(path)
+  const stats = await statsOf(path)
+  if (stats?.isDirectory() !== true) return versionOfFile(stats)
   const files = await listConfigFiles(path)
-  const versions = files.map(async (file) => `${file} ${await versionOfFile(file)}`)
+  const versions = files.map(async (file) => `${file} ${versionOfFile(await statsOf(file))}`)
   return (await Promise.all(versions)).join('\n')
 }
 
 /** The same text for all files that cannot be read. The reload reports why. */
-async function versionOfFile(file: string): Promise<string> {
-  const stats = await stat(file).catch(() => undefined)
+function versionOfFile(stats: Stats | undefined): string {
   return `${stats?.ino ?? 0} ${stats?.mtimeMs ?? 0} ${stats?.size ?? 0}`
 }
 
