@@ -12,14 +12,18 @@ interface CompileCache {
 }
 
 /**
- * Keeps what V8 has compiled for the next start, which then needs a seventh less processor time.
- * Has no effect if the folder cannot be written. `NODE_COMPILE_CACHE` chooses another one.
+ * Keeps what V8 has compiled for the next start, which then needs a third less processor time.
+ * Has no effect if the folder cannot be written. `NODE_COMPILE_CACHE` chooses another one, and the
+ * executable file has no other.
+ *
+ * Node stores each module once, with the functions that have run until then. So nodes have their
+ * own folder: other commands run few of their functions.
  */
-export function keepCompiledCode(): void {
-  if (isSea()) return
+export function keepCompiledCode(isNode: boolean): void {
   const cache = nodeModule as typeof nodeModule & CompileCache
   // Who can write beside the program can change the program, too. In a folder for temporary files,
   // others could replace the code.
-  cache.enableCompileCache?.(fileURLToPath(new URL('../cache', import.meta.url)))
+  const folder = new URL(`../cache/${isNode ? 'node' : 'commands'}`, import.meta.url)
+  if (!isSea()) cache.enableCompileCache?.(fileURLToPath(folder))
   setTimeout(() => cache.flushCompileCache?.(), STORE_AFTER_MS).unref()
 }

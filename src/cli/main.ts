@@ -12,7 +12,7 @@ const args = isRatelimit ? ['ratelimit'] : process.argv.slice(2)
 const isNode = args[0] === 'serve' || args[0] === 'ratelimit'
 if (isNode) holdSignals()
 tolerateClosedTerminal()
-keepCompiledCode()
+keepCompiledCode(isNode)
 const [{ EXIT_CODES }, { processTerminal }, { run }] = await Promise.all([
   import('../terminal/exit-code.ts'),
   import('../terminal/terminal.ts'),

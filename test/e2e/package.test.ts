@@ -106,10 +106,14 @@ describe('the packed command', () => {
     expect(part).toContain(words)
   })
 
-  test('keeps its compiled code where Node can do that', () => {
+  test('keeps its compiled code where Node can do that, that of nodes separately', () => {
     expect(node([join(installed, manifest.bin.weir), '--version']).status).toBe(0)
     const canKeep = 'enableCompileCache' in nodeModule
-    expect(existsSync(join(installed, 'dist/cache'))).toBe(canKeep)
+    const kept = () =>
+      ['commands', 'node'].map((name) => existsSync(join(installed, 'dist/cache', name)))
+    expect(kept()).toEqual([canKeep, false])
+    expect(node([join(installed, manifest.bin.weir), 'serve', '--help']).status).toBe(0)
+    expect(kept()).toEqual([canKeep, canKeep])
   })
 
   test('brings a command that needs no package, and renders PNG files with an optional one', () => {
