@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { readSection } from '../sim/command/output/markdown-section.ts'
 import { BENCHMARKS } from './benchmarks/all.ts'
+import { bundleFloor } from './floor/bundle-floor.ts'
 import { BackgroundLoad } from './harness/background-load.ts'
 import { backgroundLoadText, machineText, reportHeading } from './harness/machine.ts'
 import { parseArgumentsOrPrintUsage, parseBenchFlags } from './harness/parse-arguments.ts'
@@ -8,28 +9,30 @@ import { TestBed } from './harness/test-bed.ts'
 import { jsonLine, type Result, summary, table, withTables } from './results/report.ts'
 import { FULL, QUICK, type Row, type Scale, skipped } from './results/row.ts'
 
-const USAGE = `npm run bench -- [--only <row or subject>]... [--quick] [--json] [--write <file>]
+const USAGE = `npm run bench -- [--only <row or subject>]... [--quick] [--json] [--floor] [--write <file>]
 
   --only   measure these rows only; a subject stands for all its rows
   --quick  shorter rounds: some minutes in all, and less to rely on
   --json   the report on standard error, and one line of JSON on standard output
+  --floor  measures the least program with Weir's packages instead: for weight and workers
   --write  puts the tables of fleet or sizing between their marks in this Markdown file`
 
 interface BenchOptions {
   readonly scale: Scale
   readonly json: boolean
+  readonly floor: boolean
   readonly write: string | undefined
   readonly rows: ReadonlySet<string>
 }
 
 /** @throws Error that says what is wrong and which rows there are. */
 function parseOptions(args: readonly string[]): BenchOptions | 'help' {
-  const { only, quick, json, write, help } = parseBenchFlags(args)
+  const { only, quick, json, floor, write, help } = parseBenchFlags(args)
   if (help) return 'help'
   const all = BENCHMARKS.flatMap(({ rows }) => rows.map((row) => row.name))
   const rows = only.length === 0 ? all : only.flatMap((name) => metricsNamed(name, all))
   if (write !== undefined) assertPlaces(write, rows)
-  return { scale: quick ? QUICK : FULL, json, write, rows: new Set(rows) }
+  return { scale: quick ? QUICK : FULL, json, floor, write, rows: new Set(rows) }
 }
 
 /**
@@ -77,6 +80,7 @@ async function measure({ scale, rows }: BenchOptions): Promise<Result[]> {
 async function main(args: readonly string[]): Promise<void> {
   const wish = parseArgumentsOrPrintUsage(parseOptions, args, USAGE)
   if (wish === undefined) return
+  if (wish.floor) TestBed.program = await bundleFloor()
   const print = wish.json ? console.error : console.log
   print(`${reportHeading('bench', args, wish.scale)}\n`)
   const bystanders = new BackgroundLoad()

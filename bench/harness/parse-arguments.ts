@@ -20,14 +20,19 @@ export function parseArgumentsOrPrintUsage<Wish>(
 
 /** The flags of both commands that measure. */
 export function parseBenchFlags(args: readonly string[]) {
-  return parseArgs({
+  const { values } = parseArgs({
     args: [...args],
     options: {
       only: { type: 'string', multiple: true, default: [] },
       quick: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
+      floor: { type: 'boolean', default: false },
       write: { type: 'string' },
       help: { type: 'boolean', short: 'h', default: false },
     },
-  }).values
+  })
+  if (values.floor && values.write !== undefined) {
+    throw new Error('--write is for the figures of Weir: leave out --floor or --write')
+  }
+  return values
 }

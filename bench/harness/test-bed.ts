@@ -9,7 +9,7 @@ import { type Limit, NEVER_REFUSED, rulesYaml } from '../load/workload.ts'
 import { type Core, cores } from './cores.ts'
 import { JobProcess } from './job-process.ts'
 import { isListening } from './program.ts'
-import { isRunning, startWeir, withoutOptions } from './weir-process.ts'
+import { isRunning, startWeir, WEIR_COMMAND, withoutOptions } from './weir-process.ts'
 
 const PROCESSES = resolve(import.meta.dirname, '../processes')
 
@@ -28,6 +28,8 @@ export type ServedWorkers = WorkersAnnouncement & ServedUrl
  * closed.
  */
 export class TestBed {
+  /** What runs as a node. */
+  static program = WEIR_COMMAND
   readonly folder = mkdtempSync(join(tmpdir(), 'weir-bench-'))
   readonly #running: ChildProcess[] = []
   readonly #cores = cores()
@@ -119,7 +121,7 @@ export class TestBed {
       ...['serve', '--json', '--name', name, '--rules', rules],
       ...['--admin', '127.0.0.1:0', '--log-level', 'warn', ...flags],
     ]
-    const started = await startWeir<Announcement>(args, prefix)
+    const started = await startWeir<Announcement>(args, prefix, TestBed.program)
     const { announcement, process: child } = started
     this.#running.push(child)
     child.stderr?.pipe(process.stderr)

@@ -1,11 +1,13 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { readSection, replaceSection } from '../../sim/command/output/markdown-section.ts'
+import { bundleFloor } from '../floor/bundle-floor.ts'
 import { BackgroundLoad } from '../harness/background-load.ts'
 import { cores } from '../harness/cores.ts'
 import { backgroundLoadText, machineText, reportHeading } from '../harness/machine.ts'
 import { parseArgumentsOrPrintUsage, parseBenchFlags } from '../harness/parse-arguments.ts'
 import { findProgram, versionOf } from '../harness/program.ts'
+import { TestBed } from '../harness/test-bed.ts'
 import { type Accuracy, accuracyOf, KEYS, LIMIT, TIMES_THE_LIMIT } from './accuracy.ts'
 import { renderComparisonChart } from './chart.ts'
 import type { Comparison, ComparisonScale } from './comparison.ts'
@@ -25,12 +27,13 @@ const COMPARISON_NAMES = COMPARISONS.map(({ name }) => name)
 const MARK = 'peers'
 const PICTURE = 'peers.svg'
 
-const USAGE = `npm run bench:peers -- [--only <limiter>]... [--quick] [--json] [--write <file>]
+const USAGE = `npm run bench:peers -- [--only <limiter>]... [--quick] [--json] [--floor] [--write <file>]
 
   --only   these limiters, and no others: ${COMPETITORS.map(({ name }) => name).join(', ')}.
            With tables of their own: ${COMPARISON_NAMES.join(', ')}
   --quick  shorter rounds: some minutes, and less to rely on
   --json   one line of JSON on standard output, everything else on standard error
+  --floor  measures the least program with Weir's packages instead: for gubernator
   --write  puts the table between its marks in this Markdown file, and the picture beside it; needs all limiters, or only tables of their own`
 
 /**
@@ -59,12 +62,13 @@ interface BenchOptions {
   readonly comparisons: readonly Comparison[]
   readonly scale: ComparisonScale
   readonly json: boolean
+  readonly floor: boolean
   readonly write: string | undefined
 }
 
 /** @throws Error that says what is wrong. */
 function parseOptions(args: readonly string[]): BenchOptions | 'help' {
-  const { only, quick, json, write, help } = parseBenchFlags(args)
+  const { only, quick, json, floor, write, help } = parseBenchFlags(args)
   if (help) return 'help'
   const hasAll = only.length === 0
   if (write !== undefined) {
@@ -82,7 +86,7 @@ function parseOptions(args: readonly string[]): BenchOptions | 'help' {
   }
   const peers = COMPETITORS.filter(({ name }) => hasAll || only.includes(name))
   const comparisons = COMPARISONS.filter(({ name }) => hasAll || only.includes(name))
-  return { peers, comparisons, scale: quick ? QUICK : FULL, json, write }
+  return { peers, comparisons, scale: quick ? QUICK : FULL, json, floor, write }
 }
 
 /**
@@ -138,6 +142,7 @@ function about({ peers, scale }: BenchOptions, backgroundLoad: BackgroundLoad): 
 async function main(args: readonly string[]): Promise<void> {
   const options = parseArgumentsOrPrintUsage(parseOptions, args, USAGE)
   if (options === undefined) return
+  if (options.floor) TestBed.program = await bundleFloor()
   const print = options.json ? console.error : console.log
   print(`${reportHeading('bench:peers', args, options.scale)}\n`)
   const failures: Failures = new Map()

@@ -29,6 +29,22 @@ test('a quick benchmark measures the row it is asked for and ends in one line of
   expect(stderr).toMatch(/decision-1k .* ns .*(met|MISSED)/)
 })
 
+test('the floor takes the place of a node, alone and in a cluster', () => {
+  const only = ['--only', 'weight-start', '--only', 'weight-memory']
+  const memoryOf = (...flags: string[]): number => {
+    const { status, stdout, stderr } = bench('--quick', '--json', ...only, ...flags)
+    expect(status, stderr).toBe(0)
+    return JSON.parse(stdout.trimEnd().split('\n').at(-1) ?? '').rows[1].value
+  }
+  expect(memoryOf('--floor')).toBeLessThan(0.9 * memoryOf())
+}, 240_000)
+
+test('figures of the floor are not written into a document', () => {
+  const { status, stderr } = bench('--floor', '--only', 'fleet', '--write', 'docs/benchmarks.md')
+  expect(status).not.toBe(0)
+  expect(stderr).toContain('leave out --floor or --write')
+})
+
 test('a row that does not exist is refused with the rows that do', () => {
   const { status, stderr } = bench('--only', 'speed')
   expect(status).not.toBe(0)
