@@ -79,7 +79,7 @@ export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNo
         maxStreamWindowSize: 256 * 1024,
         maxInboundStreams: 64,
         maxOutboundStreams: 64,
-        // libp2p's pings do the same.
+        // libp2p's pings already keep the connection alive.
         enableKeepAlive: false,
       }),
     ],

@@ -18,16 +18,13 @@ export const LINK_OPEN_TIMEOUT_MS = 2_000
  * until the link is lost.
  */
 export const DIRECT_SOCKET_TIMEOUT_MS = 2_000
-/**
- * How often each link is checked. An unused link gets a keepalive. A peer that has no gossip stream
- * twice in a row is connected anew.
- */
-export const KEEPALIVE_INTERVAL_MS = 5_000
+/** A link on which nothing was sent in such an interval gets a keepalive. */
+export const KEEPALIVE_INTERVAL_MS = 2_500
 /**
  * After this many intervals without any data, the other end counts as lost. Fewer: links to busy
- * peers are closed.
+ * peers are closed, and those to nodes of 0.2.0 that send only a heartbeat every 10 s.
  */
-export const KEEPALIVES_MISSED_MAX = 3
+export const KEEPALIVES_MISSED_MAX = 5
 
 /**
  * First delay between attempts to reach a peer. Longer: peers reconnect later. Shorter: more dials.
@@ -121,6 +118,11 @@ export const OWN_CONNECTION_MS = 500
 
 /** Time for gossipsub to open its stream on a new connection. */
 export const GOSSIP_STREAM_MS = 1_000
+/**
+ * How often the adapter looks for linked peers without gossip. Such a peer is connected anew when
+ * it is found twice in a row.
+ */
+export const GOSSIP_CHECK_INTERVAL_MS = 5_000
 
 /** When stopping: time to send queued frames, and then time to close libp2p. */
 export const STOP_FLUSH_MS = 250

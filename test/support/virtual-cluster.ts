@@ -141,7 +141,7 @@ export class VirtualCluster {
   }
 
   /**
-   * Both ends give their link up, as failed pings make libp2p do after a while, and dial each other
+   * Both ends give their link up, as missing keepalives make them do after a while, and dial each other
    * from then on.
    */
   hangUp(a: NodeId, b: NodeId): void {

@@ -8,6 +8,7 @@ import { asError, errorCodeOf, type Libp2pFault, type OnFault } from '../fault.t
 import type { Libp2pNode } from '../libp2p-node.ts'
 import {
   CONGESTED_BYTES,
+  GOSSIP_CHECK_INTERVAL_MS,
   GOSSIP_STREAM_MS,
   KEEPALIVE_INTERVAL_MS,
   LINK_OPEN_TIMEOUT_MS,
@@ -47,7 +48,7 @@ export class Links {
   readonly #listener: LinkListener
   readonly #onFault: OnFault
   readonly #gossipStreams: GossipStreams
-  readonly #checkTimer: NodeJS.Timeout
+  readonly #timers: readonly NodeJS.Timeout[]
   readonly #channels = new Map<NodeId, PeerChannel>()
   readonly #openingPeers = new Set<NodeId>()
   /** Peers that connected before `acceptPeers`. Undefined afterwards. */
@@ -71,7 +72,10 @@ export class Links {
     this.#protocols = new LinkProtocols(topic)
     this.#listener = events
     this.#gossipStreams = new GossipStreams(dependencies.node.services.pubsub)
-    this.#checkTimer = setInterval(() => this.#checkLinks(), KEEPALIVE_INTERVAL_MS).unref()
+    this.#timers = [
+      setInterval(() => this.#checkKeepalives(), KEEPALIVE_INTERVAL_MS).unref(),
+      setInterval(() => this.#reconnectWithoutGossip(), GOSSIP_CHECK_INTERVAL_MS).unref(),
+    ]
   }
 
   /**
@@ -113,9 +117,12 @@ export class Links {
   }
 
   /** One timer for all links, because each wake-up costs processor time. */
-  #checkLinks(): void {
+  #checkKeepalives(): void {
     for (const { keepalive } of this.#channels.values()) keepalive.check()
-    // Gossipsub drops a peer for a message that it cannot read, and keeps the connection.
+  }
+
+  /** Gossipsub drops a peer for a message that it cannot read, and keeps the connection. */
+  #reconnectWithoutGossip(): void {
     for (const peer of this.#gossipStreams.findLost(this.#channels.keys())) {
       this.#closeConnections(peer, new Error('there is no gossip with this peer'))
     }
@@ -160,7 +167,7 @@ export class Links {
   }
 
   abort(): void {
-    clearInterval(this.#checkTimer)
+    for (const timer of this.#timers) clearInterval(timer)
     this.#sharedPort.closeUnidentified()
     for (const channel of this.#channels.values()) channel.abort(undefined)
     for (const connection of this.#node.getConnections()) {

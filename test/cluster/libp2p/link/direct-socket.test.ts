@@ -17,7 +17,7 @@ import {
 } from '../../../../cluster/libp2p/resource-limits.ts'
 import { createIdentity } from '../../../../cluster/libp2p/security/identity.ts'
 import { Authority } from '../../../support/certificates.ts'
-import { HostilePeers, orderedIdentities, TOPIC } from '../../../support/hostile-peer.ts'
+import { FRAMES, HostilePeers, orderedIdentities, TOPIC } from '../../../support/hostile-peer.ts'
 import { Libp2pTransports, until } from '../../../support/libp2p-transports.ts'
 import { Recorder } from '../../../support/transport-recorder.ts'
 
@@ -218,17 +218,34 @@ describe('a link', () => {
     expect(transports.faults('node').map(({ type }) => type)).toEqual(['no-shortcut'])
   })
 
-  test('on a libp2p stream is closed if the peer sends nothing', async () => {
+  test('on a libp2p stream sends keepalives, and is closed when the peer sends none', async () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
     onTestFinished(() => void vi.useRealTimers())
     const [low, high] = await orderedIdentities()
     const node = await transports.start('node', { privateKey: low })
     const recorder = new Recorder(node)
-    await (await hostiles.start(high)).dial(multiaddr(node.addresses[0]))
+    const peer = await hostiles.start(high)
+    await peer.unhandle(FRAMES)
+    let keepalives = 0
+    // Answers the first keepalives with a frame each.
+    await peer.handle(FRAMES, ({ stream }) => {
+      async function* answers() {
+        for await (const _ of stream.source) {
+          if (++keepalives <= KEEPALIVES_MISSED_MAX) yield encodeFrame(Uint8Array.of(1))
+        }
+      }
+      stream.sink(answers()).catch(() => undefined)
+    })
+    await peer.dial(multiaddr(node.addresses[0]))
     await until('it is linked', () => recorder.linkEvents.length === 1)
-    vi.advanceTimersByTime((KEEPALIVES_MISSED_MAX + 1) * KEEPALIVE_INTERVAL_MS)
+    for (let sent = 1; sent <= 2 * KEEPALIVES_MISSED_MAX; sent++) {
+      vi.advanceTimersByTime(KEEPALIVE_INTERVAL_MS)
+      const frames = Math.min(sent, KEEPALIVES_MISSED_MAX)
+      await until('it is answered', () => keepalives === sent && recorder.frames.length === frames)
+    }
+    vi.advanceTimersByTime(KEEPALIVE_INTERVAL_MS)
     await until('the link is closed', () => recorder.linkEvents.length === 2)
-    const error = new Error('nothing has been heard of the peer for 15 s')
+    const error = new Error('nothing has been heard of the peer for 12.5 s')
     expect(transports.faults('node').at(-1)).toMatchObject({ type: 'link-failed', error })
   })
 })

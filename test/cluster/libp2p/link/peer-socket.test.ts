@@ -123,7 +123,7 @@ describe('the other end of a peer socket', () => {
     await until('a frame comes as ever', () => received.length > 0)
     expect(received).toEqual([Uint8Array.of(1)])
     for (let missed = 0; missed <= KEEPALIVES_MISSED_MAX; missed++) peerSocket.keepalive.check()
-    expect(await ended).toEqual(new Error('nothing has been heard of the peer for 15 s'))
+    expect(await ended).toEqual(new Error('nothing has been heard of the peer for 12.5 s'))
   })
 
   test('sends no keepalive after a frame', async () => {
