@@ -69,15 +69,15 @@ export const COST_MAX = 0xffff_ffff
 /** How often `tick` is called while a node has work. Forward timeouts have this resolution. */
 export const TICK_MS = 10
 /**
- * How long a node without work sleeps at most. Longer: it notices some changes later, such as expired
- * keys. Shorter: an idle node takes more processor time.
+ * How long a node without work sleeps at most, until it rests. Longer: it notices some changes later,
+ * such as overload. Shorter: it takes more processor time.
  */
 export const IDLE_TICK_MS = 100
 /** A node rests when it has had no check for this long, and only routine messages. */
 export const REST_AFTER_MS = 10_000
 /**
- * How long a resting node sleeps at most. Longer: it takes too much of a stall for its sleep, and
- * suspects healthy peers after it.
+ * How long a resting node sleeps at most. Longer: a tick that is slightly late looks like a long
+ * stall, and the node notices failures later.
  */
 export const REST_TICK_MS = 300
 

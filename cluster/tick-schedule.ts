@@ -4,7 +4,7 @@ import type { GossipSchedule } from './gossip/gossip-schedule.ts'
 import type { Heartbeats } from './membership/heartbeats.ts'
 import type { Membership } from './membership/membership.ts'
 import type { ReplicatedState } from './replicated-state.ts'
-import { IDLE_TICK_MS, REST_AFTER_MS, REST_TICK_MS, TICK_MS } from './resource-limits.ts'
+import { IDLE_TICK_MS, REST_AFTER_MS, REST_TICK_MS, STALL_MS, TICK_MS } from './resource-limits.ts'
 import type { Forwarder } from './routing/forwarder.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 
@@ -28,6 +28,8 @@ export class TickSchedule {
   dueMs: number
   /** When the last check arrived, or the last message that is not routine. */
   usedMs: number
+  /** By how much the planned sleep is longer than `IDLE_TICK_MS`. */
+  #restMs = 0
 
   constructor(parts: TickedParts, nowMs: number) {
     this.#parts = parts
@@ -36,16 +38,20 @@ export class TickSchedule {
     this.dueMs = nowMs + TICK_MS
   }
 
-  /** Something was called. Returns how late this is, which is negative if it is in time. */
+  /**
+   * Something was called. Returns how late this is, which is negative if it is in time. A stall may
+   * have begun at any time of a rest, so the rest counts, too.
+   */
   recordActivity(nowMs: number): number {
     const lateMs = nowMs - this.dueMs
-    this.dueMs = nowMs + TICK_MS
-    return lateMs
+    const stallMs = lateMs > STALL_MS ? lateMs + this.#restMs : lateMs
+    this.#plan(nowMs + TICK_MS, nowMs)
+    return stallMs
   }
 
   /** When the next tick is due. Work that has come since the last call makes it earlier. */
   nextMs(nowMs: number): number {
-    if (this.dueMs > nowMs + TICK_MS) this.dueMs = Math.min(this.dueMs, this.#findNext(nowMs))
+    if (this.dueMs > nowMs + TICK_MS) this.#plan(Math.min(this.dueMs, this.#findNext(nowMs)), nowMs)
     return this.dueMs
   }
 
@@ -53,8 +59,13 @@ export class TickSchedule {
   endTick(nowMs: number): number {
     const ticks = Math.round((nowMs - this.#tickedMs) / TICK_MS)
     this.#tickedMs = nowMs
-    this.dueMs = this.#findNext(nowMs)
+    this.#plan(this.#findNext(nowMs), nowMs)
     return Math.max(1, Math.min(ticks, this.#sleepMsMax(nowMs) / TICK_MS))
+  }
+
+  #plan(dueMs: number, nowMs: number): void {
+    this.dueMs = dueMs
+    this.#restMs = Math.max(0, dueMs - nowMs - IDLE_TICK_MS)
   }
 
   #findNext(nowMs: number): number {

@@ -260,7 +260,8 @@ export class Runtime implements CountingNode {
 
   #awaitAnswer(outcome: Answer | Rejection | PendingAnswer): Answer | Rejection | Promise<Answer> {
     if (outcome.type !== 'pending') {
-      if (this.#tickTimer.isAsleep && this.#node.limiter.flushRequested) this.#planTick()
+      const timer = this.#tickTimer
+      if (timer.isAsleep && (timer.isResting || this.#node.limiter.flushRequested)) this.#planTick()
       return outcome
     }
     this.#flushScheduler.schedule()

@@ -6,6 +6,7 @@ import {
   JOIN_TIMEOUT_MS,
   REST_AFTER_MS,
   REST_TICK_MS,
+  RESYNC_AFTER_STALL_MS,
   TICK_MS,
 } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -110,6 +111,18 @@ describe('a node without work', () => {
       expect(longestSleepMs(REST_AFTER_MS - 1_000)).toBeLessThanOrEqual(IDLE_TICK_MS)
       expect(longestSleepMs(5_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)
     }
+  })
+
+  test('gets the counts of its peers after a stall that began while it rested', () => {
+    const cluster = settledCluster()
+    const { replica } = cluster.node(n1)
+    cluster.advance(2 * REST_AFTER_MS)
+    const sleepMs = () => replica.nextTickMs(cluster.nowMs) - cluster.nowMs
+    cluster.until(() => sleepMs() > REST_TICK_MS - TICK_MS, 2_000)
+    cluster.stop(n1)
+    cluster.advance(RESYNC_AFTER_STALL_MS + IDLE_TICK_MS + 2 * TICK_MS)
+    cluster.resume(n1)
+    expect(replica.canDecide(cluster.nowMs)).toBe(false)
   })
 
   test('takes no sleep for a stall', () => {

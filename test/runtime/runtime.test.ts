@@ -1,7 +1,8 @@
 import { pino } from 'pino'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Message } from '../../cluster/message.ts'
 import { seededRandom } from '../../cluster/random.ts'
+import { IDLE_TICK_MS, REST_AFTER_MS, REST_TICK_MS } from '../../cluster/resource-limits.ts'
 import type { Transport, TransportListener } from '../../cluster/transport.ts'
 import { encodeMessage } from '../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
@@ -81,6 +82,28 @@ test('checks at once have the same time, in whole milliseconds', () => {
   }
   expect(() => node.atOnce(fail)).toThrow('failed')
   expect(later()).toBe(30)
+})
+
+test('a check ends the rest of a node, so that an overload is noticed soon', () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const book = parseRulesValue(RULES)
+  const onTick = vi.fn()
+  const runtime = new Runtime({
+    ...{ book, onTick, metrics: createMetrics({ book }), log: pino({ level: 'silent' }) },
+    node: new Node(nodeOptions(RULES, { joinsCluster: false }), seededRandom(1), Date.now()),
+    clock: { nowMs: () => Date.now() },
+    reservationIds: new ReservationIds(Buffer.from('secret')),
+  })
+  runtime.start()
+  for (let laterMs = 0; laterMs < REST_TICK_MS; laterMs += 50) {
+    vi.advanceTimersByTime(2 * REST_AFTER_MS + laterMs)
+    onTick.mockClear()
+    expect(runtime.check({ rule: 'demo', key: 'a', cost: 0 })).toMatchObject({ allowed: true })
+    vi.advanceTimersByTime(IDLE_TICK_MS + 1)
+    expect(onTick).toHaveBeenCalled()
+  }
+  runtime.stop()
 })
 
 describe('a runtime that stops', () => {

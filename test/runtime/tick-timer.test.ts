@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { REST_TICK_MS, TICK_MS } from '../../cluster/resource-limits.ts'
+import { IDLE_TICK_MS, REST_TICK_MS, TICK_MS } from '../../cluster/resource-limits.ts'
 import { TickTimer } from '../../src/runtime/timing/tick-timer.ts'
 
 function timer(onTick: () => void = () => undefined) {
@@ -37,6 +37,14 @@ test('a node never sleeps longer than a resting one, whatever its clock says', (
   const { timer: planned, ticksAfter } = timer()
   planned.plan(1_000_000, 0)
   expect(ticksAfter(REST_TICK_MS + 1)).toBe(1)
+})
+
+test('a rest lasts until a tick is planned sooner', () => {
+  const { timer: planned } = timer()
+  planned.plan(REST_TICK_MS, 0)
+  expect(planned.isResting).toBe(true)
+  planned.plan(IDLE_TICK_MS, 0)
+  expect(planned.isResting).toBe(false)
 })
 
 test('a node whose tick was late has the next one soon', () => {

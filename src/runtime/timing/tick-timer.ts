@@ -1,4 +1,4 @@
-import { REST_TICK_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { IDLE_TICK_MS, REST_TICK_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
 
 /** Calls a node when its next tick is due. Times are those of the node. */
 export class TickTimer {
@@ -8,6 +8,8 @@ export class TickTimer {
   #isLate = false
   /** Whether no tick is planned as soon as for a node with work. */
   isAsleep = true
+  /** Whether the next tick is planned later than for a node with checks. */
+  isResting = false
   #isRunning = false
 
   /** `tick` gets the time for which it was planned. */
@@ -32,6 +34,7 @@ export class TickTimer {
   plan(nextMs: number, nowMs: number): void {
     const soonMs = nowMs + TICK_MS
     const dueMs = this.#isLate ? soonMs : Math.min(nextMs, nowMs + REST_TICK_MS)
+    this.isResting = Math.min(dueMs, this.#dueMs) > nowMs + IDLE_TICK_MS
     if (!this.#isRunning || dueMs >= this.#dueMs) return
     this.#dueMs = dueMs
     this.isAsleep = dueMs > soonMs
