@@ -14,7 +14,7 @@ const USAGE = `npm run bench -- [--only <row or subject>]... [--quick] [--json] 
   --only   measure these rows only; a subject stands for all its rows
   --quick  shorter rounds: some minutes in all, and less to rely on
   --json   the report on standard error, and one line of JSON on standard output
-  --floor  measures the least program with Weir's packages instead: for weight and workers
+  --floor  measures the smallest program with Weir's packages instead: for weight and workers
   --write  puts the tables of fleet or sizing between their marks in this Markdown file`
 
 interface BenchOptions {

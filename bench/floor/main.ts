@@ -13,6 +13,9 @@ interface Check {
   readonly checks?: readonly Check[]
 }
 
+/** Without them Fastify loads its own, although no route has a schema. */
+const NO_COMPILERS = { buildValidator: () => undefined, buildSerializer: () => undefined } as never
+
 function flag(name: string): string | undefined {
   const at = process.argv.indexOf(`--${name}`)
   return at < 0 ? undefined : process.argv[at + 1]
@@ -35,7 +38,7 @@ async function serve(): Promise<ServeAnnouncement> {
     checks.inc()
     return { allowed: true, count: node.count(key) }
   }
-  const app = Fastify()
+  const app = Fastify({ schemaController: { compilersFactory: NO_COMPILERS } })
   app.post<{ Body: Check }>('/v1/check', ({ body }, reply) => {
     const answers = body.checks?.map((_, at) => ({ owner: `n${(at % 3) + 1}` }))
     reply.send(answers === undefined ? decide(body) : { answers })

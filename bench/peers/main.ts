@@ -33,7 +33,7 @@ const USAGE = `npm run bench:peers -- [--only <limiter>]... [--quick] [--json] [
            With tables of their own: ${COMPARISON_NAMES.join(', ')}
   --quick  shorter rounds: some minutes, and less to rely on
   --json   one line of JSON on standard output, everything else on standard error
-  --floor  measures the least program with Weir's packages instead: for gubernator
+  --floor  measures the smallest program with Weir's packages instead: for gubernator
   --write  puts the table between its marks in this Markdown file, and the picture beside it; needs all limiters, or only tables of their own`
 
 /**
