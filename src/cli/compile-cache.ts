@@ -13,11 +13,11 @@ interface CompileCache {
 
 /**
  * Keeps what V8 has compiled for the next start, which then needs a third less processor time.
- * Has no effect if the folder cannot be written. `NODE_COMPILE_CACHE` chooses another one, and the
- * executable file has no other.
+ * Has no effect if the folder cannot be written. `NODE_COMPILE_CACHE` chooses another one. The
+ * executable file keeps code only if this variable is set.
  *
- * Node stores each module once, with the functions that have run until then. So nodes have their
- * own folder: other commands run few of their functions.
+ * A module is stored once, with the functions that have run until then. So nodes have their own
+ * folder: other commands run few of these functions.
  */
 export function keepCompiledCode(isNode: boolean): void {
   const cache = nodeModule as typeof nodeModule & CompileCache
