@@ -12,12 +12,12 @@ interface CompileCache {
 }
 
 /**
- * Keeps what V8 has compiled for the next start, which then needs a third less processor time.
+ * Keeps what V8 has compiled for the next start, which then needs a fifth less processor time.
  * Has no effect if the folder cannot be written. `NODE_COMPILE_CACHE` chooses another one. The
  * executable file keeps code only if this variable is set.
  *
- * A module is stored once, with the functions that have run until then. So nodes have their own
- * folder: other commands run few of these functions.
+ * A module is stored only once, and only with the functions that have run. Other commands would
+ * store it without most functions that a node needs. So nodes use a separate folder.
  */
 export function keepCompiledCode(isNode: boolean): void {
   const cache = nodeModule as typeof nodeModule & CompileCache
