@@ -160,7 +160,10 @@ export class Replica {
     return this.#forwarder.pending + this.#ownershipTransfer.heldCount
   }
 
-  /** Whether this node decides the keys it owns. False while it waits for counts of other nodes. */
+  /**
+   * Whether this node decides the keys it owns. False while it waits for counts of other nodes. A call
+   * counts as use of the node, so it ends a rest.
+   */
   canDecide(nowMs: number): boolean {
     this.#tickSchedule.usedMs = nowMs
     this.#detectStall(nowMs)

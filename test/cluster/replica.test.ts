@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { seededRandom } from '../../cluster/random.ts'
 import {
   FORWARD_TIMEOUT_MS_MAX,
@@ -9,6 +9,7 @@ import {
   RESYNC_AFTER_STALL_MS,
   TICK_MS,
 } from '../../cluster/resource-limits.ts'
+import { TickSchedule } from '../../cluster/tick-schedule.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { Node } from '../../src/node/node.ts'
 import { n1, n2, n3, nodeOptions } from '../support/nodes.ts'
@@ -127,13 +128,17 @@ describe('a node without work', () => {
 
   test('takes no sleep for a stall', () => {
     const node = new Node(nodeOptions([DEMO], { joinsCluster: false }), seededRandom(1), 0)
-    let nowMs = 0
-    for (let ticks = 0; ticks < 50; ticks++) {
-      nowMs = node.replica.nextTickMs(nowMs)
-      expect(node.replica.canDecide(nowMs)).toBe(true)
+    const stallsMs = vi.spyOn(TickSchedule.prototype, 'recordActivity')
+    onTestFinished(() => stallsMs.mockRestore())
+    const sleepsMs = new Set<number>()
+    for (let nowMs = 0; nowMs < 2 * REST_AFTER_MS; ) {
+      const dueMs = node.replica.nextTickMs(nowMs)
+      sleepsMs.add(dueMs - nowMs)
+      nowMs = dueMs
       node.tick(nowMs)
     }
-    expect(nowMs).toBeGreaterThan(4_000)
+    expect([...sleepsMs]).toEqual(expect.arrayContaining([IDLE_TICK_MS, REST_TICK_MS]))
+    expect(new Set(stallsMs.mock.results.map(({ value }) => value))).toEqual(new Set([0]))
   })
 })
 
