@@ -46,7 +46,8 @@ test('a limit that is ten times too low affects only its share of the keys, and 
   console.log(`${state} after ${seconds} s: ${why}`, { refused: refused.size, canaries, others })
   expect(state).toBe('reverted')
   expect(refused.size).toBeGreaterThan(0)
-  expect(refused.size).toBeLessThan(0.15 * KEYS.length)
+  // The keys are selected at random: 50, with a standard deviation of 6.7.
+  expect(refused.size).toBeLessThan(0.2 * KEYS.length)
   await within(5_000, async () => {
     const all = await Promise.all([first, second, third].map((node) => checkAll(node, 0)))
     return all.every(({ limit }) => limit.every((one) => one === 100))

@@ -67,8 +67,9 @@ describe('new limits of a rule', () => {
     const { start, spread, pass, editor } = world()
     const { id } = await start({ rule: 'per-user', limits: [{ rate: '80/m' }] })
     const first = spread()
-    expect(first[80]).toBeGreaterThan(70)
-    expect(first[80]).toBeLessThan(130)
+    // The keys are selected at random: 100, with a standard deviation of 9.5.
+    expect(first[80]).toBeGreaterThan(45)
+    expect(first[80]).toBeLessThan(165)
     expect(editor.get(id)).toMatchObject({ state: 'running', canaries: { checks: first[80] } })
     await pass(59_000)
     expect(spread()).toEqual(first)

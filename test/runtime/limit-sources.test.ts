@@ -244,7 +244,7 @@ describe.each(Object.entries(SOURCES))('a rollout, with the limit of %s,', (_, s
     const { question, limit } = await questionFor(source, protocol, node)
     const edited = await startRollout(node, per(95))
     if (source.isRollout) return expect(edited).toMatchObject({ code: 'rollout_running' })
-    const keys = source.isOfKey ? ['k'] : Array.from({ length: 100 }, (_, n) => `k-${n}`)
+    const keys = source.isOfKey ? ['k'] : Array.from({ length: 200 }, (_, n) => `k-${n}`)
     const limits = keys.map((key) => node.check(checkOf({ ...question, key })) as RuleAnswer)
     const isReplaced = source.isOfKey === undefined && question.limits === undefined
     const expected = isReplaced ? [limit, 95] : [limit]

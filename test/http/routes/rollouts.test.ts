@@ -3,6 +3,8 @@ import { buildServers, postCheck } from '../../support/http-servers.ts'
 
 const PATH = '/api/v1/rollouts'
 const CHANGE = { rule: 'per-user', limits: [{ rate: '9/m' }], reason: 'new plan' }
+/** A rollout selects one key of ten at random, and certainly one of so many. */
+const KEYS = 250
 
 function world() {
   const servers = buildServers({ rules: [{ name: 'per-user', limits: [{ rate: '5/m' }] }] })
@@ -73,7 +75,7 @@ test('rollouts are no limits, and explanations and metrics show them', async () 
   expect((await admin.inject('/api/v1/rate-limits/history')).json()).toMatchObject({ changes: [] })
 
   const explained = await Promise.all(
-    Array.from({ length: 50 }, async (_, index) => {
+    Array.from({ length: KEYS }, async (_, index) => {
       const answer = await postCheck(data, { rule: 'per-user', key: `k${index}`, explain: true })
       const { limit, explain } = answer.json()
       return [limit, explain.rules[0].rollout, explain.rules[0].change?.reason]
@@ -83,7 +85,12 @@ test('rollouts are no limits, and explanations and metrics show them', async () 
   expect(explained).toContainEqual([5, { id, canary: false }, undefined])
   const text = await metrics.exposition()
   expect(text).toContain('rate_limiter_rollout_info{of="rule per-user",state="running"} 1')
-  expect(text).toMatch(/rate_limiter_rollout_checks\{of="rule per-user",group="others"\} 4\d/)
+  const canaries = explained.filter(([limit]) => limit === 9).length
+  for (const [group, checks] of Object.entries({ canaries, others: KEYS - canaries })) {
+    expect(text).toContain(
+      `rate_limiter_rollout_checks{of="rule per-user",group="${group}"} ${checks}\n`,
+    )
+  }
   expect(text).toContain(
     'rate_limiter_rollout_share{of="rule per-user",group="canaries",result="refused"} 0',
   )

@@ -2,8 +2,13 @@ import { expect, test } from 'vitest'
 import { TenantUsage } from '../../../src/server/overload/tenant-usage.ts'
 import { TENANT_HALF_LIFE_MS, TENANT_SLOTS } from '../../../src/server/resource-limits.ts'
 
+const SEED = Buffer.alloc(8)
+
 /** Returns which tenants are above their share after this usage. */
-function greedy(usage: Readonly<Record<string, number>>, tenants = new TenantUsage()): string[] {
+function greedy(
+  usage: Readonly<Record<string, number>>,
+  tenants = new TenantUsage(SEED),
+): string[] {
   for (const [tenant, time] of Object.entries(usage)) tenants.add(tenants.hashOf(tenant), time)
   tenants.updateShares()
   return Object.keys(usage).filter((tenant) => tenants.isAboveShare(tenants.hashOf(tenant)))
@@ -18,13 +23,13 @@ test('only tenants that use more than the others are above their share', () => {
 })
 
 test('an unknown tenant is never above its share', () => {
-  const tenants = new TenantUsage()
+  const tenants = new TenantUsage(SEED)
   greedy({ a: 100 }, tenants)
   expect(tenants.isAboveShare(tenants.hashOf('new'))).toBe(false)
 })
 
 test('usage is forgotten, also after days', () => {
-  const tenants = new TenantUsage()
+  const tenants = new TenantUsage(SEED)
   tenants.tick(0)
   expect(greedy({ a: 1_000, b: 10 }, tenants)).toEqual(['a'])
   tenants.tick(10 * TENANT_HALF_LIFE_MS)
@@ -35,7 +40,7 @@ test('usage is forgotten, also after days', () => {
 })
 
 test('a small tenant is below its share while a greedy one is rejected', () => {
-  const tenants = new TenantUsage()
+  const tenants = new TenantUsage(SEED)
   tenants.tick(0)
   expect(greedy({ a: 1_000, b: 100 }, tenants)).toEqual(['a'])
   tenants.tick(6 * TENANT_HALF_LIFE_MS)
@@ -43,7 +48,7 @@ test('a small tenant is below its share while a greedy one is rejected', () => {
 })
 
 test('a hundred thousand tenants need no more memory, and a greedy one is still found', () => {
-  const tenants = new TenantUsage()
+  const tenants = new TenantUsage(SEED)
   const small = Array.from({ length: 100_000 }, (_, index) => `tenant-${index}`)
   for (const tenant of small) tenants.add(tenants.hashOf(tenant), 1)
   tenants.add(tenants.hashOf('greedy'), small.length)
