@@ -7,7 +7,7 @@ import { CIRCUIT_FAILURES } from '../../src/client/routing/circuit-breaker.ts'
 import type { Script } from '../support/scripted-server.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { openClient, startScripted, startServers } from '../support/test-servers.ts'
-import { CHECK, DECISION } from './sample-check.ts'
+import { CHECK, DEADLINE_MS, DECISION } from './sample-check.ts'
 
 describe('a check', () => {
   test('returns the decision of the node with its header fields', async () => {
@@ -229,9 +229,9 @@ describe('a deadline', () => {
   test('ends the wait for a node that does not respond', async () => {
     const server = await startScripted(() => 'silence')
     const startMs = performance.now()
-    const answer = await openClient(server.url, { deadlineMs: 50 }).check(CHECK)
+    const answer = await openClient(server.url, { deadlineMs: DEADLINE_MS }).check(CHECK)
     expect(answer).toMatchObject({ reason: 'fallback_open', failure: { code: 'deadline' } })
-    expect(performance.now() - startMs).toBeGreaterThanOrEqual(49)
+    expect(performance.now() - startMs).toBeGreaterThanOrEqual(DEADLINE_MS - 1)
     expect(performance.now() - startMs).toBeLessThan(2_000)
   })
 
@@ -261,7 +261,7 @@ async function otherThread(answer: object): Promise<string> {
 describe('a limiter that keeps failing', () => {
   test('delays only the first checks by their deadline', async () => {
     const server = await startScripted(() => 'silence')
-    const asking = openClient(server.url, { deadlineMs: 40 })
+    const asking = openClient(server.url, { deadlineMs: DEADLINE_MS })
     for (let failed = 0; failed < CIRCUIT_FAILURES; failed++) {
       expect(await asking.check(CHECK)).toMatchObject({ failure: { code: 'deadline' } })
     }

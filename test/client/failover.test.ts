@@ -1,12 +1,11 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { Client } from '../../src/client/index.ts'
 import { CIRCUIT_FAILURES } from '../../src/client/routing/circuit-breaker.ts'
 import type { Script } from '../support/scripted-server.ts'
 import { openClient, serveHttp, startScripted, startServers } from '../support/test-servers.ts'
-import { CHECK, DECISION } from './sample-check.ts'
+import { CHECK, DEADLINE_MS, DECISION } from './sample-check.ts'
 
 /** Nothing listens there, so the connection fails at once. */
 const NO_SERVER = `unix:${join(tmpdir(), 'weir-test-no-such-folder', 'weir.sock')}`
@@ -38,7 +37,7 @@ describe('if a node fails, the next one answers', () => {
 
   test('it does not respond: no check loses its answer, and soon none waits', async () => {
     const [silent, healthy] = [await startScripted(() => 'silence'), await startScripted(decide)]
-    const asking = openClient([silent.url, healthy.url], { deadlineMs: 400 })
+    const asking = openClient([silent.url, healthy.url], { deadlineMs: DEADLINE_MS })
     for (let checks = 0; checks < 4 * CIRCUIT_FAILURES; checks++) {
       expect(await asking.check(CHECK)).toMatchObject({ reason: 'under_limit' })
     }
@@ -71,14 +70,15 @@ test('a key that is not a text is an error of the caller, also with several node
 })
 
 test('a slow response is accepted after the next node was asked', async () => {
+  let respond = (): unknown => undefined
   const slowUrl = await serveHttp((request, response) => {
-    request.resume().on('end', async () => {
-      await delay(600)
-      response.end(JSON.stringify(DECISION))
-    })
+    request.resume()
+    respond = () => response.end(JSON.stringify(DECISION))
   })
-
-  const silent = await startScripted(() => 'silence')
+  const silent = await startScripted(() => {
+    respond()
+    return 'silence'
+  })
   const answer = await openClient([slowUrl, silent.url], { deadlineMs: 1_000 }).check(CHECK)
   expect(answer).toMatchObject({ reason: 'under_limit' })
   expect(silent.asked).toEqual([CHECK])
@@ -95,7 +95,7 @@ describe('a request that would count twice', () => {
     const other = await startScripted(decide)
     for (const script of [() => 'silence', () => 'reset'] satisfies Script[]) {
       const failing = await startScripted(script)
-      const answer = await call(openClient([failing.url, other.url], { deadlineMs: 100 }))
+      const answer = await call(openClient([failing.url, other.url], { deadlineMs: DEADLINE_MS }))
       expect(answer).toMatchObject({ failure: { code: expect.any(String) } })
     }
     expect(other.asked).toEqual([])
@@ -111,7 +111,7 @@ describe('a request that would count twice', () => {
   test('settle is always repeated, because only the first settlement counts', async () => {
     const [silent, other] = [await startScripted(() => 'silence'), await startScripted(decide)]
     const settlement = { reservation: 'r', cost: 1 }
-    const asking = openClient([silent.url, other.url], { deadlineMs: 400 })
+    const asking = openClient([silent.url, other.url], { deadlineMs: DEADLINE_MS })
     expect(await asking.settle(settlement)).toMatchObject(DECISION)
     expect(other.asked).toEqual([settlement])
   })
