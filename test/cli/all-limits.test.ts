@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
+import { SMALL_TABLES } from '../support/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
@@ -45,7 +46,7 @@ beforeEach(async () => {
 })
 
 async function start(options: object): Promise<void> {
-  node = await createNode({ name: 'solo', rules: RULES, ...options })
+  node = await createNode({ ...SMALL_TABLES, name: 'solo', rules: RULES, ...options })
   admin = await node.listenAdmin('127.0.0.1:0')
 }
 

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
+import { SMALL_TABLES } from '../support/nodes.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { startScripted } from '../support/test-servers.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
@@ -23,7 +24,7 @@ let admin: string
 let terminal: RecordedTerminal
 
 beforeEach(async () => {
-  node = await createNode({ name: 'solo', rules: RULES })
+  node = await createNode({ ...SMALL_TABLES, name: 'solo', rules: RULES })
   admin = await node.listenAdmin('127.0.0.1:0')
   terminal = new RecordedTerminal()
   return () => node.close()

@@ -2,6 +2,7 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { SMALL_TABLES } from '../support/nodes.ts'
 import { createNode, type NodeOptions, type WeirNode } from './frozen.ts'
 import { RELEASES, samplesOf } from './samples.ts'
 import {
@@ -34,7 +35,12 @@ async function start(
   options: Omit<NodeOptions, 'rules' | 'clock'> = {},
 ): Promise<WeirNode> {
   const rules = samplesOf(release).pathOf('rules.yaml')
-  const node = await createNode({ rules, clock: { nowMs: () => NOW_MS }, ...options })
+  const node = await createNode({
+    ...SMALL_TABLES,
+    rules,
+    clock: { nowMs: () => NOW_MS },
+    ...options,
+  })
   nodes.push(node)
   return node
 }

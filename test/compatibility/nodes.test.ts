@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { SMALL_TABLES } from '../support/nodes.ts'
 import {
   createNode,
   type NodeOptions,
@@ -33,7 +34,7 @@ const HOOK_MS_MAX = 30_000
 
 function start(release: string, options: Omit<NodeOptions, 'rules' | 'clock'>): Promise<WeirNode> {
   const rules = samplesOf(release).pathOf('rules.yaml')
-  return createNode({ rules, clock: { nowMs: () => NOW_MS }, ...options })
+  return createNode({ ...SMALL_TABLES, rules, clock: { nowMs: () => NOW_MS }, ...options })
 }
 
 /** The hash of the key `alice` under one of the three salts. */

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import { rateLimit } from '../../src/middleware/express.ts'
 import { rateLimit as plugin } from '../../src/middleware/fastify.ts'
+import { SMALL_TABLES } from '../support/nodes.ts'
 import { within } from '../support/real-node.ts'
 import { openClient, serveHttp } from '../support/test-servers.ts'
 import { createFastify, serveFastify } from './apps.ts'
@@ -15,7 +16,7 @@ const RULES = [
 ]
 
 async function startNode(): Promise<WeirNode> {
-  const node = await createNode({ rules: { version: 1, rules: RULES } })
+  const node = await createNode({ ...SMALL_TABLES, rules: { version: 1, rules: RULES } })
   onTestFinished(() => node.close())
   return node
 }

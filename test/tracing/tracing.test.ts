@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import { isTracingConfigured, readCollector } from '../../src/tracing/collector.ts'
 import { openTracing } from '../../src/tracing/open-tracing.ts'
+import { SMALL_TABLES } from '../support/nodes.ts'
 import { RateLimitClient } from '../support/rate-limit-client.ts'
 import { within } from '../support/real-node.ts'
 import { TraceCollector } from '../support/trace-collector.ts'
@@ -43,7 +44,14 @@ async function startNode(
   log = pino({ level: 'silent' }),
 ): Promise<WeirNode> {
   const cluster = seeds === undefined ? false : { seeds, gossipIntervalMs: 100 }
-  const node = await createNode({ name, rules: RULES, cluster, log, tracing: true })
+  const node = await createNode({
+    ...SMALL_TABLES,
+    name,
+    rules: RULES,
+    cluster,
+    log,
+    tracing: true,
+  })
   nodes.push(node)
   return node
 }

@@ -3,6 +3,7 @@ import { PART_MS } from '../../../cluster/resource-limits.ts'
 import { createNode, type NodeOptions } from '../../../src/index.ts'
 import type { BucketAction, BucketId } from '../../../src/rls/quota-protocol.ts'
 import { outputOf } from '../../cli/command-output.ts'
+import { SMALL_TABLES } from '../nodes.ts'
 import { QuotaClient, type ReportedUsage } from './quota-client.ts'
 
 export const SOON = { interval: 5, timeout: 10_000 }
@@ -31,7 +32,7 @@ export function bucketWith(...texts: readonly string[]): BucketId {
 /** A node in this process that grants shares at once. The caller closes `node`. */
 export async function startQuotaNode(options: NodeOptions) {
   const clock = new SkippingClock()
-  const node = await createNode({ name: 'solo', clock, ...options })
+  const node = await createNode({ ...SMALL_TABLES, name: 'solo', clock, ...options })
   const any = '127.0.0.1:0'
   const [rls, url, admin] = [
     await node.listenRls(any),
