@@ -11,7 +11,7 @@ import {
   runInShell,
   startFirstSteps,
 } from '../support/first-steps.ts'
-import { inspectionOf } from '../support/real-cluster.ts'
+import { allHaveCounts } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'
 
 // The first steps of a new user, while other processes keep two cores busy.
@@ -83,25 +83,19 @@ describe('README.md in a fresh clone', () => {
   })
 
   async function followReadme(text: string): Promise<void> {
-    const nodes = [...text.matchAll(/^(n\d) +http:\S+:(\d+) +(\S+) +(\d+)$/gm)]
+    const rows = [...text.matchAll(/^(n\d) +http:\S+:(\d+) +(\S+) +(\d+)$/gm)]
+    const nodes = rows.map(([, name, port, admin = '', pid]) => ({ name, port, admin, pid }))
     const ask = async (port = '') => JSON.parse(await runInShell(command.replace('PORT', port)))
-    const first = await ask(nodes[0]?.[2])
+    const first = await ask(nodes[0]?.port)
     const promised = { ...JSON.parse(answer), owner: first.owner, node: 'n1' }
     expect(first).toEqual(promised)
-    const others = nodes.filter(([, name]) => name !== first.owner)
+    const others = nodes.filter(({ name }) => name !== first.owner)
     // A reader is slower than gossip, but this test is not.
-    await Promise.all(others.map(([, , , admin = '']) => countsOfAliceAt(admin)))
-    const [, , , , pid] = nodes.find(([, name]) => name === first.owner) ?? []
-    await runInShell(`kill -9 ${pid}`)
-    const second = await ask(others[0]?.[2])
+    await within(2_000, () => allHaveCounts(others, 'login', 'alice'))
+    const owner = nodes.find(({ name }) => name === first.owner)
+    await runInShell(`kill -9 ${owner?.pid}`)
+    const second = await ask(others[0]?.port)
     expect(second).toMatchObject({ allowed: true })
     expect(second.remaining).toBeLessThan(first.remaining)
   }
 })
-
-async function countsOfAliceAt(admin: string): Promise<void> {
-  await within(2_000, async () => {
-    const { limits } = await inspectionOf({ admin }, 'login', 'alice')
-    return limits.some(({ counts }) => counts.length > 0)
-  })
-}

@@ -108,10 +108,7 @@ export class RealCluster {
   async nextGossipOf(node: RealNode, rule: string): Promise<void> {
     const key = await keyOwnedBy(node, rule, `gossip-${node.name}-${performance.now()}`)
     await fetch(`${node.url}/v1/gate?rule=${rule}&key=${key}`)
-    await within(10_000, async () => {
-      const seen = await Promise.all(this.live.map((other) => inspectionOf(other, rule, key)))
-      return seen.every(({ limits }) => limits.some(({ counts }) => counts.length > 0))
-    })
+    await within(10_000, () => allHaveCounts(this.live, rule, key))
   }
 
   /** Waits until each node has written what it knows by now. */
@@ -156,6 +153,15 @@ export async function keyOwnedBy(owner: RealNode, rule: string, prefix: string):
 
 export function clusterOf({ admin }: { readonly admin: string }): Promise<ClusterStatus> {
   return fetchJson(`${admin}/api/v1/cluster`)
+}
+
+export async function allHaveCounts(
+  nodes: readonly { readonly admin: string }[],
+  rule: string,
+  key: string,
+): Promise<boolean> {
+  const seen = await Promise.all(nodes.map((node) => inspectionOf(node, rule, key)))
+  return seen.every(({ limits }) => limits.some(({ counts }) => counts.length > 0))
 }
 
 export function inspectionOf(
