@@ -8,10 +8,10 @@ import {
   assertNameAndKeysMax,
   assertRegionAndCapacity,
   KEYS_MAX,
-} from './config/assert-node-options.ts'
-import { assertOptions } from './config/assert-options.ts'
-import { CLUSTER_OPTIONS, type ClusterOptions } from './config/cluster-options.ts'
-import { FieldWarnings } from './config/field-warnings.ts'
+} from './base/options/assert-node-options.ts'
+import { assertOptions } from './base/options/assert-options.ts'
+import { CLUSTER_OPTIONS, type ClusterOptions } from './base/options/cluster-options.ts'
+import { FieldWarnings } from './base/options/field-warnings.ts'
 import { createCoreNode } from './core-node.ts'
 import { Draining } from './http/draining.ts'
 import { Listeners } from './http/listeners.ts'
@@ -56,9 +56,9 @@ import { Openings } from './server/openings.ts'
 import { Shedding } from './server/overload/shedding.ts'
 import { openTracing } from './tracing/open-tracing.ts'
 
-export { KEYS_MAX } from './config/assert-node-options.ts'
-export type { ClusterOptions } from './config/cluster-options.ts'
-export type { DiagnosticCode } from './config/diagnostic-code.ts'
+export type { DiagnosticCode } from './base/documents/diagnostic-code.ts'
+export { KEYS_MAX } from './base/options/assert-node-options.ts'
+export type { ClusterOptions } from './base/options/cluster-options.ts'
 export type { Adjustment, Rejection } from './limiter/check.ts'
 export type { LimitPolicy, Rate, Rule } from './limiter/policy.ts'
 export type { NodeOptions } from './node-options.ts'

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
-import { assertOptions, type OptionSpec } from './config/assert-options.ts'
-import type { ClusterOptions } from './config/cluster-options.ts'
+import { assertOptions, type OptionSpec } from './base/options/assert-options.ts'
+import type { ClusterOptions } from './base/options/cluster-options.ts'
 import type { HeaderFamily } from './rules/definition.ts'
 import type { ListeningNode } from './runtime/node-api.ts'
 import type { RulesSource, WholeMode } from './runtime/rules-reloader.ts'

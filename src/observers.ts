@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { Transport } from '../cluster/transport.ts'
 import { AdaptiveLimits } from './adaptive-limits/adaptive-limits.ts'
-import { USAGE_MB } from './config/assert-node-options.ts'
+import { USAGE_MB } from './base/options/assert-node-options.ts'
 import { LimitedKeys } from './limited-keys/limited-keys.ts'
 import { parseEntry } from './managed-limits/limit-entry.ts'
 import type { ManagedLimits } from './managed-limits/managed-limits.ts'

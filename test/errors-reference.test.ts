@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { DIAGNOSTICS } from '../src/config/diagnostic-code.ts'
+import { DIAGNOSTICS } from '../src/base/documents/diagnostic-code.ts'
 import { PROBLEMS } from '../src/server/problem.ts'
 import { documentedCodes } from './compatibility/surface/codes.ts'
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { CLUSTER_OPTIONS } from '../src/config/cluster-options.ts'
+import { CLUSTER_OPTIONS } from '../src/base/options/cluster-options.ts'
 
 const textOf = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')
 

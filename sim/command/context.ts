@@ -1,4 +1,4 @@
-import type { Terminal } from '../../src/terminal/terminal.ts'
+import type { Terminal } from '../../src/base/terminal/terminal.ts'
 import type { ProgressDisplay } from './output/progress-display.ts'
 
 /** What all parts of the command need. */

@@ -1,8 +1,8 @@
 import { Ajv } from 'ajv'
-import { type Path, quote, type UnlocatedError } from '../../src/config/diagnostic.ts'
-import type { DiagnosticCode } from '../../src/config/diagnostic-code.ts'
-import { removeDuplicates, toSchemaErrors } from '../../src/config/schema-errors.ts'
-import { suggestion } from '../../src/config/suggestion.ts'
+import { type Path, quote, type UnlocatedError } from '../../src/base/documents/diagnostic.ts'
+import type { DiagnosticCode } from '../../src/base/documents/diagnostic-code.ts'
+import { removeDuplicates, toSchemaErrors } from '../../src/base/documents/schema-errors.ts'
+import { suggestion } from '../../src/base/documents/suggestion.ts'
 import { type Experiment, nodesNamedIn, nodesOf } from '../engine/experiment.ts'
 import { ExperimentSchema } from './experiment-schema.ts'
 

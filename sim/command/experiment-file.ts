@@ -3,10 +3,10 @@ import {
   renderErrors,
   toPrintableError,
   type UnlocatedError,
-} from '../../src/config/diagnostic.ts'
-import { locateError } from '../../src/config/yaml-document.ts'
-import { readYamlFileSync } from '../../src/config/yaml-file.ts'
-import { CommandError } from '../../src/terminal/exit-code.ts'
+} from '../../src/base/documents/diagnostic.ts'
+import { locateError } from '../../src/base/documents/yaml-document.ts'
+import { readYamlFileSync } from '../../src/base/documents/yaml-file.ts'
+import { CommandError } from '../../src/base/terminal/exit-code.ts'
 import type { Experiment } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { findExperimentErrors } from './experiment-errors.ts'

@@ -1,5 +1,5 @@
-import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
-import { processTerminal } from '../../src/terminal/terminal.ts'
+import { EXIT_CODES } from '../../src/base/terminal/exit-code.ts'
+import { processTerminal } from '../../src/base/terminal/terminal.ts'
 import { stderrDisplay } from './output/progress-display.ts'
 import { simulate } from './program.ts'
 

@@ -1,4 +1,4 @@
-import { CommandError, type ExitCode } from '../../src/terminal/exit-code.ts'
+import { CommandError, type ExitCode } from '../../src/base/terminal/exit-code.ts'
 import { type Experiment, unknownNodesIn } from '../engine/experiment.ts'
 import { replay } from '../engine/replay.ts'
 import { keyNames } from '../engine/workload/workload.ts'

@@ -1,4 +1,4 @@
-import type { ExitCode } from '../../src/terminal/exit-code.ts'
+import type { ExitCode } from '../../src/base/terminal/exit-code.ts'
 import { barChart } from '../charts/bar-chart.ts'
 import { roundTo } from '../charts/format-number.ts'
 import { type Report, tableOf } from '../charts/report.ts'

@@ -1,9 +1,9 @@
 import { type Argument, InvalidArgumentError, Option } from 'commander'
+import type { ExitCode } from '../base/terminal/exit-code.ts'
+import { OUTPUT_FORMATS } from '../base/terminal/output.ts'
+import type { Terminal } from '../base/terminal/terminal.ts'
 import type { LimitsInput } from '../rules/limits-input.ts'
 import { PRIORITIES } from '../rules/priority.ts'
-import type { ExitCode } from '../terminal/exit-code.ts'
-import { OUTPUT_FORMATS } from '../terminal/output.ts'
-import type { Terminal } from '../terminal/terminal.ts'
 
 /** A command, or a group of commands. The usage text and the reference follow from this. */
 export interface CommandDefinition {

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { tolerateClosedTerminal } from '../terminal/closed-terminal.ts'
+import { tolerateClosedTerminal } from '../base/terminal/closed-terminal.ts'
 import { keepCompiledCode } from './compile-cache.ts'
 import { holdSignals } from './server/early-signals.ts'
 
@@ -14,8 +14,8 @@ if (isNode) holdSignals()
 tolerateClosedTerminal()
 keepCompiledCode(isNode)
 const [{ EXIT_CODES }, { processTerminal }, { run }] = await Promise.all([
-  import('../terminal/exit-code.ts'),
-  import('../terminal/terminal.ts'),
+  import('../base/terminal/exit-code.ts'),
+  import('../base/terminal/terminal.ts'),
   import('./program.ts'),
 ])
 const terminal = processTerminal()

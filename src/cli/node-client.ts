@@ -1,13 +1,13 @@
 import { Agent, request } from 'undici'
+import { parseTokens } from '../base/options/bearer-token.ts'
+import { CommandError } from '../base/terminal/exit-code.ts'
+import type { OutputFormat } from '../base/terminal/output.ts'
+import { printable } from '../base/terminal/printable.ts'
 import { isObject, type ResponseHeaders } from '../client/answer.ts'
 import { ENDPOINT_FORMAT, type Endpoint, parseEndpoint } from '../client/http/endpoint.ts'
-import { parseTokens } from '../config/bearer-token.ts'
 import { PRIORITY_HEADER, type Priority } from '../rules/priority.ts'
 import { readPem } from '../server/auth/pem.ts'
 import { readText } from '../server/auth/read-text.ts'
-import { CommandError } from '../terminal/exit-code.ts'
-import type { OutputFormat } from '../terminal/output.ts'
-import { printable } from '../terminal/printable.ts'
 import { expandHome } from './expand-home.ts'
 
 /** A request to one of a node's servers. */

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream'
 import { request } from 'undici'
-import { CommandError } from '../terminal/exit-code.ts'
+import { CommandError } from '../base/terminal/exit-code.ts'
 import {
   type AccessOptions,
   errorFromResponse,

@@ -1,6 +1,6 @@
 import { COUNT_MAX } from '../../crdt/sliced-counter.ts'
-import type { OutputFormat } from '../terminal/output.ts'
-import type { Terminal } from '../terminal/terminal.ts'
+import type { OutputFormat } from '../base/terminal/output.ts'
+import type { Terminal } from '../base/terminal/terminal.ts'
 
 /** The fields of an answer that are printed, in this order. */
 const ANSWER_FIELDS = [

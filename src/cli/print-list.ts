@@ -1,5 +1,5 @@
-import { renderTable } from '../terminal/table.ts'
-import type { Terminal } from '../terminal/terminal.ts'
+import { renderTable } from '../base/terminal/table.ts'
+import type { Terminal } from '../base/terminal/terminal.ts'
 
 export function printTable(
   heading: readonly string[],

@@ -1,4 +1,4 @@
-import { assertOptions, type OptionSpec } from '../config/assert-options.ts'
+import { assertOptions, type OptionSpec } from '../base/options/assert-options.ts'
 import type { Client } from './client.ts'
 import type { ClientTls } from './http/connector.ts'
 import { ENDPOINT_FORMAT, type Endpoint, parseEndpoint } from './http/endpoint.ts'

@@ -1,5 +1,5 @@
 import type { LoadReport } from '../adaptive-limits/load-totals.ts'
-import { FieldWarnings } from '../config/field-warnings.ts'
+import { FieldWarnings } from '../base/options/field-warnings.ts'
 import type { RejectionCode } from '../limiter/check.ts'
 import {
   type BatchAnswer,

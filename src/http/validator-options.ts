@@ -1,4 +1,4 @@
-import { TRUSTED_SCHEMAS } from '../config/schema-errors.ts'
+import { TRUSTED_SCHEMAS } from '../base/documents/schema-errors.ts'
 
 /** Options of Ajv for requests. */
 export const VALIDATOR_OPTIONS = {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { RULES_MAX } from '../../cluster/resource-limits.ts'
-import { errorAt, type UnlocatedError } from '../config/diagnostic.ts'
+import { errorAt, type UnlocatedError } from '../base/documents/diagnostic.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { RunTimeLimits } from '../rules/run-time-limits.ts'
 import type { FileShape } from './limit-entry.ts'

@@ -1,4 +1,9 @@
-import { describeValue, errorAt, startOf, type UnlocatedError } from '../config/diagnostic.ts'
+import {
+  describeValue,
+  errorAt,
+  startOf,
+  type UnlocatedError,
+} from '../base/documents/diagnostic.ts'
 import type { LimitSet } from '../rules/definition.ts'
 import type { Acknowledgement, WriteOptions } from '../runtime/entries/entry-store.ts'
 import { describeChange } from './change-description.ts'

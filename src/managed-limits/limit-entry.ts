@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { ENTRY_ID_LENGTH } from '../../cluster/entries/entry-id.ts'
-import { quote } from '../config/diagnostic.ts'
+import { quote } from '../base/documents/diagnostic.ts'
 import type { LimitSet, RuleDefinition } from '../rules/definition.ts'
 import { parseNetwork } from '../rules/matching/ip-network.ts'
 import { areTooLongForName } from '../rules/rule-counters.ts'

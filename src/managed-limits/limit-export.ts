@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { printable } from '../base/terminal/printable.ts'
 import type { EntryWrite } from '../runtime/entries/entry-store.ts'
-import { printable } from '../terminal/printable.ts'
 import { COLUMNS, renderRow } from './files/limit-row.ts'
 import { parseEntry } from './limit-entry.ts'
 import { limitViewOf } from './limit-view.ts'

@@ -1,5 +1,5 @@
-import { errorAt, quote, renderPath, type UnlocatedError } from '../config/diagnostic.ts'
-import { suggestion } from '../config/suggestion.ts'
+import { errorAt, quote, renderPath, type UnlocatedError } from '../base/documents/diagnostic.ts'
+import { suggestion } from '../base/documents/suggestion.ts'
 import { byReach } from '../rules/compile.ts'
 import type { RulesDefinition } from '../rules/definition.ts'
 import type { RuleShape, RulesShape } from '../rules/validation/schema.ts'

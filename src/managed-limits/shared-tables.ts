@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { errorAt, quote, type UnlocatedError } from '../config/diagnostic.ts'
+import { errorAt, quote, type UnlocatedError } from '../base/documents/diagnostic.ts'
 import { SHARED_TABLES_MAX } from '../limiter/check-validation.ts'
 import type { LimitSet } from '../rules/definition.ts'
 import { sharedTableOf } from '../rules/validation/shared-table-errors.ts'

@@ -1,6 +1,6 @@
 import type { Counter } from 'prom-client'
 import type { MergeResult } from '../../crdt/counts.ts'
-import type { TokenError } from '../config/bearer-token.ts'
+import type { TokenError } from '../base/options/bearer-token.ts'
 import type { Priority } from '../rules/priority.ts'
 import { type LabelCounter, labelValues } from './labelled-counters.ts'
 import type { MetricRegistry } from './metric-registry.ts'

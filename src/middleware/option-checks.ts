@@ -1,4 +1,4 @@
-import { suggestion } from '../config/suggestion.ts'
+import { suggestion } from '../base/documents/suggestion.ts'
 import { MAX_WAIT_MS } from '../limiter/check.ts'
 import { parseNetwork } from '../rules/matching/ip-network.ts'
 import type { Warnings } from './warnings.ts'

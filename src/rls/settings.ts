@@ -1,4 +1,4 @@
-import { plainValue } from '../config/option-text.ts'
+import { plainValue } from '../base/options/option-text.ts'
 
 /** The settings of envoyproxy/ratelimit that Weir knows, by the names of their variables. */
 export interface GatewaySettings {

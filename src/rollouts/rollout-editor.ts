@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { errorAt, type UnlocatedError } from '../config/diagnostic.ts'
+import { errorAt, type UnlocatedError } from '../base/documents/diagnostic.ts'
 import { describeChange } from '../managed-limits/change-description.ts'
 import { type ValidatedEntry, validateEntries } from '../managed-limits/entry-validation.ts'
 import { type EditOptions, invalidLimits, readInput } from '../managed-limits/limit-editor.ts'

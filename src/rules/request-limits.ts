@@ -1,4 +1,4 @@
-import { toPrintableError } from '../config/diagnostic.ts'
+import { toPrintableError } from '../base/documents/diagnostic.ts'
 import type { Rejection } from '../limiter/check.ts'
 import { compileLimits } from './compile.ts'
 import type { LimitSet, RuleDefinition } from './definition.ts'

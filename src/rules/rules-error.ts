@@ -1,4 +1,4 @@
-import { type Problem, renderErrors, toPrintableError } from '../config/diagnostic.ts'
+import { type Problem, renderErrors, toPrintableError } from '../base/documents/diagnostic.ts'
 
 /** The rules are not valid. The message lists all errors, one per line, with place and code. */
 export class RulesError extends Error {

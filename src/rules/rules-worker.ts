@@ -1,5 +1,5 @@
 import { parentPort, workerData } from 'node:worker_threads'
-import type { PrintableError, Problem } from '../config/diagnostic.ts'
+import type { PrintableError, Problem } from '../base/documents/diagnostic.ts'
 import { readRules } from './load.ts'
 import { RuleBook } from './rule-book.ts'
 import { RulesError } from './rules-error.ts'

@@ -1,4 +1,4 @@
-import type { PrintableError } from '../config/diagnostic.ts'
+import type { PrintableError } from '../base/documents/diagnostic.ts'
 
 /** Receives warnings about valid rules. */
 export interface WarningListener {

@@ -1,7 +1,7 @@
 import { STATUS_CODES } from 'node:http'
+import { printable } from '../base/terminal/printable.ts'
 import type { RejectionCode } from '../limiter/check.ts'
 import type { RefusedOrderCode } from '../runtime/cluster/cluster-admin.ts'
-import { printable } from '../terminal/printable.ts'
 
 /**
  * All errors of the HTTP servers, as RFC 9457 problem details. Programs should use `code`, which is

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { processTerminal, type TerminalProcess } from '../../src/base/terminal/terminal.ts'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
-import { processTerminal, type TerminalProcess } from '../../src/terminal/terminal.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Keys, reasons and file names can come from anybody. They must not control the terminal, look like

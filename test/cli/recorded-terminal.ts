@@ -1,5 +1,5 @@
-import { printable } from '../../src/terminal/printable.ts'
-import type { Terminal } from '../../src/terminal/terminal.ts'
+import { printable } from '../../src/base/terminal/printable.ts'
+import type { Terminal } from '../../src/base/terminal/terminal.ts'
 
 /** A terminal that records its output. Bold text is marked as in Markdown. */
 export class RecordedTerminal implements Terminal {

@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { replaceSection } from '../../sim/command/output/markdown-section.ts'
+import { flagName, variableName } from '../../src/base/options/option-text.ts'
+import { EXIT_CODES } from '../../src/base/terminal/exit-code.ts'
 import { COMMANDS } from '../../src/cli/command-table.ts'
 import { describeDefault, OPTION_NAMES } from '../../src/cli/server/options.ts'
-import { flagName, variableName } from '../../src/config/option-text.ts'
 import { UNIT_MS } from '../../src/rules/values/duration.ts'
-import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
 
 const UPDATE = 'The table is out of date. Run `npm run surface`.'
 

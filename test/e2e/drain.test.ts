@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { setTimeout as after } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
+import { EXIT_CODES } from '../../src/base/terminal/exit-code.ts'
 import { type RealNode, within } from '../support/real-node.ts'
 import { emptyCluster } from '../support/test-clusters.ts'
 

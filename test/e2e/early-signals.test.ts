@@ -5,7 +5,7 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { WEIR_COMMAND, withoutOptions } from '../../bench/harness/weir-process.ts'
-import { EXIT_CODES } from '../../src/terminal/exit-code.ts'
+import { EXIT_CODES } from '../../src/base/terminal/exit-code.ts'
 import { RULES } from '../support/real-cluster.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 

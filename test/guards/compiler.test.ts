@@ -15,8 +15,9 @@ const legal: Sources = {
     import type { Limit } from '../limiter/policy.ts'
     export type Node = Message & Limit`,
   'src/rollouts/trial/trial.ts': "export type { Limit as Trial } from '../../limiter/policy.ts'",
-  'src/config/release.ts': "export { hostname } from 'node:os'",
-  'src/terminal/output.ts': 'export const print = (text: string) => process.stdout.write(text)',
+  'src/base/release.ts': "export { hostname } from 'node:os'",
+  'src/base/terminal/output.ts':
+    'export const print = (text: string) => process.stdout.write(text)',
   'src/runtime/runtime.ts': `import { send } from '../../cluster/libp2p/transport.ts'
     import type { Node } from '../node/node.ts'
     export const start = (node: Node) => setTimeout(() => send(node), Date.now())`,

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { BearerTokens } from '../../src/config/bearer-token.ts'
+import { BearerTokens } from '../../src/base/options/bearer-token.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import {
   AUTHENTICATION_TIMEOUT_MS,

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, test } from 'vitest'
 import { RULE_LIMITS_MAX, RULE_NAME_BYTES_MAX, RULES_MAX } from '../../cluster/resource-limits.ts'
-import { YAML_BYTES_MAX, YAML_NESTING_MAX } from '../../src/config/yaml-document.ts'
+import { YAML_BYTES_MAX, YAML_NESTING_MAX } from '../../src/base/documents/yaml-document.ts'
 import { DEMO_RULES } from '../../src/rules/demo-rules.ts'
 import { loadRules, loadTextOrFile, parseRules, parseRulesValue } from '../../src/rules/load.ts'
 import { RulesError } from '../../src/rules/rules-error.ts'
@@ -90,7 +90,7 @@ describe('a rules file', () => {
   })
 })
 
-/** Errors beside those in test/config/diagnostics.test.ts, which has one for each code. */
+/** Errors beside those in test/base/documents/diagnostics.test.ts, which has one for each code. */
 const errors: readonly [what: string, text: string, message: string][] = [
   [
     'an unknown property without a similar one',

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { renderError } from '../../src/config/diagnostic.ts'
+import { renderError } from '../../src/base/documents/diagnostic.ts'
 import { parseRules } from '../../src/rules/load.ts'
 
 /** The names of tiers, then the warnings. */

@@ -1,4 +1,4 @@
-import type { BearerTokens } from '../../src/config/bearer-token.ts'
+import type { BearerTokens } from '../../src/base/options/bearer-token.ts'
 import { InstrumentedChecks } from '../../src/http/instrumented-checks.ts'
 import { createMetrics } from '../../src/metrics/metrics.ts'
 import { Throttle } from '../../src/redis/commands/throttle.ts'

@@ -3,7 +3,7 @@
  * attributes without a meaning for scripts.
  */
 
-import { printable } from '../../src/terminal/printable.ts'
+import { printable } from '../../src/base/terminal/printable.ts'
 
 export type Child = Node | string
 type Attributes = Readonly<Record<string, string | number | boolean | undefined>>

@@ -1,4 +1,4 @@
-import { printable } from '../../src/terminal/printable.ts'
+import { printable } from '../../src/base/terminal/printable.ts'
 
 /**
  * An input for a key. Browsers remove line ends from the text of an input, and so would change the

@@ -1,7 +1,7 @@
+import { printable } from '../../src/base/terminal/printable.ts'
 import type { LimitPage } from '../../src/managed-limits/limit-list.ts'
 import type { LimitView } from '../../src/managed-limits/limit-view.ts'
 import { limitsText, namesOf } from '../../src/managed-limits/limits-text.ts'
-import { printable } from '../../src/terminal/printable.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, type Child, element, isolated, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'

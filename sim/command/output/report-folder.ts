@@ -1,7 +1,7 @@
 import { constants } from 'node:fs'
 import { access, mkdir } from 'node:fs/promises'
-import { CommandError } from '../../../src/terminal/exit-code.ts'
-import type { Terminal } from '../../../src/terminal/terminal.ts'
+import { CommandError } from '../../../src/base/terminal/exit-code.ts'
+import type { Terminal } from '../../../src/base/terminal/terminal.ts'
 import type { Report } from '../../charts/report.ts'
 import { writeErrorText } from '../../report/write-error.ts'
 

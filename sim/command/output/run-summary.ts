@@ -1,5 +1,5 @@
-import { renderTable } from '../../../src/terminal/table.ts'
-import type { Terminal } from '../../../src/terminal/terminal.ts'
+import { renderTable } from '../../../src/base/terminal/table.ts'
+import type { Terminal } from '../../../src/base/terminal/terminal.ts'
 import { formatBoundShare } from '../../charts/format-number.ts'
 import type { Violation } from '../../checkers/oracle.ts'
 import type { RunRow } from '../workers/job.ts'

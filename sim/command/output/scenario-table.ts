@@ -1,6 +1,6 @@
 import { constants } from 'node:fs'
 import { access, readFile, writeFile } from 'node:fs/promises'
-import { CommandError } from '../../../src/terminal/exit-code.ts'
+import { CommandError } from '../../../src/base/terminal/exit-code.ts'
 import { errorMessage } from '../../report/write-error.ts'
 import { SCENARIOS } from '../../scenarios/all.ts'
 import { formatTokens } from './format-number.ts'

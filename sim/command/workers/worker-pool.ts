@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
-import { threadModule } from '../../../src/config/thread-module.ts'
+import { threadModule } from '../../../src/base/thread-module.ts'
 import { type Job, type JobProgress, type JobResult, runJob } from './job.ts'
 import type { WorkerMessage } from './worker.ts'
 

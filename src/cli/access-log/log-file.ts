@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { pipeline, type Readable } from 'node:stream'
 import { TextDecoder } from 'node:util'
 import { createGunzip } from 'node:zlib'
-import { encodingOf } from '../../config/text-encoding.ts'
+import { encodingOf } from '../../base/documents/text-encoding.ts'
 import { splitLines } from './split-lines.ts'
 
 /** Longer lines are shortened, so that a file without line breaks does not fill the memory. */

@@ -1,5 +1,5 @@
-import { quote } from '../../config/diagnostic.ts'
-import { CommandError } from '../../terminal/exit-code.ts'
+import { quote } from '../../base/documents/diagnostic.ts'
+import { CommandError } from '../../base/terminal/exit-code.ts'
 import { LogFormatError, readLogLines } from './log-file.ts'
 import type { LoggedRequest } from './logged-request.ts'
 import { LogParser } from './parse-line.ts'

@@ -1,5 +1,5 @@
-import type { ExitCode } from '../../terminal/exit-code.ts'
-import type { Terminal } from '../../terminal/terminal.ts'
+import type { ExitCode } from '../../base/terminal/exit-code.ts'
+import type { Terminal } from '../../base/terminal/terminal.ts'
 import { type AdminCommandOptions, requestOrFail } from '../node-client.ts'
 
 /** `weir cluster forget`: removes a member that has left for good. */

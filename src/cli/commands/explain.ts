@@ -1,3 +1,7 @@
+import { countText } from '../../base/terminal/count-text.ts'
+import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
+import type { OutputFormat } from '../../base/terminal/output.ts'
+import type { Terminal } from '../../base/terminal/terminal.ts'
 import type { RefusalsOfKey } from '../../limited-keys/refusals/key-refusals.ts'
 import type { Mode } from '../../rules/definition.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
@@ -8,10 +12,6 @@ import type {
   RuleExplanation,
 } from '../../runtime/status/explanation.ts'
 import { partText } from '../../runtime/status/part-of-key.ts'
-import { countText } from '../../terminal/count-text.ts'
-import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
-import type { OutputFormat } from '../../terminal/output.ts'
-import type { Terminal } from '../../terminal/terminal.ts'
 import type { AccessOptions } from '../node-client.ts'
 import { requestObject } from '../node-requests.ts'
 

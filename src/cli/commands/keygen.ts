@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
-import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
-import type { Terminal } from '../../terminal/terminal.ts'
+import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
+import type { Terminal } from '../../base/terminal/terminal.ts'
 import { expandHome } from '../expand-home.ts'
 
 const KEY_BYTES = 32

@@ -1,5 +1,5 @@
-import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
-import type { Terminal } from '../../terminal/terminal.ts'
+import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
+import type { Terminal } from '../../base/terminal/terminal.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
 import { findWithoutEffect, translateVariables } from '../server/ratelimit-variables.ts'
 import { serve } from './serve.ts'

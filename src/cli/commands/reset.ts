@@ -1,5 +1,5 @@
-import type { ExitCode } from '../../terminal/exit-code.ts'
-import type { Terminal } from '../../terminal/terminal.ts'
+import type { ExitCode } from '../../base/terminal/exit-code.ts'
+import type { Terminal } from '../../base/terminal/terminal.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
 import { requestObject } from '../node-requests.ts'
 import { type CheckAnswer, printAnswer, remainingText } from '../print-answer.ts'

@@ -1,3 +1,6 @@
+import { countText } from '../../base/terminal/count-text.ts'
+import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
+import type { Terminal } from '../../base/terminal/terminal.ts'
 import {
   PERIODS_MS,
   type PeakList,
@@ -10,9 +13,6 @@ import { limitsText } from '../../managed-limits/limits-text.ts'
 import { isTiered } from '../../rules/definition.ts'
 import { writtenLimits } from '../../rules/render-limit.ts'
 import { findUnknownRule } from '../../rules/rule-book.ts'
-import { countText } from '../../terminal/count-text.ts'
-import { CommandError, type ExitCode } from '../../terminal/exit-code.ts'
-import type { Terminal } from '../../terminal/terminal.ts'
 import { keysInLog } from '../dry-run/keys-in-log.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'

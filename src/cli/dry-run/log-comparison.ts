@@ -1,11 +1,11 @@
+import { alignColumns } from '../../base/terminal/table.ts'
+import type { Terminal } from '../../base/terminal/terminal.ts'
 import {
   noPairs,
   type PairCounts,
   pairOf,
 } from '../../limited-keys/comparison/compared-decisions.ts'
 import { DifferingKeys } from '../../limited-keys/comparison/differing-keys.ts'
-import { alignColumns } from '../../terminal/table.ts'
-import type { Terminal } from '../../terminal/terminal.ts'
 import type { DryRunResult } from './dry-run.ts'
 
 /** Number of printed keys, those with most differences. */

@@ -7,16 +7,16 @@ import {
   renderErrors,
   toPrintableError,
   type UnlocatedError,
-} from '../../config/diagnostic.ts'
-import type { DiagnosticCode } from '../../config/diagnostic-code.ts'
-import { toSchemaErrors } from '../../config/schema-errors.ts'
-import { locateError } from '../../config/yaml-document.ts'
-import { readYamlFile } from '../../config/yaml-file.ts'
+} from '../../base/documents/diagnostic.ts'
+import type { DiagnosticCode } from '../../base/documents/diagnostic-code.ts'
+import { toSchemaErrors } from '../../base/documents/schema-errors.ts'
+import { locateError } from '../../base/documents/yaml-document.ts'
+import { readYamlFile } from '../../base/documents/yaml-file.ts'
+import { CommandError } from '../../base/terminal/exit-code.ts'
 import type { LimitsInput } from '../../rules/evaluation/rule-answer.ts'
 import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import { parseDuration } from '../../rules/values/duration.ts'
 import { parseTimestamp } from '../../rules/values/timestamp.ts'
-import { CommandError } from '../../terminal/exit-code.ts'
 
 const REPETITIONS_MAX = 100_000
 const DEFAULT_START = '2026-01-01T00:00:00Z'

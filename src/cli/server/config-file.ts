@@ -4,10 +4,10 @@ import {
   quote,
   toPrintableError,
   type UnlocatedError,
-} from '../../config/diagnostic.ts'
-import { suggestion } from '../../config/suggestion.ts'
-import { locateError } from '../../config/yaml-document.ts'
-import { readYamlFileSync } from '../../config/yaml-file.ts'
+} from '../../base/documents/diagnostic.ts'
+import { suggestion } from '../../base/documents/suggestion.ts'
+import { locateError } from '../../base/documents/yaml-document.ts'
+import { readYamlFileSync } from '../../base/documents/yaml-file.ts'
 import { parseBoolean } from './option-parsers.ts'
 import { OPTION_NAMES, OPTIONS, type OptionName } from './options.ts'
 

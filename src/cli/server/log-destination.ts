@@ -1,5 +1,5 @@
 import { writeSync } from 'node:fs'
-import { printable } from '../../terminal/printable.ts'
+import { printable } from '../../base/terminal/printable.ts'
 
 /** Lines that wait while the reader of a pipe is slow. */
 const WAITING_MAX = 1_000

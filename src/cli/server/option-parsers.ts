@@ -1,7 +1,7 @@
-import { type Mistake, quote } from '../../config/diagnostic.ts'
-import type { DiagnosticCode } from '../../config/diagnostic-code.ts'
-import { NONE } from '../../config/option-text.ts'
-import { suggestion } from '../../config/suggestion.ts'
+import { type Mistake, quote } from '../../base/documents/diagnostic.ts'
+import type { DiagnosticCode } from '../../base/documents/diagnostic-code.ts'
+import { suggestion } from '../../base/documents/suggestion.ts'
+import { NONE } from '../../base/options/option-text.ts'
 import { parseTenantKey } from '../../server/overload/tenant-key.ts'
 import { expandHome } from '../expand-home.ts'
 

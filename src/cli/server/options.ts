@@ -19,8 +19,8 @@ import {
   REPLICATION_FACTOR_MIN,
   RULE_NAME_BYTES_MAX,
 } from '../../../cluster/resource-limits.ts'
-import { KEYS_MAX, KEYS_MAX_MAX, USAGE_MB } from '../../config/assert-node-options.ts'
-import { NONE } from '../../config/option-text.ts'
+import { KEYS_MAX, KEYS_MAX_MAX, USAGE_MB } from '../../base/options/assert-node-options.ts'
+import { NONE } from '../../base/options/option-text.ts'
 import { KEY_FORMS } from '../../node-options.ts'
 import {
   isConfigServerUrl,

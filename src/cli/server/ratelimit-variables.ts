@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import type { PrintableError } from '../../config/diagnostic.ts'
-import { plainValue } from '../../config/option-text.ts'
+import type { PrintableError } from '../../base/documents/diagnostic.ts'
+import { plainValue } from '../../base/options/option-text.ts'
 import { readFlag } from '../../rls/settings.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
 

@@ -6,8 +6,8 @@ import {
 import { parseSeedAddress } from '../../../cluster/libp2p/discovery/seed-address.ts'
 import { SEEDS_MAX } from '../../../cluster/libp2p/resource-limits.ts'
 import { NODE_NAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import type { PrintableError } from '../../config/diagnostic.ts'
-import { flagName } from '../../config/option-text.ts'
+import type { PrintableError } from '../../base/documents/diagnostic.ts'
+import { flagName } from '../../base/options/option-text.ts'
 import { parseListenAddress } from '../../server/listen-address.ts'
 import type { OptionName, ServerOptions } from '../server/options.ts'
 

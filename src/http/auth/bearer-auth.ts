@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import type { BearerTokens, Token } from '../../config/bearer-token.ts'
+import type { BearerTokens, Token } from '../../base/options/bearer-token.ts'
 import type { RejectedRequests } from '../../metrics/rejected-requests.ts'
 import { problem } from '../../server/problem.ts'
 import { INVALID_TOKEN_DELAY_MS, INVALID_TOKENS_PENDING_MAX } from '../../server/resource-limits.ts'

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Readable } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
-import { decodeWindows1252, encodingOf } from '../../config/text-encoding.ts'
+import { decodeWindows1252, encodingOf } from '../../base/documents/text-encoding.ts'
 import { ProblemError, problem } from '../../server/problem.ts'
 import {
   BATCH_BODY_BYTES_MAX,

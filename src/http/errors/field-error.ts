@@ -1,8 +1,8 @@
 import type { ErrorObject } from 'ajv'
-import { nearestWord } from '../../config/suggestion.ts'
+import { nearestWord } from '../../base/documents/suggestion.ts'
+import { printable } from '../../base/terminal/printable.ts'
 import { type Problem, type ProblemCode, problem } from '../../server/problem.ts'
 import { FIELD_ERRORS_MAX, FIELD_NAME_LENGTH_MAX } from '../../server/resource-limits.ts'
-import { printable } from '../../terminal/printable.ts'
 
 /** One error in a request, and where it is. */
 export interface FieldError {

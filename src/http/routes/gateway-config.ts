@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
+import { printable } from '../../base/terminal/printable.ts'
 import type { DescriptorDomains } from '../../rules/envoy/descriptor-tree.ts'
 import { renderLimits } from '../../rules/envoy/render-limits.ts'
-import { printable } from '../../terminal/printable.ts'
 import { addRoute } from '../add-route.ts'
 import type { AdminServerDependencies } from '../admin-dependencies.ts'
 

@@ -3,7 +3,7 @@ import { appendFile, mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs
 import { join } from 'node:path'
 import { createInterface } from 'node:readline/promises'
 import { setImmediate } from 'node:timers/promises'
-import { DATA_FILE_MODE } from '../../runtime/storage/data-file.ts'
+import { DATA_FILE_MODE } from '../../base/data-file.ts'
 import {
   decodeWindow,
   encodeWindow,

@@ -1,5 +1,5 @@
-import { quote } from '../../config/diagnostic.ts'
-import { suggestion } from '../../config/suggestion.ts'
+import { quote } from '../../base/documents/diagnostic.ts'
+import { suggestion } from '../../base/documents/suggestion.ts'
 import { delimiterOf, hasSingleQuote, parseCells } from './csv-record.ts'
 import { COLUMNS, findRowError, findRowWarning, parseRow } from './limit-row.ts'
 import { LINE_LENGTH_MAX, readLines, type TextLine } from './text-lines.ts'

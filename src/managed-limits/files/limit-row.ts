@@ -1,4 +1,4 @@
-import { quote } from '../../config/diagnostic.ts'
+import { quote } from '../../base/documents/diagnostic.ts'
 import { parseRate } from '../../rules/values/rate.ts'
 import { isOfOneKey, type LimitEntry } from '../limit-entry.ts'
 import { cellValue, renderCell, SHORTENED_NUMBER } from './csv-record.ts'

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { decodeWindows1252, encodingOf } from '../../config/text-encoding.ts'
+import { decodeWindows1252, encodingOf } from '../../base/documents/text-encoding.ts'
 
 /** One line of a file. */
 export interface TextLine {

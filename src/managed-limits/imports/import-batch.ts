@@ -1,4 +1,4 @@
-import { errorAt, type UnlocatedError } from '../../config/diagnostic.ts'
+import { errorAt, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import type { ChangeDescription, EntryChange } from '../../runtime/entries/entry-store.ts'
 import { validateEntries } from '../entry-validation.ts'
 import type { FileItem } from '../files/limit-file.ts'

@@ -1,4 +1,4 @@
-import type { BearerTokens } from '../../config/bearer-token.ts'
+import type { BearerTokens } from '../../base/options/bearer-token.ts'
 import { error, type ProtocolVersion } from '../protocol/reply.ts'
 import { WORDS_MAX } from '../resource-limits.ts'
 

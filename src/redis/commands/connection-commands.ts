@@ -1,4 +1,4 @@
-import { currentRelease } from '../../config/release.ts'
+import { currentRelease } from '../../base/release.ts'
 import {
   array,
   bulk,

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from 'pino'
-import { createValueDocument } from '../../config/yaml-value.ts'
+import { createValueDocument } from '../../base/documents/yaml-value.ts'
 import type { ConfigSource } from '../../rules/envoy/config-source.ts'
 import { decodeConfig } from './config-message.ts'
 import type { ConfigServer } from './config-server.ts'

@@ -1,4 +1,4 @@
-import { errorAt, type Path, quote, type UnlocatedError } from '../../config/diagnostic.ts'
+import { errorAt, type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { TextPattern } from '../matching/text-pattern.ts'
 import { isMapping, type Mapping } from '../validation/limit-errors.ts'
 import { DESCRIPTOR_PROPERTIES, UNITS } from './config-schema.ts'

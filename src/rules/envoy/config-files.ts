@@ -1,7 +1,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Mistake, quote } from '../../config/diagnostic.ts'
-import { YAML_BYTES_MAX } from '../../config/yaml-document.ts'
+import { type Mistake, quote } from '../../base/documents/diagnostic.ts'
+import { YAML_BYTES_MAX } from '../../base/documents/yaml-document.ts'
 
 /** Limits for a wrong folder, such as `/`, whose files are then no configuration. */
 const FILES_MAX = 1_000

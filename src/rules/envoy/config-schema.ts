@@ -1,5 +1,5 @@
 import { Ajv, type ValidateFunction } from 'ajv'
-import { TRUSTED_SCHEMAS } from '../../config/schema-errors.ts'
+import { TRUSTED_SCHEMAS } from '../../base/documents/schema-errors.ts'
 import type { MetadataFields } from './descriptor-tree.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { YamlDocument } from '../../config/yaml-document.ts'
+import type { YamlDocument } from '../../base/documents/yaml-document.ts'
 
 export interface ConfigOptions {
   /** Whether several files can have limits for one domain. */

@@ -1,5 +1,5 @@
 import { RULES_MAX } from '../../../cluster/resource-limits.ts'
-import type { Mistake } from '../../config/diagnostic.ts'
+import type { Mistake } from '../../base/documents/diagnostic.ts'
 import type { RulesDefinition } from '../definition.ts'
 import { RuleBook } from '../rule-book.ts'
 import { RulesError } from '../rules-error.ts'

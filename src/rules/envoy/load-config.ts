@@ -4,10 +4,10 @@ import {
   type Problem,
   toPrintableError,
   type UnlocatedError,
-} from '../../config/diagnostic.ts'
-import { removeDuplicates, toSchemaErrors } from '../../config/schema-errors.ts'
-import { locateError, type YamlDocument } from '../../config/yaml-document.ts'
-import { readYamlFile } from '../../config/yaml-file.ts'
+} from '../../base/documents/diagnostic.ts'
+import { removeDuplicates, toSchemaErrors } from '../../base/documents/schema-errors.ts'
+import { locateError, type YamlDocument } from '../../base/documents/yaml-document.ts'
+import { readYamlFile } from '../../base/documents/yaml-file.ts'
 import { RulesError } from '../rules-error.ts'
 import type { RulesShape } from '../validation/schema.ts'
 import type { WarningListener } from '../warning-listener.ts'

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { quote } from '../../config/diagnostic.ts'
-import { suggestion } from '../../config/suggestion.ts'
+import { quote } from '../../base/documents/diagnostic.ts'
+import { suggestion } from '../../base/documents/suggestion.ts'
 import { KEY_BYTES_MAX } from '../../limiter/check.ts'
 import { canonicalHost } from './host-name.ts'
 import { canonicalMethod } from './http-method.ts'

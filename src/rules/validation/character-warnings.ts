@@ -1,4 +1,4 @@
-import { type Path, quote, type UnlocatedError } from '../../config/diagnostic.ts'
+import { type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import type { RulesShape } from './schema.ts'
 
 /** Texts for people can have any character. */

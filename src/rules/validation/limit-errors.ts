@@ -1,5 +1,10 @@
-import { type Mistake, type Path, quote, type UnlocatedError } from '../../config/diagnostic.ts'
-import { suggestion } from '../../config/suggestion.ts'
+import {
+  type Mistake,
+  type Path,
+  quote,
+  type UnlocatedError,
+} from '../../base/documents/diagnostic.ts'
+import { suggestion } from '../../base/documents/suggestion.ts'
 import type { Rate } from '../../limiter/policy.ts'
 import { timeZones } from '../values/calendar.ts'
 import { longestUnitMs, UTC } from '../values/calendar-unit.ts'

@@ -1,6 +1,6 @@
 import { METHODS } from 'node:http'
-import { type Path, quote, type UnlocatedError } from '../../config/diagnostic.ts'
-import { nearestWord } from '../../config/suggestion.ts'
+import { type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
+import { nearestWord } from '../../base/documents/suggestion.ts'
 import { canonicalHost } from '../matching/host-name.ts'
 import type { RulesShape } from './schema.ts'
 

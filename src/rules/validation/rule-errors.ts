@@ -5,8 +5,8 @@ import {
   type Path,
   quote,
   type UnlocatedError,
-} from '../../config/diagnostic.ts'
-import { suggestion } from '../../config/suggestion.ts'
+} from '../../base/documents/diagnostic.ts'
+import { suggestion } from '../../base/documents/suggestion.ts'
 import type { LimitSet, RulesDefinition } from '../definition.ts'
 import { parseNetwork } from '../matching/ip-network.ts'
 import { hasVariables, type KeyTemplate, parseKeyTemplate } from '../matching/key-template.ts'

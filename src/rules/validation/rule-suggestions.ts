@@ -1,4 +1,4 @@
-import { quote, type UnlocatedError } from '../../config/diagnostic.ts'
+import { quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import type { RuleDefinition, RulesDefinition } from '../definition.ts'
 import type { RulesShape } from './schema.ts'
 

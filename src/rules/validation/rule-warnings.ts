@@ -1,4 +1,4 @@
-import { type Path, quote, type UnlocatedError } from '../../config/diagnostic.ts'
+import { type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { isDivisible, PART_BURST_MIN } from '../../limiter/lease-grant.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import {

@@ -1,5 +1,5 @@
 import { GOSSIP_INTERVAL_MS, RULE_NAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import type { UnlocatedError } from '../../config/diagnostic.ts'
+import type { UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { SHARED_TABLES_MAX } from '../../limiter/check-validation.ts'
 import { createLimit } from '../../limiter/limit.ts'
 import { sharedTableName } from '../../limiter/tables/shared-table.ts'

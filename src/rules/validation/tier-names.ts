@@ -1,5 +1,5 @@
-import { quote, type UnlocatedError } from '../../config/diagnostic.ts'
-import type { YamlDocument } from '../../config/yaml-document.ts'
+import { quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
+import type { YamlDocument } from '../../base/documents/yaml-document.ts'
 import { isMapping } from './limit-errors.ts'
 
 export const TIER_NAME = /^[a-z0-9][a-z0-9._-]*$/

@@ -1,5 +1,5 @@
-import type { Path, UnlocatedError } from '../../config/diagnostic.ts'
-import { removeDuplicates, toSchemaErrors } from '../../config/schema-errors.ts'
+import type { Path, UnlocatedError } from '../../base/documents/diagnostic.ts'
+import { removeDuplicates, toSchemaErrors } from '../../base/documents/schema-errors.ts'
 import { compileRules } from '../compile.ts'
 import { isTiered, type LimitSet, type RulesDefinition } from '../definition.ts'
 import { validateCosts, validateLimitList, validateSemantics } from './rule-errors.ts'

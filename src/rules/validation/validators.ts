@@ -1,6 +1,6 @@
 import { Ajv, type ValidateFunction } from 'ajv'
 import { Type } from 'typebox'
-import { TRUSTED_SCHEMAS } from '../../config/schema-errors.ts'
+import { TRUSTED_SCHEMAS } from '../../base/documents/schema-errors.ts'
 import { limitsSchema, RateValueSchema } from './limit-schema.ts'
 import { RulesFileSchema, RulesValueSchema } from './schema.ts'
 

@@ -1,5 +1,5 @@
-import { quote } from '../../config/diagnostic.ts'
-import { nearestWord } from '../../config/suggestion.ts'
+import { quote } from '../../base/documents/diagnostic.ts'
+import { nearestWord } from '../../base/documents/suggestion.ts'
 import { CALENDAR_UNITS, DAY_MS } from './calendar-unit.ts'
 import { renderPeriod, UNIT_MS } from './duration.ts'
 

@@ -1,4 +1,4 @@
-import { type Mistake, quote } from '../../config/diagnostic.ts'
+import { type Mistake, quote } from '../../base/documents/diagnostic.ts'
 import type { Rate } from '../../limiter/policy.ts'
 import { CALENDAR_UNITS, type CalendarUnitName } from './calendar-unit.ts'
 import { renderPeriod, UNIT_MS } from './duration.ts'

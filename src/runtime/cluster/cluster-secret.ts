@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import type { Logger } from 'pino'
-import type { ClusterOptions } from '../../config/cluster-options.ts'
+import type { ClusterOptions } from '../../base/options/cluster-options.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 
 export const CLUSTER_NAME = 'weir'

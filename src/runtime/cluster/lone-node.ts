@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { ClusterOptions } from '../../config/cluster-options.ts'
+import type { ClusterOptions } from '../../base/options/cluster-options.ts'
 import type { WholeMode } from '../rules-reloader.ts'
 
 export interface LoneNodeOptions {

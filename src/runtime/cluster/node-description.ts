@@ -3,8 +3,8 @@ import type { NodeDescription } from '../../../cluster/message.ts'
 import { FORGET_AFTER_MS } from '../../../cluster/resource-limits.ts'
 import { ringPointsOf } from '../../../cluster/ring/ring-points.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { ClusterOptions } from '../../config/cluster-options.ts'
-import { currentRelease } from '../../config/release.ts'
+import type { ClusterOptions } from '../../base/options/cluster-options.ts'
+import { currentRelease } from '../../base/release.ts'
 import { createRuleHasher, hashHex, type KeyHash } from '../../limiter/key-hash.ts'
 
 /** What a node says about itself to its peers. `rules`: the version of its rules. */

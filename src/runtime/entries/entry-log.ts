@@ -4,7 +4,7 @@ import type { Logger } from 'pino'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { splitIntoFrames } from '../../../cluster/entries/entry-frames.ts'
 import { EntryVersions } from '../../../cluster/entries/entry-versions.ts'
-import { DATA_FILE_MODE, type DataFile, openIfExists } from '../storage/data-file.ts'
+import { DATA_FILE_MODE, type DataFile, openIfExists } from '../../base/data-file.ts'
 import { EntryLogParser, encodeHeader, encodeRecord, type LogCondition } from './log-format.ts'
 
 const CHUNK_BYTES = 1024 * 1024

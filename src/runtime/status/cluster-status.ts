@@ -2,7 +2,7 @@ import type { Membership } from '../../../cluster/membership/membership.ts'
 import { MEMBER_STATES, type MemberState } from '../../../cluster/message.ts'
 import type { Replica } from '../../../cluster/replica.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
-import { currentRelease } from '../../config/release.ts'
+import { currentRelease } from '../../base/release.ts'
 import type { ClusterStatus, MemberStatus } from '../node-api.ts'
 
 /** The members as one node sees them, for operators. */

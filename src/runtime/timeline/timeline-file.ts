@@ -1,6 +1,6 @@
 import { open, readFile, rm } from 'node:fs/promises'
 import type { Logger } from 'pino'
-import { DATA_FILE_MODE, DataFile } from '../storage/data-file.ts'
+import { DATA_FILE_MODE, DataFile } from '../../base/data-file.ts'
 import { parseCopies } from './copied-events.ts'
 import type { Timeline } from './timeline.ts'
 import { parseEvent } from './timeline-event.ts'

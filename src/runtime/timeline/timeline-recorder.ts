@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import type { Replica } from '../../../cluster/replica.ts'
-import { currentRelease } from '../../config/release.ts'
+import { currentRelease } from '../../base/release.ts'
 import { Timeline } from './timeline.ts'
 import type { EventType } from './timeline-event.ts'
 import { TimelineFile } from './timeline-file.ts'

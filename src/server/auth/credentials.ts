@@ -2,7 +2,7 @@ import { unwatchFile, watchFile } from 'node:fs'
 import type { Server } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import type { Logger } from 'pino'
-import { BearerTokens, parseTokens, type Token } from '../../config/bearer-token.ts'
+import { BearerTokens, parseTokens, type Token } from '../../base/options/bearer-token.ts'
 import { CREDENTIALS_POLL_INTERVAL_MS } from '../resource-limits.ts'
 import {
   type Certificate,

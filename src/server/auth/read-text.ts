@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { encodingOf } from '../../config/text-encoding.ts'
+import { encodingOf } from '../../base/documents/text-encoding.ts'
 
 /** Reads a text file. PowerShell and editors of Windows write UTF-16 or a byte-order mark. */
 export async function readText(file: string): Promise<string> {

@@ -24,7 +24,7 @@ import {
 import type { ClusterEvent } from '../../../cluster/event.ts'
 import type { TraceContext, Verdict } from '../../../cluster/message.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { currentRelease } from '../../config/release.ts'
+import { currentRelease } from '../../base/release.ts'
 import type { Collector } from '../collector.ts'
 import type { CheckResult, TracedRequest, Tracing, TracingOptions } from '../tracing.ts'
 import { createSpanSender } from './span-sender.ts'

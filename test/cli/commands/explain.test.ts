@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import type { ExitCode } from '../../../src/base/terminal/exit-code.ts'
 import { run } from '../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
-import type { ExitCode } from '../../../src/terminal/exit-code.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 const RULES = {

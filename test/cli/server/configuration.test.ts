@@ -1,14 +1,14 @@
 import { homedir, hostname } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { renderError } from '../../../src/base/documents/diagnostic.ts'
+import { NONE, variableName } from '../../../src/base/options/option-text.ts'
 import {
   loadConfiguration,
   type OptionSources,
   OptionsError,
 } from '../../../src/cli/server/configuration.ts'
 import { OPTION_NAMES, OPTIONS } from '../../../src/cli/server/options.ts'
-import { renderError } from '../../../src/config/diagnostic.ts'
-import { NONE, variableName } from '../../../src/config/option-text.ts'
 import { KEYS_MAX } from '../../../src/index.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 

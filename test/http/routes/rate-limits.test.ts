@@ -1,6 +1,6 @@
 import { request } from 'node:http'
 import { describe, expect, test } from 'vitest'
-import { BearerTokens, parseTokens } from '../../../src/config/bearer-token.ts'
+import { BearerTokens, parseTokens } from '../../../src/base/options/bearer-token.ts'
 import { buildAdminServer } from '../../../src/http/admin-server.ts'
 import { closeServer } from '../../../src/http/draining.ts'
 import { listen } from '../../../src/server/listen-address.ts'

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
-import { USAGE_MB } from '../../../src/config/assert-node-options.ts'
+import { USAGE_MB } from '../../../src/base/options/assert-node-options.ts'
 import { TopKeys } from '../../../src/limited-keys/top/top-keys.ts'
 import { UsageHistory } from '../../../src/limited-keys/usage/usage-history.ts'
 

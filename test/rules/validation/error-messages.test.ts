@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { parseRules } from '../../../src/rules/load.ts'
 import { RulesError } from '../../../src/rules/rules-error.ts'
 
-// Messages beside those in test/config/diagnostics.test.ts, which has one for each code.
+// Messages beside those in test/base/documents/diagnostics.test.ts, which has one for each code.
 
 function problemsOf(text: string): string {
   try {

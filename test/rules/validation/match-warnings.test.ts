@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { renderError } from '../../../src/config/diagnostic.ts'
+import { renderError } from '../../../src/base/documents/diagnostic.ts'
 import { parseRules } from '../../../src/rules/load.ts'
 
 /** The warnings about a rule with these conditions, without their place. */

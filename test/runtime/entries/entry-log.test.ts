@@ -6,8 +6,8 @@ import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { EntryVersions } from '../../../cluster/entries/entry-versions.ts'
+import { DataFile } from '../../../src/base/data-file.ts'
 import { COMPACTION_RETRY_MS, EntryLog } from '../../../src/runtime/entries/entry-log.ts'
-import { DataFile } from '../../../src/runtime/storage/data-file.ts'
 import { entryId, entryWrite, ID_SECRET } from '../../support/entries.ts'
 
 let folder: string

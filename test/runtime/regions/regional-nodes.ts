@@ -1,5 +1,5 @@
+import type { ClusterOptions } from '../../../src/base/options/cluster-options.ts'
 import { run } from '../../../src/cli/program.ts'
-import type { ClusterOptions } from '../../../src/config/cluster-options.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
 import type { NodeOptions } from '../../../src/node-options.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'

@@ -8,8 +8,8 @@ import { simulate } from '../../../sim/command/program.ts'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
 import { flood } from '../../../sim/scenarios/scenario.ts'
 import { drawExperiment } from '../../../sim/swarm/draw-experiment.ts'
+import type { ExitCode } from '../../../src/base/terminal/exit-code.ts'
 import { run } from '../../../src/cli/program.ts'
-import type { ExitCode } from '../../../src/terminal/exit-code.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'weir-sim-'))

@@ -1,5 +1,5 @@
+import { CommandError } from '../../../base/terminal/exit-code.ts'
 import type { LimitPage } from '../../../managed-limits/limit-list.ts'
-import { CommandError } from '../../../terminal/exit-code.ts'
 import type { AdminCommandOptions } from '../../node-client.ts'
 import { queryText, readAdmin } from '../../node-requests.ts'
 

@@ -1,10 +1,10 @@
-import { renderError } from '../../../config/diagnostic.ts'
+import { renderError } from '../../../base/documents/diagnostic.ts'
+import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
+import type { Terminal } from '../../../base/terminal/terminal.ts'
 import { configOptions, readGatewaySettings } from '../../../rls/settings.ts'
 import { loadConfig } from '../../../rules/envoy/load-config.ts'
 import { findLosses, renderRules } from '../../../rules/envoy/render-rules.ts'
 import { RulesError } from '../../../rules/rules-error.ts'
-import { CommandError, type ExitCode } from '../../../terminal/exit-code.ts'
-import type { Terminal } from '../../../terminal/terminal.ts'
 
 /** `weir rules convert`: prints the configuration of envoyproxy/ratelimit as a rules file. */
 export async function convertRules(

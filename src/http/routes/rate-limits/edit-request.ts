@@ -1,5 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { UnlocatedError } from '../../../config/diagnostic.ts'
+import type { UnlocatedError } from '../../../base/documents/diagnostic.ts'
 import type { LimitImpact } from '../../../limited-keys/top/limit-impact.ts'
 import type { EditOptions, LimitEditor } from '../../../managed-limits/limit-editor.ts'
 import { EntryError, type EntryErrorCode } from '../../../runtime/entries/entry-store.ts'

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream'
 import { describe, expect, test } from 'vitest'
-import { processTerminal, type TerminalProcess } from '../../src/terminal/terminal.ts'
+import { processTerminal, type TerminalProcess } from '../../../src/base/terminal/terminal.ts'
 
 const RED = '\u001b[31m'
 

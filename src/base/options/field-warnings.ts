@@ -1,4 +1,4 @@
-import { nearestWord } from './suggestion.ts'
+import { nearestWord } from '../documents/suggestion.ts'
 
 /** In most programs the first checks contain all mistakes. Examining every check would be slow. */
 const EXAMINED_MAX = 1_000

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { alignColumns } from '../../src/terminal/table.ts'
+import { alignColumns } from '../../../src/base/terminal/table.ts'
 
 test('columns are aligned by the width of their characters on a terminal', () => {
   const rows = [

@@ -1,4 +1,4 @@
-import { suggestion } from './suggestion.ts'
+import { suggestion } from '../documents/suggestion.ts'
 
 /** All options of a function. A required option has a text that says what to set. */
 export type OptionSpec<Options> = Readonly<Record<keyof Options, string | undefined>>

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { stringify } from 'yaml'
-import { parseLargeJson } from '../../src/config/large-json.ts'
-import { parseLargeYaml } from '../../src/config/large-yaml.ts'
-import { parseYaml, YAML_NESTING_MAX } from '../../src/config/yaml-document.ts'
-import type { YamlDocument } from '../../src/config/yaml-value.ts'
+import { parseLargeJson } from '../../../src/base/documents/large-json.ts'
+import { parseLargeYaml } from '../../../src/base/documents/large-yaml.ts'
+import { parseYaml, YAML_NESTING_MAX } from '../../../src/base/documents/yaml-document.ts'
+import type { YamlDocument } from '../../../src/base/documents/yaml-value.ts'
 
 // Large files are read by another parser. Small ones show that both give the same.
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { stringify } from 'yaml'
-import { readInParts } from '../../src/config/long-lists.ts'
-import { LARGE_BYTES_MIN, parseYaml } from '../../src/config/yaml-document.ts'
+import { readInParts } from '../../../src/base/documents/long-lists.ts'
+import { LARGE_BYTES_MIN, parseYaml } from '../../../src/base/documents/yaml-document.ts'
 
 // Large files are read in parts. Small ones show that the result is the same.
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { BearerTokens, parseTokens } from '../../src/config/bearer-token.ts'
+import { BearerTokens, parseTokens } from '../../../src/base/options/bearer-token.ts'
 
 const FIRST = 'a'.repeat(32)
 const SECOND = 'b'.repeat(32)

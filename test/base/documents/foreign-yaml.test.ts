@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseYaml } from '../../src/config/yaml-document.ts'
+import { parseYaml } from '../../../src/base/documents/yaml-document.ts'
 
 const LONG_COMMENT = `# ${'x'.repeat(70_000)}\n`
 

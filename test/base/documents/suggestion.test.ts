@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { nearestWord, suggestion } from '../../src/config/suggestion.ts'
+import { nearestWord, suggestion } from '../../../src/base/documents/suggestion.ts'
 
 const known = ['name', 'limits', 'rate', 'burst']
 

@@ -5,8 +5,8 @@ import {
   REGION_BYTES_MAX,
   REPLICATION_FACTOR_MAX,
   REPLICATION_FACTOR_MIN,
-} from '../../cluster/resource-limits.ts'
-import type { CopiesWanted } from '../../cluster/ring/replica-sets.ts'
+} from '../../../cluster/resource-limits.ts'
+import type { CopiesWanted } from '../../../cluster/ring/replica-sets.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 
 export const KEYS_MAX = 1_000_000

@@ -1,21 +1,21 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { run } from '../../src/cli/program.ts'
+import { renderError } from '../../../src/base/documents/diagnostic.ts'
+import { DIAGNOSTICS, type DiagnosticCode } from '../../../src/base/documents/diagnostic-code.ts'
+import { YAML_BYTES_MAX } from '../../../src/base/documents/yaml-document.ts'
+import type { ExitCode } from '../../../src/base/terminal/exit-code.ts'
+import { run } from '../../../src/cli/program.ts'
 import {
   loadConfiguration,
   type OptionSources,
   OptionsError,
-} from '../../src/cli/server/configuration.ts'
-import { renderError } from '../../src/config/diagnostic.ts'
-import { DIAGNOSTICS, type DiagnosticCode } from '../../src/config/diagnostic-code.ts'
-import { YAML_BYTES_MAX } from '../../src/config/yaml-document.ts'
-import { loadConfig } from '../../src/rules/envoy/load-config.ts'
-import { loadRules, parseRules, parseRulesValue } from '../../src/rules/load.ts'
-import { RulesError } from '../../src/rules/rules-error.ts'
-import type { WarningListener } from '../../src/rules/warning-listener.ts'
-import type { ExitCode } from '../../src/terminal/exit-code.ts'
-import { RecordedTerminal } from '../cli/recorded-terminal.ts'
-import { temporaryFolder } from '../support/temporary-folder.ts'
+} from '../../../src/cli/server/configuration.ts'
+import { loadConfig } from '../../../src/rules/envoy/load-config.ts'
+import { loadRules, parseRules, parseRulesValue } from '../../../src/rules/load.ts'
+import { RulesError } from '../../../src/rules/rules-error.ts'
+import type { WarningListener } from '../../../src/rules/warning-listener.ts'
+import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const { folder, write } = temporaryFolder()
 
