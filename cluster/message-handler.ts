@@ -25,7 +25,7 @@ import type {
 } from './message.ts'
 import type { Outbox } from './outbox.ts'
 import type { PartitionWeightTables } from './partition/weight-tables.ts'
-import type { PartHandler } from './regions/part-messages.ts'
+import type { PartHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { FORWARD_STALE_MS } from './resource-limits.ts'
 import { EMPTY_RING_VIEW } from './ring/placement.ts'

@@ -4,7 +4,7 @@ import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryMessage } from './entries/entry-message.ts'
 import type { TableId, WeightTable } from './partition/weight-table.ts'
 import type { QueryMessage } from './query/query-message.ts'
-import type { PartMessage } from './regions/part-messages.ts'
+import type { PartMessage } from './regions/allotment-messages.ts'
 
 /**
  * Every message between nodes. `wire/message-codec.ts` encodes and decodes them; nothing else

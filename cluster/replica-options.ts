@@ -1,7 +1,7 @@
 import type { NodeId } from '../crdt/node-id.ts'
 import type { NodeDescription } from './message.ts'
 import type { Random } from './random.ts'
-import type { PartHandler } from './regions/part-messages.ts'
+import type { PartHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import type { CopiesWanted } from './ring/replica-sets.ts'
 import type { RequestRouterDependencies } from './routing/request-router.ts'

@@ -36,7 +36,7 @@ export const KEY_RULE_BYTES_MAX = 256
 
 /** A key as it is sent: the rule's name and the key's 64-bit hash. */
 export interface KeyRef {
-  /** With the limits of the key, if it has others than the rule: see `src/limiter/tables/limits-name.ts`. */
+  /** With the limits of the key, if it has others than the rule: see `src/core/limiter/tables/limits-name.ts`. */
   readonly rule: string
   readonly hashHi: number
   readonly hashLo: number

@@ -9,9 +9,7 @@ const NIGHTLY = 'test/**/*.nightly.test.ts'
 
 /** Deterministic tests: time is an argument, and there are no sockets. */
 const CORE = [
-  ...['crdt', 'limiter', 'node', 'rules', 'sim', 'defects'].map(
-    (folder) => `test/${folder}/**/*.test.ts`,
-  ),
+  ...['crdt', 'core', 'rules', 'sim', 'defects'].map((folder) => `test/${folder}/**/*.test.ts`),
   'test/cluster/*.test.ts',
   'test/cluster/!(libp2p)/**/*.test.ts',
 ]

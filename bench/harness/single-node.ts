@@ -1,8 +1,8 @@
 import { seededRandom } from '../../cluster/random.ts'
 import { FORWARD_TIMEOUT_MS_MAX, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { Rule } from '../../src/limiter/policy.ts'
-import { Node } from '../../src/node/node.ts'
+import type { Rule } from '../../src/core/limiter/policy.ts'
+import { Node } from '../../src/core/node/node.ts'
 
 /** A node in this process, without listeners and peers, as in a program that embeds Weir. */
 export function createSingleNode(rule: Rule, keysMax: number, nowMs: number): Node {

@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 
 /** The requests of the load: the same for every limiter. */
 

@@ -1,7 +1,7 @@
 import type { Redis } from 'ioredis'
+import type { Answer } from '../../src/core/limiter/check.ts'
 import { buildDataServer } from '../../src/http/data-server.ts'
 import { Draining } from '../../src/http/draining.ts'
-import type { Answer } from '../../src/limiter/check.ts'
 import { createMetrics } from '../../src/metrics/metrics.ts'
 import type { RuleCheck } from '../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'

@@ -22,6 +22,7 @@ import {
   REFUTATION_MAX,
   WEIGHT_TABLES_MAX,
 } from '../resource-limits.ts'
+import { decodePartMessage, encodePartMessage } from './allotment-codec.ts'
 import {
   decodeCheck,
   decodeCheckOptions,
@@ -46,7 +47,6 @@ import { decodeDescription, encodeDescription } from './description-codec.ts'
 import { decodeEntryMessage, encodeEntryMessage } from './entry-codec.ts'
 import { FrameReader, MalformedFrameError } from './frame-reader.ts'
 import { internRecord } from './intern-pool.ts'
-import { decodePartMessage, encodePartMessage } from './part-codec.ts'
 import {
   OLDEST_PROTOCOL_VERSION,
   SNAPSHOT_PROTOCOL_VERSION,

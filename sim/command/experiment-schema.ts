@@ -1,5 +1,5 @@
 import { type TSchema, Type } from 'typebox'
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { type Experiment, POLICIES } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { NetworkOptions } from '../engine/network/network.ts'

@@ -5,7 +5,7 @@ import { CommandError, type ExitCode } from '../../src/base/terminal/exit-code.t
 import { commanderLines } from '../../src/base/terminal/output.ts'
 import { alignColumns } from '../../src/base/terminal/table.ts'
 import type { Terminal } from '../../src/base/terminal/terminal.ts'
-import type { OnPartition } from '../../src/limiter/policy.ts'
+import type { OnPartition } from '../../src/core/limiter/policy.ts'
 import { POLICIES } from '../engine/experiment.ts'
 import { SCENARIOS } from '../scenarios/all.ts'
 import type { ClusterSetting } from '../scenarios/scenario.ts'

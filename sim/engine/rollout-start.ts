@@ -1,5 +1,5 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 
 /**
  * An operator starts a rollout at a node. Nothing happens if the node is down, or if a rollout of the

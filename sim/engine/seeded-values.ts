@@ -1,6 +1,6 @@
 import { type Random, seededRandom } from '../../cluster/random.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { KeyHash } from '../../src/limiter/key-hash.ts'
+import type { KeyHash } from '../../src/core/limiter/key-hash.ts'
 import { hashText } from './trace-hash.ts'
 
 /** The ids of the nodes: `n1`, `n2`, … */

@@ -1,5 +1,5 @@
 import type { CopiesWanted } from '../../cluster/ring/replica-sets.ts'
-import type { Rule } from '../../src/limiter/policy.ts'
+import type { Rule } from '../../src/core/limiter/policy.ts'
 import type { NetworkOptions } from './network/network.ts'
 import type { Delay } from './network/network-path.ts'
 import type { RolloutStart } from './rollout-start.ts'

@@ -1,6 +1,6 @@
 import type { Message } from '../../cluster/message.ts'
 import type { SnapshotRefusalReason } from '../../cluster/wire/snapshot.ts'
-import type { Reason, RejectionCode } from '../../src/limiter/check.ts'
+import type { Reason, RejectionCode } from '../../src/core/limiter/check.ts'
 import type { FaultAction } from './faults/fault.ts'
 
 // The trace hash must not change when something is only renamed. Therefore every kind of event has

@@ -1,4 +1,4 @@
-import type { Algorithm, LimitPolicy } from '../../src/limiter/policy.ts'
+import type { Algorithm, LimitPolicy } from '../../src/core/limiter/policy.ts'
 import { B, bucket, hotKey, noOvershoot, R, type Scenario, threeNodes } from './scenario.ts'
 
 /** In the middle of a window. */

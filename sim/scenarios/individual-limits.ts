@@ -1,5 +1,5 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 import { nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { nodeName } from '../engine/seeded-values.ts'

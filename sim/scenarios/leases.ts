@@ -1,5 +1,5 @@
 import { LEASE_MS } from '../../cluster/resource-limits.ts'
-import type { Algorithm } from '../../src/limiter/policy.ts'
+import type { Algorithm } from '../../src/core/limiter/policy.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 import {
   bucket,

@@ -1,4 +1,4 @@
-import { localModeQuota } from '../../src/limiter/local-mode.ts'
+import { localModeQuota } from '../../src/core/limiter/local-mode.ts'
 import type { FaultAction } from '../engine/faults/fault.ts'
 import {
   B,

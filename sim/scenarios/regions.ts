@@ -1,7 +1,7 @@
 import { overshootBound } from '../../cluster/partition/partition-policy.ts'
 import { GOSSIP_INTERVAL_MS, PART_MS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy, OnPartition } from '../../src/limiter/policy.ts'
+import type { LimitPolicy, OnPartition } from '../../src/core/limiter/policy.ts'
 import { nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { groupBy } from '../engine/maps.ts'

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy, OnPartition, Rule } from '../../src/limiter/policy.ts'
+import type { LimitPolicy, OnPartition, Rule } from '../../src/core/limiter/policy.ts'
 import { type Experiment, preferenceListOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { ArrivalPattern, Flow } from '../engine/workload/workload.ts'

@@ -1,4 +1,4 @@
-import type { PartitionWeights } from '../../src/limiter/policy.ts'
+import type { PartitionWeights } from '../../src/core/limiter/policy.ts'
 import { nodesOf } from '../engine/experiment.ts'
 import {
   B,

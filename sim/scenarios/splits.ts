@@ -5,7 +5,7 @@ import {
   SUSPECT_MISSED_HEARTBEATS,
 } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { OnPartition } from '../../src/limiter/policy.ts'
+import type { OnPartition } from '../../src/core/limiter/policy.ts'
 import { nodesOf, POLICIES } from '../engine/experiment.ts'
 import {
   B,

@@ -1,4 +1,4 @@
-import type { OnPartition } from '../../src/limiter/policy.ts'
+import type { OnPartition } from '../../src/core/limiter/policy.ts'
 import type { Report } from '../charts/report.ts'
 
 /** A set of runs that answers one question about Weir with tables and charts. */

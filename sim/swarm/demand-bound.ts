@@ -1,5 +1,5 @@
-import { SETTLEMENT_RULE } from '../../src/limiter/settlement.ts'
-import { answerDeadline } from '../../src/node/pending-checks.ts'
+import { SETTLEMENT_RULE } from '../../src/core/limiter/settlement.ts'
+import { answerDeadline } from '../../src/core/node/pending-checks.ts'
 import { type Experiment, keyHashHexOf } from '../engine/experiment.ts'
 import { SETTLE_ATTEMPTS_MAX } from '../engine/workload/corrections.ts'
 import { type Flow, keyNames } from '../engine/workload/workload.ts'

@@ -1,5 +1,5 @@
 import type { Random } from '../../cluster/random.ts'
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { isDraining } from '../checkers/model/meter.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { EntryChange } from '../engine/workload/entry-changes.ts'

@@ -1,6 +1,6 @@
 import type { Random } from '../../cluster/random.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { type Experiment, nodesOf, POLICIES } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { randomStream } from '../engine/seeded-values.ts'

@@ -1,5 +1,5 @@
 import type { Random } from '../../cluster/random.ts'
-import type { Algorithm, LimitPolicy, Rate, Rule } from '../../src/limiter/policy.ts'
+import type { Algorithm, LimitPolicy, Rate, Rule } from '../../src/core/limiter/policy.ts'
 import { POLICIES } from '../engine/experiment.ts'
 import { RepeatingCalendar } from '../engine/workload/repeating-calendar.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'

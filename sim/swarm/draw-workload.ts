@@ -1,5 +1,5 @@
 import type { Random } from '../../cluster/random.ts'
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { Correction, MsRange } from '../engine/workload/corrections.ts'
 import type { ArrivalPattern, Flow } from '../engine/workload/workload.ts'

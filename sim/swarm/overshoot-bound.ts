@@ -2,7 +2,7 @@ import { overshootBound, partsOvershoot } from '../../cluster/partition/partitio
 import { GOSSIP_INTERVAL_MS, GOSSIP_JITTER, TICK_MS } from '../../cluster/resource-limits.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { drainedInLease } from '../checkers/limits/lease-limits.ts'
 import { isDraining, isSliding, opensOnFirstHit } from '../checkers/model/meter.ts'
 import { type Experiment, keyHashHexOf, nodesOf } from '../engine/experiment.ts'

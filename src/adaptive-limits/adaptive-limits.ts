@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { Membership } from '../../cluster/membership/membership.ts'
-import type { Adaptation, Rejection } from '../limiter/check.ts'
+import type { Adaptation, Rejection } from '../core/limiter/check.ts'
 import { ruleNameOf } from '../rules/counter-name.ts'
 import type { AdaptDefinition } from '../rules/definition.ts'
 import type { RuleBook } from '../rules/rule-book.ts'

@@ -1,4 +1,4 @@
-import type { Adaptation } from '../limiter/check.ts'
+import type { Adaptation } from '../core/limiter/check.ts'
 import type { AdaptDefinition } from '../rules/definition.ts'
 import { type Factor, FULL } from './factor.ts'
 

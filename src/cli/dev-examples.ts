@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../limiter/policy.ts'
+import type { LimitPolicy } from '../core/limiter/policy.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 
 /** What the checks that `weir dev` proposes are about. */

@@ -1,7 +1,7 @@
 import { countText } from '../base/terminal/count-text.ts'
 import { alignColumns, renderTable } from '../base/terminal/table.ts'
 import type { Terminal } from '../base/terminal/terminal.ts'
-import type { LimitPolicy, Rule } from '../limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../core/limiter/policy.ts'
 import { renderLimit } from '../rules/render-limit.ts'
 import { EXAMPLE_KEYS, type ExampleLimit } from './dev-examples.ts'
 import type { ServeAnnouncement } from './server/serve-context.ts'

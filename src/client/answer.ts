@@ -1,4 +1,4 @@
-import type { RejectionCode } from '../limiter/check.ts'
+import type { RejectionCode } from '../core/limiter/check.ts'
 import type { RuleAnswer } from '../rules/evaluation/rule-answer.ts'
 import { type FailureCode, LimiterFailure } from './failure.ts'
 

@@ -1,6 +1,6 @@
 import type { LoadReport } from '../adaptive-limits/load-totals.ts'
 import { FieldWarnings } from '../base/options/field-warnings.ts'
-import type { RejectionCode } from '../limiter/check.ts'
+import type { RejectionCode } from '../core/limiter/check.ts'
 import {
   type BatchAnswer,
   type ClientAnswer,

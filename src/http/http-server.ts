@@ -10,7 +10,7 @@ import Fastify, {
   type FastifyRequest,
   type FastifyServerOptions,
 } from 'fastify'
-import { KEY_BYTES_MAX } from '../limiter/check.ts'
+import { KEY_BYTES_MAX } from '../core/limiter/check.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import type { RunningNode } from '../runtime/node-api.ts'
 import type { Certificate } from '../server/auth/certificate.ts'

@@ -1,4 +1,4 @@
-import type { Rejection } from '../limiter/check.ts'
+import type { Rejection } from '../core/limiter/check.ts'
 import type {
   CheckCounters,
   DecisionPath,

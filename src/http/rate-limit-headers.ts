@@ -1,6 +1,6 @@
 import { isAscii, type List, serializeList, serializeString } from 'structured-headers'
-import type { Answer } from '../limiter/check.ts'
-import type { LimitPolicy, Rule } from '../limiter/policy.ts'
+import type { Answer } from '../core/limiter/check.ts'
+import type { LimitPolicy, Rule } from '../core/limiter/policy.ts'
 import { regionCounterName, ruleNameOf } from '../rules/counter-name.ts'
 import type { HeaderFamily, RuleDefinition } from '../rules/definition.ts'
 import type { RuleAnswer } from '../rules/evaluation/rule-answer.ts'

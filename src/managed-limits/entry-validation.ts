@@ -1,7 +1,7 @@
 import { utf8Length } from '../../crdt/utf8.ts'
 import { describeValue, errorAt, quote, type UnlocatedError } from '../base/documents/diagnostic.ts'
 import { suggestion } from '../base/documents/suggestion.ts'
-import { KEY_BYTES_MAX } from '../limiter/check.ts'
+import { KEY_BYTES_MAX } from '../core/limiter/check.ts'
 import type { LimitSet } from '../rules/definition.ts'
 import { validateRules } from '../rules/validation/validate.ts'
 import { applyChanges, shapeOf, withoutOverrides } from './effective-rules.ts'

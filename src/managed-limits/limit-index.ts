@@ -1,4 +1,4 @@
-import { SHARED_TABLES_MAX } from '../limiter/check-validation.ts'
+import { SHARED_TABLES_MAX } from '../core/limiter/check-validation.ts'
 import { compileLimits } from '../rules/compile.ts'
 import type { OverrideDefinition } from '../rules/definition.ts'
 import type { RuleBook } from '../rules/rule-book.ts'

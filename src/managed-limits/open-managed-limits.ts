@@ -1,5 +1,5 @@
-import { withSettlementRule } from '../limiter/settlement.ts'
-import type { Node } from '../node/node.ts'
+import { withSettlementRule } from '../core/limiter/settlement.ts'
+import type { Node } from '../core/node/node.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { EntryStore } from '../runtime/entries/entry-store.ts'
 import type { Clock } from '../runtime/timing/clock.ts'

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { errorAt, quote, type UnlocatedError } from '../base/documents/diagnostic.ts'
-import { SHARED_TABLES_MAX } from '../limiter/check-validation.ts'
+import { SHARED_TABLES_MAX } from '../core/limiter/check-validation.ts'
 import type { LimitSet } from '../rules/definition.ts'
 import { sharedTableOf } from '../rules/validation/shared-table-errors.ts'
 import { isOfOneKey, isSingleKey, parseEntry } from './limit-entry.ts'

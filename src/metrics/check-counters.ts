@@ -1,5 +1,5 @@
-import type { Consistency } from '../limiter/check.ts'
-import type { Algorithm, Rule } from '../limiter/policy.ts'
+import type { Consistency } from '../core/limiter/check.ts'
+import type { Algorithm, Rule } from '../core/limiter/policy.ts'
 import { ruleNameOf } from '../rules/counter-name.ts'
 import type { AnswerReason, RuleAnswer } from '../rules/evaluation/rule-answer.ts'
 import type { Histogram, Observations } from './histogram.ts'

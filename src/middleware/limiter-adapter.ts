@@ -4,6 +4,8 @@ import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
 import type { Check, Client } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
 import { WeirRequestError } from '../client/request-error.ts'
+import type { Rejection } from '../core/limiter/check.ts'
+import { RESERVATION_MS_MAX } from '../core/limiter/settlement.ts'
 import {
   type HeaderFamily,
   legacyHeaders,
@@ -11,8 +13,6 @@ import {
   retryAfterSeconds,
   serializeRateLimit,
 } from '../http/rate-limit-headers.ts'
-import type { Rejection } from '../limiter/check.ts'
-import { RESERVATION_MS_MAX } from '../limiter/settlement.ts'
 import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { RunningNode } from '../runtime/node-api.ts'
 

@@ -1,5 +1,5 @@
 import { suggestion } from '../base/documents/suggestion.ts'
-import { MAX_WAIT_MS } from '../limiter/check.ts'
+import { MAX_WAIT_MS } from '../core/limiter/check.ts'
 import { parseNetwork } from '../rules/matching/ip-network.ts'
 import type { Warnings } from './warnings.ts'
 

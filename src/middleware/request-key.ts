@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
-import { KEY_BYTES_MAX } from '../limiter/check.ts'
+import { KEY_BYTES_MAX } from '../core/limiter/check.ts'
 import { canonicalAddress } from '../rules/matching/ip-address.ts'
 import { isPreflight } from '../rules/matching/request-facts.ts'
 import type { AddressedRequest } from './proxy-trust.ts'

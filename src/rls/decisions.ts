@@ -1,4 +1,4 @@
-import type { Rejection } from '../limiter/check.ts'
+import type { Rejection } from '../core/limiter/check.ts'
 import type { DecisionPath, RequestStrategy, Strategy } from '../metrics/check-counters.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import type { MetadataValue } from '../rules/envoy/descriptor-tree.ts'

@@ -1,5 +1,5 @@
 import { COUNT_MAX } from '../../crdt/sliced-counter.ts'
-import type { LimitPolicy } from '../limiter/policy.ts'
+import type { LimitPolicy } from '../core/limiter/policy.ts'
 import { type CountedLimit, DESCRIPTOR_UNITS, periodMsOf } from '../rules/envoy/descriptor-tree.ts'
 import type { RuleAnswer } from '../rules/evaluation/rule-answer.ts'
 import type { CountingNode } from '../runtime/node-api.ts'

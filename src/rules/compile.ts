@@ -1,4 +1,9 @@
-import type { Algorithm, LimitPolicy, OnPartition, PartitionWeights } from '../limiter/policy.ts'
+import type {
+  Algorithm,
+  LimitPolicy,
+  OnPartition,
+  PartitionWeights,
+} from '../core/limiter/policy.ts'
 import type {
   AdaptDefinition,
   HeaderFamily,

@@ -1,4 +1,4 @@
-import type { LimitPolicy, OnPartition, PartitionWeights } from '../limiter/policy.ts'
+import type { LimitPolicy, OnPartition, PartitionWeights } from '../core/limiter/policy.ts'
 import type { KeyTemplate } from './matching/key-template.ts'
 import type { RequestPattern } from './matching/request-pattern.ts'
 import type { Priority } from './priority.ts'

@@ -1,4 +1,4 @@
-import type { Rate } from '../limiter/policy.ts'
+import type { Rate } from '../core/limiter/policy.ts'
 
 /** A limit as in a rules file; see `docs/reference/rules.md`. 0 blocks the key. */
 export interface LimitInput {

@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../limiter/policy.ts'
+import type { LimitPolicy } from '../core/limiter/policy.ts'
 import { BLOCKED, type LimitSet } from './definition.ts'
 import type { LimitsShape } from './validation/schema.ts'
 import { UTC } from './values/calendar-unit.ts'

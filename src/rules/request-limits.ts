@@ -1,5 +1,5 @@
 import { toPrintableError } from '../base/documents/diagnostic.ts'
-import type { Rejection } from '../limiter/check.ts'
+import type { Rejection } from '../core/limiter/check.ts'
 import { compileLimits } from './compile.ts'
 import type { LimitSet, RuleDefinition } from './definition.ts'
 import type { LimitsShape } from './validation/schema.ts'

@@ -1,6 +1,6 @@
-import type { Rejection } from '../limiter/check.ts'
-import { unknownRuleRejection } from '../limiter/check-validation.ts'
-import type { Rule } from '../limiter/policy.ts'
+import type { Rejection } from '../core/limiter/check.ts'
+import { unknownRuleRejection } from '../core/limiter/check-validation.ts'
+import type { Rule } from '../core/limiter/policy.ts'
 import {
   type Consequence,
   hasDenyActions,

@@ -1,7 +1,7 @@
 import { RULES_MAX } from '../../cluster/resource-limits.ts'
 import { KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
-import type { Rule } from '../limiter/policy.ts'
-import { limitsName } from '../limiter/tables/limits-name.ts'
+import type { Rule } from '../core/limiter/policy.ts'
+import { limitsName } from '../core/limiter/tables/limits-name.ts'
 import {
   blockCounterName,
   overrideCounterName,

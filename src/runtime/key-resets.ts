@@ -1,6 +1,6 @@
-import type { Answer, CheckRequest, Rejection } from '../limiter/check.ts'
-import type { KeyHash } from '../limiter/key-hash.ts'
-import { RESET_RULE } from '../limiter/settlement.ts'
+import type { Answer, CheckRequest, Rejection } from '../core/limiter/check.ts'
+import type { KeyHash } from '../core/limiter/key-hash.ts'
+import { RESET_RULE } from '../core/limiter/settlement.ts'
 import type { ResetCounter } from '../rules/evaluation/deny-actions.ts'
 import type { HashedLimiterBackend } from './hashed-backend.ts'
 

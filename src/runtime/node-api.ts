@@ -1,6 +1,6 @@
 import type { MemberState, Settings } from '../../cluster/message.ts'
-import type { Adaptation, Adjustment, Rejection } from '../limiter/check.ts'
-import type { OnPartition, PartitionWeights, Rule } from '../limiter/policy.ts'
+import type { Adaptation, Adjustment, Rejection } from '../core/limiter/check.ts'
+import type { OnPartition, PartitionWeights, Rule } from '../core/limiter/policy.ts'
 import type { CheckObserver } from '../rules/evaluation/check-observer.ts'
 import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
 import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'

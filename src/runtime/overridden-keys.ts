@@ -1,7 +1,7 @@
-import type { Limiter } from '../limiter/limiter.ts'
-import { withSettlementRule } from '../limiter/settlement.ts'
-import type { RuleState } from '../limiter/tables/rule-state.ts'
-import type { Node } from '../node/node.ts'
+import type { Limiter } from '../core/limiter/limiter.ts'
+import { withSettlementRule } from '../core/limiter/settlement.ts'
+import type { RuleState } from '../core/limiter/tables/rule-state.ts'
+import type { Node } from '../core/node/node.ts'
 import type { Matched } from '../rules/find-limits.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 

@@ -1,11 +1,11 @@
 import { COUNT_MAX } from '../../crdt/sliced-counter.ts'
-import type { Adjustment, Answer, CheckRequest, Rejection } from '../limiter/check.ts'
+import type { Adjustment, Answer, CheckRequest, Rejection } from '../core/limiter/check.ts'
 import {
   ruleNotLoadedRejection,
   unknownRuleRejection,
   validateAdjustment,
-} from '../limiter/check-validation.ts'
-import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
+} from '../core/limiter/check-validation.ts'
+import { ruleOfLimitsName } from '../core/limiter/tables/limits-name.ts'
 import { ruleNameOf } from '../rules/counter-name.ts'
 import type { LimitSet } from '../rules/definition.ts'
 import type { CheckObserver, ObservedCheck } from '../rules/evaluation/check-observer.ts'

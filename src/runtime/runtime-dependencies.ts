@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { Discovery, Transport } from '../../cluster/transport.ts'
+import type { Node } from '../core/node/node.ts'
 import type { Metrics } from '../metrics/metrics.ts'
-import type { Node } from '../node/node.ts'
 import type { CheckObserver } from '../rules/evaluation/check-observer.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { Tracing } from '../tracing/tracing.ts'

@@ -1,6 +1,6 @@
 import { STATUS_CODES } from 'node:http'
 import { printable } from '../base/terminal/printable.ts'
-import type { RejectionCode } from '../limiter/check.ts'
+import type { RejectionCode } from '../core/limiter/check.ts'
 import type { RefusedOrderCode } from '../runtime/cluster/cluster-admin.ts'
 
 /**

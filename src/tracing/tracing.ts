@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
 import type { TraceContext } from '../../cluster/message.ts'
-import type { Answer, Rejection } from '../limiter/check.ts'
+import type { Answer, Rejection } from '../core/limiter/check.ts'
 import type { RuleAnswer } from '../rules/evaluation/rule-answer.ts'
 
 export interface TracingOptions {

@@ -1,6 +1,6 @@
 import { overshootOf } from '../../sim/checkers/model/overshoot.ts'
 import { isWithinBound } from '../../sim/checkers/model/within-bound.ts'
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 import type { CheckRecord } from './check-record.ts'
 import type { Span, Struck } from './faults/fault.ts'
 import { minimumOvershoot } from './minimum-overshoot.ts'

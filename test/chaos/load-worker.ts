@@ -1,7 +1,7 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Pool } from 'undici'
-import type { Answer } from '../../src/limiter/check.ts'
+import type { Answer } from '../../src/core/limiter/check.ts'
 import { type CheckRecord, nowMs, type Question } from './check-record.ts'
 import type { LoadPlan, Logged } from './load.ts'
 import { poolTo } from './node-client.ts'

@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 import type { CheckRecord } from './check-record.ts'
 
 export type AdmissionRecord = Pick<CheckRecord, 'sentMs' | 'doneMs' | 'cost'>

@@ -1,5 +1,5 @@
 import { B, R } from '../../sim/scenarios/scenario.ts'
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 
 /** What the simulator's scenarios limit, so that the bounds are the same. */
 export const DEMO: LimitPolicy = { rate: { count: R, periodMs: 1_000 }, burst: B }

@@ -3,7 +3,7 @@ import {
   type AvoidableRefusal,
   wronglyRefused,
 } from '../../sim/studies/comparison/wrong-refusals.ts'
-import type { LimitPolicy } from '../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 import type { CheckRecord } from './check-record.ts'
 
 const KEY = 'the only one'

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { fold, type Meter } from '../../crdt/fold.ts'
 import { oldestLive, SlicedCounters, sliceAt } from '../../crdt/sliced-counter.ts'
-import { createLimit, type Limit } from '../../src/limiter/limit.ts'
+import { createLimit, type Limit } from '../../src/core/limiter/limit.ts'
 import { propertyRuns } from '../support/property-runs.ts'
 
 const ACTORS = [0, 1, 2]

@@ -7,7 +7,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     breaks: 'a limit ignores what its key has used under other limits',
     edits: [
       {
-        file: 'src/limiter/store/use-elsewhere.ts',
+        file: 'src/core/limiter/store/use-elsewhere.ts',
         find: 'if (at >= 0) tokens[at] = (tokens[at] as number) + used',
         replace: 'if (at >= 0 && used < 0) tokens[at] = used',
       },
@@ -19,22 +19,22 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     breaks: 'use under former limits counts as new whenever the key has been idle',
     edits: [
       {
-        file: 'src/limiter/store/use-elsewhere.ts',
+        file: 'src/core/limiter/store/use-elsewhere.ts',
         find: 'const at = sliceAt(limit, usedMs) - first',
         replace: 'const at = sliceAt(limit, Math.max(usedMs, nowMs)) - first',
       },
       {
-        file: 'src/limiter/tables/rule-tables.ts',
+        file: 'src/core/limiter/tables/rule-tables.ts',
         find: 'if (present !== undefined) return present',
         replace: 'if (present?.level(present.table.find(key.hi, key.lo), 0, nowMs)) return present',
       },
       {
-        file: 'src/limiter/store/limit-change.ts',
+        file: 'src/core/limiter/store/limit-change.ts',
         find: '  continueBuckets(store, row, buckets, Math.max(...usedMs), nowMs)',
         replace: '  continueBuckets(store, row, buckets.slice(0, 0), Math.max(...usedMs), nowMs)',
       },
       {
-        file: 'src/limiter/store/limit-change.ts',
+        file: 'src/core/limiter/store/limit-change.ts',
         find: 'store.setLastUse(row, Math.max(...usedMs))',
         replace: 'store.setLastUse(row, nowMs)',
       },
@@ -51,7 +51,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
         replace: 'level += fill(elsewhere, slice, Number.MAX_SAFE_INTEGER, meter.tokenUnits)',
       },
       {
-        file: 'src/limiter/algorithms/token-bucket.ts',
+        file: 'src/core/limiter/algorithms/token-bucket.ts',
         find: 'if (lastUseMs <= (limit.sinceMs ?? 0)) used = Math.min(used, limit.capacityUnits)',
         replace: 'used += 0',
       },
@@ -68,7 +68,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     breaks: 'a long limit forgets what a key has used under short ones meanwhile',
     edits: [
       {
-        file: 'src/limiter/store/use-elsewhere.ts',
+        file: 'src/core/limiter/store/use-elsewhere.ts',
         find: 'forEachSlice(other, ringFor(limit, other.store.limits), nowMs,',
         replace: 'forEachSlice(other, 0, nowMs,',
       },
@@ -80,7 +80,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     breaks: 'after a restart of all nodes, keys with limits of their own are full again',
     edits: [
       {
-        file: 'src/limiter/persisted-rules.ts',
+        file: 'src/core/limiter/persisted-rules.ts',
         find: 'if (ruleMs <= PERSISTED_RETENTION_MS_MIN) continue',
         replace: 'if (ruleMs <= PERSISTED_RETENTION_MS_MIN || rule.isInternal) continue',
       },
@@ -93,12 +93,12 @@ export const CHANGED_LIMITS: readonly Defect[] = [
       'in a split, a refund returns the additional charge first, and the counts keep the tokens',
     edits: [
       {
-        file: 'src/limiter/adjustment.ts',
+        file: 'src/core/limiter/adjustment.ts',
         find: 'if (table.hasFlag(row, PARTITION_MULTIPLIED)) return 0',
         replace: 'if (table.hasFlag(row, PARTITION_MULTIPLIED) && level < 0) return 0',
       },
       {
-        file: 'src/limiter/store/credit.ts',
+        file: 'src/core/limiter/store/credit.ts',
         find: 'Math.max(0, Math.ceil(level - weight * units), counted)',
         replace: 'Math.max(0, Math.ceil(level - weight * units))',
       },

@@ -7,7 +7,7 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'a received count is added to the held one instead of merged by maximum',
     edits: [
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: 'tokens += store.raiseCount(row, index, first + offset, entries[start + offset] as number)',
         replace: `const counters = store.counters[index] as SlicedCounters
         const held = counters.count(row, first + offset)
@@ -26,12 +26,12 @@ export const COUNTING: readonly Defect[] = [
         replace: 'if (rise === 0) return 0',
       },
       {
-        file: 'src/limiter/store/key-store.ts',
+        file: 'src/core/limiter/store/key-store.ts',
         find: 'if (rise > 0) this.#updateDigest(row, index, slice, rise)',
         replace: 'if (rise !== 0) this.#updateDigest(row, index, slice, rise)',
       },
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: '> counters.count(row, slice + at - from)) return true',
         replace: '!== counters.count(row, slice + at - from)) return true',
       },
@@ -55,7 +55,7 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'a node resets its own counts after it has gossiped them',
     edits: [
       {
-        file: 'src/limiter/sync/counts-writer.ts',
+        file: 'src/core/limiter/sync/counts-writer.ts',
         find: 'if (OWN_ACTORS.includes(table.actor(row))) this.addRow(store, row, sinceMs)',
         replace: `if (OWN_ACTORS.includes(table.actor(row))) {
       this.addRow(store, row, sinceMs)
@@ -100,12 +100,12 @@ export const COUNTING: readonly Defect[] = [
     breaks: "counts that arrive twice raise the acting owner's bucket twice",
     edits: [
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: 'if (!hasNewCounts(store, row, index, first + skip, entries, start + skip, cursor)) continue',
         replace: '',
       },
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: 'else applyRemoteAdmissions(store, key, index, tokens, before, nowMs)',
         replace: `else {
         const told = entries.slice(start + skip, cursor).reduce((sum, count) => sum + count, 0)
@@ -121,7 +121,7 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'counts of any future slice are accepted',
     edits: [
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: 'if (last > sliceAt(limit, nowMs + this.#aheadMsMax)) {',
         replace: 'if (last === Number.POSITIVE_INFINITY) {',
       },
@@ -133,12 +133,12 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'counts of expired slices overwrite newer slices',
     edits: [
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: 'if (last >= oldest && last >= first) isLive = true',
         replace: 'if (last >= first) isLive = true',
       },
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: 'const skip = Math.max(0, oldest - first)',
         replace: 'const skip = 0',
       },
@@ -155,7 +155,7 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'counts above what a limit can admit are accepted',
     edits: [
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: 'if (count > limit.sliceCountMax + returnedTokens(store, index, slice, entries, at, nowMs)) {',
         replace: 'if (count === Number.POSITIVE_INFINITY) {',
       },
@@ -167,7 +167,7 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'a full table evicts any key, even one that is being refused',
     edits: [
       {
-        file: 'src/limiter/store/key-memory.ts',
+        file: 'src/core/limiter/store/key-memory.ts',
         find: 'const used = usedShare(store.ofKey(this.#clockHand), this.#clockHand, nowMs)',
         replace: 'const used = 0',
       },
@@ -179,7 +179,7 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'a sliding window drops its oldest slice while a part of it is still in the window',
     edits: [
       {
-        file: 'src/limiter/algorithms/sliding-window.ts',
+        file: 'src/core/limiter/algorithms/sliding-window.ts',
         find: 'return Math.max(0, Math.floor((nowMs - windowLengthMs(limit) + 1) / limit.sliceMs))',
         replace:
           'return Math.max(0, Math.floor((nowMs - windowLengthMs(limit) + 1) / limit.sliceMs) + 1)',
@@ -192,12 +192,12 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'a refund of more tokens than are in use allows admissions above the limit',
     edits: [
       {
-        file: 'src/limiter/store/credit.ts',
+        file: 'src/core/limiter/store/credit.ts',
         find: 'const left = Math.max(0, Math.ceil(level - weight * units), counted)',
         replace: 'const left = Math.ceil(level - weight * units)',
       },
       {
-        file: 'src/limiter/algorithms/token-bucket.ts',
+        file: 'src/core/limiter/algorithms/token-bucket.ts',
         find: 'return Math.max(0, buckets.bucketLevel(key, index) - elapsedMs * drainPerMs)',
         replace: `const level = buckets.bucketLevel(key, index)
     return level < 0 ? level : Math.max(0, level - elapsedMs * drainPerMs)`,

@@ -39,7 +39,7 @@ export const DECIDING: readonly Defect[] = [
     breaks: 'the additional cost of checks in a split remains after the split',
     edits: [
       {
-        file: 'src/limiter/admission.ts',
+        file: 'src/core/limiter/admission.ts',
         find: `if (partitionLimit.type === 'unpartitioned') store.clearPartitionMultiplier(row, nowMs)
   else if`,
         replace: 'if',
@@ -69,7 +69,7 @@ export const DECIDING: readonly Defect[] = [
     breaks: "late counts do not raise the acting owner's bucket",
     edits: [
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: 'else applyRemoteAdmissions(store, key, index, tokens, before, nowMs)',
         replace: '',
       },
@@ -124,7 +124,7 @@ export const DECIDING: readonly Defect[] = [
     breaks: '`retryAfterMs` is 10 % too short',
     edits: [
       {
-        file: 'src/limiter/admission.ts',
+        file: 'src/core/limiter/admission.ts',
         find: 'store.timeToFreeMs(row, index, excess, nowMs)',
         replace: 'store.timeToFreeMs(row, index, 0.9 * excess, nowMs)',
       },
@@ -179,7 +179,7 @@ export const DECIDING: readonly Defect[] = [
     breaks: 'leased tokens are not counted as admitted',
     edits: [
       {
-        file: 'src/limiter/lease-grant.ts',
+        file: 'src/core/limiter/lease-grant.ts',
         find: `  store.recordAdmission(key, tokens, nowMs)
   store.grantedLeases.add(key, tokens, nowMs + forMs)
   `,
@@ -193,13 +193,13 @@ export const DECIDING: readonly Defect[] = [
     breaks: 'leased tokens drain from the time of the grant, not from the end of the lease',
     edits: [
       {
-        file: 'src/limiter/lease-grant.ts',
+        file: 'src/core/limiter/lease-grant.ts',
         find: `  store.grantedLeases.add(key, tokens, nowMs + forMs)
   `,
         replace: '',
       },
       {
-        file: 'src/limiter/lease-grant.ts',
+        file: 'src/core/limiter/lease-grant.ts',
         find: `    if (drainPerMs > 0) continue
     `,
         replace: '',
@@ -212,7 +212,7 @@ export const DECIDING: readonly Defect[] = [
     breaks: 'a node may be ahead of the others by more than its quota',
     edits: [
       {
-        file: 'src/limiter/local-mode.ts',
+        file: 'src/core/limiter/local-mode.ts',
         find: 'Math.max(0, quota - unacknowledged)',
         replace: 'Math.max(burst, unacknowledged)',
       },

@@ -1,7 +1,7 @@
 import type { Defect } from './defect.ts'
 
-const LEDGER = 'src/node/parts/part-ledger.ts'
-const PART = 'src/node/parts/region-part.ts'
+const LEDGER = 'src/core/node/allotments/allotment-ledger.ts'
+const PART = 'src/core/node/allotments/region-allotment.ts'
 
 /** Defects in the parts that regions hold. */
 export const REGIONS: readonly Defect[] = [
@@ -10,7 +10,7 @@ export const REGIONS: readonly Defect[] = [
     breaks: 'the owner admits tokens that are in the parts of regions',
     edits: [
       {
-        file: 'src/node/decider.ts',
+        file: 'src/core/node/decider.ts',
         find: 'if (cost <= spare) return',
         replace: 'if (spare >= 0) return',
       },
@@ -60,7 +60,7 @@ export const REGIONS: readonly Defect[] = [
     breaks: 'in a split, the owner counts only a part of what other regions of its side admit',
     edits: [
       {
-        file: 'src/limiter/sync/merge-counts.ts',
+        file: 'src/core/limiter/sync/merge-counts.ts',
         find: 'store.partitionMultiplier(key) > 1 &&',
         replace: 'store.partitionMultiplier(key) < 1 &&',
       },
@@ -72,7 +72,7 @@ export const REGIONS: readonly Defect[] = [
     breaks: 'a region keeps its share when its demand has gone',
     edits: [
       {
-        file: 'src/node/parts/division.ts',
+        file: 'src/core/node/allotments/division.ts',
         find: 'own.demand >= own.share && !claims.some(isInNeed)',
         replace: 'claims.some(isInNeed) || own.share > 0',
       },

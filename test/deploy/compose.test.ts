@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
-import { createLimit } from '../../src/limiter/limit.ts'
+import { createLimit } from '../../src/core/limiter/limit.ts'
 import { parseRules } from '../../src/rules/load.ts'
 import { readRepositoryFile } from './read-file.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Answer } from '../../src/limiter/check.ts'
+import type { Answer } from '../../src/core/limiter/check.ts'
 import { fetchJson } from '../support/json-requests.ts'
 import { keyOwnedBy } from '../support/real-cluster.ts'
 import { endNode, type RealNode } from '../support/real-node.ts'

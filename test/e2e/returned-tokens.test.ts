@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import type { Answer } from '../../src/limiter/check.ts'
+import type { Answer } from '../../src/core/limiter/check.ts'
 import { fetchJson } from '../support/json-requests.ts'
 import { inspectionOf } from '../support/real-cluster.ts'
 import { type RealNode, within } from '../support/real-node.ts'

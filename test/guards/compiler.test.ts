@@ -10,8 +10,8 @@ const legal: Sources = {
   'cluster/libp2p/transport.ts': `import { createServer } from 'node:net'
     import type { Message } from '../gossip/message.ts'
     export const send = (_: Message) => createServer()`,
-  'src/limiter/policy.ts': "export type { Count as Limit } from '../../crdt/count.ts'",
-  'src/node/node.ts': `import type { Message } from '../../cluster/gossip/message.ts'
+  'src/core/limiter/policy.ts': "export type { Count as Limit } from '../../crdt/count.ts'",
+  'src/core/node/node.ts': `import type { Message } from '../../cluster/gossip/message.ts'
     import type { Limit } from '../limiter/policy.ts'
     export type Node = Message & Limit`,
   'src/rollouts/trial/trial.ts': "export type { Limit as Trial } from '../../limiter/policy.ts'",
@@ -23,7 +23,7 @@ const legal: Sources = {
     export const start = (node: Node) => setTimeout(() => send(node), Date.now())`,
   'src/http/data-server.ts': "export { start } from '../runtime/runtime.ts'",
   'src/cli/commands/sim.ts': "export { seed } from '../../../sim/command/program.ts'",
-  'sim/engine/simulation.ts': "export type { Node } from '../../src/node/node.ts'",
+  'sim/engine/simulation.ts': "export type { Node } from '../../src/core/node/node.ts'",
   'sim/report/page.ts': "export { writeFile } from 'node:fs/promises'",
   'sim/command/program.ts': `import type { Node } from '../engine/simulation.ts'
     export const seed: Node = Number(process.argv[2])`,
@@ -63,16 +63,18 @@ const planted: Readonly<
   'cluster/gossip/planted.ts': [
     ["export { send } from '../libp2p/transport.ts'", foreign],
     ["export { edge } from '../../src/edge-1.ts'", foreign],
-    ["export type { Limit } from '../../src/limiter/policy.ts'", foreign],
+    ["export type { Limit } from '../../src/core/limiter/policy.ts'", foreign],
     ["export { createServer } from 'node:net'", unknownModule],
   ],
-  'cluster/libp2p/planted.ts': [["export type { Node } from '../../src/node/node.ts'", foreign]],
-  'src/limiter/planted.ts': [
+  'cluster/libp2p/planted.ts': [
+    ["export type { Node } from '../../src/core/node/node.ts'", foreign],
+  ],
+  'src/core/limiter/planted.ts': [
     ["export { edge } from '../edge-2.ts'", foreign],
     ["export type { Message } from '../../cluster/gossip/message.ts'", foreign],
     ["export { createHash } from 'node:crypto'", unknownModule],
   ],
-  'src/node/planted.ts': [
+  'src/core/node/planted.ts': [
     ["export { edge } from '../edge-3.ts'", foreign],
     ["export { createHash } from 'node:crypto'", unknownModule],
   ],

@@ -9,7 +9,7 @@ export const directions: Readonly<
     forbidden: ["import 'msgpack-lite'", "import 'node:fs'"],
     allowed: ["import './fold.ts'"],
   },
-  'src/limiter/store/planted.ts': {
+  'src/core/limiter/store/planted.ts': {
     forbidden: ["import 'pino'", "import 'node:crypto'"],
     allowed: ["import '../policy.ts'", "import '../../../crdt/fold.ts'"],
   },
@@ -25,7 +25,7 @@ export const directions: Readonly<
   },
   'sim/checkers/planted.ts': {
     forbidden: ["import 'libp2p'", "import 'node:fs'"],
-    allowed: ["import '../engine/simulation.ts'", "import '../../src/node/node.ts'"],
+    allowed: ["import '../engine/simulation.ts'", "import '../../src/core/node/node.ts'"],
   },
   'sim/command/planted.ts': {
     forbidden: ["import 'libp2p'", "import { fastify } from 'fastify'", "import 'prom-client'"],

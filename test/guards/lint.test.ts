@@ -39,7 +39,7 @@ const ambientAllowed = ['export const half = Math.floor(1 / 2)', 'export const s
 const corePlaces = [
   'crdt/ambient.ts',
   'cluster/ambient.ts',
-  'src/limiter/ambient.ts',
+  'src/core/limiter/ambient.ts',
   'sim/ambient.ts',
   'sim/checkers/ambient.ts',
 ]

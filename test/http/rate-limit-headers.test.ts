@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import { parseList, serializeList } from 'structured-headers'
 import { describe, expect, test } from 'vitest'
+import type { Answer } from '../../src/core/limiter/check.ts'
+import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import {
   policyName,
   quotaOf,
   RateLimitHeaders,
   secondsUntilMore,
 } from '../../src/http/rate-limit-headers.ts'
-import type { Answer } from '../../src/limiter/check.ts'
-import type { LimitPolicy, Rule } from '../../src/limiter/policy.ts'
 import { HEADER_FAMILIES, type HeaderFamily } from '../../src/rules/definition.ts'
 import { RULES } from '../support/http-servers.ts'
 

@@ -2,7 +2,7 @@ import type { ClusterEvent } from '../../cluster/event.ts'
 import type { Message } from '../../cluster/message.ts'
 import { decodeMessage, encodeMessage } from '../../cluster/wire/message-codec.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { Node } from '../../src/node/node.ts'
+import type { Node } from '../../src/core/node/node.ts'
 import {
   settledCluster,
   type VirtualCluster,

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Answer } from '../../src/limiter/check.ts'
+import type { Answer } from '../../src/core/limiter/check.ts'
 import type { EnvironmentName } from '../chaos/environment.ts'
 import type { LastingCluster } from './lasting-cluster.ts'
 import { ChangingLimits, type ChangingRule, LIMIT_SOURCES } from './limit-sources.ts'

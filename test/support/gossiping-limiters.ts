@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import type { Counts } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { Limiter } from '../../src/limiter/limiter.ts'
-import type { Rule } from '../../src/limiter/policy.ts'
+import type { Limiter } from '../../src/core/limiter/limiter.ts'
+import type { Rule } from '../../src/core/limiter/policy.ts'
 import { limiterOf, liveCounts, NOW_MS, stateOf } from './limiters.ts'
 
 /** One thing that happens. Numbers are taken modulo what there is. */

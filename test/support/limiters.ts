@@ -1,14 +1,14 @@
 import type { RequestedBuckets } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { PartitionLimit } from '../../src/limiter/admission.ts'
-import type { Adjustment } from '../../src/limiter/check.ts'
-import type { Decision } from '../../src/limiter/decision.ts'
-import { inspectKey } from '../../src/limiter/inspect-key.ts'
-import type { Limit } from '../../src/limiter/limit.ts'
-import { Limiter } from '../../src/limiter/limiter.ts'
-import type { LimiterOptions } from '../../src/limiter/limiter-options.ts'
-import type { Rule } from '../../src/limiter/policy.ts'
-import type { RuleState } from '../../src/limiter/tables/rule-state.ts'
+import type { PartitionLimit } from '../../src/core/limiter/admission.ts'
+import type { Adjustment } from '../../src/core/limiter/check.ts'
+import type { Decision } from '../../src/core/limiter/decision.ts'
+import { inspectKey } from '../../src/core/limiter/inspect-key.ts'
+import type { Limit } from '../../src/core/limiter/limit.ts'
+import { Limiter } from '../../src/core/limiter/limiter.ts'
+import type { LimiterOptions } from '../../src/core/limiter/limiter-options.ts'
+import type { Rule } from '../../src/core/limiter/policy.ts'
+import type { RuleState } from '../../src/core/limiter/tables/rule-state.ts'
 
 /** A moment in the present, at the start of a slice of every width that tests use. */
 export const NOW_MS = 1_700_000_000_000

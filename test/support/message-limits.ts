@@ -23,7 +23,7 @@ import {
   type PartMessage,
   type PartReport,
   WHOLE_SHARE,
-} from '../../cluster/regions/part-messages.ts'
+} from '../../cluster/regions/allotment-messages.ts'
 import {
   ADDRESS_BYTES_MAX,
   COST_MAX,

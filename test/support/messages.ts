@@ -21,7 +21,7 @@ import {
   type WeightReport,
 } from '../../cluster/message.ts'
 import { type WeightTable, weightsByDemand } from '../../cluster/partition/weight-table.ts'
-import { WHOLE_SHARE } from '../../cluster/regions/part-messages.ts'
+import { WHOLE_SHARE } from '../../cluster/regions/allotment-messages.ts'
 import {
   ADDRESS_BYTES_MAX,
   COST_MAX,

@@ -1,4 +1,4 @@
-import type { Answer } from '../../src/limiter/check.ts'
+import type { Answer } from '../../src/core/limiter/check.ts'
 import { fetchJson } from './json-requests.ts'
 
 interface Listener {

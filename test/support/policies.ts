@@ -1,4 +1,4 @@
-import type { Algorithm, LimitPolicy, Rule } from '../../src/limiter/policy.ts'
+import type { Algorithm, LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 
 export const BUCKET: Algorithm = { type: 'token-bucket' }
 export const LEAKY: Algorithm = { type: 'leaky-bucket' }

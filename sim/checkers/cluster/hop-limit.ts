@@ -1,7 +1,7 @@
 import type { ForwardedCheck } from '../../../cluster/message.ts'
 import { HOPS_MAX } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { ruleOfLimitsName } from '../../../src/limiter/tables/limits-name.ts'
+import { ruleOfLimitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import { InFlightChecks } from '../model/in-flight-checks.ts'
 import type { Oracle } from '../oracle.ts'
 

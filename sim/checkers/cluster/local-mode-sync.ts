@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { localModeQuota } from '../../../src/limiter/local-mode.ts'
+import { localModeQuota } from '../../../src/core/limiter/local-mode.ts'
 import { countsOfActor, type HeldCounts, type HeldKey } from '../model/key-sample.ts'
 import { currentActorOf } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'

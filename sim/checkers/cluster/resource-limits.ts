@@ -4,8 +4,8 @@ import {
   WEIGHT_TABLES_MAX,
 } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { LEASED_KEYS_MAX } from '../../../src/limiter/store/granted-leases.ts'
-import type { Node } from '../../../src/node/node.ts'
+import { LEASED_KEYS_MAX } from '../../../src/core/limiter/store/granted-leases.ts'
+import type { Node } from '../../../src/core/node/node.ts'
 import { every } from '../model/check-times.ts'
 import type { Oracle } from '../oracle.ts'
 

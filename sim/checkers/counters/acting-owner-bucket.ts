@@ -1,4 +1,4 @@
-import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from '../../../src/limiter/store/key-table.ts'
+import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from '../../../src/core/limiter/store/key-table.ts'
 import { leasedRulesOf } from '../../engine/experiment.ts'
 import { drainedInLease } from '../limits/lease-limits.ts'
 import { heldEvents } from '../model/held-events.ts'

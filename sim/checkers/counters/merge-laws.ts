@@ -1,7 +1,7 @@
 import type { Counts, RequestedBuckets } from '../../../crdt/counts.ts'
 import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import { DIGEST_BUCKETS, digestBucketOf } from '../../../crdt/slice-digest.ts'
-import { Limiter } from '../../../src/limiter/limiter.ts'
+import { Limiter } from '../../../src/core/limiter/limiter.ts'
 import { countEntriesOf } from '../../engine/network/count-entries.ts'
 import { every } from '../model/check-times.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'

@@ -1,6 +1,6 @@
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
-import { OWN_ACTORS } from '../../../src/limiter/store/actor-table.ts'
+import { OWN_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'
 import type { HeldKey } from '../model/key-sample.ts'
 import { opensOnFirstHit } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'

@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'

@@ -1,5 +1,5 @@
-import { createLimit } from '../../../src/limiter/limit.ts'
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import { createLimit } from '../../../src/core/limiter/limit.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import { leasedRulesOf } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { mayChargeExtra } from '../../engine/workload/corrections.ts'
 import { individualPolicies } from '../../engine/workload/individual-limits.ts'

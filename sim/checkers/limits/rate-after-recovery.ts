@@ -1,4 +1,4 @@
-import type { LimitPolicy, Rule } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import type { Experiment } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { OBSERVER_INTERVAL_MS } from '../../engine/observer.ts'

@@ -1,5 +1,5 @@
-import { createLimit } from '../../../src/limiter/limit.ts'
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import { createLimit } from '../../../src/core/limiter/limit.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 
 /**
  * The maximum time for which counts are kept, n·w. The slices of a calendar differ in length, and

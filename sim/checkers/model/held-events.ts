@@ -1,6 +1,6 @@
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
-import type { Limit } from '../../../src/limiter/limit.ts'
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { Limit } from '../../../src/core/limiter/limit.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { HeldKey } from './key-sample.ts'
 import { isDraining, isSliding, meterOf, opensOnFirstHit, slicedMeterOf } from './meter.ts'
 import type { ReferenceActor, ReferenceKey } from './reference-model.ts'

@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { KeyMeters } from './key-meters.ts'
 import type { Meter } from './meter.ts'
 import type { TimedCost } from './overshoot.ts'

@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { SlidingSum } from './sliding-sum.ts'
 
 /** Rounding error of levels, which are sums of fractions, in tokens. */

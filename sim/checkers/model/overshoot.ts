@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import { KeyMeters } from './key-meters.ts'
 import type { Meter } from './meter.ts'

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { alignColumns } from '../../../src/base/terminal/table.ts'
-import { inspectKey, type LimitKeyState } from '../../../src/limiter/inspect-key.ts'
+import { inspectKey, type LimitKeyState } from '../../../src/core/limiter/inspect-key.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import type { Simulation } from '../../engine/simulation.ts'
 import { formatTokens } from './format-number.ts'

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import type { DiskFault } from '../host/disk.ts'
 import type { ByzantineBehaviour } from './byzantine.ts'
 

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { CheckRequest } from '../../../src/limiter/check.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import type { CheckRequest } from '../../../src/core/limiter/check.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import type { Disk } from '../host/disk.ts'
 import type { Host } from '../host/host.ts'
 import type { Network } from '../network/network.ts'

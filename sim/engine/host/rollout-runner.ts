@@ -1,8 +1,8 @@
 import type { EntryChange } from '../../../cluster/entries/entry.ts'
 import type { EntryDigest } from '../../../cluster/entries/entry-digest.ts'
 import type { Replica } from '../../../cluster/replica.ts'
-import type { Answer, CheckRequest, Rejection } from '../../../src/limiter/check.ts'
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { Answer, CheckRequest, Rejection } from '../../../src/core/limiter/check.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { SLOW_MS } from '../../../src/rollouts/trial/group-counts.ts'
 import {
   parseRollout,

@@ -6,8 +6,8 @@ import {
   type SnapshotRefusalReason,
   SnapshotWriter,
 } from '../../../cluster/wire/snapshot.ts'
-import type { Limiter } from '../../../src/limiter/limiter.ts'
-import { selectPersistedRules } from '../../../src/limiter/persisted-rules.ts'
+import type { Limiter } from '../../../src/core/limiter/limiter.ts'
+import { selectPersistedRules } from '../../../src/core/limiter/persisted-rules.ts'
 import { type Disk, FnvChecksum } from './disk.ts'
 
 /** The result of reading the snapshot that a process finds when it starts. */

@@ -1,4 +1,4 @@
-import { DisciplinedClock } from '../../../src/node/disciplined-clock.ts'
+import { DisciplinedClock } from '../../../src/core/node/disciplined-clock.ts'
 
 /** Microseconds per second. */
 const PARTS_PER_MILLION = 1_000_000

@@ -1,6 +1,6 @@
-import type { CheckRequest } from '../../../src/limiter/check.ts'
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
-import { limitsName } from '../../../src/limiter/tables/limits-name.ts'
+import type { CheckRequest } from '../../../src/core/limiter/check.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
+import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import type { RolloutRunner } from '../host/rollout-runner.ts'
 import { getOrCreate } from '../maps.ts'
 

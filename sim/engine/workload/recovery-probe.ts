@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { type Experiment, READY_MS } from '../experiment.ts'
 import { type Simulation, START_MS } from '../simulation.ts'
 import { type Flow, generateLoad, keyNames } from './workload.ts'

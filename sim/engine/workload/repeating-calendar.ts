@@ -4,7 +4,7 @@ import type {
   CalendarUnit,
   LimitPolicy,
   Rule,
-} from '../../../src/limiter/policy.ts'
+} from '../../../src/core/limiter/policy.ts'
 import type { Experiment } from '../experiment.ts'
 import type { LimitChange } from './individual-limits.ts'
 

@@ -1,4 +1,4 @@
-import type { OnPartition } from '../../../src/limiter/policy.ts'
+import type { OnPartition } from '../../../src/core/limiter/policy.ts'
 import type { Point } from '../../charts/axis.ts'
 import { barChart } from '../../charts/bar-chart.ts'
 import {

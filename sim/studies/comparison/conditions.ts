@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Delay } from '../../engine/network/network-path.ts'
 
 // What is the same for all architectures. Where products differ, values are those that a careful

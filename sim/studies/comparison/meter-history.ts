@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { meterOf } from '../../checkers/model/meter.ts'
 import { overshootOf, type TimedCost } from '../../checkers/model/overshoot.ts'
 

@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { type Meter, meterOf } from '../../checkers/model/meter.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import type { ModelAdmission, TimedResult } from './architecture.ts'

@@ -1,5 +1,5 @@
 import type { PartitionLimit } from '../../../cluster/partition/partition-policy.ts'
-import type { OnPartition } from '../../../src/limiter/policy.ts'
+import type { OnPartition } from '../../../src/core/limiter/policy.ts'
 import type { Point } from '../../charts/axis.ts'
 import { barChart } from '../../charts/bar-chart.ts'
 import {

@@ -1,7 +1,7 @@
 import { type PartitionLimit, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
 import { PARTITION_HOLD_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { LimitPolicy, OnPartition } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy, OnPartition } from '../../../src/core/limiter/policy.ts'
 import type { Point } from '../../charts/axis.ts'
 import { idealAdmissions } from '../../checkers/model/ideal-admissions.ts'
 import { overshootOf } from '../../checkers/model/overshoot.ts'

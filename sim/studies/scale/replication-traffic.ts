@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { Simulation } from '../../engine/simulation.ts'
 import { sentTraffic } from '../sent-traffic.ts'
 import { SCALE_LIMIT, startCluster } from './scale-run.ts'

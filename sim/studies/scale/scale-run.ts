@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { LimitPolicy, Rule } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import { type Meter, meterOf } from '../../checkers/model/meter.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
 import { Simulation } from '../../engine/simulation.ts'

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { ErrorObject } from 'ajv'
 import type { ConnectionError, FastifyError, FastifyReply, FastifyRequest } from 'fastify'
-import { KEY_BYTES_MAX } from '../../limiter/check.ts'
+import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
 import { PROBLEM_MEDIA_TYPE, type Problem, ProblemError, problem } from '../../server/problem.ts'
 import {
   HEADER_BYTES_MAX,

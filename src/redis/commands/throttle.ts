@@ -1,4 +1,4 @@
-import type { Rejection } from '../../limiter/check.ts'
+import type { Rejection } from '../../core/limiter/check.ts'
 import type { LimitsInput, RuleAnswer, RuleCheck } from '../../rules/evaluation/rule-answer.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import type { RunningNode } from '../../runtime/node-api.ts'

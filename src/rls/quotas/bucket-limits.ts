@@ -1,4 +1,4 @@
-import type { CheckRequest } from '../../limiter/check.ts'
+import type { CheckRequest } from '../../core/limiter/check.ts'
 import {
   type DescriptorLevel,
   findDescriptorNode,

@@ -1,10 +1,10 @@
 import { PARTS_MAX } from '../../../cluster/resource-limits.ts'
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
+import { ProxyPart, REPORT_MS } from '../../core/node/allotments/envoy-allotment.ts'
+import { BUCKET_IDLE_MS, ProxyBucket } from '../../core/node/allotments/envoy-bucket.ts'
+import { slowestRate } from '../../core/node/allotments/held-allotment.ts'
+import type { Node } from '../../core/node/node.ts'
 import type { QuotaMetrics } from '../../metrics/quota-metrics.ts'
-import type { Node } from '../../node/node.ts'
-import { slowestRate } from '../../node/parts/held-part.ts'
-import { BUCKET_IDLE_MS, ProxyBucket } from '../../node/parts/proxy-bucket.ts'
-import { ProxyPart, REPORT_MS } from '../../node/parts/proxy-part.ts'
 import type { CountingNode } from '../../runtime/node-api.ts'
 import type {
   BucketAction,

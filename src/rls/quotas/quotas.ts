@@ -1,4 +1,4 @@
-import { WHOLE_SHARE } from '../../../cluster/regions/part-messages.ts'
+import { WHOLE_SHARE } from '../../../cluster/regions/allotment-messages.ts'
 import { IDLE_TICK_MS } from '../../../cluster/resource-limits.ts'
 import type { QuotaMetrics } from '../../metrics/quota-metrics.ts'
 import type { QuotaService, QuotaSession, QuotaStream } from '../quota-protocol.ts'

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { KeyHasher } from '../../limiter/key-hash.ts'
+import { KeyHasher } from '../../core/limiter/key-hash.ts'
 import { areCounts, type RolloutCounts } from './group-counts.ts'
 
 /** The limits of a rule or tier that first apply to some of its keys, as operators write them. */

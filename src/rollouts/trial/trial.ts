@@ -1,4 +1,4 @@
-import type { KeyHasher } from '../../limiter/key-hash.ts'
+import type { KeyHasher } from '../../core/limiter/key-hash.ts'
 import {
   type CountingGroups,
   countingGroups,

@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../limiter/policy.ts'
+import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { DescriptorLimits, RulesDefinition } from '../definition.ts'
 import type { TextPattern } from '../matching/text-pattern.ts'
 

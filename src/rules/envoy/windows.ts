@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../limiter/policy.ts'
+import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import { type DescriptorUnit, periodMsOf } from './descriptor-tree.ts'
 
 /** Equal limits are the same object, so that the limiter finds them without a comparison. */

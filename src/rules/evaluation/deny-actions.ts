@@ -1,5 +1,5 @@
-import type { Adjustment, Answer, CheckRequest, Rejection } from '../../limiter/check.ts'
-import { DRAIN_AGE_MS } from '../../limiter/drain.ts'
+import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
+import { DRAIN_AGE_MS } from '../../core/limiter/drain.ts'
 import type { Consequence } from '../definition.ts'
 import { type BackendResult, type LimiterBackend, mapResult } from './multi-rule-check.ts'
 

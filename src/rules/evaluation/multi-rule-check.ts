@@ -4,7 +4,7 @@ import type {
   BackendCheck,
   CheckRequest,
   Rejection,
-} from '../../limiter/check.ts'
+} from '../../core/limiter/check.ts'
 import { regionCounterName } from '../counter-name.ts'
 import type { Matched } from '../find-limits.ts'
 import type { RuleAnswer } from './rule-answer.ts'

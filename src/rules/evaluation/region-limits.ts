@@ -4,7 +4,7 @@ import type {
   BackendCheck,
   CheckRequest,
   Rejection,
-} from '../../limiter/check.ts'
+} from '../../core/limiter/check.ts'
 import { type BackendResult, type LimiterBackend, mapResult } from './multi-rule-check.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { Answer, CheckRequest, Reason } from '../../limiter/check.ts'
+import type { Answer, CheckRequest, Reason } from '../../core/limiter/check.ts'
 import type { LimitSet } from '../definition.ts'
 import type { Matched } from '../find-limits.ts'
 import type { LimitsInput } from '../limits-input.ts'

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { quote } from '../../base/documents/diagnostic.ts'
 import { suggestion } from '../../base/documents/suggestion.ts'
-import { KEY_BYTES_MAX } from '../../limiter/check.ts'
+import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
 import { canonicalHost } from './host-name.ts'
 import { canonicalMethod } from './http-method.ts'
 import { canonicalAddress, type PrefixLengths } from './ip-address.ts'

@@ -5,7 +5,7 @@ import {
   type UnlocatedError,
 } from '../../base/documents/diagnostic.ts'
 import { suggestion } from '../../base/documents/suggestion.ts'
-import type { Rate } from '../../limiter/policy.ts'
+import type { Rate } from '../../core/limiter/policy.ts'
 import { timeZones } from '../values/calendar.ts'
 import { longestUnitMs, UTC } from '../values/calendar-unit.ts'
 import { DURATION_MS_MAX, parseDuration } from '../values/duration.ts'

@@ -1,6 +1,6 @@
 import { type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
-import { isDivisible, PART_BURST_MIN } from '../../limiter/lease-grant.ts'
-import type { LimitPolicy } from '../../limiter/policy.ts'
+import { isDivisible, PART_BURST_MIN } from '../../core/limiter/lease-grant.ts'
+import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import {
   hasDenyActions,
   isTiered,

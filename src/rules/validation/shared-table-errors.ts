@@ -1,8 +1,8 @@
 import { GOSSIP_INTERVAL_MS, RULE_NAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
 import type { UnlocatedError } from '../../base/documents/diagnostic.ts'
-import { SHARED_TABLES_MAX } from '../../limiter/check-validation.ts'
-import { createLimit } from '../../limiter/limit.ts'
-import { sharedTableName } from '../../limiter/tables/shared-table.ts'
+import { SHARED_TABLES_MAX } from '../../core/limiter/check-validation.ts'
+import { createLimit } from '../../core/limiter/limit.ts'
+import { sharedTableName } from '../../core/limiter/tables/shared-table.ts'
 import { OVERRIDE_HASH_LENGTH } from '../counter-name.ts'
 import type { LimitSet, RulesDefinition } from '../definition.ts'
 

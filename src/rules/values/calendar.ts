@@ -1,5 +1,5 @@
 import { Temporal } from 'temporal-polyfill'
-import type { Calendar, CalendarUnit } from '../../limiter/policy.ts'
+import type { Calendar, CalendarUnit } from '../../core/limiter/policy.ts'
 import {
   CALENDAR_UNITS,
   type CalendarUnitName,

@@ -1,5 +1,5 @@
 import { type Mistake, quote } from '../../base/documents/diagnostic.ts'
-import type { Rate } from '../../limiter/policy.ts'
+import type { Rate } from '../../core/limiter/policy.ts'
 import { CALENDAR_UNITS, type CalendarUnitName } from './calendar-unit.ts'
 import { renderPeriod, UNIT_MS } from './duration.ts'
 import { describeRateMistake } from './rate-correction.ts'

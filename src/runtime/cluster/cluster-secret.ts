@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import type { Logger } from 'pino'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
-import type { KeyHash } from '../../limiter/key-hash.ts'
+import type { KeyHash } from '../../core/limiter/key-hash.ts'
 
 export const CLUSTER_NAME = 'weir'
 

@@ -5,7 +5,7 @@ import { ringPointsOf } from '../../../cluster/ring/ring-points.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
 import { currentRelease } from '../../base/release.ts'
-import { createRuleHasher, hashHex, type KeyHash } from '../../limiter/key-hash.ts'
+import { createRuleHasher, hashHex, type KeyHash } from '../../core/limiter/key-hash.ts'
 
 /** What a node says about itself to its peers. `rules`: the version of its rules. */
 export function describeNode(

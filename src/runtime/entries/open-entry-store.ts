@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
 import { DataFile } from '../../base/data-file.ts'
-import type { Node } from '../../node/node.ts'
+import type { Node } from '../../core/node/node.ts'
 import type { Clock } from '../timing/clock.ts'
 import { EntryLog, type IdSecret } from './entry-log.ts'
 import { ReplicatedEntryStore } from './replicated-entry-store.ts'

@@ -7,8 +7,8 @@ import {
   SnapshotReader,
   SnapshotWriter,
 } from '../../../cluster/wire/snapshot.ts'
-import type { Limiter } from '../../limiter/limiter.ts'
-import { selectPersistedRules } from '../../limiter/persisted-rules.ts'
+import type { Limiter } from '../../core/limiter/limiter.ts'
+import { selectPersistedRules } from '../../core/limiter/persisted-rules.ts'
 import type { Metrics } from '../../metrics/metrics.ts'
 import type { Clock } from '../timing/clock.ts'
 import type { SnapshotFile, SnapshotLoadError } from './snapshot-file.ts'

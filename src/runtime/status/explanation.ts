@@ -1,5 +1,5 @@
+import { limitsName } from '../../core/limiter/tables/limits-name.ts'
 import type { RefusalsOfKey } from '../../limited-keys/refusals/key-refusals.ts'
-import { limitsName } from '../../limiter/tables/limits-name.ts'
 import type { Mode, OverrideDefinition } from '../../rules/definition.ts'
 import type { AnswerReason, RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { Matched } from '../../rules/find-limits.ts'

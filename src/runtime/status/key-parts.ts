@@ -1,7 +1,7 @@
-import { NO_PROXY, WHOLE_SHARE } from '../../../cluster/regions/part-messages.ts'
+import { NO_PROXY, WHOLE_SHARE } from '../../../cluster/regions/allotment-messages.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { KeyHash } from '../../limiter/key-hash.ts'
-import type { Node } from '../../node/node.ts'
+import type { KeyHash } from '../../core/limiter/key-hash.ts'
+import type { Node } from '../../core/node/node.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import type { PartOfKey } from './part-of-key.ts'
 

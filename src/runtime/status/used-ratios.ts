@@ -1,7 +1,7 @@
-import type { Limit } from '../../limiter/limit.ts'
-import type { Limiter } from '../../limiter/limiter.ts'
-import type { KeyStore } from '../../limiter/store/key-store.ts'
-import { ACTING } from '../../limiter/store/key-table.ts'
+import type { Limit } from '../../core/limiter/limit.ts'
+import type { Limiter } from '../../core/limiter/limiter.ts'
+import type { KeyStore } from '../../core/limiter/store/key-store.ts'
+import { ACTING } from '../../core/limiter/store/key-table.ts'
 
 /** Rows of each rule that are visited. */
 const SAMPLE_ROWS = 1_000

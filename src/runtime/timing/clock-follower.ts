@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { Node } from '../../node/node.ts'
+import type { Node } from '../../core/node/node.ts'
 import type { Clock } from './clock.ts'
 
 const COMPARE_EVERY_MS = 1_000

@@ -1,4 +1,4 @@
-import { DisciplinedClock } from '../../node/disciplined-clock.ts'
+import { DisciplinedClock } from '../../core/node/disciplined-clock.ts'
 
 /** The time source of a node. */
 export interface Clock {

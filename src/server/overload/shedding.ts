@@ -1,5 +1,5 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
-import type { Rejection } from '../../limiter/check.ts'
+import type { Rejection } from '../../core/limiter/check.ts'
 import type { RejectedRequests } from '../../metrics/rejected-requests.ts'
 import { priorityByRules, type RuledCheck } from '../../rules/evaluation/priority-by-rules.ts'
 import { PRIORITIES, PRIORITY_HEADER, type Priority } from '../../rules/priority.ts'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { type KeyHash, KeyHasher } from '../../limiter/key-hash.ts'
+import { type KeyHash, KeyHasher } from '../../core/limiter/key-hash.ts'
 import { TENANT_HALF_LIFE_MS, TENANT_SLOTS, TENANT_TIME_SPARED } from '../resource-limits.ts'
 
 /** A tenant, as `TenantUsage` knows it. */

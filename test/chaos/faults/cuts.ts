@@ -6,7 +6,7 @@ import {
   SPLIT_FORMULAS,
   splitInTwo,
 } from '../../../sim/scenarios/splits.ts'
-import type { OnPartition } from '../../../src/limiter/policy.ts'
+import type { OnPartition } from '../../../src/core/limiter/policy.ts'
 import { nowMs } from '../check-record.ts'
 import type { NetworkLinks } from '../network-links.ts'
 import { asIn, type Fault, next, type Stage } from './fault.ts'

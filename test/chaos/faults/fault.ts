@@ -1,6 +1,6 @@
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
 import type { ClusterSetting } from '../../../sim/scenarios/scenario.ts'
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { ChaosCluster } from '../cluster.ts'
 import type { EnvironmentName } from '../environment.ts'
 

@@ -13,7 +13,7 @@ import { type CopiesWanted, ReplicaSets } from '../../../cluster/ring/replica-se
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
 import { memberRecord } from '../../support/nodes.ts'
 import { policyOf, ruleOf } from '../../support/policies.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { n1, n2, n3 } from '../../support/nodes.ts'
 import { settledCluster } from '../../support/virtual-cluster.ts'
 import { clusterWithKey } from '../owned-key.ts'

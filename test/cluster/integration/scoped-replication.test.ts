@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import {
   settledCluster,
   type VirtualCluster,

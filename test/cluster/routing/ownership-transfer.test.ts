@@ -3,7 +3,7 @@ import type { MemberState } from '../../../cluster/message.ts'
 import { OWNERSHIP_TRANSFER_MS_MAX, TICK_MS } from '../../../cluster/resource-limits.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Answer } from '../../../src/limiter/check.ts'
+import type { Answer } from '../../../src/core/limiter/check.ts'
 import { n1, n2, n3 } from '../../support/nodes.ts'
 import {
   DEMO,

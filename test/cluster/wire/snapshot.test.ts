@@ -10,8 +10,8 @@ import {
   type SnapshotRequirements,
   SnapshotWriter,
 } from '../../../cluster/wire/snapshot.ts'
-import type { Limiter } from '../../../src/limiter/limiter.ts'
-import { selectPersistedRules } from '../../../src/limiter/persisted-rules.ts'
+import type { Limiter } from '../../../src/core/limiter/limiter.ts'
+import { selectPersistedRules } from '../../../src/core/limiter/persisted-rules.ts'
 import { GossipingLimiters, steps } from '../../support/gossiping-limiters.ts'
 import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
 import { policyOf, ruleOf } from '../../support/policies.ts'

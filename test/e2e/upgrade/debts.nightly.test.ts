@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Answer } from '../../../src/limiter/check.ts'
+import type { Answer } from '../../../src/core/limiter/check.ts'
 import { fetchJson } from '../../support/json-requests.ts'
 import { endNode, type RealNode, within } from '../../support/real-node.ts'
 import { emptyCluster } from '../../support/test-clusters.ts'

@@ -1,4 +1,4 @@
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { limitText } from '../../chaos/rules.ts'
 
 /** Each has a rule of its own, and each of its keys is used up before the first node stops. */

@@ -1,7 +1,7 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
-import type { Answer } from '../../../src/limiter/check.ts'
+import type { Answer } from '../../../src/core/limiter/check.ts'
 import type { DoctorResult } from '../../../src/runtime/health/doctor-result.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 import { clusterOf } from '../../support/real-cluster.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { PART_MS, PARTS_MAX } from '../../../cluster/resource-limits.ts'
+import { ASSIGNMENT_SECONDS } from '../../../src/core/node/allotments/envoy-bucket.ts'
 import type { NodeOptions } from '../../../src/index.ts'
-import { ASSIGNMENT_SECONDS } from '../../../src/node/parts/proxy-bucket.ts'
 import { bucketOf, type QuotaClient } from '../../support/envoy/quota-client.ts'
 import {
   bucketWith,

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import type { Answer, CheckRequest } from '../../../src/limiter/check.ts'
+import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
 import { DenyActions } from '../../../src/rules/evaluation/deny-actions.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { KEY_BYTES_MAX } from '../../../src/limiter/check.ts'
+import { KEY_BYTES_MAX } from '../../../src/core/limiter/check.ts'
 import { expandKey, parseKeyTemplate } from '../../../src/rules/matching/key-template.ts'
 import { request } from '../request.ts'
 

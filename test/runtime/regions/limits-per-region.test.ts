@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { Answer } from '../../../src/limiter/check.ts'
+import type { Answer } from '../../../src/core/limiter/check.ts'
 import { closeNodes, post, type RegionalNode, startNodes, weir } from './regional-nodes.ts'
 
 const EACH = [{ rate: '3/d', per: 'region' }]

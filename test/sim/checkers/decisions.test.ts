@@ -3,8 +3,8 @@ import { healthyExactness } from '../../../sim/checkers/limits/healthy-exactness
 import { noStarvation } from '../../../sim/checkers/limits/no-starvation.ts'
 import { rateAfterRecovery } from '../../../sim/checkers/limits/rate-after-recovery.ts'
 import { demoRule } from '../../../sim/scenarios/scenario.ts'
-import type { Decision } from '../../../src/limiter/decision.ts'
-import { RuleState } from '../../../src/limiter/tables/rule-state.ts'
+import type { Decision } from '../../../src/core/limiter/decision.ts'
+import { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
 import { n1, n2, n3 } from '../../support/nodes.ts'
 import { FLOOD, stage } from './stage.ts'
 

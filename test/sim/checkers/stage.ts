@@ -6,8 +6,8 @@ import type { Observer } from '../../../sim/engine/observer.ts'
 import { Simulation, START_MS } from '../../../sim/engine/simulation.ts'
 import { generateLoad } from '../../../sim/engine/workload/workload.ts'
 import { bucket, flood } from '../../../sim/scenarios/scenario.ts'
-import type { CheckRequest } from '../../../src/limiter/check.ts'
-import type { RuleState } from '../../../src/limiter/tables/rule-state.ts'
+import type { CheckRequest } from '../../../src/core/limiter/check.ts'
+import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
 
 /** Checks of one key at ten times its rate, anywhere. */
 export const FLOOD = flood(0, 60_000)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { TOLERANCE } from '../../../src/node/parts/division.ts'
+import { TOLERANCE } from '../../../src/core/node/allotments/division.ts'
 import type { LimitInput } from '../../../src/rules/limits-input.ts'
 import { ProxyCluster } from './proxy-cluster.ts'
 import { expectRandomRunWithinBound } from './random-runs.ts'

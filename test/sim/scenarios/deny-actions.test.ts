@@ -3,7 +3,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
 import type { ClientAction } from '../../../sim/engine/observer.ts'
 import { Simulation } from '../../../sim/engine/simulation.ts'
-import type { Answer, CheckRequest } from '../../../src/limiter/check.ts'
+import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
 import { DenyActions } from '../../../src/rules/evaluation/deny-actions.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
 

@@ -2,7 +2,7 @@ import { test } from 'vitest'
 import type { Experiment } from '../../../sim/engine/experiment.ts'
 import { keyNames } from '../../../sim/engine/workload/workload.ts'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { expectWithinBound } from '../bounds/expect-within-bound.ts'
 
 // A key with limits of its own has the same bounds as one with equal limits of its rule.

@@ -3,8 +3,8 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
 import type { ClientAnswer } from '../../../sim/engine/observer.ts'
 import { Simulation } from '../../../sim/engine/simulation.ts'
-import type { Answer, Rejection } from '../../../src/limiter/check.ts'
-import type { Rule } from '../../../src/limiter/policy.ts'
+import type { Answer, Rejection } from '../../../src/core/limiter/check.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 
 // The behaviour of rules in local mode, as clients see it.
 

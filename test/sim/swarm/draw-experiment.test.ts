@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { nodesOf } from '../../../sim/engine/experiment.ts'
 import { drawExperiment } from '../../../sim/swarm/draw-experiment.ts'
-import type { LimitPolicy } from '../../../src/limiter/policy.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 
 const SEEDS = Array.from({ length: 300 }, (_, index) => index + 1)
 const drawn = SEEDS.map((seed) => drawExperiment(seed))

@@ -5,7 +5,7 @@ import type { Fault } from '../../../sim/engine/faults/fault.ts'
 import { demoRule, flood, splitFor, steady } from '../../../sim/scenarios/scenario.ts'
 import { overshootBoundOf } from '../../../sim/swarm/overshoot-bound.ts'
 import { runWithBound } from '../../../sim/swarm/run-with-bound.ts'
-import type { Algorithm, Rule } from '../../../src/limiter/policy.ts'
+import type { Algorithm, Rule } from '../../../src/core/limiter/policy.ts'
 import { ALIGNED, FIRST_HIT, SLIDING } from '../../support/policies.ts'
 
 const rule = demoRule('share')

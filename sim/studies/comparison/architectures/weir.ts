@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../../crdt/node-id.ts'
-import type { OnPartition } from '../../../../src/limiter/policy.ts'
+import type { OnPartition } from '../../../../src/core/limiter/policy.ts'
 import { READY_MS } from '../../../engine/experiment.ts'
 import type { Fault } from '../../../engine/faults/fault.ts'
 import { Simulation, START_MS } from '../../../engine/simulation.ts'

@@ -1,5 +1,5 @@
 import type { FastifyReply } from 'fastify'
-import type { Rejection } from '../../../limiter/check.ts'
+import type { Rejection } from '../../../core/limiter/check.ts'
 import { PRIORITY_HEADER } from '../../../rules/priority.ts'
 import type { Unsettled } from '../../../runtime/reservations.ts'
 import { problem } from '../../../server/problem.ts'

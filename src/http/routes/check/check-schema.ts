@@ -6,8 +6,8 @@ import {
   KEY_BYTES_MAX,
   MAX_WAIT_MS,
   type RejectionCode,
-} from '../../../limiter/check.ts'
-import type { OnPartition, PartitionWeights } from '../../../limiter/policy.ts'
+} from '../../../core/limiter/check.ts'
+import type { OnPartition, PartitionWeights } from '../../../core/limiter/policy.ts'
 import { MODES, type Mode } from '../../../rules/definition.ts'
 import {
   type AnswerReason,

@@ -5,7 +5,7 @@ import {
   RepeatingCalendar,
   restoreRules,
 } from '../../../../sim/engine/workload/repeating-calendar.ts'
-import type { Algorithm, LimitPolicy } from '../../../../src/limiter/policy.ts'
+import type { Algorithm, LimitPolicy } from '../../../../src/core/limiter/policy.ts'
 
 function policyOf(algorithm?: Algorithm): LimitPolicy {
   const limit = { rate: { count: 10, periodMs: 1_000 }, burst: 10 }

@@ -1,0 +1,131 @@
+import { WHOLE_SHARE } from '../../../cluster/regions/allotment-messages.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
+import { type Experiment, READY_MS } from '../../engine/experiment.ts'
+import type { Fault } from '../../engine/faults/fault.ts'
+import { START_MS } from '../../engine/simulation.ts'
+import { type Flow, keyNames } from '../../engine/workload/workload.ts'
+import { countRetentionMs } from '../model/count-retention.ts'
+import { isDraining } from '../model/meter.ts'
+import type { Oracle } from '../oracle.ts'
+
+/** After these faults no node is alive but unheard. */
+const CONNECTED_FAULTS: readonly Fault['type'][] = ['kill', 'start', 'leave', 'reload']
+
+/** Invariant 34: the shares that the holders of a key use sum to at most 1. */
+export const partShares: Oracle = {
+  invariant: 34,
+  name: 'parts sum to at most the limit',
+  watch({ world, experiment, report }) {
+    const isConnected = experiment.faults.every(({ type }) => CONNECTED_FAULTS.includes(type))
+    const keys = isConnected ? leasedKeys(experiment) : []
+    return {
+      onInterval() {
+        for (const { rule, key } of keys) {
+          const hash = world.keyHash(rule.name, key)
+          const shares = world.liveNodes.map((id) => {
+            const { node, nowMs } = world.host(id)
+            const isActive = node.replica.membership.self.state === 'active'
+            return (isActive && node.parts.regionPart(hash)?.share(nowMs)) || 0
+          })
+          const sum = shares.reduce((total, share) => total + share, 0)
+          if (sum > WHOLE_SHARE)
+            report(`the shares of ${rule.name}/${key} are ${shares.join(' + ')}`)
+        }
+      },
+    }
+  },
+}
+
+/** Parts follow a new demand within this time, and recover from a fault within the second one. */
+const FOLLOW_MS = 10_000
+const RECOVERY_MS = 20_000
+/** The use at the end of that time is measured over this one. */
+const FOLLOW_WINDOW_MS = 2_000
+const FOLLOWED_USE = 0.9
+const STEADY_MS_MIN = 10_000
+const STEADY_USE = 0.97
+/** Smaller demands and bursts leave tokens unused by chance. */
+const DEMAND_PER_RATE_MIN = 1.5
+const BURST_MIN = 50
+
+/** Invariant 35: regions use the rate of a key whose demand is above it. */
+export const partUse: Oracle = {
+  invariant: 35,
+  name: 'regions use the limit',
+  watch({ world, experiment, report }) {
+    for (const { rule, key } of leasedKeys(experiment)) {
+      const [limit] = rule.limits
+      if (rule.limits.length > 1 || !limit || !isDraining(limit) || limit.burst < BURST_MIN)
+        continue
+      const perMs = limit.rate.count / limit.rate.periodMs
+      const hashHex = world.keyHashHex(rule.name, key)
+      const expectUse = (fromMs: number, untilMs: number, least: number) => {
+        const [startMs, endMs] = [START_MS + READY_MS + fromMs, START_MS + READY_MS + untilMs]
+        world.scheduleAt(endMs, () => {
+          const admitted = world.ledger.admittedChecks.filter((check) => {
+            return check.key === hashHex && check.atMs >= startMs
+          })
+          const used = admitted.length / (perMs * (untilMs - fromMs))
+          if (used < least) report(`${rule.name}/${key} has used ${used.toFixed(3)} of its rate`)
+        })
+      }
+      for (const { fromMs, untilMs } of overloads(experiment, rule.name, key, limit)) {
+        expectUse(fromMs - FOLLOW_WINDOW_MS, fromMs, FOLLOWED_USE)
+        if (untilMs - fromMs >= STEADY_MS_MIN) expectUse(fromMs, untilMs, STEADY_USE)
+      }
+    }
+    return {}
+  },
+}
+
+/** Times with a constant demand above the rate, from when parts should have followed it. */
+function overloads(experiment: Experiment, rule: string, key: string, limit: LimitPolicy) {
+  const perMs = limit.rate.count / limit.rate.periodMs
+  // A fault can leave a debt, which is paid while its counts are kept.
+  const debtMs = countRetentionMs(limit, experiment.gossipIntervalMs ?? GOSSIP_INTERVAL_MS)
+  const recoveryMs = Math.max(RECOVERY_MS, debtMs + FOLLOW_MS)
+  const flows = experiment.workload.filter((flow) => {
+    return flow.rule === rule && keyNames(flow.keys).includes(key)
+  })
+  if (!flows.every(isSteady)) return []
+  const faultsMs = experiment.faults.flatMap((fault) => {
+    return 'forMs' in fault ? [fault.atMs, fault.atMs + fault.forMs] : [fault.atMs]
+  })
+  const changesMs = [...flows.flatMap((flow) => [flow.fromMs, flow.untilMs]), ...faultsMs]
+  return [...new Set(changesMs)].flatMap((changeMs) => {
+    const untilMs = Math.min(experiment.safetyMs, ...changesMs.filter((atMs) => atMs > changeMs))
+    const lastFaultMs = Math.max(...faultsMs.filter((atMs) => atMs <= changeMs))
+    const fromMs = Math.max(changeMs + FOLLOW_MS, lastFaultMs + recoveryMs)
+    const demand = flows
+      .filter((flow) => flow.fromMs <= changeMs && flow.untilMs >= untilMs)
+      .reduce((sum, { arrivals }) => sum + ('everyMs' in arrivals ? 1 / arrivals.everyMs : 0), 0)
+    const isOverload = demand >= DEMAND_PER_RATE_MIN * perMs && isWhole(experiment.faults, changeMs)
+    return isOverload && fromMs <= untilMs ? [{ fromMs, untilMs }] : []
+  })
+}
+
+function isSteady({ arrivals, keys, cost, timeoutMs, corrections }: Flow): boolean {
+  return arrivals.type === 'steady' && keys.count === 1 && !(cost ?? timeoutMs ?? corrections)
+}
+
+/** Whether no link is cut at this time, and no member is silent. Either lowers the limit. */
+function isWhole(faults: readonly Fault[], atMs: number): boolean {
+  const before = faults.filter((fault) => fault.atMs <= atMs)
+  return before.every((fault) => {
+    const later = before.filter((other) => other.atMs > fault.atMs)
+    if ('forMs' in fault) return atMs >= fault.atMs + fault.forMs
+    if (fault.type === 'power-off') {
+      return later.some((other) => other.type === 'start' && other.node === fault.node)
+    }
+    const isCut = fault.type === 'split' || fault.type.startsWith('cut')
+    return !isCut || later.some(({ type }) => type === 'heal')
+  })
+}
+
+function leasedKeys({ rules, workload }: Experiment): { rule: Rule; key: string }[] {
+  return rules.flatMap((rule) => {
+    const flows = rule.regions === 'lease' ? workload.filter((flow) => flow.rule === rule.name) : []
+    return [...new Set(flows.flatMap(({ keys }) => keyNames(keys)))].map((key) => ({ rule, key }))
+  })
+}

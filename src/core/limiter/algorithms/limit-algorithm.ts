@@ -1,0 +1,95 @@
+import type { Meter } from '../../../../crdt/fold.ts'
+import type { SlicedCounters, SlicedTokens, Slicing } from '../../../../crdt/sliced-counter.ts'
+import type { LimitPolicy } from '../policy.ts'
+
+/** A limit ready for evaluation: its numbers and its algorithm. */
+export interface Limit extends Meter, Slicing {
+  readonly policy: LimitPolicy
+  readonly algorithm: LimitAlgorithm
+  /** Whether an admission says how long to wait. */
+  readonly isShaping: boolean
+  /** The largest debt that is remembered, in units. */
+  readonly debtUnitsMax: number
+  /** Maximum number of tokens that a correct decider may admit in one slice. */
+  readonly sliceCountMax: number
+}
+
+/** The rows of a key: admissions (`debits`) and tokens given back (`credits`). */
+export interface KeyRows {
+  readonly debits: readonly number[]
+  readonly credits: readonly number[]
+}
+
+/**
+ * What the deciding node stores for each limit of a key: two numbers, whose meaning depends on the
+ * algorithm.
+ */
+export interface Buckets {
+  bucketLevel(key: number, limit: number): number
+  bucketTimeMs(key: number, limit: number): number
+  setBucket(key: number, limit: number, level: number, atMs: number): void
+  /** Units in use by the replicated counts alone. */
+  replicatedLevel(key: number, limit: number, nowMs: number): number
+  /** Tokens that all actors together admitted in a slice, minus those given back. */
+  netCount(key: number, limit: number, slice: number): number
+}
+
+/**
+ * How an algorithm evaluates one limit of one key. Levels are units in use. A check is admitted if
+ * its units fit into the capacity in addition to the level.
+ */
+export interface LimitAlgorithm {
+  /** Whether the level is computed from the counts, and therefore rises with them automatically. */
+  readonly derivesLevelFromCounts: boolean
+  /**
+   * Whether the bucket's time is when its window opened. The next owner must then receive the age
+   * of the window.
+   */
+  readonly opensOnFirstHit: boolean
+  /**
+   * Units in use by the replicated counts alone, which a replica must assume. Never less than the
+   * true level of these counts.
+   */
+  fold(
+    limit: Limit,
+    counters: SlicedCounters,
+    rows: KeyRows,
+    nowMs: number,
+    elsewhere?: SlicedTokens,
+  ): number
+  /** The oldest slice whose admissions may still be in use. */
+  oldestActiveSlice(
+    limit: Limit,
+    buckets: Buckets,
+    key: number,
+    index: number,
+    nowMs: number,
+  ): number
+  /** When the bucket was last used at the latest. 0: unknown. */
+  lastUseMs(limit: Limit, buckets: Buckets, key: number, index: number): number
+  /** Units in use by the decider's bucket. */
+  level(limit: Limit, buckets: Buckets, key: number, index: number, nowMs: number): number
+  /** Sets the units in use in the bucket. The counts already contain the admissions. */
+  setLevel(
+    limit: Limit,
+    buckets: Buckets,
+    key: number,
+    index: number,
+    level: number,
+    nowMs: number,
+  ): void
+  /**
+   * Initialises the bucket of a new decider from the counts. Until then its time is that of the last
+   * use, or 0 if that is unknown.
+   */
+  initialiseBucket(limit: Limit, buckets: Buckets, key: number, index: number, nowMs: number): void
+  /** Milliseconds until this many of the units in use are free, if nothing more is taken. */
+  timeToFreeMs(
+    limit: Limit,
+    buckets: Buckets,
+    key: number,
+    index: number,
+    units: number,
+    nowMs: number,
+  ): number
+}

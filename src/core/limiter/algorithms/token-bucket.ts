@@ -1,0 +1,44 @@
+import { fold } from '../../../../crdt/fold.ts'
+import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { countedSince } from './counted-level.ts'
+import type { LimitAlgorithm } from './limit-algorithm.ts'
+
+/**
+ * The token bucket and the leaky bucket, as one meter whose level drains at the rate (Turner 1986;
+ * the arithmetic of GCRA, ITU-T I.371, in its leaky-bucket form). The bucket holds the level and
+ * its time.
+ */
+export const tokenBucket: LimitAlgorithm = {
+  derivesLevelFromCounts: false,
+  opensOnFirstHit: false,
+  fold(limit, counters, { debits, credits }, nowMs, elsewhere) {
+    return fold(counters, debits, limit, nowMs, credits, elsewhere)
+  },
+  oldestActiveSlice: (limit, _, _key, _at, nowMs) => oldestLive(limit, sliceAt(limit, nowMs)),
+  lastUseMs: (_, buckets, key, index) => buckets.bucketTimeMs(key, index),
+  level({ drainPerMs }, buckets, key, index, nowMs) {
+    const elapsedMs = Math.max(0, nowMs - buckets.bucketTimeMs(key, index))
+    return Math.max(0, buckets.bucketLevel(key, index) - elapsedMs * drainPerMs)
+  },
+  setLevel(_, buckets, key, index, level, nowMs) {
+    buckets.setBucket(key, index, level, Math.max(nowMs, buckets.bucketTimeMs(key, index)))
+  },
+  /** If the time of the last use is known, all tokens have drained since then. */
+  initialiseBucket(limit, buckets, key, index, nowMs) {
+    const level = buckets.replicatedLevel(key, index, nowMs)
+    const lastUseMs = buckets.bucketTimeMs(key, index)
+    if (lastUseMs === 0) return buckets.setBucket(key, index, level, nowMs)
+    const current = sliceAt(limit, nowMs)
+    const until = countedSince(limit, buckets, key, index, oldestLive(limit, current))
+    const ahead = countedSince(limit, buckets, key, index, current + 1)
+    let used = (until + ahead) * limit.tokenUnits
+    if (lastUseMs <= (limit.sinceMs ?? 0)) used = Math.min(used, limit.capacityUnits)
+    const drained = Math.max(0, nowMs - lastUseMs) * limit.drainPerMs
+    buckets.setBucket(key, index, Math.min(level + drained, used), lastUseMs)
+  },
+  /** If the clock has gone back, nothing drains until it reaches the bucket's time again. */
+  timeToFreeMs({ drainPerMs }, buckets, key, index, units, nowMs) {
+    const behindMs = Math.max(0, buckets.bucketTimeMs(key, index) - nowMs)
+    return behindMs + Math.ceil(units / drainPerMs)
+  },
+}

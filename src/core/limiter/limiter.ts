@@ -1,0 +1,380 @@
+import type {
+  Counts,
+  DigestBlock,
+  KeyRef,
+  MergeResult,
+  RequestedBuckets,
+} from '../../../crdt/counts.ts'
+import { NO_COUNTS } from '../../../crdt/counts.ts'
+import type { LevelsBlock } from '../../../crdt/levels.ts'
+import type { Actor } from '../../../crdt/node-id.ts'
+import type { Rejection } from './check.ts'
+import { unknownRuleRejection } from './check-validation.ts'
+import type { LimiterOptions } from './limiter-options.ts'
+import { SLOTS_RULE } from './modifiers/slots.ts'
+import type { LimitPolicy, Rule } from './policy.ts'
+import { ActorTable } from './store/actor-table.ts'
+import type { KeyStore } from './store/key-store.ts'
+import { HEAD, NO_ROW } from './store/key-table.ts'
+import { RemovedTables } from './store/removed-tables.ts'
+import { type CountsAuthor, CountsWriter } from './sync/counts-writer.ts'
+import {
+  differingBuckets,
+  hasEqualTable,
+  missingTables,
+  runningDigests,
+} from './sync/digest-comparison.ts'
+import { type FindDigests, scanRows } from './sync/digest-scan.ts'
+import { applyLevels, type KeyExport, LevelsWriter } from './sync/levels-transfer.ts'
+import { LocalModeRules, type WriteOwnCounts } from './sync/local-mode-rules.ts'
+import { CountsMerger } from './sync/merge-counts.ts'
+import {
+  type EntryFilter,
+  nextRepairBatch,
+  type ScanCursor,
+  startRepair,
+} from './sync/repair-scan.ts'
+import { ruleOfLimitsName } from './tables/limits-name.ts'
+import type { RuleState } from './tables/rule-state.ts'
+import { RuleTables } from './tables/rule-tables.ts'
+import { ruleOfSharedTable } from './tables/shared-table.ts'
+
+/**
+ * All rules of one node, and the replicated counts of their keys. The limiter decides every check
+ * that it gets; it does not know which node owns a key.
+ */
+export class Limiter {
+  readonly actors: ActorTable
+  readonly #rules = new Map<string, RuleTables>()
+  /** All key tables by name: that of each rule, and those for keys with individual limits. */
+  #tables: ReadonlyMap<string, RuleState> = new Map()
+  #ruleStates: readonly RuleState[] = []
+  /** The tables of former limits. */
+  #formerStates: readonly RuleState[] = []
+  /** The rules in local mode among them. */
+  #localModeStates: readonly RuleState[] = []
+  readonly #removedTables = new RemovedTables()
+  readonly #countsMerger: CountsMerger
+  readonly #options: LimiterOptions
+  readonly #findStore = (name: string) => this.#tables.get(name)?.store
+  #sweepCount = 0
+  /** Whether a table may request a flush. It saves reading all tables after each check. */
+  #mayRequestFlush = false
+  /** The rules that every node decides locally, and the counts to sync for them. */
+  readonly localMode: LocalModeRules
+  /** The table of `SLOTS_RULE`, if this is one of the rules. */
+  slots: KeyStore | undefined
+
+  constructor(rules: readonly Rule[], self: Actor, options: LimiterOptions) {
+    this.actors = new ActorTable(self)
+    this.#options = options
+    for (const rule of rules) this.#rules.set(rule.name, this.#createTables(rule))
+    this.#listTables()
+    this.localMode = new LocalModeRules(
+      () => this.#localModeStates,
+      (nowMs, writeCounts) => this.#collectCounts(nowMs, writeCounts),
+    )
+    this.#countsMerger = new CountsMerger(
+      this.actors,
+      (name, sliceMs) => this.#tableForCounts(name, sliceMs),
+      options.aheadMsMax,
+      (name, hi, lo, nowMs) => options.onCredit?.(ruleOfSharedTable(name) ?? name, hi, lo, nowMs),
+      (name) => this.rule(ruleOfSharedTable(name) ?? name)?.rule.regions === 'lease',
+    )
+  }
+
+  /**
+   * Replaces the rules. The keys of a changed rule keep what they have used; those of a deleted rule
+   * lose it. Returns whether there are new local mode rules, whose counts this node could not keep
+   * until now.
+   */
+  changeRules(rules: readonly Rule[], nowMs: number): boolean {
+    const previous = new Map(this.#rules)
+    const localModeStores = new Set(this.#localModeStates.map(({ store }) => store))
+    this.#rules.clear()
+    for (const rule of rules) {
+      const known = previous.get(rule.name)
+      previous.delete(rule.name)
+      known?.changeRule(rule, nowMs)
+      this.#rules.set(rule.name, known ?? this.#createTables(rule))
+    }
+    for (const { stores } of previous.values()) {
+      for (const store of stores) this.#removedTables.add(store)
+    }
+    this.#listTables()
+    return this.#localModeStates.some(({ store }) => !localModeStores.has(store))
+  }
+
+  #createTables(rule: Rule): RuleTables {
+    const onFlushRequest = () => {
+      this.#mayRequestFlush = true
+    }
+    const options = { ...this.#options, onFlushRequest }
+    return new RuleTables(rule, this.actors, options, () => this.#listTables())
+  }
+
+  #listTables(): void {
+    this.#mayRequestFlush = true
+    const rules = [...this.#rules.values()]
+    this.#ruleStates = rules.flatMap(({ own, shared }) => [own, ...shared])
+    this.#formerStates = rules.flatMap(({ former }) => [...former])
+    this.#tables = new Map(this.tables.map((state) => [state.rule.name, state]))
+    this.slots = this.#findStore(SLOTS_RULE.name)
+    this.#localModeStates = this.#ruleStates.filter(({ isLocalMode }) => isLocalMode)
+  }
+
+  #tableForCounts(name: string, sliceMs: readonly number[]): KeyStore | undefined {
+    const known = this.#findStore(name)
+    if (known?.hasSlices(sliceMs)) return known
+    return this.#rules.get(ruleOfSharedTable(name) ?? name)?.tableForCounts(name, sliceMs)
+  }
+
+  /** The state of a rule, or of a rule together with individual limits. */
+  rule(name: string): RuleState | undefined {
+    return this.#rules.get(name)?.own ?? this.#rules.get(ruleOfLimitsName(name))?.stateNamed(name)
+  }
+
+  /** The state of a rule for a key with these limits. */
+  ruleWithLimits(name: string, limits: readonly LimitPolicy[]): RuleState | undefined {
+    return this.#rules.get(name)?.state(limits)
+  }
+
+  /** A rule that a request may name. */
+  publicRule(name: string): RuleState | undefined {
+    const state = this.rule(name)
+    return state?.rule.isInternal ? undefined : state
+  }
+
+  /** The rejection of a request that names an unknown rule. */
+  unknownRuleRejection(name: string): Rejection {
+    const known = [...this.#rules.keys()].filter((rule) => this.publicRule(rule) !== undefined)
+    return unknownRuleRejection(name, known)
+  }
+
+  /** All rules. Each key table for individual limits is an internal rule. */
+  get rules(): readonly RuleState[] {
+    return this.#ruleStates
+  }
+
+  /** Like `rules`, with the tables of former limits. */
+  get tables(): readonly RuleState[] {
+    return [...this.#ruleStates, ...this.#formerStates]
+  }
+
+  get flushRequested(): boolean {
+    this.#mayRequestFlush &&= this.#ruleStates.some(({ store }) => store.dirtyKeys.flushRequested)
+    return this.#mayRequestFlush
+  }
+
+  /** Number of keys with unsent admissions. */
+  get dirtyKeys(): number {
+    return this.tables.reduce((keys, { store }) => keys + store.dirtyKeys.size, 0)
+  }
+
+  /**
+   * Takes this node's own counts of the keys with unsent admissions, oldest first, from the slice
+   * of `sinceMs` on.
+   */
+  takeDelta(sinceMs: number, nowMs: number, keysMax = Number.POSITIVE_INFINITY): Counts[] {
+    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    this.#takeDirtyKeys(keysMax, (store, key) => writer.addOwnRows(store, key, sinceMs))
+    return writer.finish()
+  }
+
+  /**
+   * Own counts of the keys that have requested an early flush. They are not taken: the next delta
+   * contains them again.
+   */
+  urgentDelta(sinceMs: number, nowMs: number, keysMax: number): Counts[] {
+    return this.#collectCounts(nowMs, (write) => {
+      let left = keysMax
+      for (const state of this.#ruleStates) {
+        const keys = state.store.dirtyKeys.takeFlushRequests(left)
+        for (const key of keys) write(state, key, sinceMs)
+        left -= keys.length
+      }
+    })
+  }
+
+  /** Like `takeDelta`, but each recipient gets only the counts of its keys. */
+  takeDeltaByRecipient<Recipient extends string>(
+    recipientsOf: (hashHi: number) => readonly Recipient[],
+    sinceMs: number,
+    nowMs: number,
+    keysMax = Number.POSITIVE_INFINITY,
+  ): Map<Recipient, Counts[]> {
+    const writers = new Map<Recipient, CountsWriter>()
+    const self: string = this.actors.self.node
+    this.#takeDirtyKeys(keysMax, (store, key) => {
+      for (const recipient of recipientsOf(store.table.hi(key))) {
+        if (recipient === self) continue
+        let writer = writers.get(recipient)
+        if (writer === undefined) {
+          writer = new CountsWriter(this.actors, this.#options, nowMs)
+          writers.set(recipient, writer)
+        }
+        writer.addOwnRows(store, key, sinceMs)
+      }
+    })
+    return new Map([...writers].map(([recipient, writer]) => [recipient, writer.finish()]))
+  }
+
+  /** Takes the keys with unsent admissions, oldest first. They count as sent from now on. */
+  #takeDirtyKeys(keysMax: number, visit: (store: KeyStore, key: number) => void): void {
+    let left = keysMax
+    for (const { store } of [...this.#formerStates, ...this.#ruleStates]) {
+      const waiting = store.dirtyKeys.size
+      for (const key of store.dirtyKeys.take(left)) visit(store, key)
+      left -= Math.min(left, waiting)
+    }
+  }
+
+  /** Own counts of some keys, in messages that each fit into a frame. */
+  #collectCounts(nowMs: number, writeCounts: (write: WriteOwnCounts) => void): Counts[] {
+    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    writeCounts(({ store }, key, sinceMs) => writer.addOwnRows(store, key, sinceMs))
+    return writer.finish()
+  }
+
+  /**
+   * What the next owner of the keys that `isMoved` selects may lack: own counts of the keys in use,
+   * and their exact levels, in messages that each fit into a frame. The counts are not taken: the
+   * next delta contains them again.
+   */
+  exportKeys(isMoved: (hashHi: number) => boolean, nowMs: number): KeyExport {
+    const counts = new CountsWriter(this.actors, this.#options, nowMs)
+    const { levelNumbersMax, rulesMax } = this.#options
+    const levels = new LevelsWriter(levelNumbersMax, rulesMax, nowMs)
+    for (const { store } of this.#ruleStates) {
+      const { table } = store
+      for (const key of store.dirtyKeys.recentKeys()) {
+        if (!table.hasFlag(key, HEAD) || !isMoved(table.hi(key))) continue
+        counts.addOwnRows(store, key, 0)
+        levels.addKey(store.ofKey(key), key)
+      }
+    }
+    return { counts: counts.finish(), levels: levels.finish() }
+  }
+
+  /**
+   * From now on this node decides the keys that `isOurs` selects. The levels come from their
+   * previous owner.
+   */
+  importLevels(
+    levels: readonly LevelsBlock[],
+    isOurs: (hashHi: number) => boolean,
+    nowMs: number,
+  ): void {
+    for (const block of levels) {
+      const state = this.rule(block.rule)
+      if (state !== undefined) applyLevels(state, block, isOurs, nowMs)
+    }
+  }
+
+  /**
+   * Counts of these keys in the current and the previous slice: this node's own, or those of all
+   * nodes except the receiver. At most one message.
+   */
+  countsOf(keys: readonly KeyRef[], by: CountsAuthor, nowMs: number): Counts {
+    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    const slots = this.slots?.table.keyCount ? this.slots : undefined
+    for (const key of keys) {
+      const store = this.rule(key.rule)?.store
+      if (store !== undefined) writer.addRecentRows(store, key, by)
+      if (slots !== undefined) writer.addRecentRows(slots, key, by)
+    }
+    return writer.finish()[0] ?? NO_COUNTS
+  }
+
+  /** Own counts of these keys from the slice of `sinceMs` on, in messages that each fit into a frame. */
+  ownCountsSince(keys: readonly KeyRef[], sinceMs: number, nowMs: number): Counts[] {
+    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    for (const { rule, hashHi, hashLo } of keys) {
+      for (const store of this.#rules.get(ruleOfLimitsName(rule))?.stores ?? []) {
+        const row = store.table.find(hashHi, hashLo)
+        if (row !== NO_ROW) writer.addOwnRows(store, row, sinceMs)
+      }
+    }
+    return writer.finish()
+  }
+
+  /** Arguments: see `CountsMerger.merge`. */
+  merge(...counts: Parameters<CountsMerger['merge']>): MergeResult {
+    return this.#countsMerger.merge(...counts)
+  }
+
+  /** See `ReplicatedState.digest`. */
+  digest(untilMs: number, nowMs: number, blocks?: readonly DigestBlock[]): DigestBlock[] {
+    const states = blocks === undefined ? this.#ruleStates : missingTables(this.#ruleStates, blocks)
+    return states.flatMap(({ store }) => runningDigests(store, untilMs, nowMs))
+  }
+
+  /**
+   * Adds this node's entries to the digests that `digestsOf` selects. Reads at most `rowsMax` rows.
+   * With `isHeld`, it gives up deciding all other keys.
+   */
+  scanDigests(
+    digestsOf: FindDigests,
+    cursor: ScanCursor,
+    rowsMax: number,
+    nowMs: number,
+    isHeld?: (hashHi: number) => boolean,
+  ): ScanCursor | undefined {
+    let { rule, row } = cursor
+    let left = rowsMax
+    for (; rule < this.#ruleStates.length; rule++, row = 0) {
+      const { rule: definition, store } = this.#ruleStates[rule] as RuleState
+      const endRow = Math.min(store.table.highWaterRow, row + left)
+      const rows = { rule: definition.name, store, actors: this.actors, fromRow: row, endRow }
+      scanRows(rows, digestsOf, isHeld, nowMs)
+      left -= endRow - row
+      if (endRow < store.table.highWaterRow) return { rule, row: endRow }
+    }
+    return undefined
+  }
+
+  /** See `ReplicatedState.differingBuckets`. */
+  differingBuckets(
+    blocks: readonly DigestBlock[],
+    scanned?: readonly DigestBlock[],
+    isForJoiner = false,
+  ): RequestedBuckets[] {
+    const differing = differingBuckets(blocks, scanned, (name) => {
+      const rule = ruleOfSharedTable(name)
+      const mayExist = rule !== undefined && this.#rules.has(rule)
+      return this.#findStore(name) ?? (mayExist ? 'empty' : undefined)
+    })
+    if (!isForJoiner) return differing
+    const names = new Set(blocks.map(({ rule }) => rule))
+    const equal = new Set([...names].filter((name) => hasEqualTable(blocks, name, this.#findStore)))
+    const rules = [...names].flatMap((rule) => this.#rules.get(rule) ?? [])
+    const others = rules.flatMap((tables) => tables.tablesBesides(equal))
+    const isOther = (name: string) => others.some(({ rule }) => rule === name)
+    return [...differing.filter(({ rule }) => !isOther(rule)), ...others]
+  }
+
+  /** See `ReplicatedState.startRepair`. */
+  startRepair(requested: readonly RequestedBuckets[]): ScanCursor {
+    return startRepair(requested, this.#findStore)
+  }
+
+  /** See `ReplicatedState.nextRepairBatch`. A batch fills half a message. */
+  nextRepairBatch(
+    buckets: readonly RequestedBuckets[],
+    cursor: ScanCursor,
+    rowsMax: number,
+    nowMs: number,
+    filter?: EntryFilter,
+  ): ReturnType<typeof nextRepairBatch> {
+    const request = { buckets, cursor, rowsMax, numbersMax: this.#options.numbersMax / 2, filter }
+    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    return nextRepairBatch(request, { findStore: this.#findStore, actors: this.actors }, writer)
+  }
+
+  /** Sweeps one table per call; the tables take turns. */
+  sweep(rowsMax: number, nowMs: number): void {
+    this.#ruleStates[this.#sweepCount++ % this.#ruleStates.length]?.sweep(rowsMax, nowMs)
+    for (const tables of this.#rules.values()) tables.sweepFormer(rowsMax, nowMs)
+    this.#removedTables.sweep(rowsMax, nowMs)
+  }
+}

@@ -1,0 +1,87 @@
+import type { Calendar } from '../../../crdt/calendar.ts'
+
+/** A rule as its author wrote it. Pure data; `limit.ts` derives the arithmetic. */
+
+export type { Calendar, CalendarUnit } from '../../../crdt/calendar.ts'
+
+/** `count` tokens every `periodMs` milliseconds; both are positive integers. */
+export interface Rate {
+  readonly count: number
+  readonly periodMs: number
+}
+
+/**
+ * How a limit counts. Each algorithm is a different fold of the same replicated counts.
+ *
+ * - `token-bucket`: refills at the rate, up to the burst.
+ * - `leaky-bucket`: the same arithmetic, but an admission also says how long to wait, so that work
+ *   runs at the rate.
+ * - `sliding-window`: at most `count` in any period of `periodMs`.
+ * - `fixed-window`: at most `count` in each window of `periodMs`. Windows follow each other from
+ *   1970 on (`aligned`), or each opens with the first admission after the previous one has closed
+ *   (`first-hit`).
+ * - `calendar-window`: at most `count` in each unit of a calendar.
+ * - `concurrency`: at most `count` in use at the same time. A token that is not given back becomes
+ *   free after `periodMs`.
+ */
+export type Algorithm =
+  | { readonly type: 'token-bucket' | 'leaky-bucket' | 'sliding-window' | 'concurrency' }
+  | { readonly type: 'fixed-window'; readonly opens: 'aligned' | 'first-hit' }
+  | { readonly type: 'calendar-window'; readonly calendar: Calendar }
+
+export interface LimitPolicy {
+  /** For a calendar window, `periodMs` is the length of the longest unit. */
+  readonly rate: Rate
+  /**
+   * Tokens that may be taken at once after a pause: a positive integer. For windows, the count of
+   * the rate.
+   */
+  readonly burst: number
+  /** Default: the token bucket. */
+  readonly algorithm?: Algorithm
+}
+
+/** What one side of a network partition may admit; see `cluster/partition/partition-policy.ts`. */
+export type OnPartition = 'majority' | 'share' | 'open' | 'closed'
+
+/**
+ * How members are weighed in a partition: equally or by demand; see
+ * `cluster/partition/weight-tables.ts`.
+ */
+export type PartitionWeights = 'nodes' | 'demand'
+
+/**
+ * A named group of limits. A check of the rule is allowed if all limits allow it, and then takes
+ * tokens from all of them.
+ */
+export interface Rule {
+  readonly name: string
+  readonly limits: readonly LimitPolicy[]
+  /** Default: `majority`. */
+  readonly onPartition?: OnPartition
+  /** Default: `nodes`. */
+  readonly partitionWeights?: PartitionWeights
+  /**
+   * Whether the owner of a hot key grants leases to other nodes. Default: automatic ones, which are
+   * small, while a fast limit is far from being reached.
+   */
+  readonly leases?: boolean
+  /**
+   * `lease`: each region holds a part of a key's limits. `each`: each region has all of them, and
+   * counts by itself. Default: one owner decides for all regions.
+   */
+  readonly regions?: 'lease' | 'each'
+  /**
+   * Whether every node decides by its own counts without forwarding checks; see `local-mode.ts`.
+   * Default: no.
+   */
+  readonly local?: boolean
+  /**
+   * Limits that some keys have instead of the rule's own. A check contains the limits of its key.
+   */
+  readonly individualLimits?: readonly (readonly LimitPolicy[])[]
+  /** Whether a check may also contain other limits. Default: no. */
+  readonly acceptsLimits?: boolean
+  /** A rule that Weir itself uses. No request may name it. */
+  readonly isInternal?: true
+}

@@ -1,0 +1,145 @@
+import { type Actor, INCARNATION_RANDOM_BITS, type NodeId } from '../../../../crdt/node-id.ts'
+
+/** Maximum number of actors with counts. Counts of further actors are not kept. */
+export const ACTORS_MAX = 4_096
+
+/** Index of the node's own actor. */
+export const SELF = 0
+/**
+ * Rows of this actor contain what their key has used under other limits. They are derived from the
+ * counts in other tables, so they are not sent.
+ */
+export const ELSEWHERE = 1
+/**
+ * The actors whose admissions this node writes. Peers refuse a count above the limit, so a penalty
+ * continues in the counts of the next actor. Peers take these for other starts of the node.
+ */
+export const OWN_ACTORS: readonly number[] = [SELF, 2, 3, 4]
+
+/**
+ * Assigns small numbers to actors, so that a row needs only one word for its writer. A number is
+ * reused when no row has it any more: actors of old incarnations disappear with their slices.
+ */
+export class ActorTable {
+  readonly #actors: (Actor | undefined)[]
+  readonly #tags: number[]
+  readonly #rowCounts: number[] = [1, 1]
+  /** The actor numbers of each node: one per incarnation, so usually only one. */
+  readonly #numbersByNode = new Map<NodeId, number[]>()
+  readonly #freeNumbers: number[] = []
+  /** The number of this node's credits, while a row has any. */
+  #creditNumber: number | undefined
+
+  constructor(self: Actor) {
+    this.#actors = [self, self]
+    this.#tags = [digestTag(actorName(self)), 0]
+    this.#numbersByNode.set(self.node, [SELF])
+    for (let part = 1; part < OWN_ACTORS.length; part++) {
+      this.retain(this.register(ownActor(self, part)) as number)
+    }
+  }
+
+  get self(): Actor {
+    return this.get(SELF)
+  }
+
+  /**
+   * Returns the number of an actor, and assigns one if it is new. Undefined when the table is full.
+   */
+  register(actor: Actor): number | undefined {
+    const numbers = this.#numbersByNode.get(actor.node) ?? []
+    for (const known of numbers) if (isSameActor(this.get(known), actor)) return known
+    const number = this.#freeNumbers.pop() ?? this.#actors.length
+    if (number >= ACTORS_MAX + OWN_ACTORS.length) return undefined
+    this.#actors[number] = actor
+    this.#tags[number] = digestTag(actorName(actor))
+    this.#rowCounts[number] = 0
+    this.#numbersByNode.set(actor.node, [...numbers, number])
+    return number
+  }
+
+  /**
+   * Calls `act` with the number of this node's credits. The number stays valid even if `act` removes
+   * the last row with credits to make room. Returns undefined when the table is full.
+   */
+  withCredit<Result>(act: (credit: number) => Result): Result | undefined {
+    const { node, incarnation } = this.self
+    const credit = this.#creditNumber ?? this.register({ node, incarnation, credit: true })
+    if (credit === undefined) return undefined
+    this.#creditNumber = credit
+    this.retain(credit)
+    const result = act(credit)
+    this.release(credit)
+    return result
+  }
+
+  /** The number of this node's credits; undefined if there are none. */
+  get creditNumber(): number | undefined {
+    return this.#creditNumber
+  }
+
+  /** Whether only this node writes the counts of an actor. */
+  isOwn({ node, incarnation }: Actor): boolean {
+    if (node !== this.self.node) return false
+    return OWN_ACTORS.some((own) => this.get(own).incarnation === incarnation)
+  }
+
+  isCredit(number: number): boolean {
+    return this.get(number).credit === true
+  }
+
+  get(number: number): Actor {
+    const actor = this.#actors[number]
+    if (actor === undefined) throw new Error(`no actor has the number ${number}`)
+    return actor
+  }
+
+  /** The actor's fingerprint in digests; the same on every node. */
+  tag(number: number): number {
+    return this.#tags[number] as number
+  }
+
+  /** Adds a row to the actor. */
+  retain(number: number): void {
+    this.#rowCounts[number] = (this.#rowCounts[number] as number) + 1
+  }
+
+  /** Removes a row from the actor. Its number becomes free with the last row. */
+  release(number: number): void {
+    const rows = (this.#rowCounts[number] as number) - 1
+    this.#rowCounts[number] = rows
+    if (rows > 0) return
+    if (number === this.#creditNumber) this.#creditNumber = undefined
+    const { node } = this.get(number)
+    const numbers = (this.#numbersByNode.get(node) ?? []).filter((other) => other !== number)
+    if (numbers.length === 0) this.#numbersByNode.delete(node)
+    else this.#numbersByNode.set(node, numbers)
+    this.#actors[number] = undefined
+    this.#freeNumbers.push(number)
+  }
+}
+
+/** Differs from `self` only in the highest random bits. A node does not start twice in a millisecond. */
+function ownActor({ node, incarnation }: Actor, part: number): Actor {
+  const span = 2 ** INCARNATION_RANDOM_BITS
+  const random = incarnation % span
+  const other = (random + (part * span) / OWN_ACTORS.length) % span
+  return { node, incarnation: incarnation - random + other }
+}
+
+function actorName({ node, incarnation, credit }: Actor): string {
+  return `${node}#${incarnation}${credit === true ? '-' : ''}`
+}
+
+function isSameActor(a: Actor, b: Actor): boolean {
+  return a.incarnation === b.incarnation && a.credit === b.credit
+}
+
+/** FNV-1a. */
+function digestTag(name: string): number {
+  let hash = 0x811c9dc5
+  for (let at = 0; at < name.length; at++) {
+    hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193)
+  }
+  return hash >>> 0
+}

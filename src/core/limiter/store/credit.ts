@@ -1,0 +1,232 @@
+import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
+import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { newestSlice } from '../../../../crdt/window-fold.ts'
+import { countedSince } from '../algorithms/counted-level.ts'
+import type { Limit } from '../limit.ts'
+import { ELSEWHERE } from './actor-table.ts'
+import type { KeyStore } from './key-store.ts'
+import { ACTING, NO_ROW } from './key-table.ts'
+
+/**
+ * Credits: admitted tokens that were given back. Credits are written into the slices of the
+ * admissions that they cancel, and never exceed them. For each slice, all actors together then hold
+ * the tokens that were admitted in it and not given back.
+ *
+ * - With a meter that drains, the newest admissions are cancelled. If c tokens are missing in any
+ *   one slice, the level is at most c lower than before, which is the decider's own level now.
+ * - With a window, the oldest admissions are cancelled. The returned token may belong to a newer
+ *   one, which then counts for longer, so no node counts too little. If the time of the admission
+ *   is known, its slice is used. Otherwise, while one client keeps taking and giving back, the
+ *   tokens that other clients keep would always count as the newest ones.
+ *
+ * If there is no room for a credit, replicas do not learn of it and are stricter. Returns the number
+ * of credited tokens: those that were counted in other tables of the rule must be credited there, in
+ * the order of the limits that apply now. These have returned what was used before `sinceMs`.
+ */
+export function creditTokens(
+  store: KeyStore,
+  key: number,
+  index: number,
+  tokens: number,
+  nowMs: number,
+  takenMs?: number,
+  isNewestFirst = drains(store, index),
+  sinceMs = 0,
+): number {
+  const row = tokens === 0 ? NO_ROW : store.ensureCreditRow(key, nowMs)
+  if (row === NO_ROW) return 0
+  let left = tokens
+  const slices = slicesToCredit(store, key, index, nowMs, takenMs, isNewestFirst, sinceMs)
+  for (const slice of slices) {
+    if (left === 0) break
+    const credited = Math.min(left, netCountHere(store, key, index, slice))
+    addCredit(store, row, index, slice, credited)
+    left -= credited
+  }
+  // Mark the key as changed only if something was credited. An empty delta would count as the next
+  // round, which must replace a lost frame.
+  if (left < tokens) store.markDirty(key, tokens - left)
+  return tokens - left
+}
+
+/** How many of the tokens that a refund returns were counted in other tables of the rule. */
+export function tokensToCreditElsewhere(
+  store: KeyStore,
+  key: number,
+  index: number,
+  tokens: number,
+  nowMs: number,
+  takenMs?: number,
+): number {
+  let left = tokens
+  let elsewhere = 0
+  for (const slice of slicesToCredit(store, key, index, nowMs, takenMs, drains(store, index))) {
+    if (left === 0) break
+    const used = Math.min(left, store.netCount(key, index, slice))
+    elsewhere += Math.max(0, used - netCountHere(store, key, index, slice))
+    left -= used
+  }
+  return elsewhere
+}
+
+function drains({ limits }: KeyStore, index: number): boolean {
+  return (limits[index] as Limit).drainPerMs > 0
+}
+
+/** The slices whose tokens may be in use, in the order in which a refund returns them. */
+function* slicesToCredit(
+  store: KeyStore,
+  key: number,
+  index: number,
+  nowMs: number,
+  takenMs: number | undefined,
+  isNewestFirst: boolean,
+  sinceMs = 0,
+): Iterable<number> {
+  const limit = store.limits[index] as Limit
+  const current = sliceAt(limit, nowMs)
+  // Tokens that are free in a window may still be in use by limits of other tables.
+  const oldest = store.table.hasFlag(key, ACTING)
+    ? limit.algorithm.oldestActiveSlice(limit, store, key, index, nowMs)
+    : Math.max(oldestLive(limit, current), sliceAt(limit, sinceMs))
+  const first = takenMs === undefined ? oldest : Math.min(current, sliceAt(limit, takenMs))
+  for (let step = 0; step <= current - oldest; step++)
+    yield isNewestFirst ? current - step : nthSlice(first, oldest, step)
+}
+
+/**
+ * Like `creditTokens`, for tokens of a window that has ended. They are free in it, but other limits
+ * may remember them.
+ */
+export function creditEndedWindow(
+  store: KeyStore,
+  key: number,
+  index: number,
+  tokens: number,
+  nowMs: number,
+  takenMs: number,
+): number {
+  const row = tokens === 0 ? NO_ROW : store.ensureCreditRow(key, nowMs)
+  if (row === NO_ROW) return 0
+  const slice = sliceAt(store.limits[index] as Limit, takenMs)
+  const credited = Math.min(tokens, netCountHere(store, key, index, slice))
+  addCredit(store, row, index, slice, credited)
+  if (credited > 0) store.markDirty(key, credited)
+  return credited
+}
+
+/**
+ * The given slice, then the older ones, then the newer ones: credits in older slices are the
+ * stricter choice.
+ */
+function nthSlice(first: number, oldest: number, step: number): number {
+  return step <= first - oldest ? first - step : oldest + step
+}
+
+/** Since when used tokens can still be in use. */
+export function inUseSinceMs(store: KeyStore, key: number, index: number, nowMs: number): number {
+  const limit = store.limits[index] as Limit
+  if (limit.calendar !== undefined) return limit.calendar.at(nowMs).startMs
+  return limit.algorithm.oldestActiveSlice(limit, store, key, index, nowMs) * limit.sliceMs
+}
+
+/** An owner decides a request at most this much later. */
+const DECISION_MAX_MS = 1_000
+
+/**
+ * Whether tokens may still be in use. `takenMs` is when they were requested: the owner has taken
+ * them a moment later, perhaps in a new window. They are in that window if all tokens since then
+ * are.
+ */
+export function mayBeInUse(
+  store: KeyStore,
+  key: number,
+  index: number,
+  takenMs: number,
+  nowMs: number,
+): boolean {
+  const limit = store.limits[index] as Limit
+  const { algorithm, drainPerMs } = limit
+  if (drainPerMs > 0) return true
+  const slice = sliceAt(limit, takenMs)
+  const isActive = slice >= algorithm.oldestActiveSlice(limit, store, key, index, nowMs)
+  const isOlder = algorithm.opensOnFirstHit && takenMs < store.bucketTimeMs(key, index)
+  if (isActive && !isOlder) return true
+  if (algorithm.derivesLevelFromCounts || slice < oldestLive(limit, sliceAt(limit, nowMs)))
+    return false
+  if (takenMs + DECISION_MAX_MS < inUseSinceMs(store, key, index, nowMs)) return false
+  return countedSince(limit, store, key, index, slice) <= store.level(key, index, nowMs)
+}
+
+/**
+ * The level of a bucket after `units` were given back. `counted` is what is left in use by the
+ * counts.
+ *
+ * In a partition a token costs more than one (`weight`), so a returned token makes room for a new
+ * one. Tokens from before the partition have cost less. So the level stays at that of the counts or
+ * above, and no token in a window costs more than a new one. A bucket that drains has no such
+ * maximum, because the tokens have drained from the counts as well.
+ */
+export function levelAfterReturn(
+  { drainPerMs }: Limit,
+  weight: number,
+  level: number,
+  units: number,
+  counted: number,
+): number {
+  const left = Math.max(0, Math.ceil(level - weight * units), counted)
+  if (weight === 1 || drainPerMs > 0) return left
+  return Math.min(left, Math.max(0, Math.ceil(weight * counted)))
+}
+
+/**
+ * Gives back all counted tokens of one limit, including counts written by clocks that are ahead.
+ */
+export function creditAll(store: KeyStore, key: number, index: number, nowMs: number): void {
+  const limit = store.limits[index] as Limit
+  const row = store.ensureCreditRow(key, nowMs)
+  if (row === NO_ROW) return
+  const current = sliceAt(limit, nowMs)
+  for (let slice = current - limit.slices + 1; slice < current + limit.slices; slice++) {
+    addCredit(store, row, index, slice, netCountHere(store, key, index, slice))
+  }
+  store.markDirty(key, 0)
+}
+
+/** Tokens of a slice that all actors together have given back, as far as this node knows. */
+export function creditedTokens(store: KeyStore, key: number, index: number, slice: number): number {
+  return (store.counters[index] as SlicedCounters).sum(store.rows(key).credits, slice)
+}
+
+/** The same for all slices, by the limit that remembers the most. */
+export function allCreditedTokens(store: KeyStore, key: number, nowMs: number): number {
+  const { credits } = store.rows(key)
+  const byLimit = store.counters.map((counters) => {
+    const newest = newestSlice(counters, credits, sliceAt(counters.slicing, nowMs))
+    let tokens = 0
+    for (let age = 0; age < counters.slicing.slices; age++) {
+      tokens += counters.sum(credits, newest - age)
+    }
+    return tokens
+  })
+  return Math.max(...byLimit)
+}
+
+function addCredit(
+  store: KeyStore,
+  row: number,
+  index: number,
+  slice: number,
+  tokens: number,
+): void {
+  if (tokens === 0) return
+  const current = (store.counters[index] as SlicedCounters).count(row, slice)
+  store.raiseCount(row, index, slice, current + tokens)
+}
+
+/** Tokens of a slice that are in use, without those that were counted in other tables. */
+export function netCountHere(store: KeyStore, key: number, index: number, slice: number): number {
+  const row = store.table.findActorRow(key, ELSEWHERE)
+  const elsewhere = row === NO_ROW ? 0 : (store.counters[index] as SlicedCounters).count(row, slice)
+  return Math.max(0, store.netCount(key, index, slice) - elsewhere)
+}

@@ -1,0 +1,158 @@
+import type { Column } from '../../../../crdt/sliced-counter.ts'
+import { DIRTY, type KeyTable, QUEUED } from './key-table.ts'
+
+/**
+ * Number of recently taken keys that are remembered as in use. More: an ownership transfer takes
+ * longer.
+ */
+const RECENT_KEYS_MAX = 1_024
+/**
+ * Maximum number of keys that request a flush at the same time. Further keys wait for the next
+ * delta.
+ */
+export const FLUSH_REQUESTS_MAX = 16_384
+
+/**
+ * The keys with admissions that have not been sent to the other replicas, and their number of
+ * unsent tokens.
+ *
+ * A key with many unsent tokens requests an early flush. If it is used at a steady rate, a crash
+ * loses no more than this share of its burst. (A burst within one instant is lost completely.)
+ */
+export class DirtyKeys {
+  readonly #table: KeyTable
+  readonly #words: Uint32Array
+  readonly #offset: number
+  readonly #stride: number
+  readonly #onFlushRequest: (() => void) | undefined
+  /**
+   * Contains each row at most once. A row whose key was removed keeps its place, for the next key
+   * in this row.
+   */
+  readonly #queue = new RowQueue()
+  /** Keys that request a flush. Some may have been taken or removed meanwhile. */
+  #flushRequests: number[] = []
+  /** The recently taken keys: a ring of at most `RECENT_KEYS_MAX`. */
+  readonly #recentKeys: number[] = []
+  #takenCount = 0
+
+  /**
+   * The unsent tokens of a key are stored in one word of its table row, which `column` describes.
+   */
+  constructor(table: KeyTable, column: Column, onFlushRequest?: () => void) {
+    this.#table = table
+    this.#words = column.words
+    this.#offset = column.offset
+    this.#stride = column.stride
+    this.#onFlushRequest = onFlushRequest
+  }
+
+  get flushRequested(): boolean {
+    return this.#flushRequests.length > 0
+  }
+
+  /** The key requests an early flush when it has more than `flushTokens` unsent tokens. */
+  add(key: number, tokens: number, flushTokens: number): void {
+    const at = this.#offset + key * this.#stride
+    if (!this.#table.hasFlag(key, DIRTY)) this.#markDirty(key, at)
+    const before = this.#words[at] as number
+    this.#words[at] = before + tokens
+    if (before <= flushTokens && before + tokens > flushTokens) this.#requestFlush(key)
+  }
+
+  #requestFlush(key: number): void {
+    if (this.#flushRequests.length < FLUSH_REQUESTS_MAX) this.#flushRequests.push(key)
+    this.#onFlushRequest?.()
+  }
+
+  #markDirty(key: number, at: number): void {
+    if (!this.#table.hasFlag(key, QUEUED)) this.#queue.push(key)
+    this.#table.setFlag(key, DIRTY | QUEUED)
+    this.#words[at] = 0
+  }
+
+  /** Number of keys to take. Some of them may have been removed meanwhile. */
+  get size(): number {
+    return this.#queue.size
+  }
+
+  /** Takes the oldest dirty keys, at most `most`. Skips keys that were removed meanwhile. */
+  take(most: number): number[] {
+    const keys: number[] = []
+    for (let left = Math.min(this.size, most); left > 0; left--) {
+      const key = this.#queue.shift()
+      const isDirty = this.#table.hasFlag(key, DIRTY)
+      this.#table.clearFlag(key, DIRTY | QUEUED)
+      if (!isDirty) continue
+      keys.push(key)
+      this.#recentKeys[this.#takenCount++ % RECENT_KEYS_MAX] = key
+    }
+    if (this.size === 0) this.#flushRequests = []
+    return keys
+  }
+
+  /**
+   * At most `most` of the keys that request a flush. They stay dirty, and request a flush again
+   * after further admissions.
+   */
+  takeFlushRequests(most: number): number[] {
+    const keys = this.#flushRequests
+      .splice(0, most)
+      .filter((key) => this.#table.hasFlag(key, DIRTY))
+    for (const key of keys) this.#words[this.#offset + key * this.#stride] = 0
+    return keys
+  }
+
+  /** Keys in use: the dirty ones and those taken recently. Some may have been removed meanwhile. */
+  recentKeys(): Set<number> {
+    return new Set([...this.#recentKeys, ...this.#queue])
+  }
+}
+
+/**
+ * A first-in, first-out queue of table rows in flat memory. The memory doubles when it is full and
+ * shrinks when the queue is empty.
+ */
+export class RowQueue {
+  #ring = new Int32Array(CAPACITY_MIN)
+  #head = 0
+  #size = 0
+
+  get size(): number {
+    return this.#size
+  }
+
+  push(row: number): void {
+    if (this.#size === this.#ring.length) this.#resize(this.#ring.length * 2)
+    this.#ring[(this.#head + this.#size) & (this.#ring.length - 1)] = row
+    this.#size += 1
+  }
+
+  /** Removes and returns the oldest row. The queue must not be empty. */
+  shift(): number {
+    const row = this.#ring[this.#head] as number
+    this.#head = (this.#head + 1) & (this.#ring.length - 1)
+    this.#size -= 1
+    if (this.#size === 0 && this.#ring.length > CAPACITY_MIN) this.#resize(CAPACITY_MIN)
+    return row
+  }
+
+  /** From the oldest to the newest. */
+  *[Symbol.iterator](): IterableIterator<number> {
+    for (let at = 0; at < this.#size; at++) yield this.#at(at)
+  }
+
+  #at(offset: number): number {
+    return this.#ring[(this.#head + offset) & (this.#ring.length - 1)] as number
+  }
+
+  #resize(rows: number): void {
+    const ring = new Int32Array(rows)
+    for (let at = 0; at < this.#size; at++) ring[at] = this.#at(at)
+    this.#ring = ring
+    this.#head = 0
+  }
+}
+
+/** Initial capacity; a power of two. */
+const CAPACITY_MIN = 1_024

@@ -1,0 +1,40 @@
+import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import type { KeyStore } from './key-store.ts'
+import { DIRTY, HEAD, NO_ROW } from './key-table.ts'
+
+/**
+ * Checks the next `rowsMax` rows and removes expired data: expired counts, and keys whose buckets
+ * are full again. The bound keeps each sweep short.
+ */
+export function removeExpired(store: KeyStore, rowsMax: number, nowMs: number): void {
+  const { table } = store
+  store.grantedLeases.expireAll(store, nowMs)
+  const rows = Math.min(rowsMax, table.highWaterRow)
+  for (let step = 0; step < rows; step++) {
+    const key = store.nextRow()
+    if (!table.hasFlag(key, HEAD) || table.hasFlag(key, DIRTY)) continue
+    removeExpiredActors(store, key, nowMs)
+    if (isExpired(store, key, nowMs)) store.removeKey(key, nowMs)
+  }
+}
+
+function isExpired(store: KeyStore, key: number, nowMs: number): boolean {
+  if (store.table.next(key) !== NO_ROW || hasLiveCounts(store, key, nowMs)) return false
+  const own = store.ofKey(key)
+  return own.limits.every((_, limit) => own.level(key, limit, nowMs) === 0)
+}
+
+function removeExpiredActors(store: KeyStore, key: number, nowMs: number): void {
+  const { table } = store
+  let row = key
+  while (table.next(row) !== NO_ROW) {
+    if (hasLiveCounts(store, table.next(row), nowMs)) row = table.next(row)
+    else store.removeNextRow(row, nowMs)
+  }
+}
+
+function hasLiveCounts({ limits, counters }: KeyStore, row: number, nowMs: number): boolean {
+  return limits.some((limit, index) =>
+    (counters[index] as SlicedCounters).isLive(row, oldestLive(limit, sliceAt(limit, nowMs))),
+  )
+}

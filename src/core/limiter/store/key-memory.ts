@@ -1,0 +1,157 @@
+import { SliceDigest } from '../../../../crdt/slice-digest.ts'
+import { type Column, SlicedCounters } from '../../../../crdt/sliced-counter.ts'
+import type { KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
+import { AcknowledgementTracker } from './acknowledgement-tracker.ts'
+import type { ActorTable } from './actor-table.ts'
+import { DirtyKeys } from './dirty-keys.ts'
+import { GrantedLeases } from './granted-leases.ts'
+import { CREDIT, HEAD, KeyTable, NO_ROW, reserve } from './key-table.ts'
+import { rowLayout } from './row-layout.ts'
+
+export interface KeyMemoryOptions {
+  /** Maximum number of table rows for this rule. */
+  readonly keysMax: number
+  readonly gossipIntervalMs: number
+  /**
+   * An early flush is requested when the unsent tokens of a key exceed this share of the smallest
+   * burst.
+   */
+  readonly earlyFlushBurstShare: number
+  readonly onFlushRequest?: () => void
+}
+
+/** The memory of a key table. `row-layout.ts` describes a row. */
+export class KeyMemory {
+  /** The name of the table in messages. */
+  readonly name: string
+  readonly actors: ActorTable
+  readonly table: KeyTable
+  /** One for each limit. */
+  readonly counters: readonly SlicedCounters[]
+  readonly digests: readonly SliceDigest[]
+  /** The rows as doubles. The table uses the same memory as words. */
+  readonly doubles: Float64Array
+  readonly rowDoubles: number
+  readonly dirtyKeys: DirtyKeys
+  readonly grantedLeases = new GrantedLeases()
+  readonly acknowledgements = new AcknowledgementTracker()
+  readonly eviction = new Eviction()
+  /** The partition multiplier of each key that has one. */
+  readonly partitionMultipliers = new Map<number, number>()
+  /** The limits of each key, if the keys have different ones. */
+  readonly limitWords: Column | undefined
+  readonly gossipIntervalMs: number
+  readonly #earlyFlushBurstShare: number
+  sweepRow = 0
+  /** The result of `KeyStore.levels`. */
+  readonly levelsBuffer: Float64Array
+  readonly #rows = { debits: [] as number[], credits: [] as number[] }
+
+  /** The slices of `limits` are those of all keys. */
+  constructor(
+    name: string,
+    limits: readonly Limit[],
+    actors: ActorTable,
+    { keysMax, gossipIntervalMs, earlyFlushBurstShare, onFlushRequest }: KeyMemoryOptions,
+    hasIndividualLimits = false,
+  ) {
+    const layout = rowLayout(limits, hasIndividualLimits)
+    const { unsentTokensOffset, ringOffsets, limitsOffset, rowDoubles } = layout
+    const stride = rowDoubles * 2
+    this.name = name
+    this.actors = actors
+    this.rowDoubles = rowDoubles
+    this.doubles = new Float64Array(reserve(keysMax * rowDoubles * Float64Array.BYTES_PER_ELEMENT))
+    const words = new Uint32Array(this.doubles.buffer)
+    this.table = new KeyTable(keysMax, words, stride)
+    const unsentTokens = { words, offset: unsentTokensOffset, stride }
+    this.dirtyKeys = new DirtyKeys(this.table, unsentTokens, onFlushRequest)
+    this.counters = limits.map((limit, index) => {
+      return new SlicedCounters(limit, { words, offset: ringOffsets[index] as number, stride })
+    })
+    this.levelsBuffer = new Float64Array(limits.length)
+    this.digests = limits.map((limit) => new SliceDigest(limit))
+    this.limitWords =
+      limitsOffset === undefined ? undefined : { words, offset: limitsOffset, stride }
+    this.gossipIntervalMs = gossipIntervalMs
+    this.#earlyFlushBurstShare = earlyFlushBurstShare
+  }
+
+  /** A key with these limits requests an early flush when it has more unsent tokens. */
+  flushTokens(limits: readonly Limit[]): number {
+    let burst = Number.POSITIVE_INFINITY
+    for (const { policy } of limits) burst = Math.min(burst, policy.burst)
+    return burst * this.#earlyFlushBurstShare
+  }
+
+  /** See `KeyStore.rows`. */
+  rows(key: number): KeyRows {
+    const { debits, credits } = this.#rows
+    let [debit, credit] = [0, 0]
+    for (let row = key; row !== NO_ROW; row = this.table.next(row)) {
+      if (this.table.hasFlag(row, CREDIT)) credits[credit++] = row
+      else debits[debit++] = row
+    }
+    // Most keys have as many rows as the previous one. Emptying an array first would free its
+    // memory and allocate it again.
+    if (debits.length > debit) debits.length = debit
+    if (credits.length > credit) credits.length = credit
+    return this.#rows
+  }
+}
+
+/** Rows that an eviction examines before it chooses the least used key among them. */
+export const EVICTION_SCAN_ROWS = 64
+
+/** The keys and their possible usage. */
+interface EvictionStore {
+  readonly table: KeyTable
+  readonly limits: readonly Limit[]
+  ofKey(key: number): EvictionStore
+  conservativeLevel(key: number, limit: number, nowMs: number): number
+}
+
+/**
+ * Clock eviction without reference bits: the hand examines some rows and evicts the key that has
+ * used the smallest share of its limits. A key that is being refused is never evicted, because it
+ * would get its burst a second time.
+ */
+class Eviction {
+  #clockHand = 0
+  #evictedCount = 0
+
+  /** Number of live keys evicted so far. */
+  get evictedCount(): number {
+    return this.#evictedCount
+  }
+
+  /** The key to evict, except `excluded`; NO_ROW if there is none. */
+  selectVictim(store: EvictionStore, excluded: number, nowMs: number): number {
+    let victim = NO_ROW
+    let least = Number.POSITIVE_INFINITY
+    const rows = store.table.highWaterRow
+    for (let step = 0; step < Math.min(EVICTION_SCAN_ROWS, rows); step++) {
+      this.#clockHand = this.#clockHand + 1 < rows ? this.#clockHand + 1 : 0
+      if (this.#clockHand === excluded || !store.table.hasFlag(this.#clockHand, HEAD)) continue
+      const used = usedShare(store.ofKey(this.#clockHand), this.#clockHand, nowMs)
+      if (used >= least) continue
+      least = used
+      victim = this.#clockHand
+      if (used === 0) break
+    }
+    if (victim !== NO_ROW && least > 0) this.#evictedCount += 1
+    return victim
+  }
+}
+
+/** Used share of the burst, the maximum of all limits; infinite if no token is left. */
+function usedShare(store: EvictionStore, key: number, nowMs: number): number {
+  let share = 0
+  for (let limit = 0; limit < store.limits.length; limit++) {
+    const { capacityUnits, tokenUnits } = store.limits[limit] as Limit
+    const level = store.conservativeLevel(key, limit, nowMs)
+    if (level + tokenUnits > capacityUnits) return Number.POSITIVE_INFINITY
+    share = Math.max(share, level / capacityUnits)
+  }
+  return share
+}

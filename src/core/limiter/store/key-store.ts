@@ -1,0 +1,395 @@
+import type { SliceDigest } from '../../../../crdt/slice-digest.ts'
+import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { countedLevel } from '../algorithms/counted-level.ts'
+import type { Buckets, KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
+import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
+import { ELSEWHERE, SELF } from './actor-table.ts'
+import type { DirtyKeys } from './dirty-keys.ts'
+import type { GrantedLeases } from './granted-leases.ts'
+import type { KeyMemory } from './key-memory.ts'
+import { ACTING, CREDIT, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
+import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
+import { BUCKET_DOUBLES, BUCKETS_OFFSET } from './row-layout.ts'
+
+/**
+ * Everything that one rule stores about its keys: for each key and limit a bucket (the exact level
+ * of the acting owner, never gossiped) and the sliced counts of every actor that admitted tokens
+ * (replicated).
+ *
+ * Invariant: for a key with the ACTING flag, the bucket's level is never below the true level of
+ * the stored counts. Every count that arrives late raises both.
+ * `row-layout.ts` describes the memory of a row.
+ */
+export class KeyStore implements Buckets {
+  readonly table: KeyTable
+  readonly counters: readonly SlicedCounters[]
+  readonly digests: readonly SliceDigest[]
+  /** Own counts that have not been sent yet. */
+  readonly dirtyKeys: DirtyKeys
+  /** Own counts that other nodes may still use through leases. */
+  readonly grantedLeases: GrantedLeases
+  /** In local mode: own counts that other members may not have. */
+  readonly acknowledgements: AcknowledgementTracker
+  /** All tables of the rule, if there are several. A key may have counts in each of them. */
+  ruleTables: readonly KeyStore[] = NO_TABLES
+  readonly #memory: KeyMemory
+  readonly #doubles: Float64Array
+  readonly #rowDoubles: number
+  /** Present if the keys have different limits. */
+  readonly #limitColumn: LimitColumn<KeyStore> | undefined
+  /** The limits of this store in the column. */
+  readonly #limitWords: readonly number[]
+  #limits: readonly Limit[]
+  /** A key with more unsent tokens requests an early flush. */
+  #flushTokens: number
+
+  /** `limitColumn`: if the store is only for the keys in `memory` that have these limits. */
+  constructor(memory: KeyMemory, limits: readonly Limit[], limitColumn?: LimitColumn<KeyStore>) {
+    this.#memory = memory
+    this.table = memory.table
+    this.counters = memory.counters
+    this.digests = memory.digests
+    this.dirtyKeys = memory.dirtyKeys
+    this.grantedLeases = memory.grantedLeases
+    this.acknowledgements = memory.acknowledgements
+    this.#doubles = memory.doubles
+    this.#rowDoubles = memory.rowDoubles
+    this.#limits = limits
+    this.#flushTokens = memory.flushTokens(limits)
+    const { limitWords, gossipIntervalMs } = memory
+    this.#limitWords = limitColumn === undefined ? UNKNOWN_LIMITS : wordsOfLimits(limits)
+    this.#limitColumn =
+      limitColumn ?? (limitWords && new LimitColumn<KeyStore>(limitWords, this, gossipIntervalMs))
+  }
+
+  /** A store for keys with other limits in the same memory. Their slices are equal. */
+  withLimits(limits: readonly Limit[]): KeyStore {
+    return new KeyStore(this.#memory, limits, this.#limitColumn)
+  }
+
+  /** A store with the limits of this key. */
+  ofKey(key: number): KeyStore {
+    const column = this.#limitColumn
+    return column === undefined || this.hasLimitsOf(key) ? this : column.storeOf(key)
+  }
+
+  /** Whether the key has the limits of this store. */
+  hasLimitsOf(key: number): boolean {
+    return this.#limitColumn === undefined || this.#limitColumn.has(key, this.#limitWords)
+  }
+
+  /** Whether this node knows only the counts of the keys with this store. */
+  get hasUnknownLimits(): boolean {
+    return this.#limitColumn?.unknownLimits === this
+  }
+
+  /** From now on the key has the limits of this store. Its levels must have been converted. */
+  assignKey(key: number): void {
+    this.#limitColumn?.set(key, this.#limitWords)
+  }
+
+  /** The name of the table in messages with counts. */
+  get tableName(): string {
+    return this.#memory.name
+  }
+
+  get limits(): readonly Limit[] {
+    return this.#limits
+  }
+
+  /** Sets other limits with equal slices; see `limit-change.ts`. */
+  changeLimits(limits: readonly Limit[]): void {
+    this.#limits = limits
+    this.#flushTokens = this.#memory.flushTokens(limits)
+  }
+
+  /** Whether the counts of each limit have slices of these lengths. */
+  hasSlices(sliceMs: readonly number[]): boolean {
+    return (
+      this.#limits.length === sliceMs.length &&
+      this.#limits.every((limit, index) => limit.sliceMs === sliceMs[index])
+    )
+  }
+
+  /** Number of live keys evicted so far. */
+  get evicted(): number {
+    return this.#memory.eviction.evictedCount
+  }
+
+  /**
+   * Returns the key's row, and creates it if needed. NO_ROW if all rows belong to keys that must
+   * not be evicted.
+   */
+  ensureKey(hi: number, lo: number, actor: number, nowMs: number): number {
+    const row = this.ensureKeyIfRoom(hi, lo, actor)
+    if (row !== NO_ROW || !this.#evictKey(NO_ROW, nowMs)) return row
+    return this.ensureKeyIfRoom(hi, lo, actor)
+  }
+
+  /** Returns the row with the counts of `actor` for this key, and creates it if needed. */
+  ensureActorRow(key: number, actor: number, nowMs: number): number {
+    const row = this.ensureActorRowIfRoom(key, actor)
+    if (row !== NO_ROW || !this.#evictKey(key, nowMs)) return row
+    return this.ensureActorRowIfRoom(key, actor)
+  }
+
+  /**
+   * Like `ensureKey`, for counts from other nodes: it evicts nothing. Otherwise two full tables
+   * would forever send each other the keys that each has just evicted.
+   */
+  ensureKeyIfRoom(hi: number, lo: number, actor: number): number {
+    const existing = this.table.find(hi, lo)
+    if (existing !== NO_ROW) return existing
+    const row = this.#initialiseRow(this.table.insert(hi, lo, actor), actor)
+    if (row !== NO_ROW) this.assignKey(row)
+    return row
+  }
+
+  ensureActorRowIfRoom(key: number, actor: number): number {
+    const existing = this.table.findActorRow(key, actor)
+    if (existing !== NO_ROW) return existing
+    return this.#initialiseRow(this.table.addActorRow(key, actor), actor)
+  }
+
+  /** Units in use by the acting owner's bucket. */
+  level(key: number, index: number, nowMs: number): number {
+    const limit = this.#limits[index] as Limit
+    const leased = this.grantedLeases.leasedUnits(this, key, index, nowMs)
+    return limit.algorithm.level(limit, this, key, index, nowMs) + leased
+  }
+
+  /** The levels of all limits. Valid until the next call. */
+  levels(key: number, nowMs: number): Float64Array {
+    const levels = this.#memory.levelsBuffer
+    for (let index = 0; index < levels.length; index++) {
+      levels[index] = this.level(key, index, nowMs)
+    }
+    return levels
+  }
+
+  setLevel(key: number, index: number, level: number, nowMs: number): void {
+    const limit = this.#limits[index] as Limit
+    const inBucket = this.grantedLeases.levelWithoutLeases(this, key, index, level, nowMs)
+    limit.algorithm.setLevel(limit, this, key, index, inBucket, nowMs)
+  }
+
+  /** Milliseconds until this many of the units in use are free, if nothing more is taken. */
+  timeToFreeMs(key: number, index: number, units: number, nowMs: number): number {
+    const limit = this.#limits[index] as Limit
+    if (this.grantedLeases.leasedUnits(this, key, index, nowMs) > 0) {
+      return this.grantedLeases.timeToFreeMs(this, key, index, units, nowMs)
+    }
+    return limit.algorithm.timeToFreeMs(limit, this, key, index, units, nowMs)
+  }
+
+  /**
+   * Units in use by the replicated counts alone, which every replica must assume. `elsewhere`: also
+   * by tokens that were counted in other tables; see `fold`.
+   */
+  replicatedLevel(key: number, index: number, nowMs: number, elsewhere?: SlicedTokens): number {
+    const limit = this.#limits[index] as Limit
+    const rows = key === NO_ROW ? NO_ROWS : this.rows(key)
+    const counters = this.counters[index] as SlicedCounters
+    return limit.algorithm.fold(limit, counters, rows, nowMs, elsewhere)
+  }
+
+  netCount(key: number, index: number, slice: number): number {
+    const { debits, credits } = this.rows(key)
+    const counters = this.counters[index] as SlicedCounters
+    return Math.max(0, counters.sum(debits, slice) - counters.sum(credits, slice))
+  }
+
+  bucketLevel(key: number, index: number): number {
+    return this.#doubles[this.#bucketOffset(key, index)] as number
+  }
+
+  bucketTimeMs(key: number, index: number): number {
+    return this.#doubles[this.#bucketOffset(key, index) + 1] as number
+  }
+
+  setBucket(key: number, index: number, level: number, atMs: number): void {
+    const at = this.#bucketOffset(key, index)
+    this.#doubles[at] = level
+    this.#doubles[at + 1] = atMs
+  }
+
+  /**
+   * From now on this node decides the key. Its bucket starts with the level of the counts. Before
+   * that, the bucket has level 0 and the time of the last use, if it is known.
+   */
+  activateBucket(key: number, nowMs: number): void {
+    for (let index = 0; index < this.limits.length; index++) {
+      const limit = this.limits[index] as Limit
+      limit.algorithm.initialiseBucket(limit, this, key, index, nowMs)
+    }
+    this.table.setFlag(key, ACTING)
+  }
+
+  /**
+   * This node does not decide the key any more, and may no longer receive the counts of other nodes
+   * for it. If it has to decide the key again, it must start from the counts: the bucket would lack
+   * the admissions that have expired by then. `lastUseMs`: none of the counted tokens was used later.
+   */
+  deactivateBucket(key: number, nowMs: number, lastUseMs = nowMs): void {
+    if (!this.table.hasFlag(key, ACTING)) return
+    this.clearPartitionMultiplier(key, nowMs)
+    this.table.clearFlag(key, ACTING)
+    // The counts contain the leased tokens.
+    this.grantedLeases.removeKey(key)
+    this.setLastUse(key, lastUseMs)
+    this.clearElsewhere(key)
+  }
+
+  /** Forgets what the key has used under other limits. */
+  clearElsewhere(key: number): void {
+    const row = this.table.findActorRow(key, ELSEWHERE)
+    if (row !== NO_ROW) for (const counters of this.counters) counters.clear(row)
+  }
+
+  /** For a key that this node does not decide: none of the counted tokens was used later. */
+  setLastUse(key: number, lastUseMs: number): void {
+    for (let index = 0; index < this.limits.length; index++) {
+      this.setBucket(key, index, 0, lastUseMs)
+    }
+  }
+
+  /** From now on, each token of this key counts with this weight, until the partition ends. */
+  setPartitionMultiplier(key: number, weight: number): void {
+    this.table.setFlag(key, PARTITION_MULTIPLIED)
+    this.#memory.partitionMultipliers.set(key, weight)
+  }
+
+  /** The current weight of a token of this key. */
+  partitionMultiplier(key: number): number {
+    return this.#memory.partitionMultipliers.get(key) ?? 1
+  }
+
+  /** The partition has ended: removes the extra charges, so that only the counts remain. */
+  clearPartitionMultiplier(key: number, nowMs: number): void {
+    if (this.table.hasFlag(key, PARTITION_MULTIPLIED)) this.#removePartitionMultiplier(key, nowMs)
+  }
+
+  #removePartitionMultiplier(key: number, nowMs: number): void {
+    this.table.clearFlag(key, PARTITION_MULTIPLIED)
+    this.#memory.partitionMultipliers.delete(key)
+    for (let index = 0; index < this.limits.length; index++) {
+      const counted = countedLevel(this.#limits[index] as Limit, this, key, index, nowMs)
+      this.setLevel(key, index, Math.min(this.level(key, index, nowMs), counted), nowMs)
+    }
+  }
+
+  /** The maximum usage of the key that this node must assume, in units of the limit. */
+  conservativeLevel(key: number, index: number, nowMs: number): number {
+    return this.table.hasFlag(key, ACTING)
+      ? this.level(key, index, nowMs)
+      : this.replicatedLevel(key, index, nowMs)
+  }
+
+  /**
+   * Adds to this node's own counts, which no other node writes. (If all rows belong to keys that
+   * are being refused, the admission cannot be counted. The bucket still decides exactly, but
+   * replicas do not learn of it.)
+   */
+  recordAdmission(key: number, cost: number, nowMs: number): void {
+    const row = this.ensureActorRow(key, SELF, nowMs)
+    if (row === NO_ROW) return
+    for (let index = 0; index < this.limits.length; index++) {
+      const slice = sliceAt(this.limits[index] as Limit, nowMs)
+      const rise = (this.counters[index] as SlicedCounters).add(row, slice, cost)
+      this.#updateDigest(row, index, slice, rise)
+    }
+    this.markDirty(key, cost)
+  }
+
+  /** The key has this many more tokens to send to other nodes. Default: so many that it is urgent. */
+  markDirty(key: number, tokens: number = this.#flushTokens + 1): void {
+    this.dirtyKeys.add(key, tokens, this.#flushTokens)
+  }
+
+  /** Returns the row with this node's credits for a key, and creates it if needed. */
+  ensureCreditRow(key: number, nowMs: number): number {
+    const { actors } = this.#memory
+    return actors.withCredit((credit) => this.ensureActorRow(key, credit, nowMs)) ?? NO_ROW
+  }
+
+  /** Raises one entry to `count`. Returns the increase. */
+  raiseCount(row: number, index: number, slice: number, count: number): number {
+    const rise = (this.counters[index] as SlicedCounters).raise(row, slice, count)
+    if (rise > 0) this.#updateDigest(row, index, slice, rise)
+    return rise
+  }
+
+  /** All rows in turn, including unused ones. */
+  nextRow(): number {
+    this.#memory.sweepRow =
+      this.#memory.sweepRow + 1 < this.table.highWaterRow ? this.#memory.sweepRow + 1 : 0
+    return this.#memory.sweepRow
+  }
+
+  /** Removes a key with all its data. */
+  removeKey(key: number, nowMs: number): void {
+    this.#memory.partitionMultipliers.delete(key)
+    this.grantedLeases.removeKey(key)
+    this.acknowledgements.removeKey(key)
+    while (this.table.next(key) !== NO_ROW) this.removeNextRow(key, nowMs)
+    this.#clearCounts(key, nowMs)
+    this.#doubles.fill(0, this.#bucketOffset(key, 0), this.#bucketOffset(key, this.limits.length))
+    this.#limitColumn?.set(key, UNKNOWN_LIMITS)
+    this.table.removeKey(key)
+  }
+
+  #evictKey(excluded: number, nowMs: number): boolean {
+    const victim = this.#memory.eviction.selectVictim(this, excluded, nowMs)
+    if (victim === NO_ROW) return false
+    this.removeKey(victim, nowMs)
+    return true
+  }
+
+  /** Removes the row behind `row`: the counts of one actor. */
+  removeNextRow(row: number, nowMs: number): void {
+    this.#clearCounts(this.table.next(row), nowMs)
+    this.table.removeNextRow(row)
+  }
+
+  /** Clears the rings of a row that is about to be freed, and removes them from the digests. */
+  #clearCounts(row: number, nowMs: number): void {
+    for (let index = 0; index < this.limits.length; index++) {
+      const counters = this.counters[index] as SlicedCounters
+      const newest = counters.newest(row, sliceAt(this.limits[index] as Limit, nowMs))
+      for (let age = 0; age < counters.slicing.slices; age++) {
+        const count = counters.count(row, newest - age)
+        if (count !== 0) this.#updateDigest(row, index, newest - age, -count)
+      }
+      counters.clear(row)
+    }
+    this.#memory.actors.release(this.table.actor(row))
+  }
+
+  #updateDigest(row: number, index: number, slice: number, change: number): void {
+    if (this.table.actor(row) === ELSEWHERE) return
+    const tag = this.#memory.actors.tag(this.table.actor(row))
+    const digest = this.digests[index] as SliceDigest
+    digest.add(this.table.hi(row), this.table.lo(row), tag, slice, change)
+  }
+
+  /** The rows of all actors of a key. Valid until the next call. */
+  rows(key: number): KeyRows {
+    return this.#memory.rows(key)
+  }
+
+  /** Initialises a row that was just created for an actor. Accepts NO_ROW. */
+  #initialiseRow(row: number, actor: number): number {
+    if (row === NO_ROW) return row
+    this.#memory.actors.retain(actor)
+    if (this.#memory.actors.isCredit(actor)) this.table.setFlag(row, CREDIT)
+    return row
+  }
+
+  /** Offset of a bucket among the doubles. */
+  #bucketOffset(key: number, index: number): number {
+    return key * this.#rowDoubles + BUCKETS_OFFSET + index * BUCKET_DOUBLES
+  }
+}
+
+const NO_ROWS: KeyRows = { debits: [], credits: [] }
+const NO_TABLES: readonly KeyStore[] = []

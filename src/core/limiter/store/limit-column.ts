@@ -1,0 +1,113 @@
+import { mix } from '../../../../crdt/slice-digest.ts'
+import type { Column } from '../../../../crdt/sliced-counter.ts'
+import { historyOf, isHistory } from '../algorithms/history.ts'
+import { createLimit, type Limit } from '../limit.ts'
+import type { LimitPolicy } from '../policy.ts'
+import { algorithmLetter, policyOf } from '../tables/limits-name.ts'
+
+/**
+ * Words of one limit: the burst, the lower halves of the count and the period, and the upper ones. The
+ * algorithm is above the upper half of the count.
+ */
+export const LIMIT_WORDS = 5
+/** Instead of words of limits: this node does not know those of the key. */
+export const UNKNOWN_LIMITS: readonly number[] = []
+/** In place of the letter of an algorithm. */
+const HISTORY_LETTER = 'h'
+const WORD = 2 ** 32
+/** Counts and periods have at most 53 bits. */
+const UPPER_BITS = 21
+
+/** Number of stores that are kept ready, for scans of many keys. A power of two. */
+const RECENT_STORES = 1_024
+
+/** A store of the keys with some limits. */
+interface LimitedStore<Store> {
+  readonly limits: readonly Limit[]
+  hasLimitsOf(key: number): boolean
+  withLimits(limits: readonly Limit[]): Store
+}
+
+/**
+ * The limits of the keys of a shared table, as numbers in their rows. So a million keys with different
+ * limits need no objects. The first word is 0 if this node does not know the limits of the key.
+ */
+export class LimitColumn<Store extends LimitedStore<Store>> {
+  /** For keys of which this node knows only the counts. */
+  readonly unknownLimits: Store
+  readonly #column: Column
+  readonly #gossipIntervalMs: number
+  /** By a hash of their limits. */
+  readonly #recentStores: (Store | undefined)[] = new Array(RECENT_STORES).fill(undefined)
+
+  constructor(column: Column, unknownLimits: Store, gossipIntervalMs: number) {
+    this.unknownLimits = unknownLimits
+    this.#column = column
+    this.#gossipIntervalMs = gossipIntervalMs
+  }
+
+  /** Whether the key has the limits with these words. */
+  has(key: number, limitWords: readonly number[]): boolean {
+    const { words, offset, stride } = this.#column
+    const at = offset + key * stride
+    if (limitWords === UNKNOWN_LIMITS) return words[at] === 0
+    for (let index = 0; index < limitWords.length; index++) {
+      if (((words[at + index] as number) | 0) !== limitWords[index]) return false
+    }
+    return true
+  }
+
+  set(key: number, limitWords: readonly number[]): void {
+    const { words, offset, stride } = this.#column
+    const at = offset + key * stride
+    if (limitWords === UNKNOWN_LIMITS) words[at] = 0
+    else words.set(limitWords, at)
+  }
+
+  /** A store with the limits of this key. */
+  storeOf(key: number): Store {
+    const { words, offset, stride } = this.#column
+    const at = offset + key * stride
+    const burst = words[at] as number
+    if (burst === 0) return this.unknownLimits
+    // Its last bit is always 1.
+    const hash = mix(burst, words[at + 1] as number, words[at + 2] as number, 0) >>> 1
+    const slot = hash & (RECENT_STORES - 1)
+    const recent = this.#recentStores[slot]
+    if (recent?.hasLimitsOf(key)) return recent
+    const limits = this.unknownLimits.limits.map((limit, index) => {
+      const { calendar } = limit
+      const limitAt = at + index * LIMIT_WORDS
+      if (letterAt(words, limitAt) === HISTORY_LETTER) return historyOf(limit)
+      return createLimit(policyAt(words, limitAt, calendar), this.#gossipIntervalMs, true)
+    })
+    const store = this.unknownLimits.withLimits(limits)
+    this.#recentStores[slot] = store
+    return store
+  }
+}
+
+/** The words of these limits. They are signed, because V8 compares such numbers fastest. */
+export function wordsOfLimits(limits: readonly Limit[]): readonly number[] {
+  const words: number[] = []
+  for (const limit of limits) {
+    const { rate, burst, algorithm } = limit.policy
+    const letter = (isHistory(limit) ? HISTORY_LETTER : algorithmLetter(algorithm)).charCodeAt(0)
+    words.push(burst | 0, rate.count | 0, rate.periodMs | 0, (rate.periodMs / WORD) | 0)
+    words.push((letter << UPPER_BITS) | (rate.count / WORD))
+  }
+  return words
+}
+
+function policyAt(words: Uint32Array, at: number, calendar: Limit['calendar']): LimitPolicy {
+  const upperCount = words[at + 4] as number
+  const rate = {
+    count: (upperCount % 2 ** UPPER_BITS) * WORD + (words[at + 1] as number),
+    periodMs: (words[at + 3] as number) * WORD + (words[at + 2] as number),
+  }
+  return policyOf(letterAt(words, at), rate, words[at] as number, calendar) as LimitPolicy
+}
+
+function letterAt(words: Uint32Array, at: number): string {
+  return String.fromCharCode((words[at + 4] as number) >>> UPPER_BITS)
+}

@@ -1,0 +1,199 @@
+import {
+  oldestLive,
+  type SlicedCounters,
+  type SlicedTokens,
+  sliceAt,
+} from '../../../../crdt/sliced-counter.ts'
+import { newestSlice } from '../../../../crdt/window-fold.ts'
+import type { KeyHash } from '../key-hash.ts'
+import type { Limit } from '../limit.ts'
+import { ELSEWHERE, SELF } from './actor-table.ts'
+import { netCountHere } from './credit.ts'
+import type { KeyStore } from './key-store.ts'
+import { ACTING, NO_ROW } from './key-table.ts'
+
+/**
+ * A limit counts everything that a key has used under its rule, whatever limits applied at that
+ * time. Each admission is counted once, in the table of the limits that have admitted it. This file
+ * reads what is in the other tables of the rule.
+ */
+
+/** A key in a table, with the limits that it has there. */
+export interface TableRow {
+  readonly store: KeyStore
+  readonly row: number
+}
+
+/** The rows of a key in these tables, without that of `store`. */
+export function otherRows(
+  tables: readonly KeyStore[],
+  store: KeyStore,
+  { hi, lo }: KeyHash,
+): readonly TableRow[] {
+  const rows: TableRow[] = []
+  for (const other of tables) {
+    const row = other.table === store.table ? NO_ROW : other.table.find(hi, lo)
+    if (row !== NO_ROW) rows.push({ store: other.ofKey(row), row })
+  }
+  return rows
+}
+
+/** What a key has used by its counts in other tables, in the slices of `limit`. */
+export function usedElsewhere(
+  limit: Limit,
+  others: readonly TableRow[],
+  nowMs: number,
+): SlicedTokens {
+  const first = oldestLive(limit, sliceAt(limit, nowMs))
+  const tokens = new Array<number>(limit.slices).fill(0)
+  for (const other of others) {
+    forEachSlice(other, ringFor(limit, other.store.limits), nowMs, (used, usedMs) => {
+      const at = sliceAt(limit, usedMs) - first
+      if (at >= 0) tokens[at] = (tokens[at] as number) + used
+    })
+  }
+  return { first, tokens }
+}
+
+/** Tokens of a key that may be in use, by where they were counted. */
+export function tokensInUse(
+  store: KeyStore,
+  row: number,
+  index: number,
+  others: readonly TableRow[],
+  nowMs: number,
+): { readonly here: number; readonly elsewhere: number } {
+  const limit = store.limits[index] as Limit
+  const { first, tokens } = usedElsewhere(limit, others, nowMs)
+  const oldest = limit.algorithm.oldestActiveSlice(limit, store, row, index, nowMs)
+  let [here, elsewhere] = [0, 0]
+  for (let at = Math.max(0, oldest - first); at < tokens.length; at++) {
+    here += netCountHere(store, row, index, first + at)
+    elsewhere += tokens[at] as number
+  }
+  return { here, elsewhere }
+}
+
+/**
+ * Calls `visit` with the tokens of each slice and the latest time at which they can have been used,
+ * newest first.
+ */
+function forEachSlice(
+  { store, row }: TableRow,
+  index: number,
+  nowMs: number,
+  visit: (tokens: number, usedMs: number) => void,
+): void {
+  const limit = store.limits[index] as Limit
+  const { calendar, sliceMs } = limit
+  const lastMs = lastUseMs(store, row, nowMs)
+  const current = sliceAt(limit, nowMs)
+  const { debits } = store.rows(row)
+  let slice = newestSlice(store.counters[index] as SlicedCounters, debits, current)
+  let endMs = calendar === undefined ? (slice + 1) * sliceMs - 1 : nowMs
+  for (const oldest = oldestLive(limit, slice); slice >= Math.max(0, oldest); slice--) {
+    const tokens = netCountHere(store, row, index, slice)
+    const isBeforeEnd = sliceAt(limit, lastMs) <= slice
+    if (tokens > 0) visit(tokens, isBeforeEnd ? lastMs : endMs)
+    if (calendar === undefined) endMs -= sliceMs
+    else if (slice <= current) endMs = calendar.at(endMs).startMs - 1
+  }
+}
+
+/**
+ * When the key was last used by these limits at the latest: the earliest of the times that each limit
+ * and the counts allow. Some limits take a refund for a use.
+ */
+export function lastUseMs(store: KeyStore, row: number, nowMs: number): number {
+  // Leased tokens may still be used.
+  if (store.grantedLeases.tokens(row) > 0) return nowMs
+  const known = store.table.hasFlag(row, ACTING)
+    ? store.limits.map((limit, index) => limit.algorithm.lastUseMs(limit, store, row, index))
+    : [store.bucketTimeMs(row, 0)]
+  return earliestMs([...known, lastCountedMs(store, row, nowMs)], nowMs)
+}
+
+/** When the key was last charged at the latest. The counts need not contain everything. */
+export function lastChargedMs(store: KeyStore, row: number, nowMs: number): number {
+  const known = store.limits.map((limit, index) => {
+    const { derivesLevelFromCounts, lastUseMs: lastMs } = limit.algorithm
+    return derivesLevelFromCounts
+      ? store.bucketTimeMs(row, index)
+      : lastMs(limit, store, row, index)
+  })
+  return earliestMs(known, nowMs)
+}
+
+/** The earliest of the times that are known, or 0. */
+function earliestMs(timesMs: readonly number[], nowMs: number): number {
+  const known = timesMs.filter((atMs) => atMs > 0)
+  return known.length === 0 ? 0 : Math.min(nowMs, ...known)
+}
+
+/**
+ * When the last token can have been counted, by the limit with the shortest slices. 0 without counts.
+ */
+function lastCountedMs(store: KeyStore, key: number, nowMs: number): number {
+  const { counters, limits, table } = store
+  const { debits } = store.rows(key)
+  let lastMs = limits.every(({ calendar }) => calendar !== undefined) ? nowMs : 0
+  for (const [index, { sliceMs, calendar }] of limits.entries()) {
+    if (calendar !== undefined) continue
+    const rings = counters[index] as SlicedCounters
+    const current = sliceAt(rings.slicing, nowMs)
+    // Counts of other nodes may have come after their slices had expired.
+    let newest = 0
+    for (const row of debits) {
+      if (table.actor(row) === ELSEWHERE) continue
+      const head = rings.newest(row, current)
+      if (rings.count(row, head) > 0) newest = Math.max(newest, head)
+      if (table.actor(row) !== SELF)
+        newest = Math.max(newest, oldestLive(rings.slicing, current) - 1)
+    }
+    const endMs = (newest + 1) * sliceMs - 1
+    if (newest > 0) lastMs = lastMs === 0 ? endMs : Math.min(lastMs, endMs)
+  }
+  return lastMs
+}
+
+/**
+ * Of the limits that remember as long as `limit`, the one with the shortest slices. Returned tokens
+ * cancel the newest ones for buckets and the oldest ones for windows, so the same kind is better,
+ * unless its slices are much longer.
+ */
+export function ringFor(limit: Limit, limits: readonly Limit[]): number {
+  const penaltyOf = (one: Limit) => {
+    const lengthMs = sliceLengthMs(one)
+    return isWindow(one) === isWindow(limit) ? lengthMs : lengthMs * 8
+  }
+  const order = limits.map((_, index) => index)
+  order.sort((at, other) => {
+    const [a, b] = [limits[at] as Limit, limits[other] as Limit]
+    const isShort = Math.min(rememberedMs(a), rememberedMs(b)) < neededMs(limit)
+    return isShort ? rememberedMs(b) - rememberedMs(a) : penaltyOf(a) - penaltyOf(b)
+  })
+  return order[0] as number
+}
+
+/** Whether tokens of this limit are free at the end of a window. */
+export function isWindow({ policy }: Limit): boolean {
+  return policy.algorithm?.type.endsWith('bucket') === false
+}
+
+/** How long use matters for a limit. */
+export function neededMs(limit: Limit): number {
+  return limit.drainPerMs > 0 ? limit.capacityUnits / limit.drainPerMs : periodMs(limit)
+}
+
+/** How long the counts of a limit are kept at least: the newest slice has just begun. */
+export function rememberedMs(limit: Limit): number {
+  return (limit.slices - 1) * sliceLengthMs(limit)
+}
+
+export function sliceLengthMs(limit: Limit): number {
+  return limit.calendar === undefined ? limit.sliceMs : periodMs(limit)
+}
+
+function periodMs({ policy }: Limit): number {
+  return policy.rate.periodMs
+}

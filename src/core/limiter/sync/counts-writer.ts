@@ -1,0 +1,179 @@
+import type { Counts, CountsBlock, KeyRef } from '../../../../crdt/counts.ts'
+import type { Actor, NodeId } from '../../../../crdt/node-id.ts'
+import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import type { Limit } from '../limit.ts'
+import { type ActorTable, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { NO_ROW } from '../store/key-table.ts'
+
+export type CountsAuthor =
+  | { readonly type: 'self' }
+  | { readonly type: 'all'; readonly except: NodeId }
+
+interface OpenBlock extends CountsBlock {
+  readonly entries: number[]
+}
+
+/** Maximum size of one counts message. */
+export interface CountsMessageBounds {
+  readonly numbersMax: number
+  readonly actorsMax: number
+  readonly rulesMax: number
+}
+
+/**
+ * Collects rows into counts messages of bounded size. Each message has its own numbering of actors.
+ */
+export class CountsWriter {
+  readonly #actors: ActorTable
+  readonly #bounds: CountsMessageBounds
+  readonly #nowMs: number
+  readonly #messages: Counts[] = []
+  // There are few entries, and usually the last one is needed: lists are faster than maps.
+  #blocks: OpenBlock[] = []
+  #messageActors: Actor[] = []
+  /** This node's numbers of the actors in the message. */
+  #actorNumbers: number[] = []
+  #numbersWritten = 0
+
+  constructor(actors: ActorTable, bounds: CountsMessageBounds, nowMs: number) {
+    this.#actors = actors
+    this.#bounds = bounds
+    this.#nowMs = nowMs
+  }
+
+  /** Numbers written into the current message. */
+  get numbersWritten(): number {
+    return this.#numbersWritten
+  }
+
+  /** Adds one row's live counts from the slices of `sinceMs` on. Skips a row without counts. */
+  addRow(store: KeyStore, row: number, sinceMs: number): void {
+    if (store.table.actor(row) === ELSEWHERE) return
+    const counts: number[] = []
+    let hasAny = false
+    for (let limit = 0; limit < store.limits.length; limit++) {
+      if (this.#appendCounts(store, limit, row, sinceMs, counts)) hasAny = true
+    }
+    if (!hasAny) return
+    const size = 3 + counts.length
+    if (this.#isFull(store, size)) this.#finishMessage()
+    const { entries } = this.#blockFor(store)
+    entries.push(store.table.hi(row), store.table.lo(row), this.#actorIndex(row, store))
+    for (const count of counts) entries.push(count)
+    this.#numbersWritten += size
+  }
+
+  /** Adds the rows of a key that this node writes. */
+  addOwnRows(store: KeyStore, key: number, sinceMs: number): void {
+    // Credits may belong to any slice. Without them, the admissions may exceed the valid maximum.
+    const { table } = store
+    const credit = this.#actors.creditNumber
+    const creditRow = credit === undefined ? NO_ROW : table.findActorRow(key, credit)
+    if (creditRow !== NO_ROW) this.addRow(store, creditRow, 0)
+    for (let row = key; row !== NO_ROW; row = table.next(row)) {
+      if (OWN_ACTORS.includes(table.actor(row))) this.addRow(store, row, sinceMs)
+    }
+  }
+
+  /** Adds the counts of a key in the current and the previous slice. */
+  addRecentRows(store: KeyStore, { hashHi, hashLo }: KeyRef, by: CountsAuthor): void {
+    let sliceMs = 0
+    for (const limit of store.limits) sliceMs = Math.max(sliceMs, limit.sliceMs)
+    const key = store.table.find(hashHi, hashLo)
+    if (by.type === 'self') {
+      this.addOwnRows(store, key, this.#nowMs - sliceMs)
+      return
+    }
+    for (const row of creditRowsFirst(store, key)) {
+      const { node } = this.#actors.get(store.table.actor(row))
+      if (node !== by.except) this.addRow(store, row, this.#nowMs - sliceMs)
+    }
+  }
+
+  finish(): Counts[] {
+    if (this.#blocks.length > 0) this.#finishMessage()
+    return this.#messages
+  }
+
+  /**
+   * Appends `[offset, n, count × n]`, from the first to the last slice with a count. Returns
+   * whether there is any. A row must fit into one message; if it has too many slices, only the
+   * newest are sent.
+   */
+  #appendCounts(
+    store: KeyStore,
+    limit: number,
+    row: number,
+    sinceMs: number,
+    output: number[],
+  ): boolean {
+    const counters = store.counters[limit] as SlicedCounters
+    const current = sliceAt(counters.slicing, this.#nowMs)
+    const base = oldestLive(counters.slicing, current)
+    const slicesMax = Math.floor((this.#bounds.numbersMax - 3) / store.limits.length) - 2
+    let first = Math.max(base, sliceAt(counters.slicing, sinceMs), current - slicesMax + 1)
+    while (first <= current && counters.count(row, first) === 0) first += 1
+    let last = current
+    while (last > first && counters.count(row, last) === 0) last -= 1
+    if (first > last) {
+      output.push(0, 0)
+      return false
+    }
+    output.push(first - base, last - first + 1)
+    for (let slice = first; slice <= last; slice++) output.push(counters.count(row, slice))
+    return true
+  }
+
+  #isFull(store: KeyStore, size: number): boolean {
+    const { numbersMax, actorsMax, rulesMax } = this.#bounds
+    return (
+      this.#numbersWritten + size > numbersMax ||
+      this.#messageActors.length >= actorsMax ||
+      (this.#blocks.length >= rulesMax && this.#findBlock(store) === undefined)
+    )
+  }
+
+  #findBlock(store: KeyStore): OpenBlock | undefined {
+    return this.#blocks.findLast(({ rule, sliceMs }) => {
+      return rule === store.tableName && store.hasSlices(sliceMs)
+    })
+  }
+
+  #blockFor(store: KeyStore): OpenBlock {
+    const known = this.#findBlock(store)
+    if (known !== undefined) return known
+    const block: OpenBlock = {
+      rule: store.tableName,
+      sliceMs: store.limits.map((limit) => limit.sliceMs),
+      base: store.limits.map((limit: Limit) => oldestLive(limit, sliceAt(limit, this.#nowMs))),
+      entries: [],
+    }
+    this.#blocks.push(block)
+    return block
+  }
+
+  #actorIndex(row: number, store: KeyStore): number {
+    const actor = store.table.actor(row)
+    const known = this.#actorNumbers.lastIndexOf(actor)
+    if (known >= 0) return known
+    this.#messageActors.push(this.#actors.get(actor))
+    return this.#actorNumbers.push(actor) - 1
+  }
+
+  #finishMessage(): void {
+    if (this.#blocks.length > 0)
+      this.#messages.push({ actors: this.#messageActors, blocks: this.#blocks })
+    this.#blocks = []
+    this.#messageActors = []
+    this.#actorNumbers = []
+    this.#numbersWritten = 0
+  }
+}
+
+/** The rows of a key, credits first: without them, the admissions may exceed the valid maximum. */
+export function creditRowsFirst(store: KeyStore, key: number): readonly number[] {
+  if (key === NO_ROW) return []
+  const { debits, credits } = store.rows(key)
+  return credits.length === 0 ? debits : [...credits, ...debits]
+}

@@ -1,0 +1,186 @@
+import type { Counts } from '../../../../crdt/counts.ts'
+import { LEVEL_FIELDS, type LevelsBlock } from '../../../../crdt/levels.ts'
+import { setWindow } from '../algorithms/first-hit-window.ts'
+import { isHistory } from '../algorithms/history.ts'
+import { type Limit, policiesOf } from '../limit.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, HEAD, NO_ROW } from '../store/key-table.ts'
+import { countedUnits } from '../store/limit-change.ts'
+import { limitsName } from '../tables/limits-name.ts'
+import type { RuleState } from '../tables/rule-state.ts'
+import { ruleOfSharedTable } from '../tables/shared-table.ts'
+
+/** Transfers the bucket levels of a rule's keys to the node that decides them from now on. */
+
+/** Everything that the next owner of some keys receives, as messages. */
+export interface KeyExport {
+  readonly counts: readonly Counts[]
+  readonly levels: readonly (readonly LevelsBlock[])[]
+}
+
+interface OpenBlock extends LevelsBlock {
+  readonly entries: number[]
+}
+
+/**
+ * Maximum level in a frame. Without it, one such debt, with an enormous burst, would make the whole
+ * frame malformed.
+ */
+const LEVEL_MAX = Number.MAX_SAFE_INTEGER
+
+/**
+ * A message has room for names of `NAME_BYTES`. The names of individual limits can be longer: then
+ * each further `NUMBER_BYTES` count as one number, because a number has at most so many bytes.
+ */
+const NAME_BYTES = 64
+const NUMBER_BYTES = 9
+
+/** Holders of parts admit while a level travels. What drains in this time can hide their counts. */
+const TRANSIT_MS_MAX = 500
+
+/** Collects levels into messages with a bounded number of numbers and rules. */
+export class LevelsWriter {
+  readonly #numbersMax: number
+  readonly #rulesMax: number
+  readonly #nowMs: number
+  readonly #messages: LevelsBlock[][] = []
+  #blocks: OpenBlock[] = []
+  #numbersWritten = 0
+
+  constructor(numbersMax: number, rulesMax: number, nowMs: number) {
+    this.#numbersMax = numbersMax
+    this.#rulesMax = rulesMax
+    this.#nowMs = nowMs
+  }
+
+  /**
+   * Adds the buckets of a key, which has the limits of `store`. Skips a key that this node does not
+   * decide.
+   */
+  addKey(store: KeyStore, key: number): void {
+    if (!store.table.hasFlag(key, HEAD) || !store.table.hasFlag(key, ACTING)) return
+    const size = 2 + LEVEL_FIELDS * store.limits.length
+    const { entries } = this.#blockFor(store, size)
+    entries.push(store.table.hi(key), store.table.lo(key))
+    for (let limit = 0; limit < store.limits.length; limit++) {
+      const level = Math.ceil(store.level(key, limit, this.#nowMs))
+      const folded = countedUnits(store, key, limit, this.#nowMs)
+      const ageMs = windowAgeMs(store, key, limit, this.#nowMs)
+      entries.push(Math.min(level, LEVEL_MAX), Math.min(folded, LEVEL_MAX), ageMs)
+    }
+    this.#numbersWritten += size
+  }
+
+  finish(): LevelsBlock[][] {
+    if (this.#blocks.length > 0) this.#finishMessage()
+    return this.#messages
+  }
+
+  #blockFor(store: KeyStore, size: number): OpenBlock {
+    const rule = ruleName(store)
+    const room = this.#numbersMax - this.#numbersWritten - size
+    const meters = meterNumbers(store)
+    // With and without a history, limits have the same name.
+    const known = this.#blocks.find((block) => {
+      return block.rule === rule && block.meters.length === meters.length
+    })
+    if (known !== undefined && room >= 0) return known
+    const nameSize = Math.ceil(Math.max(0, rule.length - NAME_BYTES) / NUMBER_BYTES)
+    if (room < nameSize || this.#blocks.length >= this.#rulesMax) this.#finishMessage()
+    const block: OpenBlock = { rule, meters, entries: [] }
+    this.#blocks.push(block)
+    this.#numbersWritten += nameSize
+    return block
+  }
+
+  #finishMessage(): void {
+    this.#messages.push(this.#blocks)
+    this.#blocks = []
+    this.#numbersWritten = 0
+  }
+}
+
+/**
+ * Takes over the buckets of the keys that `isOurs` selects. Ignores levels of a limit that differs
+ * from this node's, and levels of a key without a row, for which there was no room.
+ */
+export function applyLevels(
+  state: RuleState,
+  block: LevelsBlock,
+  isOurs: (hashHi: number) => boolean,
+  nowMs: number,
+): void {
+  // The key may also have a history here, like at the sender.
+  if (!beginsWith(block.meters, meterNumbers(state.store))) return
+  const { entries, meters } = block
+  const transitMs = state.hasParts ? TRANSIT_MS_MAX : 0
+  const size = 2 + (LEVEL_FIELDS * meters.length) / METER_FIELDS
+  for (let at = 0; at < entries.length; at += size) {
+    const hi = entries[at] as number
+    if (!isOurs(hi)) continue
+    const lo = entries[at + 1] as number
+    const store = state.claim({ hi, lo }, nowMs)
+    const isSame = store.limits.length * METER_FIELDS === meters.length
+    const row = isSame ? store.table.find(hi, lo) : NO_ROW
+    if (row !== NO_ROW) applyKeyLevels(store, row, entries, at + 2, transitMs, nowMs)
+  }
+}
+
+function beginsWith(meters: readonly number[], first: readonly number[]): boolean {
+  return first.every((value, at) => value === meters[at])
+}
+
+/** For limits whose windows open with their first use: how long ago the window opened. Otherwise 0. */
+function windowAgeMs(store: KeyStore, key: number, index: number, nowMs: number): number {
+  const { opensOnFirstHit } = (store.limits[index] as Limit).algorithm
+  return opensOnFirstHit ? Math.max(0, nowMs - store.bucketTimeMs(key, index)) : 0
+}
+
+/** The name of the rule, with the limits of the store if keys have different ones. */
+function ruleName({ tableName, limits }: KeyStore): string {
+  const rule = ruleOfSharedTable(tableName)
+  if (rule === undefined) return tableName
+  return limitsName(rule, policiesOf(limits.filter((limit) => !isHistory(limit))))
+}
+
+/** Numbers of each limit in `LevelsBlock.meters`. */
+const METER_FIELDS = 3
+
+function meterNumbers({ limits }: KeyStore): number[] {
+  return limits.flatMap(({ tokenUnits, drainPerMs, capacityUnits }) => [
+    tokenUnits,
+    drainPerMs,
+    capacityUnits,
+  ])
+}
+
+/**
+ * From now on this node decides the key. `received` contains the level, fold and window age of each
+ * limit from the previous owner, starting at `at`. Counts that only this node has raise its own
+ * fold above the received one, and the level by the same amount. The level never exceeds the
+ * maximum that the counts allow.
+ */
+function applyKeyLevels(
+  store: KeyStore,
+  key: number,
+  received: readonly number[],
+  at: number,
+  transitMs: number,
+  nowMs: number,
+): void {
+  for (let limit = 0; limit < store.limits.length; limit++) {
+    const level = received[at + 3 * limit] as number
+    const receivedFold = received[at + 3 * limit + 1] as number
+    const ageMs = received[at + 3 * limit + 2] as number
+    const definition = store.limits[limit] as Limit
+    const fold = countedUnits(store, key, limit, nowMs) + definition.drainPerMs * transitMs
+    const unknownToSender = Math.max(0, fold - receivedFold)
+    const levelMax = store.conservativeLevel(key, limit, nowMs)
+    store.setLevel(key, limit, Math.min(levelMax, level + unknownToSender), nowMs)
+    if (!definition.algorithm.opensOnFirstHit) continue
+    const inUse = Math.floor(store.bucketLevel(key, limit))
+    const times = { openedMs: nowMs - ageMs, usedMs: nowMs }
+    setWindow(definition, store, key, limit, inUse, times)
+  }
+  store.table.setFlag(key, ACTING)
+}

@@ -1,0 +1,358 @@
+import type { Counts, CountsBlock, MergeResult } from '../../../../crdt/counts.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
+import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import type { KeyHash } from '../key-hash.ts'
+import type { Limit } from '../limit.ts'
+import type { ActorTable } from '../store/actor-table.ts'
+import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
+import { otherRows, type TableRow } from '../store/use-elsewhere.ts'
+import {
+  applyAdmissionsOfHolders,
+  applyRemoteAdmissions,
+  applyRemoteCredits,
+  applyUseElsewhere,
+  levelsBeforeMerge,
+} from './bucket-correction.ts'
+
+/** The table for counts with this name and these slices, if this node can have it. */
+type FindTable = (name: string, sliceMs: readonly number[]) => KeyStore | undefined
+
+/** Called for each key for which another node has given tokens back. */
+export type OnCredit = (rule: string, hashHi: number, hashLo: number, nowMs: number) => void
+
+/**
+ * Merges counts from a peer into the stores of their rules. Every entry is fully validated before
+ * it changes any state. Rejected entries are counted (invariant 23).
+ */
+export class CountsMerger {
+  readonly #actors: ActorTable
+  readonly #findTable: FindTable
+  /** Entries that are further ahead of this node's clock are rejected. */
+  readonly #aheadMsMax: number
+  readonly #onCredit: OnCredit
+  readonly #hasParts: (table: string) => boolean
+  #result: MutableMergeResult = emptyResult()
+
+  constructor(
+    actors: ActorTable,
+    findTable: FindTable,
+    aheadMsMax: number,
+    onCredit: OnCredit,
+    hasParts: (table: string) => boolean,
+  ) {
+    this.#actors = actors
+    this.#findTable = findTable
+    this.#aheadMsMax = aheadMsMax
+    this.#onCredit = onCredit
+    this.#hasParts = hasParts
+  }
+
+  /**
+   * With an `author`, the message may only contain entries of the author's own actors.
+   * `mayExceedLimits`: the counts come from a node with other rules, so they may be above this
+   * node's limits.
+   */
+  merge(
+    counts: Counts,
+    author: NodeId | undefined,
+    nowMs: number,
+    mayExceedLimits = false,
+  ): MergeResult {
+    this.#result = emptyResult()
+    const numbers = this.#retainActors(counts, author)
+    for (const block of counts.blocks) this.#mergeBlock(block, numbers, nowMs, mayExceedLimits)
+    for (const number of numbers) if (number >= 0) this.#actors.release(number)
+    return this.#result
+  }
+
+  /**
+   * This node's numbers of the message's actors, retained while the message is read. Negative for
+   * actors whose entries are not merged.
+   */
+  #retainActors(counts: Counts, author: NodeId | undefined): number[] {
+    return counts.actors.map((actor) => {
+      if (author !== undefined && actor.node !== author) return FORGED
+      // Only this node writes the counts of its current incarnation. Counts of an earlier
+      // incarnation are merged.
+      if (this.#actors.isOwn(actor)) return OWN
+      const number = this.#actors.register(actor)
+      if (number === undefined) return UNTRACKED
+      this.#actors.retain(number)
+      return number
+    })
+  }
+
+  #mergeBlock(
+    block: CountsBlock,
+    numbers: readonly number[],
+    nowMs: number,
+    mayExceedLimits: boolean,
+  ): void {
+    const table = this.#findTable(block.rule, block.sliceMs)
+    const store = table?.hasSlices(block.sliceMs) ? table : undefined
+    const limits = block.sliceMs.length
+    for (let at = 0; at < block.entries.length; ) {
+      const end = entryEnd(block.entries, at, limits)
+      if (store === undefined) this.#result.foreign += 1
+      else if (mayExceedLimits) {
+        const clamped = this.#clamped(store, block, at, end, numbers, nowMs)
+        this.#mergeEntry(store, clamped, 0, numbers, nowMs)
+      } else this.#mergeEntry(store, block, at, numbers, nowMs)
+      at = end
+    }
+  }
+
+  /** Credits have no maximum. */
+  #clamped(
+    store: KeyStore,
+    block: CountsBlock,
+    at: number,
+    end: number,
+    numbers: readonly number[],
+    nowMs: number,
+  ): CountsBlock {
+    const actor = numbers[block.entries[at + 2] as number] ?? FORGED
+    const isCredit = actor >= 0 && this.#actors.isCredit(actor)
+    return clampEntry(block, at, end, (index, slice) => {
+      if (isCredit) return Number.MAX_SAFE_INTEGER
+      const { sliceCountMax } = store.limits[index] as Limit
+      return sliceCountMax + returnedTokens(store, index, slice, block.entries, at, nowMs)
+    })
+  }
+
+  #mergeEntry(
+    store: KeyStore,
+    block: CountsBlock,
+    at: number,
+    numbers: readonly number[],
+    nowMs: number,
+  ): void {
+    const { entries } = block
+    const actor = numbers[entries[at + 2] as number] ?? FORGED
+    if (actor === OWN) return
+    if (actor === FORGED) this.#result.violations += 1
+    else if (actor === UNTRACKED) this.#result.foreign += 1
+    else if (this.#isPlausible(store, block, at, this.#actors.isCredit(actor), nowMs)) {
+      const key = store.ensureKeyIfRoom(entries[at] as number, entries[at + 1] as number, actor)
+      const row = key === NO_ROW ? NO_ROW : store.ensureActorRowIfRoom(key, actor)
+      if (row === NO_ROW) this.#result.foreign += 1
+      else {
+        // The limits matter only for the bucket of a key that this node decides.
+        const isActing = store.table.hasFlag(key, ACTING)
+        const place = { store: isActing ? store.ofKey(key) : store, row: key }
+        const tokens = this.#applyEntry(place, row, block, at, nowMs)
+        if (isActing || tokens === 0) return
+        noteUse(store, key, tokens, store.table.hasFlag(row, CREDIT), nowMs)
+      }
+    }
+  }
+
+  /**
+   * Whether an entry contains live counts and none that is impossible. A valid count of a slice is
+   * at most the limit's `sliceCountMax`, plus the tokens that were given back and admitted again; see
+   * `returnedTokens`.
+   */
+  #isPlausible(
+    store: KeyStore,
+    block: CountsBlock,
+    at: number,
+    isCredit: boolean,
+    nowMs: number,
+  ): boolean {
+    const { entries } = block
+    let cursor = at + 3
+    let isLive = false
+    for (let index = 0; index < store.limits.length; index++) {
+      const limit = store.limits[index] as Limit
+      const first = (block.base[index] as number) + (entries[cursor] as number)
+      const last = first + (entries[cursor + 1] as number) - 1
+      if (last > sliceAt(limit, nowMs + this.#aheadMsMax)) {
+        this.#result.future += 1
+        this.#result.futureMs = Math.max(this.#result.futureMs ?? 0, (last + 1) * limit.sliceMs)
+        return false
+      }
+      const end = cursor + 2 + (entries[cursor + 1] as number)
+      const oldest = oldestLive(limit, sliceAt(limit, nowMs))
+      for (let position = cursor + 2; position < end; position++) {
+        const count = entries[position] as number
+        if (isCredit || count <= limit.sliceCountMax) continue
+        const slice = first + position - cursor - 2
+        // The credits of an expired slice may be unknown. Its counts are ignored, too.
+        if (slice < oldest) continue
+        if (count > limit.sliceCountMax + returnedTokens(store, index, slice, entries, at, nowMs)) {
+          this.#result.violations += 1
+          return false
+        }
+      }
+      if (last >= oldest && last >= first) isLive = true
+      cursor = end
+    }
+    if (!isLive) this.#result.expired += 1
+    return isLive
+  }
+
+  /**
+   * Merges an entry. Late counts also raise the acting owner's bucket. Returns the new tokens, by the
+   * limit with the most.
+   */
+  #applyEntry(
+    { store, row: key }: TableRow,
+    row: number,
+    block: CountsBlock,
+    at: number,
+    nowMs: number,
+  ): number {
+    const { entries } = block
+    const isActing = store.table.hasFlag(key, ACTING)
+    const isCredit = store.table.hasFlag(row, CREDIT)
+    const isOfHolder = isActing && store.partitionMultiplier(key) > 1 && this.#hasParts(block.rule)
+    let most = 0
+    let cursor = at + 3
+    for (let index = 0; index < store.limits.length; index++) {
+      const limit = store.limits[index] as Limit
+      const oldest = oldestLive(limit, sliceAt(limit, nowMs))
+      const first = (block.base[index] as number) + (entries[cursor] as number)
+      const n = entries[cursor + 1] as number
+      const start = cursor + 2
+      cursor = start + n
+      const skip = Math.max(0, oldest - first)
+      if (!hasNewCounts(store, row, index, first + skip, entries, start + skip, cursor)) continue
+      const before = isActing ? levelsBeforeMerge(store, key, index, nowMs) : undefined
+      let tokens = 0
+      for (let offset = skip; offset < n; offset++) {
+        tokens += store.raiseCount(row, index, first + offset, entries[start + offset] as number)
+      }
+      this.#result.raised += 1
+      most = Math.max(most, tokens)
+      if (isCredit) this.#onCredit(block.rule, store.table.hi(key), store.table.lo(key), nowMs)
+      if (before === undefined) continue
+      if (isCredit) applyRemoteCredits(store, key, index, tokens, before, nowMs)
+      else if (isOfHolder) applyAdmissionsOfHolders(store, key, index, tokens, before, nowMs)
+      else applyRemoteAdmissions(store, key, index, tokens, before, nowMs)
+    }
+    return most
+  }
+}
+
+/**
+ * Another node has admitted tokens by these limits, or given them back. The limits that apply now
+ * count this, too.
+ */
+function noteUse(
+  store: KeyStore,
+  key: number,
+  tokens: number,
+  isCredit: boolean,
+  nowMs: number,
+): void {
+  if (!isCredit) store.setLastUse(key, nowMs)
+  const acting = decidingRow(store, key)
+  if (acting === undefined) return
+  const others = otherRows(store.ruleTables, acting.store, hashAt(store, key))
+  applyUseElsewhere(acting, others, tokens, isCredit, nowMs)
+}
+
+/** The same key in the table by whose limits this node decides it. */
+function decidingRow(store: KeyStore, key: number): TableRow | undefined {
+  if (store.ruleTables.length < 2) return undefined
+  const others = otherRows(store.ruleTables, store, hashAt(store, key))
+  return others.find((other) => other.store.table.hasFlag(other.row, ACTING))
+}
+
+function hashAt({ table }: KeyStore, key: number): KeyHash {
+  return { hi: table.hi(key), lo: table.lo(key) }
+}
+
+type MutableMergeResult = { -readonly [Field in keyof MergeResult]: MergeResult[Field] }
+
+function emptyResult(): MutableMergeResult {
+  return { raised: 0, expired: 0, future: 0, foreign: 0, violations: 0 }
+}
+
+/** Whether any of these counts, for slices from `slice` on, is above the stored one. */
+function hasNewCounts(
+  store: KeyStore,
+  row: number,
+  limit: number,
+  slice: number,
+  entries: readonly number[],
+  from: number,
+  to: number,
+): boolean {
+  const counters = store.counters[limit] as SlicedCounters
+  for (let at = from; at < to; at++) {
+    if ((entries[at] as number) > counters.count(row, slice + at - from)) return true
+  }
+  return false
+}
+
+/**
+ * Tokens that were given back for the entry's key and may have been admitted again in this slice, as
+ * far as this node knows. Tokens given back from earlier slices were in use when this slice began. But
+ * a key with other limits before may have used more than its bucket held, so all of that counts. So does
+ * everything where windows open with their first use: earlier slices may have tokens of earlier windows.
+ */
+function returnedTokens(
+  store: KeyStore,
+  limit: number,
+  slice: number,
+  entries: readonly number[],
+  at: number,
+  nowMs: number,
+): number {
+  const [hi, lo] = [entries[at] as number, entries[at + 1] as number]
+  return store.ruleTables.reduce(
+    (tokens, other) => {
+      const key = other === store ? NO_ROW : other.table.find(hi, lo)
+      return key === NO_ROW ? tokens : tokens + allCreditedTokens(other, key, nowMs)
+    },
+    creditedIn(store, store.table.find(hi, lo), limit, slice, nowMs),
+  )
+}
+
+function creditedIn(store: KeyStore, key: number, limit: number, slice: number, nowMs: number) {
+  if (key === NO_ROW) return 0
+  const { algorithm } = store.limits[limit] as Limit
+  return algorithm.opensOnFirstHit
+    ? allCreditedTokens(store, key, nowMs)
+    : creditedTokens(store, key, limit, slice)
+}
+
+/** Placeholders for the numbers of actors whose entries are not merged. */
+const FORGED = -1
+const UNTRACKED = -2
+const OWN = -3
+
+/** Where the entry that starts at `at` ends. The decoder has checked that it is complete. */
+function entryEnd(entries: readonly number[], at: number, limits: number): number {
+  let cursor = at + 3
+  for (let limit = 0; limit < limits; limit++) cursor += 2 + (entries[cursor + 1] as number)
+  return cursor
+}
+
+/**
+ * Returns a block with only the entry from `at` to `end`, and no count above `maxOf` its limit and
+ * slice. While rules are rolled out, another node may have admitted more under a higher limit. For
+ * this node the limit is then used up. Later, when it has the same rules, it receives the exact
+ * counts by anti-entropy.
+ */
+function clampEntry(
+  block: CountsBlock,
+  at: number,
+  end: number,
+  maxOf: (limitIndex: number, slice: number) => number,
+): CountsBlock {
+  const entries = block.entries.slice(at, end)
+  let cursor = 3
+  for (const [limitIndex, base] of block.base.entries()) {
+    const first = base + (entries[cursor] as number)
+    const count = entries[cursor + 1] as number
+    cursor += 2
+    for (let offset = 0; offset < count; offset++, cursor++) {
+      entries[cursor] = Math.min(entries[cursor] as number, maxOf(limitIndex, first + offset))
+    }
+  }
+  return { ...block, entries }
+}

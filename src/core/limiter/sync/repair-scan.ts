@@ -1,0 +1,68 @@
+import type { Counts, RequestedBuckets } from '../../../../crdt/counts.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
+import { digestBucketOf } from '../../../../crdt/slice-digest.ts'
+import type { ActorTable } from '../store/actor-table.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { HEAD } from '../store/key-table.ts'
+import { type CountsWriter, creditRowsFirst } from './counts-writer.ts'
+
+/** Where a scan continues: an index into the rules, and a row. */
+export interface ScanCursor {
+  readonly rule: number
+  readonly row: number
+  /** For each requested rule, the row before which a repair ends. */
+  readonly endRows?: readonly number[]
+}
+
+/** Selects entries by their key and the node that wrote them. */
+export type EntryFilter = (hashHi: number, writer: NodeId) => boolean
+
+type FindStore = (rule: string) => KeyStore | undefined
+
+export interface RepairRequest {
+  readonly buckets: readonly RequestedBuckets[]
+  readonly cursor: ScanCursor
+  readonly rowsMax: number
+  /** The batch ends when it contains more numbers than this. */
+  readonly numbersMax: number
+  readonly filter: EntryFilter | undefined
+}
+
+/** Starts a repair of these buckets. Rows that are added after the start are not sent. */
+export function startRepair(buckets: readonly RequestedBuckets[], findStore: FindStore) {
+  const endRows = buckets.map(({ rule }) => findStore(rule)?.table.highWaterRow ?? 0)
+  return { rule: 0, row: 0, endRows }
+}
+
+/** Writes the entries of a repair from `cursor` on, with a bounded number of rows per call. */
+export function nextRepairBatch(
+  { buckets, cursor, rowsMax, numbersMax, filter }: RepairRequest,
+  { findStore, actors }: { readonly findStore: FindStore; readonly actors: ActorTable },
+  writer: CountsWriter,
+): { counts: Counts[]; next: ScanCursor | undefined } {
+  const { endRows } = cursor
+  let { rule, row } = cursor
+  for (let rowsRead = 0; rule < buckets.length; rule++, row = 0) {
+    const { rule: name, bits } = buckets[rule] as RequestedBuckets
+    const store = findStore(name)
+    const endRow = endRows?.[rule] ?? store?.table.highWaterRow ?? 0
+    for (; store !== undefined && row < endRow; row++) {
+      if (rowsRead++ >= rowsMax || writer.numbersWritten > numbersMax) {
+        return { counts: writer.finish(), next: { ...cursor, rule, row } }
+      }
+      if (!store.table.hasFlag(row, HEAD) || !isBucketRequested(bits, store.table.hi(row))) continue
+      const hashHi = store.table.hi(row)
+      for (const actorRow of creditRowsFirst(store, row)) {
+        const { node } = actors.get(store.table.actor(actorRow))
+        if (filter?.(hashHi, node) !== false) writer.addRow(store, actorRow, 0)
+      }
+    }
+  }
+  return { counts: writer.finish(), next: undefined }
+}
+
+/** Whether the peer requested the digest bucket that contains this key. */
+function isBucketRequested(bits: Uint8Array, hashHi: number): boolean {
+  const bucket = digestBucketOf(hashHi)
+  return ((bits[bucket >> 3] as number) & (1 << (bucket & 7))) !== 0
+}

@@ -1,0 +1,392 @@
+import { KEY_RULE_BYTES_MAX, type RequestedBuckets } from '../../../../crdt/counts.ts'
+import { startOfIncarnation } from '../../../../crdt/node-id.ts'
+import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
+import { findCalendar, findCalendarPolicy } from '../calendars.ts'
+import { SHARED_TABLES_MAX } from '../check-validation.ts'
+import { createRuleHasher, type KeyHash, type KeyHasher } from '../key-hash.ts'
+import { type Limit, policiesOf } from '../limit.ts'
+import { limitsOfRule } from '../local-mode.ts'
+import type { LimitPolicy, Rule } from '../policy.ts'
+import type { ActorTable } from '../store/actor-table.ts'
+import { CopiedTables } from '../store/copied-tables.ts'
+import { KeyMemory } from '../store/key-memory.ts'
+import { KeyStore } from '../store/key-store.ts'
+import { ACTING, NO_ROW } from '../store/key-table.ts'
+import { changeLimits, changeLimitsOfKey, haveEqualSlicing } from '../store/limit-change.ts'
+import { neededMs, otherRows, type TableRow } from '../store/use-elsewhere.ts'
+import {
+  forgetTooSoon,
+  knowUseFor,
+  limitsOfKey,
+  limitsWithHistories,
+  longestOf,
+} from './key-limits.ts'
+import { limitsName, limitsOfName } from './limits-name.ts'
+import { type KeyTables, RuleState, type RuleStateOptions } from './rule-state.ts'
+import {
+  formerTableName,
+  policiesOfFormerTable,
+  policiesOfSharedTable,
+  sharedTableName,
+  unknownLimit,
+} from './shared-table.ts'
+
+/**
+ * Number of different limits that are kept ready, in about 1 KB each. Others are created again for
+ * each check.
+ */
+const STATES_MAX = 8_192
+
+/** Why a table was created, and how many such tables a rule may have. None takes the room of another. */
+const TABLES_MAX = {
+  limits: SHARED_TABLES_MAX,
+  history: SHARED_TABLES_MAX,
+  replica: 2 * SHARED_TABLES_MAX,
+  former: SHARED_TABLES_MAX,
+}
+type TablePurpose = keyof typeof TABLES_MAX
+
+/** With more tables in use, keys get no history that only has shorter slices. */
+const TABLES_WITH_FINE_HISTORIES_MAX = SHARED_TABLES_MAX / 2
+
+/**
+ * The key tables of one rule: that of its own limits, one for each other slicing that keys need, and
+ * those of former limits until their counts have expired.
+ *
+ * Some keys have limits of their own. A check of such a key names the rule together with its limits.
+ * All keys are hashed alike, so a key keeps its owner when its limits change. Its counts stay where
+ * they are, and every limit considers all of them: see `use-elsewhere.ts`.
+ */
+export class RuleTables implements KeyTables {
+  readonly #actors: ActorTable
+  readonly #options: RuleStateOptions
+  readonly #onTablesChanged: () => void
+  readonly #hashers: { readonly everywhere: KeyHasher; readonly inRegion: KeyHasher }
+  /** The state with the limits of the rule itself. */
+  own: RuleState
+  /** The tables for keys with limits of their own, by name. */
+  readonly #shared = new Map<string, RuleState>()
+  readonly #purposes = new WeakMap<RuleState, TablePurpose>()
+  /** The tables of former limits of the rule, by name. */
+  readonly #former = new Map<string, RuleState>()
+  readonly #copied = new CopiedTables()
+  /** The limits that the rule had before, and how long they may know what was used meanwhile. */
+  #formerLimits: readonly FormerLimit[] = []
+  /** The stores of all tables. */
+  #stores: readonly KeyStore[] = []
+  /** By the store with the same limits, but without a history. */
+  #storesWithHistory = new WeakMap<KeyStore, readonly KeyStore[]>()
+  /** By the name of the rule together with the limits. */
+  readonly #states = new Map<string, RuleState>()
+  /** The same states. Most checks of equal limits have the same object. */
+  readonly #statesByLimits = new Map<readonly LimitPolicy[], RuleState>()
+
+  constructor(
+    rule: Rule,
+    actors: ActorTable,
+    options: RuleStateOptions,
+    onTablesChanged: () => void,
+  ) {
+    this.#actors = actors
+    this.#options = options
+    this.#onTablesChanged = onTablesChanged
+    const { hashKey, region = '' } = options
+    const inRegion = createRuleHasher(hashKey, `${rule.name} in ${region}`)
+    this.#hashers = { everywhere: createRuleHasher(hashKey, rule.name), inRegion }
+    const sinceMs = startOfIncarnation(actors.self.incarnation)
+    const limits = limitsOfRule(rule, options.gossipIntervalMs, sinceMs)
+    this.own = this.#stateWith(rule, this.#createStore(rule, limits))
+    this.#prepare()
+  }
+
+  /** The tables for keys with limits of their own, as rules that no request may name. */
+  get shared(): Iterable<RuleState> {
+    return this.#shared.values()
+  }
+
+  get former(): Iterable<RuleState> {
+    return this.#former.values()
+  }
+
+  /** All tables that may have keys. */
+  get stores(): readonly KeyStore[] {
+    return [...this.#stores, ...this.#copied.sources]
+  }
+
+  /** Replaces the rule. Its keys keep everything that they have used. */
+  changeRule(rule: Rule, nowMs: number): void {
+    const { store } = this.own
+    const limits = limitsOfRule(rule, this.#options.gossipIntervalMs, nowMs)
+    this.#keepFormerLimits(store.limits, nowMs)
+    if (haveEqualSlicing(store.limits, limits)) {
+      changeLimits(store, limits, nowMs)
+      this.own = this.#stateWith(rule, store)
+    } else {
+      this.own = this.#stateWith(rule, this.#storeFor(rule, limits, nowMs))
+      const name = formerTableName(rule.name, slicesOf(store.limits))
+      this.#former.set(name, this.#internalState(name, store))
+    }
+    this.#clearStates()
+    this.#prepare()
+  }
+
+  #keepFormerLimits(limits: readonly Limit[], nowMs: number): void {
+    const limit = longestOf(limits)
+    if (limit === undefined) return
+    const longer = this.#formerLimits.filter((former) => neededMs(former.limit) > neededMs(limit))
+    this.#formerLimits = [...longer, { limit, untilMs: nowMs + neededMs(limit) }]
+  }
+
+  /** A store for these limits: that of former ones with equal slices, if its keys still have counts. */
+  #storeFor(rule: Rule, limits: readonly Limit[], nowMs: number): KeyStore {
+    const name = formerTableName(rule.name, slicesOf(limits))
+    const former = this.#former.get(name)?.store
+    this.#former.delete(name)
+    if (former !== undefined && haveEqualSlicing(former.limits, limits)) {
+      changeLimits(former, limits, nowMs)
+      return former
+    }
+    const store = this.#createStore(rule, limits)
+    if (former !== undefined) this.#copied.add(former, store)
+    return store
+  }
+
+  #prepare(): void {
+    for (const policies of this.own.rule.individualLimits ?? []) {
+      this.#tableFor(this.#createLimits(policies))
+    }
+    this.#listStores()
+  }
+
+  #listStores(): void {
+    const states = [this.own, ...this.#shared.values(), ...this.#former.values()]
+    this.#stores = states.map(({ store }) => store)
+    for (const store of this.#stores) store.ruleTables = this.#stores
+    const { limits } = this.own.store
+    const needsHistory = this.#formerLimits.some(({ limit }) => forgetTooSoon(limits, limit))
+    const hasOthers = this.#stores.length + this.#copied.size > 1
+    this.own.tables = hasOthers || needsHistory ? this : undefined
+    this.#onTablesChanged()
+  }
+
+  /**
+   * The state for these limits of the rule. Undefined if they need one more table than possible, or
+   * if their name is too long.
+   */
+  state(limits: readonly LimitPolicy[]): RuleState | undefined {
+    const known = this.#statesByLimits.get(limits)
+    if (known !== undefined) return known
+    const { name } = this.own.rule
+    const state = this.#stateNamed(limitsName(name, limits), limits)
+    if (state === undefined) return undefined
+    if (this.#statesByLimits.size >= STATES_MAX) this.#statesByLimits.clear()
+    this.#statesByLimits.set(limits, state)
+    return state
+  }
+
+  /** The state for the name of the rule together with limits, which a peer has sent. */
+  stateNamed(name: string): RuleState | undefined {
+    const known = this.#states.get(name)
+    if (known !== undefined) return known
+    const limits = limitsOfName(name, (calendar) => {
+      return findCalendar(calendar, this.#knownPolicies(), this.#options)
+    })
+    return limits && this.#stateNamed(name, limits)
+  }
+
+  #stateNamed(name: string, limits: readonly LimitPolicy[]): RuleState | undefined {
+    const known = this.#states.get(name)
+    if (known !== undefined || name.length > KEY_RULE_BYTES_MAX) return known
+    const { rule } = this.own
+    if (name === limitsName(rule.name, rule.limits)) return this.own
+    const shared = this.#createLimits(limits)
+    const store = this.#tableFor(shared)?.store.withLimits(shared)
+    if (store === undefined) return undefined
+    if (this.#states.size >= STATES_MAX) this.#clearStates()
+    const state = this.#stateWith({ ...rule, name, limits }, store)
+    state.tables = this
+    this.#states.set(name, state)
+    return state
+  }
+
+  #clearStates(): void {
+    this.#states.clear()
+    this.#statesByLimits.clear()
+    this.#storesWithHistory = new WeakMap()
+  }
+
+  /** The complete tables whose names are not among `names`. */
+  tablesBesides(names: ReadonlySet<string>): RequestedBuckets[] {
+    const all = [this.own.rule.name, ...this.#shared.keys(), ...this.#former.keys()]
+    return all.filter((name) => !names.has(name)).map((rule) => ({ rule, bits: ALL_BUCKETS }))
+  }
+
+  /**
+   * The table for counts of other nodes that do not fit into the rule's own table. Their message has
+   * this name and these lengths of slices. Undefined if this node cannot create the table.
+   */
+  tableForCounts(name: string, sliceMs: readonly number[]): KeyStore | undefined {
+    const isFormer = name === this.own.rule.name
+    const tableName = isFormer ? formerTableName(name, sliceMs) : name
+    const known = (isFormer ? this.#former : this.#shared).get(tableName)
+    if (known !== undefined) return known.store
+    const findPolicy = (length: number) => {
+      return findCalendarPolicy(length, this.#knownPolicies(), this.#options)
+    }
+    if (isFormer) {
+      const policies = policiesOfFormerTable(sliceMs, findPolicy)
+      return policies && this.#createTable('former', tableName, policies)?.store
+    }
+    const { gossipIntervalMs } = this.#options
+    const policies = policiesOfSharedTable(name, sliceMs, gossipIntervalMs, findPolicy)
+    return policies && this.#createTable('replica', name, policies)?.store
+  }
+
+  claim(store: KeyStore, key: KeyHash, nowMs: number): KeyStore {
+    const present = this.presentStore(store, key)
+    if (present !== undefined) return present
+    if (this.#copied.size > 0) this.#copied.copyKey(key, nowMs)
+    const target = this.#withHistory(store, this.otherRows(store, key), nowMs)
+    const row = target.table.find(key.hi, key.lo)
+    const others = this.otherRows(target, key)
+    const isActing = row !== NO_ROW && target.table.hasFlag(row, ACTING)
+    if (others.length > 0 || isActing) changeLimitsOfKey(target, key, others, nowMs)
+    else if (row !== NO_ROW) target.assignKey(row)
+    return target
+  }
+
+  presentStore(store: KeyStore, { hi, lo }: KeyHash): KeyStore | undefined {
+    if (isDecidedBy(store, store.table.find(hi, lo))) return store
+    return this.#storesWithHistory
+      .get(store)
+      ?.find((other) => isDecidedBy(other, other.table.find(hi, lo)))
+  }
+
+  /**
+   * The store for a key that has also used tokens under limits which remember for longer, or in shorter
+   * slices, than those of `store`. They may return, so until then its counts also have a history.
+   */
+  #withHistory(store: KeyStore, others: readonly TableRow[], nowMs: number): KeyStore {
+    if (this.own.isLocalMode) return store
+    const former = this.#formerLimits.filter(({ untilMs }) => nowMs < untilMs)
+    const formerLimits = former.map(({ limit }) => limit)
+    const longest = longestOf([...formerLimits, ...others.flatMap((other) => other.store.limits)])
+    if (longest === undefined) return store
+    const inUse = this.#stores.filter(({ table }) => table.keyCount > 0).length
+    const returning = (inUse < TABLES_WITH_FINE_HISTORIES_MAX ? others : [])
+      .filter((other) => !this.#isFormer(other.store))
+      .flatMap((other) => other.store.limits)
+      .filter((limit) => !knowUseFor(store.limits, limit))
+    if (forgetTooSoon(store.limits, longest)) returning.push(longest)
+    if (returning.length === 0) return store
+    const limits = limitsWithHistories(store.limits, returning, this.#options.gossipIntervalMs)
+    const known = this.#storesWithHistory.get(store) ?? []
+    const table = this.#tableFor(limits, 'history')
+    const same = known.find((other) => other.table === table?.store.table)
+    if (same !== undefined || table === undefined) return same ?? store
+    const created = table.store.withLimits(limits)
+    this.#storesWithHistory.set(store, [...known, created])
+    return created
+  }
+
+  /** Whether it has limits that the rule had before. */
+  #isFormer({ table }: KeyStore): boolean {
+    return [...this.#former.values()].some(({ store }) => store.table === table)
+  }
+
+  storeOf(key: KeyHash): KeyStore | undefined {
+    for (const store of this.#stores) {
+      const row = store.table.find(key.hi, key.lo)
+      if (row !== NO_ROW && store.table.hasFlag(row, ACTING)) return store.ofKey(row)
+    }
+    return undefined
+  }
+
+  otherRows(store: KeyStore, key: KeyHash): readonly TableRow[] {
+    return otherRows(this.#stores, store, key)
+  }
+
+  /** Removes expired entries of former limits, and their tables when they are empty. */
+  sweepFormer(rowsMax: number, nowMs: number): void {
+    if (this.#copied.sweep(rowsMax, nowMs)) this.#listStores()
+    if (this.#formerLimits.some(({ untilMs }) => nowMs >= untilMs)) {
+      this.#formerLimits = this.#formerLimits.filter(({ untilMs }) => nowMs < untilMs)
+      this.#listStores()
+    }
+    for (const [name, state] of this.#former) {
+      state.sweep(rowsMax, nowMs)
+      if (state.store.table.keyCount > 0 || this.#copied.isTarget(state.store)) continue
+      this.#former.delete(name)
+      this.#listStores()
+    }
+  }
+
+  #createLimits(policies: readonly LimitPolicy[]): readonly Limit[] {
+    return limitsOfKey(policies, this.own.store.limits, this.#options.gossipIntervalMs)
+  }
+
+  #tableFor(limits: readonly Limit[], purpose: TablePurpose = 'limits'): RuleState | undefined {
+    const name = sharedTableName(this.own.rule.name, limits)
+    return this.#shared.get(name) ?? this.#createTable(purpose, name, policiesOf(limits))
+  }
+
+  #createTable(
+    purpose: TablePurpose,
+    name: string,
+    policies: readonly LimitPolicy[],
+  ): RuleState | undefined {
+    const isShared = purpose !== 'former'
+    const tables = isShared ? this.#shared : this.#former
+    const alike = [...tables].filter(
+      ([, table]) => !isShared || this.#purposes.get(table) === purpose,
+    )
+    if (alike.length >= TABLES_MAX[purpose]) {
+      const [empty] = alike.find(([, { store }]) => store.table.keyCount === 0) ?? []
+      if (empty === undefined) return undefined
+      tables.delete(empty)
+      this.#clearStates()
+    }
+    const limits = policies.map((policy) => unknownLimit(policy, this.#options.gossipIntervalMs))
+    const tableName = isShared ? name : this.own.rule.name
+    const memory = new KeyMemory(tableName, limits, this.#actors, this.#options, isShared)
+    const table = this.#internalState(name, new KeyStore(memory, limits))
+    tables.set(name, table)
+    this.#purposes.set(table, purpose)
+    this.#listStores()
+    return table
+  }
+
+  #createStore(rule: Rule, limits: readonly Limit[]): KeyStore {
+    return new KeyStore(new KeyMemory(rule.name, limits, this.#actors, this.#options), limits)
+  }
+
+  #stateWith(rule: Rule, store: KeyStore): RuleState {
+    const { everywhere, inRegion } = this.#hashers
+    return new RuleState(rule, store, rule.regions === 'each' ? inRegion : everywhere)
+  }
+
+  #internalState(name: string, store: KeyStore): RuleState {
+    return this.#stateWith({ name, limits: policiesOf(store.limits), isInternal: true }, store)
+  }
+
+  *#knownPolicies(): Iterable<LimitPolicy> {
+    const { limits, individualLimits = [] } = this.own.rule
+    yield* limits
+    for (const individual of individualLimits) yield* individual
+    for (const { rule } of this.#shared.values()) yield* rule.limits
+  }
+}
+
+interface FormerLimit {
+  readonly limit: Limit
+  readonly untilMs: number
+}
+
+/** Whether this node decides the key of a row by the limits of `store` at present. */
+function isDecidedBy(store: KeyStore, row: number): boolean {
+  return row !== NO_ROW && store.table.hasFlag(row, ACTING) && store.hasLimitsOf(row)
+}
+
+function slicesOf(limits: readonly Limit[]): readonly number[] {
+  return limits.map(({ sliceMs }) => sliceMs)
+}

@@ -1,0 +1,233 @@
+import {
+  NO_PROXY,
+  type PartGrant,
+  type PartGrantMessage,
+  type PartHandler,
+  type PartMessage,
+  type PartReport,
+  type PartTransferMessage,
+} from '../../../../cluster/regions/allotment-messages.ts'
+import type { Replica } from '../../../../cluster/replica.ts'
+import {
+  FRAME_PARTS_MAX,
+  IDLE_TICK_MS,
+  PART_MS,
+  PART_RENEWAL_MS,
+  PARTS_MAX,
+} from '../../../../cluster/resource-limits.ts'
+import { NO_COUNTS } from '../../../../crdt/counts.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
+import type { Decision } from '../../limiter/decision.ts'
+import type { KeyHash } from '../../limiter/key-hash.ts'
+import type { Limiter } from '../../limiter/limiter.ts'
+import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { type GrantedPart, PartLedger } from './allotment-ledger.ts'
+import { type HeldPart, keyNumber } from './held-allotment.ts'
+import { RegionPart } from './region-allotment.ts'
+
+interface Report {
+  readonly part: HeldPart
+  readonly report: PartReport
+}
+
+interface Request {
+  readonly owner: NodeId
+  readonly askedMs: number
+  readonly parts: readonly HeldPart[]
+}
+
+/** Both roles of a node: it renews the parts that it holds, and grants parts of its own keys. */
+export class Parts implements PartHandler {
+  readonly ledger: PartLedger
+  readonly #limiter: Limiter
+  readonly #replica: Replica
+  readonly #held = new Set<HeldPart>()
+  readonly #ofRegion = new Map<number, RegionPart>()
+  /** Parts without a first report. */
+  #added: HeldPart[] = []
+  readonly #requests = new Map<number, Request>()
+  #lastId: number
+  readonly #ownProxy: number
+  #renewedMs = Number.NEGATIVE_INFINITY
+
+  constructor(limiter: Limiter, replica: Replica) {
+    this.#limiter = limiter
+    this.#replica = replica
+    this.ledger = new PartLedger(replica)
+    // Grants for an earlier process of this node may still arrive.
+    this.#lastId = replica.membership.self.incarnation % 2 ** 31
+    this.#ownProxy = this.nextProxy()
+  }
+
+  get heldCount(): number {
+    return this.#held.size
+  }
+
+  /** Asks for the part and renews it from now on. False if this node holds too many. */
+  hold(part: HeldPart): boolean {
+    if (this.#held.size >= PARTS_MAX) return false
+    this.#held.add(part)
+    this.#added.push(part)
+    return true
+  }
+
+  /** A number for `PartReport.proxy` that no earlier process of this node is likely to have used. */
+  nextProxy(): number {
+    return ++this.#lastId
+  }
+
+  regionPart(key: KeyHash): RegionPart | undefined {
+    return this.#ofRegion.get(keyNumber(key))
+  }
+
+  /**
+   * Decides a check by the part of this node. Undefined if the owner must decide it. `isLikeProxy`: the
+   * part is not for a region, but for the checks of a key that proxies share.
+   */
+  decide(
+    state: RuleState,
+    key: KeyHash,
+    cost: number,
+    nowMs: number,
+    isLikeProxy = false,
+  ): Decision | undefined {
+    if (this.#replica.membership.self.state !== 'active') return undefined
+    let part = this.regionPart(key)
+    if (part?.state !== state || (part.proxy !== NO_PROXY) !== isLikeProxy) {
+      if (part !== undefined) this.#release(part)
+      part = new RegionPart(state, key, isLikeProxy ? this.#ownProxy : NO_PROXY, nowMs)
+      if (!this.hold(part)) return undefined
+      this.#ofRegion.set(keyNumber(key), part)
+    }
+    return part.decide(cost, nowMs)
+  }
+
+  /**
+   * The parts of the key that other nodes and proxies may be using. An owner that is alone needs no part,
+   * and returns its own.
+   */
+  otherParts(key: KeyHash, nowMs: number): readonly GrantedPart[] {
+    const parts = this.ledger.partsOf(key, nowMs)
+    const { id } = this.#replica.membership.self
+    const own = parts.filter(
+      ({ node, proxy }) => node === id && [NO_PROXY, this.#ownProxy].includes(proxy),
+    )
+    const others = parts.filter(
+      (part) => !own.includes(part) && (part.share > 0 || part.tokens.some(Boolean)),
+    )
+    if (others.length > 0 || own.length === 0) return others
+    const held = this.regionPart(key)
+    if (held !== undefined) this.#release(held)
+    for (const part of own) this.ledger.remove(key, part)
+    return others
+  }
+
+  #release(part: HeldPart): void {
+    this.#held.delete(part)
+    if (this.regionPart(part.key) === part) this.#ofRegion.delete(keyNumber(part.key))
+  }
+
+  /** Sends the reports that are due. Those of new parts leave at once, the others together. */
+  flush(nowMs: number): void {
+    if (this.#held.size + this.ledger.keyCount + this.#requests.size === 0) return
+    const isRenewal = Math.abs(nowMs - this.#renewedMs) >= IDLE_TICK_MS
+    if (!isRenewal && this.#added.length === 0) return
+    const candidates = isRenewal ? this.#held : this.#added
+    this.#added = []
+    if (isRenewal) this.#sweep(nowMs)
+    for (const [owner, reports] of this.#takeReports(candidates, nowMs)) {
+      for (const some of inFrames(reports)) this.#request(owner, some, nowMs)
+    }
+  }
+
+  #sweep(nowMs: number): void {
+    this.#renewedMs = nowMs
+    this.ledger.sweep(nowMs)
+    for (const [id, { askedMs }] of this.#requests) {
+      if (nowMs - askedMs < PART_MS) break
+      this.#requests.delete(id)
+    }
+  }
+
+  #takeReports(parts: Iterable<HeldPart>, nowMs: number): Map<NodeId, Report[]> {
+    const { regions } = this.#replica
+    const byOwner = new Map<NodeId, Report[]>()
+    for (const part of parts) {
+      if (nowMs < part.dueMs || !this.#held.has(part)) continue
+      part.dueMs = nowMs + PART_RENEWAL_MS
+      part.requestId = undefined
+      const report = part.report(nowMs)
+      if (report === undefined) this.#release(part)
+      const isPerRegion =
+        report !== undefined && this.#limiter.rule(report.rule)?.isPerRegion === true
+      const owner = this.ledger.ownerOf(part.key.hi, isPerRegion)
+      if (report === undefined || owner === undefined || !regions.knowsRegions(owner)) continue
+      const reports = byOwner.get(owner) ?? []
+      reports.push({ part, report })
+      byOwner.set(owner, reports)
+    }
+    return byOwner
+  }
+
+  #request(owner: NodeId, some: readonly Report[], nowMs: number): void {
+    const { membership } = this.#replica
+    const id = ++this.#lastId
+    const reports = some.map(({ report }) => report)
+    for (const { part } of some) part.requestId = id
+    this.#requests.set(id, { owner, askedMs: nowMs, parts: some.map(({ part }) => part) })
+    if (owner === membership.self.id) {
+      this.#onGrants(owner, this.#grant(owner, id, reports, nowMs), nowMs)
+    } else if (membership.isLinked(owner)) {
+      const counts = this.#limiter.ownCountsSince(reports, nowMs - PART_MS, nowMs)
+      const last = counts.pop() ?? NO_COUNTS
+      const type = 'part-request'
+      for (const more of counts) this.#replica.send(owner, { type, id, counts: more, reports: [] })
+      this.#replica.send(owner, { type, id, counts: last, reports })
+    }
+  }
+
+  receive(from: NodeId, message: PartMessage, nowMs: number): void {
+    if (message.type === 'part-grant') this.#onGrants(from, message, nowMs)
+    else if (message.type === 'part-transfer') {
+      for (const part of message.parts) this.ledger.importPart(part, nowMs)
+    } else if (message.reports.length > 0) {
+      this.#replica.send(from, this.#grant(from, message.id, message.reports, nowMs))
+    }
+  }
+
+  #grant(
+    from: NodeId,
+    id: number,
+    reports: readonly PartReport[],
+    nowMs: number,
+  ): PartGrantMessage {
+    const grants = reports.map((report): PartGrant | undefined => {
+      const state = this.#limiter.rule(report.rule)
+      return state && this.ledger.grant(from, report, state, nowMs)
+    })
+    return { type: 'part-grant', id, grants }
+  }
+
+  #onGrants(from: NodeId, { id, grants }: PartGrantMessage, nowMs: number): void {
+    const request = this.#requests.get(id)
+    if (request?.owner !== from) return
+    this.#requests.delete(id)
+    for (const [at, part] of request.parts.entries()) {
+      const grant = grants[at]
+      if (part.requestId !== id || grant === undefined) continue
+      part.requestId = undefined
+      part.onGrant(grant, request.askedMs, nowMs)
+    }
+  }
+
+  transfer(isMoved: (hashHi: number) => boolean, nowMs: number): PartTransferMessage[] {
+    const all = this.ledger.exportParts(isMoved, (rule) => this.#limiter.rule(rule), nowMs)
+    return inFrames(all).map((parts) => ({ type: 'part-transfer', parts }))
+  }
+}
+
+function inFrames<Item>(items: readonly Item[]): Item[][] {
+  return Array.from({ length: Math.ceil(items.length / FRAME_PARTS_MAX) }, (_, frame) => {
+    return items.slice(frame * FRAME_PARTS_MAX, (frame + 1) * FRAME_PARTS_MAX)
+  })
+}

@@ -1,0 +1,174 @@
+import {
+  NO_PROXY,
+  type PartGrant,
+  type PartReport,
+  TOKEN_PARTS,
+  WHOLE_SHARE,
+} from '../../../../cluster/regions/allotment-messages.ts'
+import { PART_IDLE_MS, PART_MS, PART_RENEWAL_MS } from '../../../../cluster/resource-limits.ts'
+import type { Decision } from '../../limiter/decision.ts'
+import type { KeyHash } from '../../limiter/key-hash.ts'
+import type { LimitPolicy } from '../../limiter/policy.ts'
+import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import {
+  demandShare,
+  type HeldPart,
+  IDLE_RENEWAL_MS,
+  mostTokens,
+  needsWholeKey,
+  refillPerMs,
+  refusal,
+} from './held-allotment.ts'
+
+/** After this time, about two thirds of the measured demand have decayed. */
+const DEMAND_DECAY_MS = 1_000
+/** With less than this share of its tokens left, a holder asks for those that the owner has. */
+const LOW_SHARE = 0.25
+/** A smaller loss of a share is confirmed with the next renewal. */
+const RETURNED_SHARE_MIN = WHOLE_SHARE / 100
+
+/**
+ * The part of a key by which this node decides: a small bucket for each limit. With a `proxy` number it
+ * refills like the part of a proxy, also for windows.
+ */
+export class RegionPart implements HeldPart {
+  readonly state: RuleState
+  readonly key: KeyHash
+  readonly proxy: number
+  readonly #limits: readonly LimitPolicy[]
+  #grant: PartGrant | undefined
+  dueMs: number
+  requestId: number | undefined
+  #share = 0
+  #untilMs = Number.NEGATIVE_INFINITY
+  readonly #tokens: number[]
+  #tokensMs: number
+  #lowTokens = 0
+  /** What the owner may still have. */
+  #spare = 0
+  #demand = 0
+  /** The highest cost since the last report, and that before it. */
+  #cost = 0
+  #formerCost = 0
+  #checkedMs: number
+  #askedMs: number
+
+  constructor(state: RuleState, key: KeyHash, proxy: number, nowMs: number) {
+    const { limits } = state.rule
+    this.proxy = proxy
+    this.#limits = proxy === NO_PROXY ? limits : limits.map(({ rate, burst }) => ({ rate, burst }))
+    this.state = state
+    this.key = key
+    this.#tokens = limits.map(() => 0)
+    this.dueMs = this.#tokensMs = this.#checkedMs = this.#askedMs = nowMs
+  }
+
+  /** In millionths. */
+  share(nowMs: number): number {
+    return nowMs < this.#untilMs ? this.#share : 0
+  }
+
+  /** Decides a check and counts it. Undefined if the owner must decide it. */
+  decide(cost: number, nowMs: number): Decision | undefined {
+    this.#recordDemand(cost, nowMs)
+    this.#refill(nowMs)
+    if (this.share(nowMs) * this.state.costMax < cost * WHOLE_SHARE) return undefined
+    const least = Math.min(...this.#tokens)
+    const isLow = least - cost < this.#lowTokens && this.#spare > 0
+    if (isLow && this.requestId === undefined) this.dueMs = nowMs
+    if (least >= cost) return this.#admit(cost, least, nowMs)
+    if (this.#grant && needsWholeKey(this.#limits, this.#grant, cost)) return undefined
+    if (this.#spare < cost) return this.#refuse(cost, least, nowMs)
+    this.#spare -= cost
+    return undefined
+  }
+
+  #admit(cost: number, least: number, nowMs: number): Decision {
+    const counted = this.state.adjust('penalise', this.key, cost, nowMs)
+    if (counted.type === 'refused' && counted.reason === 'overloaded') return counted
+    const tokens = this.#tokens
+    for (let at = 0; at < tokens.length; at++) tokens[at] = (tokens[at] as number) - cost
+    const { limit, resetMs } = counted
+    const remaining = Math.min(counted.remaining, Math.floor(least - cost) + this.#spare)
+    return { type: 'allowed', limit, remaining, resetMs, delayMs: 0 }
+  }
+
+  /** A window that has room elsewhere may give this part more with its next renewal. */
+  #refuse(cost: number, least: number, nowMs: number): Decision {
+    // Unlike a check, this does not end the share of a split.
+    const { limit, remaining, resetMs } = this.state.adjust('refund', this.key, 0, nowMs)
+    const waits = this.#limits.map((policy, at) => {
+      const missing = cost - (this.#tokens[at] as number)
+      const perMs = refillPerMs(policy, this.#share)
+      if (missing <= 0) return 0
+      if (perMs > 0) return Math.ceil(missing / perMs)
+      return at === limit && remaining < cost ? resetMs : PART_RENEWAL_MS
+    })
+    return refusal({ limit, remaining: Math.floor(least), resetMs }, Math.max(...waits))
+  }
+
+  #recordDemand(cost: number, nowMs: number): void {
+    this.#demand = this.#demandAt(nowMs) + cost
+    this.#checkedMs = nowMs
+    this.#cost = Math.max(this.#cost, cost)
+    this.dueMs = Math.min(this.dueMs, this.#askedMs + PART_RENEWAL_MS)
+  }
+
+  #demandAt(nowMs: number): number {
+    return this.#demand * Math.exp(Math.min(0, this.#checkedMs - nowMs) / DEMAND_DECAY_MS)
+  }
+
+  /** The tokens of a part that has ended are lost, because the owner may have given them away. */
+  #refill(nowMs: number): void {
+    const elapsedMs = Math.max(0, nowMs - this.#tokensMs)
+    const share = this.share(nowMs)
+    const limits = this.#limits
+    this.#tokensMs += elapsedMs
+    for (let at = 0; at < limits.length; at++) {
+      const limit = limits[at] as LimitPolicy
+      const refilled = (this.#tokens[at] as number) + refillPerMs(limit, share) * elapsedMs
+      this.#tokens[at] = Math.min(refilled, (limit.burst * share) / WHOLE_SHARE)
+    }
+  }
+
+  report(nowMs: number): PartReport | undefined {
+    const idleMs = nowMs - this.#checkedMs
+    if (idleMs > PART_IDLE_MS) return undefined
+    this.#refill(nowMs)
+    this.#askedMs = nowMs
+    const { rule, costMax } = this.state
+    const cost = idleMs > PART_MS ? 0 : Math.max(this.#cost, this.#formerCost)
+    this.#formerCost = this.#cost || this.#formerCost
+    this.#cost = 0
+    return {
+      rule: rule.name,
+      hashHi: this.key.hi,
+      hashLo: this.key.lo,
+      proxy: this.proxy,
+      share: this.share(nowMs),
+      tokens: this.#tokens.map((tokens) => Math.ceil(tokens * TOKEN_PARTS)),
+      demand: demandShare(this.#demandAt(nowMs) / DEMAND_DECAY_MS, rule.limits),
+      shareMin: Math.ceil((cost * WHOLE_SHARE) / costMax),
+    }
+  }
+
+  onGrant(grant: PartGrant, askedMs: number, nowMs: number): void {
+    const { share, forMs, added, left, spare } = grant
+    const tokensMax = mostTokens(this.#limits, left, share)
+    this.#grant = grant
+    this.#refill(nowMs)
+    const isSmaller = share < this.share(nowMs) - RETURNED_SHARE_MIN
+    this.#share = share
+    this.#untilMs = askedMs + forMs
+    this.#spare = spare
+    for (const [at, tokens] of this.#tokens.entries()) {
+      // A fraction of a token is kept: a slow part would never complete one.
+      this.#tokens[at] = Math.min(tokens + (added[at] ?? 0), (tokensMax[at] ?? 0) + (tokens % 1))
+    }
+    this.#lowTokens = LOW_SHARE * Math.min(...this.#tokens)
+    const isIdle = nowMs - this.#checkedMs > IDLE_RENEWAL_MS
+    const renewalMs = askedMs + Math.min(forMs, isIdle ? IDLE_RENEWAL_MS : PART_RENEWAL_MS)
+    // The owner gives a share to another holder only when it knows that this one has stopped.
+    this.dueMs = isSmaller ? nowMs : renewalMs
+  }
+}

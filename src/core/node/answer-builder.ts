@@ -1,0 +1,153 @@
+import {
+  limitFraction,
+  overshootBound,
+  partsOvershoot,
+  type TokenRate,
+} from '../../../cluster/partition/partition-policy.ts'
+import type { Replica } from '../../../cluster/replica.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Answer, DecidedBy } from '../limiter/check.ts'
+import type { Decision } from '../limiter/decision.ts'
+import type { LocalModePeers } from '../limiter/local-mode.ts'
+import type { LimitPolicy } from '../limiter/policy.ts'
+import type { RuleState } from '../limiter/tables/rule-state.ts'
+import { type LimitShare, limitShare } from './limit-share.ts'
+import type { RemoteCheck } from './remote-decision-cache.ts'
+
+type AnswerConsistency = Pick<Answer, 'decidedBy' | 'consistency' | 'overshootBound' | 'weight'>
+
+/** Builds the answer to a check: the decision, which node made it, and how exact it is. */
+export class AnswerBuilder {
+  readonly #self: { readonly id: NodeId; readonly name: string }
+  readonly #replica: Replica
+  readonly #gossipIntervalMs: number
+
+  constructor(
+    self: { readonly id: NodeId; readonly name: string },
+    replica: Replica,
+    gossipIntervalMs: number,
+  ) {
+    this.#self = self
+    this.#replica = replica
+    this.#gossipIntervalMs = gossipIntervalMs
+  }
+
+  /** A joiner is never the owner, even if it knows no other node. */
+  decidedBy(decider: NodeId, owner: NodeId): DecidedBy {
+    if (decider !== this.#self.id) return decider === owner ? 'owner' : 'replica'
+    const isJoining = this.#replica.membership.self.state === 'joining'
+    return decider === owner && !isJoining ? 'owner' : this.fallbackDecidedBy()
+  }
+
+  /** For decisions that this node makes as a fallback: `local` if it has no linked peer. */
+  fallbackDecidedBy(): DecidedBy {
+    return this.#replica.membership.linkedPeers().length > 0 ? 'replica' : 'local'
+  }
+
+  /** `share`: the share of the limit that the decision used. Undefined if another node decided. */
+  build(
+    state: RuleState,
+    decision: Decision,
+    decidedBy: DecidedBy,
+    owner: NodeId,
+    nowMs: number,
+    share?: LimitShare,
+  ): Answer {
+    const consistency = this.#consistency(state, decision, decidedBy, owner, nowMs, share)
+    const policy = state.rule.limits[decision.limit] as LimitPolicy
+    const isDelayed = decision.type === 'allowed' && (state.isShaping || decision.delayMs > 0)
+    return {
+      type: 'answer',
+      allowed: decision.type === 'allowed',
+      rule: state.rule.name,
+      limit: policy.burst,
+      remaining: decision.remaining,
+      retryAfterMs: decision.type === 'refused' ? decision.retryAfterMs : 0,
+      resetMs: decision.resetMs,
+      reason: decision.type === 'refused' ? decision.reason : 'under_limit',
+      decidedBy: consistency.decidedBy,
+      consistency: consistency.consistency,
+      overshootBound: consistency.overshootBound,
+      weight: consistency.weight,
+      owner: owner === this.#self.id ? this.#self.name : this.#nodeName(owner),
+      node: this.#self.name,
+      limitIndex: decision.limit,
+      delayMs: isDelayed ? decision.delayMs : undefined,
+    }
+  }
+
+  #consistency(
+    state: RuleState,
+    { limit }: Decision,
+    decider: DecidedBy,
+    owner: NodeId,
+    nowMs: number,
+    knownShare: LimitShare | undefined,
+  ): AnswerConsistency {
+    // In local mode the owner is a replica like any other. It decides for nodes that may not yet.
+    const isLocalMode =
+      state.isLocalMode && state.quota(this.#replica.localModeSync.deciderCount) > 0
+    const isAnyReplica = isLocalMode && decider === 'owner' && !this.#replica.replicaSets.isPartial
+    const decidedBy = isAnyReplica ? 'replica' : decider
+    const isFallback = decidedBy === 'replica' || decidedBy === 'local'
+    const share =
+      knownShare ?? limitShare(this.#replica, state, isFallback ? owner : this.#self.id, nowMs)
+    if (share.localModePeers !== undefined) return localModeConsistency(share.localModePeers, state)
+    const policy = state.rule.limits[limit] as LimitPolicy
+    // The counts of a fallback may be one gossip interval old.
+    const fallbackOvershoot = isFallback ? policy.burst : 0
+    const hasParts = state.hasParts && this.#replica.regions.areKnown
+    const ofParts = hasParts ? partsOvershoot(tokenRate(policy)) : 0
+    if (share.allMembersReachable) {
+      return {
+        decidedBy,
+        consistency: isFallback ? 'degraded' : 'exact',
+        overshootBound: isFallback ? fallbackOvershoot + ofParts : 0,
+        weight: isFallback ? limitFraction(share.limit) : 1,
+      }
+    }
+    return {
+      decidedBy,
+      consistency: 'partitioned',
+      overshootBound: fallbackOvershoot + ofParts + this.#partitionOvershoot(state, policy, nowMs),
+      weight: limitFraction(share.limit),
+    }
+  }
+
+  #nodeName(id: NodeId): string {
+    return this.#replica.membership.record(id)?.name ?? id
+  }
+
+  /** Tokens above the limit that all sides of a split together may admit, by the rule's policy. */
+  #partitionOvershoot({ rule }: RuleState, limit: LimitPolicy, nowMs: number): number {
+    const policy = rule.regions === 'each' ? 'open' : (rule.onPartition ?? 'majority')
+    const reachable = this.#replica.reachability.reachableAsOwner(nowMs, rule.partitionWeights)
+    return overshootBound(policy, reachable, tokenRate(limit), this.#gossipIntervalMs)
+  }
+}
+
+/** Any node may hold a part, but a counter per region has one owner there. */
+export function inRegionBy(decider: NodeId, { state, owner }: RemoteCheck): DecidedBy {
+  return state.isPerRegion && decider !== owner ? 'replica' : 'region'
+}
+
+function tokenRate({ rate, burst }: LimitPolicy): TokenRate {
+  return { tokensPerMs: rate.count / rate.periodMs, burst }
+}
+
+/**
+ * In local mode every node decides. It knows the admissions of each other node, except for at most
+ * one quota that is not synced yet: see `limiter/local-mode.ts`.
+ */
+function localModeConsistency(
+  { type, members }: LocalModePeers,
+  state: RuleState,
+): AnswerConsistency {
+  const syncedConsistency = members === 1 ? 'exact' : 'degraded'
+  return {
+    decidedBy: 'local',
+    consistency: type === 'synced' ? syncedConsistency : 'partitioned',
+    overshootBound: (members - 1) * state.quota(members),
+    weight: { synced: 1, isolated: 1 / members, pending: 0 }[type],
+  }
+}

@@ -1,0 +1,139 @@
+import type { Lease } from '../../../cluster/message.ts'
+import { type PartitionLimit, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
+import type { Replica } from '../../../cluster/replica.ts'
+import {
+  LEASE_MS,
+  LEASE_TOKENS_MIN,
+  OWNERSHIP_TRANSFER_MS_MAX,
+} from '../../../cluster/resource-limits.ts'
+import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import { partitionClosedDecision } from '../limiter/admission.ts'
+import type { Adjustment, CheckRequest } from '../limiter/check.ts'
+import type { Decision } from '../limiter/decision.ts'
+import type { KeyHash } from '../limiter/key-hash.ts'
+import type { LocalModePeers } from '../limiter/local-mode.ts'
+import { adjustLowered } from '../limiter/modifiers/lowered-limits.ts'
+import { decideOnTerms, type Terms } from '../limiter/modifiers/modifiers.ts'
+import type { RuleState } from '../limiter/tables/rule-state.ts'
+
+/** The part of a rule's limits that this node may admit for a key. */
+export interface LimitShare {
+  /** Only in local mode: the nodes that decide the same key, each by itself. */
+  readonly localModePeers: LocalModePeers | undefined
+  /** Whether this node reaches every member that may be alive. */
+  readonly allMembersReachable: boolean
+  readonly limit: PartitionLimit
+  /** Whether members are missing for so short a time that they may just have died. */
+  readonly isRecent?: boolean
+}
+
+/**
+ * The share for a key that `owner` should decide:
+ *
+ * - all of it, if this node is the owner and reaches all members;
+ * - otherwise the part that the rule's partition policy gives to this side of the split. A fallback
+ *   cannot know whether the owner is dead or still decides elsewhere, so it counts the owner as
+ *   unreachable. A joiner does not know what other nodes decide.
+ */
+export function limitShare(
+  replica: Replica,
+  state: RuleState,
+  owner: NodeId,
+  nowMs: number,
+): LimitShare {
+  const localModePeers = state.localModePeers(replica.localModeSync, nowMs)
+  if (localModePeers !== undefined) {
+    return { localModePeers, allMembersReachable: true, limit: FULL_LIMIT }
+  }
+  const { reachability, membership, regions } = replica
+  if (state.isPerRegion) {
+    const unreachable = membership.unreachable(nowMs)
+    const isSplit =
+      unreachable.size > 0 && [...unreachable.keys()].some((id) => !regions.isRemote(id))
+    return isSplit ? { ...FULL_SHARE, allMembersReachable: false } : FULL_SHARE
+  }
+  const { self } = membership
+  const allMembersReachable = membership.unreachable(nowMs).size === 0
+  if (allMembersReachable && owner === self.id && self.state !== 'joining') return FULL_SHARE
+  const { onPartition = 'majority', partitionWeights } = state.rule
+  const reachable = reachability.reachableFor(owner, nowMs, partitionWeights)
+  const limit = partitionLimit(onPartition, reachable)
+  const isRecent = limit.type !== 'unpartitioned' && reachable.partitionedForMs < RECENT_MS
+  return { localModePeers, allMembersReachable, limit, isRecent }
+}
+
+/** Decides a check within the share of this node. */
+export function decideWithShare(
+  state: RuleState,
+  key: KeyHash,
+  cost: number,
+  { localModePeers, limit }: LimitShare,
+  nowMs: number,
+  terms?: Terms,
+): Decision {
+  if (localModePeers !== undefined) return state.decideInLocalMode(key, cost, localModePeers, nowMs)
+  if (terms !== undefined && limit.type !== 'closed') {
+    return decideOnTerms(state, key, cost, limit, terms, nowMs)
+  }
+  return limit.type === 'closed' ? partitionClosedDecision() : state.decide(key, cost, nowMs, limit)
+}
+
+/**
+ * Applies an adjustment, which no limit refuses. The answer is that of a check with cost 0 right
+ * after it, unless there was no room to count the adjustment.
+ */
+export function adjustWithShare(
+  state: RuleState,
+  action: Adjustment,
+  key: KeyHash,
+  request: Pick<CheckRequest, 'cost' | 'ageMs'>,
+  share: LimitShare,
+  nowMs: number,
+  terms?: Terms,
+): Decision {
+  const decision = adjustLowered(state, action, key, request, terms?.percent ?? 100, nowMs)
+  const isLost = decision.type === 'refused' && decision.reason === 'overloaded'
+  // A check with cost 0 would give the key the limits of this adjustment.
+  if (isLost || !state.isDeciding(key)) return decision
+  return decideWithShare(state, key, 0, share, nowMs, terms)
+}
+
+/**
+ * Grants a lease to the peer that forwarded the check, if it has requested one. Only the owner
+ * grants leases, and only in a steady cluster: it reaches all members, and the ring has not
+ * changed recently. After a change other nodes would first have to know the leased tokens.
+ */
+export function grantLease(
+  replica: Replica,
+  state: RuleState,
+  { hashHi: hi, hashLo: lo, requestedLeaseTokens = 0, forwardedBy }: InFlightCheck,
+  { type }: Decision,
+  owner: NodeId,
+  nowMs: number,
+): Lease | undefined {
+  if (forwardedBy === undefined || requestedLeaseTokens === 0) return undefined
+  const { membership } = replica
+  const { self, ringChangedMs, placement } = membership
+  if (type !== 'allowed' || owner !== self.id) return undefined
+  const isSteady = self.state === 'active' && nowMs - ringChangedMs >= OWNERSHIP_TRANSFER_MS_MAX
+  const reachesAll = replica.canDecide(nowMs) && membership.unreachable(nowMs).size === 0
+  if (!isSteady || !reachesAll) return undefined
+  const request = {
+    tokens: requestedLeaseTokens,
+    forMs: LEASE_MS,
+    tokensMin: LEASE_TOKENS_MIN,
+    members: placement.members.length,
+    isAutomatic: state.rule.leases === undefined,
+  }
+  return state.grantLease({ hi, lo }, request, nowMs)
+}
+
+/** A node learns within this time that the host of a dead member refuses connections. */
+const RECENT_MS = 1_000
+const FULL_LIMIT: PartitionLimit = { type: 'unpartitioned' }
+const FULL_SHARE: LimitShare = {
+  localModePeers: undefined,
+  allMembersReachable: true,
+  limit: FULL_LIMIT,
+}

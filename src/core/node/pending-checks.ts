@@ -1,0 +1,96 @@
+import type { CheckTerms, TraceContext } from '../../../cluster/message.ts'
+import type { Deadline, InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
+import { InFlightTable } from '../../../cluster/routing/in-flight-table.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { RemoteCheck } from './remote-decision-cache.ts'
+
+/** A check after its rule was looked up and its key was hashed. */
+export interface CountedCheck extends RemoteCheck {
+  readonly ageMs: number | undefined
+  readonly askedMs: number
+  /** Undefined if the client has no timeout. */
+  readonly deadline: Deadline | undefined
+  /** Undefined if the check is not traced. */
+  readonly trace: TraceContext | undefined
+  readonly terms: CheckTerms | undefined
+}
+
+/** No spread: copying an object and adding properties takes V8 some microseconds. */
+export function toInFlightCheck(
+  id: number,
+  { state, key, action, cost, ageMs, trace, terms, deadline }: CountedCheck,
+  leaseTokens: number | undefined,
+  triedNodes: readonly NodeId[],
+  inRegion: InFlightCheck['inRegion'],
+): InFlightCheck {
+  return {
+    rule: state.rule.name,
+    hashHi: key.hi,
+    hashLo: key.lo,
+    id,
+    action,
+    cost,
+    ageMs,
+    hops: 0,
+    requestedLeaseTokens: leaseTokens,
+    trace,
+    terms,
+    forwardedBy: undefined,
+    triedNodes,
+    deadline,
+    inRegion,
+  }
+}
+
+/** The part of a client's timeout that is reserved for sending the answer, and its maximum. */
+const RETURN_SHARE = 0.4
+const RETURN_MS_MAX = 20
+
+/**
+ * When to answer a client that waits for `timeoutMs`: after 12 ms for Envoy, whose default is
+ * 20 ms.
+ */
+export function answerDeadline(timeoutMs: number, nowMs: number): Deadline {
+  const returnMs = Math.min(RETURN_MS_MAX, timeoutMs * RETURN_SHARE)
+  return { atMs: nowMs + timeoutMs - returnMs, isAnswered: false }
+}
+
+/** Clients' checks that wait for the decision of another node. */
+export class PendingChecks {
+  readonly #checks = new InFlightTable<CountedCheck>()
+  /** No check has an earlier deadline. */
+  nextDeadlineMs = Number.POSITIVE_INFINITY
+
+  add(id: number, check: CountedCheck): void {
+    this.#checks.add(id, check)
+    if (check.deadline !== undefined && check.deadline.atMs < this.nextDeadlineMs)
+      this.nextDeadlineMs = check.deadline.atMs
+  }
+
+  take(id: number): CountedCheck | undefined {
+    const check = this.#checks.take(id)
+    if (this.#checks.size === 0) this.nextDeadlineMs = Number.POSITIVE_INFINITY
+    return check
+  }
+
+  /** Removes the checks that must be answered now. */
+  takeOverdue(nowMs: number): readonly { readonly id: number; readonly check: CountedCheck }[] {
+    if (nowMs < this.nextDeadlineMs) return NO_CHECKS
+    this.nextDeadlineMs = Number.POSITIVE_INFINITY
+    const overdue: { readonly id: number; readonly check: CountedCheck }[] = []
+    this.#checks.forEach((check, id) => {
+      const { deadline } = check
+      if (deadline === undefined) return
+      if (nowMs < deadline.atMs) {
+        this.nextDeadlineMs = Math.min(this.nextDeadlineMs, deadline.atMs)
+        return
+      }
+      deadline.isAnswered = true
+      this.#checks.take(id)
+      overdue.push({ id, check })
+    })
+    return overdue
+  }
+}
+
+const NO_CHECKS: readonly never[] = []

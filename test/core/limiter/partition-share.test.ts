@@ -1,0 +1,164 @@
+import { describe, expect, test } from 'vitest'
+import type { PartitionLimit } from '../../../src/core/limiter/admission.ts'
+import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
+import {
+  applyRemoteAdmissions,
+  levelsBeforeMerge,
+} from '../../../src/core/limiter/sync/bucket-correction.ts'
+import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
+import {
+  check,
+  limiterOf,
+  NOW_MS,
+  sendCounts,
+  stateOf,
+  takeAll,
+  twoLimiters,
+} from '../../support/limiters.ts'
+import { ALIGNED, limitBy, policyOf, ruleOf, SLIDING } from '../../support/policies.ts'
+
+// One side of a partition admits its share of the limit and no more, whatever the burst and the
+// cost.
+
+function createRuleState(count: number, burst: number): RuleState {
+  return stateOf(limiterOf([ruleOf(policyOf(count, 1_000, burst))], 'n1', { keysMax: 16 }))
+}
+
+const THIRD: PartitionLimit = { type: 'share', share: { reached: 1, members: 3 } }
+
+describe('three sides with one node each, under constant demand for a minute', () => {
+  test.each([
+    [100, 100, 1],
+    [10, 10, 1],
+    [10, 10, 5],
+    [10, 10, 10],
+    [1, 1, 1],
+    [2, 5, 3],
+  ])(
+    'at %d/s with burst %d and cost %d admit as much together as a single bucket',
+    (count, burst, cost) => {
+      const seconds = 60
+      let admitted = 0
+      for (let side = 0; side < 3; side++) {
+        const state = createRuleState(count, burst)
+        const key = state.hash('key')
+        for (let ms = 0; ms < seconds * 1_000; ms += 5) {
+          if (state.decide(key, cost, NOW_MS + ms, THIRD).type === 'allowed') admitted += cost
+        }
+      }
+      // A side whose share is less than one check still admits the first one.
+      expect(admitted).toBeLessThanOrEqual(burst + count * seconds + 3 * cost)
+      expect(admitted).toBeGreaterThan(0.9 * count * seconds - 3 * cost)
+    },
+  )
+})
+
+describe('a partition multiplier', () => {
+  const hour: LimitPolicy = policyOf(1, 3_600_000, 100)
+
+  test('stays when late counts arrive, and is removed when the partition ends', () => {
+    const [side, other] = twoLimiters(ruleOf(hour))
+    expect(takeAll(side, THIRD)).toBe(33)
+    for (let taken = 0; taken < 20; taken++) check(other)
+    sendCounts(other, side)
+    expect(takeAll(side, THIRD)).toBe(0)
+    expect(takeAll(side, { type: 'unpartitioned' })).toBe(100 - 33 - 20)
+  })
+
+  test('also applies to admissions of other nodes on the same side, because they have one share together', () => {
+    const [first, other] = twoLimiters(ruleOf(hour))
+    const state = stateOf(first)
+    for (let taken = 0; taken < 10; taken++) {
+      expect(state.decide(state.hash('key'), 1, NOW_MS, THIRD).type).toBe('allowed')
+      expect(stateOf(other).decide(state.hash('key'), 1, NOW_MS, THIRD).type).toBe('allowed')
+    }
+    sendCounts(other, first)
+    sendCounts(first, other)
+    // A third of 100 is 33, and 20 of them are taken.
+    expect(takeAll(first, THIRD)).toBe(13)
+  })
+
+  test('belongs to one key: another key with another share changes nothing', () => {
+    const [first, other] = twoLimiters(ruleOf(hour))
+    const state = stateOf(first)
+    const tenth: PartitionLimit = { type: 'share', share: { reached: 1, members: 10 } }
+    state.decide(state.hash('key'), 1, NOW_MS, THIRD)
+    state.decide(state.hash('another'), 1, NOW_MS, tenth)
+    for (let taken = 0; taken < 10; taken++) {
+      stateOf(other).decide(state.hash('key'), 1, NOW_MS, THIRD)
+    }
+    sendCounts(other, first)
+    expect(takeAll(first, THIRD)).toBe(33 - 1 - 10)
+  })
+
+  test('is the reported reason if the full limit would allow the check', () => {
+    const state = createRuleState(1, 3)
+    const key = state.hash('key')
+    state.decide(key, 1, NOW_MS, THIRD)
+    expect(state.decide(key, 1, NOW_MS, THIRD)).toMatchObject({ reason: 'partition_share' })
+  })
+})
+
+describe('a late count', () => {
+  test('never lowers a bucket', () => {
+    const state = createRuleState(1, 100)
+    const key = state.hash('key')
+    for (let taken = 0; taken < 99; taken++) state.decide(key, 1, NOW_MS)
+    const row = state.store.table.find(key.hi, key.lo)
+    const before = levelsBeforeMerge(state.store, row, 0, NOW_MS)
+    state.store.counters[0]?.clear(row)
+    applyRemoteAdmissions(state.store, row, 0, 0, before, NOW_MS)
+    expect(state.decide(key, 1, NOW_MS).type).toBe('allowed')
+    expect(state.decide(key, 1, NOW_MS).type).toBe('refused')
+  })
+})
+
+test('a refusal just before a window ends takes nothing from the next one', () => {
+  const limiter = limiterOf([ruleOf(limitBy(ALIGNED, 10, 1_000))])
+  const state = stateOf(limiter)
+  const hash = state.hash('key')
+  state.decide(hash, 3, NOW_MS + 990, THIRD)
+  expect(state.decide(hash, 5, NOW_MS + 999, THIRD).type).toBe('refused')
+  state.adjust('undo', hash, 0, NOW_MS + 1_001, DRAIN_AGE_MS + 5)
+  expect(state.decide(hash, 5, NOW_MS + 1_001, THIRD).type).toBe('allowed')
+})
+
+describe('limits that change during a partition', () => {
+  const half: PartitionLimit = { type: 'share', share: { reached: 1, members: 2 } }
+  const limitsOf = {
+    bucket: (count: number) => [policyOf(count, 3_600_000, count)],
+    window: (count: number) => [limitBy(SLIDING, count, 3_600_000)],
+    'two buckets': (count: number) => [policyOf(count, 3_600_000, count), policyOf(50, 1_000, 50)],
+  }
+
+  test.each(Object.entries(limitsOf))('keep the share of a %s, however often', (_, limits) => {
+    const limiter = limiterOf([ruleOf(...limits(10))])
+    let admitted = 0
+    for (let count = 10; count <= 14; count++) {
+      limiter.changeRules([ruleOf(...limits(count))], NOW_MS)
+      admitted += takeAll(limiter, half)
+    }
+    expect(admitted).toBe(7)
+  })
+
+  test('keep the share of a key that was used under other limits, too', () => {
+    const limiter = limiterOf([ruleOf(...limitsOf.bucket(20))])
+    const other = limiter.ruleWithLimits('rule', limitsOf.bucket(30)) as RuleState
+    other.decide(other.hash('key'), 1, NOW_MS - 5_000)
+    let admitted = 0
+    for (let count = 20; count <= 24; count++) {
+      limiter.changeRules([ruleOf(...limitsOf.bucket(count))], NOW_MS)
+      admitted += takeAll(limiter, half)
+    }
+    expect(admitted).toBe(11)
+  })
+
+  test('keep the share through two changes without a check between them', () => {
+    const limiter = limiterOf([ruleOf(...limitsOf.bucket(20))])
+    expect(takeAll(limiter, half)).toBe(10)
+    limiter.changeRules([ruleOf(...limitsOf.bucket(21))], NOW_MS)
+    limiter.changeRules([ruleOf(policyOf(20, 7_200_000, 20))], NOW_MS)
+    expect(takeAll(limiter, half)).toBe(0)
+  })
+})

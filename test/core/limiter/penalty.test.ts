@@ -1,0 +1,42 @@
+import { describe, expect, test } from 'vitest'
+import type { Limiter } from '../../../src/core/limiter/limiter.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
+import { adjust, check, NOW_MS, sendCounts, twoLimiters } from '../../support/limiters.ts'
+import { BUCKET_AND_WINDOWS, ruleOf } from '../../support/policies.ts'
+
+const HOUR_MS = 3_600_000
+
+/** The node that has received the counts of an owner after these penalties. */
+function successorAfter(limits: readonly LimitPolicy[], ...penalties: readonly number[]): Limiter {
+  const [owner, successor] = twoLimiters(ruleOf(...limits))
+  for (const cost of penalties) adjust(owner, 'penalise', cost)
+  // It throws if a count is above the limit, which release 0.2.0 refuses, too.
+  sendCounts(owner, successor)
+  return successor
+}
+
+describe.for(BUCKET_AND_WINDOWS)('the next owner, %j', (algorithm) => {
+  const hourly = { rate: { count: 100, periodMs: HOUR_MS }, burst: 100, algorithm }
+
+  test('knows a debt to the token', () => {
+    const successor = successorAfter([hourly], 70, 230)
+    expect(adjust(successor, 'refund', 199).type).toBe('refused')
+    expect(adjust(successor, 'refund', 1)).toMatchObject({ type: 'allowed', remaining: 0 })
+  })
+
+  test('refuses checks without cost after the largest penalty', () => {
+    expect(check(successorAfter([hourly], 2 ** 40), 0).type).toBe('refused')
+  })
+
+  test('knows a debt in one limit that is far above another limit', () => {
+    const short = { rate: { count: 2, periodMs: 1_000 }, burst: 2, algorithm }
+    const successor = successorAfter([short, hourly], 150)
+    expect(check(successor, 0, NOW_MS + 10_000)).toMatchObject({ type: 'refused', limit: 1 })
+  })
+})
+
+test('the next owner of a bucket refuses no longer than the former one', () => {
+  const hourly = { rate: { count: 100, periodMs: HOUR_MS }, burst: 100 }
+  const successor = successorAfter([hourly], 1_000, 1_000, 1_000)
+  expect(check(successor, 0)).toMatchObject({ type: 'refused', retryAfterMs: 2.25 * HOUR_MS })
+})

@@ -1,0 +1,141 @@
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
+import type { LimitPolicy } from '../../../../src/core/limiter/policy.ts'
+import {
+  check,
+  limiterOf,
+  NOW_MS,
+  sendCounts,
+  stateOf,
+  twoLimiters,
+} from '../../../support/limiters.ts'
+import {
+  ALIGNED,
+  CONCURRENCY,
+  FIRST_HIT,
+  LEAKY,
+  limitBy,
+  policyOf,
+  ruleOf,
+  SLIDING,
+} from '../../../support/policies.ts'
+
+// Limits change while keys are in use: each limit counts everything that was used before.
+
+const perSecond = (count: number, burst = count) => policyOf(count, 1_000, burst)
+
+function useTokens(limiter: Limiter, tokens: number, nowMs = NOW_MS, key = 'k'): void {
+  expect(check(limiter, tokens, nowMs, key)).toMatchObject({ type: 'allowed' })
+}
+
+function remaining(limiter: Limiter, nowMs = NOW_MS, key = 'k'): number {
+  return check(limiter, 0, nowMs, key).remaining
+}
+
+const POLICIES: Record<string, LimitPolicy> = {
+  'a bucket': perSecond(100),
+  'a bucket twice as fast': perSecond(200),
+  'a slow bucket': policyOf(100, 3_600_000, 100),
+  'a bucket with a small burst': perSecond(100, 30),
+  'a leaky bucket': { ...perSecond(100), algorithm: LEAKY },
+  'a sliding window': limitBy(SLIDING, 100, 60_000),
+  'a larger sliding window': limitBy(SLIDING, 150, 60_000),
+  'an aligned window': limitBy(ALIGNED, 50, 60_000),
+  'a window from the first hit': limitBy(FIRST_HIT, 100, 60_000),
+  concurrency: limitBy(CONCURRENCY, 100, 60_000),
+}
+
+const pairs = Object.keys(POLICIES).flatMap((from) =>
+  Object.keys(POLICIES).map((to) => [from, to] as const),
+)
+
+describe.each(pairs)('from %s to %s', (from, to) => {
+  const before = POLICIES[from] as LimitPolicy
+  const after = POLICIES[to] as LimitPolicy
+
+  test.each([1, 20, 25, 30])('%d tokens in use stay in use', (tokens) => {
+    const limiter = limiterOf([ruleOf(before)])
+    useTokens(limiter, tokens)
+    limiter.changeRules([ruleOf(after)], NOW_MS)
+    expect(remaining(limiter)).toBe(Math.max(0, after.burst - tokens))
+  })
+
+  test('a successor counts the tokens of the decider only once', () => {
+    const [owner, successor] = twoLimiters(ruleOf(before))
+    useTokens(owner, 20)
+    sendCounts(owner, successor)
+    owner.changeRules([ruleOf(after)], NOW_MS)
+    successor.changeRules([ruleOf(after)], NOW_MS)
+    for (const limiter of [owner, successor]) limiter.sweep(1_000, NOW_MS)
+    sendCounts(owner, successor)
+    expect(remaining(successor)).toBe(Math.max(0, after.burst - 20))
+  })
+})
+
+test('a bucket has the level that it would have if its limit had always applied', () => {
+  const [rate, burst] = [fc.integer({ min: 1, max: 500 }), fc.integer({ min: 1, max: 500 })]
+  const policy = fc.record({ rate, burst }).map((p) => perSecond(p.rate, p.burst))
+  fc.assert(
+    fc.property(policy, policy, fc.nat(2_000), fc.nat(2_000), (before, after, ms, later) => {
+      const limiter = limiterOf([ruleOf(before)])
+      useTokens(limiter, before.burst)
+      limiter.changeRules([ruleOf(after)], NOW_MS + ms)
+      const used = Math.min(after.burst, before.burst)
+      for (const elapsedMs of [ms, ms + later]) {
+        const ideal = after.burst - Math.max(0, used - (elapsedMs * after.rate.count) / 1_000)
+        expect(remaining(limiter, NOW_MS + elapsedMs)).toBe(Math.floor(ideal + 1e-9))
+      }
+    }),
+  )
+})
+
+test('limits that change twice before a key is used again lose no use', () => {
+  const limiter = limiterOf([ruleOf(perSecond(100))])
+  useTokens(limiter, 40)
+  limiter.changeRules([ruleOf(policyOf(100, 3_600_000, 100))], NOW_MS)
+  limiter.changeRules([ruleOf(policyOf(100, 60_000, 50))], NOW_MS)
+  expect(remaining(limiter)).toBe(10)
+})
+
+test('each of several limits keeps its own usage', () => {
+  const before = ruleOf(perSecond(10), policyOf(1_000, 86_400_000, 1_000))
+  const after = ruleOf(perSecond(20, 40), policyOf(1_000, 86_400_000, 1_000))
+  const limiter = limiterOf([before])
+  useTokens(limiter, 10)
+  useTokens(limiter, 10, NOW_MS + 1_000)
+  limiter.changeRules([after], NOW_MS + 1_000)
+  expect(remaining(limiter, NOW_MS + 1_000)).toBe(30)
+  useTokens(limiter, 30, NOW_MS + 1_000)
+  useTokens(limiter, 40, NOW_MS + 3_000)
+  expect(remaining(limiter, NOW_MS + 5_000)).toBe(40)
+})
+
+test('the table of former limits is removed when their counts have expired', () => {
+  const limiter = limiterOf([ruleOf(perSecond(100))])
+  for (let key = 0; key < 100; key++) useTokens(limiter, 5, NOW_MS, `k${key}`)
+  limiter.takeDelta(0, NOW_MS)
+  limiter.changeRules([ruleOf(policyOf(100, 3_600_000, 100))], NOW_MS)
+  expect(limiter.tables).toHaveLength(2)
+  expect(remaining(limiter, NOW_MS, 'k99')).toBe(95)
+  for (let sweep = 0; sweep < 10; sweep++) limiter.sweep(16, NOW_MS + 3_000)
+  expect(limiter.tables).toHaveLength(1)
+  expect(remaining(limiter, NOW_MS + 3_000, 'k99')).toBe(95)
+})
+
+test('sweeps remove all keys of a deleted rule', () => {
+  const limiter = limiterOf([ruleOf(perSecond(100)), { name: 'other', limits: [perSecond(5)] }])
+  const other = stateOf(limiter, 'other')
+  for (let key = 0; key < 100; key++) other.decide(other.hash(`k${key}`), 5, NOW_MS)
+  limiter.changeRules([ruleOf(perSecond(100))], NOW_MS)
+  for (let sweep = 0; sweep < 10; sweep++) limiter.sweep(16, NOW_MS)
+  expect(other.store.table.keyCount).toBe(0)
+})
+
+test('admissions by a previous, higher limit of another decider are accepted', () => {
+  const [updated, outdated] = twoLimiters(ruleOf(perSecond(100)))
+  updated.changeRules([ruleOf(perSecond(50))], NOW_MS)
+  useTokens(outdated, 100)
+  sendCounts(outdated, updated)
+  expect(remaining(updated)).toBe(0)
+})

@@ -1,0 +1,43 @@
+import { describe, expect, test } from 'vitest'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Answer } from '../../../src/core/limiter/check.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
+import { settledCluster } from '../../support/virtual-cluster.ts'
+
+const FAST: LimitPolicy = { rate: { count: 1_000, periodMs: 1_000 }, burst: 1_000 }
+
+/** 250 checks a second at a node that does not own the key, after `used` tokens were taken. */
+function answersBy(limit: LimitPolicy, used = 0): Answer[] {
+  const cluster = settledCluster({ rules: [{ name: 'demo', limits: [limit] }] })
+  cluster.advance(1_000)
+  const { owner } = cluster.check('n1' as NodeId, { key: 'hot', cost: used })
+  const other = cluster.ids.find((id) => id !== owner) as NodeId
+  return Array.from({ length: 50 }, () => {
+    const answer = cluster.ask(other, { key: 'hot' })
+    cluster.advance(4)
+    return answer() as Answer
+  })
+}
+
+const leasedOf = (answers: readonly Answer[]) =>
+  answers.filter(({ decidedBy }) => decidedBy === 'lease')
+
+describe('a busy key of a rule without the property leases', () => {
+  test('gets leases, and answers show what is left of the limit', () => {
+    const leased = leasedOf(answersBy(FAST))
+    expect(leased.length).toBeGreaterThan(30)
+    for (const { remaining } of leased) expect(remaining).toBeGreaterThan(950)
+  })
+
+  test('gets none while more than half of its burst is in use', () => {
+    expect(leasedOf(answersBy(FAST, 900))).toEqual([])
+  })
+
+  test.each([
+    ['refills slowly', { rate: { count: 100, periodMs: 1_000 }, burst: 100_000 }],
+    ['has a small burst', { ...FAST, burst: 150 }],
+    ['is a window', { ...FAST, algorithm: { type: 'fixed-window', opens: 'aligned' } } as const],
+  ])('gets none if its limit %s', (_, limit) => {
+    expect(leasedOf(answersBy(limit))).toEqual([])
+  })
+})
