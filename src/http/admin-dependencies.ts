@@ -1,10 +1,10 @@
 import type { AdaptiveLimits } from '../adaptive-limits/adaptive-limits.ts'
+import type { ClusterTimeline } from '../insight/cluster-timeline.ts'
 import type { LimitedKeys } from '../limited-keys/limited-keys.ts'
 import type { ManagedLimits } from '../managed-limits/managed-limits.ts'
 import type { Rollouts } from '../rollouts/rollouts.ts'
 import type { ClusterOverview } from '../runtime/status/cluster-overview.ts'
 import type { KeyParts } from '../runtime/status/key-parts.ts'
-import type { ClusterTimeline } from '../runtime/timeline/cluster-timeline.ts'
 import type { HttpServerDependencies } from './http-server.ts'
 
 /** What the routes of the admin server work with. */

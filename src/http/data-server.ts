@@ -10,7 +10,7 @@ import {
   LOOPBACK_NETWORKS,
   type TrustedProxies,
 } from '../server/auth/trusted-proxies.ts'
-import type { RequestOutcome, Tracing } from '../tracing/tracing.ts'
+import type { RequestOutcome, Tracing } from '../telemetry/tracing/tracing.ts'
 import { addScope } from './add-route.ts'
 import { toProblem } from './errors/error-handler.ts'
 import { buildHttpServer, type HttpServer, type HttpServerDependencies } from './http-server.ts'

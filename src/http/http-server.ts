@@ -11,7 +11,6 @@ import Fastify, {
   type FastifyServerOptions,
 } from 'fastify'
 import { KEY_BYTES_MAX } from '../core/limiter/check.ts'
-import type { Metrics } from '../metrics/metrics.ts'
 import type { RunningNode } from '../runtime/node-api.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
 import type { ProxyMatcher } from '../server/auth/trusted-proxies.ts'
@@ -28,7 +27,8 @@ import {
   TIMEOUT_CHECK_INTERVAL_MS,
   UPLOAD_IDLE_MS,
 } from '../server/resource-limits.ts'
-import type { Tracing } from '../tracing/tracing.ts'
+import type { Metrics } from '../telemetry/metrics/metrics.ts'
+import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import { addScope } from './add-route.ts'
 import type { Draining } from './draining.ts'
 import {

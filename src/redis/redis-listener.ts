@@ -1,10 +1,10 @@
 import type { InternalErrorListener } from '../http/errors/error-handler.ts'
 import { InstrumentedChecks } from '../http/instrumented-checks.ts'
 import type { Listeners } from '../http/listeners.ts'
-import type { Metrics } from '../metrics/metrics.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { RunningNode } from '../runtime/node-api.ts'
 import type { RequestShedding } from '../server/overload/shedding.ts'
+import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import { findThrottleRule } from './commands/throttle-rule.ts'
 
 export interface RedisListenerDependencies {

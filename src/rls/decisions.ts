@@ -1,10 +1,14 @@
 import type { Rejection } from '../core/limiter/check.ts'
-import type { DecisionPath, RequestStrategy, Strategy } from '../metrics/check-counters.ts'
-import type { Metrics } from '../metrics/metrics.ts'
 import type { MetadataValue } from '../rules/envoy/descriptor-tree.ts'
 import { applyShadowMode } from '../rules/evaluation/multi-rule-check.ts'
 import type { RuleAnswer } from '../rules/evaluation/rule-answer.ts'
 import type { CountingNode } from '../runtime/node-api.ts'
+import type {
+  DecisionPath,
+  RequestStrategy,
+  Strategy,
+} from '../telemetry/metrics/check-counters.ts'
+import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import type { DescriptorCheck } from './descriptor-check.ts'
 import type { LimitStatus } from './response.ts'
 

@@ -1,4 +1,3 @@
-import type { Metrics } from '../metrics/metrics.ts'
 import {
   type DescriptorLevel,
   type DescriptorUnit,
@@ -15,7 +14,8 @@ import type { CountingNode } from '../runtime/node-api.ts'
 import type { RequestShedding } from '../server/overload/shedding.ts'
 import { tenantFacts } from '../server/overload/tenant-key.ts'
 import { TENANT_CHECK_TIME } from '../server/resource-limits.ts'
-import type { Tracing } from '../tracing/tracing.ts'
+import type { Metrics } from '../telemetry/metrics/metrics.ts'
+import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import {
   chargeExcess,
   countDecisions,

@@ -1,7 +1,7 @@
 import type { Draining } from '../http/draining.ts'
 import type { InternalErrorListener } from '../http/errors/error-handler.ts'
 import type { Listeners } from '../http/listeners.ts'
-import type { Tracing } from '../tracing/tracing.ts'
+import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import type { RateLimitService } from './protocol.ts'
 import type { QuotaService } from './quota-protocol.ts'
 

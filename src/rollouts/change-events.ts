@@ -2,7 +2,7 @@ import { listChanges } from '../managed-limits/limit-list.ts'
 import type { ChangeView } from '../managed-limits/limit-view.ts'
 import { limitsText } from '../managed-limits/limits-text.ts'
 import type { ManagedLimits } from '../managed-limits/managed-limits.ts'
-import type { DescribedEvent } from '../runtime/timeline/copied-events.ts'
+import type { DescribedEvent } from '../telemetry/timeline/copied-events.ts'
 import type { RolloutRecords } from './rollout-records.ts'
 import type { Rollout } from './trial/rollout.ts'
 

@@ -3,7 +3,6 @@ import type { Replica } from '../../cluster/replica.ts'
 import { describeTarget, type Target } from '../managed-limits/limit-entry.ts'
 import { versionOf } from '../managed-limits/limit-view.ts'
 import type { CanarySource, ManagedLimits } from '../managed-limits/managed-limits.ts'
-import type { RolloutFigures } from '../metrics/rollout-metrics.ts'
 import type { CanaryLimits, KeyGroup } from '../rules/run-time-limits.ts'
 import { renderDuration } from '../rules/values/duration.ts'
 import type {
@@ -12,6 +11,7 @@ import type {
   ConditionalChange,
   EntryWrite,
 } from '../runtime/entries/entry-store.ts'
+import type { RolloutFigures } from '../telemetry/metrics/rollout-metrics.ts'
 import { idsOf, limitsEntryOf, rolloutId, targetOfRollout } from './rollout-entries.ts'
 import { RolloutRecords } from './rollout-records.ts'
 import { type RolloutCounts, SLOW_MS } from './trial/group-counts.ts'

@@ -6,12 +6,12 @@ import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
 import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../rules/matching/request-facts.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
+import type { MissingMember } from '../telemetry/timeline/timeline.ts'
 import type { Forgotten, Joined, RefusedOrder } from './cluster/cluster-admin.ts'
 import type { JoinProblem } from './cluster/join-problems.ts'
 import type { DoctorResult } from './health/doctor-result.ts'
 import type { Reserved, Settled, Unsettled } from './reservations.ts'
 import type { RuleEvaluator } from './rule-evaluator.ts'
-import type { MissingMember } from './timeline/timeline.ts'
 
 /** The API of a running node, for HTTP, the command line and embedding programs. */
 export interface RunningNode {

@@ -1,15 +1,15 @@
 import type { Logger } from 'pino'
 import type { Discovery, Transport } from '../../cluster/transport.ts'
 import type { Node } from '../core/node/node.ts'
-import type { Metrics } from '../metrics/metrics.ts'
 import type { CheckObserver } from '../rules/evaluation/check-observer.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
-import type { Tracing } from '../tracing/tracing.ts'
+import type { Metrics } from '../telemetry/metrics/metrics.ts'
+import type { Timeline } from '../telemetry/timeline/timeline.ts'
+import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
 import type { JoinProblems } from './cluster/join-problems.ts'
 import type { ReplicatedEntryStore } from './entries/replicated-entry-store.ts'
 import type { ReservationIds } from './reservations.ts'
-import type { Timeline } from './timeline/timeline.ts'
 import type { Clock } from './timing/clock.ts'
 
 export interface RuntimeDependencies {

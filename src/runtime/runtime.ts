@@ -15,12 +15,13 @@ import type {
 import type { Rule } from '../core/limiter/policy.ts'
 import type { Node } from '../core/node/node.ts'
 import type { PendingAnswer } from '../core/node/node-contract.ts'
-import type { Metrics } from '../metrics/metrics.ts'
 import type { CheckObserver } from '../rules/evaluation/check-observer.ts'
 import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
 import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../rules/matching/request-facts.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
+import type { Metrics } from '../telemetry/metrics/metrics.ts'
+import { Timeline } from '../telemetry/timeline/timeline.ts'
 import {
   addSeed,
   type Forgotten,
@@ -50,7 +51,6 @@ import { clusterStatus } from './status/cluster-status.ts'
 import { createGaugeSource } from './status/gauge-source.ts'
 import { inspectKeyOfRule } from './status/key-inspection.ts'
 import { nodeStatus } from './status/node-status.ts'
-import { Timeline } from './timeline/timeline.ts'
 import type { Clock } from './timing/clock.ts'
 import { ClockFollower } from './timing/clock-follower.ts'
 import { EventLoopLag } from './timing/event-loop-lag.ts'

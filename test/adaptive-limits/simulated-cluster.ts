@@ -4,7 +4,7 @@ import { AdaptiveLimits } from '../../src/adaptive-limits/adaptive-limits.ts'
 import type { RequestGroup } from '../../src/adaptive-limits/load-totals.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
 import type { Report, Reporter, Reports } from '../../src/runtime/cluster/cluster-queries.ts'
-import { Timeline } from '../../src/runtime/timeline/timeline.ts'
+import { Timeline } from '../../src/telemetry/timeline/timeline.ts'
 import { VirtualCluster } from '../support/virtual-cluster.ts'
 import { ToyService } from './toy-service.ts'
 

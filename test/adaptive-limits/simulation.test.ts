@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { describe as describeEvent } from '../../src/runtime/timeline/timeline-event.ts'
+import { describe as describeEvent } from '../../src/telemetry/timeline/timeline-event.ts'
 import { DOWN_TO, SimulatedCluster } from './simulated-cluster.ts'
 
 const FIRST_SEED = Number(process.env.ADAPT_SEED ?? 1)

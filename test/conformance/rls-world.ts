@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { createMetrics, type Metrics } from '../../src/metrics/metrics.ts'
 import { GatewayLimits } from '../../src/rls/gateway-limits.ts'
 import type { Descriptor, RateLimitUnit } from '../../src/rls/protocol.ts'
 import { configOptions, readGatewaySettings } from '../../src/rls/settings.ts'
@@ -17,6 +16,7 @@ import {
   readFirstRules,
 } from '../../src/runtime/rules-reloader.ts'
 import { Shedding } from '../../src/server/overload/shedding.ts'
+import { createMetrics, type Metrics } from '../../src/telemetry/metrics/metrics.ts'
 import { memoryLimits } from '../support/memory-limits.ts'
 import { MemoryNode } from '../support/memory-node.ts'
 

@@ -74,7 +74,7 @@ export const directions: Readonly<
     forbidden: ["import '../../http/problem.ts'", "import '../../cli/main.ts'"],
     allowed: ["import '../../runtime/cluster/cluster-queries.ts'"],
   },
-  'src/tracing/planted.ts': {
+  'src/telemetry/tracing/planted.ts': {
     forbidden: ["import '../http/problem.ts'", "import '../cli/main.ts'", "import '../index.ts'"],
     allowed: ["import '../runtime/timing/clock.ts'", "import '@opentelemetry/api'"],
   },
@@ -88,7 +88,7 @@ export const directions: Readonly<
     ],
     allowed: ["import '../../limiter/policy.ts'", "import 'temporal-polyfill'"],
   },
-  'src/metrics/planted.ts': {
+  'src/telemetry/metrics/planted.ts': {
     forbidden: [
       "import '../http/server.ts'",
       "import '../index.ts'",

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { createMetrics } from '../../src/metrics/metrics.ts'
 import { GatewayLimits } from '../../src/rls/gateway-limits.ts'
 import type { Descriptor } from '../../src/rls/protocol.ts'
 import { readGatewaySettings } from '../../src/rls/settings.ts'
 import { parseRules } from '../../src/rules/load.ts'
 import { Shedding } from '../../src/server/overload/shedding.ts'
+import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 import { MemoryNode } from '../support/memory-node.ts'
 
 const RULES = `

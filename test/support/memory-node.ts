@@ -6,11 +6,11 @@ import type { Discovery } from '../../cluster/transport.ts'
 import type { Answer, CheckRequest } from '../../src/core/limiter/check.ts'
 import { withSettlementRule } from '../../src/core/limiter/settlement.ts'
 import { Node } from '../../src/core/node/node.ts'
-import { createMetrics } from '../../src/metrics/metrics.ts'
 import type { CheckObserver } from '../../src/rules/evaluation/check-observer.ts'
 import type { RuleBook } from '../../src/rules/rule-book.ts'
 import { ReservationIds } from '../../src/runtime/reservations.ts'
 import { Runtime } from '../../src/runtime/runtime.ts'
+import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 import { memberRecord, nodeOptions } from './nodes.ts'
 
 export interface MemoryNodeOptions {

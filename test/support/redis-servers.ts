@@ -1,10 +1,10 @@
 import type { BearerTokens } from '../../src/base/options/bearer-token.ts'
 import { InstrumentedChecks } from '../../src/http/instrumented-checks.ts'
-import { createMetrics } from '../../src/metrics/metrics.ts'
 import { Throttle } from '../../src/redis/commands/throttle.ts'
 import { RedisServer } from '../../src/redis/server/redis-server.ts'
 import type { RunningNode } from '../../src/runtime/node-api.ts'
 import { listen } from '../../src/server/listen-address.ts'
+import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 
 /** A server for Redis clients in front of a node, with everything else in the hand of the test. */
 export async function startRedisServer(node: RunningNode, tokens?: BearerTokens) {

@@ -1,6 +1,6 @@
 import { printable } from '../../src/base/terminal/printable.ts'
-import type { EventList } from '../../src/runtime/timeline/cluster-timeline.ts'
-import type { DescribedEvent } from '../../src/runtime/timeline/copied-events.ts'
+import type { EventList } from '../../src/insight/cluster-timeline.ts'
+import type { DescribedEvent } from '../../src/telemetry/timeline/copied-events.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, isolated, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'

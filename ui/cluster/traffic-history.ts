@@ -1,5 +1,5 @@
-import type { AnswersPerSecond } from '../../src/metrics/recent-answers.ts'
 import type { OverviewMember } from '../../src/runtime/status/cluster-overview.ts'
+import type { AnswersPerSecond } from '../../src/telemetry/metrics/recent-answers.ts'
 
 /** The width of the chart, in seconds. */
 export const CHART_SECONDS = 299

@@ -1,6 +1,6 @@
 import type { ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import type { EventList } from '../../runtime/timeline/cluster-timeline.ts'
+import type { EventList } from '../../insight/cluster-timeline.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'
 import { printTable, printUnanswered } from '../print-list.ts'

@@ -10,7 +10,7 @@ import { createNode, type ListeningNode, type NodeOptions, type WeirNode } from 
 import { NODE_OPTIONS } from '../../node-options.ts'
 import { assertThrottleRule } from '../../redis/redis-listener.ts'
 import { isConfigServerUrl } from '../../rls/config-stream/config-server.ts'
-import { isTracingConfigured } from '../../tracing/collector.ts'
+import { isTracingConfigured } from '../../telemetry/tracing/collector.ts'
 import { releaseSignal } from './early-signals.ts'
 import type { OptionName, ServerOptions } from './options.ts'
 import { versionsOf, watchRules } from './rules-watcher.ts'

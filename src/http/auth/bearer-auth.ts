@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { BearerTokens, Token } from '../../base/options/bearer-token.ts'
-import type { RejectedRequests } from '../../metrics/rejected-requests.ts'
 import { problem } from '../../server/problem.ts'
 import { INVALID_TOKEN_DELAY_MS, INVALID_TOKENS_PENDING_MAX } from '../../server/resource-limits.ts'
+import type { RejectedRequests } from '../../telemetry/metrics/rejected-requests.ts'
 import { sendProblem } from '../errors/send-problem.ts'
 
 export interface BearerAuthOptions {

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import type { MetricValues } from '../../metrics/metrics.ts'
+import type { MetricValues } from '../../telemetry/metrics/metrics.ts'
 import { addRoute } from '../add-route.ts'
 import type { AdminServerDependencies } from '../admin-dependencies.ts'
 

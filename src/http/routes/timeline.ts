@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import type { EventList } from '../../runtime/timeline/cluster-timeline.ts'
+import type { EventList } from '../../insight/cluster-timeline.ts'
 import { addRoute } from '../add-route.ts'
 import type { AdminServerDependencies } from '../admin-dependencies.ts'
 import { parseStoredTime, storedTime } from './query-values.ts'

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
-import type { Timeline } from '../../runtime/timeline/timeline.ts'
+import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { traceIdOf } from './refusal.ts'
 import { RefusalHistory } from './refusal-history.ts'
 

@@ -4,8 +4,8 @@ import { ProxyPart, REPORT_MS } from '../../core/node/allotments/envoy-allotment
 import { BUCKET_IDLE_MS, ProxyBucket } from '../../core/node/allotments/envoy-bucket.ts'
 import { slowestRate } from '../../core/node/allotments/held-allotment.ts'
 import type { Node } from '../../core/node/node.ts'
-import type { QuotaMetrics } from '../../metrics/quota-metrics.ts'
 import type { CountingNode } from '../../runtime/node-api.ts'
+import type { QuotaMetrics } from '../../telemetry/metrics/quota-metrics.ts'
 import type {
   BucketAction,
   BucketId,

@@ -1,6 +1,6 @@
 import { WHOLE_SHARE } from '../../../cluster/regions/allotment-messages.ts'
 import { IDLE_TICK_MS } from '../../../cluster/resource-limits.ts'
-import type { QuotaMetrics } from '../../metrics/quota-metrics.ts'
+import type { QuotaMetrics } from '../../telemetry/metrics/quota-metrics.ts'
 import type { QuotaService, QuotaSession, QuotaStream } from '../quota-protocol.ts'
 import type { GatewaySettings } from '../settings.ts'
 import { GatewayQuotas, type QuotaDependencies } from './gateway-quotas.ts'

@@ -13,7 +13,7 @@ import {
   SERVER_CLOSE_TIMEOUT_MS,
   TIMEOUT_CHECK_INTERVAL_MS,
 } from '../../server/resource-limits.ts'
-import type { Tracing } from '../../tracing/tracing.ts'
+import type { Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { RateLimitService } from '../protocol.ts'
 import type { QuotaService } from '../quota-protocol.ts'
 import { HealthChecks } from './health-checks.ts'

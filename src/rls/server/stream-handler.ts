@@ -1,5 +1,5 @@
 import { PRIORITY_HEADER, type Priority, parsePriority } from '../../rules/priority.ts'
-import type { RequestOutcome, Tracing } from '../../tracing/tracing.ts'
+import type { RequestOutcome, Tracing } from '../../telemetry/tracing/tracing.ts'
 import type {
   RateLimitError,
   RateLimitRequest,

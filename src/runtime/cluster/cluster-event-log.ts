@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../../cluster/event.ts'
-import type { Metrics } from '../../metrics/metrics.ts'
-import type { Tracing } from '../../tracing/tracing.ts'
+import type { Metrics } from '../../telemetry/metrics/metrics.ts'
+import type { Tracing } from '../../telemetry/tracing/tracing.ts'
 
 /** Records a cluster event in the metrics, in traces and, if it matters to operators, in the log. */
 export function recordClusterEvent(

@@ -7,7 +7,7 @@ import { decodeMessage, type MalformedReason } from '../../../cluster/wire/messa
 import { MessageEncoder } from '../../../cluster/wire/message-encoder.ts'
 import { OLDEST_PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Metrics } from '../../metrics/metrics.ts'
+import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { ClusterQueries } from './cluster-queries.ts'
 
 export interface PeerMessagesDependencies {

@@ -1,8 +1,8 @@
 import type { ManagedLimits } from '../../managed-limits/managed-limits.ts'
+import type { MissingMember, Timeline } from '../../telemetry/timeline/timeline.ts'
 import type { Forgotten, RefusedOrder } from '../cluster/cluster-admin.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import type { NodeStatus, RunningNode } from '../node-api.ts'
-import type { MissingMember, Timeline } from '../timeline/timeline.ts'
 import { ownProblems } from './doctor-checks.ts'
 import type { DoctorResult } from './doctor-result.ts'
 

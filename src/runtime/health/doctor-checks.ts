@@ -1,5 +1,5 @@
+import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
 import type { MemberReport, NodeStatus } from '../node-api.ts'
-import type { MissingMember } from '../timeline/timeline.ts'
 import type { DoctorResult } from './doctor-result.ts'
 import { checkCapacities, checkRegions } from './region-checks.ts'
 

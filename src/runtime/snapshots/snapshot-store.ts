@@ -9,7 +9,7 @@ import {
 } from '../../../cluster/wire/snapshot.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import { selectPersistedRules } from '../../core/limiter/persisted-rules.ts'
-import type { Metrics } from '../../metrics/metrics.ts'
+import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { Clock } from '../timing/clock.ts'
 import type { SnapshotFile, SnapshotLoadError } from './snapshot-file.ts'
 

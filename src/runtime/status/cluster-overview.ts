@@ -1,8 +1,11 @@
 import type { Replica } from '../../../cluster/replica.ts'
 import type { Placement } from '../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Metrics } from '../../metrics/metrics.ts'
-import { type AnswersPerSecond, RECENT_SECONDS_MAX } from '../../metrics/recent-answers.ts'
+import type { Metrics } from '../../telemetry/metrics/metrics.ts'
+import {
+  type AnswersPerSecond,
+  RECENT_SECONDS_MAX,
+} from '../../telemetry/metrics/recent-answers.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import type { JoinProblem } from '../cluster/join-problems.ts'
 import { ClusterHealth, type ClusterHealthDependencies } from '../health/cluster-health.ts'

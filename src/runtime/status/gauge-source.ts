@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Node } from '../../core/node/node.ts'
-import type { GaugeSource } from '../../metrics/gauges.ts'
+import type { GaugeSource } from '../../telemetry/metrics/gauges.ts'
 import { clusterStatus, countPeersByState } from './cluster-status.ts'
 import { clockOffsetsMs, partitionWeight } from './node-status.ts'
 import { usedRatios } from './used-ratios.ts'

@@ -10,9 +10,9 @@ import type { Limiter } from '../../core/limiter/limiter.ts'
 import { ruleOfSharedTable } from '../../core/limiter/tables/shared-table.ts'
 import type { Node } from '../../core/node/node.ts'
 import { ruleNameOf } from '../../rules/counter-name.ts'
+import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
 import type { JoinProblem } from '../cluster/join-problems.ts'
 import type { MemberReport, MemberStatus, NodeStatus, Readiness } from '../node-api.ts'
-import type { MissingMember } from '../timeline/timeline.ts'
 import { clusterStatus } from './cluster-status.ts'
 
 /** The part of the status that `Runtime` knows and `Node` does not. */

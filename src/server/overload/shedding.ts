@@ -1,9 +1,9 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
 import type { Rejection } from '../../core/limiter/check.ts'
-import type { RejectedRequests } from '../../metrics/rejected-requests.ts'
 import { priorityByRules, type RuledCheck } from '../../rules/evaluation/priority-by-rules.ts'
 import { PRIORITIES, PRIORITY_HEADER, type Priority } from '../../rules/priority.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
+import type { RejectedRequests } from '../../telemetry/metrics/rejected-requests.ts'
 import type { ClientAddressReader } from '../auth/client-address.ts'
 import { PROBLEM_MEDIA_TYPE, problem } from '../problem.ts'
 import {

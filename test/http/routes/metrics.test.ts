@@ -2,10 +2,10 @@ import { readFile } from 'node:fs/promises'
 import { Registry } from 'prom-client'
 import { describe, expect, test, vi } from 'vitest'
 import { createNode } from '../../../src/index.ts'
-import type { GaugeSource } from '../../../src/metrics/gauges.ts'
-import { createMetrics, type Metrics } from '../../../src/metrics/metrics.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
-import { EVENT_TYPES } from '../../../src/runtime/timeline/timeline-event.ts'
+import type { GaugeSource } from '../../../src/telemetry/metrics/gauges.ts'
+import { createMetrics, type Metrics } from '../../../src/telemetry/metrics/metrics.ts'
+import { EVENT_TYPES } from '../../../src/telemetry/timeline/timeline-event.ts'
 import { buildServers, postCheck, RULES } from '../../support/http-servers.ts'
 
 const BOOK = parseRulesValue(RULES)

@@ -8,7 +8,7 @@ import {
   RefusalLog,
   type Refused,
 } from '../../../src/limited-keys/refusals/refusal-log.ts'
-import { Timeline } from '../../../src/runtime/timeline/timeline.ts'
+import { Timeline } from '../../../src/telemetry/timeline/timeline.ts'
 
 const ANSWER: Refused = {
   ...{ rule: 'login', reason: 'over_limit', limit: 5 },

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { RecentAnswers } from '../../../src/metrics/recent-answers.ts'
 import { readNodeReport } from '../../../src/runtime/status/cluster-overview.ts'
+import { RecentAnswers } from '../../../src/telemetry/metrics/recent-answers.ts'
 
 const recent = new RecentAnswers().last(2)
 const REPORT = {

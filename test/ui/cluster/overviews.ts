@@ -1,5 +1,5 @@
-import type { AnswersPerSecond } from '../../../src/metrics/recent-answers.ts'
 import type { Overview, OverviewMember } from '../../../src/runtime/status/cluster-overview.ts'
+import type { AnswersPerSecond } from '../../../src/telemetry/metrics/recent-answers.ts'
 
 /** A member that runs and is linked. */
 export function member(name: string, changes: Partial<OverviewMember> = {}): OverviewMember {

@@ -4,11 +4,11 @@ import type { Transport, TransportListener } from '../../../../cluster/transport
 import { PROTOCOL_VERSION } from '../../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { createCoreNode } from '../../../core-node.ts'
-import { createMetrics, type Metrics } from '../../../metrics/metrics.ts'
 import type { RuleBook } from '../../../rules/rule-book.ts'
 import { ReservationIds } from '../../../runtime/reservations.ts'
 import { Runtime } from '../../../runtime/runtime.ts'
 import { createWallClock } from '../../../runtime/timing/clock.ts'
+import { createMetrics, type Metrics } from '../../../telemetry/metrics/metrics.ts'
 
 const READY_POLL_MS = 5
 /** If the nodes take longer, the first one answers alone. */

@@ -1,6 +1,6 @@
 import type { Gauge } from 'prom-client'
-import type { MemberState } from '../../cluster/message.ts'
-import type { PartitionWeights } from '../../cluster/partition/partition-policy.ts'
+import type { MemberState } from '../../../cluster/message.ts'
+import type { PartitionWeights } from '../../../cluster/partition/partition-policy.ts'
 import type { MetricRegistry } from './metric-registry.ts'
 import type { MetricName } from './metric-texts.ts'
 

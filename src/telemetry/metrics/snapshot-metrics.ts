@@ -1,5 +1,8 @@
 import type { Counter, Gauge } from 'prom-client'
-import { SNAPSHOT_LOAD_ERRORS, type SnapshotLoadError } from '../runtime/snapshots/snapshot-file.ts'
+import {
+  SNAPSHOT_LOAD_ERRORS,
+  type SnapshotLoadError,
+} from '../../runtime/snapshots/snapshot-file.ts'
 import type { MetricRegistry } from './metric-registry.ts'
 
 /** Results of scheduled snapshots. */

@@ -21,10 +21,10 @@ import {
   ParentBasedSampler,
   RandomIdGenerator,
 } from '@opentelemetry/sdk-trace-base'
-import type { ClusterEvent } from '../../../cluster/event.ts'
-import type { TraceContext, Verdict } from '../../../cluster/message.ts'
-import type { NodeId } from '../../../crdt/node-id.ts'
-import { currentRelease } from '../../base/release.ts'
+import type { ClusterEvent } from '../../../../cluster/event.ts'
+import type { TraceContext, Verdict } from '../../../../cluster/message.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
+import { currentRelease } from '../../../base/release.ts'
 import type { Collector } from '../collector.ts'
 import type { CheckResult, TracedRequest, Tracing, TracingOptions } from '../tracing.ts'
 import { createSpanSender } from './span-sender.ts'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { Histogram as PromHistogram, Registry } from 'prom-client'
 import { describe, expect, it } from 'vitest'
-import { Histogram } from '../../src/metrics/histogram.ts'
+import { Histogram } from '../../../src/telemetry/metrics/histogram.ts'
 
 const BUCKETS = [0.000_01, 0.1, 0.25, 1]
 const NAME = { name: 'seconds', help: 'How long.', buckets: BUCKETS }

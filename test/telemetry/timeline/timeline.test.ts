@@ -5,10 +5,10 @@ import { pino } from 'pino'
 import { expect, describe as group, test } from 'vitest'
 import type { MemberState } from '../../../cluster/message.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { copyOf } from '../../../src/runtime/timeline/copied-events.ts'
-import { Timeline } from '../../../src/runtime/timeline/timeline.ts'
-import { describe } from '../../../src/runtime/timeline/timeline-event.ts'
-import { TimelineFile } from '../../../src/runtime/timeline/timeline-file.ts'
+import { copyOf } from '../../../src/telemetry/timeline/copied-events.ts'
+import { Timeline } from '../../../src/telemetry/timeline/timeline.ts'
+import { describe } from '../../../src/telemetry/timeline/timeline-event.ts'
+import { TimelineFile } from '../../../src/telemetry/timeline/timeline-file.ts'
 
 const MINUTE_MS = 60_000
 

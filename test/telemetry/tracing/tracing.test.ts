@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { createNode, type WeirNode } from '../../src/index.ts'
-import { isTracingConfigured, readCollector } from '../../src/tracing/collector.ts'
-import { openTracing } from '../../src/tracing/open-tracing.ts'
-import { SMALL_TABLES } from '../support/nodes.ts'
-import { RateLimitClient } from '../support/rate-limit-client.ts'
-import { within } from '../support/real-node.ts'
-import { TraceCollector } from '../support/trace-collector.ts'
+import { createNode, type WeirNode } from '../../../src/index.ts'
+import { isTracingConfigured, readCollector } from '../../../src/telemetry/tracing/collector.ts'
+import { openTracing } from '../../../src/telemetry/tracing/open-tracing.ts'
+import { SMALL_TABLES } from '../../support/nodes.ts'
+import { RateLimitClient } from '../../support/rate-limit-client.ts'
+import { within } from '../../support/real-node.ts'
+import { TraceCollector } from '../../support/trace-collector.ts'
 
 const TRACE_ID = '0af7651916cd43dd8448eb211c80319c'
 const CALLER = 'b7ad6b7169203331'
@@ -97,7 +97,7 @@ describe('a traced check', () => {
       'weir.consistency': 'exact',
     })
     expect(collector.text).not.toContain(SECRET_KEY)
-    const page = readFileSync(new URL('../../docs/tracing.md', import.meta.url), 'utf8')
+    const page = readFileSync(new URL('../../../docs/tracing.md', import.meta.url), 'utf8')
     for (const name of Object.keys(checks[1]?.attributes ?? {})) expect(page).toContain(name)
   })
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { SpanClock } from '../../src/tracing/open-telemetry/open-telemetry-tracing.ts'
+import { SpanClock } from '../../../src/telemetry/tracing/open-telemetry/open-telemetry-tracing.ts'
 
 it('shows fractions of milliseconds, and follows jumps of the wall clock', () => {
   let monotonicMs = 5

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino'
-import type { ClusterEvent } from '../../cluster/event.ts'
-import type { TraceContext } from '../../cluster/message.ts'
-import type { Answer, Rejection } from '../core/limiter/check.ts'
-import type { RuleAnswer } from '../rules/evaluation/rule-answer.ts'
+import type { ClusterEvent } from '../../../cluster/event.ts'
+import type { TraceContext } from '../../../cluster/message.ts'
+import type { Answer, Rejection } from '../../core/limiter/check.ts'
+import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 
 export interface TracingOptions {
   /** The name of this node. */

@@ -1,4 +1,4 @@
-import type { ClusterQueries } from '../cluster/cluster-queries.ts'
+import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
 import {
   byTime,
   type CopiedEvent,
@@ -9,8 +9,8 @@ import {
   fittingCount,
   mergeCopies,
   parseCopies,
-} from './copied-events.ts'
-import type { Timeline } from './timeline.ts'
+} from '../telemetry/timeline/copied-events.ts'
+import type { Timeline } from '../telemetry/timeline/timeline.ts'
 
 const SUBJECT = 'timeline'
 const TIMEOUT_MS = 500

@@ -1,11 +1,11 @@
 import { setImmediate as afterAnswers } from 'node:timers/promises'
 import { beforeEach, expect, test } from 'vitest'
-import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Reporter } from '../../../src/runtime/cluster/cluster-queries.ts'
-import { ClusterTimeline } from '../../../src/runtime/timeline/cluster-timeline.ts'
-import type { DescribedEvent } from '../../../src/runtime/timeline/copied-events.ts'
-import { Timeline } from '../../../src/runtime/timeline/timeline.ts'
+import { QUERY_BODY_BYTES_MAX } from '../../cluster/resource-limits.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
+import { ClusterTimeline } from '../../src/insight/cluster-timeline.ts'
+import type { Reporter } from '../../src/runtime/cluster/cluster-queries.ts'
+import type { DescribedEvent } from '../../src/telemetry/timeline/copied-events.ts'
+import { Timeline } from '../../src/telemetry/timeline/timeline.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

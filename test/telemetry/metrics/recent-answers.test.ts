@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { CheckOutcome } from '../../src/metrics/check-counters.ts'
-import { createMetrics } from '../../src/metrics/metrics.ts'
-import { RECENT_SECONDS_MAX } from '../../src/metrics/recent-answers.ts'
+import type { CheckOutcome } from '../../../src/telemetry/metrics/check-counters.ts'
+import { createMetrics } from '../../../src/telemetry/metrics/metrics.ts'
+import { RECENT_SECONDS_MAX } from '../../../src/telemetry/metrics/recent-answers.ts'
 
 const EXACT = { allowed: true, consistency: 'exact', overshootBound: 0 } as const
 const FALLBACK = { allowed: false, consistency: 'degraded', overshootBound: 7 } as const
