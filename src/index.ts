@@ -2,7 +2,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { FastifyInstance } from 'fastify'
 import { type Logger, pino } from 'pino'
 import type { Libp2pTransport } from '../cluster/libp2p/transport.ts'
-import type { LoadReport } from './adaptive-limits/load-totals.ts'
 import {
   assertCopies,
   assertNameAndKeysMax,
@@ -12,14 +11,25 @@ import {
 import { assertOptions } from './base/options/assert-options.ts'
 import { CLUSTER_OPTIONS, type ClusterOptions } from './base/options/cluster-options.ts'
 import { FieldWarnings } from './base/options/field-warnings.ts'
+import type { LoadReport } from './control/adaptive/load-totals.ts'
+import { convertEntries } from './control/managed/converted-entries.ts'
+import { LimitIds } from './control/managed/limit-ids.ts'
+import type { ManagedLimits } from './control/managed/managed-limits.ts'
+import { openManagedLimits } from './control/managed/open-managed-limits.ts'
+import {
+  type FirstRules,
+  type Reloaded,
+  RulesReloader,
+  type RulesSource,
+  readFirstRules,
+} from './control/reload/rules-reloader.ts'
+import { Rollouts } from './control/rollouts/rollouts.ts'
+import { openEntryStore } from './control/store/open-entry-store.ts'
+import type { ReplicatedEntryStore } from './control/store/replicated-entry-store.ts'
 import type { Rejection } from './core/limiter/check.ts'
 import { createCoreNode } from './core-node.ts'
 import { Draining } from './http/draining.ts'
 import { Listeners } from './http/listeners.ts'
-import { convertEntries } from './managed-limits/converted-entries.ts'
-import { LimitIds } from './managed-limits/limit-ids.ts'
-import type { ManagedLimits } from './managed-limits/managed-limits.ts'
-import { openManagedLimits } from './managed-limits/open-managed-limits.ts'
 import { assertLimitKeys, assertNodeOptions, type NodeOptions } from './node-options.ts'
 import { type Observers, openObservers } from './observers.ts'
 import { listenForRedisClients, type RedisListenerDependencies } from './redis/redis-listener.ts'
@@ -28,23 +38,13 @@ import { GatewayLimits } from './rls/gateway-limits.ts'
 import { type GatewayListenerDependencies, listenForGateways } from './rls/gateway-listener.ts'
 import { openQuotas, type Quotas } from './rls/quotas/quotas.ts'
 import type { GatewaySettings } from './rls/settings.ts'
-import { Rollouts } from './rollouts/rollouts.ts'
 import { OTHER_DECISIONS } from './rules/evaluation/rule-answer.ts'
 import { CLUSTER_NAME, deriveHashKey, readSecret } from './runtime/cluster/cluster-secret.ts'
 import { JoinProblems } from './runtime/cluster/join-problems.ts'
 import { LoneNodeWarning } from './runtime/cluster/lone-node.ts'
 import { openTransport } from './runtime/cluster/open-transport.ts'
-import { openEntryStore } from './runtime/entries/open-entry-store.ts'
-import type { ReplicatedEntryStore } from './runtime/entries/replicated-entry-store.ts'
 import type { ListeningNode } from './runtime/node-api.ts'
 import { ReservationIds } from './runtime/reservations.ts'
-import {
-  type FirstRules,
-  type Reloaded,
-  RulesReloader,
-  type RulesSource,
-  readFirstRules,
-} from './runtime/rules-reloader.ts'
 import { Runtime } from './runtime/runtime.ts'
 import { loadSnapshot } from './runtime/snapshots/load-snapshot.ts'
 import type { SnapshotStore } from './runtime/snapshots/snapshot-store.ts'
@@ -59,6 +59,7 @@ import { openTracing } from './telemetry/tracing/open-tracing.ts'
 export type { DiagnosticCode } from './base/documents/diagnostic-code.ts'
 export { KEYS_MAX } from './base/options/assert-node-options.ts'
 export type { ClusterOptions } from './base/options/cluster-options.ts'
+export type { Reloaded } from './control/reload/rules-reloader.ts'
 export type { Adjustment, Rejection } from './core/limiter/check.ts'
 export type { LimitPolicy, Rate, Rule } from './core/limiter/policy.ts'
 export type { NodeOptions } from './node-options.ts'
@@ -76,7 +77,6 @@ export type {
   Readiness,
   RunningNode,
 } from './runtime/node-api.ts'
-export type { Reloaded } from './runtime/rules-reloader.ts'
 export type { Clock } from './runtime/timing/clock.ts'
 
 /** A node in this process. */

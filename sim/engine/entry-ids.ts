@@ -1,6 +1,6 @@
 import { ENTRY_ID_LENGTH, idCharacter } from '../../cluster/entries/entry-id.ts'
 import { mix } from '../../crdt/slice-digest.ts'
-import type { RolloutIds } from '../../src/rollouts/trial/rollout.ts'
+import type { RolloutIds } from '../../src/control/rollouts/trial/rollout.ts'
 
 /** Like the start of a SHA-256 digest, which the core cannot compute. */
 export function entryIdOf(entry: string): string {

@@ -1,7 +1,7 @@
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import { positionOf } from '../../src/control/rollouts/trial/trial-reviewer.ts'
 import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
-import { positionOf } from '../../src/rollouts/trial/trial-reviewer.ts'
 import { rolloutIdsOf } from '../engine/entry-ids.ts'
 import { nodesOf } from '../engine/experiment.ts'
 import type { Flow } from '../engine/workload/workload.ts'

@@ -1,5 +1,5 @@
 import type { FastifyError, FastifyInstance, RouteHandlerMethod } from 'fastify'
-import type { AdaptiveLimits } from '../adaptive-limits/adaptive-limits.ts'
+import type { AdaptiveLimits } from '../control/adaptive/adaptive-limits.ts'
 import type { LimitedKeys } from '../limited-keys/limited-keys.ts'
 import type { HeaderFamily } from '../rules/definition.ts'
 import type { KeyParts } from '../runtime/status/key-parts.ts'

@@ -1,7 +1,7 @@
 import type { Server } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import type { BearerTokens } from '../base/options/bearer-token.ts'
-import { prepareValidation } from '../managed-limits/entry-validation.ts'
+import { prepareValidation } from '../control/managed/entry-validation.ts'
 import { type Certificate, TLS_LISTENERS, type TlsListener } from '../server/auth/certificate.ts'
 import type { Credentials } from '../server/auth/credentials.ts'
 import {

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { ManagedLimits } from '../managed-limits/managed-limits.ts'
+import type { ManagedLimits } from '../control/managed/managed-limits.ts'
 import type { CheckObserver, ObservedCheck } from '../rules/evaluation/check-observer.ts'
 import { OTHER_DECISIONS, type RuleAnswer } from '../rules/evaluation/rule-answer.ts'
 import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'

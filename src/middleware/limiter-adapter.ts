@@ -1,9 +1,9 @@
 import { type List, parseList } from 'structured-headers'
-import type { LoadReport } from '../adaptive-limits/load-totals.ts'
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
 import type { Check, Client } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
 import { WeirRequestError } from '../client/request-error.ts'
+import type { LoadReport } from '../control/adaptive/load-totals.ts'
 import type { Rejection } from '../core/limiter/check.ts'
 import { RESERVATION_MS_MAX } from '../core/limiter/settlement.ts'
 import {

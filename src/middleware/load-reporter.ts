@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import { type LoadReport, LoadTotals, REQUEST_GROUPS_MAX } from '../adaptive-limits/load-totals.ts'
+import { type LoadReport, LoadTotals, REQUEST_GROUPS_MAX } from '../control/adaptive/load-totals.ts'
 
 /** Nodes decide each second. */
 const REPORT_MS = 250

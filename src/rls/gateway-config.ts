@@ -1,8 +1,8 @@
 import type { Logger } from 'pino'
+import { logReload } from '../control/reload/log-reload.ts'
+import type { GatewayConfig, RulesReloader } from '../control/reload/rules-reloader.ts'
 import type { NodeOptions } from '../node-options.ts'
 import type { ConfigSource } from '../rules/envoy/config-source.ts'
-import { logReload } from '../runtime/log-reload.ts'
-import type { GatewayConfig, RulesReloader } from '../runtime/rules-reloader.ts'
 import { type ConfigServer, configServerOf } from './config-stream/config-server.ts'
 import { configOptions, type GatewaySettings, readGatewaySettings } from './settings.ts'
 

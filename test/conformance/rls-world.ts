@@ -2,6 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
+import {
+  type RulesReadOptions,
+  RulesReloader,
+  readFirstRules,
+} from '../../src/control/reload/rules-reloader.ts'
 import { GatewayLimits } from '../../src/rls/gateway-limits.ts'
 import type { Descriptor, RateLimitUnit } from '../../src/rls/protocol.ts'
 import { configOptions, readGatewaySettings } from '../../src/rls/settings.ts'
@@ -10,11 +15,6 @@ import { renderRules } from '../../src/rules/envoy/render-rules.ts'
 import { parseRules } from '../../src/rules/load.ts'
 import type { RuleBook } from '../../src/rules/rule-book.ts'
 import { RulesError } from '../../src/rules/rules-error.ts'
-import {
-  type RulesReadOptions,
-  RulesReloader,
-  readFirstRules,
-} from '../../src/runtime/rules-reloader.ts'
 import { Shedding } from '../../src/server/overload/shedding.ts'
 import { createMetrics, type Metrics } from '../../src/telemetry/metrics/metrics.ts'
 import { memoryLimits } from '../support/memory-limits.ts'

@@ -48,7 +48,7 @@ export const REPLICATING: readonly Defect[] = [
     breaks: 'each node selects other keys for a rollout',
     edits: [
       {
-        file: 'src/rollouts/trial/trial.ts',
+        file: 'src/control/rollouts/trial/trial.ts',
         find: 'isCanary(key, this.#hasher, this.rollout.share)',
         replace: 'isCanary(this.startMs + key, this.#hasher, this.rollout.share)',
       },
@@ -60,7 +60,7 @@ export const REPLICATING: readonly Defect[] = [
     breaks: 'new limits are promoted although they refuse many more checks',
     edits: [
       {
-        file: 'src/rollouts/trial/verdict.ts',
+        file: 'src/control/rollouts/trial/verdict.ts',
         find: 'if (canaries[problem] < PROBLEMS_MIN) return false',
         replace: 'if (canaries[problem] >= 0) return false',
       },
@@ -72,7 +72,7 @@ export const REPLICATING: readonly Defect[] = [
     breaks: 'a rollout does not end while a member is silent',
     edits: [
       {
-        file: 'src/rollouts/trial/trial-reviewer.ts',
+        file: 'src/control/rollouts/trial/trial-reviewer.ts',
         find: 'if (2 * promoted.length > voters.size) return promoted[0]',
         replace: 'if (promoted.length === voters.size) return promoted[0]',
       },
@@ -84,7 +84,7 @@ export const REPLICATING: readonly Defect[] = [
     breaks: 'a node that is cut off promotes limits that the others revert',
     edits: [
       {
-        file: 'src/rollouts/trial/trial-reviewer.ts',
+        file: 'src/control/rollouts/trial/trial-reviewer.ts',
         find: 'if (2 * promoted.length > voters.size) return promoted[0]',
         replace: 'if (promoted.length > 0) return promoted[0]',
       },

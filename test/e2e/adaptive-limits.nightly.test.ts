@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { markdownTable } from '../../bench/results/markdown-table.ts'
 import { createClient } from '../../src/client/index.ts'
 import { rateLimit } from '../../src/middleware/express.ts'
-import { ToyService } from '../adaptive-limits/toy-service.ts'
+import { ToyService } from '../control/adaptive/toy-service.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 
 // Toy services behind the middleware and three real nodes, all at the same time. Each has its own

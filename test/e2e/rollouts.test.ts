@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { positionOf } from '../../src/rollouts/trial/trial-reviewer.ts'
+import { positionOf } from '../../src/control/rollouts/trial/trial-reviewer.ts'
 import { clusterOf } from '../support/real-cluster.ts'
 import { endNode, type RealNode, within } from '../support/real-node.ts'
 import { checkAll, KEYS, rolloutOn, startRollout } from '../support/rollouts.ts'

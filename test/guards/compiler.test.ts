@@ -14,7 +14,8 @@ const legal: Sources = {
   'src/core/node/node.ts': `import type { Message } from '../../cluster/gossip/message.ts'
     import type { Limit } from '../limiter/policy.ts'
     export type Node = Message & Limit`,
-  'src/rollouts/trial/trial.ts': "export type { Limit as Trial } from '../../limiter/policy.ts'",
+  'src/control/rollouts/trial/trial.ts':
+    "export type { Limit as Trial } from '../../limiter/policy.ts'",
   'src/base/release.ts': "export { hostname } from 'node:os'",
   'src/base/terminal/output.ts':
     'export const print = (text: string) => process.stdout.write(text)',
@@ -78,7 +79,7 @@ const planted: Readonly<
     ["export { edge } from '../edge-3.ts'", foreign],
     ["export { createHash } from 'node:crypto'", unknownModule],
   ],
-  'src/rollouts/trial/planted.ts': [
+  'src/control/rollouts/trial/planted.ts': [
     ["export { edge } from '../../edge-5.ts'", foreign],
     ["export { createHash } from 'node:crypto'", unknownModule],
   ],

@@ -62,11 +62,11 @@ export const directions: Readonly<
       "import 'node:timers'",
     ],
   },
-  'src/managed-limits/planted.ts': {
+  'src/control/managed/planted.ts': {
     forbidden: ["import '../http/problem.ts'", "import '../cli/main.ts'", "import '../index.ts'"],
     allowed: ["import '../rules/rule-book.ts'", "import '../runtime/entries/entry-store.ts'"],
   },
-  'src/rollouts/planted.ts': {
+  'src/control/rollouts/planted.ts': {
     forbidden: ["import '../http/problem.ts'", "import '../cli/main.ts'", "import '../index.ts'"],
     allowed: ["import '../managed-limits/managed-limits.ts'"],
   },

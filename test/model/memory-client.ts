@@ -1,5 +1,5 @@
 import { type Random, seededRandom } from '../../cluster/random.ts'
-import { LimitEditor } from '../../src/managed-limits/limit-editor.ts'
+import { LimitEditor } from '../../src/control/managed/limit-editor.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
 import type { RuleBook } from '../../src/rules/rule-book.ts'
 import { memoryLimits } from '../support/memory-limits.ts'

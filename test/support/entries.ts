@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto'
 import type { EntryWrite } from '../../cluster/entries/entry.ts'
 import { ENTRY_ID_LENGTH } from '../../cluster/entries/entry-id.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { LimitIds } from '../../src/managed-limits/limit-ids.ts'
-import type { IdSecret } from '../../src/runtime/entries/entry-log.ts'
+import { LimitIds } from '../../src/control/managed/limit-ids.ts'
+import type { IdSecret } from '../../src/control/store/entry-log.ts'
 
 /** The ids of limits in tests without a cluster's secret. */
 export const LIMIT_IDS = new LimitIds(Buffer.from('weir'))

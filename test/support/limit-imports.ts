@@ -1,4 +1,4 @@
-import type { ImportProgress } from '../../src/managed-limits/imports/limit-import.ts'
+import type { ImportProgress } from '../../src/control/managed/imports/limit-import.ts'
 
 /** A file that arrives in these pieces. */
 export async function* fileOf(...pieces: readonly string[]) {

@@ -1,7 +1,7 @@
 import { pino } from 'pino'
-import { ManagedLimits } from '../../src/managed-limits/managed-limits.ts'
-import { Rollouts } from '../../src/rollouts/rollouts.ts'
-import { ReplicatedEntryStore } from '../../src/runtime/entries/replicated-entry-store.ts'
+import { ManagedLimits } from '../../src/control/managed/managed-limits.ts'
+import { Rollouts } from '../../src/control/rollouts/rollouts.ts'
+import { ReplicatedEntryStore } from '../../src/control/store/replicated-entry-store.ts'
 import { LIMIT_IDS } from './entries.ts'
 import type { MemoryNode } from './memory-node.ts'
 

@@ -1,4 +1,4 @@
-import type { RolloutView } from '../../src/rollouts/rollout-view.ts'
+import type { RolloutView } from '../../src/control/rollouts/rollout-view.ts'
 import { fetchJson } from './json-requests.ts'
 import { type RealNode, within } from './real-node.ts'
 

@@ -1,5 +1,5 @@
-import type { LimitPage } from '../../src/managed-limits/limit-list.ts'
-import { limitsText } from '../../src/managed-limits/limits-text.ts'
+import type { LimitPage } from '../../src/control/managed/limit-list.ts'
+import { limitsText } from '../../src/control/managed/limits-text.ts'
 import type { KeyInspection } from '../../src/runtime/node-api.ts'
 import type { ApiClient } from '../api/api-client.ts'
 import { byId, setText } from '../dom/element.ts'

@@ -1,5 +1,5 @@
-import { limitsText } from '../../src/managed-limits/limits-text.ts'
-import type { RolloutView } from '../../src/rollouts/rollout-view.ts'
+import { limitsText } from '../../src/control/managed/limits-text.ts'
+import type { RolloutView } from '../../src/control/rollouts/rollout-view.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, isolated, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Rollout } from '../../../src/rollouts/trial/rollout.ts'
+import type { Rollout } from '../../../src/control/rollouts/trial/rollout.ts'
 import { type Experiment, READY_MS } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { type ClientRequest, OBSERVER_INTERVAL_MS } from '../../engine/observer.ts'

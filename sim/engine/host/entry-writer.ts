@@ -21,7 +21,7 @@ export interface EntryWriterDependencies {
 }
 
 /**
- * The entries of one process, as `src/runtime/entries/replicated-entry-store.ts` stores them in
+ * The entries of one process, as `src/control/store/replicated-entry-store.ts` stores them in
  * production: a change is written to the disk first, and then applied and sent.
  */
 export class EntryWriter {

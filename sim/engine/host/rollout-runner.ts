@@ -1,18 +1,18 @@
 import type { EntryChange } from '../../../cluster/entries/entry.ts'
 import type { EntryDigest } from '../../../cluster/entries/entry-digest.ts'
 import type { Replica } from '../../../cluster/replica.ts'
-import type { Answer, CheckRequest, Rejection } from '../../../src/core/limiter/check.ts'
-import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { SLOW_MS } from '../../../src/rollouts/trial/group-counts.ts'
+import { SLOW_MS } from '../../../src/control/rollouts/trial/group-counts.ts'
 import {
   parseRollout,
   type Rollout,
   type RolloutEnd,
   type RolloutIds,
   rolloutText,
-} from '../../../src/rollouts/trial/rollout.ts'
-import { Trial } from '../../../src/rollouts/trial/trial.ts'
-import { REVIEW_MS, TrialReviewer } from '../../../src/rollouts/trial/trial-reviewer.ts'
+} from '../../../src/control/rollouts/trial/rollout.ts'
+import { Trial } from '../../../src/control/rollouts/trial/trial.ts'
+import { REVIEW_MS, TrialReviewer } from '../../../src/control/rollouts/trial/trial-reviewer.ts'
+import type { Answer, CheckRequest, Rejection } from '../../../src/core/limiter/check.ts'
+import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { rolloutIdsOf } from '../entry-ids.ts'
 import { getOrCreate } from '../maps.ts'
 import type { RolloutStart } from '../rollout-start.ts'
@@ -40,7 +40,7 @@ class RuleEntries {
 }
 
 /**
- * The rollouts of one process, as `src/rollouts/rollouts.ts` runs them in production. After a
+ * The rollouts of one process, as `src/control/rollouts/rollouts.ts` runs them in production. After a
  * promotion, each check contains the new limits. In production the node gets new rules.
  */
 export class RolloutRunner {

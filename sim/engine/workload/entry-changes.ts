@@ -1,7 +1,7 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 
 /**
- * An operator changes an entry at a node, as `src/runtime/entries/` does in production. Nothing
+ * An operator changes an entry at a node, as `src/control/store/` does in production. Nothing
  * happens if the node is down. Times count from when the cluster is ready.
  */
 export interface EntryChange {

@@ -1,4 +1,4 @@
-import { delimiterOf, parseCells } from '../../managed-limits/files/csv-record.ts'
+import { delimiterOf, parseCells } from '../../control/managed/files/csv-record.ts'
 import type { LoggedRequest } from './logged-request.ts'
 import { NamedValues } from './named-values.ts'
 

@@ -1,15 +1,15 @@
 import { countText } from '../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
+import { defaultAlgorithm } from '../../control/managed/limit-index.ts'
+import type { LimitPage } from '../../control/managed/limit-list.ts'
+import { limitsText } from '../../control/managed/limits-text.ts'
 import {
   PERIODS_MS,
   type PeakList,
   type PeakPeriod,
 } from '../../limited-keys/usage/cluster-peaks.ts'
 import { type KeyPeak, KeyPeaks } from '../../limited-keys/usage/key-peaks.ts'
-import { defaultAlgorithm } from '../../managed-limits/limit-index.ts'
-import type { LimitPage } from '../../managed-limits/limit-list.ts'
-import { limitsText } from '../../managed-limits/limits-text.ts'
 import { isTiered } from '../../rules/definition.ts'
 import { writtenLimits } from '../../rules/render-limit.ts'
 import { findUnknownRule } from '../../rules/rule-book.ts'

@@ -2,9 +2,9 @@ import { type Stats, watch } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import type { Logger } from 'pino'
+import { logReload } from '../../control/reload/log-reload.ts'
 import { type Reloaded, RulesError } from '../../index.ts'
 import { listConfigFiles } from '../../rules/envoy/config-files.ts'
-import { logReload } from '../../runtime/log-reload.ts'
 
 /**
  * Editors write files in several steps, and mounted folders swap links. The rules are read when

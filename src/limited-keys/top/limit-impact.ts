@@ -1,5 +1,5 @@
-import type { LimitEntry } from '../../managed-limits/limit-entry.ts'
-import type { ManagedLimits } from '../../managed-limits/managed-limits.ts'
+import type { LimitEntry } from '../../control/managed/limit-entry.ts'
+import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
 import { BLOCKED, type LimitSet, UNLIMITED } from '../../rules/definition.ts'
 import type { ClusterTopKeys } from './cluster-top-keys.ts'
 import { REPORTED_KEYS_MAX } from './top-keys.ts'

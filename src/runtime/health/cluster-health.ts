@@ -1,4 +1,4 @@
-import type { ManagedLimits } from '../../managed-limits/managed-limits.ts'
+import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
 import type { MissingMember, Timeline } from '../../telemetry/timeline/timeline.ts'
 import type { Forgotten, RefusedOrder } from '../cluster/cluster-admin.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'

@@ -1,6 +1,6 @@
+import type { LimitView } from '../../../control/managed/limit-view.ts'
+import { limitsText, namesOf } from '../../../control/managed/limits-text.ts'
 import type { LimitImpact } from '../../../limited-keys/top/limit-impact.ts'
-import type { LimitView } from '../../../managed-limits/limit-view.ts'
-import { limitsText, namesOf } from '../../../managed-limits/limits-text.ts'
 
 export const HEADING = ['RULE', 'KEY', 'LIMITS', 'UNTIL', 'CHANGED', 'BY', 'REASON', 'ID']
 

@@ -1,7 +1,7 @@
 import { type Static, Type } from 'typebox'
 import { ENTRY_ID_LENGTH } from '../../../../cluster/entries/entry-id.ts'
-import type { LimitPage } from '../../../managed-limits/limit-list.ts'
-import type { ChangeView, LimitView } from '../../../managed-limits/limit-view.ts'
+import type { LimitPage } from '../../../control/managed/limit-list.ts'
+import type { ChangeView, LimitView } from '../../../control/managed/limit-view.ts'
 import { optionalText, strictObject } from '../schema-parts.ts'
 
 /** The schemas of the limits that operators set at run time. */

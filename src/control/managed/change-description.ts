@@ -1,0 +1,65 @@
+import { isTiered, type OverrideDefinition, type RulesDefinition } from '../../rules/definition.ts'
+import { renderLimits } from '../../rules/render-limit.ts'
+import { differences } from '../../rules/rules-diff.ts'
+import { applyChanges, withoutOverrides } from './effective-rules.ts'
+import { findOverride } from './file-limits.ts'
+import { isOfOneKey, type LimitEntry, parseEntry, type Target } from './limit-entry.ts'
+import type { ManagedLimits } from './managed-limits.ts'
+
+const NOTHING: RulesDefinition = { rules: [], tiers: [], overrides: [] }
+
+/**
+ * Describes what changes for clients, in the lines of `weir rules diff`. `entry`: the new one, or
+ * undefined if the limits of the rules file apply again.
+ */
+export function describeChange(
+  limits: ManagedLimits,
+  id: string,
+  target: Target,
+  entry: LimitEntry | undefined,
+): readonly string[] {
+  if (target.kind === 'key') {
+    const after =
+      entry !== undefined && isOfOneKey(entry)
+        ? limits.toOverride(entry)
+        : findOverride(limits, id, target)
+    const before = currentOverride(limits, id) ?? findOverride(limits, id, target)
+    // What is stored may have only the hash of the key.
+    const key = target.key ?? target.keyHash
+    const [change, ...others] = differences(withOverride(before, key), withOverride(after, key))
+    const isNew = before === undefined && after !== undefined
+    const replaced = isNew ? limitsOfRule(limits, target.name) : ''
+    return change === undefined ? [] : [`${change}${replaced}`, ...others]
+  }
+  // Not the rules in force: they may lack other changes that are stored already.
+  const before = new Map([...limits.changes].filter(([, one]) => !limits.isExpired(one)))
+  const after = new Map(before)
+  if (entry === undefined) after.delete(id)
+  else after.set(id, entry)
+  return differences(rulesWith(limits, before), rulesWith(limits, after))
+}
+
+/** The rules of the file with these changes, without overrides. */
+function rulesWith(
+  limits: ManagedLimits,
+  changes: ReadonlyMap<string, LimitEntry>,
+): RulesDefinition {
+  const entries = [...changes].map(([id, entry]) => ({ id, entry }))
+  const { definition } = applyChanges(withoutOverrides(limits.file), entries, limits).book
+  return { ...definition, overrides: [] }
+}
+
+/** The limits of a key replace all limits of its rule, which is easily forgotten. */
+function limitsOfRule({ book }: ManagedLimits, name: string): string {
+  const { limits } = book.definitions.find((rule) => rule.name === name) ?? {}
+  return limits === undefined || isTiered(limits) ? '' : `, instead of ${renderLimits(limits)}`
+}
+
+function currentOverride(limits: ManagedLimits, id: string): OverrideDefinition | undefined {
+  const entry = parseEntry(limits.store.get(id)?.value)
+  return entry !== undefined && isOfOneKey(entry) ? limits.toOverride(entry) : undefined
+}
+
+function withOverride(override: OverrideDefinition | undefined, key = ''): RulesDefinition {
+  return override === undefined ? NOTHING : { ...NOTHING, overrides: [{ ...override, key }] }
+}

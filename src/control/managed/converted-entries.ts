@@ -1,0 +1,49 @@
+import type { EntryWrite } from '../../../cluster/entries/entry.ts'
+import type { EntryVersions } from '../../../cluster/entries/entry-versions.ts'
+import type { RuleBook } from '../../rules/rule-book.ts'
+import type { ConvertedEntries } from '../store/entry-log.ts'
+import { shapeOf } from './effective-rules.ts'
+import { isKeyEntry, type KeyedRule, parseEntry, targetOf } from './limit-entry.ts'
+import type { LimitIds } from './limit-ids.ts'
+import { mergeRules, type RuleChange } from './merged-rules.ts'
+
+/**
+ * Gives entries new ids after the cluster's secret has changed. All nodes do the same with theirs, so
+ * the stamps stay. Limits of which only the hash of the key was stored are lost.
+ */
+export function convertEntries(
+  former: EntryVersions,
+  file: RuleBook,
+  ids: LimitIds,
+): ConvertedEntries {
+  const rules = rulesWith(former, file)
+  const writes: EntryWrite[] = []
+  let lost = 0
+  for (const write of former.all()) {
+    const entry = parseEntry(write.value ?? formerValue(former, write.id))
+    if (entry !== undefined && 'key_hash' in entry) {
+      if (write.value !== null && former.table.get(write.id)?.value === write.value) lost += 1
+    } else if (entry === undefined || !isKeyEntry(entry)) writes.push(write)
+    else {
+      const rule = rules.get(entry.rule) ?? { name: entry.rule }
+      writes.push({ ...write, id: ids.idOf(targetOf(entry), rule) })
+    }
+  }
+  return { writes, lost }
+}
+
+/** What a removed entry was about. */
+function formerValue(versions: EntryVersions, id: string): string | undefined {
+  return versions.historyOf(id).find(({ write }) => write.value !== null)?.write.value ?? undefined
+}
+
+/** The rules that determine the form of keys, also those that were defined at run time. */
+function rulesWith(former: EntryVersions, file: RuleBook): ReadonlyMap<string, KeyedRule> {
+  const changes = [...former.table.writes()].flatMap(({ id, value }): RuleChange[] => {
+    const entry = value?.includes('"name":') ? parseEntry(value) : undefined
+    return entry !== undefined && 'name' in entry ? [{ id, entry }] : []
+  })
+  const merged = mergeRules(shapeOf(file), changes)
+  const rules = merged.type === 'valid' ? merged.definition.rules : file.definitions
+  return new Map(rules.map((rule) => [rule.name, rule]))
+}

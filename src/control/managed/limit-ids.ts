@@ -1,0 +1,43 @@
+import { createHash } from 'node:crypto'
+import { ENTRY_ID_LENGTH } from '../../../cluster/entries/entry-id.ts'
+import { canonicalKey } from '../../rules/override-table.ts'
+import { SECRET_NAME_LENGTH } from '../store/log-format.ts'
+import { hashedId, type KeyedRule, type Target } from './limit-entry.ts'
+
+const HASH_SEPARATOR = '.'
+
+/**
+ * Gives entries their ids. Two nodes that set the same thing use the same id, so the last of them
+ * wins. The id of a key is a hash that needs the cluster's secret. Others cannot test which keys have
+ * limits.
+ */
+export class LimitIds {
+  readonly #secret: string
+  /** Differs for each secret, and does not reveal it. */
+  readonly secretName: string
+
+  /** `secret`: the cluster's secret, or its name if it has none. */
+  constructor(secret: Uint8Array) {
+    this.#secret = createHash('sha256').update('weir limit ids').update(secret).digest('base64url')
+    this.secretName = hashedId('secret of limits', this.#secret).slice(0, SECRET_NAME_LENGTH)
+  }
+
+  idOf({ kind, name, key, keyHash }: Target, rule: KeyedRule): string {
+    if (keyHash !== undefined) return keyHash.slice(0, ENTRY_ID_LENGTH)
+    if (key === undefined) return hashedId(kind, name, '')
+    // Some editors save accents as separate characters.
+    return hashedId(this.#secret, kind, name, canonicalKey(rule, key).normalize())
+  }
+
+  /** What is stored and shown of a key instead of its text. `id`: that of its limits. */
+  hashOf(id: string): string {
+    return `${id}${HASH_SEPARATOR}${this.secretName}`
+  }
+
+  /** Whether the text is the hash of a key, made with this secret. */
+  isHash(text: string): boolean {
+    return HASH.test(text) && text.endsWith(`${HASH_SEPARATOR}${this.secretName}`)
+  }
+}
+
+const HASH = new RegExp(`^[\\w-]{${ENTRY_ID_LENGTH}}\\.[\\w-]{${SECRET_NAME_LENGTH}}$`)

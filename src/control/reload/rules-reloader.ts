@@ -1,0 +1,186 @@
+import { setImmediate } from 'node:timers/promises'
+import type { Logger } from 'pino'
+import type { ConfigOrigin, ConfigSource } from '../../rules/envoy/config-source.ts'
+import { addGatewayRules, NO_RULES } from '../../rules/envoy/gateway-rules.ts'
+import { parseRulesValue } from '../../rules/load.ts'
+import { loadInBackground } from '../../rules/load-in-background.ts'
+import type { RuleBook, WholeMode } from '../../rules/rule-book.ts'
+import { differences } from '../../rules/rules-diff.ts'
+import { RulesError } from '../../rules/rules-error.ts'
+import type { WarningListener } from '../../rules/warning-listener.ts'
+import type { Runtime } from '../../runtime/runtime.ts'
+import type { Clock } from '../../runtime/timing/clock.ts'
+import type { Metrics } from '../../telemetry/metrics/metrics.ts'
+
+export type { WholeMode } from '../../rules/rule-book.ts'
+
+/**
+ * Path or text of a rules file, a list of rules, or an object with the structure of a rules file.
+ */
+export type RulesSource = string | object
+
+/** The result of a reload. */
+export interface Reloaded {
+  /** Hash of the rules. Equal rules have equal versions. */
+  readonly version: string
+  /** One line for each change, as in `weir rules diff`. Empty if nothing has changed. */
+  readonly differences: readonly string[]
+}
+
+export interface RulesReadOptions {
+  readonly clock: Clock
+  /** Gets a warning for each part of the rules that is valid but has no effect. */
+  readonly log: Logger
+  readonly mode: WholeMode | undefined
+  /** The configuration of envoyproxy/ratelimit, whose limits become further rules. */
+  readonly gateway?: GatewayConfig | undefined
+}
+
+export interface GatewayConfig extends ConfigOrigin {
+  /** Whether the node also starts if they are not valid. */
+  readonly canStartRefused?: boolean
+}
+
+/** The rules of a node that starts, and how it reads the next ones. */
+export interface FirstRules {
+  readonly book: RuleBook
+  readonly readOptions: RulesReadOptions
+}
+
+/** Like `readRuleBook`, for a node that starts. */
+export async function readFirstRules(
+  rules: RulesSource,
+  readOptions: RulesReadOptions,
+): Promise<FirstRules> {
+  const { gateway, log } = readOptions
+  try {
+    return { book: await readRuleBook(rules, readOptions), readOptions }
+  } catch (error) {
+    if (!(error instanceof RulesError) || gateway?.canStartRefused !== true) throw error
+    const problems = error.message.split('\n')
+    const message = 'the limits for gateways are not valid: calls get an error until they are'
+    log.error({ event: 'rules_refused', file: gateway.path, problems }, message)
+    const withoutLimits = { ...readOptions, gateway: { ...gateway, received: null } }
+    const book = await readRuleBook(rules, withoutLimits)
+    return { book, readOptions: gateway.received === undefined ? readOptions : withoutLimits }
+  }
+}
+
+function isEmptyList(rules: RulesSource): boolean {
+  return Array.isArray(rules) && rules.length === 0
+}
+
+/**
+ * `rules` can be an empty list if there is a configuration for gateways.
+ *
+ * @throws RulesError
+ */
+export async function readRuleBook(
+  rules: RulesSource,
+  { clock, log, mode, gateway }: RulesReadOptions,
+): Promise<RuleBook> {
+  const listener: WarningListener = {
+    nowMs: clock.nowMs(),
+    onWarning: ({ place, code, message }) => {
+      log.warn({ event: 'rules_warning', place, code }, message)
+    },
+  }
+  const hasRules = gateway === undefined || !isEmptyList(rules)
+  const read = () => {
+    return typeof rules === 'string'
+      ? loadInBackground(rules, listener)
+      : parseRulesValue(rules, listener)
+  }
+  const own = hasRules ? await read() : NO_RULES
+  const hasLimits = gateway !== undefined && gateway.received !== null
+  const book = hasLimits ? await addGatewayRules(own, gateway, listener) : own
+  return mode === undefined ? book : book.inMode(mode)
+}
+
+/** The rules of the file, to which the limits that are set at run time are added. */
+interface FileLimits {
+  readonly file: RuleBook
+  /** Resolves when the new rules are in force. */
+  changeFile(book: RuleBook): Promise<void>
+}
+
+export interface RulesReloaderDependencies {
+  readonly runtime: Runtime
+  readonly metrics: Metrics
+  /** Merges the rules of the file with what operators have set at run time. */
+  readonly limits: FileLimits
+}
+
+/** Reloads rules. Reloads run one after another, so the last call determines the rules. */
+export class RulesReloader {
+  readonly #runtime: Runtime
+  readonly #metrics: Metrics
+  readonly #limits: FileLimits
+  #readOptions: RulesReadOptions
+  #source: RulesSource
+  #lastReload: Promise<unknown> = Promise.resolve()
+
+  constructor(
+    { runtime, metrics, limits }: RulesReloaderDependencies,
+    rules: RulesSource,
+    readOptions: RulesReadOptions,
+  ) {
+    this.#runtime = runtime
+    this.#metrics = metrics
+    this.#limits = limits
+    this.#source = rules
+    this.#readOptions = readOptions
+  }
+
+  /** Default for `rules`: the source of the last successful reload. */
+  reload(rules?: RulesSource): Promise<Reloaded> {
+    return this.#enqueue(() => this.#read(rules ?? this.#source, this.#readOptions))
+  }
+
+  /** Replaces the limits for gateways by those that a server has sent. */
+  receive(received: readonly ConfigSource[]): Promise<Reloaded> {
+    return this.#enqueue(() => {
+      const { gateway, ...others } = this.#readOptions
+      return this.#read(this.#source, { ...others, gateway: gateway && { ...gateway, received } })
+    })
+  }
+
+  #enqueue(read: () => Promise<Reloaded>): Promise<Reloaded> {
+    const reloaded = this.#lastReload.then(read)
+    this.#lastReload = reloaded.catch(() => undefined)
+    return reloaded
+  }
+
+  async #read(rules: RulesSource, readOptions: RulesReadOptions): Promise<Reloaded> {
+    try {
+      const book = await readRuleBook(rules, readOptions)
+      // With thousands of overrides, each step takes some milliseconds. Between them, the node
+      // answers checks.
+      await setImmediate()
+      const { definition, version } = this.#limits.file
+      const changes = differences(definition, book.definition)
+      const isChanged = book.version !== version
+      const limits = book.definition.descriptorLimits
+      if (changes.length === 0 && definition.descriptorLimits?.version !== limits?.version)
+        changes.push('descriptors have other names or replace other limits')
+      await setImmediate()
+      if (isChanged) await this.#limits.changeFile(book)
+      this.#runtime.setRulesError(null)
+      const { timeline, name } = this.#runtime
+      timeline.end('rules_refused', name, this.#runtime.timeMs())
+      timeline.add({ type: 'rules', name: '', detail: book.version }, this.#runtime.timeMs())
+      this.#source = rules
+      this.#readOptions = readOptions
+      this.#metrics.countReload(isChanged ? 'changed' : 'unchanged')
+      return { version: book.version, differences: changes }
+    } catch (error) {
+      this.#metrics.countReload('refused')
+      const message = error instanceof Error ? error.message : String(error)
+      this.#runtime.setRulesError(message)
+      const { timeline, name } = this.#runtime
+      const [detail = ''] = message.split('\n')
+      timeline.add({ type: 'rules_refused', name, detail }, this.#runtime.timeMs())
+      throw error
+    }
+  }
+}

@@ -1,0 +1,213 @@
+import { gzipSync } from 'node:zlib'
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import { type FileItem, readLimitFile } from '../../../../src/control/managed/files/limit-file.ts'
+import { COLUMNS, renderRow } from '../../../../src/control/managed/files/limit-row.ts'
+import type { LimitEntry } from '../../../../src/control/managed/limit-entry.ts'
+
+/** Reads a file that arrives in pieces of this length. */
+async function readGroups(content: string | Buffer, pieceLength: number) {
+  const bytes = Buffer.from(content as string)
+  async function* pieces() {
+    for (let at = 0; at < bytes.length; at += pieceLength)
+      yield bytes.subarray(at, at + pieceLength)
+  }
+  const groups: (readonly FileItem[])[] = []
+  for await (const group of readLimitFile(pieces())) groups.push(group)
+  return groups
+}
+
+async function read(content: string | Buffer, pieceLength = 7): Promise<FileItem[]> {
+  return (await readGroups(content, pieceLength)).flat()
+}
+
+const ACME = { rule: 'r', key: 'Zoë', limits: [{ rate: '5000/m', burst: 500 }] }
+
+test('a file is read in groups, so that the node answers checks between them', async () => {
+  const groups = await readGroups('{"rule":"api"}\n'.repeat(1_050), 65_536)
+  expect(Math.max(...groups.map(({ length }) => length))).toBe(100)
+  expect(groups.flat()).toHaveLength(1_050)
+})
+
+describe('CSV from a spreadsheet', () => {
+  const text = 'Rule,Key,Rate,Burst\r\nr,Zoë,5000/m,500\r\n'
+  const utf16 = Buffer.from(`\ufeff${text}`, 'utf16le')
+
+  test.each<[string, string | Buffer]>([
+    ['with commas', text],
+    ['with semicolons', text.replaceAll(',', ';')],
+    ['with tabs, in UTF-16', Buffer.from(`\ufeff${text.replaceAll(',', '\t')}`, 'utf16le')],
+    ['in big-endian UTF-16', Buffer.from(utf16).swap16()],
+    ['with a byte-order mark', `\ufeff${text}`],
+    ['in Windows-1252', Buffer.from(text, 'latin1')],
+    ['with the line that names the separator', `sep=;\r\n${text.replaceAll(',', ';')}`],
+    ['with line ends of old Macs', text.replaceAll('\r\n', '\r')],
+    ['without a line end', text.trimEnd()],
+    ['with quotes', text.replace(/[^,\r\n]+/g, (cell) => `"${cell}"`)],
+    ['with empty rows at the start', `,,,\r\n${text}`],
+    ['with a column that was once used', text.replaceAll('\r\n', ',\r\n')],
+    ['with spaces and empty rows', text.replace('r,', ' r , ').replace('\r\n', '\r\n,,,\r\n\r\n')],
+  ])('%s gives the same limits', async (_, content) => {
+    expect((await read(content)).map(({ value }) => value)).toEqual([ACME])
+  })
+
+  test('can have spaces in rates', async () => {
+    const [item] = await read('rule,key,rate,burst\nr,Zoë,5000 / M,500')
+    expect(item?.value).toEqual(ACME)
+  })
+
+  test('has rates that are not valid as they are written, for the error', async () => {
+    const [item] = await read('rule,key,rate\nr,a,5000 per 2 Hours')
+    expect(item?.value).toMatchObject({ limits: [{ rate: '5000 per 2 Hours' }] })
+  })
+
+  test('can have lists of limits, tiers, rules and other columns of an export', async () => {
+    const rows = [
+      COLUMNS.join(),
+      'r,a,,"[{""rate"":""1/s""},{""rate"":""9/m""}]",,2030-01-01T00:00:00Z,why,ana,2029',
+      'r,,,UNLIMITED',
+      ',,gold,10/s',
+      'new,,,"{""key"":""{ip}"",""limits"":[{""rate"":""1/s""}]}"',
+    ]
+    const expires = '2030-01-01T00:00:00Z'
+    const limits = [{ rate: '1/s' }]
+    expect((await read(rows.join('\n'))).map(({ value }) => value)).toEqual([
+      {
+        ...{ rule: 'r', key: 'a', expires, reason: 'why', author: 'ana', changed: '2029' },
+        limits: [{ rate: '1/s' }, { rate: '9/m' }],
+      },
+      { rule: 'r', limits: 'unlimited' },
+      { tier: 'gold', limits: [{ rate: '10/s' }] },
+      { name: 'new', key: '{ip}', limits },
+    ])
+  })
+
+  test('has the same limits after an export, whatever the keys are', async () => {
+    const key = fc.string({ unit: 'binary', minLength: 1 })
+    const formula = key.map((text) => `=${text}`)
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(fc.oneof(key, formula, fc.constantFrom("'=1+1", '1.5E+12', ' ', '\n'))),
+        async (keys) => {
+          const entries = keys.map((text): LimitEntry => ({ ...ACME, key: text }))
+          const details = { reason: '', author: '', changed: '' }
+          const rows = entries.map((entry) => renderRow(entry, details))
+          const items = await read([COLUMNS.join(), ...rows, ''].join('\r\n'), 64)
+          expect(items.map(({ value }) => value)).toEqual(entries)
+        },
+      ),
+    )
+  })
+
+  test('never has a cell that a spreadsheet calculates', () => {
+    const details = { reason: '@SUM(1)', author: '-1', changed: '' }
+    const row = renderRow({ ...ACME, key: '=cmd|x' }, details)
+    expect(row).toBe(`r,"'=cmd|x",,5000/m,500,,'@SUM(1),'-1,,`)
+  })
+
+  test.each(['\t', '\r', '\n', '\0'])('has a text cell for %j before a formula', (character) => {
+    const details = { reason: `${character}=1+1`, author: '', changed: '' }
+    expect(renderRow(ACME, details)).toContain(`'${character}=1+1`)
+  })
+})
+
+test.each([
+  [
+    'r,a,5000/m,1,000',
+    'the cell "000" has no column: put quotes around cells that contain the separator',
+  ],
+  ['r,a,5000/m,"1,000"', 'the burst "1,000" has separators: write only digits, such as 1000'],
+  ['r,a,5000/m,1.000', 'the burst "1.000" has separators: write only digits, such as 1000'],
+  [
+    'r,1.23457E+15,5000/m,',
+    'a spreadsheet has shortened the key "1.23457E+15": format the column as text, and enter the complete number again',
+  ],
+])('a row of a spreadsheet is not misunderstood: %s', async (row, error) => {
+  expect(await read(`rule,key,rate,burst\n${row}`)).toEqual([{ line: 2, error }])
+})
+
+test.each([',', ';', '\t'])(
+  'a spreadsheet can have an empty cell before one with quotes: %j',
+  async (delimiter) => {
+    const rows = [
+      ['rule', 'rate', 'key', 'reason'],
+      ['r', '5/m', '', '"new ""plan"""'],
+    ]
+    const [item] = await read(rows.map((cells) => cells.join(delimiter)).join('\n'))
+    expect(item?.value).toMatchObject({ rule: 'r', reason: 'new "plan"' })
+    expect(item?.value).not.toHaveProperty('key')
+  },
+)
+
+test('lines of a spreadsheet can have different encodings', async () => {
+  const rows = [Buffer.from('rule,key,rate\nr,zoë,1/s\n'), Buffer.from('r,rené,2/s\n', 'latin1')]
+  const items = await read(
+    Buffer.concat([...rows, Buffer.from('r,zoé,3/s\nr,noé,3/s', 'latin1')]),
+    1_000,
+  )
+  expect(items.map(({ value }) => (value as { key: string }).key)).toEqual([
+    'zoë',
+    'rené',
+    'zoé',
+    'noé',
+  ])
+  expect(items.map(({ warning }) => warning)).toEqual([
+    undefined,
+    expect.stringMatching(/^not in UTF-8, so it is read as Windows-1252: "r,rené,2\/s"/),
+    undefined,
+    undefined,
+  ])
+})
+
+test('a line in Windows-1252 can have a euro sign', async () => {
+  const [item] = await read(Buffer.from('rule,key,rate\nr,5\x80,1/s\n', 'latin1'))
+  expect(item?.value).toMatchObject({ key: '5€' })
+})
+
+test.each([
+  ['rule,key,rate,', 'r,a,1/s,x', 'the cell "x" has no column: name it in the first line'],
+  ['rule,key,rate,limits', 'r,a,1/s,2/s', 'two columns have limits: empty one of the cells'],
+])('a cell without a clear column is an error: %s', async (heading, row, error) => {
+  expect((await read(`${heading}\n${row}`))[0]?.error).toMatch(error)
+})
+
+test('a number that a spreadsheet may have rounded causes a warning', async () => {
+  const rows = ['rule,key,rate', 'r,175928847299117000,1/s', 'r,175928847299117063,1/s']
+  const items = await read(rows.join('\n'))
+  expect(items.map(({ warning }) => warning?.slice(0, 40))).toEqual([
+    'key "175928847299117000" may be rounded,',
+    undefined,
+  ])
+})
+
+describe('a line', () => {
+  test.each([
+    ['{"rule":"r"}\n{"rule":', 'not JSON'],
+    ['rule,key,rate\nr,"a,1/s\n', 'a quote is not closed'],
+    [`{"a":"${'x'.repeat(70_000)}"}`, 'the line is longer than 65536 characters'],
+  ])('that cannot be read is reported: %#', async (text, error) => {
+    expect((await read(text, 4_096)).at(-1)?.error).toMatch(error)
+  })
+
+  test('with a quote that is not closed takes no longer than others', async () => {
+    const startMs = performance.now()
+    const items = await read(`rule,key,rate\nr,"a,1/s${'\n'.repeat(60_000)}`, 65_536)
+    expect(items).toEqual([{ line: 2, error: 'a quote is not closed: add it' }])
+    expect(performance.now() - startMs).toBeLessThan(2_000)
+  })
+
+  test('has its number also below cells with several lines', async () => {
+    const items = await read('rule,key,rate\nr,"a\nb",1/s\nr,c,2/s\n')
+    expect(items.map(({ line }) => line)).toEqual([2, 4])
+  })
+})
+
+test.each([
+  ['rule,kye,rate\n', 'the column "kye" is unknown (did you mean "key"?)'],
+  ['rule,key\n', 'the column "limits" is missing'],
+  ['[\n{"rule":"r"}]', 'the file is a JSON list'],
+  ['PK\x03\x04\x14\0\x06\0', 'the file is a workbook of a spreadsheet: save it as CSV'],
+  [gzipSync('rule,key,rate\n'), 'the file is compressed with gzip: unpack it first'],
+])('a file without a valid beginning is refused: %j', async (text, message) => {
+  await expect(read(text)).rejects.toThrow(message)
+})

@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
+import { historyStart, listChanges } from '../../../src/control/managed/limit-list.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
+import { memoryLimits } from '../../support/memory-limits.ts'
+import { MemoryNode } from '../../support/memory-node.ts'
+
+const BY_OPS = { author: 'ops' }
+
+function world() {
+  const node = new MemoryNode(parseRulesValue([{ name: 'api', limits: [{ rate: '5/m' }] }]))
+  const limits = memoryLimits(node)
+  return { node, limits, editor: new LimitEditor(limits) }
+}
+
+test('a node that was added later says since when its history is complete', async () => {
+  const [first, added] = [world(), world()]
+  for (const rate of ['1/m', '2/m', '3/m']) {
+    await first.editor.set({ rule: 'api', key: 'acme', limits: [{ rate }] }, BY_OPS)
+    first.node.nowMs += 1_000
+  }
+  const writes = [...first.node.replica.entries.versions.withReplaced('', '')]
+  added.node.replica.entries.restore(writes, first.node.nowMs)
+  const [, second, oldest] = listChanges(first.limits, 10)
+  expect(historyStart(first.limits)).toBe(0)
+  expect(listChanges(added.limits, 10)).toHaveLength(2)
+  const startMs = historyStart(added.limits, second?.id)
+  expect(startMs).toBe(Date.parse(oldest?.changed ?? '') + 1)
+  expect(historyStart(added.limits)).toBe(startMs)
+})
