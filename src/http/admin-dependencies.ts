@@ -1,10 +1,10 @@
 import type { AdaptiveLimits } from '../control/adaptive/adaptive-limits.ts'
 import type { ManagedLimits } from '../control/managed/managed-limits.ts'
 import type { Rollouts } from '../control/rollouts/rollouts.ts'
+import type { KeyParts } from '../insight/allotments/key-allotments.ts'
 import type { ClusterTimeline } from '../insight/cluster-timeline.ts'
-import type { LimitedKeys } from '../limited-keys/limited-keys.ts'
-import type { ClusterOverview } from '../runtime/status/cluster-overview.ts'
-import type { KeyParts } from '../runtime/status/key-parts.ts'
+import type { LimitedKeys } from '../insight/keys/key-insight.ts'
+import type { ClusterOverview } from '../insight/overview/cluster-overview.ts'
 import type { HttpServerDependencies } from './http-server.ts'
 
 /** What the routes of the admin server work with. */

@@ -1,8 +1,8 @@
 import type { FastifyError, FastifyInstance, RouteHandlerMethod } from 'fastify'
 import type { AdaptiveLimits } from '../control/adaptive/adaptive-limits.ts'
-import type { LimitedKeys } from '../limited-keys/limited-keys.ts'
+import type { KeyParts } from '../insight/allotments/key-allotments.ts'
+import type { LimitedKeys } from '../insight/keys/key-insight.ts'
 import type { HeaderFamily } from '../rules/definition.ts'
-import type { KeyParts } from '../runtime/status/key-parts.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
 import { createClientAddressReader } from '../server/auth/client-address.ts'
 import {

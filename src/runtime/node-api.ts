@@ -9,9 +9,9 @@ import type { RuleBook } from '../rules/rule-book.ts'
 import type { MissingMember } from '../telemetry/timeline/timeline.ts'
 import type { Forgotten, Joined, RefusedOrder } from './cluster/cluster-admin.ts'
 import type { JoinProblem } from './cluster/join-problems.ts'
-import type { DoctorResult } from './health/doctor-result.ts'
 import type { Reserved, Settled, Unsettled } from './reservations.ts'
 import type { RuleEvaluator } from './rule-evaluator.ts'
+import type { DoctorResult } from './status/doctor-result.ts'
 
 /** The API of a running node, for HTTP, the command line and embedding programs. */
 export interface RunningNode {

@@ -1,7 +1,7 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { EventList } from '../../src/insight/cluster-timeline.ts'
-import type { UsageList } from '../../src/limited-keys/usage/cluster-usage.ts'
+import type { UsageList } from '../../src/insight/keys/usage/cluster-usage.ts'
 import { ChaosCluster } from '../chaos/cluster.ts'
 import { getJson } from '../chaos/node-client.ts'
 import { admittedBy } from '../support/node-requests.ts'

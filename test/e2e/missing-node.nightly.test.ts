@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import type { EventList } from '../../src/insight/cluster-timeline.ts'
-import type { DoctorResult } from '../../src/runtime/health/doctor-result.ts'
+import type { DoctorResult } from '../../src/runtime/status/doctor-result.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { clusterOf } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import type {
   ComparedRule,
   ComparisonList,
-} from '../../src/limited-keys/comparison/cluster-comparison.ts'
+} from '../../src/insight/keys/comparison/cluster-comparison.ts'
 import { NGINX_TRIAL } from '../support/proxies.ts'
 import { ProxyStand } from '../support/proxy-stand.ts'
 import { type RealNode, within } from '../support/real-node.ts'

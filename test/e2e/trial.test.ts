@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type {
   ComparedRule,
   ComparisonList,
-} from '../../src/limited-keys/comparison/cluster-comparison.ts'
+} from '../../src/insight/keys/comparison/cluster-comparison.ts'
 import { fetchJson } from '../support/json-requests.ts'
 import type { RealNode } from '../support/real-node.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'

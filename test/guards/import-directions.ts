@@ -70,7 +70,7 @@ export const directions: Readonly<
     forbidden: ["import '../http/problem.ts'", "import '../cli/main.ts'", "import '../index.ts'"],
     allowed: ["import '../managed-limits/managed-limits.ts'"],
   },
-  'src/limited-keys/top/planted.ts': {
+  'src/insight/keys/top/planted.ts': {
     forbidden: ["import '../../http/problem.ts'", "import '../../cli/main.ts'"],
     allowed: ["import '../../runtime/cluster/cluster-queries.ts'"],
   },

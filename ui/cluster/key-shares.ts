@@ -1,4 +1,4 @@
-import type { OverviewMember } from '../../src/runtime/status/cluster-overview.ts'
+import type { OverviewMember } from '../../src/insight/overview/cluster-overview.ts'
 
 const TENTHS_OF_PERCENT = 1_000
 /** The shares are sums of fractions, which are not exact. */

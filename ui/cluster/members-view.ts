@@ -1,6 +1,10 @@
 import { printable } from '../../src/base/terminal/printable.ts'
-import type { OverviewMember } from '../../src/runtime/status/cluster-overview.ts'
-import { CONDITION_TEXTS, conditionOf, isShown } from '../../src/runtime/status/member-condition.ts'
+import type { OverviewMember } from '../../src/insight/overview/cluster-overview.ts'
+import {
+  CONDITION_TEXTS,
+  conditionOf,
+  isShown,
+} from '../../src/insight/overview/member-condition.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'

@@ -1,5 +1,5 @@
-import type { Overview } from '../../src/runtime/status/cluster-overview.ts'
-import { conditionOf } from '../../src/runtime/status/member-condition.ts'
+import type { Overview } from '../../src/insight/overview/cluster-overview.ts'
+import { conditionOf } from '../../src/insight/overview/member-condition.ts'
 import { byId, setText, svgElement } from '../dom/element.ts'
 import { listed, plural, tenthsOfPercent } from '../dom/numbers.ts'
 import { keyShares } from './key-shares.ts'

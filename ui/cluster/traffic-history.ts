@@ -1,4 +1,4 @@
-import type { OverviewMember } from '../../src/runtime/status/cluster-overview.ts'
+import type { OverviewMember } from '../../src/insight/overview/cluster-overview.ts'
 import type { AnswersPerSecond } from '../../src/telemetry/metrics/recent-answers.ts'
 
 /** The width of the chart, in seconds. */

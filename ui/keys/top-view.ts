@@ -1,4 +1,4 @@
-import type { TopKey, TopList, TopOfRule } from '../../src/limited-keys/top/cluster-top-keys.ts'
+import type { TopKey, TopList, TopOfRule } from '../../src/insight/keys/top/cluster-top-keys.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, isolated, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'

@@ -1,4 +1,4 @@
-import type { UsageList, UsageRow } from '../../src/limited-keys/usage/cluster-usage.ts'
+import type { UsageList, UsageRow } from '../../src/insight/keys/usage/cluster-usage.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, setText, svgElement } from '../dom/element.ts'
 import { dateAndTime, dayAndTime, nodesText, plural, wholeNumber } from '../dom/numbers.ts'

@@ -1,5 +1,5 @@
 import { perSecondText } from '../../src/base/terminal/per-second-text.ts'
-import type { ListedQuota, QuotaList } from '../../src/limited-keys/cluster-quotas.ts'
+import type { ListedQuota, QuotaList } from '../../src/insight/allotments/cluster-quotas.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, isolated, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'

@@ -1,8 +1,8 @@
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import { renderTable } from '../../base/terminal/table.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
+import { CONDITION_TEXTS, conditionOf } from '../../insight/overview/member-condition.ts'
 import type { ClusterStatus, MemberStatus } from '../../runtime/node-api.ts'
-import { CONDITION_TEXTS, conditionOf } from '../../runtime/status/member-condition.ts'
 import { type AccessOptions, type AdminCommandOptions, requestOrFail } from '../node-client.ts'
 
 /** The cluster as seen by the node at this admin address. */

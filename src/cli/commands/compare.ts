@@ -4,7 +4,7 @@ import type {
   ComparedKey,
   ComparedRule,
   ComparisonList,
-} from '../../limited-keys/comparison/cluster-comparison.ts'
+} from '../../insight/keys/comparison/cluster-comparison.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'
 import { printTable, printUnanswered } from '../print-list.ts'

@@ -1,9 +1,9 @@
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import { renderTable } from '../../base/terminal/table.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import { runDoctorChecks } from '../../runtime/health/doctor-checks.ts'
-import type { DoctorResult } from '../../runtime/health/doctor-result.ts'
+import { runDoctorChecks } from '../../insight/health/doctor-checks.ts'
 import type { NodeStatus } from '../../runtime/node-api.ts'
+import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 import {
   type AccessOptions,
   type AdminCommandOptions,

@@ -2,16 +2,16 @@ import { countText } from '../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../../base/terminal/output.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import type { RefusalsOfKey } from '../../limited-keys/refusals/key-refusals.ts'
-import type { Mode } from '../../rules/definition.ts'
-import type { LimitsInput } from '../../rules/limits-input.ts'
-import type { PartitionInspection } from '../../runtime/node-api.ts'
+import { partText } from '../../insight/allotments/allotment-of-key.ts'
 import type {
   Explanation,
   LimitExplanation,
   RuleExplanation,
-} from '../../runtime/status/explanation.ts'
-import { partText } from '../../runtime/status/part-of-key.ts'
+} from '../../insight/keys/explanation.ts'
+import type { RefusalsOfKey } from '../../insight/keys/refusals/key-refusals.ts'
+import type { Mode } from '../../rules/definition.ts'
+import type { LimitsInput } from '../../rules/limits-input.ts'
+import type { PartitionInspection } from '../../runtime/node-api.ts'
 import type { AccessOptions } from '../node-client.ts'
 import { requestObject } from '../node-requests.ts'
 

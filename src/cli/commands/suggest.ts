@@ -8,8 +8,8 @@ import {
   PERIODS_MS,
   type PeakList,
   type PeakPeriod,
-} from '../../limited-keys/usage/cluster-peaks.ts'
-import { type KeyPeak, KeyPeaks } from '../../limited-keys/usage/key-peaks.ts'
+} from '../../insight/keys/usage/cluster-peaks.ts'
+import { type KeyPeak, KeyPeaks } from '../../insight/keys/usage/key-peaks.ts'
 import { isTiered } from '../../rules/definition.ts'
 import { writtenLimits } from '../../rules/render-limit.ts'
 import { findUnknownRule } from '../../rules/rule-book.ts'

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import type { RefusalList } from '../../limited-keys/refusals/cluster-refusals.ts'
-import type { Refusal } from '../../limited-keys/refusals/refusal.ts'
+import type { RefusalList } from '../../insight/keys/refusals/cluster-refusals.ts'
+import type { Refusal } from '../../insight/keys/refusals/refusal.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'
 

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import type { TopKey, TopList, TopOfRule } from '../../limited-keys/top/cluster-top-keys.ts'
+import type { TopKey, TopList, TopOfRule } from '../../insight/keys/top/cluster-top-keys.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'
 import { printTable, printUnanswered } from '../print-list.ts'

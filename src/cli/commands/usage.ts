@@ -1,6 +1,6 @@
 import type { ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import type { UsageList } from '../../limited-keys/usage/cluster-usage.ts'
+import type { UsageList } from '../../insight/keys/usage/cluster-usage.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'
 import { printTable } from '../print-list.ts'

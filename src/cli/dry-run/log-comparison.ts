@@ -4,8 +4,8 @@ import {
   noPairs,
   type PairCounts,
   pairOf,
-} from '../../limited-keys/comparison/compared-decisions.ts'
-import { DifferingKeys } from '../../limited-keys/comparison/differing-keys.ts'
+} from '../../insight/keys/comparison/compared-decisions.ts'
+import { DifferingKeys } from '../../insight/keys/comparison/differing-keys.ts'
 import type { DryRunResult } from './dry-run.ts'
 
 /** Number of printed keys, those with most differences. */

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import type { ComparisonList } from '../../limited-keys/comparison/cluster-comparison.ts'
+import type { ComparisonList } from '../../insight/keys/comparison/cluster-comparison.ts'
 import { MODES } from '../../rules/definition.ts'
 import { addRoute } from '../add-route.ts'
 import type { AdminServerDependencies } from '../admin-dependencies.ts'

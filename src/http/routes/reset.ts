@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
+import { explain } from '../../insight/keys/explanation.ts'
 import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
-import { explain } from '../../runtime/status/explanation.ts'
 import { addRoute } from '../add-route.ts'
 import type { AdminServerDependencies } from '../admin-dependencies.ts'
 import { addJsonParser } from '../body/json-parser.ts'

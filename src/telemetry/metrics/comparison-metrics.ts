@@ -2,7 +2,7 @@ import {
   PAIRS,
   type Pair,
   type PairCounts,
-} from '../../limited-keys/comparison/compared-decisions.ts'
+} from '../../insight/keys/comparison/compared-decisions.ts'
 import type { MetricRegistry } from './metric-registry.ts'
 
 const LABELS: Readonly<Record<Pair, { readonly weir: string; readonly other: string }>> = {

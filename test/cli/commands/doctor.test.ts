@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
-import { runDoctorChecks } from '../../../src/runtime/health/doctor-checks.ts'
+import { runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
 import { until } from '../../support/libp2p-transports.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import type { EventList } from '../../../src/insight/cluster-timeline.ts'
-import type { UsageList } from '../../../src/limited-keys/usage/cluster-usage.ts'
+import type { UsageList } from '../../../src/insight/keys/usage/cluster-usage.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 import { endNode, type RealNode } from '../../support/real-node.ts'
 import { emptyCluster } from '../../support/test-clusters.ts'

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { Overview } from '../../../src/runtime/status/cluster-overview.ts'
-import { partText } from '../../../src/runtime/status/part-of-key.ts'
+import { partText } from '../../../src/insight/allotments/allotment-of-key.ts'
+import type { Overview } from '../../../src/insight/overview/cluster-overview.ts'
 import { clusterOf, inspectionOf } from '../../support/real-cluster.ts'
 import { within } from '../../support/real-node.ts'
 import { closeNodes, post, type RegionalNode, startNodes, weir } from './regional-nodes.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { readNodeReport } from '../../../src/runtime/status/cluster-overview.ts'
+import { readNodeReport } from '../../../src/insight/overview/cluster-overview.ts'
 import { RecentAnswers } from '../../../src/telemetry/metrics/recent-answers.ts'
 
 const recent = new RecentAnswers().last(2)

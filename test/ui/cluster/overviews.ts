@@ -1,4 +1,4 @@
-import type { Overview, OverviewMember } from '../../../src/runtime/status/cluster-overview.ts'
+import type { Overview, OverviewMember } from '../../../src/insight/overview/cluster-overview.ts'
 import type { AnswersPerSecond } from '../../../src/telemetry/metrics/recent-answers.ts'
 
 /** A member that runs and is linked. */

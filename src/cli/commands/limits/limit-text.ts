@@ -1,6 +1,6 @@
 import type { LimitView } from '../../../control/managed/limit-view.ts'
 import { limitsText, namesOf } from '../../../control/managed/limits-text.ts'
-import type { LimitImpact } from '../../../limited-keys/top/limit-impact.ts'
+import type { LimitImpact } from '../../../insight/keys/top/limit-impact.ts'
 
 export const HEADING = ['RULE', 'KEY', 'LIMITS', 'UNTIL', 'CHANGED', 'BY', 'REASON', 'ID']
 

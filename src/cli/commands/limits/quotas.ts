@@ -1,7 +1,7 @@
 import type { ExitCode } from '../../../base/terminal/exit-code.ts'
 import { perSecondText } from '../../../base/terminal/per-second-text.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
-import type { ListedQuota, QuotaList } from '../../../limited-keys/cluster-quotas.ts'
+import type { ListedQuota, QuotaList } from '../../../insight/allotments/cluster-quotas.ts'
 import type { AdminCommandOptions } from '../../node-client.ts'
 import { readAdmin } from '../../node-requests.ts'
 import { printTable, printUnanswered } from '../../print-list.ts'

@@ -1,7 +1,7 @@
 import { quote } from '../../../base/documents/diagnostic.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
-import type { LimitImpact } from '../../../limited-keys/top/limit-impact.ts'
+import type { LimitImpact } from '../../../insight/keys/top/limit-impact.ts'
 import type { LimitsInput } from '../../../rules/limits-input.ts'
 import { parseDuration } from '../../../rules/values/duration.ts'
 import { parseExpiry } from '../../../rules/values/timestamp.ts'

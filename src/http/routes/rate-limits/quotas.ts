@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import type { QuotaList } from '../../../limited-keys/cluster-quotas.ts'
+import type { QuotaList } from '../../../insight/allotments/cluster-quotas.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { assertKnownRule } from '../query-values.ts'

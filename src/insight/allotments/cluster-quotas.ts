@@ -1,0 +1,147 @@
+import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import type { Quota, Quotas } from '../../rls/quotas/quotas.ts'
+import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import {
+  isNumber,
+  isOptionalText,
+  isText,
+  listOf,
+  withFields,
+} from '../../runtime/cluster/node-reports.ts'
+
+const SUBJECT = 'quotas'
+const UNLIMITED_MAX = 3
+const UNLIMITED_LENGTH_MAX = 200
+
+export interface QuotaSelection {
+  readonly rule?: string | undefined
+  /** Its text, or its hash if the nodes hash keys. */
+  readonly key?: string | undefined
+}
+
+export interface ListedQuota extends Omit<Quota, 'key'> {
+  readonly key?: string
+  /** Instead of the key, if the node hashes keys. */
+  readonly key_hash?: string
+  /** The node that has the stream of the gateway. */
+  readonly node: string
+}
+
+export interface QuotaList {
+  /** The busiest key comes first, and its largest share. */
+  readonly quotas: readonly ListedQuota[]
+  /** Whether the nodes have further quotas of the selection. */
+  readonly more: boolean
+  /** The streams of all gateways. */
+  readonly streams: number
+  /** Some kinds of buckets to which no limit applies. */
+  readonly unlimited: readonly string[]
+  /** The nodes that have not answered. */
+  readonly missing: readonly string[]
+}
+
+interface QuotaReport extends Pick<QuotaList, 'more' | 'streams' | 'unlimited'> {
+  readonly quotas: readonly Quota[]
+}
+
+export interface ClusterQuotasDependencies {
+  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  /** The text of a key, or its hash. */
+  readonly nameOf: (rule: string, key: string) => string
+  readonly isHash: (key: string) => boolean
+}
+
+/** Collects the quotas that all nodes have assigned to their gateways. */
+export class ClusterQuotas {
+  /** The quotas of this node. */
+  source: Pick<Quotas, 'list' | 'streamCount' | 'unlimited'> | undefined
+  readonly #dependencies: ClusterQuotasDependencies
+
+  constructor(dependencies: ClusterQuotasDependencies) {
+    this.#dependencies = dependencies
+    dependencies.queries.report(SUBJECT, (question) => {
+      return isSelection(question) ? this.#report(question) : undefined
+    })
+  }
+
+  /** The quotas of the `length` busiest keys. */
+  async list(selection: QuotaSelection, length: number): Promise<QuotaList> {
+    const { queries, isHash } = this.#dependencies
+    const { reports, missing } = await queries.ask(SUBJECT, selection)
+    const valid = reports.flatMap(({ node, value }) =>
+      isReport(value) ? [{ ...value, node }] : [],
+    )
+    const keys = groupByKey(
+      valid.flatMap(({ node, quotas }) => quotas.map((one) => ({ ...one, node }))),
+    )
+    const quotas = keys
+      .slice(0, length)
+      .flatMap((ofKey) => ofKey.sort((a, b) => b.share - a.share))
+      .map(({ key, ...quota }) => ({ ...quota, ...(isHash(key) ? { key_hash: key } : { key }) }))
+    return {
+      quotas,
+      more: keys.length > length || valid.some(({ more }) => more),
+      streams: valid.reduce((sum, { streams }) => sum + streams, 0),
+      unlimited: someOf(valid.flatMap(({ unlimited }) => unlimited)),
+      missing,
+    }
+  }
+
+  /** As many as fit into a message: the busiest key of the cluster may be a quiet one here. */
+  #report({ rule, key }: QuotaSelection): QuotaReport {
+    const { nameOf, isHash } = this.#dependencies
+    const isByHash = key !== undefined && isHash(key)
+    const selected = (this.source?.list() ?? []).filter((one) => {
+      if (rule !== undefined && one.rule !== rule) return false
+      return key === undefined || one.key === key || (isByHash && nameOf(one.rule, one.key) === key)
+    })
+    const quotas: Quota[] = []
+    const unlimited = someOf(this.source?.unlimited() ?? [])
+    const report = { quotas, more: false, streams: this.source?.streamCount ?? 0, unlimited }
+    let bytesLeft = QUERY_BODY_BYTES_MAX - Buffer.byteLength(JSON.stringify(report))
+    for (const one of groupByKey(selected).flat()) {
+      const quota = { ...one, key: nameOf(one.rule, one.key) }
+      bytesLeft -= Buffer.byteLength(JSON.stringify(quota)) + 1
+      if (bytesLeft < 0) break
+      quotas.push(quota)
+    }
+    return { ...report, more: quotas.length < selected.length }
+  }
+}
+
+function someOf(kinds: readonly string[]): string[] {
+  const some = [...new Set(kinds)].slice(0, UNLIMITED_MAX)
+  return some.map((kind) => kind.slice(0, UNLIMITED_LENGTH_MAX))
+}
+
+/** The key with most requests comes first. */
+function groupByKey<One extends Quota>(quotas: readonly One[]): One[][] {
+  const groups = new Map<string, { requests: number; quotas: One[] }>()
+  for (const quota of quotas) {
+    const name = `${quota.rule}\n${quota.key}`
+    const group = groups.get(name) ?? { requests: 0, quotas: [] }
+    group.requests += quota.allowed + quota.denied
+    group.quotas.push(quota)
+    groups.set(name, group)
+  }
+  return [...groups.values()].sort((a, b) => b.requests - a.requests).map((one) => one.quotas)
+}
+
+const isSelection = withFields<QuotaSelection>({ rule: isOptionalText, key: isOptionalText })
+
+const isQuota = withFields<Quota>({
+  rule: isText,
+  key: isText,
+  gateway: isText,
+  share: isNumber,
+  rate: isNumber,
+  burst: isNumber,
+  allowed: isNumber,
+  denied: isNumber,
+})
+const isReport = withFields<QuotaReport>({
+  quotas: listOf(isQuota),
+  more: (more) => typeof more === 'boolean',
+  streams: Number.isInteger,
+  unlimited: listOf(isText),
+})

@@ -1,0 +1,132 @@
+import type { Mode } from '../../../rules/definition.ts'
+import type { RuleBook } from '../../../rules/rule-book.ts'
+import type { ClusterQueries } from '../../../runtime/cluster/cluster-queries.ts'
+import {
+  isCount,
+  isOptionalText,
+  isText,
+  listOf,
+  withFields,
+} from '../../../runtime/cluster/node-reports.ts'
+import { PAIRS, type PairCounts } from './compared-decisions.ts'
+import { type DifferingKey, mergeDifferingKeys } from './differing-keys.ts'
+import { type NodeComparison, type RuleReport, sumPairs } from './node-comparison.ts'
+
+const SUBJECT = 'comparison'
+/** Keys of each rule in a report of one node. */
+const COMPARED_KEYS_MAX = 100
+
+interface Question {
+  /** Default: all rules. */
+  readonly rule?: string | undefined
+  /** Keys of each rule, from 0 to `COMPARED_KEYS_MAX`. */
+  readonly length: number
+}
+
+/** Absent fields: the request has no value for the key. */
+export interface ComparedKey extends Omit<DifferingKey, 'key'> {
+  readonly key?: string
+  /** Instead of the key, if the node hashes keys. */
+  readonly key_hash?: string
+}
+
+export interface ComparedRule extends Readonly<PairCounts> {
+  /** Empty for requests that match no rule. */
+  readonly rule: string
+  readonly mode?: Mode
+  /** When the first check was compared, in UTC. */
+  readonly since: string
+  readonly checks: number
+  /** Those with most differences come first. */
+  readonly keys: readonly ComparedKey[]
+}
+
+export interface ComparisonList {
+  /** Those with most checks come first. */
+  readonly rules: readonly ComparedRule[]
+  /** The nodes that have not answered. Their checks are not counted. */
+  readonly missing: readonly string[]
+}
+
+export interface ClusterComparisonDependencies {
+  readonly comparison: Pick<NodeComparison, 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  /** The rules in force. */
+  readonly book: () => RuleBook
+  /** Whether a reported key is the hash of one. */
+  readonly isHash: (key: string) => boolean
+}
+
+/** Compares the decisions of the whole cluster with those of another limiter. */
+export class ClusterComparison {
+  readonly #dependencies: ClusterComparisonDependencies
+
+  constructor(dependencies: ClusterComparisonDependencies) {
+    this.#dependencies = dependencies
+    const { comparison, queries } = dependencies
+    queries.report(SUBJECT, (question) => {
+      return isQuestion(question) ? comparison.report(question.rule, question.length) : undefined
+    })
+  }
+
+  async list({ rule: wanted, length }: Question): Promise<ComparisonList> {
+    const { queries, book } = this.#dependencies
+    // The first keys of the cluster may be further down in the list of a node.
+    const question = { rule: wanted, length: Math.min(COMPARED_KEYS_MAX, 2 * length) }
+    const { reports, missing } = await queries.ask(SUBJECT, question)
+    const parts = reports.flatMap(({ value }) => (isReport(value) ? value : []))
+    const rules = Array.from(new Set(parts.map(({ rule }) => rule)), (rule): ComparedRule => {
+      const ofRule = parts.filter((part) => part.rule === rule)
+      const counts = sumPairs(ofRule.map((part) => part.counts))
+      const keys = mergeDifferingKeys(
+        ofRule.flatMap((part) => part.keys),
+        length,
+      )
+      const mode = book().definitions.find(({ name }) => name === rule)?.mode
+      return {
+        ...{ rule, ...(mode && { mode }) },
+        since: new Date(Math.min(...ofRule.map(({ sinceMs }) => sinceMs))).toISOString(),
+        checks: PAIRS.reduce((sum, pair) => sum + counts[pair], 0),
+        ...counts,
+        keys: keys.map((one) => this.#toComparedKey(one)),
+      }
+    })
+    return { rules: rules.sort((a, b) => b.checks - a.checks), missing }
+  }
+
+  #toComparedKey({ key, ...differences }: DifferingKey): ComparedKey {
+    if (key === '') return differences
+    return { ...(this.#dependencies.isHash(key) ? { key_hash: key } : { key }), ...differences }
+  }
+}
+
+const isQuestion = withFields<Question>({
+  rule: isOptionalText,
+  length: (length) => isCount(length) && length <= COMPARED_KEYS_MAX,
+})
+
+/** The latest time that a `Date` can have. */
+const TIME_MS_MAX = 8.64e15
+const isExact = (value: unknown): boolean => isCount(value) && value <= Number.MAX_SAFE_INTEGER
+
+const isDifferingKey = withFields<DifferingKey>({
+  key: isText,
+  onlyWeirDenies: isExact,
+  onlyOtherDenies: isExact,
+  last: withFields({
+    time: isText,
+    node: isText,
+    reason: isText,
+    limit: isExact,
+    remaining: isExact,
+  }),
+})
+
+const isReport = listOf(
+  withFields<RuleReport>({
+    rule: isText,
+    sinceMs: (ms) => isCount(ms) && ms <= TIME_MS_MAX,
+    counts: (counts) => PAIRS.every((pair) => isExact(Object(counts)[pair])),
+    keys: listOf(isDifferingKey),
+  }),
+)

@@ -1,0 +1,197 @@
+import { limitsName } from '../../core/limiter/tables/limits-name.ts'
+import type { Mode, OverrideDefinition } from '../../rules/definition.ts'
+import type { AnswerReason, RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
+import type { Matched } from '../../rules/find-limits.ts'
+import type { RequestFacts } from '../../rules/matching/request-facts.ts'
+import type { Unmatched } from '../../rules/rule-book.ts'
+import type { Change } from '../../rules/run-time-limits.ts'
+import type {
+  KeyInspection,
+  PartitionInspection,
+  RolloutOfKey,
+  RunningNode,
+} from '../../runtime/node-api.ts'
+import { rolloutOfKey } from '../../runtime/status/key-inspection.ts'
+import { tokensByNode } from '../../runtime/status/tokens-by-node.ts'
+import type { PartOfKey } from '../allotments/allotment-of-key.ts'
+import type { RefusalsOfKey } from './refusals/key-refusals.ts'
+
+/** Explains an answer: the decision of each rule, and the counts behind it. */
+export interface Explanation {
+  /** All rules that were checked, in the order of the rules file. */
+  readonly rules: readonly RuleExplanation[]
+  /** The rules that do not match the request. Empty if the check named its rule. */
+  readonly unmatched: readonly {
+    readonly rule: string
+    readonly why: string
+    readonly detail: string
+  }[]
+}
+
+export interface RuleExplanation {
+  readonly rule: string
+  readonly mode: Mode
+  readonly allowed: boolean
+  readonly reason: AnswerReason
+  /** Absent if the request has no key. */
+  readonly key?: string
+  /** The variable that has no value. */
+  readonly missing?: string
+  readonly tier?: string
+  readonly override?: {
+    readonly key: string
+    readonly expires?: string
+    readonly reason?: string
+  }
+  /** Who has set these limits at run time. Absent: they are from the rules file. */
+  readonly change?: Change
+  /** Present while the limits of the rule or tier change for some keys first. */
+  readonly rollout?: RolloutOfKey
+  /** Only for a rule with `adapt`. */
+  readonly adapt?: RuleAnswer['adapt']
+  /** Node names in preference order, the owner first. Empty if nothing is counted. */
+  readonly owners: readonly string[]
+  /** Absent if nothing is counted. */
+  readonly partition?: PartitionInspection
+  readonly limits: readonly LimitExplanation[]
+  /** Whether each region counts by itself. Then `owners` and `limits` are those of this region. */
+  readonly perRegion?: true
+  /** The limits per region that apply besides `limits`, and who decides them in this region. */
+  readonly inRegion?: Pick<RuleExplanation, 'owners' | 'limits'>
+  /** Only in the answer to a check without cost. */
+  readonly refusals?: RefusalsOfKey
+  /** Only in the answer to a check without cost, and if the key has some. */
+  readonly parts?: readonly PartOfKey[]
+  /** See `KeyInspection`. Not part of the JSON. */
+  readonly hash?: string
+}
+
+export interface LimitExplanation {
+  readonly limit: string
+  /** Tokens in use, after this check. */
+  readonly inUse: number
+  /** Live counts of each node. They include drained tokens, so the sum may exceed `inUse`. */
+  readonly nodes: readonly NodeUsage[]
+}
+
+export interface NodeUsage {
+  readonly node: string
+  readonly tokens: number
+  /**
+   * Milliseconds since the node's last message: the age of `tokens`. 0 for this node, null if none.
+   */
+  readonly heardMsAgo: number | null
+}
+
+type ExplainableNode = Pick<RunningNode, 'book' | 'cluster' | 'inspect'>
+
+/** `asked`: the key of a check that named its rule, or the facts of a request without a rule. */
+export function explain(
+  node: ExplainableNode,
+  asked: { readonly key: string } | { readonly facts: RequestFacts },
+  answer: RuleAnswer,
+): Explanation {
+  const each = answer.each ?? (answer.reason === 'no_rule' && answer.rule === '' ? [] : [answer])
+  const key = 'key' in asked ? asked.key : undefined
+  return {
+    rules: each.map((one) => ruleExplanation(node, one, one.matched?.key ?? key)),
+    unmatched: 'facts' in asked ? unmatchedRules(node, asked.facts) : [],
+  }
+}
+
+/** The time 0 is correct here: only overrides depend on the time. */
+function unmatchedRules({ book }: ExplainableNode, facts: RequestFacts): Explanation['unmatched'] {
+  return book.resolve(facts, 0).unmatched.map(({ rule, why, detail }: Unmatched) => {
+    return { rule: rule.name, why, detail }
+  })
+}
+
+function ruleExplanation(
+  node: ExplainableNode,
+  answer: RuleAnswer,
+  key: string | undefined,
+): RuleExplanation {
+  const { rule, allowed, reason, missing, matched } = answer
+  const counter = matched === undefined ? rule : counterName(matched.everywhere ?? matched)
+  const isCounted = missing === undefined && counter !== undefined && key !== undefined
+  const inspection = isCounted ? node.inspect(counter, key) : undefined
+  const counted = inspection === undefined || 'type' in inspection ? undefined : inspection
+  const definition = node.book.definitions.find(({ name }) => name === rule)
+  const change = node.book.changeOf(matched ?? { rule: { name: rule } })
+  return {
+    rule,
+    mode: definition?.mode ?? 'enforce',
+    allowed,
+    reason,
+    ...(missing === undefined ? key !== undefined && { key } : { missing }),
+    ...(matched?.tier !== undefined && { tier: matched.tier }),
+    ...(matched?.override !== undefined && { override: overrideExplanation(matched.override) }),
+    ...(change !== undefined && { change }),
+    ...(matched?.group !== undefined && { rollout: rolloutOfKey(matched.group) }),
+    ...(answer.adapt !== undefined && { adapt: answer.adapt }),
+    owners: counted?.owners ?? [],
+    ...(counted?.partition !== undefined && { partition: counted.partition }),
+    ...(counted === undefined ? { limits: [] } : countExplanations(node, counted, answer)),
+  }
+}
+
+function countExplanations(
+  node: ExplainableNode,
+  { hash, limits, perRegion, inRegion }: KeyInspection,
+  answer: RuleAnswer,
+): Pick<RuleExplanation, 'hash' | 'limits' | 'perRegion' | 'inRegion'> {
+  const { members } = node.cluster()
+  const isOfRegion = answer.matched?.everywhere !== undefined
+  return {
+    hash,
+    limits: limitExplanations(limits, members, isOfRegion ? undefined : answer),
+    ...(perRegion && { perRegion }),
+    ...(inRegion && {
+      inRegion: {
+        owners: inRegion.owners,
+        limits: limitExplanations(inRegion.limits, members, isOfRegion ? answer : undefined),
+      },
+    }),
+  }
+}
+
+function counterName({ counter, limits }: Matched): string | undefined {
+  return counter === undefined || limits === undefined ? counter : limitsName(counter, limits)
+}
+
+function overrideExplanation({ key, expiresMs, reason }: OverrideDefinition) {
+  return {
+    key,
+    ...(expiresMs !== undefined && { expires: new Date(expiresMs).toISOString() }),
+    ...(reason !== undefined && { reason }),
+  }
+}
+
+/** `answer`: absent if its numbers describe none of these limits. */
+function limitExplanations(
+  limits: KeyInspection['limits'],
+  members: ReturnType<RunningNode['cluster']>['members'],
+  answer: RuleAnswer | undefined,
+): LimitExplanation[] {
+  // A node that has restarted with a new identity has its name twice.
+  const latestLast = members.toSorted(
+    (a, b) => (b.heardMsAgo ?? Number.MAX_VALUE) - (a.heardMsAgo ?? Number.MAX_VALUE),
+  )
+  const heardMsAgoOf = new Map(latestLast.map(({ name, heardMsAgo }) => [name, heardMsAgo]))
+  return limits.map(({ limit, level, counts }, index) => {
+    const nodes = tokensByNode(counts).map(([node, tokens]) => {
+      return { node, tokens, heardMsAgo: heardMsAgoOf.get(node) ?? null }
+    })
+    const inUse = index === answer?.limitIndex ? tokensInUse(answer, level) : level
+    return { limit, inUse, nodes }
+  })
+}
+
+/**
+ * `remaining` comes from the decider and is exact. But it does not show debts, and in a split it
+ * belongs to a share of the limit. Then `level`, this node's own value, is used.
+ */
+function tokensInUse({ limit, remaining, weight, adapt }: RuleAnswer, level: number): number {
+  const burst = Math.max(1, Math.floor((limit * (adapt?.percent ?? 100)) / 100))
+  return remaining > 0 && weight === 1 ? Math.max(0, burst - remaining) : level
+}

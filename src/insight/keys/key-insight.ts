@@ -1,0 +1,130 @@
+import type { Logger } from 'pino'
+import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
+import type { CheckObserver, ObservedCheck } from '../../rules/evaluation/check-observer.ts'
+import { OTHER_DECISIONS, type RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
+import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import type { Timeline } from '../../telemetry/timeline/timeline.ts'
+import { ClusterQuotas } from '../allotments/cluster-quotas.ts'
+import { ClusterComparison } from './comparison/cluster-comparison.ts'
+import { NodeComparison } from './comparison/node-comparison.ts'
+import { KeySearch } from './key-search.ts'
+import { ClusterRefusals } from './refusals/cluster-refusals.ts'
+import { KeyRefusals } from './refusals/key-refusals.ts'
+import { RefusalLog } from './refusals/refusal-log.ts'
+import { ClusterTopKeys } from './top/cluster-top-keys.ts'
+import { TopKeys } from './top/top-keys.ts'
+import { ClusterPeaks } from './usage/cluster-peaks.ts'
+import { ClusterUsage } from './usage/cluster-usage.ts'
+import { UsageHistory, type UsageHistoryOptions } from './usage/usage-history.ts'
+
+export interface LimitedKeysDependencies {
+  readonly limits: Pick<ManagedLimits, 'book' | 'hashesKeys' | 'idOf' | 'ids' | 'nowMs'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly self: { readonly id: string; readonly name: string }
+  readonly log: Logger
+  /** Gets the keys that are refused again and again, and knows the nodes that are gone. */
+  readonly timeline: Pick<Timeline, 'observe' | 'lastsSinceMs' | 'goneSince'>
+  /** Where the usage of the last 30 days is stored, and its maximum size. Default: nowhere. */
+  readonly usage?: Pick<UsageHistoryOptions, 'folder' | 'bytesMax'> | undefined
+  /** How many keys of a rule this node knows. */
+  readonly keysOf: (rule: string) => number
+  /** Whether the log, the timeline and the usage have the texts of keys. Default: only their hashes. */
+  readonly logsKeys?: boolean
+}
+
+/** Knows who is being limited, for operators. */
+export class LimitedKeys implements CheckObserver {
+  readonly #topKeys: TopKeys
+  readonly #refusalLog: RefusalLog
+  /** The keys of the whole cluster that are refused most or use most. */
+  readonly top: ClusterTopKeys
+  /** The last refusals of the whole cluster. */
+  readonly refusals: ClusterRefusals
+  /** The refusals of one key in the whole cluster. */
+  readonly keyRefusals: KeyRefusals
+  readonly search: KeySearch
+  readonly #usageHistory: UsageHistory | undefined
+  /** What one key has used in the last 30 days, on all nodes. */
+  readonly usage: ClusterUsage
+  /** The most that keys have used in one minute, hour or day. */
+  readonly peaks: ClusterPeaks
+  /** The decisions of this node beside those of another limiter. */
+  readonly nodeComparison: NodeComparison
+  /** The same of the whole cluster. */
+  readonly comparison: ClusterComparison
+  /** What the gateways of the whole cluster may admit by themselves. */
+  readonly quotas: ClusterQuotas
+
+  constructor(dependencies: LimitedKeysDependencies) {
+    const { limits, queries, self, log, timeline, usage, keysOf, logsKeys = false } = dependencies
+    const { ids, hashesKeys, nowMs } = limits
+    const hashOf = (name: string, key: string) =>
+      ids.hashOf(limits.idOf({ kind: 'key', name, key }))
+    const book = () => limits.book
+    const isHash = (key: string) => ids.isHash(key)
+    const nameOf = logsKeys ? (_rule: string, key: string) => key : hashOf
+    const history = usage && new UsageHistory({ ...usage, nameOf, log })
+    this.#usageHistory = history
+    const goneWithin = (forMs: number) => timeline.goneSince(nowMs() - forMs)
+    this.usage = new ClusterUsage({ history, queries, goneWithin, hashOf, nowMs })
+    this.#topKeys = new TopKeys(Math.random, hashesKeys ? hashOf : undefined, (...minute) => {
+      history?.add(...minute)
+    })
+    // The first minute begins now.
+    this.#topKeys.tick(nowMs())
+    this.top = new ClusterTopKeys({ topKeys: this.#topKeys, queries, goneWithin, book, isHash })
+    this.peaks = new ClusterPeaks({
+      ...{ history, queries, goneWithin, top: this.top, hashOf, keysOf, nowMs },
+    })
+    const shownKey = hashesKeys ? hashOf : (_rule: string, key: string) => key
+    this.quotas = new ClusterQuotas({ queries, nameOf: shownKey, isHash })
+    this.nodeComparison = new NodeComparison({ nodeName: self.name, nowMs, book, nameOf: shownKey })
+    this.comparison = new ClusterComparison({
+      ...{ comparison: this.nodeComparison, queries, book, isHash },
+    })
+    this.#refusalLog = new RefusalLog({
+      ...{ log, timeline, nodeName: self.name, hashOf, nowMs },
+      ...{ showsKeys: !hashesKeys, logsKeys },
+    })
+    const refusals = this.#refusalLog.history
+    this.refusals = new ClusterRefusals(refusals, queries, self.id)
+    const ofRefusals = { topKeys: this.#topKeys, history: refusals, queries }
+    this.keyRefusals = new KeyRefusals({ ...ofRefusals, log: this.#refusalLog, hashOf })
+    const showsKeys = !hashesKeys
+    this.search = new KeySearch({ ...ofRefusals, showsKeys })
+  }
+
+  observe(answer: RuleAnswer, check: ObservedCheck, cost: number | undefined): void {
+    const { compare: other } = check
+    // A program without types can pass any value. Without this, each would count as a refusal.
+    if (other !== undefined && OTHER_DECISIONS.includes(other)) {
+      this.nodeComparison.add(answer.matched?.key ?? check.key ?? '', answer, other)
+    }
+    if (answer.each === undefined) this.#count(answer, check, cost)
+    for (const one of answer.each ?? []) {
+      // If another rule has refused the request, this one has given its tokens back.
+      const isUndone = one.allowed && one.reason !== 'shadow' && !answer.allowed
+      if (!isUndone) this.#count(one, check, cost)
+    }
+  }
+
+  /** The key is empty if the request has no value for it. */
+  #count(answer: RuleAnswer, check: ObservedCheck, cost = answer.matched?.rule.cost ?? 1): void {
+    const key = answer.matched?.key ?? check.key ?? ''
+    this.#topKeys.add(key, cost, answer)
+    if (!answer.allowed && cost > 0) this.#refusalLog.add(key, answer, check.traceparent)
+  }
+
+  /** Call it at every tick. */
+  tick(nowMs: number): void {
+    this.#topKeys.tick(nowMs)
+    this.#refusalLog.tick(nowMs)
+    this.#usageHistory?.tick(nowMs)
+  }
+
+  /** Stores the usage. */
+  async close(nowMs: number): Promise<void> {
+    this.#topKeys.close()
+    await this.#usageHistory?.save(nowMs)
+  }
+}

@@ -1,0 +1,50 @@
+import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { isText, withFields } from '../../runtime/cluster/node-reports.ts'
+import type { RefusalHistory } from './refusals/refusal-history.ts'
+import type { TopKeys } from './top/top-keys.ts'
+
+const SUBJECT = 'keys'
+const FOUND_MAX = 10
+
+export interface KeySearchDependencies {
+  readonly topKeys: Pick<TopKeys, 'keysOf'>
+  readonly history: Pick<RefusalHistory, 'keysOf'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  /** Whether other nodes and operators may see the texts of keys. */
+  readonly showsKeys: boolean
+}
+
+interface Question {
+  readonly rule: string
+  readonly text: string
+}
+
+/** Finds keys by a part of their text, among those that were refused or used lately. */
+export class KeySearch {
+  readonly #queries: Pick<ClusterQueries, 'ask'>
+
+  constructor({ topKeys, history, queries, showsKeys }: KeySearchDependencies) {
+    this.#queries = queries
+    queries.report(SUBJECT, (question) => {
+      if (!isQuestion(question)) return undefined
+      const { rule, text } = question
+      if (!showsKeys) return []
+      return matching([...history.keysOf(rule), ...topKeys.keysOf(rule)], text)
+    })
+  }
+
+  /** Returns other keys of the rule that contain the text, in any case. */
+  async find(rule: string, text: string): Promise<readonly string[]> {
+    const { reports } = await this.#queries.ask(SUBJECT, { rule, text } satisfies Question)
+    const keys = reports.flatMap(({ value }) => (Array.isArray(value) ? value : []))
+    return matching(keys.filter(isText), text)
+  }
+}
+
+function matching(keys: readonly string[], text: string): string[] {
+  const part = text.toLowerCase()
+  const found = keys.filter((key) => key !== text && key.toLowerCase().includes(part))
+  return [...new Set(found)].slice(0, FOUND_MAX)
+}
+
+const isQuestion = withFields<Question>({ rule: isText, text: isText })

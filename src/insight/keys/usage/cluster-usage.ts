@@ -1,0 +1,130 @@
+import { isNumber, isText, listOf, withFields } from '../../../runtime/cluster/node-reports.ts'
+import { TOP_ORDERS, type TopOrder } from '../top/top-keys.ts'
+import { askStoredUsage, type StoredUsageDependencies } from './stored-usage.ts'
+
+const SUBJECT = 'usage'
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+/** Longer times are shown by hour. */
+const MINUTES_SHOWN = 180
+
+type Sums = Record<TopOrder, number>
+
+export interface UsageRow {
+  /** When the minute or hour began, in UTC. */
+  readonly time: string
+  /** Tokens of admitted checks. */
+  readonly used: number
+  /** Refused checks. */
+  readonly refused: number
+}
+
+export interface UsageList {
+  /** Those in which the key was listed, the earliest first. */
+  readonly rows: readonly UsageRow[]
+  readonly used: number
+  readonly refused: number
+  /** The tokens that the key may have used in addition: nodes store only the first keys of each minute. */
+  readonly usedMore: number
+  /** The same for refused checks. */
+  readonly refusedMore: number
+  /** When the stored usage begins, if that is later than asked for. In UTC. */
+  readonly storedSince?: string
+  /** The nodes that have not answered, or store no usage. Their checks are missing. */
+  readonly missing: readonly string[]
+}
+
+interface Question {
+  readonly rule: string
+  readonly key: string
+  readonly sinceMs: number
+  readonly stepMs: number
+}
+
+interface NodeUsage {
+  readonly rows: readonly (readonly [startMs: number, used: number, refused: number])[]
+  readonly more: Sums
+  readonly sinceMs: number
+}
+
+/** How much a key has used on all nodes. */
+export class ClusterUsage {
+  readonly #dependencies: StoredUsageDependencies
+
+  constructor(dependencies: StoredUsageDependencies) {
+    this.#dependencies = dependencies
+    dependencies.queries.report(SUBJECT, (question) => {
+      // A file may be removed while it is read, or belong to another user.
+      return isQuestion(question) ? this.#read(question).catch(() => null) : undefined
+    })
+  }
+
+  async find(rule: string, key: string, forMs: number): Promise<UsageList> {
+    const stepMs = forMs > MINUTES_SHOWN * MINUTE_MS ? HOUR_MS : MINUTE_MS
+    const question: Question = { rule, key, sinceMs: this.#dependencies.nowMs() - forMs, stepMs }
+    const asked = { subject: SUBJECT, question, forMs }
+    const { known, missing } = await askStoredUsage(this.#dependencies, asked, isReport)
+    const rows = new Map<number, Sums>()
+    const more: Sums = { used: 0, refused: 0 }
+    for (const usage of known) {
+      for (const order of TOP_ORDERS) more[order] += usage.more[order]
+      for (const [startMs, used, refused] of usage.rows) {
+        addTo(rows, startMs, 'used', used)
+        addTo(rows, startMs, 'refused', refused)
+      }
+    }
+    const sinceMs = Math.max(0, ...known.map((usage) => usage.sinceMs))
+    const sorted = [...rows].sort(([a], [b]) => a - b)
+    return {
+      rows: sorted.map(([startMs, { used, refused }]) => {
+        return { time: new Date(startMs).toISOString(), used, refused }
+      }),
+      used: sorted.reduce((sum, [, { used }]) => sum + used, 0),
+      refused: sorted.reduce((sum, [, { refused }]) => sum + refused, 0),
+      usedMore: more.used,
+      refusedMore: more.refused,
+      ...(sinceMs > question.sinceMs && { storedSince: new Date(sinceMs).toISOString() }),
+      missing,
+    }
+  }
+
+  /** Null: this node stores no usage. */
+  async #read({ rule, key, sinceMs, stepMs }: Question): Promise<NodeUsage | null> {
+    const { history, hashOf } = this.#dependencies
+    if (history === undefined) return null
+    const names = [key, hashOf(rule, key)]
+    const rows = new Map<number, Sums>()
+    const more: Sums = { used: 0, refused: 0 }
+    for await (const { startMs, order, counts, isHour } of history.files.read(rule, sinceMs)) {
+      const listed = counts.keys.find((one) => names.includes(one.key))
+      if (listed === undefined || isHour) more[order] += counts.unlisted
+      if (listed !== undefined) addTo(rows, startMs - (startMs % stepMs), order, listed.count)
+    }
+    // A node without files has had no checks yet.
+    const storedMs = (await history.files.startMs()) ?? sinceMs
+    return {
+      rows: Array.from(rows, ([at, { used, refused }]) => [at, used, refused]),
+      more,
+      sinceMs: Math.max(sinceMs, storedMs),
+    }
+  }
+}
+
+function addTo(rows: Map<number, Sums>, atMs: number, order: TopOrder, count: number): void {
+  const sums = rows.get(atMs) ?? { used: 0, refused: 0 }
+  rows.set(atMs, { ...sums, [order]: sums[order] + count })
+}
+
+const isQuestion = withFields<Question>({
+  rule: isText,
+  key: isText,
+  sinceMs: isNumber,
+  stepMs: (ms) => ms === MINUTE_MS || ms === HOUR_MS,
+})
+
+const isRow = (row: unknown): row is number[] => listOf(isNumber)(row) && row.length === 3
+const isReport = withFields<NodeUsage>({
+  rows: listOf(isRow),
+  more: withFields<Sums>({ used: isNumber, refused: isNumber }),
+  sinceMs: isNumber,
+})

@@ -1,0 +1,67 @@
+import { isCount } from '../../../runtime/cluster/node-reports.ts'
+import { type KeyCounts, mergeCounts } from '../top/key-counts.ts'
+import { TOP_ORDERS, type TopOrder } from '../top/top-keys.ts'
+
+/** What the first keys of a rule have used, or how often they were refused, in a minute or an hour. */
+export interface UsageWindow {
+  /** When it began, in milliseconds since 1970. */
+  readonly startMs: number
+  readonly order: TopOrder
+  readonly rule: string
+  readonly counts: KeyCounts
+}
+
+/** Keys of each rule and minute that are stored. */
+const KEYS = 20
+const HOUR_MS = 3_600_000
+
+/** One line of a file, as short as possible. */
+export function encodeWindow({ startMs, order, rule, counts }: UsageWindow): string {
+  const { total, unlisted, keys } = mergeCounts([counts], KEYS)
+  const listed = keys.flatMap(({ key, count }) => [key, Math.round(count)])
+  const sums = [Math.round(total), Math.round(unlisted)]
+  return `${JSON.stringify([startMs, TOP_ORDERS.indexOf(order), rule, ...sums, ...listed])}\n`
+}
+
+/** Returns undefined for a line that is not complete, for example after a crash. */
+export function decodeWindow(line: string): UsageWindow | undefined {
+  const [startMs, place, rule, total, unlisted, ...listed] = parseList(line)
+  const order = TOP_ORDERS[Number(place)]
+  if (order === undefined || typeof rule !== 'string') return undefined
+  if (!isCount(startMs) || !isCount(total) || !isCount(unlisted)) return undefined
+  const keys = listed.flatMap((key, at) => {
+    const count = listed[at + 1]
+    return at % 2 === 0 && isCount(count) ? [{ key: `${key}`, count, variance: 0 }] : []
+  })
+  return { startMs, order, rule, counts: { total, unlisted, keys } }
+}
+
+function parseList(line: string): readonly unknown[] {
+  try {
+    const list: unknown = JSON.parse(line)
+    return Array.isArray(list) ? list : []
+  } catch {
+    return []
+  }
+}
+
+export function startOfHour(ms: number): number {
+  return ms - (ms % HOUR_MS)
+}
+
+/** Adds up the windows of each hour. */
+export class HourlyUsage {
+  readonly #hours = new Map<string, UsageWindow>()
+
+  add({ startMs, order, rule, counts }: UsageWindow): void {
+    const hourMs = startOfHour(startMs)
+    const name = JSON.stringify([hourMs, order, rule])
+    const former = this.#hours.get(name)?.counts
+    const sum = former === undefined ? counts : mergeCounts([former, counts], 4 * KEYS)
+    this.#hours.set(name, { startMs: hourMs, order, rule, counts: sum })
+  }
+
+  get windows(): Iterable<UsageWindow> {
+    return this.#hours.values()
+  }
+}

@@ -1,0 +1,174 @@
+import type { Replica } from '../../../cluster/replica.ts'
+import type { Placement } from '../../../cluster/ring/placement.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import type { JoinProblem } from '../../runtime/cluster/join-problems.ts'
+import type { MemberStatus, RunningNode } from '../../runtime/node-api.ts'
+import type { Metrics } from '../../telemetry/metrics/metrics.ts'
+import {
+  type AnswersPerSecond,
+  RECENT_SECONDS_MAX,
+} from '../../telemetry/metrics/recent-answers.ts'
+import { ClusterHealth, type ClusterHealthDependencies } from '../health/cluster-health.ts'
+
+const SUBJECT = 'overview'
+/** The live page asks every second, so it cannot wait long for a node that hangs. */
+const TIMEOUT_MS = 500
+
+export interface OverviewMember extends Omit<MemberStatus, 'addresses'> {
+  /** The fraction of all keys that it owns. */
+  readonly share: number
+  /** Null if it has not answered. */
+  readonly report: NodeReport | null
+}
+
+/** The whole cluster, as the live page shows it. */
+export interface Overview {
+  readonly node: string
+  readonly members: readonly OverviewMember[]
+  /** The owner of each of 360 equal sectors of the ring, as an index into `members`. */
+  readonly ring: readonly number[]
+  readonly rules: readonly string[]
+  /** Why this node is alone, although it has seeds. Otherwise empty. */
+  readonly joinProblems: readonly JoinProblem[]
+}
+
+export interface ClusterOverviewDependencies extends ClusterHealthDependencies {
+  readonly node: ClusterHealthDependencies['node'] & Pick<RunningNode, 'book' | 'cluster'>
+  readonly replica: Pick<Replica, 'membership'>
+  readonly queries: ClusterQueries
+  readonly metrics: Pick<Metrics, 'checks'>
+}
+
+/** Collects the reports of all nodes for the live page. */
+export class ClusterOverview {
+  readonly #dependencies: ClusterOverviewDependencies
+  readonly #ring = new RingSectorsReader()
+  readonly health: ClusterHealth
+  /** The address of this node's admin server. */
+  admin: string | null = null
+
+  constructor(dependencies: ClusterOverviewDependencies) {
+    this.#dependencies = dependencies
+    this.health = new ClusterHealth(dependencies)
+    dependencies.queries.report(SUBJECT, (seconds) => this.#report(seconds))
+  }
+
+  /** `seconds`: how many of the last seconds the reports contain. */
+  async read(seconds: number): Promise<Overview> {
+    const { node, replica, queries } = this.#dependencies
+    const { reports } = await queries.ask(SUBJECT, seconds, TIMEOUT_MS)
+    const reportOf = new Map(reports.map(({ id, value }) => [id, readNodeReport(value)]))
+    // Read after the wait, so that a node that has died in the meantime is not shown as linked.
+    const { node: name, members } = node.cluster()
+    const { owners, shares } = this.#ring.read(replica.membership.placement)
+    const indexOf = new Map(members.map(({ id }, index) => [id, index]))
+    return {
+      node: name,
+      members: members.map(({ addresses, ...member }) => {
+        const id = member.id as NodeId
+        return { ...member, share: shares.get(id) ?? 0, report: reportOf.get(id) ?? null }
+      }),
+      ring: owners.map((owner) => indexOf.get(owner) ?? -1),
+      rules: node.book.definitions.map((rule) => rule.name),
+      joinProblems: node.status().joinProblems ?? [],
+    }
+  }
+
+  #report(seconds: unknown): NodeReport | undefined {
+    if (!Number.isInteger(seconds) || (seconds as number) < 1) return undefined
+    const { node, metrics } = this.#dependencies
+    const { lagMs, partition } = node.status()
+    const recent = metrics.checks.recentAnswers.last(
+      Math.min(seconds as number, RECENT_SECONDS_MAX),
+    )
+    return { lagMs, partition, admin: this.admin, recent }
+  }
+}
+
+/** What each node says about itself on the live page. */
+interface NodeReport {
+  /** The largest delay of a tick in the last seconds. */
+  readonly lagMs: number
+  /** `members`: those that may be alive. `reached`: those of them that the node can reach. */
+  readonly partition: { readonly reached: number; readonly members: number }
+  /** The address of its admin server. Null if it has none. */
+  readonly admin: string | null
+  readonly recent: AnswersPerSecond
+}
+
+const ADMIN_LENGTH_MAX = 350
+
+/** Reads the report of another node, which may run another release. Undefined if it is malformed. */
+export function readNodeReport(value: unknown): NodeReport | undefined {
+  if (!isRecord(value) || !isRecord(value.partition)) return undefined
+  const { lagMs, admin } = value
+  const { reached, members } = value.partition
+  const recent = readRecent(value.recent)
+  if (!isCount(lagMs) || !isCount(reached) || !isCount(members) || !recent) return undefined
+  const isAddress = typeof admin === 'string' && admin.length <= ADMIN_LENGTH_MAX
+  return { lagMs, partition: { reached, members }, admin: isAddress ? admin : null, recent }
+}
+
+function readRecent(value: unknown): AnswersPerSecond | undefined {
+  if (!isRecord(value)) return undefined
+  const { lastSecond, answers, refused, degraded, partitioned, overshootBound } = value
+  const columns = [answers, refused, degraded, partitioned, overshootBound]
+  if (!isCount(lastSecond) || !columns.every(isColumn)) return undefined
+  const [length = 0, ...lengths] = columns.map((column) => column.length)
+  if (length >= RECENT_SECONDS_MAX || lengths.some((other) => other !== length)) return undefined
+  return { lastSecond, answers, refused, degraded, partitioned, overshootBound } as AnswersPerSecond
+}
+
+function isColumn(value: unknown): value is readonly number[] {
+  return Array.isArray(value) && value.every(isCount)
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === 'number' && value >= 0
+}
+
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null
+}
+
+/** Sectors of the ring, as many as a picture can show. */
+const SECTORS = 360
+/** Positions that are looked up in each sector. A share is exact to about one in a thousand. */
+const SAMPLES_PER_SECTOR = 16
+const POSITIONS = 2 ** 32
+
+/** Which members own the positions of the ring. */
+interface RingSectors {
+  /** The member in the middle of each sector. */
+  readonly owners: readonly NodeId[]
+  /** The fraction of all positions that a member owns. */
+  readonly shares: ReadonlyMap<NodeId, number>
+}
+
+/** Reads a ring once, and keeps the result until there is another one. */
+class RingSectorsReader {
+  #placement: Placement | undefined
+  #sectors: RingSectors = { owners: [], shares: new Map() }
+
+  read(placement: Placement): RingSectors {
+    if (placement !== this.#placement) {
+      this.#placement = placement
+      this.#sectors = readSectors(placement)
+    }
+    return this.#sectors
+  }
+}
+
+function readSectors(placement: Placement): RingSectors {
+  const owners: NodeId[] = []
+  const shares = new Map<NodeId, number>()
+  const samples = SECTORS * SAMPLES_PER_SECTOR
+  for (let sample = 0; sample < samples; sample++) {
+    const owner = placement.owner(Math.floor(((sample + 0.5) / samples) * POSITIONS))
+    if (owner === undefined) break
+    shares.set(owner, (shares.get(owner) ?? 0) + 1 / samples)
+    if (sample % SAMPLES_PER_SECTOR === SAMPLES_PER_SECTOR / 2) owners.push(owner)
+  }
+  return { owners, shares }
+}

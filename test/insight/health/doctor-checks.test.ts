@@ -1,0 +1,261 @@
+import { readFileSync } from 'node:fs'
+import { describe, expect, it } from 'vitest'
+import { DOCTOR_CHECKS, runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
+import type { MemberReport, NodeStatus } from '../../../src/runtime/node-api.ts'
+
+const SETTINGS = { rules: 'abc', gossipIntervalMs: 500, fanout: 3 }
+const SELF: MemberReport = {
+  id: 'id-1',
+  name: 'n1',
+  state: 'active',
+  incarnation: 1,
+  self: true,
+  linked: false,
+  heardMsAgo: 0,
+  addresses: [],
+  view: 7,
+  clockOffsetMs: 0,
+  settings: SETTINGS,
+}
+const PEER = { ...SELF, id: 'id-2', name: 'n2', self: false, linked: true, heardMsAgo: 400 }
+
+const HEALTHY: NodeStatus = {
+  node: 'n1',
+  id: 'id-1',
+  ready: true,
+  state: 'active',
+  rules: { version: 'abc', refused: null },
+  keys: { rule: 'demo', rows: 799, rowsMax: 1_000 },
+  lagMs: 150,
+  partition: { reached: 2, members: 2 },
+  view: 7,
+  settings: SETTINGS,
+  members: [SELF, PEER],
+}
+
+const PROBLEMS: [
+  check: string,
+  result: 'warn' | 'fail',
+  detail: string,
+  change: Partial<NodeStatus>,
+][] = [
+  ['ready', 'warn', 'n1 is joining', { ready: false, state: 'joining' }],
+  [
+    'adapt',
+    'warn',
+    'shop: 70 %',
+    { adaptiveLimits: [{ rule: 'shop', percent: 70, text: '70 %' }] },
+  ],
+  [
+    'regions',
+    'warn',
+    'each key of api keeps one owner despite regions: lease: no region on n2',
+    { leasedRules: ['api'], members: [{ ...SELF, region: 'eu' }, PEER] },
+  ],
+  [
+    'regions',
+    'warn',
+    'regions: lease: release 0.2.0 runs on n2; no region on n1',
+    { leasedRules: ['api'], members: [SELF, { ...PEER, release: '0.2.0' }] },
+  ],
+  [
+    'regions',
+    'warn',
+    'the regions US and us differ only in case',
+    both({ region: 'us' }, { region: 'US' }),
+  ],
+  [
+    'capacity',
+    'warn',
+    'the capacity of n1 has no effect yet: release 0.2.0 runs on n2',
+    both({ capacity: 2 }, { release: '0.2.0' }),
+  ],
+  ['ready', 'fail', 'n1 is leaving', { ready: false, state: 'leaving' }],
+  [
+    'reload',
+    'fail',
+    'failed: no such rate',
+    { rules: { version: 'abc', refused: 'no such rate' } },
+  ],
+  [
+    'rules',
+    'fail',
+    'has rules abc, others differ: n2 xyz',
+    peer({ settings: { ...SETTINGS, rules: 'xyz' } }),
+  ],
+  ['rules', 'warn', 'unknown rules version: n2', peer({ settings: null })],
+  [
+    'limits',
+    'warn',
+    'this node has 7 limits that were set at run time, and other nodes have more',
+    { managedLimits: { count: 7, complete: false } },
+  ],
+  [
+    'limits',
+    'warn',
+    'limits without effect: rule old: rule "old" is not defined',
+    {
+      managedLimits: {
+        count: 1,
+        complete: true,
+        withoutEffect: ['rule old: rule "old" is not defined'],
+      },
+    },
+  ],
+  [
+    'members',
+    'fail',
+    'this node has found no other node: n2:4001 cannot be reached (ECONNREFUSED)',
+    {
+      members: [SELF],
+      joinProblems: [{ address: 'n2:4001', detail: 'n2:4001 cannot be reached (ECONNREFUSED)' }],
+    },
+  ],
+  ['members', 'fail', 'n2 has failed', peer({ state: 'dead', linked: false })],
+  [
+    'members',
+    'warn',
+    'restarted with a new id, and the old one has failed: n2',
+    { members: [SELF, { ...PEER, state: 'dead', linked: false }, { ...PEER, id: 'id-3' }] },
+  ],
+  ['members', 'fail', 'n2 does not answer', peer({ state: 'suspect' })],
+  [
+    'members',
+    'fail',
+    'n3 has been missing since 2026-12-23T03:00Z',
+    { missing: [{ id: 'id-3', name: 'n3', since: '2026-12-23T03:00:00.000Z' }] },
+  ],
+  ['members', 'fail', 'not linked: n2', peer({ linked: false })],
+  ['members', 'warn', 'joining: n2', peer({ state: 'joining' })],
+  ['heard', 'warn', 'n2 1.5 s ago', peer({ heardMsAgo: 1_501 })],
+  ['heard', 'warn', 'n2 never', peer({ heardMsAgo: null })],
+  ['views', 'warn', 'these members have a different ring: n2', peer({ view: 8 })],
+  ['clocks', 'warn', 'n2 +251 ms', peer({ clockOffsetMs: 251 })],
+  ['clocks', 'fail', 'n2 -1001 ms', peer({ clockOffsetMs: -1_001 })],
+  [
+    'keys',
+    'warn',
+    'the key table of demo is 80 % full',
+    { keys: { rule: 'demo', rows: 800, rowsMax: 1_000 } },
+  ],
+  ['event-loop', 'warn', 'lag: 151 ms', { lagMs: 151 }],
+  [
+    'settings',
+    'warn',
+    'copies auto, forget after 10 ms on this node, but different on n2: copies 3, forget after 10 ms',
+    withSettings({ copies: 'auto', forgetAfterMs: 10 }, { copies: '3', forgetAfterMs: 10 }),
+  ],
+  [
+    'releases',
+    'warn',
+    'different releases: n1 0.2.0, n2 0.1.0',
+    both({ release: '0.2.0' }, { release: '0.1.0' }),
+  ],
+  [
+    'releases',
+    'fail',
+    'refused, because they place keys on other nodes: id-3 (release 0.9.0)',
+    { incompatiblePeers: [{ id: 'id-3', release: '0.9.0' }] },
+  ],
+  ['event-loop', 'fail', 'lag: 501 ms', { lagMs: 501 }],
+  ['overload', 'fail', 'because of overload: 9', { overloaded: 9 }],
+  [
+    'nodes',
+    'warn',
+    'n2: too slow',
+    {
+      nodeProblems: [
+        { node: 'n2', check: 'event-loop', result: 'warn', detail: 'too slow', mend: 'help it' },
+      ],
+    },
+  ],
+  ['partition', 'fail', '2 of 3 possibly live members', { partition: { reached: 2, members: 3 } }],
+  ['gossip', 'warn', 'n2 500 ms, 4', peer({ settings: { ...SETTINGS, fanout: 4 } })],
+  ['gossip', 'warn', 'n2 501 ms, 3', peer({ settings: { ...SETTINGS, gossipIntervalMs: 501 } })],
+]
+
+function peer(change: Partial<MemberReport>): Partial<NodeStatus> {
+  return { members: [SELF, { ...PEER, ...change }] }
+}
+
+function both(own: Partial<MemberReport>, other: Partial<MemberReport>): Partial<NodeStatus> {
+  return {
+    members: [
+      { ...SELF, ...own },
+      { ...PEER, ...other },
+    ],
+  }
+}
+
+function withSettings(own: object, other: object): Partial<NodeStatus> {
+  const settings = { ...SETTINGS, ...own }
+  return { settings, ...peer({ settings: { ...SETTINGS, ...other } }) }
+}
+
+describe('the checks of weir doctor', () => {
+  it('all pass for a healthy node, without a fix', () => {
+    for (const result of runDoctorChecks(HEALTHY)) {
+      expect(result.result, result.check).toBe('pass')
+      expect(result).not.toHaveProperty('mend')
+    }
+  })
+
+  it('all pass for a node without peers', () => {
+    const alone = { ...HEALTHY, settings: null, keys: null, members: [{ ...SELF, settings: null }] }
+    expect(runDoctorChecks(alone).filter(({ result }) => result !== 'pass')).toEqual([])
+  })
+
+  it.each(PROBLEMS)('%s: %s when %s', (check, result, detail, change) => {
+    const found = runDoctorChecks({ ...HEALTHY, ...change }).filter(
+      (result) => result.result !== 'pass',
+    )
+    expect(found).toEqual([
+      { check, result, detail: expect.stringContaining(detail), mend: expect.any(String) },
+    ])
+  })
+
+  it('each have a test with a problem', () => {
+    expect(new Set(PROBLEMS.map(([check]) => check))).toEqual(new Set(DOCTOR_CHECKS.keys()))
+  })
+
+  it('ignore a member that has left', () => {
+    const left = { ...PEER, state: 'left', linked: false, view: 1, heardMsAgo: 9_000 } as const
+    expect(
+      runDoctorChecks({ ...HEALTHY, members: [SELF, left] }).map(({ result }) => result),
+    ).not.toContain('fail')
+  })
+
+  it('ignore a missing member whose name has an active one', () => {
+    const missing = [{ id: 'id-9', name: 'n2', since: '2026-12-23T03:00:00.000Z' }]
+    const results = runDoctorChecks({ ...HEALTHY, missing })
+    expect(results.map(({ result }) => result)).not.toContain('fail')
+  })
+
+  it('expect heartbeats no more often than the gossip interval', () => {
+    const settings = { ...SETTINGS, gossipIntervalMs: 2_000 }
+    const members = [SELF, { ...PEER, settings, heardMsAgo: 5_000 }]
+    expect(
+      runDoctorChecks({ ...HEALTHY, settings, members }).map(({ result }) => result),
+    ).not.toContain('warn')
+  })
+
+  it('are listed in the reference in the same order', () => {
+    const page = readFileSync(new URL('../../../docs/reference/cli.md', import.meta.url), 'utf8')
+    const [, table = ''] = page.split('| check | does not pass when |')
+    const documented = [...(table.split('\n\n')[0] ?? '').matchAll(/^\| `([\w-]+)` \|/gm)]
+    expect(documented.map(([, check]) => check)).toEqual(['reachable', ...DOCTOR_CHECKS.keys()])
+  })
+})
+
+it('names only the worst of many nodes with the same problem', () => {
+  const problem = (node: string, check: string, result: 'warn' | 'fail' = 'warn') => {
+    return { node, check, result, detail: check, mend: 'fix it' }
+  }
+  const slow = ['n2', 'n3', 'n4', 'n5'].map((node) => problem(node, 'event-loop'))
+  const nodeProblems = [...slow, problem('n6', 'event-loop', 'fail'), problem('n7', 'keys')]
+  expect(DOCTOR_CHECKS.get('nodes')?.({ ...HEALTHY, nodeProblems })).toEqual({
+    result: 'fail',
+    detail: 'n6: event-loop; n2: event-loop; n7: keys; and 3 more like these',
+    mend: 'fix it',
+  })
+})

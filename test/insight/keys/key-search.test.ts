@@ -1,0 +1,44 @@
+import { expect, test } from 'vitest'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import { KeySearch } from '../../../src/insight/keys/key-search.ts'
+import { RefusalHistory } from '../../../src/insight/keys/refusals/refusal-history.ts'
+import { TopKeys } from '../../../src/insight/keys/top/top-keys.ts'
+import type { Reporter } from '../../../src/runtime/cluster/cluster-queries.ts'
+
+const REFUSAL = {
+  ...{ time: '2026-12-21T09:00:00.000Z', node: 'n1', rule: 'login', owner: 'n1' },
+  ...{ reason: 'over_limit' as const, limit: 5, retryAfterMs: 700 },
+}
+
+/** A node with one refused and two used keys. The other node reports `remote`. */
+function search({ showsKeys = true, remote = [] as unknown } = {}): KeySearch {
+  const history = new RefusalHistory(0)
+  history.add({ ...REFUSAL, key: 'ann 10.0.0.1/32' })
+  history.add({ ...REFUSAL, rule: 'other', key: 'ann' })
+  const topKeys = new TopKeys(Math.random)
+  const answer = { rule: 'login', allowed: true, reason: 'under_limit' } as const
+  for (const key of ['Joanna', 'bob']) topKeys.add(key, 1, { ...REFUSAL, ...answer })
+  let reporter: Reporter = () => undefined
+  const queries = {
+    report: (_: string, added: Reporter) => {
+      reporter = added
+    },
+    ask: async (_: string, question: unknown) => {
+      const values = [reporter(question), remote]
+      const reports = values.map((value, index) => ({ id: `n${index}` as NodeId, node: '', value }))
+      return { reports, missing: [] }
+    },
+  }
+  return new KeySearch({ history, topKeys, queries, showsKeys })
+}
+
+test('finds refused and used keys of all nodes, once each', async () => {
+  const remote = ['ann 10.0.0.1/32', 'ann 10.0.0.2/32', 'ann', 'bob', 5]
+  const found = await search({ remote }).find('login', 'ann')
+  expect(found).toEqual(['ann 10.0.0.1/32', 'Joanna', 'ann 10.0.0.2/32'])
+})
+
+test('finds nothing if operators must not see keys, or if another node reports no list', async () => {
+  expect(await search({ showsKeys: false }).find('login', 'ann')).toEqual([])
+  expect(await search({ showsKeys: false, remote: { keys: 1 } }).find('login', 'ann')).toEqual([])
+})
