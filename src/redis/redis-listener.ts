@@ -1,7 +1,7 @@
 import type { InternalErrorListener } from '../http/errors/error-handler.ts'
-import { InstrumentedChecks } from '../http/instrumented-checks.ts'
 import type { Listeners } from '../http/listeners.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
+import { InstrumentedChecks } from '../runtime/checks/checks.ts'
 import type { RunningNode } from '../runtime/node-api.ts'
 import type { RequestShedding } from '../server/overload/shedding.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'

@@ -7,10 +7,10 @@ import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../rules/matching/request-facts.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { MissingMember } from '../telemetry/timeline/timeline.ts'
+import type { Reserved, Settled, Unsettled } from './checks/reservations.ts'
+import type { RuleEvaluator } from './checks/rule-evaluator.ts'
 import type { Forgotten, Joined, RefusedOrder } from './cluster/cluster-admin.ts'
 import type { JoinProblem } from './cluster/join-problems.ts'
-import type { Reserved, Settled, Unsettled } from './reservations.ts'
-import type { RuleEvaluator } from './rule-evaluator.ts'
 import type { DoctorResult } from './status/doctor-result.ts'
 
 /** The API of a running node, for HTTP, the command line and embedding programs. */

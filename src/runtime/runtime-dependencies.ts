@@ -7,9 +7,9 @@ import type { RuleBook } from '../rules/rule-book.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import type { Timeline } from '../telemetry/timeline/timeline.ts'
 import type { Tracing } from '../telemetry/tracing/tracing.ts'
+import type { ReservationIds } from './checks/reservations.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
 import type { JoinProblems } from './cluster/join-problems.ts'
-import type { ReservationIds } from './reservations.ts'
 import type { Clock } from './timing/clock.ts'
 
 export interface RuntimeDependencies {

@@ -22,6 +22,11 @@ import type { RequestFacts } from '../rules/matching/request-facts.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import { Timeline } from '../telemetry/timeline/timeline.ts'
+import { createHashedBackend } from './checks/hashed-backend.ts'
+import { KeyResets } from './checks/key-resets.ts'
+import { Reservations, type Reserved, type Settled, type Unsettled } from './checks/reservations.ts'
+import { RuleEvaluator } from './checks/rule-evaluator.ts'
+import { withSlotRetries } from './checks/slot-retries.ts'
 import {
   addSeed,
   type Forgotten,
@@ -33,8 +38,6 @@ import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import { JoinProblems } from './cluster/join-problems.ts'
 import { maintainLinks } from './cluster/member-links.ts'
 import { PeerMessages } from './cluster/peer-messages.ts'
-import { createHashedBackend } from './hashed-backend.ts'
-import { KeyResets } from './key-resets.ts'
 import type {
   ClusterStatus,
   CountingNode,
@@ -43,10 +46,7 @@ import type {
   Readiness,
 } from './node-api.ts'
 import { changeRulesOfNode } from './overridden-keys.ts'
-import { Reservations, type Reserved, type Settled, type Unsettled } from './reservations.ts'
-import { RuleEvaluator } from './rule-evaluator.ts'
 import type { RuntimeDependencies } from './runtime-dependencies.ts'
-import { withSlotRetries } from './slot-retries.ts'
 import { clusterStatus } from './status/cluster-status.ts'
 import { createGaugeSource } from './status/gauge-source.ts'
 import { inspectKeyOfRule } from './status/key-inspection.ts'

@@ -1,7 +1,7 @@
 import type { BearerTokens } from '../../src/base/options/bearer-token.ts'
-import { InstrumentedChecks } from '../../src/http/instrumented-checks.ts'
 import { Throttle } from '../../src/redis/commands/throttle.ts'
 import { RedisServer } from '../../src/redis/server/redis-server.ts'
+import { InstrumentedChecks } from '../../src/runtime/checks/checks.ts'
 import type { RunningNode } from '../../src/runtime/node-api.ts'
 import { listen } from '../../src/server/listen-address.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'

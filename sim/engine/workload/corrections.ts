@@ -144,7 +144,7 @@ export class CorrectionClient {
   }
 
   /**
-   * The first step of a settlement, as in `src/runtime/reservations.ts`: claims the reservation, so
+   * The first step of a settlement, as in `src/runtime/checks/reservations.ts`: claims the reservation, so
    * that only one settlement takes effect.
    */
   #claimSettlement(

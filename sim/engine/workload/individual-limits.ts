@@ -6,7 +6,7 @@ import { getOrCreate } from '../maps.ts'
 
 /**
  * From `atMs` on, checks of a key have other limits. `rule`: those of the rule again. `blocked`: a
- * limit of 0. Then no check reaches a node, because `src/runtime/rule-evaluator.ts` answers it.
+ * limit of 0. Then no check reaches a node, because `src/runtime/checks/rule-evaluator.ts` answers it.
  * The rule must have `acceptsLimits`. Times count from when the cluster is ready.
  */
 export interface LimitChange {

@@ -10,7 +10,7 @@ import type { Matched } from '../../rules/find-limits.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { renderLimits } from '../../rules/render-limit.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
-import { RuleEvaluator } from '../../runtime/rule-evaluator.ts'
+import { RuleEvaluator } from '../../runtime/checks/rule-evaluator.ts'
 
 /** The decision about a request. */
 export interface DryRunResult {

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
+import type { InstrumentedChecks } from '../../runtime/checks/checks.ts'
 import { addRoute } from '../add-route.ts'
 import { addJsonParser } from '../body/json-parser.ts'
-import type { InstrumentedChecks } from '../instrumented-checks.ts'
 import { sendRejection } from './answers/send-result.ts'
 import { toRuleCheck } from './check/check-input.ts'
 import { AnswerBody, CheckBody } from './check/check-schema.ts'

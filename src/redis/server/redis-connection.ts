@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import type { InstrumentedChecks, RuleCheckResult } from '../../http/instrumented-checks.ts'
 import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
+import type { InstrumentedChecks, RuleCheckResult } from '../../runtime/checks/checks.ts'
 import type { Throttle } from '../commands/throttle.ts'
 import { CommandParser } from '../protocol/command-parser.ts'
 import { error } from '../protocol/reply.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
-import { RuleEvaluator } from '../../../src/runtime/rule-evaluator.ts'
+import { RuleEvaluator } from '../../../src/runtime/checks/rule-evaluator.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
 
 test('the observer sees checks and reservations of blocked and exempt keys', async () => {

@@ -1,5 +1,5 @@
 import type { RuleAnswer } from '../../../rules/evaluation/rule-answer.ts'
-import type { RuleCheckResult } from '../../instrumented-checks.ts'
+import type { RuleCheckResult } from '../../../runtime/checks/checks.ts'
 
 export type Serialiser = (value: object) => string
 

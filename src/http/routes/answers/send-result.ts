@@ -1,7 +1,7 @@
 import type { FastifyReply } from 'fastify'
 import type { Rejection } from '../../../core/limiter/check.ts'
 import { PRIORITY_HEADER } from '../../../rules/priority.ts'
-import type { Unsettled } from '../../../runtime/reservations.ts'
+import type { Unsettled } from '../../../runtime/checks/reservations.ts'
 import { problem } from '../../../server/problem.ts'
 import { OVERLOADED_RETRY_AFTER_S } from '../../../server/resource-limits.ts'
 import { sendProblem } from '../../errors/send-problem.ts'

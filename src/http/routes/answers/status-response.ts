@@ -1,10 +1,10 @@
 import type { FastifyReply } from 'fastify'
 import type { RuleAnswer } from '../../../rules/evaluation/rule-answer.ts'
+import type { RuleCheckResult } from '../../../runtime/checks/checks.ts'
 import { type Problem, problem } from '../../../server/problem.ts'
 import { atEndOfTurn } from '../../end-of-turn.ts'
 import { deniedCheckProblem } from '../../errors/denial-problem.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
-import type { RuleCheckResult } from '../../instrumented-checks.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
 import { sendRejection } from './send-result.ts'
 

@@ -8,7 +8,7 @@ import {
 } from '../../../rules/matching/field-readers.ts'
 import type { RequestFacts } from '../../../rules/matching/request-facts.ts'
 import { type Priority, priorityIn } from '../../../rules/priority.ts'
-import type { CheckInput } from '../../instrumented-checks.ts'
+import type { CheckInput } from '../../../runtime/checks/checks.ts'
 import { type CheckBody, type KeysBody, type RequestBody, TIMEOUT_HEADER } from './check-schema.ts'
 
 /** Converts the body of a check to its input. */

@@ -2,6 +2,12 @@ import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { KeyParts } from '../../../insight/allotments/key-allotments.ts'
 import { type Explanation, explain } from '../../../insight/keys/explanation.ts'
 import type { KeyRefusals } from '../../../insight/keys/refusals/key-refusals.ts'
+import type {
+  IndexedRejection,
+  InstrumentedChecks,
+  RejectedBatch,
+  RuleCheckResult,
+} from '../../../runtime/checks/checks.ts'
 import type { RunningNode } from '../../../runtime/node-api.ts'
 import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
 import { addRoute } from '../../add-route.ts'
@@ -10,12 +16,6 @@ import { validatorOf } from '../../client-validators.ts'
 import { atEndOfTurn } from '../../end-of-turn.ts'
 import { type FieldError, fieldErrorsProblem } from '../../errors/field-error.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
-import type {
-  IndexedRejection,
-  InstrumentedChecks,
-  RejectedBatch,
-  RuleCheckResult,
-} from '../../instrumented-checks.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
 import { answersJson, columnsJson, type Serialiser } from '../answers/answers-json.ts'
 import { sendRejection } from '../answers/send-result.ts'

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { IDLE_TICK_MS, REST_TICK_MS, TICK_MS } from '../../cluster/resource-limits.ts'
-import { TickTimer } from '../../src/runtime/timing/tick-timer.ts'
+import { IDLE_TICK_MS, REST_TICK_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { TickTimer } from '../../../src/runtime/timing/tick-timer.ts'
 
 function timer(onTick: () => void = () => undefined) {
   vi.useFakeTimers()

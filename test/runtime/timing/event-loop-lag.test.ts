@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { EventLoopLag } from '../../src/runtime/timing/event-loop-lag.ts'
+import { EventLoopLag } from '../../../src/runtime/timing/event-loop-lag.ts'
 
 test('the worst lag is remembered for ten to twenty seconds', () => {
   const lag = new EventLoopLag()

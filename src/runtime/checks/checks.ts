@@ -1,19 +1,19 @@
-import type { Rejection } from '../core/limiter/check.ts'
-import type { RuleCheckResult } from '../rules/evaluation/multi-rule-check.ts'
-import type { RuleCheck } from '../rules/evaluation/rule-answer.ts'
-import type { RequestFacts } from '../rules/matching/request-facts.ts'
-import type { RunningNode } from '../runtime/node-api.ts'
-import { OVERLOADED_REJECTION, type RequestShedding } from '../server/overload/shedding.ts'
+import type { Rejection } from '../../core/limiter/check.ts'
+import type { RuleCheckResult } from '../../rules/evaluation/multi-rule-check.ts'
+import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
+import type { RequestFacts } from '../../rules/matching/request-facts.ts'
+import { OVERLOADED_REJECTION, type RequestShedding } from '../../server/overload/shedding.ts'
 import type {
   CheckCounters,
   DecisionPath,
   RequestStrategy,
   Strategy,
-} from '../telemetry/metrics/check-counters.ts'
-import type { Metrics } from '../telemetry/metrics/metrics.ts'
-import type { Tracing } from '../telemetry/tracing/tracing.ts'
+} from '../../telemetry/metrics/check-counters.ts'
+import type { Metrics } from '../../telemetry/metrics/metrics.ts'
+import type { Tracing } from '../../telemetry/tracing/tracing.ts'
+import type { RunningNode } from '../node-api.ts'
 
-export type { RuleCheckResult } from '../rules/evaluation/multi-rule-check.ts'
+export type { RuleCheckResult } from '../../rules/evaluation/multi-rule-check.ts'
 
 /**
  * Either a check that names its rule and key, or the facts of a request, from which the rules

@@ -1,22 +1,22 @@
 import { randomInt } from 'node:crypto'
-import type { Libp2pTransport } from '../cluster/libp2p/transport.ts'
-import { seededRandom } from '../cluster/random.ts'
+import type { Libp2pTransport } from '../../cluster/libp2p/transport.ts'
+import { seededRandom } from '../../cluster/random.ts'
 import {
   FANOUT,
   FORGET_AFTER_MS,
   FORWARD_TIMEOUT_MS_MAX,
   GOSSIP_INTERVAL_MS,
-} from '../cluster/resource-limits.ts'
-import type { Transport } from '../cluster/transport.ts'
-import { INCARNATION_RANDOM_BITS, incarnationAt, type NodeId } from '../crdt/node-id.ts'
-import { assertAddressLength } from './base/options/assert-node-options.ts'
-import type { ClusterOptions } from './base/options/cluster-options.ts'
-import type { KeyHash } from './core/limiter/key-hash.ts'
-import { withSettlementRule } from './core/limiter/settlement.ts'
-import { Node } from './core/node/node.ts'
-import type { RuleBook } from './rules/rule-book.ts'
-import { calendarNamed, calendarNames } from './rules/values/calendar.ts'
-import { describeNode } from './runtime/cluster/node-description.ts'
+} from '../../cluster/resource-limits.ts'
+import type { Transport } from '../../cluster/transport.ts'
+import { INCARNATION_RANDOM_BITS, incarnationAt, type NodeId } from '../../crdt/node-id.ts'
+import { assertAddressLength } from '../base/options/assert-node-options.ts'
+import type { ClusterOptions } from '../base/options/cluster-options.ts'
+import type { KeyHash } from '../core/limiter/key-hash.ts'
+import { withSettlementRule } from '../core/limiter/settlement.ts'
+import { Node } from '../core/node/node.ts'
+import type { RuleBook } from '../rules/rule-book.ts'
+import { calendarNamed, calendarNames } from '../rules/values/calendar.ts'
+import { describeNode } from './cluster/node-description.ts'
 
 interface CoreNodeParts {
   readonly name: string

@@ -1,7 +1,7 @@
-import type { Answer, CheckRequest, Rejection } from '../core/limiter/check.ts'
-import type { KeyHash } from '../core/limiter/key-hash.ts'
-import { RESET_RULE } from '../core/limiter/settlement.ts'
-import type { ResetCounter } from '../rules/evaluation/deny-actions.ts'
+import type { Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
+import type { KeyHash } from '../../core/limiter/key-hash.ts'
+import { RESET_RULE } from '../../core/limiter/settlement.ts'
+import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
 import type { HashedLimiterBackend } from './hashed-backend.ts'
 
 type CountedKey = Pick<CheckRequest, 'rule' | 'key'>

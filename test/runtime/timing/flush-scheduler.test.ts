@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { FlushScheduler } from '../../src/runtime/timing/flush-scheduler.ts'
+import { FlushScheduler } from '../../../src/runtime/timing/flush-scheduler.ts'
 
 /** Lets the event loop go round once, after what is planned for this round already. */
 const round = () => new Promise<void>((resolve) => setImmediate(resolve))

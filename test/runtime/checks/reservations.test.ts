@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { parseRulesValue } from '../../src/rules/load.ts'
-import { type Reservation, ReservationIds } from '../../src/runtime/reservations.ts'
-import { MemoryNode } from '../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
+import { type Reservation, ReservationIds } from '../../../src/runtime/checks/reservations.ts'
+import { MemoryNode } from '../../support/memory-node.ts'
 
 const ids = new ReservationIds(new Uint8Array(32))
 const CHECK = { rule: 'tokens', key: 'acme', cost: 1 }

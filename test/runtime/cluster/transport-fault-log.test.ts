@@ -1,10 +1,10 @@
 import { pino } from 'pino'
 import { expect, test } from 'vitest'
-import type { MemberState } from '../../cluster/message.ts'
-import type { NodeId } from '../../crdt/node-id.ts'
-import { JoinProblems } from '../../src/runtime/cluster/join-problems.ts'
-import { createFaultLog } from '../../src/runtime/cluster/transport-fault-log.ts'
-import { memberRecord, n2 } from '../support/nodes.ts'
+import type { MemberState } from '../../../cluster/message.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import { JoinProblems } from '../../../src/runtime/cluster/join-problems.ts'
+import { createFaultLog } from '../../../src/runtime/cluster/transport-fault-log.ts'
+import { memberRecord, n2 } from '../../support/nodes.ts'
 
 const error = new Error('failed')
 

@@ -1,10 +1,14 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import type { Answer, CheckRequest, Rejection } from '../core/limiter/check.ts'
-import type { KeyHash } from '../core/limiter/key-hash.ts'
-import type { Rule } from '../core/limiter/policy.ts'
-import { RESERVATION_MS_MAX, SETTLEMENT_RULE, settlementKey } from '../core/limiter/settlement.ts'
-import { limitsName } from '../core/limiter/tables/limits-name.ts'
-import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
+import type { Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
+import type { KeyHash } from '../../core/limiter/key-hash.ts'
+import type { Rule } from '../../core/limiter/policy.ts'
+import {
+  RESERVATION_MS_MAX,
+  SETTLEMENT_RULE,
+  settlementKey,
+} from '../../core/limiter/settlement.ts'
+import { limitsName } from '../../core/limiter/tables/limits-name.ts'
+import type { LimiterBackend } from '../../rules/evaluation/multi-rule-check.ts'
 import type { HashedLimiterBackend } from './hashed-backend.ts'
 import type { KeyResets } from './key-resets.ts'
 

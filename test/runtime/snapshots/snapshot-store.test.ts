@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import type { Limiter } from '../../src/core/limiter/limiter.ts'
-import { SnapshotFile } from '../../src/runtime/snapshots/snapshot-file.ts'
-import { SnapshotStore } from '../../src/runtime/snapshots/snapshot-store.ts'
-import { createMetrics, type Metrics } from '../../src/telemetry/metrics/metrics.ts'
-import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../support/limiters.ts'
-import { policyOf, ruleOf } from '../support/policies.ts'
+import type { Limiter } from '../../../src/core/limiter/limiter.ts'
+import { SnapshotFile } from '../../../src/runtime/snapshots/snapshot-file.ts'
+import { SnapshotStore } from '../../../src/runtime/snapshots/snapshot-store.ts'
+import { createMetrics, type Metrics } from '../../../src/telemetry/metrics/metrics.ts'
+import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
+import { policyOf, ruleOf } from '../../support/policies.ts'
 
 // A limiter, a real file, and everything that can be wrong with the latter.
 

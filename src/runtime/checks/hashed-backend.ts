@@ -1,7 +1,7 @@
-import type { Adjustment, Answer, HashedCheckRequest, Rejection } from '../core/limiter/check.ts'
-import type { KeyHash } from '../core/limiter/key-hash.ts'
-import type { Rule } from '../core/limiter/policy.ts'
-import type { Node } from '../core/node/node.ts'
+import type { Adjustment, Answer, HashedCheckRequest, Rejection } from '../../core/limiter/check.ts'
+import type { KeyHash } from '../../core/limiter/key-hash.ts'
+import type { Rule } from '../../core/limiter/policy.ts'
+import type { Node } from '../../core/node/node.ts'
 
 /** Checks and adjusts keys that are given by their hashes, under all rules of the core. */
 export interface HashedLimiterBackend {

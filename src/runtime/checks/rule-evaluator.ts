@@ -1,33 +1,33 @@
-import { COUNT_MAX } from '../../crdt/sliced-counter.ts'
-import type { Adjustment, Answer, CheckRequest, Rejection } from '../core/limiter/check.ts'
+import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
+import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import {
   ruleNotLoadedRejection,
   unknownRuleRejection,
   validateAdjustment,
-} from '../core/limiter/check-validation.ts'
-import { ruleOfLimitsName } from '../core/limiter/tables/limits-name.ts'
-import { ruleNameOf } from '../rules/counter-name.ts'
-import type { LimitSet } from '../rules/definition.ts'
-import type { CheckObserver, ObservedCheck } from '../rules/evaluation/check-observer.ts'
-import { DenyActions, type ResetCounter } from '../rules/evaluation/deny-actions.ts'
+} from '../../core/limiter/check-validation.ts'
+import { ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
+import { ruleNameOf } from '../../rules/counter-name.ts'
+import type { LimitSet } from '../../rules/definition.ts'
+import type { CheckObserver, ObservedCheck } from '../../rules/evaluation/check-observer.ts'
+import { DenyActions, type ResetCounter } from '../../rules/evaluation/deny-actions.ts'
 import {
   applyShadowMode,
   checkAllRules,
   type LimiterBackend,
   type PreparedCheck,
   toRuleAnswer,
-} from '../rules/evaluation/multi-rule-check.ts'
-import { observeGroups, reportToGroups } from '../rules/evaluation/observed-groups.ts'
-import { RegionLimits } from '../rules/evaluation/region-limits.ts'
+} from '../../rules/evaluation/multi-rule-check.ts'
+import { observeGroups, reportToGroups } from '../../rules/evaluation/observed-groups.ts'
+import { RegionLimits } from '../../rules/evaluation/region-limits.ts'
 import type {
   AnswerReason,
   ConfiguredCheck,
   RuleAnswer,
   RuleCheck,
-} from '../rules/evaluation/rule-answer.ts'
-import type { Matched } from '../rules/find-limits.ts'
-import type { RequestFacts } from '../rules/matching/request-facts.ts'
-import type { MissingKey, RuleBook } from '../rules/rule-book.ts'
+} from '../../rules/evaluation/rule-answer.ts'
+import type { Matched } from '../../rules/find-limits.ts'
+import type { RequestFacts } from '../../rules/matching/request-facts.ts'
+import type { MissingKey, RuleBook } from '../../rules/rule-book.ts'
 import type {
   LimitsSource,
   Reservation,

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import type { Message } from '../../cluster/message.ts'
-import { seededRandom } from '../../cluster/random.ts'
-import { decodeMessage } from '../../cluster/wire/message-codec.ts'
-import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
-import type { NodeId } from '../../crdt/node-id.ts'
-import { Node } from '../../src/core/node/node.ts'
-import { ClusterQueries } from '../../src/runtime/cluster/cluster-queries.ts'
-import { memberRecord, n1, n2, n3, nodeOptions } from '../support/nodes.ts'
+import type { Message } from '../../../cluster/message.ts'
+import { seededRandom } from '../../../cluster/random.ts'
+import { decodeMessage } from '../../../cluster/wire/message-codec.ts'
+import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import { Node } from '../../../src/core/node/node.ts'
+import { ClusterQueries } from '../../../src/runtime/cluster/cluster-queries.ts'
+import { memberRecord, n1, n2, n3, nodeOptions } from '../../support/nodes.ts'
 
 const NOW_MS = 1_700_000_000_000
 const TIMEOUT_MS = 20
