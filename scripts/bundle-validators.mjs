@@ -8,7 +8,7 @@ import { Ajv } from 'ajv'
 import standaloneCode from 'ajv/dist/standalone/index.js'
 import { build } from 'rolldown'
 
-const SOURCES = ['src/rules/validation/validators.ts', 'src/http/client-validators.ts']
+const SOURCES = ['src/rules/validation/validators.ts', 'src/protocols/http/client-validators.ts']
 
 /** A plugin that replaces `SOURCES` by the compiled validators. */
 export function compiledValidators(options) {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { DIAGNOSTICS } from '../src/base/documents/diagnostic-code.ts'
-import { PROBLEMS } from '../src/server/problem.ts'
+import { PROBLEMS } from '../src/protocols/server/problem.ts'
 import { documentedCodes } from './compatibility/surface/codes.ts'
 
 test('the reference of errors explains every code, with its status or severity', () => {

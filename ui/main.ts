@@ -1,4 +1,4 @@
-import type { OverviewAnswer } from '../src/http/routes/overview.ts'
+import type { OverviewAnswer } from '../src/protocols/http/routes/insight/overview.ts'
 import { ApiClient, ApiError } from './api/api-client.ts'
 import { ClusterView } from './cluster/cluster-view.ts'
 import { EventsView } from './cluster/events-view.ts'

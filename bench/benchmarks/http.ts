@@ -1,4 +1,4 @@
-import { KEEP_ALIVE_MS } from '../../src/server/resource-limits.ts'
+import { KEEP_ALIVE_MS } from '../../src/protocols/server/resource-limits.ts'
 import { postJson } from '../harness/cluster.ts'
 import { LoadGenerator, type LoadMeasurement, speedRatio } from '../load/load-generator.ts'
 import { keyText, type Route, RULE } from '../load/workload.ts'

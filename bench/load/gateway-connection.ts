@@ -1,5 +1,5 @@
-import { encodeRequest } from '../../src/rls/server/codec/request.ts'
-import { packMessage } from '../../src/rls/server/grpc/message.ts'
+import { encodeRequest } from '../../src/protocols/envoy/server/codec/request.ts'
+import { packMessage } from '../../src/protocols/envoy/server/grpc/message.ts'
 import { GrpcConnection } from './grpc-connection.ts'
 
 /** The domain of each call, and the key of its only descriptor. */

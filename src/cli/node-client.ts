@@ -5,9 +5,9 @@ import type { OutputFormat } from '../base/terminal/output.ts'
 import { printable } from '../base/terminal/printable.ts'
 import { isObject, type ResponseHeaders } from '../client/answer.ts'
 import { ENDPOINT_FORMAT, type Endpoint, parseEndpoint } from '../client/http/endpoint.ts'
+import { readPem } from '../protocols/server/auth/pem.ts'
+import { readText } from '../protocols/server/auth/read-text.ts'
 import { PRIORITY_HEADER, type Priority } from '../rules/priority.ts'
-import { readPem } from '../server/auth/pem.ts'
-import { readText } from '../server/auth/read-text.ts'
 import { expandHome } from './expand-home.ts'
 
 /** A request to one of a node's servers. */

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { PROBLEM_MEDIA_TYPE } from '../server/problem.ts'
+import { PROBLEM_MEDIA_TYPE } from '../protocols/server/problem.ts'
 import { compareAfterResponse } from './compare-after-response.ts'
 import { callBeforeBody, hasUnreadBody } from './early-body.ts'
 import { EXPOSE_HEADERS, exposedHeaders } from './exposed-headers.ts'

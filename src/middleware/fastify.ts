@@ -6,7 +6,7 @@ import type {
   HookHandlerDoneFunction,
 } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
-import { sendProblem } from '../http/errors/send-problem.ts'
+import { sendProblem } from '../protocols/http/errors/send-problem.ts'
 import { compareAfterResponse } from './compare-after-response.ts'
 import { callBeforeBody, hasUnreadBody } from './early-body.ts'
 import { EXPOSE_HEADERS, exposedHeaders } from './exposed-headers.ts'

@@ -1,6 +1,6 @@
 import type { FallbackAnswer } from '../client/answer.ts'
 import type { Priority } from '../client/priority.ts'
-import type { HeaderFamily } from '../http/rate-limit-headers.ts'
+import type { HeaderFamily } from '../protocols/http/rate-limit-headers.ts'
 import type { LimitsInput } from '../rules/evaluation/rule-answer.ts'
 
 /** How the requests of an app are limited. The same for every framework. */

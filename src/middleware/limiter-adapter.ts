@@ -12,7 +12,7 @@ import {
   RateLimitHeaders,
   retryAfterSeconds,
   serializeRateLimit,
-} from '../http/rate-limit-headers.ts'
+} from '../protocols/http/rate-limit-headers.ts'
 import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { RunningNode } from '../runtime/node-api.ts'
 

@@ -1,10 +1,10 @@
 import type { FallbackAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
 import { waitForSlot } from '../client/wait-for-slot.ts'
-import { deniedCheckProblem } from '../http/errors/denial-problem.ts'
+import { deniedCheckProblem } from '../protocols/http/errors/denial-problem.ts'
+import { type Problem, problem } from '../protocols/server/problem.ts'
 import type { OtherDecision } from '../rules/evaluation/rule-answer.ts'
 import { containsNetwork, networkOf, parseNetwork } from '../rules/matching/ip-network.ts'
-import { type Problem, problem } from '../server/problem.ts'
 import { type Awaitable, type GuardOptions, whenKnown } from './limit-options.ts'
 import {
   createLimiterAdapter,

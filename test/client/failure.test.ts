@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { FAILURE_CODES, parseRetryAfterMs, RETRY_AFTER_MS_MAX } from '../../src/client/failure.ts'
 import { UNEXPECTED_ANSWER } from '../../src/client/request-error.ts'
-import { PROBLEMS } from '../../src/server/problem.ts'
+import { PROBLEMS } from '../../src/protocols/server/problem.ts'
 
 const page = readFileSync(new URL('../../docs/reference/client.md', import.meta.url), 'utf8')
 

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import type { TokenBucket } from '../../src/rls/quota-protocol.ts'
+import type { TokenBucket } from '../../src/protocols/envoy/quota-protocol.ts'
 import { envoyPackage } from '../support/envoy/envoy.ts'
 import { bucketOf } from '../support/envoy/quota-client.ts'
 import { QuotaEnvoy } from '../support/envoy/quota-envoy.ts'

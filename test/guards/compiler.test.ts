@@ -22,7 +22,7 @@ const legal: Sources = {
   'src/runtime/runtime.ts': `import { send } from '../../cluster/libp2p/transport.ts'
     import type { Node } from '../node/node.ts'
     export const start = (node: Node) => setTimeout(() => send(node), Date.now())`,
-  'src/http/data-server.ts': "export { start } from '../runtime/runtime.ts'",
+  'src/protocols/http/data-server.ts': "export { start } from '../runtime/runtime.ts'",
   'src/cli/commands/sim.ts': "export { seed } from '../../../sim/command/program.ts'",
   'sim/engine/simulation.ts': "export type { Node } from '../../src/core/node/node.ts'",
   'sim/report/page.ts': "export { writeFile } from 'node:fs/promises'",

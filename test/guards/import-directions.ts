@@ -99,7 +99,7 @@ export const directions: Readonly<
     ],
     allowed: ["import 'prom-client'", "import '../../cluster/event.ts'"],
   },
-  'src/http/routes/planted.ts': {
+  'src/protocols/http/routes/planted.ts': {
     forbidden: [
       "import '../../cli/main.ts'",
       "import '../../index.ts'",

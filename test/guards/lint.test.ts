@@ -91,7 +91,7 @@ const manners: readonly (readonly [rule: string, path: string, source: string])[
   [plugin, 'src/cli/inline-type.ts', "export type T = import('../index.ts').Options"],
   [plugin, 'src/cli/raw-output.ts', "process.stdout.write('x')"],
   [plugin, 'src/cli/raw-error.ts', "const { stderr } = process\nstderr.write('x')"],
-  [plugin, 'src/http/raw-log.ts', "console.log('x')"],
+  [plugin, 'src/protocols/http/raw-log.ts', "console.log('x')"],
   [plugin, 'sim/command/raw-output.ts', "process.stderr.write('x')"],
 ]
 

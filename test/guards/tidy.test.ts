@@ -98,9 +98,14 @@ describe('a planted violation is seen', () => {
   })
 
   test('a README that shows a folder which is gone, or forgets one', () => {
-    const tree = [file('src/http/x.ts'), file('crdt/x.ts'), file('.ci/run'), file('LICENSE')]
+    const tree = [
+      file('src/protocols/http/x.ts'),
+      file('crdt/x.ts'),
+      file('.ci/run'),
+      file('LICENSE'),
+    ]
     const head = '# Weir\n\n| folder | what it is |\n|---|---|\n'
-    const complete = `${head}| \`src/\` \`crdt/\` | the code |\n| \`src/http/\` | a server |\n`
+    const complete = `${head}| \`src/\` \`crdt/\` | the code |\n| \`src/protocols/http/\` | a server |\n`
     expect(mapMistakes(complete, tree)).toEqual([])
     expect(mapMistakes(`${complete}| \`sim/\` | x |\n`, tree)).toEqual(['sim/: not there'])
     expect(mapMistakes(`${head}| \`src/\` | in \`crdt/\` too |\n`, tree)).toEqual([

@@ -7,7 +7,7 @@ import { createNode, type WeirNode } from '../../src/index.ts'
 import {
   INVALID_TOKEN_DELAY_MS,
   INVALID_TOKENS_PENDING_MAX,
-} from '../../src/server/resource-limits.ts'
+} from '../../src/protocols/server/resource-limits.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
 import { within } from '../support/real-node.ts'

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createNode, type WeirNode } from '../../src/index.ts'
-import { BATCH_BODY_BYTES_MAX, BODY_BYTES_MAX } from '../../src/server/resource-limits.ts'
+import { BATCH_BODY_BYTES_MAX, BODY_BYTES_MAX } from '../../src/protocols/server/resource-limits.ts'
 
 // A request that makes no sense is answered with a problem, and takes nothing from anybody.
 

@@ -1,12 +1,12 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { closeServer } from '../../src/http/draining.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
-import { listen } from '../../src/server/listen-address.ts'
+import { closeServer } from '../../src/protocols/http/draining.ts'
+import { listen } from '../../src/protocols/server/listen-address.ts'
 import {
   OVERLOAD_INTERVAL_MS,
   OVERLOAD_LAG_MS,
   OVERLOAD_RELAPSE_MS,
-} from '../../src/server/resource-limits.ts'
+} from '../../src/protocols/server/resource-limits.ts'
 import { buildServers } from '../support/http-servers.ts'
 import { RateLimitClient } from '../support/rate-limit-client.ts'
 import { startServers } from '../support/test-servers.ts'

@@ -2,13 +2,13 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from 'vitest'
-import { closeServer } from '../../src/http/draining.ts'
-import { listen } from '../../src/server/listen-address.ts'
+import { closeServer } from '../../src/protocols/http/draining.ts'
+import { listen } from '../../src/protocols/server/listen-address.ts'
 import {
   HEADERS_TIMEOUT_MS,
   REQUEST_TIMEOUT_MS,
   TIMEOUT_CHECK_INTERVAL_MS,
-} from '../../src/server/resource-limits.ts'
+} from '../../src/protocols/server/resource-limits.ts'
 import { buildServers } from '../support/http-servers.ts'
 import { within } from '../support/real-node.ts'
 

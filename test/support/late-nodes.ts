@@ -1,5 +1,8 @@
-import type { Shedding } from '../../src/server/overload/shedding.ts'
-import { LOW_OVERLOAD_INTERVAL_MS, LOW_OVERLOAD_LAG_MS } from '../../src/server/resource-limits.ts'
+import type { Shedding } from '../../src/protocols/server/overload/shedding.ts'
+import {
+  LOW_OVERLOAD_INTERVAL_MS,
+  LOW_OVERLOAD_LAG_MS,
+} from '../../src/protocols/server/resource-limits.ts'
 
 /** Reports a lag at which only requests with a low priority are rejected. */
 export function makeLate(shedding: Pick<Shedding, 'observeLag'>): void {

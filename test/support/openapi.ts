@@ -1,8 +1,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import swagger from '@fastify/swagger'
 import type { FastifyInstance } from 'fastify'
-import { AnswerBody, RejectionBody } from '../../src/http/routes/check/check-schema.ts'
-import { PROBLEM_MEDIA_TYPE, PROBLEMS } from '../../src/server/problem.ts'
+import { AnswerBody, RejectionBody } from '../../src/protocols/http/routes/check/check-schema.ts'
+import { PROBLEM_MEDIA_TYPE, PROBLEMS } from '../../src/protocols/server/problem.ts'
 import { buildServers } from './http-servers.ts'
 
 /** Methods that OpenAPI has a place for. Doors that take any take these, too. */

@@ -1,6 +1,6 @@
+import { SheddingLevels } from '../../src/protocols/server/overload/shedding.ts'
+import { TenantUsage } from '../../src/protocols/server/overload/tenant-usage.ts'
 import type { Priority } from '../../src/rules/priority.ts'
-import { SheddingLevels } from '../../src/server/overload/shedding.ts'
-import { TenantUsage } from '../../src/server/overload/tenant-usage.ts'
 
 const TICK_MS = 10
 /** Time to reject a request, as a part of the time to answer it. Between single checks and batches. */

@@ -3,12 +3,12 @@ import type {
   RateLimitRequest,
   RateLimitResponse,
   RateLimitService,
-} from '../../src/rls/protocol.ts'
-import type { QuotaService } from '../../src/rls/quota-protocol.ts'
-import { RateLimitServer } from '../../src/rls/server/rate-limit-server.ts'
+} from '../../src/protocols/envoy/protocol.ts'
+import type { QuotaService } from '../../src/protocols/envoy/quota-protocol.ts'
+import { RateLimitServer } from '../../src/protocols/envoy/server/rate-limit-server.ts'
+import type { Certificate } from '../../src/protocols/server/auth/certificate.ts'
+import { listen } from '../../src/protocols/server/listen-address.ts'
 import type { Priority } from '../../src/rules/priority.ts'
-import type { Certificate } from '../../src/server/auth/certificate.ts'
-import { listen } from '../../src/server/listen-address.ts'
 
 /** Answers each descriptor with the limit 5 a minute. The domain `slow` waits for `release`. */
 export class ScriptedService implements RateLimitService {

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { encodeCommand } from '../../src/redis/protocol/inline-command.ts'
+import { encodeCommand } from '../../src/protocols/redis/protocol/inline-command.ts'
 
 /** A reply as a value. Errors are instances of `Error`, maps are lists of names and values. */
 export type RedisReply = string | number | null | Error | RedisReply[]

@@ -1,9 +1,9 @@
 import type { BearerTokens } from '../../src/base/options/bearer-token.ts'
-import { Throttle } from '../../src/redis/commands/throttle.ts'
-import { RedisServer } from '../../src/redis/server/redis-server.ts'
+import { Throttle } from '../../src/protocols/redis/commands/throttle.ts'
+import { RedisServer } from '../../src/protocols/redis/server/redis-server.ts'
+import { listen } from '../../src/protocols/server/listen-address.ts'
 import { InstrumentedChecks } from '../../src/runtime/checks/checks.ts'
 import type { RunningNode } from '../../src/runtime/node-api.ts'
-import { listen } from '../../src/server/listen-address.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 
 /** A server for Redis clients in front of a node, with everything else in the hand of the test. */

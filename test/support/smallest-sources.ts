@@ -15,7 +15,7 @@ export const SMALLEST_SOURCES: Sources = {
   'src/cli/main.ts': "console.log('weir')",
   'src/rules/rules-worker.ts': 'export const one = 1',
   'src/rules/validation/validators.ts': 'export const one = 1',
-  'src/http/client-validators.ts': 'export const one = 1',
+  'src/protocols/http/client-validators.ts': 'export const one = 1',
   'ui/main.ts': 'export const one = 1',
   ...copies('ui', PAGE_FILES),
   'sim/command/workers/worker.ts': "export { one } from '../../../crdt/index.ts'",

@@ -1,7 +1,7 @@
 import { printable } from '../../src/base/terminal/printable.ts'
-import type { OverviewAnswer } from '../../src/http/routes/overview.ts'
 import type { Overview } from '../../src/insight/overview/cluster-overview.ts'
 import { conditionOf, isShown } from '../../src/insight/overview/member-condition.ts'
+import type { OverviewAnswer } from '../../src/protocols/http/routes/insight/overview.ts'
 import type { DoctorResult } from '../../src/runtime/status/doctor-result.ts'
 import type { ApiClient } from '../api/api-client.ts'
 import { byId, element, setText } from '../dom/element.ts'

@@ -1,6 +1,6 @@
 import { writer as createWriter } from 'protons-runtime'
-import { BYTES, tagOf, VARINT } from '../../../src/rls/server/codec/fields.ts'
-import { PREFIX_BYTES, packMessage } from '../../../src/rls/server/grpc/message.ts'
+import { BYTES, tagOf, VARINT } from '../../../src/protocols/envoy/server/codec/fields.ts'
+import { PREFIX_BYTES, packMessage } from '../../../src/protocols/envoy/server/grpc/message.ts'
 import { GrpcConnection } from '../../load/grpc-connection.ts'
 import { type Limit, RULE } from '../../load/workload.ts'
 import type { Outcomes } from '../offer.ts'

@@ -2,7 +2,7 @@ import { isLoopback, parsePeerAddress } from '../../../cluster/libp2p/discovery/
 import { type PrintableError, renderErrors } from '../../base/documents/diagnostic.ts'
 import { nearestWord } from '../../base/documents/suggestion.ts'
 import { flagName, NONE, plainValue, variableName } from '../../base/options/option-text.ts'
-import { isLocalAddress, parseListenAddress } from '../../server/listen-address.ts'
+import { isLocalAddress, parseListenAddress } from '../../protocols/server/listen-address.ts'
 import { expandHome } from '../expand-home.ts'
 import { workerConflicts } from '../workers/worker-options.ts'
 import { type RawOption, readConfigFile } from './config-file.ts'

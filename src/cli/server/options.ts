@@ -26,11 +26,11 @@ import {
   isConfigServerUrl,
   NODE_ID,
   parseConfigServerUrl,
-} from '../../rls/config-stream/config-server.ts'
+} from '../../protocols/envoy/config-stream/config-server.ts'
+import { TLS_LISTENERS } from '../../protocols/server/auth/certificate.ts'
+import { LOOPBACK_NETWORKS, readNetwork } from '../../protocols/server/auth/trusted-proxies.ts'
+import { parseListenAddress } from '../../protocols/server/listen-address.ts'
 import { HEADER_FAMILIES } from '../../rules/definition.ts'
-import { TLS_LISTENERS } from '../../server/auth/certificate.ts'
-import { LOOPBACK_NETWORKS, readNetwork } from '../../server/auth/trusted-proxies.ts'
-import { parseListenAddress } from '../../server/listen-address.ts'
 import {
   identifier,
   listOf,

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { PrintableError } from '../../base/documents/diagnostic.ts'
 import { plainValue } from '../../base/options/option-text.ts'
-import { readFlag } from '../../rls/settings.ts'
+import { readFlag } from '../../protocols/envoy/settings.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
 
 /** Kubernetes still sends calls for some seconds after a pod was asked to end. */

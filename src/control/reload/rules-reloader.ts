@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { ConfigOrigin, ConfigSource } from '../../rules/envoy/config-source.ts'
-import { addGatewayRules, NO_RULES } from '../../rules/envoy/gateway-rules.ts'
+import { addGatewayRules, NO_RULES } from '../../rules/envoy/envoy-rules.ts'
 import { parseRulesValue } from '../../rules/load.ts'
 import { loadInBackground } from '../../rules/load-in-background.ts'
 import type { RuleBook, WholeMode } from '../../rules/rule-book.ts'

@@ -1,5 +1,5 @@
 import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import type { Quota, Quotas } from '../../rls/quotas/quotas.ts'
+import type { Quota, Quotas } from '../../protocols/envoy/quotas/quotas.ts'
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
 import {
   isNumber,

@@ -1,8 +1,11 @@
 import type { Rejection } from '../../core/limiter/check.ts'
+import {
+  OVERLOADED_REJECTION,
+  type RequestShedding,
+} from '../../protocols/server/overload/shedding.ts'
 import type { RuleCheckResult } from '../../rules/evaluation/multi-rule-check.ts'
 import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
-import { OVERLOADED_REJECTION, type RequestShedding } from '../../server/overload/shedding.ts'
 import type {
   CheckCounters,
   DecisionPath,

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { createNode, type WeirNode } from '../../../src/index.ts'
-import { PROBLEMS } from '../../../src/server/problem.ts'
+import { PROBLEMS } from '../../../src/protocols/server/problem.ts'
 import { mutated, mutations } from './mutation.ts'
 import type { Target } from './target.ts'
 

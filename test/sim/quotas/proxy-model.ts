@@ -1,8 +1,12 @@
 import type { Random } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Simulation } from '../../../sim/engine/simulation.ts'
-import type { BucketAction, QuotaSession, TokenBucket } from '../../../src/rls/quota-protocol.ts'
-import type { Quotas } from '../../../src/rls/quotas/quotas.ts'
+import type {
+  BucketAction,
+  QuotaSession,
+  TokenBucket,
+} from '../../../src/protocols/envoy/quota-protocol.ts'
+import type { Quotas } from '../../../src/protocols/envoy/quotas/quotas.ts'
 
 const BUCKET = [{ key: 'user', value: 'ann' }]
 const REPORT_MS = 5_000

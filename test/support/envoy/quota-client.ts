@@ -1,5 +1,9 @@
 import { ChannelCredentials, Client, type ClientDuplexStream, status } from '@grpc/grpc-js'
-import type { BucketAction, BucketId, BucketUsage } from '../../../src/rls/quota-protocol.ts'
+import type {
+  BucketAction,
+  BucketId,
+  BucketUsage,
+} from '../../../src/protocols/envoy/quota-protocol.ts'
 import { decodeActions, encodeReport } from './quota-messages.ts'
 
 export const STREAM_QUOTAS =

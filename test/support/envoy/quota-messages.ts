@@ -1,5 +1,9 @@
 import protobuf from 'protobufjs'
-import type { BucketAction, BucketId, UsageReport } from '../../../src/rls/quota-protocol.ts'
+import type {
+  BucketAction,
+  BucketId,
+  UsageReport,
+} from '../../../src/protocols/envoy/quota-protocol.ts'
 
 /** The messages of Envoy's quota protocol, written down again, for another implementation. */
 const { root } = protobuf.parse(

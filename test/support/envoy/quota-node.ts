@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from 'vitest'
 import { PART_MS } from '../../../cluster/resource-limits.ts'
 import { createNode, type NodeOptions } from '../../../src/index.ts'
-import type { BucketAction, BucketId } from '../../../src/rls/quota-protocol.ts'
+import type { BucketAction, BucketId } from '../../../src/protocols/envoy/quota-protocol.ts'
 import { outputOf } from '../../cli/command-output.ts'
 import { SMALL_TABLES } from '../nodes.ts'
 import { QuotaClient, type ReportedUsage } from './quota-client.ts'

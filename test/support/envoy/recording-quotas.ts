@@ -3,7 +3,7 @@ import type {
   QuotaSession,
   QuotaStream,
   UsageReport,
-} from '../../../src/rls/quota-protocol.ts'
+} from '../../../src/protocols/envoy/quota-protocol.ts'
 
 /** Records all events, and assigns nothing by itself. */
 export class RecordingQuotas implements QuotaService {

@@ -1,7 +1,7 @@
 import { renderError } from '../../../base/documents/diagnostic.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
-import { configOptions, readGatewaySettings } from '../../../rls/settings.ts'
+import { configOptions, readGatewaySettings } from '../../../protocols/envoy/settings.ts'
 import { loadConfig } from '../../../rules/envoy/load-config.ts'
 import { findLosses, renderRules } from '../../../rules/envoy/render-rules.ts'
 import { RulesError } from '../../../rules/rules-error.ts'

@@ -1,0 +1,57 @@
+import type { NodeOptions } from '../../../node-options.ts'
+
+/** A server that sends configurations, and how to connect to it. */
+export interface ConfigServer {
+  readonly url: string
+  readonly host: string
+  readonly port: number
+  /** Undefined: without TLS. */
+  readonly tls: ConfigServerTls | undefined
+  readonly nodeId: string
+}
+
+/** PEM files, and the name in the server's certificate if it is not the host. */
+interface ConfigServerTls {
+  readonly ca: string | undefined
+  readonly cert: string | undefined
+  readonly key: string | undefined
+  readonly serverName: string | undefined
+}
+
+/** The default of envoyproxy/ratelimit. */
+export const NODE_ID = 'default'
+
+const PORT_MAX = 65_535
+const SCHEME = /^xdss?:\/\//
+
+/** Whether the value of `rlsConfig` is the URL of a server, not a path. */
+export function isConfigServerUrl(text: string): boolean {
+  return SCHEME.test(text)
+}
+
+/** @throws Error if the text is not `xds://host:port` or `xdss://host:port` */
+export function parseConfigServerUrl(url: string): Pick<ConfigServer, 'host' | 'port'> {
+  const [, bracketed, host = bracketed, digits] =
+    /^xdss?:\/\/(?:\[([\da-f:.]+)\]|([^\s:/[\]]+)):(\d{1,5})\/?$/i.exec(url) ?? []
+  const port = Number(digits)
+  if (host !== undefined && port > 0 && port <= PORT_MAX) return { host, port }
+  throw new Error(`"${url}" is not valid: write xds://host:port, or xdss://host:port for TLS`)
+}
+
+/** Undefined if the limits are in files, or there are none. */
+export function configServerOf(options: NodeOptions): ConfigServer | undefined {
+  const { rlsConfig: url, rlsConfigNodeId: nodeId = NODE_ID } = options
+  if (url === undefined || !isConfigServerUrl(url)) return undefined
+  const tls = {
+    ca: options.rlsConfigCa,
+    cert: options.rlsConfigCert,
+    key: options.rlsConfigKey,
+    serverName: options.rlsConfigServerName,
+  }
+  return {
+    url,
+    ...parseConfigServerUrl(url),
+    tls: url.startsWith('xdss') ? tls : undefined,
+    nodeId,
+  }
+}

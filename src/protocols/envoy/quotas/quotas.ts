@@ -1,0 +1,83 @@
+import { WHOLE_SHARE } from '../../../../cluster/regions/allotment-messages.ts'
+import { IDLE_TICK_MS } from '../../../../cluster/resource-limits.ts'
+import type { QuotaMetrics } from '../../../telemetry/metrics/quota-metrics.ts'
+import type { QuotaService, QuotaSession, QuotaStream } from '../quota-protocol.ts'
+import type { GatewaySettings } from '../settings.ts'
+import { GatewayQuotas, type QuotaDependencies } from './stream-quotas.ts'
+
+/** What one gateway has of one key. Rates are requests per second. */
+export interface Quota {
+  readonly rule: string
+  readonly key: string
+  /** The address of the gateway's stream. */
+  readonly gateway: string
+  /** Of the key's rate, from 0 to 1. */
+  readonly share: number
+  /** The bucket of the gateway. With several rules, the strictest one determines it. */
+  readonly rate: number
+  readonly burst: number
+  /** In its last report. */
+  readonly allowed: number
+  readonly denied: number
+}
+
+export function openQuotas(
+  core: QuotaDependencies['core'],
+  node: QuotaDependencies['node'],
+  metrics: QuotaMetrics,
+  { SHADOW_MODE: isShadow }: GatewaySettings,
+): Quotas {
+  const quotas = new Quotas({ core, node, metrics, isShadow })
+  metrics.source = () => quotas.list()
+  return quotas
+}
+
+/** Answers Envoy's quota protocol by the rules of a node. */
+export class Quotas implements QuotaService {
+  readonly #dependencies: QuotaDependencies
+  readonly #gateways = new Set<GatewayQuotas>()
+  #tickedMs = Number.NEGATIVE_INFINITY
+
+  constructor(dependencies: QuotaDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  open(stream: QuotaStream): QuotaSession {
+    const gateway: GatewayQuotas = new GatewayQuotas(stream, this.#dependencies, () => {
+      this.#gateways.delete(gateway)
+    })
+    this.#gateways.add(gateway)
+    return gateway
+  }
+
+  /** Call it at every tick. */
+  tick(nowMs: number): void {
+    if (Math.abs(nowMs - this.#tickedMs) < IDLE_TICK_MS) return
+    this.#tickedMs = nowMs
+    for (const gateway of this.#gateways) gateway.tick()
+  }
+
+  get streamCount(): number {
+    return this.#gateways.size
+  }
+
+  /** The kinds of buckets to which no limit applies, each once for each bucket. */
+  unlimited(): string[] {
+    return [...this.#gateways].flatMap((gateway) => gateway.unlimited())
+  }
+
+  /** Those of the gateways that have a stream to this node. */
+  list(): Quota[] {
+    return [...this.#gateways].flatMap(({ address: gateway, limited }) => {
+      return [...limited.values()].flatMap(({ keys, bucket, allowed, denied }) => {
+        const { rate, assignment, parts } = bucket
+        const used = { gateway, rate, burst: assignment?.limit.burst ?? 0, allowed, denied }
+        return keys.flatMap(({ name: rule, key }, at) => {
+          // The limits of a region are a second part of the same rule.
+          if (keys[at - 1]?.name === rule) return []
+          return { rule, key, share: (parts[at]?.grant?.share ?? 0) / WHOLE_SHARE, ...used }
+        })
+      })
+    })
+  }
+}

@@ -1,0 +1,232 @@
+import { PARTS_MAX } from '../../../../cluster/resource-limits.ts'
+import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
+import { ProxyPart, REPORT_MS } from '../../../core/node/allotments/envoy-allotment.ts'
+import { BUCKET_IDLE_MS, ProxyBucket } from '../../../core/node/allotments/envoy-bucket.ts'
+import { slowestRate } from '../../../core/node/allotments/held-allotment.ts'
+import type { Node } from '../../../core/node/node.ts'
+import type { CountingNode } from '../../../runtime/node-api.ts'
+import type { QuotaMetrics } from '../../../telemetry/metrics/quota-metrics.ts'
+import type {
+  BucketAction,
+  BucketId,
+  BucketUsage,
+  QuotaSession,
+  QuotaStream,
+  UsageReport,
+} from '../quota-protocol.ts'
+import { type CountedKey, findBucketLimits } from './bucket-limits.ts'
+
+export interface QuotaDependencies {
+  readonly core: Pick<Node, 'limiter' | 'parts' | 'terms'>
+  readonly node: Pick<CountingNode, 'book' | 'backend' | 'timeMs'> & {
+    /** Sends the requests for new parts at once. */
+    flushSoon(): void
+  }
+  readonly metrics: Pick<QuotaMetrics, 'countRequests' | 'observeFollowed' | 'countDropped'>
+  /** No request is refused. */
+  readonly isShadow: boolean
+}
+
+/** A bucket of a gateway that has limits. */
+export interface LimitedBucket {
+  readonly id: BucketId
+  /** In the order of the parts of `bucket`. */
+  readonly keys: readonly CountedKey[]
+  readonly bucket: ProxyBucket
+  reportedMs: number
+  /** Requests per second in the last report. */
+  allowed: number
+  denied: number
+}
+
+/** A bucket of a gateway whose requests are all allowed, or all denied. */
+interface BlanketBucket {
+  readonly usedMs: number
+  /** Its domain and names, if no limit applies. The values may be secret. */
+  readonly unlimited: string | undefined
+}
+
+/** Without limits, a bucket is assigned again with each report. */
+const BLANKET_SECONDS = 30
+/** Faster limits have forgotten most requests when these are reported. */
+const COUNTED_REFILL_MS_MIN = 30_000
+const SECOND_MS = 1_000
+
+/** The stream of one gateway: finds the limits of its buckets, and assigns it parts of them. */
+export class GatewayQuotas implements QuotaSession {
+  readonly address: string
+  readonly limited = new Map<string, LimitedBucket>()
+  readonly #dependencies: QuotaDependencies
+  readonly #stream: QuotaStream
+  readonly #onClose: () => void
+  readonly #blanket = new Map<string, BlanketBucket>()
+  readonly #granted = new Set<LimitedBucket>()
+
+  constructor(stream: QuotaStream, dependencies: QuotaDependencies, onClose: () => void) {
+    this.address = stream.address
+    this.#stream = stream
+    this.#dependencies = dependencies
+    this.#onClose = onClose
+  }
+
+  onReport({ domain, usages }: UsageReport): void {
+    const { node } = this.#dependencies
+    const nowMs = node.timeMs()
+    this.#send(usages.flatMap((usage) => this.#onUsage(domain, usage, nowMs) ?? []))
+    node.flushSoon()
+  }
+
+  onClose(): void {
+    for (const { bucket } of this.limited.values()) bucket.close()
+    this.limited.clear()
+    this.#granted.clear()
+    this.#onClose()
+  }
+
+  /** The kinds of buckets to which no limit applies. */
+  unlimited(): string[] {
+    return [...this.#blanket.values()].flatMap(({ unlimited }) => unlimited ?? [])
+  }
+
+  /** Renews the assignments that are due. */
+  tick(): void {
+    this.#assign(this.limited.values())
+  }
+
+  #onUsage(domain: string, usage: BucketUsage, nowMs: number): BucketAction | undefined {
+    const { node, isShadow } = this.#dependencies
+    const { bucket: id } = usage
+    const name = JSON.stringify([domain, id])
+    const keys = isShadow ? 'allow' : findBucketLimits(node.book, domain, id, nowMs)
+    if (typeof keys === 'string') return this.#assignBlanket(name, domain, usage, keys, nowMs)
+    this.#blanket.delete(name)
+    const known = this.limited.get(name)
+    const limited = known && this.#update(known, keys) ? known : this.#open(name, id, keys, nowMs)
+    if (limited === undefined) return this.#drop(id)
+    // Envoy rounds its times down to whole seconds.
+    this.#record(limited, usage, known ? nowMs - known.reportedMs : usage.elapsedMs, nowMs)
+    if (!limited.bucket.isIdle(nowMs)) return undefined
+    this.#close(name)
+    return { type: 'abandon', bucket: id }
+  }
+
+  #assignBlanket(
+    name: string,
+    domain: string,
+    { bucket, allowed, denied }: BucketUsage,
+    limit: 'allow' | 'deny',
+    nowMs: number,
+  ): BucketAction {
+    this.#close(name)
+    const known = this.#blanket.get(name)
+    if (known === undefined && this.#blanket.size >= PARTS_MAX) return this.#drop(bucket)
+    const usedMs = allowed + denied > 0 ? nowMs : (known?.usedMs ?? nowMs)
+    const unlimited = `domain ${domain} with ${bucket.map(({ key }) => key).join(', ')}`
+    this.#blanket.set(name, { usedMs, unlimited: limit === 'allow' ? unlimited : undefined })
+    if (nowMs - usedMs < BUCKET_IDLE_MS || limit === 'deny') {
+      return { type: 'assign', bucket, forSeconds: BLANKET_SECONDS, limit }
+    }
+    this.#blanket.delete(name)
+    return { type: 'abandon', bucket }
+  }
+
+  /** There is no room for the bucket. The gateway reports it again with its next request. */
+  #drop(bucket: BucketId): BucketAction {
+    this.#dependencies.metrics.countDropped()
+    return { type: 'abandon', bucket }
+  }
+
+  #stateOf({ rule, limits }: CountedKey) {
+    const { limiter } = this.#dependencies.core
+    return limits === undefined ? limiter.rule(rule) : limiter.ruleWithLimits(rule, limits)
+  }
+
+  /** Gives the bucket the limits that its keys have now. False if it has other keys. */
+  #update({ keys: former, bucket }: LimitedBucket, keys: readonly CountedKey[]): boolean {
+    const isSame = ({ rule, key }: CountedKey, at: number) => {
+      return rule === former[at]?.rule && key === former[at]?.key
+    }
+    const rules = keys.flatMap((counted) => this.#stateOf(counted)?.rule ?? [])
+    if (rules.length !== former.length || !keys.every(isSame)) return false
+    bucket.setRules(rules)
+    return true
+  }
+
+  #open(name: string, id: BucketId, keys: readonly CountedKey[], nowMs: number) {
+    this.#close(name)
+    const { core, metrics } = this.#dependencies
+    const parts = keys.flatMap((counted) => {
+      const state = this.#stateOf(counted)
+      if (state === undefined) return []
+      const onGrant = (followedMs: number | undefined) => {
+        if (followedMs !== undefined) metrics.observeFollowed(followedMs / SECOND_MS)
+        this.#assignSoon(name)
+      }
+      const place = {
+        rule: state.rule,
+        key: state.hash(counted.key),
+        proxy: core.parts.nextProxy(),
+      }
+      const part = new ProxyPart(place, onGrant, nowMs)
+      return core.parts.hold(part) ? [part] : []
+    })
+    const bucket = new ProxyBucket(parts, nowMs)
+    if (parts.length < keys.length) return void bucket.close()
+    const limited = { id, keys, bucket, reportedMs: nowMs, allowed: 0, denied: 0 }
+    this.limited.set(name, limited)
+    return limited
+  }
+
+  #close(name: string): void {
+    const limited = this.limited.get(name)
+    if (limited === undefined) return
+    limited.bucket.close()
+    this.limited.delete(name)
+    this.#granted.delete(limited)
+  }
+
+  /** Slow limits count the requests, for all other checks and for the next bucket of the key. */
+  #record(limited: LimitedBucket, usage: BucketUsage, elapsedMs: number, nowMs: number): void {
+    const { node, metrics } = this.#dependencies
+    const { allowed, denied } = usage
+    limited.bucket.recordUsage(allowed + denied, elapsedMs, nowMs)
+    limited.reportedMs = nowMs
+    limited.allowed = (allowed * SECOND_MS) / (elapsedMs || REPORT_MS)
+    limited.denied = (denied * SECOND_MS) / (elapsedMs || REPORT_MS)
+    for (const name of new Set(limited.keys.map((key) => key.name))) {
+      metrics.countRequests(name, allowed, denied)
+    }
+    const cost = Math.min(allowed, COUNT_MAX)
+    for (const [at, { key }] of limited.keys.entries()) {
+      const { name: rule, limits } = (limited.bucket.parts[at] as ProxyPart).rule
+      const isSlow = limits.some((one) => one.burst / slowestRate([one]) >= COUNTED_REFILL_MS_MIN)
+      if (isSlow && cost > 0) void node.backend.adjust('penalise', { rule, key, cost })
+    }
+  }
+
+  /** Grants arrive in frames of many. */
+  #assignSoon(name: string): void {
+    const limited = this.limited.get(name)
+    if (limited === undefined || this.#granted.add(limited).size > 1) return
+    queueMicrotask(() => {
+      this.#assign(this.#granted)
+      this.#granted.clear()
+    })
+  }
+
+  #assign(buckets: Iterable<LimitedBucket>): void {
+    const { core, node } = this.#dependencies
+    const nowMs = node.timeMs()
+    const percentOf = (part: ProxyPart) => core.terms.percentOf(part)
+    const actions: BucketAction[] = []
+    for (const { id, bucket } of buckets) {
+      const assignment = bucket.takeAssignment(percentOf, nowMs)
+      if (assignment !== undefined) actions.push({ type: 'assign', bucket: id, ...assignment })
+    }
+    this.#send(actions)
+  }
+
+  #send(actions: readonly BucketAction[]): void {
+    if (actions.length > 0) this.#stream.send(actions)
+  }
+}

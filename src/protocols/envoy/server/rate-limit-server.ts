@@ -1,0 +1,179 @@
+import { createServer, type Server, type ServerResponse } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
+import type { ListenOptions, Socket } from 'node:net'
+import type { Tracing } from '../../../telemetry/tracing/tracing.ts'
+import type { Certificate } from '../../server/auth/certificate.ts'
+import { openServer } from '../../server/open-server.ts'
+import {
+  CONNECTIONS_MAX,
+  HANDSHAKE_TIMEOUT_MS,
+  HEADER_BYTES_MAX,
+  HEADERS_TIMEOUT_MS,
+  KEEP_ALIVE_MS,
+  REQUEST_TIMEOUT_MS,
+  SERVER_CLOSE_TIMEOUT_MS,
+  TIMEOUT_CHECK_INTERVAL_MS,
+} from '../../server/resource-limits.ts'
+import type { RateLimitService } from '../protocol.ts'
+import type { QuotaService } from '../quota-protocol.ts'
+import { HealthChecks } from './health-checks.ts'
+import { answerHttp } from './http/endpoints.ts'
+import { Http2Connections } from './http2/http2-connections.ts'
+import { QuotaStreams } from './quota-streams.ts'
+import { StreamHandler } from './stream-handler.ts'
+
+export interface RateLimitServerDependencies {
+  readonly service: RateLimitService
+  /** Absent: the quota protocol is answered with UNIMPLEMENTED. */
+  readonly quotas?: QuotaService | undefined
+  /** Whether the node is being taken out of service. It still answers. */
+  readonly isDraining: () => boolean
+  /** Called for every error that is a bug in this program. */
+  readonly onInternalError: (error: unknown) => void
+  /** Absent: nothing is traced. */
+  readonly tracing?: Tracing | undefined
+}
+
+const HTTP1_OPTIONS = {
+  headersTimeout: HEADERS_TIMEOUT_MS,
+  requestTimeout: REQUEST_TIMEOUT_MS,
+  connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS,
+  keepAliveTimeout: KEEP_ALIVE_MS,
+  maxHeaderSize: HEADER_BYTES_MAX,
+}
+
+/**
+ * Answers gateways that use Envoy's rate limit protocol: gRPC, and a few HTTP/1 requests at the same
+ * port.
+ */
+export class RateLimitServer {
+  readonly server: Server
+  readonly #dependencies: RateLimitServerDependencies
+  readonly #health: HealthChecks
+  readonly #quotaStreams: QuotaStreams
+  readonly #http2Connections: Http2Connections
+  /** Connections that have not sent anything. */
+  readonly #silentSockets = new Set<Socket>()
+
+  constructor(dependencies: RateLimitServerDependencies, certificate: Certificate | undefined) {
+    this.#dependencies = dependencies
+    this.#health = new HealthChecks(this.#isServing)
+    const { service, quotas, onInternalError, tracing } = dependencies
+    const streams = new StreamHandler({
+      service,
+      health: this.#health,
+      isServing: this.#isServing,
+      onInternalError,
+      tracing,
+    })
+    this.#quotaStreams = new QuotaStreams(quotas, onInternalError)
+    this.#http2Connections = new Http2Connections({
+      onOpen: this.#quotaStreams.onOpen,
+      onRequest: streams.onRequest,
+    })
+    this.server = certificate === undefined ? createServer(HTTP1_OPTIONS) : tlsServer(certificate)
+    this.server.maxConnections = CONNECTIONS_MAX
+    this.server.on('request', (request, response) => {
+      const { method, url: path } = request
+      answerHttp({ method, path, body: request }, service, this.#isServing).then(
+        ({ status, headers, body }) => {
+          if (dependencies.isDraining()) response.shouldKeepAlive = false
+          response.writeHead(status, headers).end(body)
+        },
+        (error) => failRequest(response, error, onInternalError),
+      )
+    })
+    this.#shareConnections(certificate === undefined ? 'connection' : 'secureConnection')
+  }
+
+  /** Returns the URL of the server, with the port in use, or the path of its Unix socket. */
+  listen(options: ListenOptions): Promise<string> {
+    const scheme = 'setSecureContext' in this.server ? 'https' : 'http'
+    return openServer(this.server, options, scheme)
+  }
+
+  /** Stops listening, and closes the connections when their calls are answered. */
+  async close(): Promise<void> {
+    const closed = new Promise((resolve) => this.server.close(resolve))
+    for (const socket of this.#silentSockets) socket.destroy()
+    this.#health.close()
+    this.#quotaStreams.close()
+    const deadline = setTimeout(() => this.server.closeAllConnections(), SERVER_CLOSE_TIMEOUT_MS)
+    await this.#http2Connections.close(SERVER_CLOSE_TIMEOUT_MS)
+    await closed
+    clearTimeout(deadline)
+  }
+
+  readonly #isServing = (): boolean =>
+    this.#dependencies.service.isServing && !this.#dependencies.isDraining()
+
+  /** Gives the connections of HTTP/1 to the server's own listener, and the others to HTTP/2. */
+  #shareConnections(event: 'connection' | 'secureConnection'): void {
+    const { server } = this
+    const [serveHttp1] = server.listeners(event)
+    if (serveHttp1 === undefined) throw new Error(`the server does not listen to "${event}"`)
+    server.off(event, serveHttp1 as () => void)
+    server.on(event, (socket: Socket) => {
+      // A TLS handshake can end after the server has closed.
+      if (!server.listening) {
+        socket.destroy()
+        return
+      }
+      this.#silentSockets.add(socket)
+      socket.once('close', () => this.#silentSockets.delete(socket))
+      detectHttp2(socket, HEADERS_TIMEOUT_MS, (isHttp2) => {
+        this.#silentSockets.delete(socket)
+        if (isHttp2) this.#http2Connections.add(socket)
+        else serveHttp1.call(server, socket)
+      })
+    })
+  }
+}
+
+function tlsServer(certificate: Certificate): Server {
+  return createTlsServer({
+    ...HTTP1_OPTIONS,
+    ...certificate,
+    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+    ALPNProtocols: ['h2', 'http/1.1'],
+  })
+}
+
+function failRequest(
+  response: ServerResponse,
+  error: unknown,
+  onInternalError: (error: unknown) => void,
+): void {
+  // The client has cut the connection.
+  if (response.destroyed) return
+  onInternalError(error)
+  response.writeHead(500).end()
+}
+
+/** The first bytes of every HTTP/2 connection. No method of HTTP/1 begins like this. */
+const HTTP2_START = Buffer.from('PRI')
+
+/**
+ * Reads the first bytes of a connection and puts them back. Calls `onDetected` with true if the
+ * client speaks HTTP/2. So both versions share a port, also without TLS, where clients do not
+ * negotiate the version.
+ */
+function detectHttp2(
+  socket: Socket,
+  timeoutMs: number,
+  onDetected: (isHttp2: boolean) => void,
+): void {
+  const destroy = () => socket.destroy()
+  const detect = () => {
+    const start: Buffer | null = socket.read()
+    if (start === null) return
+    socket.unshift(start)
+    const isPrefix = start.length < HTTP2_START.length && HTTP2_START.indexOf(start) === 0
+    if (isPrefix) return
+    socket.off('readable', detect).setTimeout(0)
+    for (const event of ['end', 'error', 'timeout']) socket.off(event, destroy)
+    onDetected(start.subarray(0, HTTP2_START.length).equals(HTTP2_START))
+  }
+  socket.setTimeout(timeoutMs).on('readable', detect)
+  for (const event of ['end', 'error', 'timeout']) socket.on(event, destroy)
+}

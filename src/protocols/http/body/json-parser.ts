@@ -1,0 +1,154 @@
+import { isUtf8 } from 'node:buffer'
+import type { IncomingHttpHeaders } from 'node:http'
+import type { Readable } from 'node:stream'
+import type { FastifyInstance } from 'fastify'
+import { decodeWindows1252, encodingOf } from '../../../base/documents/text-encoding.ts'
+import { ProblemError, problem } from '../../server/problem.ts'
+import {
+  BATCH_BODY_BYTES_MAX,
+  BATCH_CHECKS_MAX,
+  BODY_BYTES_MAX,
+} from '../../server/resource-limits.ts'
+import { type FieldError, fieldErrorsProblem } from '../errors/field-error.ts'
+
+/**
+ * Accepts JSON as the only media type. Names such as `__proto__` are harmless: `JSON.parse` makes
+ * them ordinary properties, and the schema rejects unknown properties.
+ */
+export function addJsonParser(app: FastifyInstance): void {
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('application/json', ({ headers, routeOptions }, payload, done) => {
+    readBody(payload, (error, bytes) => {
+      if (error !== undefined) {
+        done(error)
+        return
+      }
+      // Some clients send the media type with every request, also without a body.
+      if (bytes.length === 0 && routeOptions.schema?.body === undefined) {
+        done(null)
+        return
+      }
+      let body: unknown
+      try {
+        body = parseBody(bytes, headers)
+      } catch (cause) {
+        done(cause as ProblemError)
+        return
+      }
+      done(null, body)
+    })
+  })
+}
+
+/** @throws ProblemError */
+function parseBody(bytes: Buffer, headers: IncomingHttpHeaders): unknown {
+  const text = decodeBody(bytes, headers)
+  let body: unknown
+  try {
+    body = JSON.parse(text)
+  } catch (cause) {
+    const detail =
+      text === ''
+        ? 'The body is empty: send a JSON object.'
+        : `The body is not JSON: ${cause instanceof Error ? cause.message : cause}.`
+    throw new ProblemError(problem('malformed_json', detail), { cause })
+  }
+  const batchField = batchFieldOf(body)
+  if (batchField !== undefined) rejectLongBatch(body as Batch, batchField)
+  else if (bytes.length > BODY_BYTES_MAX) throw bodyTooLarge(BODY_BYTES_MAX)
+  return body
+}
+
+type Batch = Readonly<Record<(typeof BATCH_FIELDS)[number], unknown>>
+
+/** Checked before the schema, which would validate every element to list all errors. */
+function rejectLongBatch(body: Batch, name: keyof Batch): void {
+  const list = body[name]
+  if (!Array.isArray(list) || list.length <= BATCH_CHECKS_MAX) return
+  const detail = `has ${list.length} ${name}: send at most ${BATCH_CHECKS_MAX} in one batch`
+  const error: FieldError = { in: 'body', pointer: `/${name}`, detail }
+  throw new ProblemError(fieldErrorsProblem('invalid_request', [error], 1))
+}
+
+const BATCH_FIELDS = ['checks', 'keys'] as const
+
+/** The field that lists many checks, if the body has one. */
+function batchFieldOf(body: unknown): (typeof BATCH_FIELDS)[number] | undefined {
+  if (typeof body !== 'object' || body === null) return undefined
+  return BATCH_FIELDS.find((name) => Object.hasOwn(body, name))
+}
+
+/**
+ * Decodes the text of a JSON body: by its byte-order mark, its charset, or as UTF-8. Bytes that are
+ * not UTF-8 are read as Windows-1252, so that different names remain different.
+ *
+ * @throws ProblemError if the body is compressed, or its charset is unknown.
+ */
+function decodeBody(bytes: Buffer, headers: IncomingHttpHeaders): string {
+  const encoding = headers['content-encoding']
+  if (encoding !== undefined && !/^(?:identity)?$/i.test(encoding)) {
+    const detail = `The body has the Content-Encoding ${encoding}: send it uncompressed.`
+    throw new ProblemError(problem('unsupported_media_type', detail))
+  }
+  const detected = encodingOf(bytes)
+  const isMarked = detected !== 'utf-8' || (bytes[0] === 0xef && bytes[1] === 0xbb)
+  const charset = isMarked ? detected : declaredCharset(headers['content-type'])
+  if (charset !== undefined) return decode(bytes, charset)
+  return isUtf8(bytes) ? bytes.toString() : decodeWindows1252(bytes)
+}
+
+/** The charset of a media type. Undefined for UTF-8, which is the default of JSON. */
+function declaredCharset(mediaType: string | undefined): string | undefined {
+  if (mediaType?.includes(';') !== true) return undefined
+  const [, charset] = /;\s*charset\s*=\s*["']?([^\s;"']+)/i.exec(mediaType) ?? []
+  return charset === undefined || /^utf-?8$/i.test(charset) ? undefined : charset
+}
+
+function decode(bytes: Buffer, charset: string): string {
+  let decoder: InstanceType<typeof TextDecoder>
+  try {
+    decoder = new TextDecoder(charset, { fatal: true })
+  } catch (cause) {
+    if (isUtf8(bytes)) return bytes.toString()
+    const detail = `The charset ${charset} in Content-Type is unknown: send the body in UTF-8.`
+    throw new ProblemError(problem('unsupported_media_type', detail), { cause })
+  }
+  if (decoder.encoding === 'windows-1252') return decodeWindows1252(bytes)
+  try {
+    return decoder.decode(bytes)
+  } catch (cause) {
+    const detail = `The body is not valid ${charset}: send it in UTF-8.`
+    throw new ProblemError(problem('malformed_json', detail), { cause })
+  }
+}
+
+/**
+ * Reads a body. Fastify can do this, too, but copies the bytes, which takes 5 % of a check. Here
+ * they are valid only until `done` returns.
+ */
+function readBody(
+  payload: Readable,
+  done: (error: ProblemError | undefined, bytes: Buffer) => void,
+): void {
+  const chunks: Buffer[] = []
+  let length = 0
+  const finish = (error?: ProblemError) => {
+    payload.off('data', onData).off('end', onEnd).off('error', onError)
+    done(error, chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks))
+  }
+  const onData = (chunk: Buffer) => {
+    length += chunk.length
+    chunks.push(chunk)
+    if (length > BATCH_BODY_BYTES_MAX) finish(bodyTooLarge(BATCH_BODY_BYTES_MAX))
+  }
+  const onEnd = () => finish()
+  const onError = () => {
+    finish(new ProblemError(problem('malformed_http', 'The body ended before it was complete.')))
+  }
+  payload.on('data', onData).on('end', onEnd).on('error', onError)
+}
+
+function bodyTooLarge(bytesMax: number): ProblemError {
+  const detail = `The body is longer than ${bytesMax} bytes: send fewer checks in one request, or shorter keys.`
+  return new ProblemError(problem('body_too_large', detail))
+}

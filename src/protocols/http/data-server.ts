@@ -1,0 +1,126 @@
+import type { FastifyError, FastifyInstance, RouteHandlerMethod } from 'fastify'
+import type { AdaptiveLimits } from '../../control/adaptive/adaptive-limits.ts'
+import type { KeyParts } from '../../insight/allotments/key-allotments.ts'
+import type { LimitedKeys } from '../../insight/keys/key-insight.ts'
+import type { HeaderFamily } from '../../rules/definition.ts'
+import { InstrumentedChecks } from '../../runtime/checks/checks.ts'
+import type { RequestOutcome, Tracing } from '../../telemetry/tracing/tracing.ts'
+import type { Certificate } from '../server/auth/certificate.ts'
+import { createClientAddressReader } from '../server/auth/client-address.ts'
+import {
+  createProxyMatcher,
+  LOOPBACK_NETWORKS,
+  type TrustedProxies,
+} from '../server/auth/trusted-proxies.ts'
+import { addScope } from './add-route.ts'
+import { toProblem } from './errors/error-handler.ts'
+import { buildHttpServer, type HttpServer, type HttpServerDependencies } from './http-server.ts'
+import { RateLimitHeaders } from './rate-limit-headers.ts'
+import { addAdjustmentRoutes } from './routes/check/adjustments.ts'
+import { addCheckRoute } from './routes/check/check.ts'
+import { addForwardAuthRoutes, respondToMalformedPath } from './routes/check/forward-auth.ts'
+import { addGateRoute } from './routes/check/gate.ts'
+import { addReservationRoutes } from './routes/check/reservations.ts'
+import { addReportRoute } from './routes/control/adaptive-limits.ts'
+
+export interface DataServerOptions {
+  /** Default `draft-11`. */
+  readonly headers?: HeaderFamily | undefined
+  /** Default: proxies on this machine. */
+  readonly trustedProxies?: TrustedProxies | undefined
+  /** The header in which trusted proxies give the client's address. Default: the standard ones. */
+  readonly clientAddressHeader?: string | undefined
+  readonly certificate?: Certificate | undefined
+  /** Whether other processes listen on the same addresses. */
+  readonly sharesDoors?: boolean | undefined
+}
+
+/** The data server: checks and health. It does not listen yet; see `listen`. */
+export function buildDataServer(
+  dependencies: HttpServerDependencies & {
+    /** Absent: explanations do not say how often a key was refused. */
+    readonly limitedKeys?: Pick<LimitedKeys, 'keyRefusals'>
+    /** Absent: explanations do not say who holds parts of a key. */
+    readonly keyParts?: Pick<KeyParts, 'find'>
+    readonly adaptiveLimits?: Pick<AdaptiveLimits, 'report'>
+  },
+  options: DataServerOptions,
+): HttpServer {
+  const { node, metrics, tracing, openings, shedding, adaptiveLimits } = dependencies
+  const { trustedProxies = LOOPBACK_NETWORKS, certificate, sharesDoors } = options
+  const checks = new InstrumentedChecks(node, metrics, tracing, shedding)
+  const headers = new RateLimitHeaders(node, options.headers ?? 'draft-11')
+  const isTrustedProxy = createProxyMatcher(trustedProxies)
+  const clientAddress = createClientAddressReader({
+    isTrustedProxy,
+    header: options.clientAddressHeader?.toLowerCase(),
+  })
+  const proxyOptions = { checks, headers, clientAddress }
+  const server = buildHttpServer(
+    dependencies,
+    (app) => {
+      if (tracing !== undefined) traceRoutes(app, tracing)
+      addScope(app, addCheckRoute, {
+        ...{ node, checks, headers },
+        keyRefusals: dependencies.limitedKeys?.keyRefusals,
+        keyParts: dependencies.keyParts,
+      })
+      addScope(app, addGateRoute, { checks, headers })
+      addScope(app, addForwardAuthRoutes, proxyOptions)
+      addScope(app, addAdjustmentRoutes, checks)
+      addScope(app, addReservationRoutes, { checks, headers })
+      if (adaptiveLimits !== undefined) addScope(app, addReportRoute, adaptiveLimits)
+    },
+    {
+      serverDescription: 'the data server (inspection and administration are on the admin server)',
+      isTrustedProxy,
+      onMalformedPath: (request, reply) => respondToMalformedPath(request, reply, proxyOptions),
+      certificate,
+      isShared: sharesDoors,
+    },
+  )
+  server.addHook('onReady', async () => openings.onDataServerReady())
+  shedding.addServer(server.server, clientAddress)
+  return server
+}
+
+/** Requests to these paths contain checks. Probes and metrics would only fill the collector. */
+const TRACED_PATH = /^\/v1\//
+
+/**
+ * Answers the requests of all routes that are added from now on in spans. The span starts when the
+ * request is read, because its handler must run within the span.
+ */
+function traceRoutes(app: FastifyInstance, tracing: Tracing): void {
+  app.addHook('onRoute', (route) => {
+    if (TRACED_PATH.test(route.url))
+      route.handler = tracedHandler(route.url, route.handler, tracing)
+  })
+}
+
+function tracedHandler(
+  url: string,
+  handler: RouteHandlerMethod,
+  tracing: Tracing,
+): RouteHandlerMethod {
+  return function (request, reply) {
+    const { method, headers } = request
+    const header = (name: string) => {
+      const value = headers[name]
+      return typeof value === 'string' ? value : undefined
+    }
+    const attributes = { 'http.request.method': method, 'http.route': url }
+    const outcomeOf = (_result: unknown, error?: unknown) => {
+      return outcomeOfStatus(
+        error === undefined ? reply.statusCode : toProblem(error as FastifyError).status,
+      )
+    }
+    const traced = { name: `${method} ${url}`, attributes, header, outcomeOf }
+    return tracing.traceRequest(traced, () => handler.call(this, request, reply))
+  }
+}
+
+function outcomeOfStatus(status: number): RequestOutcome {
+  const failure = status >= 500 ? `${status}` : undefined
+  return { attributes: { 'http.response.status_code': status }, failure }
+}

@@ -1,0 +1,18 @@
+import type { FastifyReply } from 'fastify'
+import type { Rejection } from '../../../../core/limiter/check.ts'
+import { PRIORITY_HEADER } from '../../../../rules/priority.ts'
+import type { Unsettled } from '../../../../runtime/checks/reservations.ts'
+import { problem } from '../../../server/problem.ts'
+import { OVERLOADED_RETRY_AFTER_S } from '../../../server/resource-limits.ts'
+import { sendProblem } from '../../errors/send-problem.ts'
+
+/** Sends why a check was not decided, as a problem. */
+export function sendRejection(
+  reply: FastifyReply,
+  { type, code, detail }: Rejection | Unsettled,
+): FastifyReply {
+  if (code === 'overloaded') reply.header('retry-after', OVERLOADED_RETRY_AFTER_S)
+  // The rule of the check has lowered its priority. Other checks of the client are still answered.
+  if (type === 'rejected' && code === 'overloaded') reply.header(PRIORITY_HEADER, 'low')
+  return sendProblem(reply, problem(code, detail))
+}

@@ -1,0 +1,105 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import type { RuleCheck } from '../../../../rules/evaluation/rule-answer.ts'
+import {
+  cookieReader,
+  headerReader,
+  queryReader,
+  traceparentOf,
+} from '../../../../rules/matching/field-readers.ts'
+import type { RequestFacts } from '../../../../rules/matching/request-facts.ts'
+import { type Priority, priorityIn } from '../../../../rules/priority.ts'
+import type { CheckInput } from '../../../../runtime/checks/checks.ts'
+import { type CheckBody, type KeysBody, type RequestBody, TIMEOUT_HEADER } from './check-schema.ts'
+
+/** Converts the body of a check to its input. */
+
+/** What the header fields of a request say about its checks. */
+export interface CheckContext {
+  readonly timeoutMs?: number | undefined
+  readonly traceparent?: string | undefined
+  readonly priority?: Priority | undefined
+}
+
+/** Reads header fields that `CheckHeaders` has validated. */
+export function checkContext(headers: IncomingHttpHeaders): CheckContext {
+  const timeout = headers[TIMEOUT_HEADER]
+  return {
+    timeoutMs: timeout === undefined ? undefined : Number(timeout),
+    traceparent: traceparentOf(headers),
+    priority: priorityIn(headers),
+  }
+}
+
+/** The input of one check of `POST /v1/check`. */
+export function toCheckInput(body: CheckBody | RequestBody, context?: CheckContext): CheckInput {
+  return 'rule' in body
+    ? toRuleCheck(body, context)
+    : { facts: factsFromBody(body, context), cost: body.cost }
+}
+
+/** A check that names its rule. */
+export function toRuleCheck(
+  body: CheckBody & Pick<RuleCheck, 'compare' | 'maxWaitMs'>,
+  { timeoutMs, traceparent, priority }: CheckContext = {},
+): RuleCheck {
+  const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = body
+  if ((descriptors ?? timeoutMs ?? traceparent ?? priority) === undefined) return body
+  const descriptor = descriptors && ownPropertyReader(descriptors)
+  return {
+    rule,
+    key,
+    cost,
+    descriptor,
+    limits,
+    timeoutMs,
+    traceparent,
+    compare,
+    maxWaitMs,
+    priority,
+  }
+}
+
+/** One check for each key. */
+export function toRuleChecks(body: KeysBody, context?: CheckContext): RuleCheck[] {
+  const { rule, keys, cost, descriptors, limits } = body
+  return keys.map((key) =>
+    toRuleCheck({ rule, key, cost, descriptors, limits } as CheckBody, context),
+  )
+}
+
+function factsFromBody(
+  body: RequestBody,
+  { timeoutMs, traceparent, priority }: CheckContext = {},
+): RequestFacts {
+  const { descriptors, method, path, host, ip, headers = {}, domain, limits, compare } = body
+  const header = headerReader(lowerCaseNames(headers))
+  return {
+    method,
+    path,
+    host: host ?? header('host'),
+    ip,
+    domain,
+    descriptorKeys: domain === undefined ? undefined : Object.keys(descriptors),
+    limits,
+    timeoutMs,
+    maxWaitMs: body.maxWaitMs,
+    priority,
+    traceparent,
+    compare,
+    header,
+    query: queryReader(path),
+    cookie: cookieReader(header),
+    descriptor: ownPropertyReader(descriptors),
+  }
+}
+
+function lowerCaseNames(headers: Readonly<Record<string, string>>): Record<string, string> {
+  const entries = Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value])
+  return Object.fromEntries(entries)
+}
+
+function ownPropertyReader(values: Readonly<Record<string, string>>) {
+  return (name: string): string | undefined => {
+    return Object.hasOwn(values, name) ? values[name] : undefined
+  }
+}

@@ -1,0 +1,327 @@
+import { type Static, Type } from 'typebox'
+import {
+  type Adaptation,
+  type Consistency,
+  type DecidedBy,
+  KEY_BYTES_MAX,
+  MAX_WAIT_MS,
+  type RejectionCode,
+} from '../../../../core/limiter/check.ts'
+import type { OnPartition, PartitionWeights } from '../../../../core/limiter/policy.ts'
+import { MODES, type Mode } from '../../../../rules/definition.ts'
+import {
+  type AnswerReason,
+  type LimitsInput,
+  OTHER_DECISIONS,
+  type OtherDecision,
+} from '../../../../rules/evaluation/rule-answer.ts'
+import { PRIORITY_HEADER } from '../../../../rules/priority.ts'
+import { BATCH_CHECKS_MAX } from '../../../server/resource-limits.ts'
+import { optionalText, strictObject } from '../shared-schemas.ts'
+
+/**
+ * The schemas of the check API. They are used for validation, serialisation and the documentation.
+ */
+
+const KEY_DESCRIPTION = `the client that is limited, a string of 1 to ${KEY_BYTES_MAX} bytes in UTF-8`
+const RULE_DESCRIPTION = 'the name of a rule'
+
+/** An object of strings. It comes from parsed JSON: read only its own properties. */
+const StringMap = (description: string) =>
+  Type.Unsafe<Readonly<Record<string, string>>>({
+    type: 'object',
+    additionalProperties: { type: 'string', description },
+    description,
+  })
+
+const Cost = Type.Integer({
+  minimum: 0,
+  description:
+    "tokens to take, a whole number from 0 (take none, only check) to the rule's smallest burst",
+})
+const MaxWait = Type.Integer({
+  minimum: 0,
+  maximum: MAX_WAIT_MS,
+  description: `how long the work may wait for its slot, a whole number of milliseconds from 0 to ${MAX_WAIT_MS}`,
+})
+const Explain = Type.Boolean({ description: 'whether the answer explains the decision' })
+const Descriptors = StringMap('names and values for the rules')
+const Compare = Type.Unsafe<OtherDecision>({
+  type: 'string',
+  enum: [...OTHER_DECISIONS],
+  description:
+    'what another limiter decided about the same request; weir compare shows how often both decide equally',
+})
+/** `RequestLimits` validates them, with the errors of a rules file. */
+const Limits = Type.Unsafe<LimitsInput>({
+  description:
+    'the limits of the key, as in a rules file: a list such as [{"rate":"5000/m","burst":500}], or "unlimited"; only for rules with limits_from_request',
+})
+
+export const CheckBody = strictObject({
+  rule: Type.String({ description: RULE_DESCRIPTION }),
+  key: Type.String({ description: KEY_DESCRIPTION }),
+  cost: Type.Optional(Cost),
+  descriptors: Type.Optional(Descriptors),
+  limits: Type.Optional(Limits),
+})
+export type CheckBody = Static<typeof CheckBody>
+
+const ExplainableCheckBody = strictObject({
+  ...CheckBody.properties,
+  maxWaitMs: Type.Optional(MaxWait),
+  explain: Type.Optional(Explain),
+  compare: Type.Optional(Compare),
+})
+type ExplainableCheckBody = Static<typeof ExplainableCheckBody>
+
+/** The facts of a request. The rules decide which of them apply to it. */
+const RequestBody = strictObject({
+  descriptors: Descriptors,
+  method: optionalText('the method, in capitals'),
+  path: optionalText('the path, optionally with a query'),
+  host: optionalText('the host, optionally with a port'),
+  ip: Type.Optional(Type.String({ description: "the client's address" })),
+  headers: Type.Optional(StringMap('header fields')),
+  domain: optionalText('the domain of an Envoy descriptor, whose entries are `descriptors`'),
+  cost: Type.Optional(Cost),
+  limits: Type.Optional(Limits),
+  maxWaitMs: Type.Optional(MaxWait),
+  explain: Type.Optional(Explain),
+  compare: Type.Optional(Compare),
+})
+export type RequestBody = Static<typeof RequestBody>
+
+export type SingleCheck = ExplainableCheckBody | RequestBody
+
+const SingleBody = {
+  if: { type: 'object', required: ['descriptors'], properties: { rule: false, key: false } },
+  // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema.
+  then: RequestBody,
+  else: ExplainableCheckBody,
+}
+
+const BatchBody = strictObject({
+  checks: Type.Array(Type.Unsafe<SingleCheck>(SingleBody), {
+    minItems: 1,
+    maxItems: BATCH_CHECKS_MAX,
+    description:
+      'Checks, decided independently and answered in this order. An invalid check gets an error in its place and does not affect the others.',
+  }),
+})
+
+export interface BatchRequest {
+  readonly checks: readonly SingleCheck[]
+}
+
+/** Many keys of one rule, with the same cost and descriptors. */
+const KeysBody = strictObject({
+  rule: Type.String({ description: RULE_DESCRIPTION }),
+  keys: Type.Array(Type.String({ description: KEY_DESCRIPTION }), {
+    minItems: 1,
+    maxItems: BATCH_CHECKS_MAX,
+    description:
+      'Keys, decided independently and answered in columns in this order. If one key is invalid, none is counted.',
+  }),
+  cost: Type.Optional(Cost),
+  descriptors: Type.Optional(Descriptors),
+  limits: Type.Optional(Limits),
+})
+export type KeysBody = Static<typeof KeysBody>
+
+export type AnyCheck = SingleCheck | BatchRequest | KeysBody
+
+/** `checks` and `keys` determine the form, so that errors are those of the intended form. */
+export const AnyCheckBody = Type.Unsafe<AnyCheck>({
+  if: { type: 'object', required: ['checks'] },
+  // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema.
+  then: BatchBody,
+  else: {
+    if: { type: 'object', required: ['keys'] },
+    // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema.
+    then: KeysBody,
+    else: SingleBody,
+  },
+})
+
+/** The header that says how long the client waits. */
+export const TIMEOUT_HEADER = 'weir-timeout-ms'
+
+export const CheckHeaders = Type.Object({
+  [TIMEOUT_HEADER]: Type.Optional(
+    Type.String({
+      pattern: '^[1-9][0-9]{0,5}$',
+      description:
+        'how long the client waits for the answer: a whole number of milliseconds from 1 to 999999',
+    }),
+  ),
+  [PRIORITY_HEADER]: optionalText(
+    'how important the request is while the node is overloaded: low, normal (the default) or high',
+  ),
+})
+
+/** A cost in a query. At most 15 digits, because a number holds these exactly. */
+const CostText = Type.String({
+  pattern: '^[0-9]{1,15}$',
+  description: 'tokens to take, a whole number in decimal digits',
+})
+
+export const GateQuery = strictObject({
+  rule: Type.String({ description: RULE_DESCRIPTION }),
+  key: Type.String({ description: KEY_DESCRIPTION }),
+  cost: Type.Optional(CostText),
+})
+export type GateQuery = Static<typeof GateQuery>
+
+/** Statuses for denied requests that a proxy can choose. */
+export const DENY_STATUSES = ['401', '403', '429'] as const
+
+export const ForwardAuthQuery = Type.Object(
+  {
+    rule: optionalText(RULE_DESCRIPTION),
+    key: optionalText(KEY_DESCRIPTION),
+    cost: Type.Optional(CostText),
+    deny_status: Type.Optional(
+      Type.Unsafe<(typeof DENY_STATUSES)[number]>({
+        type: 'string',
+        pattern: `^(${DENY_STATUSES.join('|')})$`,
+        description: `status of a denied request: ${DENY_STATUSES.join(', ')}`,
+      }),
+    ),
+  },
+  { additionalProperties: false, dependencies: { rule: ['key'], key: ['rule'] } },
+)
+export type ForwardAuthQuery = Static<typeof ForwardAuthQuery>
+
+function oneOf<Value extends string>(...words: readonly Value[]) {
+  return Type.Unsafe<Value>({ type: 'string', enum: words })
+}
+
+const Reason = oneOf<AnswerReason>(
+  'under_limit',
+  'over_limit',
+  'partition_share',
+  'partition_closed',
+  'overloaded',
+  'shadow',
+  'override',
+  'no_rule',
+  'key_missing',
+  'blocked',
+)
+
+const AdaptBody = Type.Unsafe<Adaptation | undefined>(
+  Type.Object({ percent: Type.Integer(), text: Type.Optional(Type.String()) }),
+)
+
+const LimitsBody = Type.Array(
+  Type.Object({
+    limit: Type.String(),
+    inUse: Type.Integer(),
+    nodes: Type.Array(
+      Type.Object({
+        node: Type.String(),
+        tokens: Type.Integer(),
+        heardMsAgo: Type.Unsafe<number | null>({ type: ['integer', 'null'] }),
+      }),
+    ),
+  }),
+)
+
+const ExplanationBody = Type.Object({
+  rules: Type.Array(
+    Type.Object({
+      rule: Type.String(),
+      mode: oneOf<Mode>(...MODES),
+      allowed: Type.Boolean(),
+      reason: Reason,
+      key: Type.Optional(Type.String()),
+      missing: Type.Optional(Type.String()),
+      tier: Type.Optional(Type.String()),
+      refusals: Type.Optional(
+        Type.Object({
+          minutes: Type.Integer(),
+          count: Type.Integer(),
+          since: Type.Optional(Type.String()),
+          last: Type.Optional(Type.String()),
+        }),
+      ),
+      override: Type.Optional(
+        Type.Object({
+          key: Type.String(),
+          expires: Type.Optional(Type.String()),
+          reason: Type.Optional(Type.String()),
+        }),
+      ),
+      change: Type.Optional(
+        Type.Object({ author: Type.String(), reason: Type.String(), changed: Type.String() }),
+      ),
+      rollout: Type.Optional(Type.Object({ id: Type.String(), canary: Type.Boolean() })),
+      adapt: Type.Optional(AdaptBody),
+      owners: Type.Array(Type.String()),
+      partition: Type.Optional(
+        Type.Object({
+          policy: oneOf<OnPartition>('majority', 'share', 'open', 'closed'),
+          weights: oneOf<PartitionWeights>('nodes', 'demand'),
+          weight: Type.Number(),
+        }),
+      ),
+      limits: LimitsBody,
+      perRegion: Type.Optional(Type.Boolean()),
+      inRegion: Type.Optional(
+        Type.Object({ owners: Type.Array(Type.String()), limits: LimitsBody }),
+      ),
+      parts: Type.Optional(
+        Type.Array(
+          Type.Object({
+            region: Type.Optional(Type.String()),
+            node: Type.String(),
+            percent: Type.Number(),
+            proxy: Type.Optional(Type.Integer()),
+          }),
+        ),
+      ),
+    }),
+  ),
+  unmatched: Type.Array(
+    Type.Object({ rule: Type.String(), why: Type.String(), detail: Type.String() }),
+  ),
+})
+
+/** An answer as JSON: the fields of `Answer`, without those for internal use. */
+export const AnswerBody = Type.Object({
+  allowed: Type.Boolean(),
+  rule: Type.String(),
+  limit: Type.Integer(),
+  remaining: Type.Integer(),
+  retryAfterMs: Type.Integer(),
+  resetMs: Type.Integer(),
+  reason: Reason,
+  decidedBy: oneOf<DecidedBy>('owner', 'lease', 'replica', 'cache', 'local', 'region'),
+  consistency: oneOf<Consistency>('exact', 'degraded', 'partitioned'),
+  overshootBound: Type.Integer(),
+  weight: Type.Number(),
+  owner: Type.String(),
+  node: Type.String(),
+  delayMs: Type.Optional(Type.Unsafe<number | undefined>({ type: 'integer' })),
+  adapt: Type.Optional(AdaptBody),
+  explain: Type.Optional(ExplanationBody),
+})
+
+/** Takes the place of the answer of an invalid check in a batch. */
+export const RejectionBody = Type.Object({
+  error: Type.Object({
+    code: oneOf<RejectionCode>(
+      'unknown_rule',
+      'rule_not_loaded',
+      'overloaded',
+      'invalid_cost',
+      'invalid_key',
+      'invalid_wait',
+      'limits_not_accepted',
+      'invalid_limits',
+      'too_many_limits',
+    ),
+    detail: Type.String(),
+  }),
+})

@@ -1,0 +1,167 @@
+import type { FastifyInstance, FastifyReply } from 'fastify'
+import type { KeyParts } from '../../../../insight/allotments/key-allotments.ts'
+import { type Explanation, explain } from '../../../../insight/keys/explanation.ts'
+import type { KeyRefusals } from '../../../../insight/keys/refusals/key-refusals.ts'
+import type {
+  IndexedRejection,
+  InstrumentedChecks,
+  RejectedBatch,
+  RuleCheckResult,
+} from '../../../../runtime/checks/checks.ts'
+import type { RunningNode } from '../../../../runtime/node-api.ts'
+import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
+import { addRoute } from '../../add-route.ts'
+import { addJsonParser } from '../../body/json-parser.ts'
+import { validatorOf } from '../../client-validators.ts'
+import { atEndOfTurn } from '../../end-of-turn.ts'
+import { type FieldError, fieldErrorsProblem } from '../../errors/field-error.ts'
+import { sendProblem } from '../../errors/send-problem.ts'
+import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
+import { answersJson, columnsJson, type Serialiser } from '../answers/answers-json.ts'
+import { sendRejection } from '../answers/send-result.ts'
+import { type CheckContext, checkContext, toCheckInput, toRuleChecks } from './check-input.ts'
+import {
+  AnswerBody,
+  AnyCheckBody,
+  CheckHeaders,
+  type KeysBody,
+  RejectionBody,
+  type SingleCheck,
+} from './check-schema.ts'
+
+export interface CheckRouteOptions {
+  readonly node: Pick<RunningNode, 'book' | 'cluster' | 'inspect'>
+  readonly checks: InstrumentedChecks
+  readonly headers: RateLimitHeaders
+  readonly keyRefusals: Pick<KeyRefusals, 'find'> | undefined
+  readonly keyParts: Pick<KeyParts, 'find'> | undefined
+}
+
+/**
+ * `POST /v1/check`: one check, a batch `{"checks":[...]}`, or many keys of one rule
+ * `{"rule":...,"keys":[...]}`.
+ *
+ * A denied check is a 200, like an allowed one. Clients retry or throw on 429, and a denial must
+ * not look like a failure of the limiter. Responses with several answers have no rate limit
+ * headers.
+ */
+export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions): void {
+  const { node, checks, headers } = options
+  addJsonParser(app)
+
+  addRoute(app, 'POST', '/v1/check', {
+    summary: 'Check one key, the facts of a request, a batch of checks, or many keys of one rule',
+    headers: CheckHeaders,
+    body: AnyCheckBody,
+    response: { 200: AnswerBody },
+    validatorCompiler: ({ httpPart }) => validatorOf(httpPart as 'body' | 'headers'),
+    handler: async ({ headers, body }, reply) => {
+      const context = checkContext(headers)
+      if ('keys' in body) {
+        await sendKeyAnswers(reply, body, context)
+        return
+      }
+      if ('checks' in body) {
+        const { checks: inputs } = body
+        const results = await atEndOfTurn(
+          checks.checkAll(inputs.map((input) => toCheckInput(input, context))),
+        )
+        const explained = results.map((result, index) => withExplanation(inputs[index], result))
+        sendBatch(reply, explained)
+        return
+      }
+      const result = await atEndOfTurn(checks.check(toCheckInput(body, context)))
+      const explained = withExplanation(body, result)
+      // A question that takes no tokens. Checks do not wait for other nodes because of it.
+      if (body.explain && body.cost === 0) await addReports(explained, options)
+      sendAnswer(reply, explained)
+    },
+  })
+
+  /** Adds the explanation if the check asks for one. */
+  function withExplanation(
+    body: SingleCheck | undefined,
+    result: RuleCheckResult,
+  ): RuleCheckResult {
+    if (body?.explain !== true || result.type === 'rejected') return result
+    return { ...result, explain: explain(node, toCheckInput(body), result) } as RuleCheckResult
+  }
+
+  /** Answers all keys or none, because the columns have no place for an error. */
+  async function sendKeyAnswers(
+    reply: FastifyReply,
+    body: KeysBody,
+    context: CheckContext,
+  ): Promise<void> {
+    const results = await atEndOfTurn(checks.checkAllOrNone(toRuleChecks(body, context)))
+    if ('type' in results) sendRejectedBatch(reply, results)
+    else reply.type(JSON_MEDIA_TYPE).send(`{"answers":${columnsJson(results)}}`)
+  }
+
+  function sendAnswer(reply: FastifyReply, result: RuleCheckResult): void {
+    if (result.type === 'answer') reply.headers(headers.headersFor(result)).send(result)
+    else sendRejection(reply, result)
+  }
+}
+
+/** Adds to each explained rule how often it has refused the key, and who holds parts of it. */
+async function addReports(
+  explained: RuleCheckResult & { explain?: Explanation },
+  { keyRefusals, keyParts }: CheckRouteOptions,
+): Promise<void> {
+  const rules = explained.explain?.rules ?? []
+  await Promise.all(
+    rules.map(async (one) => {
+      if (one.key === undefined) return
+      const [refusals, parts] = await Promise.all([
+        keyRefusals?.find(one.rule, one.key),
+        keyParts?.find(one.hash),
+      ])
+      Object.assign(one, { refusals, parts })
+    }),
+  )
+}
+
+// Constants, because a reply caches the serialiser of a schema by the identity of the schema.
+const ANSWER_SCHEMA = { ...AnswerBody }
+const REJECTED_SCHEMA = { ...RejectionBody }
+const JSON_MEDIA_TYPE = 'application/json; charset=utf-8'
+
+function sendBatch(reply: FastifyReply, results: readonly RuleCheckResult[]): void {
+  const answers = answersJson(results, {
+    answer: reply.compileSerializationSchema(ANSWER_SCHEMA) as Serialiser,
+    rejected: reply.compileSerializationSchema(REJECTED_SCHEMA) as Serialiser,
+  })
+  reply.type(JSON_MEDIA_TYPE).send(`{"answers":${answers}}`)
+}
+
+/** Says why no key of the batch was counted. */
+function sendRejectedBatch(reply: FastifyReply, { rejections }: RejectedBatch): FastifyReply {
+  const { rejection } = rejections[0]
+  if (rejection.code === 'overloaded') return sendRejection(reply, rejection)
+  const listed = rejections.slice(0, FIELD_ERRORS_MAX).map(toFieldError)
+  return sendProblem(reply, fieldErrorsProblem(rejection.code, listed, rejections.length))
+}
+
+function toFieldError({ index, rejection }: IndexedRejection): FieldError {
+  const key = `/keys/${index}`
+  const { code, detail } = rejection
+  switch (code) {
+    case 'limits_not_accepted':
+    case 'invalid_limits':
+    case 'too_many_limits':
+      return { in: 'body', pointer: '/limits', detail }
+    case 'unknown_rule':
+    case 'rule_not_loaded':
+    case 'overloaded':
+      return { in: 'body', pointer: '/rule', detail }
+    case 'invalid_wait':
+    case 'invalid_cost':
+      // The limits of this key may differ from the limits of the rule.
+      return { in: 'body', pointer: '/cost', detail: `${detail} (for ${key})` }
+    case 'invalid_key':
+      return { in: 'body', pointer: key, detail }
+    default:
+      return code satisfies never
+  }
+}

@@ -1,0 +1,62 @@
+import type { FastifyInstance, FastifyReply } from 'fastify'
+import { Type } from 'typebox'
+import { problem } from '../../../server/problem.ts'
+import { addRoute } from '../../add-route.ts'
+import type { AdminServerDependencies } from '../../admin-dependencies.ts'
+import { sendProblem } from '../../errors/send-problem.ts'
+import { NoQuery, strictObject } from '../shared-schemas.ts'
+
+const KeyParams = strictObject({ key: Type.String() })
+const rule = Type.String({ description: 'the name of a rule' })
+const RuleQuery = strictObject({ rule })
+const KeyQuery = strictObject({ rule, key: Type.String() })
+
+/** What a node knows about a key, its cluster and itself. */
+export function addInspectionRoutes(
+  app: FastifyInstance,
+  { node, overview, limitedKeys, keyParts }: AdminServerDependencies,
+): void {
+  const inspect = async (reply: FastifyReply, ruleName: string, key: string) => {
+    const inspection = node.inspect(ruleName, key)
+    if ('type' in inspection) {
+      return sendProblem(reply, problem(inspection.code, inspection.detail))
+    }
+    const { rule: name, tier, override, rollout } = inspection
+    const source = override === undefined ? undefined : { key: override }
+    const change = node.book.changeOf({ rule: { name }, tier, override: source })
+    const [refusals, parts] = await Promise.all([
+      limitedKeys.keyRefusals.find(name, key),
+      keyParts?.find(inspection.hash),
+    ])
+    // The change is not about the new limits, which the rollout describes.
+    return reply.send({ ...inspection, ...(!rollout?.canary && { change }), refusals, parts })
+  }
+
+  addRoute(app, 'GET', '/api/v1/debug', {
+    summary: 'Show the counts that this node has for a key',
+    querystring: KeyQuery,
+    handler: ({ query }, reply) => inspect(reply, query.rule, query.key),
+  })
+
+  // Clients and proxies remove the keys `.` and `..` from a path.
+  addRoute(app, 'GET', '/api/v1/debug/:key', {
+    summary: 'The same, with the key in the path',
+    params: KeyParams,
+    querystring: RuleQuery,
+    handler: ({ params, query }, reply) => inspect(reply, query.rule, params.key),
+  })
+
+  addRoute(app, 'GET', '/api/v1/cluster', {
+    summary: 'Show the members',
+    querystring: NoQuery,
+    handler: (_request, reply) => {
+      reply.send(node.cluster())
+    },
+  })
+
+  addRoute(app, 'GET', '/api/v1/status', {
+    summary: 'Show the status that weir doctor checks',
+    querystring: NoQuery,
+    handler: async (_request, reply) => reply.send(await overview.health.status()),
+  })
+}

@@ -1,0 +1,25 @@
+import { findUnknownRule, type RuleBook } from '../../../../rules/rule-book.ts'
+import { parseDuration } from '../../../../rules/values/duration.ts'
+import { ProblemError, problem } from '../../../server/problem.ts'
+import { optionalText } from '../shared-schemas.ts'
+
+const DAY_MS = 86_400_000
+
+/** How far back stored usage or events matter. */
+export function storedTime(byDefault: string) {
+  return optionalText(`the last 1 m to 30 d, such as 90m or 7d; default ${byDefault}`)
+}
+
+/** In milliseconds. @throws ProblemError if the text is not such a time. */
+export function parseStoredTime(text: string): number {
+  const ms = parseDuration(text) ?? 0
+  if (ms >= 60_000 && ms <= 30 * DAY_MS) return ms
+  const detail = 'since: write a time from 1m to 30d, such as 90m or 7d'
+  throw new ProblemError(problem('invalid_request', detail))
+}
+
+/** @throws ProblemError if a query names a rule that does not exist. */
+export function assertKnownRule(book: RuleBook, rule: string | undefined): void {
+  const unknown = findUnknownRule(book, rule)
+  if (unknown !== undefined) throw new ProblemError(problem(unknown.code, unknown.detail))
+}

@@ -1,0 +1,32 @@
+import type { RuleBook } from '../../../rules/rule-book.ts'
+
+/** Why there is no rule for the keys of Redis clients, and how to fix it. */
+export interface NoThrottleRule {
+  readonly error: string
+}
+
+/**
+ * Finds the rule that counts the keys of Redis clients. Their commands contain the limits of the
+ * key, so the rule must accept them. Without a name, it is the only one that does.
+ */
+export function findThrottleRule(
+  { definitions }: Pick<RuleBook, 'definitions'>,
+  name: string | undefined,
+): string | NoThrottleRule {
+  const accepting = definitions.filter((rule) => rule.limitsFromRequest !== undefined)
+  if (name !== undefined) {
+    if (accepting.some((rule) => rule.name === name)) return name
+    return definitions.some((rule) => rule.name === name)
+      ? { error: `rule "${name}" accepts no limits: set limits_from_request: true in it` }
+      : { error: `there is no rule "${name}": add it with limits_from_request: true` }
+  }
+  const [only, ...others] = accepting
+  if (only === undefined) {
+    return { error: 'no rule accepts limits: set limits_from_request: true in one' }
+  }
+  if (others.length === 0) return only.name
+  const names = accepting.slice(0, NAMES_LISTED_MAX).map((rule) => rule.name)
+  return { error: `several rules accept limits (${names.join(', ')}): choose one (--redis-rule)` }
+}
+
+const NAMES_LISTED_MAX = 5

@@ -1,0 +1,153 @@
+import { unwatchFile, watchFile } from 'node:fs'
+import type { Server } from 'node:net'
+import { Server as TlsServer } from 'node:tls'
+import type { Logger } from 'pino'
+import { BearerTokens, parseTokens, type Token } from '../../../base/options/bearer-token.ts'
+import { CREDENTIALS_POLL_INTERVAL_MS } from '../resource-limits.ts'
+import {
+  type Certificate,
+  type CertificateFiles,
+  readCertificate,
+  validUntil,
+} from './certificate.ts'
+import { readText } from './read-text.ts'
+
+/** Secrets are only ever given as files. */
+export interface CredentialFiles {
+  /** Tokens that grant access to the admin server, one per line. */
+  readonly adminToken?: string | undefined
+  /** Tokens that grant access to the listener for Redis clients, one per line. */
+  readonly redisToken?: string | undefined
+  /** If given, servers on TCP speak TLS. Unix sockets never do. */
+  readonly certificate?: CertificateFiles | undefined
+}
+
+/**
+ * The certificate of all servers, and the tokens of those that need one. The files are read again
+ * when they change and when `renew` is called. If a new file is invalid, the error is logged and
+ * the previous contents stay in use. Open connections stay open.
+ */
+export class Credentials {
+  readonly #files: CredentialFiles
+  readonly #log: Logger
+  readonly #servers = new Set<TlsServer>()
+  #adminTokens: BearerTokens | undefined
+  #redisTokens: BearerTokens | undefined
+  #certificate: Certificate | undefined
+  #renewal: Promise<void> = Promise.resolve()
+
+  /** @throws Error that names the unusable file. */
+  static async read(files: CredentialFiles, log: Logger): Promise<Credentials> {
+    const credentials = new Credentials(files, log)
+    await credentials.#readAdminTokens()
+    await credentials.#readRedisTokens()
+    await credentials.#readCertificate()
+    for (const path of credentials.#paths()) {
+      // `watchFile` follows symbolic links. Mounted secrets change by a new link, not by a write.
+      watchFile(
+        path,
+        { interval: CREDENTIALS_POLL_INTERVAL_MS, persistent: false },
+        credentials.#onFileChange,
+      )
+    }
+    return credentials
+  }
+
+  private constructor(files: CredentialFiles, log: Logger) {
+    this.#files = files
+    this.#log = log
+  }
+
+  get adminTokens(): BearerTokens | undefined {
+    return this.#adminTokens
+  }
+
+  get redisTokens(): BearerTokens | undefined {
+    return this.#redisTokens
+  }
+
+  get certificate(): Certificate | undefined {
+    return this.#certificate
+  }
+
+  /** The server gets every new certificate from now on. */
+  addServer(server: Server): void {
+    if (server instanceof TlsServer) this.#servers.add(server)
+  }
+
+  /** Reads all files again. Never rejects. Concurrent calls run one after the other. */
+  renew(): Promise<void> {
+    this.#renewal = this.#renewal.then(async () => {
+      await this.#tryRenew('admin token', () => this.#readAdminTokens())
+      await this.#tryRenew('redis token', () => this.#readRedisTokens())
+      await this.#tryRenew('certificate', () => this.#readCertificate())
+    })
+    return this.#renewal
+  }
+
+  close(): void {
+    for (const path of this.#paths()) unwatchFile(path, this.#onFileChange)
+    this.#servers.clear()
+  }
+
+  readonly #onFileChange = (): void => {
+    void this.renew()
+  }
+
+  #paths(): string[] {
+    const { adminToken, redisToken, certificate } = this.#files
+    const { cert, key, clientCa } = certificate ?? {}
+    return [adminToken, redisToken, cert, key, clientCa].filter((path) => path !== undefined)
+  }
+
+  async #tryRenew(what: string, read: () => Promise<object>): Promise<void> {
+    try {
+      const logFields = await read()
+      if (Object.keys(logFields).length > 0) {
+        this.#log.info({ event: 'credentials_renewed', what, ...logFields })
+      }
+    } catch (error) {
+      this.#log.error(
+        { event: 'credentials_refused', what, err: error },
+        'the new files are not usable: the previous ones stay in use',
+      )
+    }
+  }
+
+  /** Like the next ones, returns the fields for the log, or no fields if no file is configured. */
+  async #readAdminTokens(): Promise<object> {
+    const { adminToken: path } = this.#files
+    if (path === undefined) return {}
+    const tokens = await readTokens(path, `admin token file ${path}`)
+    this.#adminTokens = new BearerTokens(tokens)
+    return { tokens: tokens.length }
+  }
+
+  async #readRedisTokens(): Promise<object> {
+    const { redisToken: path } = this.#files
+    if (path === undefined) return {}
+    const tokens = await readTokens(path, `redis token file ${path}`)
+    this.#redisTokens = new BearerTokens(tokens)
+    return { tokens: tokens.length }
+  }
+
+  async #readCertificate(): Promise<object> {
+    const { certificate: files } = this.#files
+    if (files === undefined) return {}
+    const certificate = await readCertificate(files)
+    for (const server of this.#servers) server.setSecureContext(certificate)
+    this.#certificate = certificate
+    return { validUntil: validUntil(certificate) }
+  }
+}
+
+/** @param where Names the file in errors. */
+async function readTokens(path: string, where: string): Promise<readonly Token[]> {
+  let text: string
+  try {
+    text = await readText(path)
+  } catch (cause) {
+    throw new Error(`${where}: cannot be read`, { cause })
+  }
+  return parseTokens(text, where)
+}

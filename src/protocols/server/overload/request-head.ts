@@ -1,0 +1,18 @@
+import type { IncomingMessage } from 'node:http'
+import { PRIORITY_HEADER, type Priority, parsePriority } from '../../../rules/priority.ts'
+import { BATCH_BODY_BYTES_MAX, BODY_BYTES_PER_REQUEST } from '../resource-limits.ts'
+
+export function priorityOf({ headers }: IncomingMessage): Priority {
+  // Node joins a header that was sent several times to one text, which is no known word.
+  return parsePriority(headers[PRIORITY_HEADER] as string | undefined)
+}
+
+/** The estimated time of a request, without a chunked body. That of one without a body is 1. */
+export function timeOfRequest({ headers }: IncomingMessage): number {
+  return 1 + timeOfBody(Number(headers['content-length'] ?? 0))
+}
+
+/** Longer bodies are refused. */
+export function timeOfBody(bytes: number): number {
+  return Math.min(bytes, BATCH_BODY_BYTES_MAX) / BODY_BYTES_PER_REQUEST
+}

@@ -1,0 +1,294 @@
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
+import type { Rejection } from '../../../core/limiter/check.ts'
+import { priorityByRules, type RuledCheck } from '../../../rules/evaluation/priority-by-rules.ts'
+import { PRIORITIES, PRIORITY_HEADER, type Priority } from '../../../rules/priority.ts'
+import type { RuleBook } from '../../../rules/rule-book.ts'
+import type { RejectedRequests } from '../../../telemetry/metrics/rejected-requests.ts'
+import type { ClientAddressReader } from '../auth/client-address.ts'
+import { PROBLEM_MEDIA_TYPE, problem } from '../problem.ts'
+import {
+  LOW_OVERLOAD_INTERVAL_MS,
+  LOW_OVERLOAD_LAG_MS,
+  OVERLOAD_INTERVAL_MS,
+  OVERLOAD_LAG_MS,
+  OVERLOAD_RELAPSE_MS,
+  OVERLOADED_RETRY_AFTER_S,
+  SHED_SHARE_MIN,
+} from '../resource-limits.ts'
+import { EarlyRetries } from './early-retries.ts'
+import { priorityOf } from './request-head.ts'
+import { RequestHead, Tenants } from './tenant-key.ts'
+import { countRequest } from './tenant-requests.ts'
+import type { TenantHash } from './tenant-usage.ts'
+
+/**
+ * Paths that are always answered: a busy node is not dead and must not lose its place in a load
+ * balancer.
+ */
+const EXEMPT_PATHS = /^\/(livez|readyz|metrics)(\?|$)/
+
+const OVERLOADED_DETAIL = `This node receives more requests than it can answer in time: retry in ${OVERLOADED_RETRY_AFTER_S} s.`
+const OVERLOADED_PROBLEM = problem('overloaded', OVERLOADED_DETAIL)
+const OVERLOADED_BODY = JSON.stringify(OVERLOADED_PROBLEM)
+
+/** What listeners need to know of it. */
+export type RequestShedding = Pick<
+  Shedding,
+  'active' | 'rejects' | 'rejectsOrCharges' | 'rejectsByRule' | 'tenants'
+>
+
+/** The result of a check that is rejected because of its rule. */
+export const OVERLOADED_REJECTION: Rejection = {
+  type: 'rejected',
+  code: 'overloaded',
+  detail: OVERLOADED_DETAIL,
+}
+
+interface ShedServer {
+  readonly server: Server
+  readonly router: RequestListener
+  /** Replaces the router while requests are shed. */
+  readonly sheddingHandler: RequestListener
+}
+
+/**
+ * Rejects requests while the event loop lags, the least important ones first; see
+ * `SheddingLevels`. Only their headers are read.
+ *
+ * It replaces the router of each data server, so that a node in time and without tenants pays
+ * nothing.
+ */
+export class Shedding {
+  readonly #rejectedRequests: Pick<RejectedRequests, 'countOverload'>
+  readonly #servers: ShedServer[] = []
+  readonly #levels = new SheddingLevels()
+  /** Whether requests with a low priority are rejected, and perhaps others. */
+  active = false
+  /** Undefined without `tenantKey`. Each listener adds the time of what it answers. */
+  readonly tenants: Tenants | undefined
+
+  /** `tenantKey`: if given, tenants that use more than their share are rejected first. */
+  constructor(rejectedRequests: Pick<RejectedRequests, 'countOverload'>, tenantKey?: string) {
+    this.tenants = tenantKey ? new Tenants(tenantKey) : undefined
+    if (this.tenants !== undefined) this.#levels.expectTenants()
+    this.#rejectedRequests = rejectedRequests
+  }
+
+  /**
+   * Call for each request. Returns whether it has to be rejected, and then counts it.
+   * `isAboveShare`: whether its tenant uses more than its share; see `TenantUsage`.
+   */
+  rejects(priority: Priority, isAboveShare = false): boolean {
+    if (!this.active || !this.#levels.rejects(priority, isAboveShare)) return false
+    this.#rejectedRequests.countOverload(priority, isAboveShare)
+    return true
+  }
+
+  /** Like `rejects`. What is not rejected counts for its tenant with this much time. */
+  rejectsOrCharges(priority: Priority, tenant: TenantHash | undefined, time: number): boolean {
+    const usage = this.tenants?.usage
+    if (usage === undefined || tenant === undefined) return this.rejects(priority)
+    if (this.rejects(priority, usage.isAboveShare(tenant))) return true
+    usage.add(tenant, time)
+    return false
+  }
+
+  /**
+   * Call for each check whose rules are known, because they can lower its priority. Returns whether
+   * it has to be rejected, and then counts it.
+   */
+  rejectsByRule(book: RuleBook, check: RuledCheck): boolean {
+    if (!this.active) return false
+    const priority = priorityByRules(book, check)
+    return priority !== 'high' && this.rejects(priority)
+  }
+
+  /** Adds a server whose only `request` listener is its router. */
+  addServer(server: Server, clientAddress: ClientAddressReader = peerAddress): void {
+    const [router] = server.listeners('request') as RequestListener[]
+    if (router === undefined) return
+    if (this.tenants !== undefined) {
+      replaceHandler(server, router, this.#tenantHandler(router, this.tenants, clientAddress))
+      return
+    }
+    const sheddingHandler: RequestListener = (request, response) => {
+      const isRejected = !isExempt(request) && this.rejects(priorityOf(request))
+      if (isRejected) rejectRequest(response, priorityOf(request))
+      else router(request, response)
+    }
+    this.#servers.push({ server, router, sheddingHandler })
+    if (this.active) replaceHandler(server, router, sheddingHandler)
+  }
+
+  /** Also runs while the node is in time, because shares depend on earlier requests. */
+  #tenantHandler(
+    router: RequestListener,
+    tenants: Tenants,
+    clientAddress: ClientAddressReader,
+  ): RequestListener {
+    const { usage } = tenants
+    const retries: EarlyRetries = new EarlyRetries({
+      handle: (request, response, tenant) => {
+        if (this.active && this.rejects(priorityOf(request), usage.isAboveShare(tenant))) {
+          if (usage.isAboveShare(tenant)) retries.noteRejection(request)
+          rejectRequest(response, priorityOf(request))
+          return
+        }
+        countRequest(usage, tenant, request)
+        router(request, response)
+      },
+      reject: (request, response) => {
+        this.#rejectedRequests.countOverload(priorityOf(request), true)
+        retries.noteRejection(request)
+        rejectRequest(response, priorityOf(request))
+      },
+    })
+    return (request, response) => {
+      if (isExempt(request)) router(request, response)
+      else
+        retries.receive(
+          request,
+          response,
+          tenants.identify(new RequestHead(request, clientAddress)),
+        )
+    }
+  }
+
+  /** Call at every tick with its lag: how much later than scheduled it came. */
+  observeLag(lagMs: number, nowMs: number): void {
+    const wasActive = this.active
+    this.#levels.observeLag(lagMs, nowMs)
+    this.active = this.#levels.active
+    this.tenants?.usage.tick(nowMs)
+    if (this.active) this.tenants?.usage.updateShares()
+    if (this.active === wasActive) return
+    for (const { server, router, sheddingHandler } of this.#servers) {
+      if (wasActive) replaceHandler(server, sheddingHandler, router)
+      else replaceHandler(server, router, sheddingHandler)
+    }
+  }
+}
+
+const peerAddress: ClientAddressReader = ({ socket }) => socket.remoteAddress
+
+function isExempt({ url }: IncomingMessage): boolean {
+  return EXEMPT_PATHS.test(url ?? '')
+}
+
+function rejectRequest(response: ServerResponse, priority: Priority): void {
+  response.writeHead(OVERLOADED_PROBLEM.status, {
+    'Content-Type': PROBLEM_MEDIA_TYPE,
+    'Content-Length': OVERLOADED_BODY.length,
+    'Retry-After': OVERLOADED_RETRY_AFTER_S,
+    [PRIORITY_HEADER]: priority,
+  })
+  response.end(OVERLOADED_BODY)
+}
+
+/** A closing server already has another listener, which stays. */
+function replaceHandler(server: Server, from: RequestListener, to: RequestListener): void {
+  if (!server.listeners('request').includes(from)) return
+  server.removeListener('request', from)
+  server.on('request', to)
+}
+
+/**
+ * Decides which priorities a node rejects while its event loop lags.
+ *
+ * As in CoDel, what counts is a standing queue. One late turn is only a stall, and the requests
+ * that waited for its end are answered. Turns that are late for `OVERLOAD_INTERVAL_MS` mean that
+ * more requests arrive than are answered. The first turn in time ends the shedding. For
+ * `OVERLOAD_RELAPSE_MS` after that, the first late turn starts it again.
+ *
+ * Low priorities are rejected sooner, and so are tenants that use more than their share. The next
+ * level has to wait while it helps to reject the ones before: until a complete turn without them was
+ * not shorter than the one before. It does not wait for levels that hardly any request has.
+ */
+export class SheddingLevels {
+  readonly #aboveShare: Readonly<Record<Priority, SheddingLevel>> = {
+    low: new SheddingLevel(LOW_OVERLOAD_LAG_MS, LOW_OVERLOAD_INTERVAL_MS, false),
+    normal: new SheddingLevel(LOW_OVERLOAD_LAG_MS, LOW_OVERLOAD_INTERVAL_MS, false),
+    high: new SheddingLevel(LOW_OVERLOAD_LAG_MS, LOW_OVERLOAD_INTERVAL_MS, false),
+  }
+  readonly #others: Readonly<Record<Priority, SheddingLevel>> = {
+    low: new SheddingLevel(LOW_OVERLOAD_LAG_MS, LOW_OVERLOAD_INTERVAL_MS, false),
+    normal: new SheddingLevel(OVERLOAD_LAG_MS, OVERLOAD_INTERVAL_MS, true),
+    high: new SheddingLevel(OVERLOAD_LAG_MS, OVERLOAD_INTERVAL_MS, true),
+  }
+  /** In the order in which they are rejected. */
+  readonly #levels = [this.#aboveShare, this.#others].flatMap((levels) =>
+    PRIORITIES.map((priority) => levels[priority]),
+  )
+  #lagMs = 0
+
+  /** Whether any requests are rejected. */
+  get active(): boolean {
+    return this.#aboveShare.low.active
+  }
+
+  /** Call it if tenants are known. Then the first overload already waits for those above their share. */
+  expectTenants(): void {
+    this.#aboveShare.normal.hasRequests = true
+  }
+
+  /**
+   * Call for each request while `active`. Returns whether it is rejected. `isAboveShare`: whether
+   * its tenant uses more than its share of the node's time.
+   */
+  rejects(priority: Priority, isAboveShare = false): boolean {
+    const level = (isAboveShare ? this.#aboveShare : this.#others)[priority]
+    level.requests += 1
+    return level.active
+  }
+
+  /** Call at every tick with its lag: how much later than scheduled it came. */
+  observeLag(lagMs: number, nowMs: number): void {
+    const isShorter = lagMs < this.#lagMs
+    this.#lagMs = lagMs
+    const requests = this.#levels.reduce((sum, level) => sum + level.requests, 0)
+    let mayStart = true
+    for (const level of this.#levels) {
+      const wasActive = level.active
+      if (wasActive && requests > 0) level.hasRequests = level.requests / requests > SHED_SHARE_MIN
+      level.requests = 0
+      level.observeLag(lagMs, nowMs, mayStart)
+      const isUseless = !level.hasRequests || (wasActive && !isShorter)
+      mayStart &&= level.active && isUseless
+    }
+  }
+}
+
+/** The shedding of one kind of requests. */
+class SheddingLevel {
+  active = false
+  /** Requests since the last tick. */
+  requests = 0
+  /** Whether it helps to reject these requests. It does not if there are hardly any. */
+  hasRequests: boolean
+  readonly #lagMaxMs: number
+  readonly #intervalMs: number
+  #laggingSinceMs: number | undefined
+  #activeAtMs = Number.NEGATIVE_INFINITY
+
+  /** `hasRequests`: as long as nothing is known about the requests. */
+  constructor(lagMaxMs: number, intervalMs: number, hasRequests: boolean) {
+    this.#lagMaxMs = lagMaxMs
+    this.#intervalMs = intervalMs
+    this.hasRequests = hasRequests
+  }
+
+  observeLag(lagMs: number, nowMs: number, mayStart: boolean): void {
+    if (lagMs <= this.#lagMaxMs) {
+      this.#laggingSinceMs = undefined
+      this.active = false
+      return
+    }
+    this.#laggingSinceMs ??= nowMs
+    const hasRelapsed = nowMs - this.#activeAtMs <= OVERLOAD_RELAPSE_MS
+    const intervalMs = hasRelapsed ? 0 : this.#intervalMs
+    const isDue = mayStart && nowMs - this.#laggingSinceMs >= intervalMs
+    if (!this.active && !isDue) return
+    this.active = true
+    this.#activeAtMs = nowMs
+  }
+}

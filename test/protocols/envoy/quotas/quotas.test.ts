@@ -1,0 +1,285 @@
+import { describe, expect, test } from 'vitest'
+import { PART_MS, PARTS_MAX } from '../../../../cluster/resource-limits.ts'
+import { ASSIGNMENT_SECONDS } from '../../../../src/core/node/allotments/envoy-bucket.ts'
+import type { NodeOptions } from '../../../../src/index.ts'
+import { bucketOf, type QuotaClient } from '../../../support/envoy/quota-client.ts'
+import {
+  bucketWith,
+  exchange,
+  limitOf,
+  SOON,
+  startQuotaNode,
+} from '../../../support/envoy/quota-node.ts'
+import { postCheck } from '../../../support/http-servers.ts'
+import { nodesToClose } from '../../../support/nodes-to-close.ts'
+import { temporaryFolder } from '../../../support/temporary-folder.ts'
+
+const RULES = `
+version: 1
+rules:
+  - name: per-user
+    match: { domain: shop, descriptor: { user: "*" } }
+    key: "{descriptor.user}"
+    limits: [{ rate: 100/s, burst: 40 }]
+  - name: per-app
+    match: { domain: shop, descriptor: { tenant: "*", app: "*" } }
+    key: "{descriptor.tenant}/{descriptor.app}"
+    limits: [{ rate: 50/s, burst: 20 }]
+  - name: per-team
+    match: { descriptor: { team: "*" } }
+    key: "{descriptor.team}"
+    limits: [{ rate: 10/s, burst: 80 }]
+  - name: all-teams
+    match: { descriptor: { team: "*" } }
+    key: "{rule}"
+    limits: [{ rate: 200/s, burst: 30 }]
+  - name: trial
+    mode: shadow
+    match: { descriptor: { trial: "*" } }
+    key: "{descriptor.trial}"
+    limits: [{ rate: 1/s }]
+  - name: strict
+    match: { descriptor: { strict: "*" } }
+    key: "{header.x-user}"
+    limits: [{ rate: 1/s }]
+  - name: lenient
+    match: { descriptor: { lenient: "*" } }
+    key: "{header.x-user}"
+    on_missing_key: skip
+    limits: [{ rate: 1/s }]
+  - name: exports
+    match: { descriptor: { export: "*" } }
+    key: "{descriptor.export}"
+    limits: [{ rate: 100/day }]
+overrides:
+  - { rule: per-user, key: root, limits: unlimited }
+`
+
+const CONFIG = `
+domain: edge
+descriptors:
+  - key: tenant
+    descriptors:
+      - key: app
+        rate_limit: { unit: second, requests_per_unit: 60 }
+  - key: export
+    rate_limit: { unit: day, requests_per_unit: 100 }
+  - key: free
+    rate_limit: { unlimited: true }
+  - key: banned
+    rate_limit: { unit: second, requests_per_unit: 0 }
+  - key: trial
+    shadow_mode: true
+    rate_limit: { unit: second, requests_per_unit: 1 }
+`
+
+const { write } = temporaryFolder()
+const rules = write('rules.yaml', RULES)
+const rlsConfig = write('edge.yaml', CONFIG)
+const nodes = nodesToClose()
+
+async function start(options: Partial<NodeOptions> = {}) {
+  const started = await startQuotaNode({ rules, rlsConfig, ...options })
+  nodes.push(started.node)
+  const scrape = async () => (await started.node.admin.inject('/metrics')).body
+  return { ...started, envoy: started.connect(), scrape }
+}
+
+const ann = { bucket: bucketOf('ann') }
+const lastLimit = ({ actions }: QuotaClient) => limitOf(actions.at(-1))
+const limit = (rate: number, burst: number) => ({ rate: expect.closeTo(rate, 1), burst })
+
+describe('a bucket', () => {
+  test.each([
+    ['a rules file', 'shop', limit(50, 20)],
+    ['--rls-config', 'edge', limit(60, 60)],
+  ])('gets the limit of %s, in any order of its entries', async (_source, domain, expected) => {
+    const { connect } = await start()
+    for (const texts of [
+      ['tenant=a', 'app=x'],
+      ['app=x', 'tenant=b'],
+    ]) {
+      expect(await exchange(connect(), { bucket: bucketWith(...texts) }, domain)).toEqual(expected)
+    }
+  })
+
+  test.each([
+    ['no rule matches', 'shop', ['other=x'], 'allow'],
+    ['no rule has its domain', 'other', ['user=ann'], 'allow'],
+    ['it has a further entry', 'shop', ['user=ann', 'other=x'], 'allow'],
+    ['its key is unlimited', 'shop', ['user=root'], 'allow'],
+    ['its rule is in shadow mode', 'shop', ['trial=x'], 'allow'],
+    ['its key is missing', 'shop', ['strict=x'], 'deny'],
+    ['its rule skips a missing key', 'shop', ['lenient=x'], 'allow'],
+    ['no configured limit matches', 'edge', ['tenant=a'], 'allow'],
+    ['its configured limit is unlimited', 'edge', ['free=x'], 'allow'],
+    ['its configured limit is 0', 'edge', ['banned=x'], 'deny'],
+    ['its configured limit is in shadow mode', 'edge', ['trial=x'], 'allow'],
+  ])('has no quota if %s', async (_case, domain, texts, expected) => {
+    const { envoy, weir } = await start()
+    expect(await exchange(envoy, { bucket: bucketWith(...texts) }, domain)).toBe(expected)
+    expect((await weir('quotas'))[1]).toBe('no Envoy has a quota')
+  })
+
+  test.each([{ mode: 'shadow' }, { rlsSettings: { SHADOW_MODE: 'true' } }] as const)(
+    'allows everything on a node with %j',
+    async (options) => {
+      const { envoy } = await start(options)
+      expect(await exchange(envoy, ann)).toBe('allow')
+      expect(await exchange(envoy, { bucket: bucketWith('banned=x') }, 'edge')).toBe('allow')
+    },
+  )
+
+  test('of two rules gets the lowest rate and the lowest burst', async () => {
+    const { envoy } = await start()
+    expect(await exchange(envoy, { bucket: bucketWith('team=red') })).toEqual(limit(10, 30))
+  })
+})
+
+describe('a limit that is set at run time', () => {
+  test.each([
+    ['key', ['--key', 'ann']],
+    ['rule', []],
+  ])('for the %s applies with the next report', async (_target, selection) => {
+    const { envoy, weir } = await start()
+    expect(await exchange(envoy, ann)).toEqual(limit(100, 40))
+    const set = async (rate: string, burst: string) => {
+      const limits = ['--limits', rate, '--burst', burst]
+      expect(await weir('limits', 'set', '--rule', 'per-user', ...selection, ...limits)).toContain(
+        'ok',
+      )
+      envoy.report([ann])
+    }
+    await set('20/s', '10')
+    await expect.poll(() => lastLimit(envoy), SOON).toEqual(limit(20, 10))
+    await set('300/s', '90')
+    await expect.poll(() => lastLimit(envoy), SOON).toEqual(limit(300, 90))
+  })
+
+  test('blocks a key until it is removed', async () => {
+    const { envoy, weir, clock } = await start()
+    await exchange(envoy, ann)
+    await weir('limits', 'block', '--rule', 'per-user', '--key', 'ann')
+    envoy.report([ann])
+    await expect.poll(() => lastLimit(envoy), SOON).toBe('deny')
+    clock.skip(PART_MS)
+    await weir('limits', 'rm', '--rule', 'per-user', '--key', 'ann')
+    envoy.report([ann])
+    await expect.poll(() => lastLimit(envoy), SOON).toEqual(limit(100, 40))
+  })
+})
+
+describe('weir explain', () => {
+  test.each([
+    ['a rules file', 'shop', []],
+    ['--rls-config', 'edge', []],
+    ['the key', 'shop', ['--rule', 'exports', '--key', 'ann', '--limits', '500/day']],
+  ])('shows the reported requests of a slow limit of %s', async (_source, domain, change) => {
+    const { envoy, weir } = await start()
+    if (change.length > 0) expect(await weir('limits', 'set', ...change)).toContain('ok')
+    const bucket = bucketWith('export=ann')
+    await exchange(envoy, { bucket, allowed: 1 }, domain)
+    envoy.report([{ bucket, allowed: 29, denied: 7, elapsedMs: 5_000 }], domain)
+    const explain = async () => {
+      return (await weir('explain', '--domain', domain, '--descriptor', 'export=ann')).join()
+    }
+    await expect.poll(explain, SOON).toContain('in use 30')
+  })
+
+  test.each(['shop', 'edge'])('names the rule and key of a bucket in %s', async (domain) => {
+    const { envoy, weir } = await start()
+    await exchange(envoy, { bucket: bucketWith('app=x', 'tenant=a') }, domain)
+    const [{ rule, key }] = JSON.parse((await weir('quotas', '--json'))[1] ?? '').quotas
+    const entries = ['--descriptor', 'tenant=a', '--descriptor', 'app=x']
+    const lines = await weir('explain', '--domain', domain, ...entries)
+    expect(lines.join('\n')).toContain(`rule ${rule}   MATCH   key "${key}"`)
+    expect(await weir('quotas', '--rule', rule, '--key', key)).toHaveLength(3)
+  })
+})
+
+describe('the limit of a key', () => {
+  test('is shared with checks by HTTP', async () => {
+    const { envoy, node, clock } = await start()
+    expect(await exchange(envoy, ann)).toEqual(limit(100, 40))
+    const check = async () => (await postCheck(node.app, { rule: 'per-user', key: 'ann' })).json()
+    const isAllowed = async () => {
+      clock.skip(100)
+      return (await check()).allowed
+    }
+    await expect.poll(isAllowed, SOON).toBe(true)
+    await expect
+      .poll(async () => {
+        await isAllowed()
+        return Object(lastLimit(envoy)).rate
+      }, SOON)
+      .toBeLessThan(100)
+  })
+
+  test('goes to another Envoy when a stream has ended, after its last assignment', async () => {
+    const { envoy, connect, clock, weir } = await start()
+    await exchange(envoy, ann)
+    envoy.end()
+    expect(await envoy.ended).toBe('OK')
+    expect(await weir('quotas')).toEqual(['ok', 'no Envoy is connected for quotas'])
+    const endedMs = clock.nowMs()
+    const next = connect()
+    expect(await exchange(next, ann)).toMatchObject({ rate: 0 })
+    await expect
+      .poll(() => {
+        clock.skip(100)
+        return Object(lastLimit(next)).rate
+      }, SOON)
+      .toBeCloseTo(100)
+    expect(clock.nowMs() - endedMs).toBeGreaterThan((ASSIGNMENT_SECONDS - 1) * 1_000)
+  })
+})
+
+test('a rule with a limit for each region has one quota', async () => {
+  const limits = [{ rate: '100/s' }, { rate: '50/s', per: 'region' }]
+  const rule = { name: 'api', match: { descriptor: { user: '*' } }, key: '{rule}', limits }
+  const { envoy, weir } = await start({ rules: { version: 1, rules: [rule] } })
+  expect(await exchange(envoy, ann)).toEqual(limit(50, 50))
+  expect(JSON.parse((await weir('quotas', '--json'))[1] ?? '').quotas).toHaveLength(1)
+})
+
+describe('the metrics', () => {
+  test('count reported requests, and show the unused rate', async () => {
+    const { envoy, scrape } = await start()
+    await exchange(envoy, { ...ann, allowed: 25, denied: 3, elapsedMs: 1_000 })
+    const text = await scrape()
+    expect(text).toContain('quota_requests_total{rule="per-user",result="allowed"} 25\n')
+    expect(text).toContain('quota_requests_total{rule="per-user",result="denied"} 3\n')
+    expect(text).toContain('quota_unused_ratio{rule="per-user"} 0.75\n')
+    envoy.end()
+    await envoy.ended
+    expect(await scrape()).not.toContain('quota_unused_ratio{')
+  })
+
+  test('show how long a second Envoy waits for its share', async () => {
+    const { envoy, connect, clock, scrape } = await start()
+    await exchange(envoy, ann)
+    await exchange(connect(), ann)
+    await expect
+      .poll(() => {
+        clock.skip(250)
+        return scrape()
+      }, SOON)
+      .toContain('quota_follow_seconds_count 1\n')
+    const seconds = Number(/quota_follow_seconds_sum (.*)/.exec(await scrape())?.[1])
+    expect(seconds).toBeGreaterThan(ASSIGNMENT_SECONDS - 1)
+    expect(seconds).toBeLessThan(15)
+  })
+
+  test('count buckets for which the node has no room', async () => {
+    const { envoy, scrape } = await start()
+    const batch = 500
+    for (let first = 0; first <= PARTS_MAX; first += batch) {
+      const length = Math.min(batch, PARTS_MAX + 1 - first)
+      envoy.report(
+        Array.from({ length }, (_, at) => ({ bucket: bucketWith(`other=${first + at}`) })),
+      )
+    }
+    await expect.poll(() => lastLimit(envoy), SOON).toBe('abandon')
+    expect(await scrape()).toContain('quota_dropped_total 1\n')
+  })
+})
