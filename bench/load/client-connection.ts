@@ -1,4 +1,4 @@
-import { type Client, createClient } from '../../src/client/index.ts'
+import { type Client, createClient } from '../../src/sdk/client/index.ts'
 import type { Answered, Connection } from './connection.ts'
 import { RULE } from './workload.ts'
 

@@ -3,11 +3,11 @@ import { parseTokens } from '../base/options/bearer-token.ts'
 import { CommandError } from '../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../base/terminal/output.ts'
 import { printable } from '../base/terminal/printable.ts'
-import { isObject, type ResponseHeaders } from '../client/answer.ts'
-import { ENDPOINT_FORMAT, type Endpoint, parseEndpoint } from '../client/http/endpoint.ts'
 import { readPem } from '../protocols/server/auth/pem.ts'
 import { readText } from '../protocols/server/auth/read-text.ts'
 import { PRIORITY_HEADER, type Priority } from '../rules/priority.ts'
+import { isObject, type ResponseHeaders } from '../sdk/client/answer.ts'
+import { ENDPOINT_FORMAT, type Endpoint, parseEndpoint } from '../sdk/client/http/endpoint.ts'
 import { expandHome } from './expand-home.ts'
 
 /** A request to one of a node's servers. */

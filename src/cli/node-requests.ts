@@ -1,4 +1,4 @@
-import { isObject } from '../client/answer.ts'
+import { isObject } from '../sdk/client/answer.ts'
 import {
   type AccessOptions,
   type AdminCommandOptions,

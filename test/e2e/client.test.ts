@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { parseRetryAfterMs } from '../../src/client/failure.ts'
-import { type Client, createClient } from '../../src/client/index.ts'
+import { parseRetryAfterMs } from '../../src/sdk/client/failure.ts'
+import { type Client, createClient } from '../../src/sdk/client/index.ts'
 import { type RealNode, within } from '../support/real-node.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'
 

@@ -118,7 +118,7 @@ export const directions: Readonly<
       "import '../../limiter/check.ts'",
     ],
   },
-  'src/client/planted.ts': {
+  'src/sdk/client/planted.ts': {
     forbidden: [
       "import '../http/problem.ts'",
       "import '../runtime/runtime.ts'",
@@ -135,7 +135,7 @@ export const directions: Readonly<
       "import 'node:timers'",
     ],
   },
-  'src/client/http/planted.ts': {
+  'src/sdk/client/http/planted.ts': {
     forbidden: [
       "import '../../http/problem.ts'",
       "import '../../runtime/runtime.ts'",
@@ -143,7 +143,7 @@ export const directions: Readonly<
     ],
     allowed: ["import '../failure.ts'", "import '../routing/router.ts'", "import 'node:net'"],
   },
-  'src/middleware/planted.ts': {
+  'src/sdk/middleware/planted.ts': {
     forbidden: [
       "import '../http/server.ts'",
       "import '../runtime/runtime.ts'",
@@ -164,7 +164,7 @@ export const directions: Readonly<
       "import 'node:http'",
     ],
   },
-  'src/middleware/fastify.ts': {
+  'src/sdk/middleware/fastify.ts': {
     forbidden: ["import { fastify } from 'fastify'", "import '../http/server.ts'"],
     allowed: [
       "import type { FastifyReply, FastifyRequest } from 'fastify'",

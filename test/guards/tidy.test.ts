@@ -15,9 +15,9 @@ const NOT_OURS = new Set(['node_modules', 'dist', 'coverage', 'release', 'report
 const TEXT = /\.(ts|mjs|js|json|ya?ml|md|sh|lua|grit|toml|conf|cfg)$|(^|\/)[^.]+$|(^|\/)\.\w+$/
 const ENTRIES = [
   'src/index.ts',
-  'src/client/index.ts',
-  'src/middleware/fastify.ts',
-  'src/middleware/express.ts',
+  'src/sdk/client/index.ts',
+  'src/sdk/middleware/fastify.ts',
+  'src/sdk/middleware/express.ts',
   'src/cli/main.ts',
   'crdt/index.ts',
   'sim/command/main.ts',

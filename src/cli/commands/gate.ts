@@ -1,7 +1,7 @@
 import type { ExitCode } from '../../base/terminal/exit-code.ts'
 import { alignColumns } from '../../base/terminal/table.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import { isObject, limitHeaders } from '../../client/answer.ts'
+import { isObject, limitHeaders } from '../../sdk/client/answer.ts'
 import {
   errorFromResponse,
   type NodeResponse,

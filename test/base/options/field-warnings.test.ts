@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { createClient } from '../../../src/client/index.ts'
 import { createNode } from '../../../src/index.ts'
+import { createClient } from '../../../src/sdk/client/index.ts'
 
 test('a misspelt field of a check causes one warning, and the check still works', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)

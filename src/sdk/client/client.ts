@@ -1,0 +1,121 @@
+import type { LoadReport } from '../../control/adaptive/load-totals.ts'
+import type { LimitsInput, OtherDecision } from '../../rules/evaluation/rule-answer.ts'
+import type {
+  BatchAnswer,
+  ClientAnswer,
+  Decided,
+  FailedAdjustment,
+  ReserveAnswer,
+  SettledReservation,
+} from './answer.ts'
+import type { KeysAnswer } from './keys-answer.ts'
+import type { Priority } from './priority.ts'
+
+/** One check. */
+export interface Check {
+  readonly rule: string
+  /** Who is limited: any string of 1 to 256 bytes in UTF-8. */
+  readonly key: string
+  /**
+   * Tokens to take, a whole number from 0 (take none, only check) to the rule's smallest burst.
+   * Default: the cost of the rule.
+   */
+  readonly cost?: number | undefined
+  /** Names and values by which the rule can choose its tier. */
+  readonly descriptors?: Readonly<Record<string, string>> | undefined
+  /**
+   * The limits of this key, such as `[{ rate: '5000/m', burst: 500 }]`. The rule must allow it with
+   * `limits_from_request`. Default: the limits of the rule.
+   */
+  readonly limits?: LimitsInput | undefined
+  /** What another limiter decided, for a trial beside it. Only for `check` and `checkAll`. */
+  readonly compare?: OtherDecision | undefined
+  /**
+   * How long the work may wait, 0 to 60,000. It then starts after `delayMs` of the answer. Only for
+   * `slot`, `check` and `checkAll`.
+   */
+  readonly maxWaitMs?: number | undefined
+}
+
+/** The same check for many keys of one rule. */
+export interface KeysCheck extends Omit<Check, 'key' | 'compare' | 'maxWaitMs'> {
+  /** 1 to 1,000 keys. */
+  readonly keys: readonly string[]
+}
+
+/** A check whose cost is an estimate. */
+export interface ReserveCheck extends Omit<Check, 'compare' | 'maxWaitMs'> {
+  /** Milliseconds in which you will settle it, 1 to 3,600,000. Default: 60,000. */
+  readonly forMs?: number | undefined
+}
+
+/** The actual cost of a reservation. */
+export interface Settlement {
+  /** From the answer to `reserve`. If it is undefined, nothing was reserved. */
+  readonly reservation: string | undefined
+  /** Tokens that were used, a whole number from 0. */
+  readonly cost: number
+}
+
+export interface CallOptions {
+  /** Ends the wait and throws the reason of the signal. The check may still be counted. */
+  readonly signal?: AbortSignal
+  /**
+   * How important the call is while the node is overloaded. It rejects `low` ones first, and `high`
+   * ones last. Default: `normal`.
+   */
+  readonly priority?: Priority
+}
+
+/**
+ * Sends checks to nodes over HTTP. Calls can be concurrent. Use one client for the whole program:
+ * it keeps connections, and remembers which nodes respond.
+ *
+ * All methods throw `WeirRequestError` for an error of the caller, and the reason of the signal if
+ * it is aborted.
+ */
+export interface Client {
+  /** Decides one check. Answers within `deadlineMs`, with `onFailure` if no node responds. */
+  check(check: Check, options?: CallOptions): Promise<ClientAnswer>
+  /**
+   * Like `check`, but resolves when the work may start. It is denied at once if that is later than
+   * `maxWaitMs`, and then takes nothing.
+   */
+  slot(check: Check & { readonly maxWaitMs: number }, options?: CallOptions): Promise<ClientAnswer>
+  /**
+   * Decides up to 1,000 checks in one call, independently. The answers have the same order. An
+   * invalid check has an error in place of its answer.
+   */
+  checkAll(checks: readonly Check[], options?: CallOptions): Promise<BatchAnswer[]>
+  /**
+   * Decides many keys of one rule in one call, independently. This costs less than `checkAll`. Each
+   * field of the answer is a list with one element for each key, in their order. If any key is
+   * invalid, none is counted.
+   */
+  checkKeys(check: KeysCheck, options?: CallOptions): Promise<KeysAnswer>
+  /**
+   * Like `check`, for work whose cost is known only afterwards: takes an estimate, which `settle`
+   * corrects.
+   */
+  reserve(check: ReserveCheck, options?: CallOptions): Promise<ReserveAnswer>
+  /**
+   * Returns the tokens that were not needed, or takes the missing ones, even above the limit. Only
+   * the first settlement of a reservation counts, so this can always be repeated. Returns undefined
+   * if nothing was reserved.
+   */
+  settle(
+    settlement: Settlement,
+    options?: CallOptions,
+  ): Promise<SettledReservation | FailedAdjustment | undefined>
+  /** Returns tokens, never above the burst. The answer is the state of the key afterwards. */
+  refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment>
+  /** Takes tokens, even above the limit. The answer is the state of the key afterwards. */
+  penalty(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment>
+  /** Says how a service has answered, for a rule with `adapt`. Returns whether a node has it. */
+  report(report: LoadReport, options?: CallOptions): Promise<boolean>
+  /**
+   * Waits for the calls in progress, at most until their deadline, and closes the connections. Can
+   * be called twice.
+   */
+  close(): Promise<void>
+}

@@ -1,0 +1,28 @@
+export type { LoadReport } from '../../control/adaptive/load-totals.ts'
+export type {
+  BatchAnswer,
+  ClientAnswer,
+  Decided,
+  DecidedReservation,
+  FailedAdjustment,
+  FallbackAnswer,
+  FallbackReservation,
+  NodeAnswer,
+  RejectedCheck,
+  ReserveAnswer,
+  SettledReservation,
+} from './answer.ts'
+export type {
+  CallOptions,
+  Check,
+  Client,
+  KeysCheck,
+  ReserveCheck,
+  Settlement,
+} from './client.ts'
+export { type ClientOptions, createClient } from './create-client.ts'
+export type { FailureCode } from './failure.ts'
+export type { ClientTls } from './http/connector.ts'
+
+export type { DecidedKeys, FallbackKeys, KeysAnswer } from './keys-answer.ts'
+export { WeirRequestError } from './request-error.ts'

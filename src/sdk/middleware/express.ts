@@ -1,0 +1,137 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
+import { compareAfterResponse } from './compare-after-response.ts'
+import { callBeforeBody, hasUnreadBody } from './early-body.ts'
+import { EXPOSE_HEADERS, exposedHeaders } from './exposed-headers.ts'
+import type { ExpressRequest, ExpressResponse } from './express-types.ts'
+import { type Awaitable, type Count, type LimitOptions, whenKnown } from './limit-options.ts'
+import type { Source } from './limiter-adapter.ts'
+import { checkSource, LIMIT_OPTIONS, OptionError, validOptions } from './option-checks.ts'
+import { publicError } from './public-error.ts'
+import {
+  type Denial,
+  type GuardResult,
+  mergeHeader,
+  RateLimitGuard,
+  runDecision,
+  runHandler,
+} from './rate-limit-guard.ts'
+import { settleAfterResponse } from './settle-after-response.ts'
+import { Warnings } from './warnings.ts'
+
+export { WeirRequestError } from '../client/request-error.ts'
+export type { Count, LimitOptions } from './limit-options.ts'
+export type { LimitAnswer, Source } from './limiter-adapter.ts'
+export { answerOf, type Denial } from './rate-limit-guard.ts'
+export { clientNetworkKey } from './request-key.ts'
+
+export type RateLimitOptions<Request, Response> = Source &
+  (LimitOptions<Request> | Omit<LimitOptions<Request>, 'key'>) & {
+    /** Which requests count. Default: all. */
+    readonly count?: Count<Request, Response>
+    /**
+     * Sends the response to a denied request, instead of the problem. Status and header fields are
+     * already set.
+     */
+    readonly onDenied?: (request: Request, response: Response, denial: Denial) => unknown
+  }
+
+/** Works with all handlers of the form `(request, response, next)`: Express 4 and 5, Connect. */
+export type RateLimit<Request, Response> = (
+  request: Request,
+  response: Response,
+  next: (error?: unknown) => void,
+) => void
+
+/**
+ * Middleware that allows a request while its key is within the limit. If the app sends the response
+ * before the limiter answers, the middleware does nothing.
+ *
+ * @throws Error for an invalid option. An unknown rule is an error of each request, which goes to the
+ * error handler of the app.
+ */
+export function rateLimit<
+  Request extends IncomingMessage = ExpressRequest,
+  Response extends ServerResponse = ExpressResponse,
+>(
+  options: RateLimitOptions<Request, Response>,
+): RateLimit<Request, Response> & RateLimit<IncomingMessage, ServerResponse> {
+  const warnings = new Warnings()
+  const valid = validOptions('rateLimit', options ?? {}, LIMIT_OPTIONS, warnings)
+  checkSource('rateLimit', valid, warnings)
+  const { count = 'all', onDenied, compare: deniedStatus } = valid
+  if (valid.rule === undefined) throw new OptionError('rateLimit: missing option "rule"')
+  const guard = new RateLimitGuard<Request>(valid, valid, warnings)
+
+  function limit(request: Request, response: Response, next: (error?: unknown) => void): void {
+    if (deniedStatus !== undefined) {
+      compareAfterResponse(response, { request, guard, deniedStatus }, warnings)
+      next()
+      return
+    }
+    const applyResult = (result: GuardResult) => {
+      if (response.headersSent) return
+      setHeaders(request, response, result.headers)
+      if (!result.allowed) {
+        runHandler(() => deny(request, response, result), next)
+        return
+      }
+      guard.measure(result, response)
+      const { settle } = result
+      if (settle !== undefined) {
+        settleAfterResponse(response, { request, response, count, settle }, warnings)
+      }
+      next()
+    }
+    const fail = (error: unknown) => {
+      if (!response.headersSent) next(publicError(error, warnings))
+    }
+    runDecision(() => decide(request), applyResult, fail)
+  }
+
+  function decide(request: Request & { body?: unknown }): Awaitable<GuardResult> {
+    const isEarly = guard.callsApp && hasUnreadBody(request.headers, request.body)
+    if (!isEarly) return guard.decide(request)
+    return whenKnown(
+      callBeforeBody(request, () => guard.prepare(request)),
+      ({ needsBody, result }) => {
+        if (needsBody) warnings.once(UNREAD_BODY)
+        return guard.check(request, result())
+      },
+    )
+  }
+
+  function deny(request: Request, response: Response, denial: Denial): unknown {
+    response.statusCode = denial.status
+    if (onDenied !== undefined) return onDenied(request, response, denial)
+    response.setHeader('content-type', PROBLEM_MEDIA_TYPE)
+    return response.end(JSON.stringify(denial.problem))
+  }
+
+  return limit as RateLimit<Request, Response> & RateLimit<IncomingMessage, ServerResponse>
+}
+
+const UNREAD_BODY =
+  'rateLimit reads `request.body` before it is parsed, so it is undefined: add express.json() before rateLimit'
+
+function setHeaders(
+  request: IncomingMessage,
+  response: ServerResponse,
+  headers: Readonly<Record<string, string>>,
+): void {
+  const fields = Object.entries(headers)
+  for (const [name, value] of fields) {
+    response.setHeader(name, mergeHeader(name, response.getHeader(name), value))
+  }
+  if (fields.length > 0 && request.headers.origin !== undefined) exposeWhenSent(response)
+}
+
+/** The app may set its CORS fields after the limit was checked. */
+function exposeWhenSent(response: ServerResponse): void {
+  const { writeHead } = response
+  response.writeHead = (...args: unknown[]) => {
+    const exposed = exposedHeaders(response)
+    if (exposed !== undefined) response.setHeader(EXPOSE_HEADERS, exposed)
+    return Reflect.apply(writeHead, response, args)
+  }
+}

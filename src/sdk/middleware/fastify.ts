@@ -1,0 +1,175 @@
+import type {
+  FastifyInstance,
+  FastifyPluginCallback,
+  FastifyReply,
+  FastifyRequest,
+  HookHandlerDoneFunction,
+} from 'fastify'
+import { fastifyPlugin } from 'fastify-plugin'
+import { sendProblem } from '../../protocols/http/errors/send-problem.ts'
+import { compareAfterResponse } from './compare-after-response.ts'
+import { callBeforeBody, hasUnreadBody } from './early-body.ts'
+import { EXPOSE_HEADERS, exposedHeaders } from './exposed-headers.ts'
+import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
+import { type RouteGuard, RouteGuards } from './fastify-routes.ts'
+import { type Awaitable, whenKnown } from './limit-options.ts'
+import { publicError } from './public-error.ts'
+import {
+  type Denial,
+  type GuardResult,
+  mergeHeader,
+  runDecision,
+  runHandler,
+} from './rate-limit-guard.ts'
+import { settleAfterResponse } from './settle-after-response.ts'
+import { Warnings } from './warnings.ts'
+
+export { WeirRequestError } from '../client/request-error.ts'
+export type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
+export type { Count, LimitOptions } from './limit-options.ts'
+export type { LimitAnswer, Source } from './limiter-adapter.ts'
+export { answerOf, type Denial } from './rate-limit-guard.ts'
+export { clientNetworkKey } from './request-key.ts'
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** Options for this route. `false`: the route is not limited. */
+    weir?: Partial<RouteRateLimit> | false
+  }
+}
+
+/**
+ * Limits the requests of the scope in which it is registered, including inner scopes. If it is
+ * registered again in an inner scope, both limits apply there. If the app sends the reply before
+ * the limiter answers, the plugin does nothing.
+ *
+ * Registration fails for an invalid option. An unknown rule is an error of each request, which goes
+ * to the error handler of the app.
+ */
+export const rateLimit: FastifyPluginCallback<RateLimitOptions> = fastifyPlugin(
+  (app, options: RateLimitOptions, done) => {
+    const warnings = new Warnings()
+    try {
+      addHooks(app, new RouteGuards(options, warnings), warnings)
+      done()
+    } catch (error) {
+      done(error as Error)
+    }
+  },
+  { name: 'weir', fastify: '5.x' },
+)
+
+function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings): void {
+  /** The guards of requests that are checked after their body is read. */
+  const postponed = new WeakMap<FastifyRequest, RouteGuard>()
+
+  app.addHook('onRoute', (route) => {
+    guards.forRoute(route)
+  })
+
+  app.addHook('onRequest', (request, reply, next) => {
+    const exchange = { request, reply, next, warnings }
+    const decide = () => {
+      const routeGuard = guards.forRoute(request.routeOptions)
+      if (routeGuard?.compare !== undefined) {
+        const { guard, compare: deniedStatus } = routeGuard
+        compareAfterResponse(reply.raw, { request, guard, deniedStatus }, warnings)
+        return undefined
+      }
+      return (
+        routeGuard &&
+        whenKnown(decideEarly(routeGuard, request), (result) => ({ routeGuard, result }))
+      )
+    }
+    const apply = (decision: Awaited<ReturnType<typeof decide>>) => {
+      if (decision?.result !== undefined) {
+        applyResult(exchange, decision.routeGuard, decision.result)
+        return
+      }
+      if (decision !== undefined) postponed.set(request, decision.routeGuard)
+      next()
+    }
+    runDecision(decide, apply, (error) => fail(exchange, error))
+  })
+
+  app.addHook('preHandler', (request, reply, next) => {
+    const exchange = { request, reply, next, warnings }
+    const routeGuard = postponed.get(request)
+    if (routeGuard === undefined) next()
+    else {
+      runDecision(
+        () => routeGuard.guard.decide(request),
+        (result) => applyResult(exchange, routeGuard, result),
+        (error) => fail(exchange, error),
+      )
+    }
+  })
+
+  app.addHook('onSend', (request, reply, _payload, next) => {
+    const exposed = request.headers.origin === undefined ? undefined : exposedHeaders(reply)
+    if (exposed !== undefined) reply.header(EXPOSE_HEADERS, exposed)
+    next()
+  })
+}
+
+/** Undefined if the request can only be checked when its body is read. */
+function decideEarly(
+  { guard, hook }: RouteGuard,
+  request: FastifyRequest,
+): Awaitable<GuardResult | undefined> {
+  if (hook === 'preHandler') return undefined
+  // Fastify ignores the bodies of GET and HEAD requests.
+  const readsBody = request.method !== 'GET' && request.method !== 'HEAD'
+  if (!guard.callsApp || !readsBody || !hasUnreadBody(request.headers, request.body)) {
+    return guard.decide(request)
+  }
+  return whenKnown(
+    callBeforeBody(request, () => guard.prepare(request)),
+    ({ needsBody, result }) => (needsBody ? undefined : guard.check(request, result())),
+  )
+}
+
+/** A request on its way through a hook. */
+interface Exchange {
+  readonly request: FastifyRequest
+  readonly reply: FastifyReply
+  readonly next: HookHandlerDoneFunction
+  readonly warnings: Warnings
+}
+
+function fail({ reply, next, warnings }: Exchange, error: unknown): void {
+  if (!reply.sent) next(publicError(error, warnings) as Error)
+}
+
+function applyResult(exchange: Exchange, routeGuard: RouteGuard, result: GuardResult): void {
+  const { request, reply, next, warnings } = exchange
+  if (reply.sent) return
+  for (const [name, value] of Object.entries(result.headers)) {
+    reply.header(name, mergeHeader(name, reply.getHeader(name), value))
+  }
+  if (!result.allowed) {
+    runHandler(
+      () => sendDenial(routeGuard, request, reply, result),
+      (error) => fail(exchange, error),
+    )
+    return
+  }
+  routeGuard.guard.measure(result, reply.raw)
+  const { settle } = result
+  if (settle !== undefined) {
+    const { count } = routeGuard
+    settleAfterResponse(reply.raw, { request, response: reply, count, settle }, warnings)
+  }
+  next()
+}
+
+function sendDenial(
+  { onDenied }: RouteGuard,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  denial: Denial,
+): unknown {
+  reply.code(denial.status)
+  if (onDenied !== undefined) return onDenied(request, reply, denial)
+  return sendProblem(reply, denial.problem)
+}

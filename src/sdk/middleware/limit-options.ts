@@ -1,0 +1,107 @@
+import type { HeaderFamily } from '../../protocols/http/rate-limit-headers.ts'
+import type { LimitsInput } from '../../rules/evaluation/rule-answer.ts'
+import type { FallbackAnswer } from '../client/answer.ts'
+import type { Priority } from '../client/priority.ts'
+
+/** How the requests of an app are limited. The same for every framework. */
+export interface LimitOptions<Request> {
+  /** The name of a rule. */
+  readonly rule: string
+  /**
+   * Who is limited: a user, an API key or an address. A key that is empty or longer than 256 bytes
+   * is replaced by its hash. `undefined`: the request has no key; see `onMissingKey`. Without this
+   * option, it is the address that the framework gives as `request.ip`. All IPv6 addresses of a /64
+   * share a key.
+   */
+  readonly key: (request: Request) => string | undefined | Promise<string | undefined>
+  /**
+   * Tokens that a request takes. Default, also if the function returns undefined: the cost of the
+   * rule.
+   */
+  readonly cost?: number | ((request: Request) => number | undefined | Promise<number | undefined>)
+  /** Names and values by which the rule can choose its tier. */
+  readonly descriptors?: (request: Request) => Descriptors | Promise<Descriptors>
+  /**
+   * The limits of the request's key, such as `[{ rate: '5000/m', burst: 500 }]`. The rule must allow
+   * it with `limits_from_request`. Default, also if the function returns undefined or null: the
+   * limits of the rule.
+   */
+  readonly limits?: LimitsInput | ((request: Request) => KeyLimits | Promise<KeyLimits>)
+  /**
+   * How important the checks are while the node of the client is overloaded. Default: `normal`. A
+   * lowered adaptive limit refuses `low` ones first.
+   */
+  readonly priority?: Priority
+  /**
+   * How long a request above the limit may wait for its turn, 0 to 60,000. Default: it is denied at
+   * once.
+   */
+  readonly maxWaitMs?: number
+  /** How many requests may wait at a time. Further ones do not wait. Default: 1,000. */
+  readonly maxWaiting?: number
+  /** Returns `true` for requests that are not limited. */
+  readonly skip?: (request: Request) => boolean | Promise<boolean>
+  /**
+   * Addresses and networks whose requests are not limited, such as `10.0.0.0/8`. For other
+   * conditions, use `skip`.
+   */
+  readonly allowList?: readonly string[]
+  /**
+   * What happens to a request without a key: denied with 400 (`deny`, the default), or not limited
+   * (`skip`). CORS preflights, which never have an API key, are not limited.
+   */
+  readonly onMissingKey?: 'deny' | 'skip'
+  /**
+   * Is called for each request that the limiter could not check. `answer.allowed` is whether the
+   * request passes, according to the client's `onFailure`.
+   */
+  readonly onUnavailable?: (request: Request, answer: FallbackAnswer) => void
+  /**
+   * For a trial beside another limiter: the status with which that one denies requests, such as 429.
+   * Then Weir is asked after each response and has no effect on it.
+   */
+  readonly compare?: number
+  /**
+   * Header fields of the response. Default: with a client, the fields that the sidecar sends, which
+   * knows the setting of each rule; with a node in this process, `draft-11`. Draft fields cannot be
+   * added here if the sidecar does not send them (`legacy`, `none`).
+   */
+  readonly headers?: HeaderFamily
+}
+
+type KeyLimits = LimitsInput | undefined | null
+type Descriptors = Readonly<Record<string, string>>
+
+/** The functions of an app can be asynchronous. */
+export type Awaitable<Value> = Value | Promise<Value>
+
+/** `LimitOptions` whose `key` is optional. */
+export type GuardOptions<Request> = Omit<LimitOptions<Request>, 'key'> &
+  Partial<Pick<LimitOptions<Request>, 'key'>>
+
+/**
+ * Which requests count, decided when the response was sent:
+ *
+ * - `failed`: those with a status of 400 or more; `successful`: the others; `all`: the default.
+ * - A function returns whether the request counts, or how many tokens it has used.
+ *
+ * Until then, the request holds its tokens. It keeps them if its client disconnects before.
+ */
+export type Count<Request, Response> =
+  | 'all'
+  | 'failed'
+  | 'successful'
+  | ((request: Request, response: Response) => boolean | number)
+
+/** Calls `next` with a value, at once if it is not a promise. */
+export function whenKnown<Value, Result>(
+  value: Awaitable<Value>,
+  next: (value: Value) => Awaitable<Result>,
+): Awaitable<Result> {
+  return isPromise(value) ? Promise.resolve(value).then(next) : next(value)
+}
+
+/** Also recognises the promises of libraries. As a key, they would all be the same text. */
+function isPromise<Value>(value: Awaitable<Value>): value is Promise<Value> {
+  return typeof (value as Partial<Promise<Value>> | null | undefined)?.then === 'function'
+}

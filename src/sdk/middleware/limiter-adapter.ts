@@ -1,0 +1,175 @@
+import { type List, parseList } from 'structured-headers'
+import type { LoadReport } from '../../control/adaptive/load-totals.ts'
+import type { Rejection } from '../../core/limiter/check.ts'
+import { RESERVATION_MS_MAX } from '../../core/limiter/settlement.ts'
+import {
+  type HeaderFamily,
+  legacyHeaders,
+  RateLimitHeaders,
+  retryAfterSeconds,
+  serializeRateLimit,
+} from '../../protocols/http/rate-limit-headers.ts'
+import type { RuleAnswer, RuleCheck } from '../../rules/evaluation/rule-answer.ts'
+import type { RunningNode } from '../../runtime/node-api.ts'
+import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
+import type { Check, Client } from '../client/client.ts'
+import type { Priority } from '../client/priority.ts'
+import { WeirRequestError } from '../client/request-error.ts'
+
+interface Reporting {
+  report(report: LoadReport): unknown
+}
+
+/** The part of a node that limits requests. `reserve` and `settle` are for the option `count`. */
+type LimiterNode = Pick<RunningNode, 'check' | 'book'> &
+  Partial<Pick<RunningNode, 'reserve' | 'settle'> & Reporting>
+
+/** The part of a client that limits requests. */
+type LimiterClient = Pick<Client, 'check'> & Partial<Pick<Client, 'reserve' | 'settle'> & Reporting>
+
+/** What decides checks: a sidecar over HTTP, or a node in this process, from `createNode`. */
+export type Source =
+  | { readonly client: Client | LimiterClient; readonly node?: undefined }
+  | { readonly node: LimiterNode; readonly client?: undefined }
+
+/** The answer to the check of a request, from a sidecar or a node in this process. */
+export type LimitAnswer = Omit<NodeAnswer, 'headers'> | FallbackAnswer
+
+/** An answer with the header fields for the limited client. */
+export interface LimiterResult {
+  readonly answer: LimitAnswer
+  /** Header fields of the response, in lower case. */
+  readonly headers: Readonly<Record<string, string>>
+  /** The name of the limit that the numbers of the answer describe. */
+  readonly policy: string
+  /** Corrects the cost of a reservation, or throws. Absent if nothing was reserved. */
+  readonly settle?: ((cost: number) => Promise<unknown>) | undefined
+}
+
+/** Both methods throw a WeirRequestError for an invalid check, directly or through the promise. */
+export interface LimiterAdapter {
+  check(check: Check): LimiterResult | Promise<LimiterResult>
+  /** Like `check`, for a cost that is corrected later. */
+  reserve(check: Check): Promise<LimiterResult>
+}
+
+export interface AdapterOptions {
+  /**
+   * The header fields of the response. Default: the fields of a sidecar are passed on unchanged, and
+   * a node in this process uses the draft.
+   */
+  readonly headers?: HeaderFamily | undefined
+  readonly priority?: Priority | undefined
+}
+
+export function createLimiterAdapter(
+  source: Source,
+  { headers: family, priority }: AdapterOptions,
+): LimiterAdapter {
+  const { client, node } = source
+  if (client === undefined) return createNodeAdapter(node, family ?? 'draft-11', priority)
+  const callOptions = priority === undefined ? undefined : { priority }
+  return {
+    check: async (check) => fromClientAnswer(await client.check(check, callOptions), family),
+    async reserve(check) {
+      if (client.reserve === undefined) throw missingMethod('client')
+      const { reservation, expiresInMs, ...answer } = await client.reserve(
+        { ...check, forMs: RESERVATION_MS_MAX },
+        callOptions,
+      )
+      const settle = async (cost: number) => {
+        const settled = await client.settle?.({ reservation, cost })
+        if (settled?.failure !== undefined) throw new Error(settled.failure.detail)
+      }
+      const result = fromClientAnswer(answer, family)
+      return reservation === undefined ? result : { ...result, settle }
+    },
+  }
+}
+
+function createNodeAdapter(
+  node: LimiterNode,
+  family: HeaderFamily,
+  priority: Priority | undefined,
+): LimiterAdapter {
+  const headers = new RateLimitHeaders(node, family)
+  const toLimiterResult = (result: RuleAnswer | Rejection): LimiterResult => {
+    if (result.type === 'rejected') {
+      const status = result.code === 'rule_not_loaded' ? 503 : 400
+      throw new WeirRequestError(result.code, result.detail, status)
+    }
+    return {
+      answer: result,
+      headers: headers.headersFor(result),
+      policy: headers.policyNameFor(result),
+    }
+  }
+  return {
+    check(check) {
+      const result = node.check(toRuleCheck(check, priority))
+      return result instanceof Promise ? result.then(toLimiterResult) : toLimiterResult(result)
+    },
+    async reserve(check) {
+      const result = await node.reserve?.(toRuleCheck(check, priority), RESERVATION_MS_MAX)
+      if (result === undefined) throw missingMethod('node')
+      if (result.type === 'rejected') return toLimiterResult(result)
+      const { answer, id } = result
+      const settle = async (cost: number) => {
+        const settled = await node.settle?.(id ?? '', cost)
+        if (settled !== undefined && 'detail' in settled) throw new Error(settled.detail)
+      }
+      return { ...toLimiterResult(answer), settle: id === undefined ? undefined : settle }
+    },
+  }
+}
+
+/** Converts a check for a node in this process. */
+function toRuleCheck(check: Check, priority: Priority | undefined): RuleCheck {
+  const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = check
+  if (descriptors === undefined && priority === undefined) return check
+  const values = new Map(Object.entries(descriptors ?? {}))
+  const descriptor = (name: string) => values.get(name)
+  return { rule, key, cost, descriptor, limits, compare, maxWaitMs, priority }
+}
+
+function fromClientAnswer(
+  answer: NodeAnswer | FallbackAnswer,
+  family: HeaderFamily | undefined,
+): LimiterResult {
+  const isDecided = answer.failure === undefined
+  const limits = isDecided ? parseRateLimit(answer.headers.ratelimit) : []
+  const headers = isDecided ? selectHeaders(answer, limits, family) : {}
+  if (!answer.allowed) headers['retry-after'] = `${retryAfterSeconds(answer)}`
+  const policy = limits[0]?.[0]
+  return { answer, headers, policy: typeof policy === 'string' ? policy : answer.rule }
+}
+
+/** Draft fields need the rule, which only the node knows. Legacy fields need only the numbers. */
+function selectHeaders(
+  answer: NodeAnswer,
+  limits: List,
+  family: HeaderFamily | undefined,
+): Record<string, string> {
+  if (family === undefined) return { ...answer.headers }
+  const fields: Record<string, string> = {}
+  const { 'ratelimit-policy': policy } = answer.headers
+  if (family !== 'legacy' && family !== 'none' && policy !== undefined) {
+    fields['ratelimit-policy'] = policy
+    fields.ratelimit = serializeRateLimit(limits, family)
+  }
+  if (family === 'legacy' || family === 'both') Object.assign(fields, legacyHeaders(answer))
+  return fields
+}
+
+/** The limits in a `RateLimit` field. A malformed field is ignored, as the draft requires. */
+function parseRateLimit(field = ''): List {
+  try {
+    return parseList(field)
+  } catch {
+    return []
+  }
+}
+
+function missingMethod(source: 'client' | 'node'): Error {
+  return new Error(`The option "count" needs a ${source} with \`reserve\`.`)
+}

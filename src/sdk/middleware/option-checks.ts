@@ -1,0 +1,211 @@
+import { suggestion } from '../../base/documents/suggestion.ts'
+import { MAX_WAIT_MS } from '../../core/limiter/check.ts'
+import { parseNetwork } from '../../rules/matching/ip-network.ts'
+import type { Warnings } from './warnings.ts'
+
+/** An error in the code of the app. It can name rules, so clients must not see its message. */
+export class OptionError extends Error {}
+
+/** The valid values of an option. */
+interface OptionCheck {
+  readonly expected: string
+  accepts(value: unknown): boolean
+  /** Release 0.1.0 ignored invalid values, so they only cause a warning. */
+  readonly isIgnored?: true
+}
+
+const isFunction = (value: unknown) => typeof value === 'function'
+const FUNCTION: OptionCheck = { expected: 'a function', accepts: isFunction }
+
+function oneOf(...values: readonly string[]): OptionCheck {
+  const expected = values.map((value) => `"${value}"`).join(' or ')
+  return { expected, accepts: (value) => values.includes(value as string), isIgnored: true }
+}
+
+const WAITING_MAX = 1_000_000
+
+function wholeNumber(max: number): OptionCheck {
+  const accepts = (value: unknown) =>
+    Number.isInteger(value) && Number(value) >= 0 && Number(value) <= max
+  return { expected: `a whole number from 0 to ${max}`, accepts }
+}
+
+function hasMethod(name: string) {
+  return (value: unknown) => isFunction((value as Record<string, unknown> | null)?.[name])
+}
+
+/** The options of both frameworks. */
+export const LIMIT_OPTIONS = {
+  client: { expected: 'a client from `createClient`', accepts: hasMethod('check') },
+  node: { expected: 'a node from `createNode`', accepts: hasMethod('check') },
+  rule: {
+    expected: 'the name of a rule',
+    accepts: (value) => typeof value === 'string' && value !== '',
+  },
+  key: FUNCTION,
+  cost: {
+    expected: 'a whole number or a function',
+    accepts: (value) => isFunction(value) || (Number.isInteger(value) && Number(value) >= 0),
+  },
+  descriptors: FUNCTION,
+  limits: {
+    expected: 'a list such as [{ rate: "5000/m" }], "unlimited" or a function',
+    accepts: (value) => isFunction(value) || Array.isArray(value) || value === 'unlimited',
+  },
+  priority: oneOf('low', 'normal', 'high'),
+  maxWaitMs: wholeNumber(MAX_WAIT_MS),
+  maxWaiting: wholeNumber(WAITING_MAX),
+  skip: FUNCTION,
+  allowList: {
+    expected: 'a list of addresses and networks, such as "10.0.0.0/8" (for other conditions: skip)',
+    accepts: (value) =>
+      Array.isArray(value) &&
+      value.every((entry) => typeof entry === 'string' && parseNetwork(entry) !== undefined),
+    isIgnored: true,
+  },
+  count: {
+    expected: '"all", "failed", "successful" or a function',
+    accepts: (value) => isFunction(value) || /^(all|failed|successful)$/.test(`${value}`),
+  },
+  compare: {
+    expected: 'the status with which the other limiter denies requests, such as 429',
+    accepts: (value) => Number.isInteger(value) && Number(value) >= 400 && Number(value) < 600,
+  },
+  onMissingKey: oneOf('deny', 'skip'),
+  onUnavailable: FUNCTION,
+  onDenied: FUNCTION,
+  headers: oneOf('draft-11', 'draft-12', 'legacy', 'both', 'none'),
+} as const satisfies Record<string, OptionCheck>
+
+/** Fastify passes its own options of `register` on to plugins. */
+const REGISTER_OPTIONS = ['prefix', 'logLevel', 'logSerializers']
+
+export const FASTIFY_OPTIONS = { ...LIMIT_OPTIONS, hook: oneOf('onRequest', 'preHandler') }
+
+/**
+ * Finds errors in options, for callers without a type checker. Returns the valid ones. Options and
+ * values that release 0.1.0 ignored cause only a warning.
+ *
+ * @throws OptionError for another invalid value. `owner` names what the options belong to.
+ */
+export function validOptions<Options extends object>(
+  owner: string,
+  options: Options,
+  known: Readonly<Record<string, OptionCheck>>,
+  warnings: Warnings,
+): Options {
+  const valid: [string, unknown][] = []
+  const unknown: string[] = []
+  for (const [name, value] of Object.entries(options)) {
+    if (value === undefined || value === null || REGISTER_OPTIONS.includes(name)) continue
+    const check = Object.hasOwn(known, name) ? known[name] : undefined
+    if (check === undefined) unknown.push(`"${name}" ${adviceFor(name, Object.keys(known))}`)
+    else if (check.accepts(value)) valid.push([name, value])
+    else {
+      const text = `${owner}: the option "${name}" must be ${check.expected}`
+      if (check.isIgnored !== true) throw new OptionError(text)
+      warnings.once(`${text}. The present value has no effect.`)
+    }
+  }
+  if (unknown.length > 0) {
+    warnings.once(`${owner}: unknown options have no effect: ${unknown.join(', ')}`)
+  }
+  return Object.fromEntries(valid) as Options
+}
+
+function adviceFor(name: string, known: readonly string[]): string {
+  const advice = Object.hasOwn(OTHER_LIBRARIES, name) ? OTHER_LIBRARIES[name] : undefined
+  return advice === undefined ? suggestion(name, known) : `(${advice})`
+}
+
+/**
+ * Warns if the node in this process does not have the rule. This is no error, because a reload of
+ * the rules may add it.
+ *
+ * @throws OptionError if neither a client nor a node is given.
+ */
+export function checkSource(
+  owner: string,
+  { client, node, rule }: { client?: unknown; node?: RuleSource | undefined; rule?: string },
+  warnings: Warnings,
+): void {
+  if (client === undefined && node === undefined) {
+    throw new OptionError(
+      `${owner}: missing option "client" or "node": set a client from \`createClient\`, or a node from \`createNode\``,
+    )
+  }
+  if (client !== undefined || rule === undefined) return
+  const names = node?.book?.definitions.map(({ name }) => name) ?? []
+  if (names.includes(rule)) return
+  const text = `${owner}: the node has no rule "${rule}" ${suggestion(rule, names)}`
+  warnings.once(`${text}. Until it has one, these requests are answered with an error.`)
+}
+
+interface RuleSource {
+  readonly book: { readonly definitions: readonly { readonly name: string }[] }
+}
+
+const LIMIT = 'set `limits` of the rule in the rules file'
+const DENIAL = 'use `onDenied`'
+const HEADERS = 'use `headers`'
+const STORE = 'remove it, nodes need no store'
+
+/**
+ * What replaces the options of express-rate-limit, @fastify/rate-limit and rate-limiter-flexible.
+ * docs/migration.md has the same names.
+ */
+export const OTHER_LIBRARIES: Readonly<Record<string, string>> = {
+  windowMs: LIMIT,
+  timeWindow: LIMIT,
+  duration: LIMIT,
+  limit: LIMIT,
+  max: LIMIT,
+  points: LIMIT,
+  execEvenly: 'use `maxWaitMs`, with `algorithm: leaky-bucket` in the rules file',
+  execEvenlyMinDelayMs: 'use `maxWaitMs`, with `algorithm: leaky-bucket` in the rules file',
+  ban: 'set `block` of the rule in the rules file',
+  blockDuration: 'set `block` of the rule in the rules file',
+  blockOnConsumed: 'set `block` of the rule in the rules file',
+  continueExceeding: 'set `block` of the rule in the rules file',
+  exponentialBackoff: 'set `block` of the rule in the rules file',
+  keyGenerator: 'use `key`',
+  groupId: 'use one `rule` for all routes of the group',
+  identifier: 'the name of the rule is used',
+  ipv6Subnet: 'use `key`; the default is a /64',
+  whitelist: 'use `allowList`',
+  whiteList: 'use `allowList`',
+  skipFailedRequests: "use `count: 'successful'`",
+  skipSuccessfulRequests: "use `count: 'failed'`",
+  requestWasSuccessful: 'use a function for `count`',
+  handler: DENIAL,
+  message: DENIAL,
+  statusCode: DENIAL,
+  errorResponseBuilder: DENIAL,
+  onLimitReached: DENIAL,
+  onExceeded: DENIAL,
+  onBanReach: DENIAL,
+  onExceeding: 'use `answerOf(request)`',
+  requestPropertyName: 'use `answerOf(request)`',
+  retryAfter: 'the limit determines `Retry-After`',
+  standardHeaders: HEADERS,
+  legacyHeaders: HEADERS,
+  draft_polli_ratelimit_headers: HEADERS,
+  enableDraftSpec: HEADERS,
+  addHeaders: HEADERS,
+  addHeadersOnExceeding: HEADERS,
+  passOnStoreError: 'use `onFailure` of the client',
+  skipOnError: 'use `onFailure` of the client',
+  insuranceLimiter: 'use `onFailure` of the client',
+  global: 'without `rule`, only routes that set one are limited',
+  store: STORE,
+  storeClient: STORE,
+  storeType: STORE,
+  redis: STORE,
+  cache: STORE,
+  nameSpace: STORE,
+  keyPrefix: STORE,
+  inMemoryBlockOnConsumed: STORE,
+  inMemoryBlockDuration: STORE,
+  validate: 'remove it, options are always checked',
+  logger: "remove it, warnings go to `process.on('warning')`",
+}

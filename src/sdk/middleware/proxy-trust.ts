@@ -1,0 +1,75 @@
+import type { IncomingMessage } from 'node:http'
+import { canonicalAddress } from '../../rules/matching/ip-address.ts'
+import type { Warnings } from './warnings.ts'
+
+export interface AddressedRequest {
+  /** Express and Fastify read it from the headers of the proxies that the app trusts. */
+  readonly ip?: string | undefined
+  readonly socket?: { readonly remoteAddress?: string | undefined }
+  readonly headers?: IncomingMessage['headers']
+}
+
+/** Addresses for documentation (RFC 5737), which no network has. */
+const UNKNOWN_PROXY = '192.0.2.1'
+const INVENTED_CLIENT = '198.51.100.1'
+/** More than the number of proxies that an app of Express may trust. */
+const HOPS = 20
+
+/** A request with one of these headers comes from a proxy. */
+const PROXY_HEADERS = ['x-forwarded-for', 'forwarded', 'x-real-ip', 'x-forwarded-proto', 'via']
+
+const SETTING =
+  'set "trust proxy" in Express, or "trustProxy" in Fastify, to the networks of your proxies'
+
+/** Checks whether the app trusts the right proxies. Otherwise `request.ip` is useless for limits. */
+export class ProxyTrust {
+  readonly #warnings: Warnings
+  #trustsEveryAddress: boolean | undefined
+
+  constructor(warnings: Warnings) {
+    this.#warnings = warnings
+  }
+
+  /**
+   * Returns false if `request.ip` may be the address of a proxy, or invented by the client. Then it
+   * also warns, once.
+   */
+  isClientAddress(request: AddressedRequest): boolean {
+    const { headers } = request
+    if (!PROXY_HEADERS.some((name) => headers?.[name] !== undefined)) return true
+    const proxy = untrustedProxy(request)
+    if (proxy !== undefined) {
+      const text = `A request from ${proxy} has the header of a proxy, but the app gets no other address from it. If it is your proxy, all its clients share one limit: let it send X-Forwarded-For, and ${SETTING}.`
+      this.#warnings.once(text, 'untrusted proxy')
+      return false
+    }
+    this.#trustsEveryAddress ??= trustsEveryAddress(request)
+    if (!this.#trustsEveryAddress) return true
+    this.#warnings.once(
+      `The app trusts every address as a proxy. Unless your proxy replaces X-Forwarded-For, clients can avoid limits with invented addresses: ${SETTING}.`,
+    )
+    return false
+  }
+}
+
+/** Undefined if the address of the request is that of its client, as far as the headers say. */
+function untrustedProxy({ ip, socket, headers }: AddressedRequest): string | undefined {
+  const peer = socket?.remoteAddress
+  if (peer === undefined || (ip ?? peer) !== peer) return undefined
+  const nearestClient = `${headers?.['x-forwarded-for'] ?? ''}`.split(',').at(-1) ?? ''
+  return canonicalAddress(nearestClient) === canonicalAddress(peer) ? undefined : peer
+}
+
+/** Asks the framework for the client of a request from an unknown proxy. */
+function trustsEveryAddress(request: AddressedRequest): boolean {
+  const socket = { remoteAddress: UNKNOWN_PROXY }
+  const headers = { 'x-forwarded-for': INVENTED_CLIENT + `, ${UNKNOWN_PROXY}`.repeat(HOPS) }
+  const probe: AddressedRequest = Object.create(request, {
+    // Fastify reads `raw`, and Express the request itself.
+    raw: { value: { socket, connection: socket, headers } },
+    socket: { value: socket },
+    connection: { value: socket },
+    headers: { value: headers },
+  })
+  return probe.ip === INVENTED_CLIENT
+}

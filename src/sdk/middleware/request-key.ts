@@ -1,0 +1,38 @@
+import { createHash } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import { isIP } from 'node:net'
+import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
+import { canonicalAddress } from '../../rules/matching/ip-address.ts'
+import { isPreflight } from '../../rules/matching/request-facts.ts'
+import type { AddressedRequest } from './proxy-trust.ts'
+
+/** Providers give each customer at least a /64 of IPv6, so one address of it means nothing. */
+const CLIENT_PREFIX = { v4: 32, v6: 64 } as const
+
+/**
+ * The client's network, as `{ip/32,64}` in the key of a rule: an IPv4 address, or the /64 of an IPv6
+ * address. For keys that contain more than the address. Undefined for a Unix socket.
+ */
+export function clientNetworkKey({ ip, socket }: AddressedRequest): string | undefined {
+  const peer = socket?.remoteAddress ?? ''
+  return canonicalAddress(ip ?? peer, CLIENT_PREFIX) ?? canonicalAddress(peer, CLIENT_PREFIX)
+}
+
+/**
+ * Keys often come from clients, so long and empty keys must also be counted, and so must values
+ * that are no text, such as the list from `?user=a&user=b`. An address gets one form: an app that
+ * listens on IPv6 sees IPv4 clients as `::ffff:192.0.2.1`, and some proxies add a port, which
+ * differs for each connection.
+ */
+export function normalizeKey(value: unknown, { ip }: AddressedRequest): string {
+  const key = typeof value === 'string' ? value : JSON.stringify(value)
+  if (key === ip || isIP(key) === 6) return canonicalAddress(key) ?? key
+  if (key !== '' && Buffer.byteLength(key) <= KEY_BYTES_MAX) return key
+  return `sha256:${createHash('sha256').update(key).digest('hex')}`
+}
+
+/** See `isPreflight`. */
+export function isPreflightRequest({ method, headers }: Partial<IncomingMessage>): boolean {
+  const header = (name: string) => headers?.[name]?.toString()
+  return isPreflight({ method, header })
+}

@@ -1,0 +1,78 @@
+import { describe, expect, test } from 'vitest'
+import { CIRCUIT_FAILURES } from '../../../src/sdk/client/routing/circuit-breaker.ts'
+import { openClient, startScripted, startServers } from '../../support/test-servers.ts'
+import { CHECK, DECISION } from './sample-check.ts'
+
+const KEYS = { rule: 'per-user', keys: ['a', 'b', 'a'] }
+
+describe('many keys of one rule', () => {
+  test('get an answer in columns, in their order', async () => {
+    const { url } = await startServers()
+    expect(await openClient(url).checkKeys({ ...KEYS, cost: 2 })).toEqual({
+      allowed: [true, true, false],
+      limit: [3, 3, 3],
+      remaining: [1, 1, 1],
+      retryAfterMs: [0, 0, 600],
+      resetMs: [1_200, 1_200, 1_200],
+      reason: ['under_limit', 'under_limit', 'over_limit'],
+      decidedBy: ['owner', 'owner', 'owner'],
+      consistency: ['exact', 'exact', 'exact'],
+    })
+  })
+
+  test('use the tier that their descriptors choose', async () => {
+    const tiers = { free: { limits: [{ rate: '5/m' }] }, paid: { limits: [{ rate: '50/m' }] } }
+    const rules = [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free' }]
+    const { url } = await startServers({ rules: { tiers, rules } })
+    const paid = { rule: 'api', keys: ['a'], descriptors: { plan: 'paid' } }
+    expect(await openClient(url).checkKeys(paid)).toMatchObject({ limit: [50], remaining: [49] })
+  })
+
+  test('are not counted if one of them is invalid', async () => {
+    const { url } = await startServers()
+    const asking = openClient(url)
+    const promise = asking.checkKeys({ rule: 'per-user', keys: ['a', ''] })
+    await expect(promise).rejects.toMatchObject({
+      code: 'invalid_key',
+      detail: expect.stringContaining('/keys/1'),
+    })
+    expect(await asking.check({ ...CHECK, cost: 0 })).toMatchObject({ remaining: 3 })
+  })
+
+  test.each([
+    ['open', true, 'fallback_open', 0],
+    ['closed', false, 'overloaded', 1_000],
+  ] as const)('all fail %s when the limiter fails', async (onFailure, allowed, reason, waitMs) => {
+    const server = await startScripted(() => 'reset')
+    expect(await openClient(server.url, { onFailure }).checkKeys(KEYS)).toEqual({
+      allowed: [allowed, allowed, allowed],
+      reason: [reason, reason, reason],
+      retryAfterMs: [waitMs, waitMs, waitMs],
+      failure: { code: 'unreachable', detail: expect.any(String) },
+    })
+  })
+
+  test.each([
+    { answers: { allowed: [true], reason: ['under_limit'] } },
+    { answers: { allowed: [1, 1, 1], reason: ['a', 'b', 'c'] } },
+    { answers: [DECISION, DECISION, DECISION] },
+    DECISION,
+  ])('reject the response %j', async (body) => {
+    const server = await startScripted(() => ({ status: 200, body }))
+    expect(await openClient(server.url).checkKeys(KEYS)).toMatchObject({
+      failure: { code: 'bad_answer' },
+    })
+  })
+
+  test('probe a failing limiter with one key', async () => {
+    const server = await startScripted(() => 'reset')
+    const asking = openClient(server.url)
+    for (let failed = 0; failed < CIRCUIT_FAILURES; failed++) await asking.checkKeys(KEYS)
+    const answers = { allowed: [true, true, true], reason: ['a', 'b', 'c'] }
+    server.script = () => ({ status: 200, body: { ...DECISION, answers } })
+    await expect
+      .poll(async () => (await asking.checkKeys(KEYS)).reason, { timeout: 10_000 })
+      .toEqual(answers.reason)
+    expect(server.asked[CIRCUIT_FAILURES]).toEqual({ ...CHECK, cost: 0 })
+  })
+})

@@ -1,0 +1,84 @@
+import { runInNewContext } from 'node:vm'
+import { describe, expect, test } from 'vitest'
+import { buildServers } from '../../support/http-servers.ts'
+import { clientWithoutNode, openClient, startServers } from '../../support/test-servers.ts'
+import { type AppOptions, apps, statuses } from './apps.ts'
+import { collectWarnings } from './warnings.ts'
+
+const warnings = collectWarnings()
+
+describe.each(apps)('%s', (_framework, start) => {
+  function appWith(options: object): Promise<string> {
+    const { node } = buildServers()
+    return start({ node, rule: 'per-user', ...options } as AppOptions)
+  }
+
+  test('counts keys that are not text', async () => {
+    const url = await appWith({ key: () => 42 })
+    expect(await statuses(url, 4)).toEqual([200, 200, 200, 429])
+    const lists = await appWith({ key: () => ['a', 'b'], onMissingKey: 'skip' })
+    expect(await statuses(lists, 4)).toEqual([200, 200, 200, 429])
+    const none = await appWith({ key: () => null })
+    expect(await statuses(none, 1)).toEqual([400])
+  })
+
+  test('waits for promises that are not of the global class', async () => {
+    const OtherPromise: typeof Promise = runInNewContext('Promise')
+    let users = 0
+    const url = await appWith({ key: () => OtherPromise.resolve(`user-${users++}`) })
+    expect(await statuses(url, 5)).toEqual([200, 200, 200, 200, 200])
+  })
+
+  test('warns once of costs that differ for each request', async () => {
+    let cost = 100
+    const url = await appWith({ cost: () => cost++ })
+    expect(await statuses(url, 3)).toEqual([500, 500, 500])
+    expect(await warnings.read()).toEqual([expect.stringContaining('cost 100')])
+  })
+
+  test.each([
+    [
+      'directly',
+      () => {
+        throw new Error('broken')
+      },
+    ],
+    ['in a promise', () => Promise.reject(new Error('broken'))],
+  ])('reports requests that pass without a limit, and errors of the app %s', async (_, fail) => {
+    const client = await clientWithoutNode()
+    const seen: unknown[] = []
+    const onUnavailable = (_request: unknown, answer: unknown) => {
+      seen.push(answer)
+      return fail()
+    }
+    const url = await appWith({ node: undefined, client, onUnavailable })
+    expect(await statuses(url, 3)).toEqual([200, 200, 200])
+    expect(seen).toHaveLength(3)
+    expect(seen[0]).toMatchObject({ allowed: true, failure: { code: 'unreachable' } })
+    expect(await warnings.read()).toEqual([
+      expect.stringContaining('Requests pass without a limit'),
+      'onUnavailable failed: Error: broken',
+    ])
+  })
+
+  test('never sends the names of rules in an error', async () => {
+    const client = openClient((await startServers()).url)
+    const url = await appWith({ node: undefined, client, rule: 'logn' })
+    const reply = await fetch(url)
+    expect(reply.status).toBe(500)
+    expect(await reply.text()).not.toMatch(/login|per-user/)
+    expect(await warnings.read()).toEqual([expect.stringContaining('known: per-user, login')])
+  })
+})
+
+test.each(apps)(
+  '%s reports once that a client fails, however many limits use it',
+  async (_, start) => {
+    const client = await clientWithoutNode()
+    const url = await start(...Array.from({ length: 20 }, () => ({ client, rule: 'per-user' })))
+    expect((await fetch(url)).status).toBe(200)
+    expect(await warnings.read()).toEqual([
+      expect.stringContaining('Requests pass without a limit'),
+    ])
+  },
+)

@@ -1,0 +1,43 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { FASTIFY_OPTIONS, OTHER_LIBRARIES } from '../../../src/sdk/middleware/option-checks.ts'
+
+const textOf = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
+
+/** The names of the members of a type in a declaration file. */
+function members(path: string, heads: readonly RegExp[]): string[] {
+  const text = textOf(`node_modules/${path}`)
+  return heads.flatMap((head) => {
+    const [, body = ''] =
+      new RegExp(`${head.source} \\{\\n(.*?)\\n\\s*\\};?\\n\\n?`, 's').exec(text) ?? []
+    expect(body, `${head}`).not.toBe('')
+    return [...body.matchAll(/^(?:\t| {4})(\w+)\??: /gm)].map(([, name = '']) => name)
+  })
+}
+
+test.each([
+  ['express-rate-limit', 'express-rate-limit/dist/index.d.ts', [/export type Options =/]],
+  [
+    '@fastify/rate-limit',
+    '@fastify/rate-limit/types/index.d.ts',
+    [
+      /CreateRateLimitOptions/,
+      /RateLimitOptions extends \w+/,
+      /RateLimitPluginOptions extends \w+/,
+    ],
+  ],
+  ['rate-limiter-flexible', 'rate-limiter-flexible/types.d.ts', [/interface IRateLimiterOptions/]],
+])('every option of %s has an equivalent, in the docs and in warnings', (_, path, heads) => {
+  const [, page = ''] = textOf('docs/migration.md').split('\n## Options of other libraries\n')
+  for (const option of members(path, heads)) {
+    expect(page).toMatch(new RegExp(`^\\|[^|]*\`${option}\\b`, 'm'))
+    expect({ ...OTHER_LIBRARIES, ...FASTIFY_OPTIONS }).toHaveProperty(option)
+  }
+})
+
+test('the reference of the middleware lists every option', () => {
+  const page = textOf('docs/reference/middleware.md')
+  for (const option of Object.keys(FASTIFY_OPTIONS)) {
+    expect(page).toMatch(new RegExp(`^\\|[^|]*\`${option}\``, 'm'))
+  }
+})

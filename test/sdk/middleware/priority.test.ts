@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest'
+import { makeLate } from '../../support/late-nodes.ts'
+import { openClient, startServers } from '../../support/test-servers.ts'
+import { type AppOptions, apps } from './apps.ts'
+
+test.each(apps)('%s: an overloaded sidecar rejects checks by their priority', async (_, start) => {
+  const { url, shedding } = await startServers()
+  makeLate(shedding)
+  for (const count of ['all', 'failed']) {
+    for (const [priority, status] of Object.entries({ high: 200, low: 503 })) {
+      const client = openClient(url, { onFailure: 'closed' })
+      const options = { client, rule: 'per-user', key: () => 'a', priority, count }
+      const app = await start(options as AppOptions)
+      expect((await fetch(app)).status, `${priority} ${count}`).toBe(status)
+    }
+  }
+})

@@ -1,0 +1,83 @@
+import type { IncomingMessage } from 'node:http'
+import { describe, expect, test } from 'vitest'
+import { RateLimitGuard } from '../../../src/sdk/middleware/rate-limit-guard.ts'
+import { buildServers } from '../../support/http-servers.ts'
+import { apps, statuses } from './apps.ts'
+
+/** The keys of requests with these addresses. */
+async function keysOf(requests: readonly object[], key?: (request: object) => string | undefined) {
+  const { node } = buildServers()
+  const keys: string[] = []
+  const check: typeof node.check = (request) => {
+    keys.push(request.key)
+    return node.check(request)
+  }
+  const guard = new RateLimitGuard<object>(
+    { node: { check, book: node.book } },
+    { rule: 'per-user', ...(key && { key }) },
+  )
+  for (const request of requests) await guard.decide(request)
+  return keys
+}
+
+describe('without the option `key`', () => {
+  test('clients are counted by address, and by /64 for IPv6', async () => {
+    const addresses = [
+      '192.0.2.1',
+      '::ffff:192.0.2.1',
+      '192.0.2.1:51234',
+      '2001:DB8::1',
+      '2001:db8::2:1',
+    ]
+    const v4 = '192.0.2.1/32'
+    expect(await keysOf(addresses.map((ip) => ({ ip })))).toEqual([
+      v4,
+      v4,
+      v4,
+      '2001:db8::/64',
+      '2001:db8::/64',
+    ])
+  })
+
+  test('the peer counts if the framework gives no address', async () => {
+    const socket = { remoteAddress: '192.0.2.1' }
+    expect(await keysOf([{ socket }, { ip: 'unknown', socket }])).toEqual([
+      '192.0.2.1/32',
+      '192.0.2.1/32',
+    ])
+  })
+
+  test.each(apps)('%s limits clients by address', async (_framework, start) => {
+    const url = await start({ node: buildServers().node, rule: 'per-user' })
+    expect(await statuses(url, 4)).toEqual([200, 200, 200, 429])
+  })
+})
+
+test('a key that is an address has one form, other keys keep their text', async () => {
+  const keys = ['::ffff:192.0.2.1', '192.0.2.1', '2001:DB8::1', '192.0.2.1:42', 'Alice']
+  const requests = keys.map((key) => ({ key }))
+  expect(await keysOf(requests, (request) => (request as { key: string }).key)).toEqual([
+    '192.0.2.1',
+    '192.0.2.1',
+    '2001:db8::1',
+    '192.0.2.1:42',
+    'Alice',
+  ])
+})
+
+test('the address of the request is a key without its port', async () => {
+  const requests = ['192.0.2.1:51234', '[2001:db8::1]:443'].map((ip) => ({ ip }))
+  const key = (request: object) => (request as { ip: string }).ip
+  expect(await keysOf(requests, key)).toEqual(['192.0.2.1', '2001:db8::1'])
+})
+
+test('a CORS preflight without a key is not limited', () => {
+  const guard = new RateLimitGuard<Partial<IncomingMessage>>(buildServers(), {
+    rule: 'per-user',
+    key: () => undefined,
+  })
+  const headers = { origin: 'https://shop.example', 'access-control-request-method': 'POST' }
+  expect(guard.decide({ method: 'OPTIONS', headers })).toMatchObject({ allowed: true })
+  expect(guard.decide({ method: 'GET', headers })).toMatchObject({ status: 400 })
+  expect(guard.decide({ method: 'OPTIONS', headers: {} })).toMatchObject({ status: 400 })
+})
