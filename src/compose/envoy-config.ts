@@ -1,7 +1,6 @@
 import type { Logger } from 'pino'
 import { logReload } from '../control/reload/log-reload.ts'
 import type { GatewayConfig, RulesReloader } from '../control/reload/rules-reloader.ts'
-import type { NodeOptions } from '../node-options.ts'
 import {
   type ConfigServer,
   configServerOf,
@@ -12,6 +11,7 @@ import {
   readGatewaySettings,
 } from '../protocols/envoy/settings.ts'
 import type { ConfigSource } from '../rules/envoy/config-source.ts'
+import type { NodeOptions } from './node-options.ts'
 
 /** How long a starting node waits for the server's first configuration. Later, calls are errors. */
 const FIRST_CONFIG_WAIT_MS = 5_000

@@ -21,7 +21,7 @@ import {
 } from '../../../cluster/resource-limits.ts'
 import { KEYS_MAX, KEYS_MAX_MAX, USAGE_MB } from '../../base/options/assert-node-options.ts'
 import { NONE } from '../../base/options/option-text.ts'
-import { KEY_FORMS } from '../../node-options.ts'
+import { KEY_FORMS } from '../../compose/node-options.ts'
 import {
   isConfigServerUrl,
   NODE_ID,

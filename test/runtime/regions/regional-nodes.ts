@@ -1,7 +1,7 @@
 import type { ClusterOptions } from '../../../src/base/options/cluster-options.ts'
 import { run } from '../../../src/cli/program.ts'
+import type { NodeOptions } from '../../../src/compose/node-options.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
-import type { NodeOptions } from '../../../src/node-options.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 import { within } from '../../support/real-node.ts'
 

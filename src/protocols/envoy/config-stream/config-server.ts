@@ -1,4 +1,4 @@
-import type { NodeOptions } from '../../../node-options.ts'
+import type { NodeOptions } from '../../../compose/node-options.ts'
 
 /** A server that sends configurations, and how to connect to it. */
 export interface ConfigServer {

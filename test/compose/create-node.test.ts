@@ -1,12 +1,12 @@
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, test, vi } from 'vitest'
-import { createNode, type NodeOptions, RulesError, type WeirNode } from '../src/index.ts'
-import { request } from './rules/request.ts'
-import { postCheck } from './support/http-servers.ts'
-import { nodesToClose } from './support/nodes-to-close.ts'
-import { within } from './support/real-node.ts'
-import { folderOfTest } from './support/temporary-folder.ts'
+import { createNode, type NodeOptions, RulesError, type WeirNode } from '../../src/index.ts'
+import { request } from '../rules/request.ts'
+import { postCheck } from '../support/http-servers.ts'
+import { nodesToClose } from '../support/nodes-to-close.ts'
+import { within } from '../support/real-node.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 
 // The library as an embedding program uses it: a singleNode node with its own clock.
 

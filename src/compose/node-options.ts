@@ -1,12 +1,12 @@
 import type { Logger } from 'pino'
-import { assertOptions, type OptionSpec } from './base/options/assert-options.ts'
-import type { ClusterOptions } from './base/options/cluster-options.ts'
-import type { RulesSource, WholeMode } from './control/reload/rules-reloader.ts'
-import type { CertificateFiles, TlsListener } from './protocols/server/auth/certificate.ts'
-import { parseTenantKey } from './protocols/server/overload/tenant-key.ts'
-import type { HeaderFamily } from './rules/definition.ts'
-import type { ListeningNode } from './runtime/node-api.ts'
-import type { Clock } from './runtime/timing/clock.ts'
+import { assertOptions, type OptionSpec } from '../base/options/assert-options.ts'
+import type { ClusterOptions } from '../base/options/cluster-options.ts'
+import type { RulesSource, WholeMode } from '../control/reload/rules-reloader.ts'
+import type { CertificateFiles, TlsListener } from '../protocols/server/auth/certificate.ts'
+import { parseTenantKey } from '../protocols/server/overload/tenant-key.ts'
+import type { HeaderFamily } from '../rules/definition.ts'
+import type { ListeningNode } from '../runtime/node-api.ts'
+import type { Clock } from '../runtime/timing/clock.ts'
 
 /** How a key is stored or logged. */
 export const KEY_FORMS = ['text', 'hash'] as const

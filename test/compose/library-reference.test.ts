@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { CLUSTER_OPTIONS } from '../src/base/options/cluster-options.ts'
+import { CLUSTER_OPTIONS } from '../../src/base/options/cluster-options.ts'
 
-const textOf = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')
+const textOf = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
 
 /** The options in the table whose first column has this header. */
 function documentedOptions(header: string): string[] {
@@ -16,7 +16,7 @@ function documentedOptions(header: string): string[] {
 
 test('the reference lists every option of a node, and no other', () => {
   const [, body = ''] =
-    /const NODE_OPTIONS.*? = \{(.*?)\n\}/s.exec(textOf('src/node-options.ts')) ?? []
+    /const NODE_OPTIONS.*? = \{(.*?)\n\}/s.exec(textOf('src/compose/node-options.ts')) ?? []
   const options = [...body.matchAll(/^ {2}(\w+):/gm)].map(([, name = '']) => name)
   expect(options.length).toBeGreaterThan(10)
   expect(documentedOptions('option').sort()).toEqual(options.sort())
