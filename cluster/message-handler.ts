@@ -25,7 +25,7 @@ import type {
 } from './message.ts'
 import type { Outbox } from './outbox.ts'
 import type { PartitionWeightTables } from './partition/weight-tables.ts'
-import type { PartHandler } from './regions/allotment-messages.ts'
+import type { AllotmentHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { FORWARD_STALE_MS } from './resource-limits.ts'
 import { EMPTY_RING_VIEW } from './ring/placement.ts'
@@ -45,7 +45,7 @@ export interface MessageHandlerDependencies {
   readonly weightTables: PartitionWeightTables
   readonly localModeSync: LocalModeSync
   readonly entries: EntryReplication
-  readonly parts?: PartHandler | undefined
+  readonly parts?: AllotmentHandler | undefined
   readonly outbox: Outbox
   /** If given, only these peers may be members. */
   readonly allowedPeers?: ReadonlySet<NodeId> | undefined
@@ -71,7 +71,7 @@ export class MessageHandler {
   readonly #weightTables: PartitionWeightTables
   readonly #localModeSync: LocalModeSync
   readonly #entries: EntryReplication
-  readonly #parts: PartHandler | undefined
+  readonly #parts: AllotmentHandler | undefined
   readonly #outbox: Outbox
   readonly #allowedPeers: ReadonlySet<NodeId> | undefined
   readonly #expel: MessageHandlerDependencies['expel']

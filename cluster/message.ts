@@ -4,7 +4,7 @@ import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryMessage } from './entries/entry-message.ts'
 import type { TableId, WeightTable } from './partition/weight-table.ts'
 import type { QueryMessage } from './query/query-message.ts'
-import type { PartMessage } from './regions/allotment-messages.ts'
+import type { AllotmentMessage } from './regions/allotment-messages.ts'
 
 /**
  * Every message between nodes. `wire/message-codec.ts` encodes and decodes them; nothing else
@@ -25,7 +25,7 @@ export type Message =
   | LocalSyncMessage
   | EntryMessage
   | QueryMessage
-  | PartMessage
+  | AllotmentMessage
 
 /**
  * The state of a node as members see it. Among records with the same incarnation and refutation, a
@@ -115,7 +115,7 @@ export interface TraceContext {
 }
 
 /** What a client has asked for besides tokens. Release 0.2.0 ignores it. */
-export interface CheckTerms {
+export interface CheckModifiers {
   /** How long the check may wait for a slot. */
   readonly maxWaitMs: number | undefined
   readonly isLowPriority: boolean
@@ -137,7 +137,7 @@ export interface ForwardedCheck extends KeyRef {
   readonly requestedLeaseTokens?: number | undefined
   /** The span that waits for the decision. Undefined if the check is not traced. */
   readonly trace?: TraceContext | undefined
-  readonly terms?: CheckTerms | undefined
+  readonly modifiers?: CheckModifiers | undefined
 }
 
 /** Checks of one event loop turn for one peer, and what the sender knows about their keys. */

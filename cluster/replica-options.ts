@@ -1,7 +1,7 @@
 import type { NodeId } from '../crdt/node-id.ts'
 import type { NodeDescription } from './message.ts'
 import type { Random } from './random.ts'
-import type { PartHandler } from './regions/allotment-messages.ts'
+import type { AllotmentHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import type { CopiesWanted } from './ring/replica-sets.ts'
 import type { RequestRouterDependencies } from './routing/request-router.ts'
@@ -11,7 +11,7 @@ export interface ReplicaDependencies {
   /** Decides a check immediately and records its admission. */
   readonly decide: RequestRouterDependencies['decide']
   /** Default: this node neither grants nor holds parts. */
-  readonly parts?: PartHandler | undefined
+  readonly parts?: AllotmentHandler | undefined
   readonly random: Random
   /** Whether messages still wait to be sent to this peer. Default: never. */
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined

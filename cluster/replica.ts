@@ -17,7 +17,7 @@ import { type Effects, Outbox } from './outbox.ts'
 import { Reachability } from './partition/reachability.ts'
 import { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { PeerObserver } from './peer-observer.ts'
-import type { PartMessage } from './regions/allotment-messages.ts'
+import type { AllotmentMessage } from './regions/allotment-messages.ts'
 import { Regions } from './regions/regions.ts'
 import type { ReplicaDependencies, ReplicaOptions } from './replica-options.ts'
 import type { ReplicatedState } from './replicated-state.ts'
@@ -201,7 +201,7 @@ export class Replica {
     this.#requestRouter.dispatch(check, route, nowMs)
   }
 
-  send(peer: NodeId, message: PartMessage): void {
+  send(peer: NodeId, message: AllotmentMessage): void {
     this.#outbox.send(peer, message)
   }
 

@@ -9,7 +9,7 @@ import type { Forwarder } from './routing/forwarder.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 
 /** What has work for ticks. */
-interface TickedParts {
+interface TickedAllotments {
   readonly membership: Membership
   readonly heartbeats: Heartbeats
   readonly state: ReplicatedState
@@ -22,7 +22,7 @@ interface TickedParts {
 
 /** Lets a node without work sleep, and notices when it was called later than planned. */
 export class TickSchedule {
-  readonly #parts: TickedParts
+  readonly #parts: TickedAllotments
   #tickedMs: number
   /** When the node must be called again. If that comes later, this process was stalled. */
   dueMs: number
@@ -31,7 +31,7 @@ export class TickSchedule {
   /** By how much the planned sleep is longer than `IDLE_TICK_MS`. */
   #restMs = 0
 
-  constructor(parts: TickedParts, nowMs: number) {
+  constructor(parts: TickedAllotments, nowMs: number) {
     this.#parts = parts
     this.#tickedMs = nowMs
     this.usedMs = nowMs

@@ -11,7 +11,7 @@ import {
 import { assertOptions } from './base/options/assert-options.ts'
 import { CLUSTER_OPTIONS, type ClusterOptions } from './base/options/cluster-options.ts'
 import { FieldWarnings } from './base/options/field-warnings.ts'
-import { followGatewayConfig, openGatewayConfig, readNodeSettings } from './compose/envoy-config.ts'
+import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './compose/envoy-config.ts'
 import { assertLimitKeys, assertNodeOptions, type NodeOptions } from './compose/node-options.ts'
 import { type Observers, openObservers } from './compose/observers.ts'
 import type { LoadReport } from './control/adaptive/load-totals.ts'
@@ -31,13 +31,10 @@ import { openEntryStore } from './control/store/open-entry-store.ts'
 import type { ReplicatedEntryStore } from './control/store/replicated-entry-store.ts'
 import type { Rejection } from './core/limiter/check.ts'
 import { ClusterOverview } from './insight/overview/cluster-overview.ts'
-import { GatewayLimits } from './protocols/envoy/envoy-limits.ts'
-import {
-  type GatewayListenerDependencies,
-  listenForGateways,
-} from './protocols/envoy/open-envoy.ts'
+import { EnvoyLimits } from './protocols/envoy/envoy-limits.ts'
+import { type EnvoyListenerDependencies, listenForEnvoy } from './protocols/envoy/open-envoy.ts'
 import { openQuotas, type Quotas } from './protocols/envoy/quotas/quotas.ts'
-import type { GatewaySettings } from './protocols/envoy/settings.ts'
+import type { EnvoySettings } from './protocols/envoy/settings.ts'
 import { Draining } from './protocols/http/draining.ts'
 import { Listeners } from './protocols/listeners.ts'
 import {
@@ -137,7 +134,7 @@ export async function createNode(options: NodeOptions): Promise<WeirNode> {
   }
   const log = options.log ?? pino({ level: 'silent' })
   const settings = readNodeSettings(options)
-  const gateway = await openGatewayConfig(options, settings, log)
+  const gateway = await openEnvoyConfig(options, settings, log)
   const rules = await readFirstRules(options.rules, { clock, log, mode: options.mode, gateway })
   const credentials = await readCredentials(options, log)
   const joinProblems = new JoinProblems(
@@ -165,7 +162,7 @@ export async function createNode(options: NodeOptions): Promise<WeirNode> {
 interface NodeResources {
   readonly name: string
   readonly cluster: ClusterOptions | false
-  readonly settings: GatewaySettings
+  readonly settings: EnvoySettings
   readonly rules: FirstRules
   readonly secret: Uint8Array | undefined
   readonly transport: Libp2pTransport | undefined
@@ -214,8 +211,8 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const shedding = new Shedding(metrics.rejectedRequests, options.tenantKey)
   const observed = { node, limits, rollouts, metrics, transport, log }
   const observers = await openObservers(observed, options, nowMs)
-  const { queries, limitedKeys, adaptiveLimits, recorder, timeline } = observers
-  metrics.comparisons.source = () => limitedKeys.nodeComparison.totals
+  const { queries, keyInsight, adaptiveLimits, recorder, timeline } = observers
+  metrics.comparisons.source = () => keyInsight.nodeComparison.totals
   const runtime = new Runtime({
     ...{ node, book, clock, metrics, log, reservationIds, tracing },
     onTick(lateMs, tickMs) {
@@ -223,7 +220,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
       observers.tick(tickMs, shedding.active)
       quotas.tick(tickMs)
     },
-    observer: limitedKeys,
+    observer: keyInsight,
     ...(transport && { transport, discovery: transport }),
     ...{ joinProblems, entryStore, queries, timeline: recorder.timeline },
     requiresJoin: cluster.requireJoin === true,
@@ -233,14 +230,14 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const draining = new Draining()
   const openings = new Openings(options.sharesDoors)
   const onInternalError = (error: unknown) => log.error({ event: 'internal_error', err: error })
-  const service = new GatewayLimits(runtime, metrics, parts.settings, shedding, tracing)
+  const service = new EnvoyLimits(runtime, metrics, parts.settings, shedding, tracing)
   const quotas: Quotas = openQuotas(node, runtime, metrics.quotas, parts.settings)
-  limitedKeys.quotas.source = quotas
+  keyInsight.quotas.source = quotas
   const servers = new Listeners(
     {
       ...{ node: runtime, metrics, draining, openings, shedding, onInternalError, tracing },
-      ...{ limits, rollouts, limitedKeys, adaptiveLimits, overview, timeline, gateways: service },
-      keyParts: observers.keyParts,
+      ...{ limits, rollouts, keyInsight, adaptiveLimits, overview, timeline, gateways: service },
+      keyAllotments: observers.keyAllotments,
     },
     options,
     credentials,
@@ -251,7 +248,7 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const reloader = new RulesReloader({ runtime, metrics, limits }, options.rules, readOptions)
   const gateways = { service, quotas, draining, onInternalError, tracing }
   const redis = { node: runtime, rule: options.redisRule, metrics, shedding, onInternalError }
-  const following = followGatewayConfig(options, reloader, log)
+  const following = followEnvoyConfig(options, reloader, log)
   const weirNode = toWeirNode({
     ...{ runtime, servers, openings, gateways, redis, reloader, following, transport },
     ...{ snapshotStore, entryStore, observers, limits, rollouts },
@@ -286,7 +283,7 @@ interface NodeComponents {
   readonly runtime: Runtime
   readonly servers: Listeners
   readonly openings: Openings
-  readonly gateways: GatewayListenerDependencies
+  readonly gateways: EnvoyListenerDependencies
   readonly redis: RedisListenerDependencies
   readonly reloader: RulesReloader
   readonly following: AbortController
@@ -363,7 +360,7 @@ function toWeirNode({
     reload: (rules) => reloader.reload(rules),
     listen: (address) => openings.add(servers.listen(address)),
     listenAdmin: (address) => openings.add(servers.listenAdmin(address)),
-    listenRls: (address) => openings.add(listenForGateways(servers, address, gateways)),
+    listenRls: (address) => openings.add(listenForEnvoy(servers, address, gateways)),
     listenRedis: (address) => openings.add(listenForRedisClients(servers, address, redis)),
     renewCredentials: () => servers.renewCredentials(),
     drain: () => draining.begin(),

@@ -1,6 +1,6 @@
 import {
+  ALLOTMENT_MS,
   HEARTBEAT_TIMEOUT_INTERVALS,
-  PART_MS,
   PARTITION_HOLD_MS,
   SUSPECT_MISSED_HEARTBEATS,
 } from '../resource-limits.ts'
@@ -123,6 +123,6 @@ export function overshootBound(
 }
 
 /** What the parts of regions add to any fault: unknown holders use them until they end. */
-export function partsOvershoot({ tokensPerMs, burst }: TokenRate): number {
-  return Math.ceil(burst + tokensPerMs * PART_MS)
+export function allotmentsOvershoot({ tokensPerMs, burst }: TokenRate): number {
+  return Math.ceil(burst + tokensPerMs * ALLOTMENT_MS)
 }

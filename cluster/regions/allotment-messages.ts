@@ -5,7 +5,10 @@ import type { NodeId } from '../../crdt/node-id.ts'
  * A part is a share of the rates and bursts of a key, for a few seconds. Its holder is a node that
  * decides for a region, or a proxy. The owner of the key grants it; see `src/core/node/allotments/`.
  */
-export type PartMessage = PartRequestMessage | PartGrantMessage | PartTransferMessage
+export type AllotmentMessage =
+  | AllotmentRequestMessage
+  | AllotmentGrantMessage
+  | AllotmentTransferMessage
 
 /** Shares and demands are millionths of the limits. */
 export const WHOLE_SHARE = 1_000_000
@@ -13,11 +16,11 @@ export const WHOLE_SHARE = 1_000_000
 /** Reports count thousandths of tokens: rounding to whole ones would leave some of them unused. */
 export const TOKEN_PARTS = 1_000
 
-/** `PartReport.proxy` of a part that the sender holds for its region. */
+/** `AllotmentReport.proxy` of a part that the sender holds for its region. */
 export const NO_PROXY = 0
 
 /** What a holder has and needs. If that is nothing, it returns its part. */
-export interface PartReport extends KeyRef {
+export interface AllotmentReport extends KeyRef {
   /** The sender's number for the proxy that uses the part. */
   readonly proxy: number
   readonly share: number
@@ -29,14 +32,14 @@ export interface PartReport extends KeyRef {
 }
 
 /** Asks for new parts, or renews them. `counts`: what the sender has admitted of their keys. */
-export interface PartRequestMessage {
+export interface AllotmentRequestMessage {
   readonly type: 'part-request'
   readonly id: number
   readonly counts: Counts
-  readonly reports: readonly PartReport[]
+  readonly reports: readonly AllotmentReport[]
 }
 
-export interface PartGrant {
+export interface AllotmentGrant {
   readonly share: number
   /** What it should be. The rest comes when other holders have returned it. */
   readonly target: number
@@ -52,27 +55,27 @@ export interface PartGrant {
 }
 
 /** One answer for each report of the request. Undefined: the sender does not own the key. */
-export interface PartGrantMessage {
+export interface AllotmentGrantMessage {
   readonly type: 'part-grant'
   readonly id: number
-  readonly grants: readonly (PartGrant | undefined)[]
+  readonly grants: readonly (AllotmentGrant | undefined)[]
 }
 
-export interface TransferredPart extends PartReport {
+export interface TransferredAllotment extends AllotmentReport {
   readonly node: NodeId
   readonly forMs: number
 }
 
 /** The parts of keys that get another owner. Sent before the end of an ownership transfer. */
-export interface PartTransferMessage {
+export interface AllotmentTransferMessage {
   readonly type: 'part-transfer'
-  readonly parts: readonly TransferredPart[]
+  readonly parts: readonly TransferredAllotment[]
 }
 
 /** What the cluster needs of the component that grants and holds parts. */
-export interface PartHandler {
+export interface AllotmentHandler {
   /** The counts of a request are already merged. */
-  receive(from: NodeId, message: PartMessage, nowMs: number): void
+  receive(from: NodeId, message: AllotmentMessage, nowMs: number): void
   /** The parts of the keys that `isMoved` selects, in messages that each fit into a frame. */
-  transfer(isMoved: (hashHi: number) => boolean, nowMs: number): readonly PartTransferMessage[]
+  transfer(isMoved: (hashHi: number) => boolean, nowMs: number): readonly AllotmentTransferMessage[]
 }

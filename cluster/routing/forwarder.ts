@@ -148,11 +148,23 @@ export class Forwarder {
     this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
     this.nextHedgeMs = Math.min(this.nextHedgeMs, hedgeMs)
     const hops = hopsAtTarget(check)
-    const { rule, hashHi, hashLo, action, cost, ageMs, terms } = check
+    const { rule, hashHi, hashLo, action, cost, ageMs, modifiers } = check
     const requestedLeaseTokens = hops === 1 ? check.requestedLeaseTokens : undefined
     this.#batches.addCheck(
       target,
-      { rule, hashHi, hashLo, id, action, cost, ageMs, hops, requestedLeaseTokens, trace, terms },
+      {
+        rule,
+        hashHi,
+        hashLo,
+        id,
+        action,
+        cost,
+        ageMs,
+        hops,
+        requestedLeaseTokens,
+        trace,
+        modifiers,
+      },
       nowMs,
     )
   }

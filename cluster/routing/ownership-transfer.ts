@@ -3,7 +3,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isGone, type OwnershipTransferMessage } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
-import type { PartHandler } from '../regions/allotment-messages.ts'
+import type { AllotmentHandler } from '../regions/allotment-messages.ts'
 import type { Regions } from '../regions/regions.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
 import { FORWARD_TIMEOUT_MS_MAX, FORWARDS_PENDING_MAX } from '../resource-limits.ts'
@@ -13,7 +13,7 @@ export interface OwnershipTransferDependencies {
   readonly membership: Membership
   readonly regions: Regions
   readonly state: ReplicatedState
-  readonly parts?: PartHandler | undefined
+  readonly parts?: AllotmentHandler | undefined
   readonly outbox: Outbox
 }
 
@@ -55,7 +55,7 @@ export class OwnershipTransfer {
   readonly #membership: Membership
   readonly #regions: Regions
   readonly #state: ReplicatedState
-  readonly #parts: PartHandler | undefined
+  readonly #parts: AllotmentHandler | undefined
   readonly #outbox: Outbox
   /** Peers whose counts are still missing, and the message that will complete them. */
   readonly #pendingPeers = new Map<NodeId, 'ownership-transfer' | 'repair'>()

@@ -76,7 +76,7 @@ export class RequestRouter {
     const { self } = this.#membership
     for (const forwarded of checks) {
       const { id, action, rule, hashHi, hashLo, cost, ageMs, hops } = forwarded
-      const { requestedLeaseTokens, trace, terms } = forwarded
+      const { requestedLeaseTokens, trace, modifiers } = forwarded
       const check: InFlightCheck = {
         rule,
         hashHi,
@@ -88,7 +88,7 @@ export class RequestRouter {
         hops,
         requestedLeaseTokens,
         trace,
-        terms,
+        modifiers,
         forwardedBy: from,
         triedNodes: NO_TRIED_NODES,
         deadline: undefined,

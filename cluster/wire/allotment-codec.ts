@@ -1,18 +1,26 @@
 import { type Counts, KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import {
-  type PartGrant,
-  type PartMessage,
-  type PartReport,
-  type TransferredPart,
+  type AllotmentGrant,
+  type AllotmentMessage,
+  type AllotmentReport,
+  type TransferredAllotment,
   WHOLE_SHARE,
 } from '../regions/allotment-messages.ts'
-import { FRAME_PARTS_MAX, NODE_ID_BYTES_MAX, PART_MS, RULE_LIMITS_MAX } from '../resource-limits.ts'
+import {
+  ALLOTMENT_MS,
+  FRAME_ALLOTMENTS_MAX,
+  NODE_ID_BYTES_MAX,
+  RULE_LIMITS_MAX,
+} from '../resource-limits.ts'
 import { encodeCounts } from './counts-codec.ts'
 import type { FrameReader } from './frame-reader.ts'
 
 /** The fields of a message after its kind. */
-export function encodePartMessage(message: PartMessage, sender: NodeId | undefined): unknown[] {
+export function encodeAllotmentMessage(
+  message: AllotmentMessage,
+  sender: NodeId | undefined,
+): unknown[] {
   switch (message.type) {
     case 'part-request':
       return [message.id, encodeCounts(message.counts, sender), message.reports.map(encodeReport)]
@@ -23,25 +31,26 @@ export function encodePartMessage(message: PartMessage, sender: NodeId | undefin
   }
 }
 
-export function decodePartMessage(
-  type: PartMessage['type'],
+export function decodeAllotmentMessage(
+  type: AllotmentMessage['type'],
   frame: FrameReader,
   decodeCounts: (item: FrameReader) => Counts,
-): PartMessage {
-  if (type === 'part-transfer') return { type, parts: frame.list(FRAME_PARTS_MAX, decodePart) }
+): AllotmentMessage {
+  if (type === 'part-transfer') return { type, parts: frame.list(FRAME_ALLOTMENTS_MAX, decodePart) }
   const id = frame.uint()
-  if (type === 'part-grant') return { type, id, grants: frame.list(FRAME_PARTS_MAX, decodeGrant) }
+  if (type === 'part-grant')
+    return { type, id, grants: frame.list(FRAME_ALLOTMENTS_MAX, decodeGrant) }
   const counts = frame.nested(decodeCounts)
-  return { type, id, counts, reports: frame.list(FRAME_PARTS_MAX, decodeReport) }
+  return { type, id, counts, reports: frame.list(FRAME_ALLOTMENTS_MAX, decodeReport) }
 }
 
-function encodeReport(report: PartReport): unknown[] {
+function encodeReport(report: AllotmentReport): unknown[] {
   const { rule, hashHi, hashLo, proxy, share, tokens, demand, shareMin } = report
   const exact = tokens.map((number) => Math.min(number, Number.MAX_SAFE_INTEGER))
   return [rule, hashHi, hashLo, proxy, share, exact, demand, shareMin]
 }
 
-function decodeReport(item: FrameReader): PartReport {
+function decodeReport(item: FrameReader): AllotmentReport {
   return {
     rule: item.string(KEY_RULE_BYTES_MAX),
     hashHi: item.uint32(),
@@ -54,23 +63,27 @@ function decodeReport(item: FrameReader): PartReport {
   }
 }
 
-function decodePart(item: FrameReader): TransferredPart {
+function decodePart(item: FrameReader): TransferredAllotment {
   const report = decodeReport(item)
-  return { ...report, node: item.string(NODE_ID_BYTES_MAX) as NodeId, forMs: item.uint(PART_MS) }
+  return {
+    ...report,
+    node: item.string(NODE_ID_BYTES_MAX) as NodeId,
+    forMs: item.uint(ALLOTMENT_MS),
+  }
 }
 
-function encodeGrant(grant: PartGrant | undefined): unknown[] {
+function encodeGrant(grant: AllotmentGrant | undefined): unknown[] {
   if (grant === undefined) return [null]
   const { share, target, forMs, added, left, spare, holders } = grant
   return [share, target, forMs, added, left, spare, holders]
 }
 
-function decodeGrant(fields: FrameReader): PartGrant | undefined {
+function decodeGrant(fields: FrameReader): AllotmentGrant | undefined {
   if (fields.skipIf(null)) return undefined
   return {
     share: fields.uint(WHOLE_SHARE),
     target: fields.uint(WHOLE_SHARE),
-    forMs: fields.uint(PART_MS),
+    forMs: fields.uint(ALLOTMENT_MS),
     added: fields.uints(RULE_LIMITS_MAX),
     left: fields.uints(RULE_LIMITS_MAX),
     spare: fields.uint(),

@@ -66,7 +66,7 @@ export function decodeCheck(item: FrameReader, rules: readonly string[]): Forwar
     ageMs: undefined,
     requestedLeaseTokens: undefined,
     trace: undefined,
-    terms: undefined,
+    modifiers: undefined,
   }
   return check.action === 'undo' ? { ...check, ageMs: item.uint() } : check
 }
@@ -97,15 +97,16 @@ export function encodeLeaseRequests(checks: readonly ForwardedCheck[]): number[]
 }
 
 /** The index of a check, its wait plus 1 or else 0, and 1 for a low priority. */
-export function encodeTerms(checks: readonly ForwardedCheck[]): number[] {
+export function encodeModifiers(checks: readonly ForwardedCheck[]): number[] {
   const flat: number[] = []
-  checks.forEach(({ terms }, at) => {
-    if (terms !== undefined) flat.push(at, (terms.maxWaitMs ?? -1) + 1, +terms.isLowPriority)
+  checks.forEach(({ modifiers }, at) => {
+    if (modifiers !== undefined)
+      flat.push(at, (modifiers.maxWaitMs ?? -1) + 1, +modifiers.isLowPriority)
   })
   return flat
 }
 
-/** Adds the requested leases, the traces and the terms to the checks. */
+/** Adds the requested leases, the traces and the modifiers to the checks. */
 export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[]): ForwardedCheck[] {
   const requests = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeLeaseRequest))
   for (const { at, tokens } of requests ?? []) {
@@ -113,8 +114,9 @@ export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[])
   }
   const traces = frame.optional((item) => item.list(FRAME_TRACES_MAX, decodeTrace))
   for (const { at, trace } of traces ?? []) checks[at] = { ...itemAt(checks, at), trace }
-  const allTerms = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeTerms))
-  for (const { at, terms } of allTerms ?? []) checks[at] = { ...itemAt(checks, at), terms }
+  const allModifiers = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeModifiers))
+  for (const { at, modifiers } of allModifiers ?? [])
+    checks[at] = { ...itemAt(checks, at), modifiers }
   return checks
 }
 
@@ -152,11 +154,11 @@ function decodeLeaseRequest(item: FrameReader) {
   return { at: item.uint(FRAME_CHECKS_MAX - 1), tokens: item.uint(LEASE_TOKENS_MAX) }
 }
 
-function decodeTerms(item: FrameReader) {
+function decodeModifiers(item: FrameReader) {
   const at = item.uint(FRAME_CHECKS_MAX - 1)
   const wait = item.uint(SLOT_WAIT_MS_MAX + 1)
   const maxWaitMs = wait === 0 ? undefined : wait - 1
-  return { at, terms: { maxWaitMs, isLowPriority: item.uint(1) === 1 } }
+  return { at, modifiers: { maxWaitMs, isLowPriority: item.uint(1) === 1 } }
 }
 
 function decodeTrace(item: FrameReader) {

@@ -22,7 +22,7 @@ import {
   REFUTATION_MAX,
   WEIGHT_TABLES_MAX,
 } from '../resource-limits.ts'
-import { decodePartMessage, encodePartMessage } from './allotment-codec.ts'
+import { decodeAllotmentMessage, encodeAllotmentMessage } from './allotment-codec.ts'
 import {
   decodeCheck,
   decodeCheckOptions,
@@ -32,7 +32,7 @@ import {
   encodeDecisions,
   encodeLeaseRequests,
   encodeLeases,
-  encodeTerms,
+  encodeModifiers,
   encodeTraces,
 } from './check-codec.ts'
 import {
@@ -222,7 +222,7 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'part-request':
     case 'part-grant':
     case 'part-transfer':
-      return [version, kind, ...encodePartMessage(message, sender)]
+      return [version, kind, ...encodeAllotmentMessage(message, sender)]
     default:
       return [version, kind, ...encodeEntryMessage(message)]
   }
@@ -238,8 +238,8 @@ function encodeForward(
   const head = [version, kind, sentMs, view, rules, flat, encodeCounts(counts, sender)]
   const leaseRequests = encodeLeaseRequests(checks)
   const traces = encodeTraces(checks)
-  const terms = encodeTerms(checks)
-  if (terms.length > 0) return [...head, leaseRequests, traces, terms]
+  const modifiers = encodeModifiers(checks)
+  if (modifiers.length > 0) return [...head, leaseRequests, traces, modifiers]
   if (traces.length > 0) return [...head, leaseRequests, traces]
   return withOptionalField(head, leaseRequests)
 }
@@ -340,7 +340,7 @@ function decodeFields(
     case 'part-request':
     case 'part-grant':
     case 'part-transfer':
-      return decodePartMessage(type, frame, decodeSenderCounts)
+      return decodeAllotmentMessage(type, frame, decodeSenderCounts)
     default:
       return decodeEntryMessage(type, frame)
   }

@@ -30,7 +30,7 @@ import { healthyExactness } from './limits/healthy-exactness.ts'
 import { leaseLimits } from './limits/lease-limits.ts'
 import { noStarvation } from './limits/no-starvation.ts'
 import { rateAfterRecovery } from './limits/rate-after-recovery.ts'
-import { partShares, partUse } from './limits/region-allotments.ts'
+import { allotmentShares, allotmentUse } from './limits/region-allotments.ts'
 import { remainingTokens } from './limits/remaining-tokens.ts'
 import { retryAfter } from './limits/retry-after.ts'
 import { singleAnswer } from './limits/single-answer.ts'
@@ -78,6 +78,6 @@ export const ORACLES: readonly Oracle[] = [
   rolloutResult,
   rolloutProgress,
   singleOutcome,
-  partShares,
-  partUse,
+  allotmentShares,
+  allotmentUse,
 ]

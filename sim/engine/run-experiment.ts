@@ -135,8 +135,8 @@ function collectViolations(
   oracles: readonly Oracle[],
 ): Violation[] {
   const violations: Violation[] = []
-  const hasParts = experiment.rules.some(({ regions }) => regions !== undefined)
-  const applicable = oracles.filter(({ needsOneDecider }) => !(needsOneDecider && hasParts))
+  const hasAllotments = experiment.rules.some(({ regions }) => regions !== undefined)
+  const applicable = oracles.filter(({ needsOneDecider }) => !(needsOneDecider && hasAllotments))
   watch(world, experiment, applicable, ({ invariant, name }, what) => {
     const atMs = Math.round(world.nowMs - START_MS - READY_MS)
     const reported = violations.filter(({ oracle }) => oracle === name).length

@@ -1,5 +1,5 @@
 import { overshootBound } from '../../cluster/partition/partition-policy.ts'
-import { GOSSIP_INTERVAL_MS, PART_MS } from '../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { LimitPolicy, OnPartition } from '../../src/core/limiter/policy.ts'
 import { nodesOf } from '../engine/experiment.ts'
@@ -79,7 +79,7 @@ function burstsFrom(fromMs: number, untilMs: number): (regions: Regions) => Flow
 type Bound = Pick<Scenario, 'formula' | 'bound'>
 
 const NONE: Bound = { formula: '0', bound: () => 0 }
-const UNKNOWN_PARTS: Bound = { formula: 'B + R·Δ', bound: () => B + R * GOSSIP_DELAY_S }
+const UNKNOWN_ALLOTMENTS: Bound = { formula: 'B + R·Δ', bound: () => B + R * GOSSIP_DELAY_S }
 
 /** The bound of a split, and what parts add. */
 function cutBound(cutMs: number): Bound {
@@ -92,7 +92,9 @@ function cutBound(cutMs: number): Bound {
         partitionedForMs: cutMs,
       }
       const rate = { tokensPerMs: R / 1_000, burst: B }
-      return overshootBound(onPartition, side, rate, GOSSIP_INTERVAL_MS) + B + (R * PART_MS) / 1_000
+      return (
+        overshootBound(onPartition, side, rate, GOSSIP_INTERVAL_MS) + B + (R * ALLOTMENT_MS) / 1_000
+      )
     },
   }
 }
@@ -168,16 +170,21 @@ export const REGION_SCENARIOS: readonly Scenario[] = [
     ],
     workload: burstsFrom(FAULT_AT_MS, 16_000),
   }),
-  scenario('holder-dies', 'the holder in the far region loses power', UNKNOWN_PARTS, {
+  scenario('holder-dies', 'the holder in the far region loses power', UNKNOWN_ALLOTMENTS, {
     ...AFTER_FAULT,
     faults: ([, far]) => faultOf('power-off', far.slice(0, 1)),
   }),
-  scenario('owner-dies', '3 regions; the owner is killed while parts are full', UNKNOWN_PARTS, {
-    ...AFTER_FAULT,
-    regions: 3,
-    faults: ([near]) => faultOf('kill', near.slice(0, 1)),
-  }),
-  scenario('vanishes', '4 regions; that of the owner loses power', UNKNOWN_PARTS, {
+  scenario(
+    'owner-dies',
+    '3 regions; the owner is killed while parts are full',
+    UNKNOWN_ALLOTMENTS,
+    {
+      ...AFTER_FAULT,
+      regions: 3,
+      faults: ([near]) => faultOf('kill', near.slice(0, 1)),
+    },
+  ),
+  scenario('vanishes', '4 regions; that of the owner loses power', UNKNOWN_ALLOTMENTS, {
     ...AFTER_FAULT,
     regions: 4,
     faults: ([near]) => faultOf('power-off', near),

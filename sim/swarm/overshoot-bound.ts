@@ -1,4 +1,4 @@
-import { overshootBound, partsOvershoot } from '../../cluster/partition/partition-policy.ts'
+import { allotmentsOvershoot, overshootBound } from '../../cluster/partition/partition-policy.ts'
 import { GOSSIP_INTERVAL_MS, GOSSIP_JITTER, TICK_MS } from '../../cluster/resource-limits.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -198,7 +198,7 @@ class FaultCost {
   #partTokens({ type }: Fault): number {
     if (this.#rule.regions === undefined || type === 'leave' || type === 'start') return 0
     if (type === 'kill' || type === 'power-off') return this.#burst + this.#unreplicatedTokens
-    return partsOvershoot({ tokensPerMs: this.#perMs, burst: this.#burst })
+    return allotmentsOvershoot({ tokensPerMs: this.#perMs, burst: this.#burst })
   }
 
   /** The cost of clock differences for windows that start at fixed times. */

@@ -1,14 +1,14 @@
 import type { Logger } from 'pino'
 import { logReload } from '../control/reload/log-reload.ts'
-import type { GatewayConfig, RulesReloader } from '../control/reload/rules-reloader.ts'
+import type { EnvoyConfig, RulesReloader } from '../control/reload/rules-reloader.ts'
 import {
   type ConfigServer,
   configServerOf,
 } from '../protocols/envoy/config-stream/config-server.ts'
 import {
   configOptions,
-  type GatewaySettings,
-  readGatewaySettings,
+  type EnvoySettings,
+  readEnvoySettings,
 } from '../protocols/envoy/settings.ts'
 import type { ConfigSource } from '../rules/envoy/config-source.ts'
 import type { NodeOptions } from './node-options.ts'
@@ -17,9 +17,9 @@ import type { NodeOptions } from './node-options.ts'
 const FIRST_CONFIG_WAIT_MS = 5_000
 
 /** @throws Error if a setting or the URL of the server is not valid */
-export function readNodeSettings(options: NodeOptions): GatewaySettings {
+export function readNodeSettings(options: NodeOptions): EnvoySettings {
   const areLimitsSent = configServerOf(options) !== undefined
-  return { ...readGatewaySettings(options.rlsSettings ?? {}), areLimitsSent }
+  return { ...readEnvoySettings(options.rlsSettings ?? {}), areLimitsSent }
 }
 
 /**
@@ -28,11 +28,11 @@ export function readNodeSettings(options: NodeOptions): GatewaySettings {
  *
  * @throws Error that names the unusable file
  */
-export async function openGatewayConfig(
+export async function openEnvoyConfig(
   options: NodeOptions,
-  settings: GatewaySettings,
+  settings: EnvoySettings,
   log: Logger,
-): Promise<GatewayConfig | undefined> {
+): Promise<EnvoyConfig | undefined> {
   const { rlsConfig: path } = options
   if (path === undefined) return undefined
   const server = configServerOf(options)
@@ -67,7 +67,7 @@ async function receiveFirstConfig(
 }
 
 /** Applies all configurations of the server, until the returned controller aborts. */
-export function followGatewayConfig(
+export function followEnvoyConfig(
   options: NodeOptions,
   reloader: RulesReloader,
   log: Logger,

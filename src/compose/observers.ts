@@ -7,9 +7,9 @@ import type { ManagedLimits } from '../control/managed/managed-limits.ts'
 import { changeEvents } from '../control/rollouts/change-events.ts'
 import type { Rollouts } from '../control/rollouts/rollouts.ts'
 import type { Node } from '../core/node/node.ts'
-import { KeyParts } from '../insight/allotments/key-allotments.ts'
+import { KeyAllotments } from '../insight/allotments/key-allotments.ts'
 import { ClusterTimeline } from '../insight/cluster-timeline.ts'
-import { LimitedKeys } from '../insight/keys/key-insight.ts'
+import { KeyInsight } from '../insight/keys/key-insight.ts'
 import { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import { EVENT_TYPES, type EventType } from '../telemetry/timeline/timeline-event.ts'
@@ -30,8 +30,8 @@ interface ObservedNode {
 /** What watches a node: for operators, and for adaptive limits. */
 export interface Observers {
   readonly queries: ClusterQueries
-  readonly limitedKeys: LimitedKeys
-  readonly keyParts: KeyParts
+  readonly keyInsight: KeyInsight
+  readonly keyAllotments: KeyAllotments
   readonly adaptiveLimits: AdaptiveLimits
   readonly recorder: TimelineRecorder
   readonly timeline: ClusterTimeline
@@ -46,7 +46,7 @@ export async function openObservers(
   { timelineFile: path, usageFolder: folder, usageMb = USAGE_MB, logKeys }: NodeOptions,
   nowMs: number,
 ): Promise<Observers> {
-  const { replica, limiter, terms } = node
+  const { replica, limiter, modifiers } = node
   const rulesVersion = limits.file.version
   const counters = metrics.addEventCounters([...EVENT_TYPES, 'limits'])
   limits.store.subscribe((writes) => {
@@ -66,7 +66,7 @@ export async function openObservers(
   const logsKeys = logKeys === 'text'
   const usage = folder === undefined ? undefined : { folder, bytesMax: usageMb * BYTES_PER_MB }
   const keysOf = (rule: string) => limiter.rule(rule)?.store.table.keyCount ?? 0
-  const limitedKeys = new LimitedKeys({
+  const keyInsight = new KeyInsight({
     ...{ limits, queries, self, log, timeline, usage, keysOf, logsKeys },
   })
   const changes = (count: number) => changeEvents(limits, rollouts.records, count)
@@ -80,18 +80,18 @@ export async function openObservers(
   const adaptiveLimits = new AdaptiveLimits({
     ...{ membership: replica.membership, queries, timeline, nowMs: limits.nowMs },
     book: () => limits.book,
-    apply: (adaptations) => terms.adapt(adaptations),
+    apply: (adaptations) => modifiers.adapt(adaptations),
   })
   metrics.adaptiveLimits.source = () => adaptiveLimits.list()
   return {
-    ...{ queries, limitedKeys, adaptiveLimits, recorder, timeline: clusterTimeline },
-    keyParts: new KeyParts(node, queries, limits.nowMs),
+    ...{ queries, keyInsight, adaptiveLimits, recorder, timeline: clusterTimeline },
+    keyAllotments: new KeyAllotments(node, queries, limits.nowMs),
     tick(tickMs, isOverloaded) {
-      limitedKeys.tick(tickMs)
+      keyInsight.tick(tickMs)
       adaptiveLimits.tick(tickMs)
       recorder.tick(tickMs, isOverloaded)
       clusterTimeline.tick(tickMs)
     },
-    close: (atMs) => Promise.all([recorder.close(), limitedKeys.close(atMs)]),
+    close: (atMs) => Promise.all([recorder.close(), keyInsight.close(atMs)]),
   }
 }

@@ -7,9 +7,9 @@ import {
   RulesReloader,
   readFirstRules,
 } from '../../src/control/reload/rules-reloader.ts'
-import { GatewayLimits } from '../../src/protocols/envoy/envoy-limits.ts'
+import { EnvoyLimits } from '../../src/protocols/envoy/envoy-limits.ts'
 import type { Descriptor, RateLimitUnit } from '../../src/protocols/envoy/protocol.ts'
-import { configOptions, readGatewaySettings } from '../../src/protocols/envoy/settings.ts'
+import { configOptions, readEnvoySettings } from '../../src/protocols/envoy/settings.ts'
 import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import { loadConfig } from '../../src/rules/envoy/load-config.ts'
 import { renderRules } from '../../src/rules/envoy/render-rules.ts'
@@ -108,14 +108,14 @@ export class RlsWorld {
   readonly #node: MemoryNode
   readonly #reloader: RulesReloader
   readonly #metrics: Metrics
-  readonly service: GatewayLimits
+  readonly service: EnvoyLimits
 
   private constructor(
     folder: string,
     node: MemoryNode,
     reloader: RulesReloader,
     metrics: Metrics,
-    service: GatewayLimits,
+    service: EnvoyLimits,
   ) {
     this.#folder = folder
     this.#node = node
@@ -133,7 +133,7 @@ export class RlsWorld {
     const folder = mkdtempSync(join(tmpdir(), 'weir-rls-'))
     const files = typeof config === 'string' ? { 'config.yaml': configs[config] ?? '' } : config
     for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text)
-    const settings = readGatewaySettings(variables)
+    const settings = readEnvoySettings(variables)
     const readOptions: RulesReadOptions = {
       clock: { nowMs: () => START_MS },
       log: pino({ level: 'silent' }),
@@ -155,7 +155,7 @@ export class RlsWorld {
       node,
       reloader,
       metrics,
-      new GatewayLimits(node, metrics, settings, new Shedding(metrics.rejectedRequests)),
+      new EnvoyLimits(node, metrics, settings, new Shedding(metrics.rejectedRequests)),
     )
   }
 
@@ -222,7 +222,7 @@ export function textOf(text: RecordedText): string {
   return typeof text === 'string' ? text : text[1].repeat(text[2])
 }
 
-type Answer = Awaited<ReturnType<GatewayLimits['shouldRateLimit']>>
+type Answer = Awaited<ReturnType<EnvoyLimits['shouldRateLimit']>>
 
 /** The answer in the form of the records. Times to a reset are numbers there, not ranges. */
 function toRecorded(answer: Answer): object {

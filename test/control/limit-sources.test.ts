@@ -5,9 +5,9 @@ import type { ManagedLimits } from '../../src/control/managed/managed-limits.ts'
 import { RolloutEditor } from '../../src/control/rollouts/rollout-editor.ts'
 import { explain } from '../../src/insight/keys/explanation.ts'
 import { TopKeys } from '../../src/insight/keys/top/top-keys.ts'
-import { GatewayLimits } from '../../src/protocols/envoy/envoy-limits.ts'
+import { EnvoyLimits } from '../../src/protocols/envoy/envoy-limits.ts'
 import type { Descriptor } from '../../src/protocols/envoy/protocol.ts'
-import { readGatewaySettings } from '../../src/protocols/envoy/settings.ts'
+import { readEnvoySettings } from '../../src/protocols/envoy/settings.ts'
 import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import type { CheckObserver } from '../../src/rules/evaluation/check-observer.ts'
 import type { RuleAnswer } from '../../src/rules/evaluation/rule-answer.ts'
@@ -126,7 +126,7 @@ const PROTOCOLS: Readonly<Record<string, Protocol>> = {
     async ask(node, { key, plan, limits }, cost = 0) {
       const metrics = createMetrics({ book: node.book })
       const shedding = new Shedding(metrics.rejectedRequests)
-      const gateway = new GatewayLimits(node, metrics, readGatewaySettings({}), shedding)
+      const gateway = new EnvoyLimits(node, metrics, readEnvoySettings({}), shedding)
       const entries = Object.entries({ user: key, plan }).map(([name, value]) => {
         return { key: name, value }
       })

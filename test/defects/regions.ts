@@ -41,7 +41,7 @@ export const REGIONS: readonly Defect[] = [
     edits: [
       {
         file: LEDGER,
-        find: 'growsFromMs: ringChangedMs + PART_MS',
+        find: 'growsFromMs: ringChangedMs + ALLOTMENT_MS',
         replace: 'growsFromMs: ringChangedMs',
       },
     ],

@@ -2,7 +2,7 @@ import { Agent } from 'node:http'
 import { setTimeout as after } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { median } from '../../bench/results/interleave.ts'
-import { PART_MS } from '../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../cluster/resource-limits.ts'
 import { overshootOf } from '../../sim/checkers/model/overshoot.ts'
 import { Envoy, envoyPackage } from '../support/envoy/envoy.ts'
 import { QuotaEnvoy } from '../support/envoy/quota-envoy.ts'
@@ -52,7 +52,7 @@ beforeAll(async () => {
   for (const preferred of [0, 1, 2, 2]) {
     envoys.push(await QuotaEnvoy.start(cluster.folder, { nodes, preferred }))
   }
-  await after(PART_MS)
+  await after(ALLOTMENT_MS)
 }, 60_000)
 
 afterAll(async () => {

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
 import { interleave, median } from '../../bench/results/interleave.ts'
-import { overshootBound, partsOvershoot } from '../../cluster/partition/partition-policy.ts'
-import { GOSSIP_INTERVAL_MS, PART_MS } from '../../cluster/resource-limits.ts'
+import { allotmentsOvershoot, overshootBound } from '../../cluster/partition/partition-policy.ts'
+import { ALLOTMENT_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import { overshootOf } from '../../sim/checkers/model/overshoot.ts'
 import { missingForLongLink } from '../support/regions/long-link.ts'
 import { GROUPS, NAMES, type TimedAnswer, TwoRegions } from '../support/regions/two-regions.ts'
@@ -99,7 +99,8 @@ test('cut: both regions admit for 30 s within the bound, and join again', async 
     .sort((a, b) => a.atMs - b.atMs)
   const overshoot = overshootOf(admissions, LIMIT)
   const reach = { reached: 3, members: NAMES.length, partitionedForMs: CUT_MS }
-  const bound = overshootBound('majority', reach, RATE, GOSSIP_INTERVAL_MS) + partsOvershoot(RATE)
+  const bound =
+    overshootBound('majority', reach, RATE, GOSSIP_INTERVAL_MS) + allotmentsOvershoot(RATE)
   const periods = Array.from({ length: CUT_MS / 5_000 }, (_, period) =>
     admittedByGroup(during.filter(({ sentMs }) => Math.floor((sentMs - cutMs) / 5_000) === period)),
   )
@@ -125,7 +126,7 @@ test('cut: both regions admit for 30 s within the bound, and join again', async 
 
 test('traffic: the link between the regions carries more with 100 busy keys', async () => {
   const cluster = await start(ROUND_TRIP_MS)
-  await delay(PART_MS)
+  await delay(ALLOTMENT_MS)
   const bytesPerSecond = async (activity: () => Promise<unknown>) => {
     const [bytes, startMs] = [cluster.link.bytes(), performance.now()]
     await activity()
@@ -172,9 +173,9 @@ async function start(roundTripMs: number): Promise<TwoRegions> {
   return cluster
 }
 
-/** Owners grant no parts for `PART_MS` after a change of the ring. Nodes compile meanwhile. */
+/** Owners grant no parts for `ALLOTMENT_MS` after a change of the ring. Nodes compile meanwhile. */
 async function warmUp(cluster: TwoRegions): Promise<void> {
-  const forMs = PART_MS + GOSSIP_INTERVAL_MS
+  const forMs = ALLOTMENT_MS + GOSSIP_INTERVAL_MS
   await offer(cluster, { rule: 'owner', keys: 50, perSecond: 400, forMs })
 }
 

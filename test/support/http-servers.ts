@@ -4,7 +4,7 @@ import { AdaptiveLimits } from '../../src/control/adaptive/adaptive-limits.ts'
 import { changeEvents } from '../../src/control/rollouts/change-events.ts'
 import type { Rule } from '../../src/core/limiter/policy.ts'
 import { ClusterTimeline } from '../../src/insight/cluster-timeline.ts'
-import { LimitedKeys } from '../../src/insight/keys/key-insight.ts'
+import { KeyInsight } from '../../src/insight/keys/key-insight.ts'
 import { ClusterOverview } from '../../src/insight/overview/cluster-overview.ts'
 import { buildAdminServer } from '../../src/protocols/http/admin-server.ts'
 import { buildDataServer } from '../../src/protocols/http/data-server.ts'
@@ -51,7 +51,7 @@ export function buildServers({
   const book = parseRulesValue(rules)
   const metrics = createMetrics({ book })
   const observer: CheckObserver = {
-    observe: (...seen) => limitedKeys.observe(...seen),
+    observe: (...seen) => keyInsight.observe(...seen),
   }
   const node = new MemoryNode(book, { metrics, observer, ...options })
   const limits = memoryLimits(node)
@@ -59,13 +59,13 @@ export function buildServers({
   const log = pino({ level: 'silent' })
   const { timeline } = node
   const { self } = node.membership
-  const limitedKeys = new LimitedKeys({ limits, queries, self, log, timeline, keysOf: () => 0 })
-  metrics.comparisons.source = () => limitedKeys.nodeComparison.totals
+  const keyInsight = new KeyInsight({ limits, queries, self, log, timeline, keysOf: () => 0 })
+  metrics.comparisons.source = () => keyInsight.nodeComparison.totals
   const rollouts = memoryRollouts(node, limits)
   const adaptiveLimits = new AdaptiveLimits({
     ...{ membership: node.membership, queries, timeline, nowMs: limits.nowMs },
     book: () => node.book,
-    apply: (adaptations) => node.terms.adapt(adaptations),
+    apply: (adaptations) => node.modifiers.adapt(adaptations),
   })
   const { replica } = node
   const overview = new ClusterOverview({ node, replica, limits, queries, metrics, adaptiveLimits })
@@ -84,7 +84,7 @@ export function buildServers({
     shedding,
     limits,
     rollouts,
-    limitedKeys,
+    keyInsight,
     adaptiveLimits,
     overview,
     onInternalError: (error: unknown) => internalErrors.push(error),

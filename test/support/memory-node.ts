@@ -69,8 +69,8 @@ export class MemoryNode extends Runtime {
     this.membership = core.replica.membership
   }
 
-  get terms(): Node['terms'] {
-    return this.#core.terms
+  get modifiers(): Node['modifiers'] {
+    return this.#core.modifiers
   }
 
   get replica(): Replica {

@@ -19,20 +19,21 @@ import {
 } from '../../cluster/message.ts'
 import type { WeightTable } from '../../cluster/partition/weight-table.ts'
 import {
-  type PartGrant,
-  type PartMessage,
-  type PartReport,
+  type AllotmentGrant,
+  type AllotmentMessage,
+  type AllotmentReport,
   WHOLE_SHARE,
 } from '../../cluster/regions/allotment-messages.ts'
 import {
   ADDRESS_BYTES_MAX,
+  ALLOTMENT_MS,
   COST_MAX,
   COUNT_NUMBERS_MAX,
   FRAME_ACTORS_MAX,
+  FRAME_ALLOTMENTS_MAX,
   FRAME_CHECKS_MAX,
   FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
-  FRAME_PARTS_MAX,
   HOPS_MAX,
   LEASE_MS,
   LEASE_TOKENS_MAX,
@@ -41,7 +42,6 @@ import {
   MESSAGE_RULES_MAX,
   NODE_ID_BYTES_MAX,
   NODE_NAME_BYTES_MAX,
-  PART_MS,
   QUERY_BODY_BYTES_MAX,
   QUESTION_SUBJECT_BYTES_MAX,
   REFUTATION_MAX,
@@ -161,21 +161,24 @@ function judgeOwnFields(message: Message, found: Findings): void {
       found.text(message.body, 'body', QUERY_BODY_BYTES_MAX)
       break
     default:
-      if (isPartMessage(message)) judgeParts(message, found)
+      if (isAllotmentMessage(message)) judgeParts(message, found)
       else judgeEntryMessage(message, found)
   }
 }
 
-function isPartMessage(message: Message): message is PartMessage {
+function isAllotmentMessage(message: Message): message is AllotmentMessage {
   return message.type.startsWith('part-')
 }
 
-function judgeParts(message: PartMessage, found: Findings): void {
-  const parts: readonly (PartReport | PartGrant | undefined)[] =
+function judgeParts(message: AllotmentMessage, found: Findings): void {
+  const parts: readonly (AllotmentReport | AllotmentGrant | undefined)[] =
     'reports' in message ? message.reports : 'grants' in message ? message.grants : message.parts
-  found.list(parts, 'parts', FRAME_PARTS_MAX)
+  found.list(parts, 'parts', FRAME_ALLOTMENTS_MAX)
   for (const part of parts.filter((one) => one !== undefined)) {
-    found.must(part.share <= WHOLE_SHARE && (!('forMs' in part) || part.forMs <= PART_MS), 'part')
+    found.must(
+      part.share <= WHOLE_SHARE && (!('forMs' in part) || part.forMs <= ALLOTMENT_MS),
+      'part',
+    )
     const tokens = 'tokens' in part ? part.tokens : [...part.added, ...part.left]
     for (const number of [part.share, ...tokens]) found.whole(number, 'tokens')
   }

@@ -24,18 +24,18 @@ import { type WeightTable, weightsByDemand } from '../../cluster/partition/weigh
 import { WHOLE_SHARE } from '../../cluster/regions/allotment-messages.ts'
 import {
   ADDRESS_BYTES_MAX,
+  ALLOTMENT_MS,
   COST_MAX,
+  FRAME_ALLOTMENTS_MAX,
   FRAME_CHECKS_MAX,
   FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
-  FRAME_PARTS_MAX,
   HOPS_MAX,
   LEASE_MS,
   LEASE_TOKENS_MAX,
   MEMBER_ADDRESSES_MAX,
   NODE_ID_BYTES_MAX,
   NODE_NAME_BYTES_MAX,
-  PART_MS,
   QUERY_BODY_BYTES_MAX,
   QUESTION_SUBJECT_BYTES_MAX,
   REFUTATION_MAX,
@@ -236,9 +236,9 @@ const writes: fc.Arbitrary<EntryWrite[]> = upTo(
 
 const share = fc.nat(WHOLE_SHARE)
 const tokens = fc.array(whole, { minLength: 1, maxLength: RULE_LIMITS_MAX })
-const forMs = fc.nat(PART_MS)
+const forMs = fc.nat(ALLOTMENT_MS)
 const partFields = { rule: text(256), hashHi: word, hashLo: word, proxy: whole, share, tokens }
-const partReport = { ...partFields, demand: whole, shareMin: share }
+const allotmentReport = { ...partFields, demand: whole, shareMin: share }
 const grant = fc.record({
   share,
   target: share,
@@ -354,16 +354,16 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     type: fc.constant('part-request' as const),
     id: whole,
     counts,
-    reports: upTo(FRAME_PARTS_MAX, fc.record(partReport)),
+    reports: upTo(FRAME_ALLOTMENTS_MAX, fc.record(allotmentReport)),
   }),
   'part-grant': fc.record({
     type: fc.constant('part-grant' as const),
     id: whole,
-    grants: upTo(FRAME_PARTS_MAX, fc.option(grant, { nil: undefined })),
+    grants: upTo(FRAME_ALLOTMENTS_MAX, fc.option(grant, { nil: undefined })),
   }),
   'part-transfer': fc.record({
     type: fc.constant('part-transfer' as const),
-    parts: upTo(FRAME_PARTS_MAX, fc.record({ ...partReport, node: nodeId, forMs })),
+    parts: upTo(FRAME_ALLOTMENTS_MAX, fc.record({ ...allotmentReport, node: nodeId, forMs })),
   }),
   question: fc.record({
     type: fc.constant('question' as const),

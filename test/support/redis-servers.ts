@@ -2,7 +2,7 @@ import type { BearerTokens } from '../../src/base/options/bearer-token.ts'
 import { Throttle } from '../../src/protocols/redis/commands/throttle.ts'
 import { RedisServer } from '../../src/protocols/redis/server/redis-server.ts'
 import { listen } from '../../src/protocols/server/listen-address.ts'
-import { InstrumentedChecks } from '../../src/runtime/checks/checks.ts'
+import { Checks } from '../../src/runtime/checks/checks.ts'
 import type { RunningNode } from '../../src/runtime/node-api.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 
@@ -22,7 +22,7 @@ export async function startRedisServer(node: RunningNode, tokens?: BearerTokens)
   const counts = { missing: 0, wrong: 0, refused: 0 }
   const dependencies = {
     throttle: new Throttle(node, undefined, shedding),
-    checks: new InstrumentedChecks(node, createMetrics({ book: node.book })),
+    checks: new Checks(node, createMetrics({ book: node.book })),
     nodeName: node.name,
     tokens: () => state.tokens,
     countUnauthorized: (reason: 'missing' | 'wrong') => counts[reason]++,

@@ -1,5 +1,8 @@
 import { printable } from '../../src/base/terminal/printable.ts'
-import { type PartOfKey, partText } from '../../src/insight/allotments/allotment-of-key.ts'
+import {
+  type AllotmentOfKey,
+  allotmentText,
+} from '../../src/insight/allotments/allotment-of-key.ts'
 import type { RefusalsOfKey } from '../../src/insight/keys/refusals/key-refusals.ts'
 import type { KeyInspection, LimitInspection } from '../../src/runtime/node-api.ts'
 import { tokensByNode } from '../../src/runtime/status/tokens-by-node.ts'
@@ -12,7 +15,7 @@ import type { UsageView } from './usage-view.ts'
 
 interface InspectedKey extends KeyInspection {
   readonly refusals: RefusalsOfKey
-  readonly parts?: readonly PartOfKey[]
+  readonly parts?: readonly AllotmentOfKey[]
   /** Present if the limits were set at run time. */
   readonly change?: { readonly author: string; readonly reason: string; readonly changed: string }
 }
@@ -161,7 +164,7 @@ function deciderText({ owners, partition, perRegion, inRegion, parts }: Inspecte
   const weight = partition?.weight ?? 1
   const share =
     weight === 1 ? '' : ` Because of the split, this side admits ${percent(weight)} of the limit.`
-  const holders = parts === undefined ? '' : ` Parts: ${listed(parts.map(partText))}.`
+  const holders = parts === undefined ? '' : ` Parts: ${listed(parts.map(allotmentText))}.`
   const [near] = inRegion?.owners ?? []
   const besides = near === undefined ? '' : ` ${near} decides the limits of this region.`
   const where = perRegion ? ' in this region' : ''

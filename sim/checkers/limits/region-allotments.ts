@@ -13,7 +13,7 @@ import type { Oracle } from '../oracle.ts'
 const CONNECTED_FAULTS: readonly Fault['type'][] = ['kill', 'start', 'leave', 'reload']
 
 /** Invariant 34: the shares that the holders of a key use sum to at most 1. */
-export const partShares: Oracle = {
+export const allotmentShares: Oracle = {
   invariant: 34,
   name: 'parts sum to at most the limit',
   watch({ world, experiment, report }) {
@@ -26,7 +26,7 @@ export const partShares: Oracle = {
           const shares = world.liveNodes.map((id) => {
             const { node, nowMs } = world.host(id)
             const isActive = node.replica.membership.self.state === 'active'
-            return (isActive && node.parts.regionPart(hash)?.share(nowMs)) || 0
+            return (isActive && node.allotments.regionAllotment(hash)?.share(nowMs)) || 0
           })
           const sum = shares.reduce((total, share) => total + share, 0)
           if (sum > WHOLE_SHARE)
@@ -50,7 +50,7 @@ const DEMAND_PER_RATE_MIN = 1.5
 const BURST_MIN = 50
 
 /** Invariant 35: regions use the rate of a key whose demand is above it. */
-export const partUse: Oracle = {
+export const allotmentUse: Oracle = {
   invariant: 35,
   name: 'regions use the limit',
   watch({ world, experiment, report }) {

@@ -2,7 +2,7 @@ import { countText } from '../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../../base/terminal/output.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import { partText } from '../../insight/allotments/allotment-of-key.ts'
+import { allotmentText } from '../../insight/allotments/allotment-of-key.ts'
 import type {
   Explanation,
   LimitExplanation,
@@ -86,7 +86,7 @@ function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
     ...(rule.adapt?.text === undefined ? [] : [`  ${rule.adapt.text}`]),
     ...(rule.refusals === undefined ? [] : refusalLines(rule.refusals, rule.mode)),
     ...limits.map((limit) => `  ${limitText(limit, rule.perRegion)}`),
-    ...(parts === undefined ? [] : [`  parts: ${parts.map(partText).join(', ')}`]),
+    ...(parts === undefined ? [] : [`  parts: ${parts.map(allotmentText).join(', ')}`]),
     ...(inRegion?.limits ?? []).map((limit) => `  ${limitText(limit, true)}`),
     ...(inRegion?.owners.length ? [`  ${ownerText(inRegion.owners, true)}`] : []),
     ...(partition === undefined || partition.weight === 1 ? [] : [`  ${partitionText(partition)}`]),

@@ -93,7 +93,7 @@ async function startOrFail(options: ServerOptions, context: ServeContext): Promi
       ...nodeOptions(options, log),
       lostLogLines,
       async beforeJoin(starting) {
-        if (options.rls !== null) await warmUpGateway(log)
+        if (options.rls !== null) await warmUpEnvoy(log)
         admin = await withOptionName('--admin', starting.listenAdmin(options.admin))
         if (!SHARES_ADDRESSES) addresses = await listenForClients(starting, options)
         else if (options.redis !== null) {
@@ -131,7 +131,7 @@ async function listenForClients(
   }
 }
 
-async function warmUpGateway(log: Logger): Promise<void> {
+async function warmUpEnvoy(log: Logger): Promise<void> {
   // Loaded on demand, because most nodes have no gateway.
   const { warmUp } = await import('./warm-up/warm-up.ts')
   const onInternalError = (err: unknown) => log.error({ event: 'internal_error', err })

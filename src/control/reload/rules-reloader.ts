@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { ConfigOrigin, ConfigSource } from '../../rules/envoy/config-source.ts'
-import { addGatewayRules, NO_RULES } from '../../rules/envoy/envoy-rules.ts'
+import { addEnvoyRules, NO_RULES } from '../../rules/envoy/envoy-rules.ts'
 import { parseRulesValue } from '../../rules/load.ts'
 import { loadInBackground } from '../../rules/load-in-background.ts'
 import type { RuleBook, WholeMode } from '../../rules/rule-book.ts'
@@ -33,10 +33,10 @@ export interface RulesReadOptions {
   readonly log: Logger
   readonly mode: WholeMode | undefined
   /** The configuration of envoyproxy/ratelimit, whose limits become further rules. */
-  readonly gateway?: GatewayConfig | undefined
+  readonly gateway?: EnvoyConfig | undefined
 }
 
-export interface GatewayConfig extends ConfigOrigin {
+export interface EnvoyConfig extends ConfigOrigin {
   /** Whether the node also starts if they are not valid. */
   readonly canStartRefused?: boolean
 }
@@ -93,7 +93,7 @@ export async function readRuleBook(
   }
   const own = hasRules ? await read() : NO_RULES
   const hasLimits = gateway !== undefined && gateway.received !== null
-  const book = hasLimits ? await addGatewayRules(own, gateway, listener) : own
+  const book = hasLimits ? await addEnvoyRules(own, gateway, listener) : own
   return mode === undefined ? book : book.inMode(mode)
 }
 

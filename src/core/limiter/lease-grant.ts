@@ -32,14 +32,15 @@ export function isLeasable({ algorithm, isShaping, policy }: Limit): boolean {
 }
 
 /** A smaller burst leaves too few whole tokens for several regions. */
-export const PART_BURST_MIN = 10
+export const ALLOTMENT_BURST_MIN = 10
 
 /** Whether regions can hold parts of a limit. Tokens of a sliding window return one by one. */
 export function isDivisible({ burst, algorithm }: LimitPolicy): boolean {
   const { type } = algorithm ?? { type: 'token-bucket' }
   const isAligned = algorithm?.type === 'fixed-window' && algorithm.opens === 'aligned'
   return (
-    burst >= PART_BURST_MIN && (isAligned || type === 'token-bucket' || type === 'calendar-window')
+    burst >= ALLOTMENT_BURST_MIN &&
+    (isAligned || type === 'token-bucket' || type === 'calendar-window')
   )
 }
 

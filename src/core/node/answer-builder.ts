@@ -1,7 +1,7 @@
 import {
+  allotmentsOvershoot,
   limitFraction,
   overshootBound,
-  partsOvershoot,
   type TokenRate,
 } from '../../../cluster/partition/partition-policy.ts'
 import type { Replica } from '../../../cluster/replica.ts'
@@ -96,20 +96,21 @@ export class AnswerBuilder {
     const policy = state.rule.limits[limit] as LimitPolicy
     // The counts of a fallback may be one gossip interval old.
     const fallbackOvershoot = isFallback ? policy.burst : 0
-    const hasParts = state.hasParts && this.#replica.regions.areKnown
-    const ofParts = hasParts ? partsOvershoot(tokenRate(policy)) : 0
+    const hasAllotments = state.hasAllotments && this.#replica.regions.areKnown
+    const ofAllotments = hasAllotments ? allotmentsOvershoot(tokenRate(policy)) : 0
     if (share.allMembersReachable) {
       return {
         decidedBy,
         consistency: isFallback ? 'degraded' : 'exact',
-        overshootBound: isFallback ? fallbackOvershoot + ofParts : 0,
+        overshootBound: isFallback ? fallbackOvershoot + ofAllotments : 0,
         weight: isFallback ? limitFraction(share.limit) : 1,
       }
     }
     return {
       decidedBy,
       consistency: 'partitioned',
-      overshootBound: fallbackOvershoot + ofParts + this.#partitionOvershoot(state, policy, nowMs),
+      overshootBound:
+        fallbackOvershoot + ofAllotments + this.#partitionOvershoot(state, policy, nowMs),
       weight: limitFraction(share.limit),
     }
   }

@@ -8,7 +8,7 @@ import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { Limiter } from '../limiter/limiter.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
-import type { Parts } from './allotments/allotments.ts'
+import type { Allotments } from './allotments/allotments.ts'
 import { refusal } from './allotments/held-allotment.ts'
 import { toForwardedDecision, unknownRuleDecision } from './forwarded-decision.ts'
 import {
@@ -18,9 +18,9 @@ import {
   type LimitShare,
   limitShare,
 } from './limit-share.ts'
-import type { TermsSource } from './modifier-source.ts'
+import type { ModifierSource } from './modifier-source.ts'
 
-type Check = Pick<InFlightCheck, 'action' | 'cost' | 'ageMs' | 'terms'> & {
+type Check = Pick<InFlightCheck, 'action' | 'cost' | 'ageMs' | 'modifiers'> & {
   readonly forwardedBy?: NodeId | undefined
 }
 
@@ -35,55 +35,58 @@ export class Decider {
   readonly ownDecisions = new WeakMap<ForwardedDecision, OwnDecision>()
   readonly #limiter: Limiter
   readonly #replica: Replica
-  readonly #terms: TermsSource
-  readonly #parts: Parts
+  readonly #modifiers: ModifierSource
+  readonly #parts: Allotments
 
-  constructor(limiter: Limiter, replica: Replica, terms: TermsSource, parts: Parts) {
+  constructor(limiter: Limiter, replica: Replica, modifiers: ModifierSource, parts: Allotments) {
     this.#limiter = limiter
     this.#replica = replica
-    this.#terms = terms
+    this.#modifiers = modifiers
     this.#parts = parts
   }
 
   /** Whether the check is for the part of its region, and not for the owner of the key. */
-  isForPart(state: RuleState, { action, cost, terms }: Check): boolean {
-    if (!state.hasParts || action !== 'check' || cost === 0 || terms !== undefined) return false
-    return this.#replica.regions.areKnown && this.#terms.percentOf(state) === 100
+  isForAllotment(state: RuleState, { action, cost, modifiers }: Check): boolean {
+    if (!state.hasAllotments || action !== 'check' || cost === 0 || modifiers !== undefined)
+      return false
+    return this.#replica.regions.areKnown && this.#modifiers.percentOf(state) === 100
   }
 
   /** Decides as the owner of the key, or in its place. */
   decide(state: RuleState, key: KeyHash, check: Check, share: LimitShare, nowMs: number): Decision {
-    const terms = this.#terms.ofDecision(state, key, check.terms, share)
+    const modifiers = this.#modifiers.ofDecision(state, key, check.modifiers, share)
     const { action, cost } = check
-    if (action !== 'check') return adjustWithShare(state, action, key, check, share, nowMs, terms)
+    if (action !== 'check')
+      return adjustWithShare(state, action, key, check, share, nowMs, modifiers)
     const { ledger } = this.#parts
     if (ledger.keyCount > 0 && cost > 0 && !state.isLocalMode) {
       ledger.recallFor(state, key, check, share, nowMs)
-      const decision = this.#decideBesideParts(state, key, check, share, nowMs)
+      const decision = this.#decideBesideAllotments(state, key, check, share, nowMs)
       if (decision !== undefined) return decision
     }
-    return decideWithShare(state, key, cost, share, nowMs, terms)
+    return decideWithShare(state, key, cost, share, nowMs, modifiers)
   }
 
   /** Undefined if the parts of the key, if it has any, leave room for the check. */
-  #decideBesideParts(
+  #decideBesideAllotments(
     state: RuleState,
     key: KeyHash,
     check: Check,
     share: LimitShare,
     nowMs: number,
   ): Decision | undefined {
-    const others = this.#parts.otherParts(key, nowMs)
+    const others = this.#parts.otherAllotments(key, nowMs)
     if (others.length === 0) return undefined
-    const { cost, forwardedBy, terms } = check
+    const { cost, forwardedBy, modifiers } = check
     // The owner needs a part, too: beside proxies for all checks, and otherwise for those of its region.
     const hasProxies = others.some(({ proxy }) => proxy !== NO_PROXY)
     const isNear = forwardedBy === undefined || !this.#replica.regions.isRemote(forwardedBy)
-    const isForPart = this.isForPart(state, check)
-    const isPlain = terms === undefined && this.#terms.percentOf(state) === 100
-    const usesPart = isForPart ? isNear : hasProxies && isPlain
-    const byPart = usesPart && this.#parts.decide(state, key, cost, nowMs, !isForPart)
-    if (byPart) return byPart
+    const isForAllotment = this.isForAllotment(state, check)
+    const isPlain = modifiers === undefined && this.#modifiers.percentOf(state) === 100
+    const usesAllotment = isForAllotment ? isNear : hasProxies && isPlain
+    const byAllotment =
+      usesAllotment && this.#parts.decide(state, key, cost, nowMs, !isForAllotment)
+    if (byAllotment) return byAllotment
     const { ledger } = this.#parts
     const spare = ledger.spareTokens(state, key, share, nowMs)
     if (cost <= spare) return undefined
@@ -102,8 +105,9 @@ export class Decider {
     }
     const key = { hi: check.hashHi, lo: check.hashLo }
     if (forwardedBy !== undefined && check.hops === 0 && !state.isPerRegion) {
-      const byPart = this.isForPart(state, check) && this.#parts.decide(state, key, cost, nowMs)
-      return byPart ? toForwardedDecision(id, byPart) : movedDecision(id)
+      const byAllotment =
+        this.isForAllotment(state, check) && this.#parts.decide(state, key, cost, nowMs)
+      return byAllotment ? toForwardedDecision(id, byAllotment) : movedDecision(id)
     }
     const { placement, self } = this.#replica.membership
     const owner = placement.owner(key.hi) ?? self.id
@@ -119,7 +123,7 @@ export class Decider {
   }
 
   #mayLease(state: RuleState, key: KeyHash, nowMs: number): boolean {
-    const isLowered = this.#terms.percentOf(state) < 100
-    return !isLowered && this.#parts.ledger.partsOf(key, nowMs).length === 0
+    const isLowered = this.#modifiers.percentOf(state) < 100
+    return !isLowered && this.#parts.ledger.allotmentsOf(key, nowMs).length === 0
   }
 }

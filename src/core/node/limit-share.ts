@@ -14,7 +14,7 @@ import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { LocalModePeers } from '../limiter/local-mode.ts'
 import { adjustLowered } from '../limiter/modifiers/lowered-limits.ts'
-import { decideOnTerms, type Terms } from '../limiter/modifiers/modifiers.ts'
+import { decideWithModifiers, type Modifiers } from '../limiter/modifiers/modifiers.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 
 /** The part of a rule's limits that this node may admit for a key. */
@@ -70,11 +70,11 @@ export function decideWithShare(
   cost: number,
   { localModePeers, limit }: LimitShare,
   nowMs: number,
-  terms?: Terms,
+  modifiers?: Modifiers,
 ): Decision {
   if (localModePeers !== undefined) return state.decideInLocalMode(key, cost, localModePeers, nowMs)
-  if (terms !== undefined && limit.type !== 'closed') {
-    return decideOnTerms(state, key, cost, limit, terms, nowMs)
+  if (modifiers !== undefined && limit.type !== 'closed') {
+    return decideWithModifiers(state, key, cost, limit, modifiers, nowMs)
   }
   return limit.type === 'closed' ? partitionClosedDecision() : state.decide(key, cost, nowMs, limit)
 }
@@ -90,13 +90,13 @@ export function adjustWithShare(
   request: Pick<CheckRequest, 'cost' | 'ageMs'>,
   share: LimitShare,
   nowMs: number,
-  terms?: Terms,
+  modifiers?: Modifiers,
 ): Decision {
-  const decision = adjustLowered(state, action, key, request, terms?.percent ?? 100, nowMs)
+  const decision = adjustLowered(state, action, key, request, modifiers?.percent ?? 100, nowMs)
   const isLost = decision.type === 'refused' && decision.reason === 'overloaded'
   // A check with cost 0 would give the key the limits of this adjustment.
   if (isLost || !state.isDeciding(key)) return decision
-  return decideWithShare(state, key, 0, share, nowMs, terms)
+  return decideWithShare(state, key, 0, share, nowMs, modifiers)
 }
 
 /**

@@ -1,8 +1,8 @@
-import type { CheckTerms } from '../../../cluster/message.ts'
+import type { CheckModifiers } from '../../../cluster/message.ts'
 import type { Adaptation, CheckRequest } from '../limiter/check.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { Limiter } from '../limiter/limiter.ts'
-import type { Terms } from '../limiter/modifiers/modifiers.ts'
+import type { Modifiers } from '../limiter/modifiers/modifiers.ts'
 import { repeatLastSlot } from '../limiter/modifiers/slots.ts'
 import { NO_ROW } from '../limiter/store/key-table.ts'
 import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
@@ -10,7 +10,7 @@ import type { RuleState } from '../limiter/tables/rule-state.ts'
 import type { LimitShare } from './limit-share.ts'
 
 /** Finds what decides a check besides its limits. Without adaptive limits and slots, this is nothing. */
-export class TermsSource {
+export class ModifierSource {
   readonly #limiter: Limiter
   #adaptations: ReadonlyMap<string, Adaptation> = new Map()
 
@@ -32,7 +32,7 @@ export class TermsSource {
   ofRequest(
     state: RuleState,
     { maxWaitMs, priority }: Pick<CheckRequest, 'maxWaitMs' | 'priority'>,
-  ): CheckTerms | undefined {
+  ): CheckModifiers | undefined {
     const isLowPriority = priority === 'low' && this.percentOf(state) < 100
     return maxWaitMs === undefined && !isLowPriority ? undefined : { maxWaitMs, isLowPriority }
   }
@@ -40,9 +40,9 @@ export class TermsSource {
   ofDecision(
     state: RuleState,
     { hi, lo }: KeyHash,
-    asked: CheckTerms | undefined,
+    asked: CheckModifiers | undefined,
     share: LimitShare,
-  ): Terms | undefined {
+  ): Modifiers | undefined {
     const { slots } = this.#limiter
     const percent = this.percentOf(state)
     const hasSlots =
@@ -58,7 +58,7 @@ export class TermsSource {
     }
   }
 
-  /** Call it when another node has decided a check with terms. */
+  /** Call it when another node has decided a check with modifiers. */
   onDecided(key: KeyHash, nowMs: number): void {
     const { slots } = this.#limiter
     if (slots !== undefined) repeatLastSlot(slots, key, nowMs)

@@ -32,13 +32,13 @@ import type { KeyHash } from '../limiter/key-hash.ts'
 import { Limiter } from '../limiter/limiter.ts'
 import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
-import { Parts } from './allotments/allotments.ts'
+import { Allotments } from './allotments/allotments.ts'
 import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
 import { Decider } from './decider.ts'
 import type { DisciplinedClock } from './disciplined-clock.ts'
 import { fromForwardedDecision } from './forwarded-decision.ts'
 import { type LimitShare, limitShare } from './limit-share.ts'
-import { TermsSource } from './modifier-source.ts'
+import { ModifierSource } from './modifier-source.ts'
 import type { CoreNodeOptions, NodeEffects, PendingAnswer } from './node-contract.ts'
 import { NO_NODE_EFFECTS } from './node-contract.ts'
 import {
@@ -55,8 +55,8 @@ import { RemoteDecisionCache } from './remote-decision-cache.ts'
  * the effects. The server and the simulator run the same class.
  */
 export class Node {
-  readonly terms: TermsSource
-  readonly parts: Parts
+  readonly modifiers: ModifierSource
+  readonly allotments: Allotments
   readonly #self: { readonly id: NodeId; readonly name: string }
   readonly #limiter: Limiter
   readonly #replica: Replica
@@ -85,20 +85,20 @@ export class Node {
         onCredit: (...credit) => this.#remoteDecisions.removeRefusal(...credit),
       },
     )
-    this.terms = new TermsSource(this.#limiter)
+    this.modifiers = new ModifierSource(this.#limiter)
     const dependencies: ReplicaDependencies = {
       state: this.#limiter,
       decide: (check, atMs) => this.#decider.decideInFlight(check, atMs),
       parts: {
-        receive: (...message) => this.parts.receive(...message),
-        transfer: (...keys) => this.parts.transfer(...keys),
+        receive: (...message) => this.allotments.receive(...message),
+        transfer: (...keys) => this.allotments.transfer(...keys),
       },
       random,
       isCongested: options.isCongested,
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)
-    this.parts = new Parts(this.#limiter, this.#replica)
-    this.#decider = new Decider(this.#limiter, this.#replica, this.terms, this.parts)
+    this.allotments = new Allotments(this.#limiter, this.#replica)
+    this.#decider = new Decider(this.#limiter, this.#replica, this.modifiers, this.allotments)
     this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs)
     this.#answerBuilder = new AnswerBuilder(self, this.#replica, options.gossipIntervalMs)
   }
@@ -191,8 +191,19 @@ export class Node {
     const { placement } = state.isPerRegion ? this.#replica.regions : this.#replica.membership
     const owner = placement.owner(key.hi) ?? this.#self.id
     const { cost, ageMs, needsOwner } = request
-    const terms = action === 'check' ? this.terms.ofRequest(state, request) : undefined
-    const check = { action, state, key, cost, owner, ageMs, askedMs: nowMs, deadline, trace, terms }
+    const modifiers = action === 'check' ? this.modifiers.ofRequest(state, request) : undefined
+    const check = {
+      action,
+      state,
+      key,
+      cost,
+      owner,
+      ageMs,
+      askedMs: nowMs,
+      deadline,
+      trace,
+      modifiers,
+    }
     const inRegion = state.rule.regions && this.#decideInRegion(check)
     if (inRegion !== undefined) return inRegion
     const mayDecideHere = owner === this.#self.id || this.#isDecidedByAll(check)
@@ -203,7 +214,7 @@ export class Node {
       this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
       return this.#forwardOrFallBack(check)
     }
-    const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!terms?.maxWaitMs)
+    const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
     if (cached === undefined) return this.#forwardOrFallBack(check)
     return this.#buildAnswer(check, cached.decision, cached.decidedBy, nowMs)
   }
@@ -211,12 +222,14 @@ export class Node {
   /** Lets the holder in this node's region decide. Undefined if the owner of the key decides. */
   #decideInRegion(check: CountedCheck): Answer | PendingAnswer | undefined {
     const { state, key, cost, owner, askedMs: nowMs } = check
-    const isForPart = this.#decider.isForPart(state, check) && this.#replica.regions.isRemote(owner)
-    if (!isForPart && !state.isPerRegion) return undefined
+    const isForAllotment =
+      this.#decider.isForAllotment(state, check) && this.#replica.regions.isRemote(owner)
+    if (!isForAllotment && !state.isPerRegion) return undefined
     const holder = this.#replica.isFull ? 'self' : this.#replica.holder(key.hi, nowMs)
-    if (holder !== 'self') return this.#forward(holder, check, [], isForPart ? 'part' : 'counter')
-    if (!isForPart) return this.#decideHere(check, inRegionBy(this.#self.id, check))
-    const decision = this.parts.decide(state, key, cost, nowMs)
+    if (holder !== 'self')
+      return this.#forward(holder, check, [], isForAllotment ? 'part' : 'counter')
+    if (!isForAllotment) return this.#decideHere(check, inRegionBy(this.#self.id, check))
+    const decision = this.allotments.decide(state, key, cost, nowMs)
     return decision && this.#buildAnswer(check, decision, 'region', nowMs)
   }
 
@@ -278,7 +291,7 @@ export class Node {
    * at the latest at `nextDeadlineMs`.
    */
   drain(nowMs: number): NodeEffects {
-    this.parts.flush(nowMs)
+    this.allotments.flush(nowMs)
     const effects = this.#replica.takeEffects(nowMs)
     const { messages, completedChecks } = effects
     const answers =
@@ -358,7 +371,7 @@ export class Node {
     if (isDemand && state.rule.partitionWeights === 'demand')
       this.#replica.weightTables.recordDemand()
     const answer = this.#answerBuilder.build(state, decision, decidedBy, owner, nowMs, share)
-    const adapt = this.terms.adaptationOf(state)
+    const adapt = this.modifiers.adaptationOf(state)
     return adapt === undefined ? answer : Object.assign(answer, { adapt })
   }
 
@@ -381,9 +394,9 @@ export class Node {
     const decidedBy = this.#answerBuilder.decidedBy(decidedByNode, owner)
     if (action !== 'check')
       this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
-    // A refusal on special terms says nothing about other checks.
-    else if (check.terms) this.terms.onDecided(key, nowMs)
-    else if (!this.#decider.isForPart(state, check))
+    // A refusal on special modifiers says nothing about other checks.
+    else if (check.modifiers) this.modifiers.onDecided(key, nowMs)
+    else if (!this.#decider.isForAllotment(state, check))
       this.#remoteDecisions.addRefusal(pending, decision, askedMs, nowMs)
     // Ignores a lease that is not from the owner, or that was requested before the rules changed.
     const isValidLease = decidedByNode === owner && state === this.#limiter.rule(state.rule.name)

@@ -1,4 +1,4 @@
-import type { CheckTerms, TraceContext } from '../../../cluster/message.ts'
+import type { CheckModifiers, TraceContext } from '../../../cluster/message.ts'
 import type { Deadline, InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import { InFlightTable } from '../../../cluster/routing/in-flight-table.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
@@ -12,13 +12,13 @@ export interface CountedCheck extends RemoteCheck {
   readonly deadline: Deadline | undefined
   /** Undefined if the check is not traced. */
   readonly trace: TraceContext | undefined
-  readonly terms: CheckTerms | undefined
+  readonly modifiers: CheckModifiers | undefined
 }
 
 /** No spread: copying an object and adding properties takes V8 some microseconds. */
 export function toInFlightCheck(
   id: number,
-  { state, key, action, cost, ageMs, trace, terms, deadline }: CountedCheck,
+  { state, key, action, cost, ageMs, trace, modifiers, deadline }: CountedCheck,
   leaseTokens: number | undefined,
   triedNodes: readonly NodeId[],
   inRegion: InFlightCheck['inRegion'],
@@ -34,7 +34,7 @@ export function toInFlightCheck(
     hops: 0,
     requestedLeaseTokens: leaseTokens,
     trace,
-    terms,
+    modifiers,
     forwardedBy: undefined,
     triedNodes,
     deadline,

@@ -1,5 +1,5 @@
 /** A share of the limits of a key, and its holder. */
-export interface PartOfKey {
+export interface AllotmentOfKey {
   /** Absent if the node has none. */
   readonly region?: string
   readonly node: string
@@ -10,7 +10,7 @@ export interface PartOfKey {
 }
 
 /** `n1 for eu 60 %`, `an Envoy at n2 in us 12.5 %`. */
-export function partText({ region, node, percent, proxy }: PartOfKey): string {
+export function allotmentText({ region, node, percent, proxy }: AllotmentOfKey): string {
   const holder = proxy === undefined ? node : `an Envoy at ${node}`
   const place = region === undefined ? '' : ` ${proxy === undefined ? 'for' : 'in'} ${region}`
   return `${holder}${place} ${percent} %`

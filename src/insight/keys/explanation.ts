@@ -13,7 +13,7 @@ import type {
 } from '../../runtime/node-api.ts'
 import { rolloutOfKey } from '../../runtime/status/key-inspection.ts'
 import { tokensByNode } from '../../runtime/status/tokens-by-node.ts'
-import type { PartOfKey } from '../allotments/allotment-of-key.ts'
+import type { AllotmentOfKey } from '../allotments/allotment-of-key.ts'
 import type { RefusalsOfKey } from './refusals/key-refusals.ts'
 
 /** Explains an answer: the decision of each rule, and the counts behind it. */
@@ -61,7 +61,7 @@ export interface RuleExplanation {
   /** Only in the answer to a check without cost. */
   readonly refusals?: RefusalsOfKey
   /** Only in the answer to a check without cost, and if the key has some. */
-  readonly parts?: readonly PartOfKey[]
+  readonly parts?: readonly AllotmentOfKey[]
   /** See `KeyInspection`. Not part of the JSON. */
   readonly hash?: string
 }

@@ -17,7 +17,7 @@ import { ClusterPeaks } from './usage/cluster-peaks.ts'
 import { ClusterUsage } from './usage/cluster-usage.ts'
 import { UsageHistory, type UsageHistoryOptions } from './usage/usage-history.ts'
 
-export interface LimitedKeysDependencies {
+export interface KeyInsightDependencies {
   readonly limits: Pick<ManagedLimits, 'book' | 'hashesKeys' | 'idOf' | 'ids' | 'nowMs'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
   readonly self: { readonly id: string; readonly name: string }
@@ -33,7 +33,7 @@ export interface LimitedKeysDependencies {
 }
 
 /** Knows who is being limited, for operators. */
-export class LimitedKeys implements CheckObserver {
+export class KeyInsight implements CheckObserver {
   readonly #topKeys: TopKeys
   readonly #refusalLog: RefusalLog
   /** The keys of the whole cluster that are refused most or use most. */
@@ -55,7 +55,7 @@ export class LimitedKeys implements CheckObserver {
   /** What the gateways of the whole cluster may admit by themselves. */
   readonly quotas: ClusterQuotas
 
-  constructor(dependencies: LimitedKeysDependencies) {
+  constructor(dependencies: KeyInsightDependencies) {
     const { limits, queries, self, log, timeline, usage, keysOf, logsKeys = false } = dependencies
     const { ids, hashesKeys, nowMs } = limits
     const hashOf = (name: string, key: string) =>

@@ -41,7 +41,7 @@ import type {
   RequestedLimit,
 } from './protocol.ts'
 import { createResponse, isExceeded } from './response.ts'
-import type { GatewaySettings } from './settings.ts'
+import type { EnvoySettings } from './settings.ts'
 
 const SECOND_MS = 1_000
 /** Lets the gateway continue at once, instead of when its deadline has passed. */
@@ -56,10 +56,10 @@ const NO_LIMITS: RateLimitError = {
 }
 
 /** Answers gateways by the rules of a node. */
-export class GatewayLimits implements RateLimitService {
+export class EnvoyLimits implements RateLimitService {
   readonly #node: CountingNode
   readonly #metrics: Metrics
-  readonly #settings: GatewaySettings
+  readonly #settings: EnvoySettings
   readonly #shedding: RequestShedding
   readonly #tracing: Tracing | undefined
   #book: RuleBook | undefined
@@ -71,7 +71,7 @@ export class GatewayLimits implements RateLimitService {
   constructor(
     node: CountingNode,
     metrics: Metrics,
-    settings: GatewaySettings,
+    settings: EnvoySettings,
     shedding: RequestShedding,
     tracing?: Tracing,
   ) {

@@ -5,7 +5,7 @@ import type { Listeners } from '../listeners.ts'
 import type { RateLimitService } from './protocol.ts'
 import type { QuotaService } from './quota-protocol.ts'
 
-export interface GatewayListenerDependencies {
+export interface EnvoyListenerDependencies {
   readonly service: RateLimitService
   /** Absent: the quota protocol is answered with UNIMPLEMENTED. */
   readonly quotas?: QuotaService | undefined
@@ -16,10 +16,10 @@ export interface GatewayListenerDependencies {
 }
 
 /** Adds a listener for gateways to the node's others. Returns its URL. */
-export async function listenForGateways(
+export async function listenForEnvoy(
   listeners: Listeners,
   address: string,
-  { service, quotas, draining, onInternalError, tracing }: GatewayListenerDependencies,
+  { service, quotas, draining, onInternalError, tracing }: EnvoyListenerDependencies,
 ): Promise<string> {
   // Loaded on demand, because most nodes have no gateway.
   const { RateLimitServer } = await import('./server/rate-limit-server.ts')

@@ -7,7 +7,7 @@ import type {
   RequestedLimit,
   ResponseHeader,
 } from './protocol.ts'
-import type { GatewaySettings } from './settings.ts'
+import type { EnvoySettings } from './settings.ts'
 
 /** The status of a descriptor. It distinguishes exceeded quotas from exceeded limits. */
 export type LimitStatus = DescriptorStatus | OverQuota
@@ -28,7 +28,7 @@ const NO_HEADERS: readonly ResponseHeader[] = []
 
 /** @param decision Who decided. Undefined if the answer does not contain it. */
 export function createResponse(
-  settings: GatewaySettings,
+  settings: EnvoySettings,
   call: CountedCall,
   isRefused: boolean,
   decision: MetadataValue | undefined,
@@ -70,7 +70,7 @@ function toDescriptorStatus(status: LimitStatus): DescriptorStatus {
 
 /** The headers describe the last exceeded limit, otherwise the first with the least left. */
 function createHeaders(
-  settings: GatewaySettings,
+  settings: EnvoySettings,
   statuses: readonly LimitStatus[],
 ): readonly ResponseHeader[] {
   const limited = statuses.filter(({ currentLimit }) => currentLimit !== undefined)

@@ -1,7 +1,7 @@
 import { plainValue } from '../../base/options/option-text.ts'
 
 /** The settings of envoyproxy/ratelimit that Weir knows, by the names of their variables. */
-export interface GatewaySettings {
+export interface EnvoySettings {
   /** No call is refused. */
   readonly SHADOW_MODE: boolean
   /** All limits are in quota mode. */
@@ -31,7 +31,7 @@ export interface GatewaySettings {
   readonly areLimitsSent?: boolean
 }
 
-const DEFAULTS: GatewaySettings = {
+const DEFAULTS: EnvoySettings = {
   SHADOW_MODE: false,
   QUOTA_MODE: false,
   STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT: undefined,
@@ -49,20 +49,20 @@ const DEFAULTS: GatewaySettings = {
  *
  * @throws Error if a value is neither true nor false, or no name of a header
  */
-export function readGatewaySettings(
+export function readEnvoySettings(
   variables: Readonly<Record<string, string | undefined>>,
-): GatewaySettings {
+): EnvoySettings {
   const entries = Object.entries(DEFAULTS).map(([name, fallback]) => {
     const text = plainValue(variables[name] ?? '')
     if (text === '') return [name, fallback]
     if (name === 'RESPONSE_DYNAMIC_METADATA') return [name, readMetadata(name, text)]
     return [name, typeof fallback === 'string' ? readHeader(name, text) : readFlag(name, text)]
   })
-  return Object.fromEntries(entries) as GatewaySettings
+  return Object.fromEntries(entries) as EnvoySettings
 }
 
 /** The settings for loading the configuration. */
-export function configOptions(settings: GatewaySettings) {
+export function configOptions(settings: EnvoySettings) {
   return {
     mergesDomains: settings.MERGE_DOMAIN_CONFIG,
     canStartRefused: settings.HEALTHY_WITH_AT_LEAST_ONE_CONFIG_LOADED,

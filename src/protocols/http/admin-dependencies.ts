@@ -1,9 +1,9 @@
 import type { AdaptiveLimits } from '../../control/adaptive/adaptive-limits.ts'
 import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
 import type { Rollouts } from '../../control/rollouts/rollouts.ts'
-import type { KeyParts } from '../../insight/allotments/key-allotments.ts'
+import type { KeyAllotments } from '../../insight/allotments/key-allotments.ts'
 import type { ClusterTimeline } from '../../insight/cluster-timeline.ts'
-import type { LimitedKeys } from '../../insight/keys/key-insight.ts'
+import type { KeyInsight } from '../../insight/keys/key-insight.ts'
 import type { ClusterOverview } from '../../insight/overview/cluster-overview.ts'
 import type { HttpServerDependencies } from './http-server.ts'
 
@@ -12,12 +12,12 @@ export interface AdminServerDependencies extends HttpServerDependencies {
   /** The limits that operators set at run time. */
   readonly limits: ManagedLimits
   readonly rollouts: Rollouts
-  readonly limitedKeys: Pick<
-    LimitedKeys,
+  readonly keyInsight: Pick<
+    KeyInsight,
     'top' | 'refusals' | 'usage' | 'peaks' | 'keyRefusals' | 'search' | 'comparison' | 'quotas'
   >
   /** Absent: inspections do not say who holds parts of a key. */
-  readonly keyParts?: Pick<KeyParts, 'find'>
+  readonly keyAllotments?: Pick<KeyAllotments, 'find'>
   readonly adaptiveLimits: AdaptiveLimits
   readonly overview: ClusterOverview
   readonly timeline: Pick<ClusterTimeline, 'list'>

@@ -17,9 +17,9 @@ import { addLimitHistoryRoutes, addLimitRoutes } from './routes/control/limits.t
 import { addResetRoute } from './routes/control/reset.ts'
 import { addRolloutRoutes } from './routes/control/rollouts.ts'
 import { addComparisonRoute } from './routes/insight/comparison.ts'
-import { addGatewayConfigRoute } from './routes/insight/envoy-config.ts'
+import { addEnvoyConfigRoute } from './routes/insight/envoy-config.ts'
 import { addInspectionRoutes } from './routes/insight/inspection.ts'
-import { addLimitedKeysRoutes } from './routes/insight/keys.ts'
+import { addKeyRoutes } from './routes/insight/keys.ts'
 import { livePageRoutes } from './routes/insight/live-page.ts'
 import { addOverviewRoute } from './routes/insight/overview.ts'
 import { addQuotasRoute } from './routes/insight/quotas.ts'
@@ -40,13 +40,13 @@ const GUARDED_ROUTES = [
   addLimitHistoryRoutes,
   addLimitFileRoutes,
   addRolloutRoutes,
-  addLimitedKeysRoutes,
+  addKeyRoutes,
   addAdaptiveLimitRoutes,
   addTimelineRoute,
   addComparisonRoute,
   addQuotasRoute,
   addMetricsRoute,
-  addGatewayConfigRoute,
+  addEnvoyConfigRoute,
   addResetRoute,
 ]
 

@@ -1,9 +1,9 @@
 import type { FastifyError, FastifyInstance, RouteHandlerMethod } from 'fastify'
 import type { AdaptiveLimits } from '../../control/adaptive/adaptive-limits.ts'
-import type { KeyParts } from '../../insight/allotments/key-allotments.ts'
-import type { LimitedKeys } from '../../insight/keys/key-insight.ts'
+import type { KeyAllotments } from '../../insight/allotments/key-allotments.ts'
+import type { KeyInsight } from '../../insight/keys/key-insight.ts'
 import type { HeaderFamily } from '../../rules/definition.ts'
-import { InstrumentedChecks } from '../../runtime/checks/checks.ts'
+import { Checks } from '../../runtime/checks/checks.ts'
 import type { RequestOutcome, Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
 import { createClientAddressReader } from '../server/auth/client-address.ts'
@@ -39,16 +39,16 @@ export interface DataServerOptions {
 export function buildDataServer(
   dependencies: HttpServerDependencies & {
     /** Absent: explanations do not say how often a key was refused. */
-    readonly limitedKeys?: Pick<LimitedKeys, 'keyRefusals'>
+    readonly keyInsight?: Pick<KeyInsight, 'keyRefusals'>
     /** Absent: explanations do not say who holds parts of a key. */
-    readonly keyParts?: Pick<KeyParts, 'find'>
+    readonly keyAllotments?: Pick<KeyAllotments, 'find'>
     readonly adaptiveLimits?: Pick<AdaptiveLimits, 'report'>
   },
   options: DataServerOptions,
 ): HttpServer {
   const { node, metrics, tracing, openings, shedding, adaptiveLimits } = dependencies
   const { trustedProxies = LOOPBACK_NETWORKS, certificate, sharesDoors } = options
-  const checks = new InstrumentedChecks(node, metrics, tracing, shedding)
+  const checks = new Checks(node, metrics, tracing, shedding)
   const headers = new RateLimitHeaders(node, options.headers ?? 'draft-11')
   const isTrustedProxy = createProxyMatcher(trustedProxies)
   const clientAddress = createClientAddressReader({
@@ -62,8 +62,8 @@ export function buildDataServer(
       if (tracing !== undefined) traceRoutes(app, tracing)
       addScope(app, addCheckRoute, {
         ...{ node, checks, headers },
-        keyRefusals: dependencies.limitedKeys?.keyRefusals,
-        keyParts: dependencies.keyParts,
+        keyRefusals: dependencies.keyInsight?.keyRefusals,
+        keyAllotments: dependencies.keyAllotments,
       })
       addScope(app, addGateRoute, { checks, headers })
       addScope(app, addForwardAuthRoutes, proxyOptions)

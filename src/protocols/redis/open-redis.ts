@@ -1,5 +1,5 @@
 import type { RuleBook } from '../../rules/rule-book.ts'
-import { InstrumentedChecks } from '../../runtime/checks/checks.ts'
+import { Checks } from '../../runtime/checks/checks.ts'
 import type { RunningNode } from '../../runtime/node-api.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { InternalErrorListener } from '../http/errors/error-handler.ts'
@@ -44,7 +44,7 @@ export async function listenForRedisClients(
   const { rejectedRequests } = metrics
   const dependencies = {
     throttle,
-    checks: new InstrumentedChecks(node, metrics),
+    checks: new Checks(node, metrics),
     nodeName: node.name,
     tokens: () => listeners.redisTokens,
     countUnauthorized: (reason: 'missing' | 'wrong') => rejectedRequests.countUnauthorized(reason),

@@ -18,7 +18,7 @@ export const NO_RULES = new RuleBook({ rules: [], tiers: [], overrides: [] })
  *
  * @throws RulesError
  */
-export async function addGatewayRules(
+export async function addEnvoyRules(
   own: RuleBook,
   { path, received, ...options }: ConfigOrigin,
   listener?: WarningListener,

@@ -1,5 +1,5 @@
 import { type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
-import { isDivisible, PART_BURST_MIN } from '../../core/limiter/lease-grant.ts'
+import { ALLOTMENT_BURST_MIN, isDivisible } from '../../core/limiter/lease-grant.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import {
   hasDenyActions,
@@ -82,7 +82,7 @@ function warnAboutOneOwner(path: Path, rule: RuleDefinition): UnlocatedError[] {
   const fix =
     whole === undefined
       ? 'block and drain_on_deny need one owner: remove them'
-      : `${renderLimit(whole)} needs one owner: choose a token bucket or an aligned window with at least ${PART_BURST_MIN} tokens`
+      : `${renderLimit(whole)} needs one owner: choose a token bucket or an aligned window with at least ${ALLOTMENT_BURST_MIN} tokens`
   const message = `regions: lease has no effect, because ${fix}, or remove regions`
   return [{ path, at: 'value', code: 'regions_not_leased', message }]
 }

@@ -44,7 +44,7 @@ export interface IndexedRejection {
  * a promise. There is a promise only for a single check that waits for another node, or for a batch
  * that contains such a check.
  */
-export class InstrumentedChecks {
+export class Checks {
   readonly #node: RunningNode
   readonly #counters: CheckCounters
   readonly #tracing: Tracing | undefined

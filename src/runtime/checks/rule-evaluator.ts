@@ -235,12 +235,12 @@ export class RuleEvaluator {
     }
     // With several rules, a slot of one would be lost if another refuses.
     const isOneRule = matched.length + missing.length === 1
-    const terms = isOneRule ? facts : { timeoutMs: facts.timeoutMs, priority: facts.priority }
+    const modifiers = isOneRule ? facts : { timeoutMs: facts.timeoutMs, priority: facts.priority }
     const checks = [
       ...missing.map(
         (one): PreparedCheck => ({ type: 'answered', answer: this.#missingKeyAnswer(one) }),
       ),
-      ...matched.map((one) => this.#prepare(one, cost, terms)),
+      ...matched.map((one) => this.#prepare(one, cost, modifiers)),
     ]
     const result = this.#book.hasCanaries
       ? observeGroups(() => checkAllRules(this.#backend, checks, this.#nowMs))

@@ -7,7 +7,7 @@ import { usedRatios } from './used-ratios.ts'
 
 /** The gauges of a node. */
 export function createGaugeSource(
-  { replica, limiter, parts }: Node,
+  { replica, limiter, allotments }: Node,
   nowMs: () => number,
   clockErrorMs: () => number,
 ): GaugeSource {
@@ -23,7 +23,7 @@ export function createGaugeSource(
       clusterStatus(replica, nowMs()).members.filter(({ id }) =>
         membership.placement.has(id as NodeId),
       ),
-    parts: () => ({ held: parts.heldCount, keys: parts.ledger.keyCount }),
+    allotments: () => ({ held: allotments.heldCount, keys: allotments.ledger.keyCount }),
     isRemote: replica.regions.own === undefined ? undefined : remoteNameMatcher(replica),
   }
 }

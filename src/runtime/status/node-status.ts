@@ -115,7 +115,7 @@ function settingsOf(description: NodeDescription | undefined): Settings | null {
 }
 
 function leasedRulesOf({ rules }: Limiter): string[] {
-  const leased = [...rules].filter(({ rule, hasParts }) => hasParts && !rule.isInternal)
+  const leased = [...rules].filter(({ rule, hasAllotments }) => hasAllotments && !rule.isInternal)
   return [...new Set(leased.map(({ rule }) => ruleNameOf(rule.name)))]
 }
 

@@ -3,7 +3,7 @@ import type { Observations } from './histogram.ts'
 import type { MetricRegistry } from './metric-registry.ts'
 
 /** Hits of one limit of a gateway, in one window. */
-export interface GatewayHits {
+export interface EnvoyHits {
   readonly hits: number
   /** Of the limit and its window. */
   readonly limit: number
@@ -29,7 +29,7 @@ const LATENCY_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10
 const METHOD = { grpc_method: 'ShouldRateLimit' } as const
 
 /** The metrics of envoyproxy/ratelimit, for existing dashboards and alerts. */
-export class GatewayMetrics {
+export class EnvoyMetrics {
   readonly #series = new Map<string, Series>()
   /** By the path of a configured limit, whose object stays the same. */
   readonly #byPath = new WeakMap<readonly string[], Series>()
@@ -65,7 +65,7 @@ export class GatewayMetrics {
   }
 
   /** `path`: the keys of the limit, with the values that the configuration has for them. */
-  countHits(domain: string, path: readonly string[], hits: GatewayHits): void {
+  countHits(domain: string, path: readonly string[], hits: EnvoyHits): void {
     const series = this.#byPath.get(path) ?? this.#find(domain, path)
     if (series !== undefined) addHits(series.counts, hits)
   }
@@ -98,7 +98,7 @@ export class GatewayMetrics {
 }
 
 /** Hits that reach the limit are near it, and only those above it are over it. */
-function addHits(counts: Counts, { hits, limit, before, isShadow }: GatewayHits): void {
+function addHits(counts: Counts, { hits, limit, before, isShadow }: EnvoyHits): void {
   const after = before + hits
   const over = Math.max(0, after - Math.max(before, limit))
   const near = Math.floor(Math.fround(Math.fround(limit) * NEAR_LIMIT_RATIO))

@@ -27,8 +27,8 @@ export interface GaugeSource {
   clockOffsetsMs(): ReadonlyMap<string, number>
   /** The members in the ring. */
   members(): readonly MemberVersion[]
-  /** The parts that this node holds, and the keys of which it has granted parts. */
-  parts(): { readonly held: number; readonly keys: number }
+  /** The allotments that this node holds, and the keys of which it has granted allotments. */
+  allotments(): { readonly held: number; readonly keys: number }
   /** Whether the member with this name is in another region. Absent if this node has no region. */
   readonly isRemote?: ((name: string) => boolean) | undefined
 }
@@ -70,8 +70,10 @@ export function registerGauges(
       if (region !== undefined) info.set({ node: name, region }, 1)
     }
   })
-  add('rate_limiter_held_parts', [], (parts, values) => parts.set(values.parts().held))
-  add('rate_limiter_divided_keys', [], (keys, values) => keys.set(values.parts().keys))
+  add('rate_limiter_held_parts', [], (allotments, values) =>
+    allotments.set(values.allotments().held),
+  )
+  add('rate_limiter_divided_keys', [], (keys, values) => keys.set(values.allotments().keys))
   add('rate_limiter_clock_error_seconds', [], (seconds, values) =>
     seconds.set(values.clockErrorMs() / 1_000),
   )

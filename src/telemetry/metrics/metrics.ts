@@ -6,7 +6,7 @@ import { CheckCounters, type CountedRules } from './check-counters.ts'
 import { registerCheckMetrics } from './check-metrics.ts'
 import { ComparisonMetrics } from './comparison-metrics.ts'
 import { ConfigMetrics, type ReloadResult } from './config-metrics.ts'
-import { GatewayMetrics } from './envoy-metrics.ts'
+import { EnvoyMetrics } from './envoy-metrics.ts'
 import { type GaugeSource, registerGauges } from './gauges.ts'
 import type { Observations } from './histogram.ts'
 import { type LabelCounter, labelValues } from './labelled-counters.ts'
@@ -115,7 +115,7 @@ export class Metrics {
   readonly adaptiveLimits: AdaptiveMetrics
   readonly quotas: QuotaMetrics
   readonly comparisons: ComparisonMetrics
-  readonly gateways: GatewayMetrics
+  readonly gateways: EnvoyMetrics
 
   constructor(options: MetricsOptions) {
     const { book, lostLogLines = () => 0 } = options
@@ -151,7 +151,7 @@ export class Metrics {
     this.adaptiveLimits = new AdaptiveMetrics(registry)
     this.quotas = new QuotaMetrics(registry)
     this.comparisons = new ComparisonMetrics(registry)
-    this.gateways = new GatewayMetrics(registry)
+    this.gateways = new EnvoyMetrics(registry)
     this.#config = new ConfigMetrics(book.version, registry)
     this.rejectedRequests = new RejectedRequests(registry, this.checks.recentAnswers)
     this.#keysEvicted = registry.counter('rate_limiter_keys_evicted_total')

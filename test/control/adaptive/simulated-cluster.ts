@@ -123,7 +123,7 @@ export class SimulatedCluster {
       timeline,
       book: () => BOOK,
       nowMs: () => this.nodes.nowMs,
-      apply: (adaptations) => node.terms.adapt(adaptations),
+      apply: (adaptations) => node.modifiers.adapt(adaptations),
     })
     this.lives.set(id, { limits, timeline, answer })
   }

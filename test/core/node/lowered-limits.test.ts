@@ -4,7 +4,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { UNPARTITIONED } from '../../../src/core/limiter/admission.ts'
 import type { Adjustment } from '../../../src/core/limiter/check.ts'
 import { adjustLowered } from '../../../src/core/limiter/modifiers/lowered-limits.ts'
-import { decideOnTerms } from '../../../src/core/limiter/modifiers/modifiers.ts'
+import { decideWithModifiers } from '../../../src/core/limiter/modifiers/modifiers.ts'
 import type { Algorithm, LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import {
   check,
@@ -23,8 +23,15 @@ function loweredLimiter(policy: LimitPolicy) {
   const limiter = limiterOf([ruleOf(policy)])
   const state = stateOf(limiter)
   const isAllowed = (percent: number, atMs: number, cost = 1, isLowPriority = false) => {
-    const terms = { percent, isLowPriority, maxWaitMs: undefined, slots: undefined }
-    const { type } = decideOnTerms(state, state.hash('key'), cost, UNPARTITIONED, terms, atMs)
+    const modifiers = { percent, isLowPriority, maxWaitMs: undefined, slots: undefined }
+    const { type } = decideWithModifiers(
+      state,
+      state.hash('key'),
+      cost,
+      UNPARTITIONED,
+      modifiers,
+      atMs,
+    )
     return type === 'allowed'
   }
   const adjust = (action: Adjustment, percent: number, atMs: number, cost = 1) => {
@@ -124,7 +131,7 @@ test.for(BUCKET_AND_WINDOWS.slice(0, 3))(
 function loweredCluster(percent: number) {
   const limits = [{ rate: { count: 100, periodMs: 1_000 }, burst: 20 }]
   const cluster = settledCluster({ rules: [{ name: 'demo', limits }] })
-  for (const id of cluster.ids) cluster.node(id).terms.adapt(new Map([['demo', { percent }]]))
+  for (const id of cluster.ids) cluster.node(id).modifiers.adapt(new Map([['demo', { percent }]]))
   return cluster
 }
 

@@ -62,7 +62,7 @@ test('a lowered limit keeps the reserved slots, and spaces new ones further', ()
   const { cluster, owner } = clusterWith(PER_20_MS)
   const delaysMs = () => [1, 2, 3].map(() => cluster.check(owner, WAITING).delayMs)
   expect(delaysMs()).toEqual([undefined, 20, 40])
-  cluster.node(owner).terms.adapt(new Map([['demo', { percent: 10 }]]))
+  cluster.node(owner).modifiers.adapt(new Map([['demo', { percent: 10 }]]))
   expect(delaysMs()).toEqual([60, 260, 460])
 })
 

@@ -19,7 +19,7 @@ const ATTEMPT_MS = 2_000
 /** How long each mixture of releases is observed. */
 const STEADY_MS = 1_500
 /** Longer than owners wait with parts after a change of the ring. */
-const PARTS_WAIT_MS = 8_000
+const ALLOTMENTS_WAIT_MS = 8_000
 const DEADLINE_MS = 20_000
 
 const rulesText = (more: string) => `version: 1
@@ -125,10 +125,10 @@ async function upgradeAndRollBack(cluster: MixedCluster, clients: Clients): Prom
   await replace('n1', 'new')
   await expectOneOwner(cluster, 'n2, n3', STEADY_MS)
   await replace('n2', 'new')
-  await expectOneOwner(cluster, 'n3', PARTS_WAIT_MS)
+  await expectOneOwner(cluster, 'n3', ALLOTMENTS_WAIT_MS)
   clients.hasOldMember = false
   await replace('n3', 'new')
-  await after(PARTS_WAIT_MS)
+  await after(ALLOTMENTS_WAIT_MS)
   const from = clients.log.length
   await within(DEADLINE_MS, async () => {
     return clients.log.slice(from).some((one) => isByRegion(one) && one.answer?.allowed)

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { readRuleBook, type WholeMode } from '../../../src/control/reload/rules-reloader.ts'
 import { RolloutEditor } from '../../../src/control/rollouts/rollout-editor.ts'
-import { GatewayLimits } from '../../../src/protocols/envoy/envoy-limits.ts'
+import { EnvoyLimits } from '../../../src/protocols/envoy/envoy-limits.ts'
 import type { RateLimitRequest } from '../../../src/protocols/envoy/protocol.ts'
-import { readGatewaySettings } from '../../../src/protocols/envoy/settings.ts'
+import { readEnvoySettings } from '../../../src/protocols/envoy/settings.ts'
 import { Shedding } from '../../../src/protocols/server/overload/shedding.ts'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
 import { createMetrics } from '../../../src/telemetry/metrics/metrics.ts'
@@ -52,7 +52,7 @@ async function start(variables: Record<string, string> = {}, mode?: WholeMode, c
   }
   const node = new MemoryNode(book, { metrics, observer })
   const shedding = new Shedding(metrics.rejectedRequests)
-  const limits = new GatewayLimits(node, metrics, readGatewaySettings(variables), shedding)
+  const limits = new EnvoyLimits(node, metrics, readEnvoySettings(variables), shedding)
   return { limits, metrics, node, observed }
 }
 
@@ -327,15 +327,15 @@ test('the dynamic metadata says if a decision is not exact', async () => {
 })
 
 test('settings can come from a file of variables', () => {
-  expect(readGatewaySettings({ SHADOW_MODE: 'true\r', QUOTA_MODE: '"1"' })).toMatchObject({
+  expect(readEnvoySettings({ SHADOW_MODE: 'true\r', QUOTA_MODE: '"1"' })).toMatchObject({
     SHADOW_MODE: true,
     QUOTA_MODE: true,
   })
 })
 
 test('settings with other values are errors', () => {
-  expect(() => readGatewaySettings({ SHADOW_MODE: 'yes' })).toThrow('neither true nor false')
-  expect(() => readGatewaySettings({ LIMIT_LIMIT_HEADER: 'a b' })).toThrow('not the name')
+  expect(() => readEnvoySettings({ SHADOW_MODE: 'yes' })).toThrow('neither true nor false')
+  expect(() => readEnvoySettings({ LIMIT_LIMIT_HEADER: 'a b' })).toThrow('not the name')
 })
 
 test('the keys of descriptors are shown to the observer', async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { GatewayLimits } from '../../../src/protocols/envoy/envoy-limits.ts'
+import { EnvoyLimits } from '../../../src/protocols/envoy/envoy-limits.ts'
 import type { Descriptor } from '../../../src/protocols/envoy/protocol.ts'
-import { readGatewaySettings } from '../../../src/protocols/envoy/settings.ts'
+import { readEnvoySettings } from '../../../src/protocols/envoy/settings.ts'
 import { Shedding } from '../../../src/protocols/server/overload/shedding.ts'
 import { parseRules } from '../../../src/rules/load.ts'
 import { createMetrics } from '../../../src/telemetry/metrics/metrics.ts'
@@ -50,7 +50,7 @@ function start() {
   const metrics = createMetrics({ book })
   const node = new MemoryNode(book, { metrics })
   const shedding = new Shedding(metrics.rejectedRequests)
-  const limits = new GatewayLimits(node, metrics, readGatewaySettings({}), shedding)
+  const limits = new EnvoyLimits(node, metrics, readEnvoySettings({}), shedding)
   return async (domain: string, ...descriptors: Descriptor[]) => {
     const answer = await limits.shouldRateLimit({ domain, hitsAddend: 0, descriptors })
     return 'error' in answer ? answer : answer.statuses

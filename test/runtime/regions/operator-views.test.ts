@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { partText } from '../../../src/insight/allotments/allotment-of-key.ts'
+import { allotmentText } from '../../../src/insight/allotments/allotment-of-key.ts'
 import type { Overview } from '../../../src/insight/overview/cluster-overview.ts'
 import { clusterOf, inspectionOf } from '../../support/real-cluster.ts'
 import { within } from '../../support/real-node.ts'
@@ -110,5 +110,5 @@ test('every node shows who holds the parts of a key', async () => {
 
 test('the part of a proxy says so', () => {
   const part = { region: 'us', node: 'n2', percent: 12.5, proxy: 3 }
-  expect(partText(part)).toBe('an Envoy at n2 in us 12.5 %')
+  expect(allotmentText(part)).toBe('an Envoy at n2 in us 12.5 %')
 })

@@ -1,4 +1,4 @@
-import { PART_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { overshootOf } from '../../../sim/checkers/model/overshoot.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
@@ -48,7 +48,7 @@ export class ProxyCluster {
       onInterval: () => this.#tick(),
       onMalformedFrame: fail,
     })
-    world.runUntil(READY_MS + PART_MS)
+    world.runUntil(READY_MS + ALLOTMENT_MS)
     this.#startMs = world.nowMs
     const context = {
       world,

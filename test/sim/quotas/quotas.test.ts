@@ -33,7 +33,7 @@ describe('proxies that share a limit', () => {
     cluster.run(10_000)
     cluster.demand(0, 0)
     cluster.run(50_000)
-    const parts = cluster.world.nodeIds.map((id) => cluster.world.host(id).node.parts)
+    const parts = cluster.world.nodeIds.map((id) => cluster.world.host(id).node.allotments)
     expect(parts.map(({ heldCount, ledger }) => heldCount + ledger.keyCount)).toEqual([0, 0, 0])
     expect(cluster.shares()).toEqual([0, 0])
   })
@@ -46,7 +46,7 @@ describe('proxies that share a limit', () => {
     cluster.proxies[0]?.restart()
     cluster.run(6_000)
     for (const id of cluster.world.nodeIds)
-      expect(cluster.world.host(id).node.parts.heldCount).toBe(0)
+      expect(cluster.world.host(id).node.allotments.heldCount).toBe(0)
   })
 
   test.each<LimitInput>([

@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from 'vitest'
-import { PART_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
 import { createNode, type NodeOptions } from '../../../src/index.ts'
 import type { BucketAction, BucketId } from '../../../src/protocols/envoy/quota-protocol.ts'
 import { outputOf } from '../../cli/command-output.ts'
@@ -40,7 +40,7 @@ export async function startQuotaNode(options: NodeOptions) {
     await node.listenAdmin(any),
   ]
   // No share grows for this time after the start.
-  clock.skip(PART_MS)
+  clock.skip(ALLOTMENT_MS)
   return {
     ...{ node, clock, admin, url },
     /** Opens a stream, which ends with the test. */

@@ -1,7 +1,7 @@
 import { renderError } from '../../../base/documents/diagnostic.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
-import { configOptions, readGatewaySettings } from '../../../protocols/envoy/settings.ts'
+import { configOptions, readEnvoySettings } from '../../../protocols/envoy/settings.ts'
 import { loadConfig } from '../../../rules/envoy/load-config.ts'
 import { findLosses, renderRules } from '../../../rules/envoy/render-rules.ts'
 import { RulesError } from '../../../rules/rules-error.ts'
@@ -11,7 +11,7 @@ export async function convertRules(
   { path }: { readonly path: string },
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const options = configOptions(readGatewaySettings(terminal.variables))
+  const options = configOptions(readEnvoySettings(terminal.variables))
   try {
     const { shape, domains } = await loadConfig(path, options, {
       nowMs: Date.now(),

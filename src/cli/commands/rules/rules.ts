@@ -3,9 +3,9 @@ import { type PrintableError, renderError } from '../../../base/documents/diagno
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import { alignColumns } from '../../../base/terminal/table.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
-import { configOptions, readGatewaySettings } from '../../../protocols/envoy/settings.ts'
+import { configOptions, readEnvoySettings } from '../../../protocols/envoy/settings.ts'
 import { isTiered, type LimitSet } from '../../../rules/definition.ts'
-import { addGatewayRules, NO_RULES } from '../../../rules/envoy/envoy-rules.ts'
+import { addEnvoyRules, NO_RULES } from '../../../rules/envoy/envoy-rules.ts'
 import { loadRules } from '../../../rules/load.ts'
 import { renderLimit, renderLimits } from '../../../rules/render-limit.ts'
 import type { RuleBook } from '../../../rules/rule-book.ts'
@@ -24,8 +24,8 @@ export async function loadRulesOrFail(file: string, listener?: WarningListener):
     const isFolder = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true
     const rules = isFolder ? undefined : await loadRulesIn(file, listener)
     if (rules !== undefined) return rules
-    const options = configOptions(readGatewaySettings(process.env))
-    return await addGatewayRules(NO_RULES, { path: file, ...options }, listener)
+    const options = configOptions(readEnvoySettings(process.env))
+    return await addEnvoyRules(NO_RULES, { path: file, ...options }, listener)
   } catch (error) {
     if (!(error instanceof RulesError)) throw error
     throw new CommandError(['the rules are not valid', ...error.message.split('\n')], {

@@ -1,4 +1,4 @@
-import { GatewayLimits } from '../../../protocols/envoy/envoy-limits.ts'
+import { EnvoyLimits } from '../../../protocols/envoy/envoy-limits.ts'
 import type { RateLimitService } from '../../../protocols/envoy/protocol.ts'
 import { encodeRequest } from '../../../protocols/envoy/server/codec/request.ts'
 import { packMessage } from '../../../protocols/envoy/server/grpc/message.ts'
@@ -7,7 +7,7 @@ import { encodeFrame, FRAME_FLAGS, PREFACE } from '../../../protocols/envoy/serv
 import { encodeHeaders } from '../../../protocols/envoy/server/http2/hpack/encode-headers.ts'
 import { Http2Connection } from '../../../protocols/envoy/server/http2/http2-connection.ts'
 import { SHOULD_RATE_LIMIT, StreamHandler } from '../../../protocols/envoy/server/stream-handler.ts'
-import { readGatewaySettings } from '../../../protocols/envoy/settings.ts'
+import { readEnvoySettings } from '../../../protocols/envoy/settings.ts'
 import { Shedding } from '../../../protocols/server/overload/shedding.ts'
 import { buildRules } from '../../../rules/envoy/build-rules.ts'
 import { buildLevel } from '../../../rules/envoy/build-tree.ts'
@@ -30,7 +30,7 @@ export async function warmUp(onInternalError: (error: unknown) => void): Promise
   const cluster = await PracticeCluster.start(createBook())
   const { runtime, metrics } = cluster.first
   const shedding = new Shedding(metrics.rejectedRequests)
-  const service = new GatewayLimits(runtime, metrics, readGatewaySettings({}), shedding)
+  const service = new EnvoyLimits(runtime, metrics, readEnvoySettings({}), shedding)
   const gateway = new GatewayClient(service, onInternalError)
   for (let number = 0; number < CALLS; number++) await gateway.call(DOMAIN, KEY, `${number}`)
   cluster.stop()

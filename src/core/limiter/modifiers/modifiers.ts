@@ -10,7 +10,7 @@ import { loweredStore } from './lowered-limits.ts'
 import { addMissingSlots, reserveSlot, tooLate, UNSURE_RETRY_MS } from './slots.ts'
 
 /** What decides a check besides its cost and its limits. Most checks have none of it. */
-export interface Terms {
+export interface Modifiers {
   /** How much of the limits applies, from 1 to 100. */
   readonly percent: number
   /** Whether the check is refused first while the limits are lowered. */
@@ -24,12 +24,12 @@ export interface Terms {
 }
 
 /** Like `decide`, with lowered limits and reserved slots. */
-export function decideOnTerms(
+export function decideWithModifiers(
   state: RuleState,
   key: KeyHash,
   cost: number,
   partitionLimit: PartitionLimit,
-  { percent, isLowPriority, maxWaitMs, slots: allSlots, isUnsure }: Terms,
+  { percent, isLowPriority, maxWaitMs, slots: allSlots, isUnsure }: Modifiers,
   nowMs: number,
 ): Decision {
   const slots = isOneTokenBucket(state) ? allSlots : undefined

@@ -113,7 +113,7 @@ export function applyLevels(
   // The key may also have a history here, like at the sender.
   if (!beginsWith(block.meters, meterNumbers(state.store))) return
   const { entries, meters } = block
-  const transitMs = state.hasParts ? TRANSIT_MS_MAX : 0
+  const transitMs = state.hasAllotments ? TRANSIT_MS_MAX : 0
   const size = 2 + (LEVEL_FIELDS * meters.length) / METER_FIELDS
   for (let at = 0; at < entries.length; at += size) {
     const hi = entries[at] as number

@@ -32,7 +32,7 @@ export class CountsMerger {
   /** Entries that are further ahead of this node's clock are rejected. */
   readonly #aheadMsMax: number
   readonly #onCredit: OnCredit
-  readonly #hasParts: (table: string) => boolean
+  readonly #hasAllotments: (table: string) => boolean
   #result: MutableMergeResult = emptyResult()
 
   constructor(
@@ -40,13 +40,13 @@ export class CountsMerger {
     findTable: FindTable,
     aheadMsMax: number,
     onCredit: OnCredit,
-    hasParts: (table: string) => boolean,
+    hasAllotments: (table: string) => boolean,
   ) {
     this.#actors = actors
     this.#findTable = findTable
     this.#aheadMsMax = aheadMsMax
     this.#onCredit = onCredit
-    this.#hasParts = hasParts
+    this.#hasAllotments = hasAllotments
   }
 
   /**
@@ -207,7 +207,8 @@ export class CountsMerger {
     const { entries } = block
     const isActing = store.table.hasFlag(key, ACTING)
     const isCredit = store.table.hasFlag(row, CREDIT)
-    const isOfHolder = isActing && store.partitionMultiplier(key) > 1 && this.#hasParts(block.rule)
+    const isOfHolder =
+      isActing && store.partitionMultiplier(key) > 1 && this.#hasAllotments(block.rule)
     let most = 0
     let cursor = at + 3
     for (let index = 0; index < store.limits.length; index++) {

@@ -67,7 +67,7 @@ export class RuleState {
   /** Whether every node decides the rule's keys locally. */
   readonly isLocalMode: boolean
   /** Whether regions hold parts of the keys, or each counts them by itself. */
-  readonly hasParts: boolean
+  readonly hasAllotments: boolean
   readonly isPerRegion: boolean
   /** Undefined while the rule has only one table. */
   tables: KeyTables | undefined
@@ -80,7 +80,7 @@ export class RuleState {
     this.isLocalMode = rule.local === true && limits.every(supportsLocalMode)
     this.isShaping = limits.some((limit) => limit.isShaping)
     this.isPerRegion = rule.regions === 'each'
-    this.hasParts = rule.regions === 'lease' && !rule.local && rule.limits.every(isDivisible)
+    this.hasAllotments = rule.regions === 'lease' && !rule.local && rule.limits.every(isDivisible)
     const hasOneDecider = !rule.local && !this.isPerRegion
     const wantsLeases = rule.leases ?? (!rule.isInternal && isFast(rule, limits))
     this.allowsLeases = wantsLeases && hasOneDecider && limits.every(isLeasable)

@@ -1,20 +1,20 @@
 import type { ForwardedCheck } from '../../../../cluster/message.ts'
 import { limitFraction } from '../../../../cluster/partition/partition-policy.ts'
 import {
+  type AllotmentGrant,
+  type AllotmentReport,
   NO_PROXY,
-  type PartGrant,
-  type PartReport,
   TOKEN_PARTS,
-  type TransferredPart,
+  type TransferredAllotment,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
 import {
-  KEY_PARTS_MAX,
-  PART_MS,
-  PART_RENEWAL_MS,
-  PART_TRANSIT_MS,
-  PARTS_MAX,
+  ALLOTMENT_MS,
+  ALLOTMENT_RENEWAL_MS,
+  ALLOTMENT_TRANSIT_MS,
+  ALLOTMENTS_MAX,
+  KEY_ALLOTMENTS_MAX,
 } from '../../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
@@ -34,18 +34,18 @@ import {
 } from './held-allotment.ts'
 
 /** The most that a holder can have. `tokens`: at `reportedMs`. */
-export interface GrantedPart extends PartReport {
+export interface GrantedAllotment extends AllotmentReport {
   readonly node: NodeId
   readonly reportedMs: number
   readonly untilMs: number
 }
 
-type Check = Pick<ForwardedCheck, 'cost' | 'terms'>
+type Check = Pick<ForwardedCheck, 'cost' | 'modifiers'>
 
-interface PartsOfKey {
+interface AllotmentsOfKey {
   readonly hashHi: number
   readonly isPerRegion: boolean
-  parts: readonly GrantedPart[]
+  parts: readonly GrantedAllotment[]
   /** Until then there may be parts that this node does not know, so no share grows. */
   growsFromMs: number
   /** Until then regions get no share, because some checks need the whole key. */
@@ -61,9 +61,9 @@ const RESERVE_SHARE = 0.25
  *
  *     Σ shares ≤ 1        level + Σ tokens that holders can have taken since their reports ≤ B
  */
-export class PartLedger {
+export class AllotmentLedger {
   readonly #replica: Replica
-  readonly #keys = new Map<number, PartsOfKey>()
+  readonly #keys = new Map<number, AllotmentsOfKey>()
 
   constructor(replica: Replica) {
     this.#replica = replica
@@ -73,7 +73,7 @@ export class PartLedger {
     return this.#keys.size
   }
 
-  partsOf(key: KeyHash, nowMs: number): readonly GrantedPart[] {
+  allotmentsOf(key: KeyHash, nowMs: number): readonly GrantedAllotment[] {
     const parts = this.#keys.get(keyNumber(key))?.parts ?? []
     return parts.filter((part) => this.#mayBeInUse(part, nowMs))
   }
@@ -81,35 +81,35 @@ export class PartLedger {
   /** Tokens that this node may admit beside the parts of the key. */
   spareTokens(state: RuleState, key: KeyHash, share: LimitShare, nowMs: number): number {
     const left = tokensLeft(state, key, share, nowMs)
-    return wholeTokens(roomBeside(this.partsOf(key, nowMs), state, left, nowMs))
+    return wholeTokens(roomBeside(this.allotmentsOf(key, nowMs), state, left, nowMs))
   }
 
   /** Takes the parts back from the regions if the check waits for a slot, or no part can have its cost. */
   recallFor(
     state: RuleState,
     key: KeyHash,
-    { cost, terms }: Check,
+    { cost, modifiers }: Check,
     share: LimitShare,
     nowMs: number,
   ): void {
     const known = this.#keys.get(keyNumber(key))
-    if (known === undefined || (cost <= 1 && !terms?.maxWaitMs)) return
+    if (known === undefined || (cost <= 1 && !modifiers?.maxWaitMs)) return
     const parts = {
       left: tokensLeft(state, key, share, nowMs),
       holders: Math.max(1, known.parts.length),
     }
-    const isNeeded = terms?.maxWaitMs || needsWholeKey(state.rule.limits, parts, cost)
-    if (isNeeded) known.recalledUntilMs = nowMs + PART_MS
+    const isNeeded = modifiers?.maxWaitMs || needsWholeKey(state.rule.limits, parts, cost)
+    if (isNeeded) known.recalledUntilMs = nowMs + ALLOTMENT_MS
   }
 
   /** When a check that only the parts leave no room for may pass. */
   retryAfterMs(key: KeyHash, nowMs: number): number {
     const untilMs = this.#keys.get(keyNumber(key))?.recalledUntilMs ?? 0
-    return PART_RENEWAL_MS + (nowMs < untilMs ? IDLE_RENEWAL_MS : 0)
+    return ALLOTMENT_RENEWAL_MS + (nowMs < untilMs ? IDLE_RENEWAL_MS : 0)
   }
 
   /** This node has stopped using its own part. */
-  remove(key: KeyHash, own: GrantedPart): void {
+  remove(key: KeyHash, own: GrantedAllotment): void {
     const known = this.#keys.get(keyNumber(key))
     if (known !== undefined) known.parts = known.parts.filter((part) => part !== own)
   }
@@ -121,16 +121,21 @@ export class PartLedger {
   }
 
   /** Answers the report of a holder. Undefined if this node cannot grant parts of the key. */
-  grant(node: NodeId, report: PartReport, state: RuleState, nowMs: number): PartGrant | undefined {
+  grant(
+    node: NodeId,
+    report: AllotmentReport,
+    state: RuleState,
+    nowMs: number,
+  ): AllotmentGrant | undefined {
     const { membership } = this.#replica
     const key = { hi: report.hashHi, lo: report.hashLo }
     const isOwner = this.ownerOf(key.hi, state.isPerRegion) === membership.self.id
     const mayGrant = isOwner && this.#replica.canDecide(nowMs)
     const known = mayGrant ? this.#ensureKey(key, state.isPerRegion) : undefined
-    const others = this.partsOf(key, nowMs).filter(
+    const others = this.allotmentsOf(key, nowMs).filter(
       (part) => !this.#yieldsTo(part, node, report, nowMs),
     )
-    if (known === undefined || others.length >= KEY_PARTS_MAX) return undefined
+    if (known === undefined || others.length >= KEY_ALLOTMENTS_MAX) return undefined
     const sideShare = limitShare(this.#replica, state, membership.self.id, nowMs)
     const left = tokensLeft(state, key, sideShare, nowMs)
     const isProxy = report.proxy !== NO_PROXY
@@ -140,7 +145,7 @@ export class PartLedger {
     const { target, free } = this.#divide(report, others, pool, nowMs)
     const share = Math.min(target, free, nowMs < known.growsFromMs ? report.share : WHOLE_SHARE)
     // The holder uses its former share until it has the answer.
-    const times = { reportedMs: nowMs - PART_TRANSIT_MS, untilMs: nowMs + PART_MS }
+    const times = { reportedMs: nowMs - ALLOTMENT_TRANSIT_MS, untilMs: nowMs + ALLOTMENT_MS }
     const held = { ...report, ...times, node, share: Math.max(report.share, share) }
     const room = roomBeside([...others, held], state, left, nowMs)
     const added = mostTokens(state.rule.limits, left, share).map((most, at) => {
@@ -151,7 +156,7 @@ export class PartLedger {
     held.tokens = added.map((tokens, at) => tokens * TOKEN_PARTS + (report.tokens[at] ?? 0))
     known.parts = isEnding(report) && report.share === 0 ? others : [...others, held]
     const spare = wholeTokens(room.map((tokens, at) => tokens - (added[at] as number)))
-    const forMs = isProxy ? PART_MS : untilWindowsEndMs(state, nowMs)
+    const forMs = isProxy ? ALLOTMENT_MS : untilWindowsEndMs(state, nowMs)
     const holders = known.parts.filter((part) => !isEnding(part)).length
     const wholeLeft = left.map((tokens) => wholeTokens([tokens]))
     return { share, target, forMs, added, left: wholeLeft, spare, holders }
@@ -161,10 +166,15 @@ export class PartLedger {
    * What the holder should have, and what no other one has. `pool`: for this side of a split. Holders
    * on other sides keep their shares until these end.
    */
-  #divide(report: PartReport, others: readonly GrantedPart[], pool: number, nowMs: number) {
+  #divide(
+    report: AllotmentReport,
+    others: readonly GrantedAllotment[],
+    pool: number,
+    nowMs: number,
+  ) {
     const unreachable = this.#replica.membership.unreachable(nowMs)
     const reached = others.filter(({ node }) => !unreachable.has(node))
-    const sharesOf = (parts: readonly GrantedPart[]) => sumOf(parts, ({ share }) => share)
+    const sharesOf = (parts: readonly GrantedAllotment[]) => sumOf(parts, ({ share }) => share)
     const free = Math.min(pool - sharesOf(reached), WHOLE_SHARE - sharesOf(others))
     const claims = [...reached, report].filter((claim) => !isEnding(claim))
     return {
@@ -174,7 +184,12 @@ export class PartLedger {
   }
 
   /** A report replaces the former one, and that of a silent holder in the same region. */
-  #yieldsTo(part: GrantedPart, node: NodeId, { proxy }: PartReport, nowMs: number): boolean {
+  #yieldsTo(
+    part: GrantedAllotment,
+    node: NodeId,
+    { proxy }: AllotmentReport,
+    nowMs: number,
+  ): boolean {
     if (part.proxy !== proxy) return false
     if (part.node === node) return true
     const { regions, membership } = this.#replica
@@ -183,17 +198,17 @@ export class PartLedger {
   }
 
   /** A proxy continues without its node. */
-  #mayBeInUse({ node, proxy, untilMs }: GrantedPart, nowMs: number): boolean {
+  #mayBeInUse({ node, proxy, untilMs }: GrantedAllotment, nowMs: number): boolean {
     if (nowMs >= untilMs) return false
     const { membership } = this.#replica
     return proxy !== NO_PROXY || membership.possiblyAlive().has(node) || !membership.record(node)
   }
 
-  #ensureKey(key: KeyHash, isPerRegion: boolean): PartsOfKey | undefined {
+  #ensureKey(key: KeyHash, isPerRegion: boolean): AllotmentsOfKey | undefined {
     let known = this.#keys.get(keyNumber(key))
-    if (known === undefined && this.#keys.size < PARTS_MAX) {
+    if (known === undefined && this.#keys.size < ALLOTMENTS_MAX) {
       const { ringChangedMs } = this.#replica.membership
-      const times = { growsFromMs: ringChangedMs + PART_MS, recalledUntilMs: 0 }
+      const times = { growsFromMs: ringChangedMs + ALLOTMENT_MS, recalledUntilMs: 0 }
       known = { hashHi: key.hi, isPerRegion, parts: [], ...times }
       this.#keys.set(keyNumber(key), known)
     }
@@ -207,7 +222,7 @@ export class PartLedger {
       const isOver = known.parts.every(({ untilMs }) => nowMs >= untilMs)
       if (isOver && nowMs >= known.recalledUntilMs) this.#keys.delete(number)
       else if (this.ownerOf(known.hashHi, known.isPerRegion) !== self.id)
-        known.growsFromMs = nowMs + PART_MS
+        known.growsFromMs = nowMs + ALLOTMENT_MS
     }
   }
 
@@ -216,7 +231,7 @@ export class PartLedger {
     isMoved: (hashHi: number) => boolean,
     stateOf: (rule: string) => RuleState | undefined,
     nowMs: number,
-  ): TransferredPart[] {
+  ): TransferredAllotment[] {
     return [...this.#keys.values()]
       .filter(({ hashHi, isPerRegion }) => !isPerRegion && isMoved(hashHi))
       .flatMap(({ parts }) => parts)
@@ -226,22 +241,28 @@ export class PartLedger {
         const tokens = limits.map((limit, at) =>
           Math.ceil(tokensOf(part, limit, at, nowMs) * TOKEN_PARTS),
         )
-        return { ...part, tokens, forMs: Math.min(PART_MS, part.untilMs - nowMs) }
+        return { ...part, tokens, forMs: Math.min(ALLOTMENT_MS, part.untilMs - nowMs) }
       })
   }
 
-  importPart({ forMs, ...transferred }: TransferredPart, nowMs: number): void {
+  importPart({ forMs, ...transferred }: TransferredAllotment, nowMs: number): void {
     const known = this.#ensureKey({ hi: transferred.hashHi, lo: transferred.hashLo }, false)
     if (known === undefined) return
-    const part = { ...transferred, reportedMs: nowMs - PART_TRANSIT_MS, untilMs: nowMs + forMs }
+    const part = {
+      ...transferred,
+      reportedMs: nowMs - ALLOTMENT_TRANSIT_MS,
+      untilMs: nowMs + forMs,
+    }
     const same = known.parts.find(({ node, proxy }) => node === part.node && proxy === part.proxy)
     if (same !== undefined && same.untilMs > part.untilMs) return
-    known.parts = [...known.parts.filter((other) => other !== same), part].slice(-KEY_PARTS_MAX)
+    known.parts = [...known.parts.filter((other) => other !== same), part].slice(
+      -KEY_ALLOTMENTS_MAX,
+    )
   }
 }
 
 /** Whether the holder wants no further share. */
-function isEnding({ demand, shareMin }: PartReport): boolean {
+function isEnding({ demand, shareMin }: AllotmentReport): boolean {
   return demand === 0 && shareMin === 0
 }
 
@@ -255,7 +276,7 @@ function tokensLeft(state: RuleState, key: KeyHash, share: LimitShare, nowMs: nu
 }
 
 function roomBeside(
-  parts: readonly GrantedPart[],
+  parts: readonly GrantedAllotment[],
   { rule }: RuleState,
   left: readonly number[],
   nowMs: number,
@@ -266,7 +287,7 @@ function roomBeside(
 }
 
 /** What a holder has, or has admitted since its report. */
-function tokensOf(part: GrantedPart, limit: LimitPolicy, at: number, nowMs: number): number {
+function tokensOf(part: GrantedAllotment, limit: LimitPolicy, at: number, nowMs: number): number {
   const refilled = refillPerMs(limit, part.share) * Math.max(0, nowMs - part.reportedMs)
   return (part.tokens[at] ?? Math.max(0, ...part.tokens)) / TOKEN_PARTS + refilled
 }
@@ -278,7 +299,7 @@ function tokensOf(part: GrantedPart, limit: LimitPolicy, at: number, nowMs: numb
 function fractionBesideDebt(
   { rule }: RuleState,
   left: readonly number[],
-  { share }: PartReport,
+  { share }: AllotmentReport,
 ): number {
   const fractions = rule.limits.map((limit, at) => {
     const debt = -(left[at] as number)
@@ -291,9 +312,9 @@ function fractionBesideDebt(
 /** Tokens of a window must be used in it. */
 function untilWindowsEndMs({ rule, store }: RuleState, nowMs: number): number {
   const durations = rule.limits.map((_, at) => {
-    return leaseDurationMs(store.limits[at] as Limit, PART_MS, nowMs)
+    return leaseDurationMs(store.limits[at] as Limit, ALLOTMENT_MS, nowMs)
   })
-  return Math.max(0, Math.min(PART_MS, ...durations))
+  return Math.max(0, Math.min(ALLOTMENT_MS, ...durations))
 }
 
 /** The smallest of some amounts. */

@@ -1,19 +1,19 @@
 import {
+  type AllotmentGrant,
+  type AllotmentGrantMessage,
+  type AllotmentHandler,
+  type AllotmentMessage,
+  type AllotmentReport,
+  type AllotmentTransferMessage,
   NO_PROXY,
-  type PartGrant,
-  type PartGrantMessage,
-  type PartHandler,
-  type PartMessage,
-  type PartReport,
-  type PartTransferMessage,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
 import {
-  FRAME_PARTS_MAX,
+  ALLOTMENT_MS,
+  ALLOTMENT_RENEWAL_MS,
+  ALLOTMENTS_MAX,
+  FRAME_ALLOTMENTS_MAX,
   IDLE_TICK_MS,
-  PART_MS,
-  PART_RENEWAL_MS,
-  PARTS_MAX,
 } from '../../../../cluster/resource-limits.ts'
 import { NO_COUNTS } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
@@ -21,30 +21,30 @@ import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
-import { type GrantedPart, PartLedger } from './allotment-ledger.ts'
-import { type HeldPart, keyNumber } from './held-allotment.ts'
-import { RegionPart } from './region-allotment.ts'
+import { AllotmentLedger, type GrantedAllotment } from './allotment-ledger.ts'
+import { type HeldAllotment, keyNumber } from './held-allotment.ts'
+import { RegionAllotment } from './region-allotment.ts'
 
 interface Report {
-  readonly part: HeldPart
-  readonly report: PartReport
+  readonly part: HeldAllotment
+  readonly report: AllotmentReport
 }
 
 interface Request {
   readonly owner: NodeId
   readonly askedMs: number
-  readonly parts: readonly HeldPart[]
+  readonly parts: readonly HeldAllotment[]
 }
 
 /** Both roles of a node: it renews the parts that it holds, and grants parts of its own keys. */
-export class Parts implements PartHandler {
-  readonly ledger: PartLedger
+export class Allotments implements AllotmentHandler {
+  readonly ledger: AllotmentLedger
   readonly #limiter: Limiter
   readonly #replica: Replica
-  readonly #held = new Set<HeldPart>()
-  readonly #ofRegion = new Map<number, RegionPart>()
-  /** Parts without a first report. */
-  #added: HeldPart[] = []
+  readonly #held = new Set<HeldAllotment>()
+  readonly #ofRegion = new Map<number, RegionAllotment>()
+  /** Allotments without a first report. */
+  #added: HeldAllotment[] = []
   readonly #requests = new Map<number, Request>()
   #lastId: number
   readonly #ownProxy: number
@@ -53,7 +53,7 @@ export class Parts implements PartHandler {
   constructor(limiter: Limiter, replica: Replica) {
     this.#limiter = limiter
     this.#replica = replica
-    this.ledger = new PartLedger(replica)
+    this.ledger = new AllotmentLedger(replica)
     // Grants for an earlier process of this node may still arrive.
     this.#lastId = replica.membership.self.incarnation % 2 ** 31
     this.#ownProxy = this.nextProxy()
@@ -64,19 +64,19 @@ export class Parts implements PartHandler {
   }
 
   /** Asks for the part and renews it from now on. False if this node holds too many. */
-  hold(part: HeldPart): boolean {
-    if (this.#held.size >= PARTS_MAX) return false
+  hold(part: HeldAllotment): boolean {
+    if (this.#held.size >= ALLOTMENTS_MAX) return false
     this.#held.add(part)
     this.#added.push(part)
     return true
   }
 
-  /** A number for `PartReport.proxy` that no earlier process of this node is likely to have used. */
+  /** A number for `AllotmentReport.proxy` that no earlier process of this node is likely to have used. */
   nextProxy(): number {
     return ++this.#lastId
   }
 
-  regionPart(key: KeyHash): RegionPart | undefined {
+  regionAllotment(key: KeyHash): RegionAllotment | undefined {
     return this.#ofRegion.get(keyNumber(key))
   }
 
@@ -92,10 +92,10 @@ export class Parts implements PartHandler {
     isLikeProxy = false,
   ): Decision | undefined {
     if (this.#replica.membership.self.state !== 'active') return undefined
-    let part = this.regionPart(key)
+    let part = this.regionAllotment(key)
     if (part?.state !== state || (part.proxy !== NO_PROXY) !== isLikeProxy) {
       if (part !== undefined) this.#release(part)
-      part = new RegionPart(state, key, isLikeProxy ? this.#ownProxy : NO_PROXY, nowMs)
+      part = new RegionAllotment(state, key, isLikeProxy ? this.#ownProxy : NO_PROXY, nowMs)
       if (!this.hold(part)) return undefined
       this.#ofRegion.set(keyNumber(key), part)
     }
@@ -106,8 +106,8 @@ export class Parts implements PartHandler {
    * The parts of the key that other nodes and proxies may be using. An owner that is alone needs no part,
    * and returns its own.
    */
-  otherParts(key: KeyHash, nowMs: number): readonly GrantedPart[] {
-    const parts = this.ledger.partsOf(key, nowMs)
+  otherAllotments(key: KeyHash, nowMs: number): readonly GrantedAllotment[] {
+    const parts = this.ledger.allotmentsOf(key, nowMs)
     const { id } = this.#replica.membership.self
     const own = parts.filter(
       ({ node, proxy }) => node === id && [NO_PROXY, this.#ownProxy].includes(proxy),
@@ -116,15 +116,15 @@ export class Parts implements PartHandler {
       (part) => !own.includes(part) && (part.share > 0 || part.tokens.some(Boolean)),
     )
     if (others.length > 0 || own.length === 0) return others
-    const held = this.regionPart(key)
+    const held = this.regionAllotment(key)
     if (held !== undefined) this.#release(held)
     for (const part of own) this.ledger.remove(key, part)
     return others
   }
 
-  #release(part: HeldPart): void {
+  #release(part: HeldAllotment): void {
     this.#held.delete(part)
-    if (this.regionPart(part.key) === part) this.#ofRegion.delete(keyNumber(part.key))
+    if (this.regionAllotment(part.key) === part) this.#ofRegion.delete(keyNumber(part.key))
   }
 
   /** Sends the reports that are due. Those of new parts leave at once, the others together. */
@@ -144,17 +144,17 @@ export class Parts implements PartHandler {
     this.#renewedMs = nowMs
     this.ledger.sweep(nowMs)
     for (const [id, { askedMs }] of this.#requests) {
-      if (nowMs - askedMs < PART_MS) break
+      if (nowMs - askedMs < ALLOTMENT_MS) break
       this.#requests.delete(id)
     }
   }
 
-  #takeReports(parts: Iterable<HeldPart>, nowMs: number): Map<NodeId, Report[]> {
+  #takeReports(parts: Iterable<HeldAllotment>, nowMs: number): Map<NodeId, Report[]> {
     const { regions } = this.#replica
     const byOwner = new Map<NodeId, Report[]>()
     for (const part of parts) {
       if (nowMs < part.dueMs || !this.#held.has(part)) continue
-      part.dueMs = nowMs + PART_RENEWAL_MS
+      part.dueMs = nowMs + ALLOTMENT_RENEWAL_MS
       part.requestId = undefined
       const report = part.report(nowMs)
       if (report === undefined) this.#release(part)
@@ -178,7 +178,7 @@ export class Parts implements PartHandler {
     if (owner === membership.self.id) {
       this.#onGrants(owner, this.#grant(owner, id, reports, nowMs), nowMs)
     } else if (membership.isLinked(owner)) {
-      const counts = this.#limiter.ownCountsSince(reports, nowMs - PART_MS, nowMs)
+      const counts = this.#limiter.ownCountsSince(reports, nowMs - ALLOTMENT_MS, nowMs)
       const last = counts.pop() ?? NO_COUNTS
       const type = 'part-request'
       for (const more of counts) this.#replica.send(owner, { type, id, counts: more, reports: [] })
@@ -186,7 +186,7 @@ export class Parts implements PartHandler {
     }
   }
 
-  receive(from: NodeId, message: PartMessage, nowMs: number): void {
+  receive(from: NodeId, message: AllotmentMessage, nowMs: number): void {
     if (message.type === 'part-grant') this.#onGrants(from, message, nowMs)
     else if (message.type === 'part-transfer') {
       for (const part of message.parts) this.ledger.importPart(part, nowMs)
@@ -198,17 +198,17 @@ export class Parts implements PartHandler {
   #grant(
     from: NodeId,
     id: number,
-    reports: readonly PartReport[],
+    reports: readonly AllotmentReport[],
     nowMs: number,
-  ): PartGrantMessage {
-    const grants = reports.map((report): PartGrant | undefined => {
+  ): AllotmentGrantMessage {
+    const grants = reports.map((report): AllotmentGrant | undefined => {
       const state = this.#limiter.rule(report.rule)
       return state && this.ledger.grant(from, report, state, nowMs)
     })
     return { type: 'part-grant', id, grants }
   }
 
-  #onGrants(from: NodeId, { id, grants }: PartGrantMessage, nowMs: number): void {
+  #onGrants(from: NodeId, { id, grants }: AllotmentGrantMessage, nowMs: number): void {
     const request = this.#requests.get(id)
     if (request?.owner !== from) return
     this.#requests.delete(id)
@@ -220,14 +220,14 @@ export class Parts implements PartHandler {
     }
   }
 
-  transfer(isMoved: (hashHi: number) => boolean, nowMs: number): PartTransferMessage[] {
+  transfer(isMoved: (hashHi: number) => boolean, nowMs: number): AllotmentTransferMessage[] {
     const all = this.ledger.exportParts(isMoved, (rule) => this.#limiter.rule(rule), nowMs)
     return inFrames(all).map((parts) => ({ type: 'part-transfer', parts }))
   }
 }
 
 function inFrames<Item>(items: readonly Item[]): Item[][] {
-  return Array.from({ length: Math.ceil(items.length / FRAME_PARTS_MAX) }, (_, frame) => {
-    return items.slice(frame * FRAME_PARTS_MAX, (frame + 1) * FRAME_PARTS_MAX)
+  return Array.from({ length: Math.ceil(items.length / FRAME_ALLOTMENTS_MAX) }, (_, frame) => {
+    return items.slice(frame * FRAME_ALLOTMENTS_MAX, (frame + 1) * FRAME_ALLOTMENTS_MAX)
   })
 }

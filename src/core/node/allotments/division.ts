@@ -1,6 +1,9 @@
-import { type PartReport, WHOLE_SHARE } from '../../../../cluster/regions/allotment-messages.ts'
+import {
+  type AllotmentReport,
+  WHOLE_SHARE,
+} from '../../../../cluster/regions/allotment-messages.ts'
 
-export type Claim = Pick<PartReport, 'share' | 'demand' | 'shareMin'>
+export type Claim = Pick<AllotmentReport, 'share' | 'demand' | 'shareMin'>
 
 /** A holder with less than this part of its fair share gets more from the others. */
 export const TOLERANCE = 0.9

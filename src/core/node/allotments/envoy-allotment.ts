@@ -1,14 +1,14 @@
 import {
-  type PartGrant,
-  type PartReport,
+  type AllotmentGrant,
+  type AllotmentReport,
   TOKEN_PARTS,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
-import { PART_RENEWAL_MS, PART_TRANSIT_MS } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_RENEWAL_MS, ALLOTMENT_TRANSIT_MS } from '../../../../cluster/resource-limits.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { Rule } from '../../limiter/policy.ts'
 import { TOLERANCE } from './division.ts'
-import { demandShare, type HeldPart, mostTokens, slowestRate } from './held-allotment.ts'
+import { demandShare, type HeldAllotment, mostTokens, slowestRate } from './held-allotment.ts'
 
 /** Envoy reports its usage this often. */
 export const REPORT_MS = 5_000
@@ -22,14 +22,14 @@ const MEASURED_TOKENS = 100
 const MEASURED_MS_MIN = 2_000
 
 /** The part of a key that this node holds for one proxy, which refills it by itself. */
-export class ProxyPart implements HeldPart {
+export class EnvoyAllotment implements HeldAllotment {
   /** With the limits that the key has at present. */
   rule: Rule
   readonly key: KeyHash
   dueMs: number
   requestId: number | undefined
   /** The last one. Undefined before the first. */
-  grant: PartGrant | undefined
+  grant: AllotmentGrant | undefined
   untilMs = Number.NEGATIVE_INFINITY
   /** The proxy gets no further assignment of this part. */
   isClosed = false
@@ -85,13 +85,13 @@ export class ProxyPart implements HeldPart {
 
   /** The proxy is sent the present share, for this time. */
   recordAssignment(forMs: number, nowMs: number): void {
-    const untilMs = nowMs + forMs + PART_TRANSIT_MS
+    const untilMs = nowMs + forMs + ALLOTMENT_TRANSIT_MS
     const share = this.grant?.share ?? 0
     const larger = this.#assigned.filter((one) => one.untilMs > nowMs && one.share > share)
     this.#assigned = [...larger, { share, untilMs }]
   }
 
-  report(nowMs: number): PartReport | undefined {
+  report(nowMs: number): AllotmentReport | undefined {
     if (this.#isReturned) return undefined
     this.#assigned = this.#assigned.filter(({ untilMs }) => untilMs > nowMs)
     const granted = this.isClosed || nowMs >= this.untilMs ? 0 : (this.grant?.share ?? 0)
@@ -113,12 +113,12 @@ export class ProxyPart implements HeldPart {
     }
   }
 
-  onGrant(grant: PartGrant, askedMs: number, nowMs: number): void {
+  onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void {
     this.grant = grant
     this.untilMs = askedMs + grant.forMs
     // Another proxy gets a share as soon as the owner knows that its last assignment has ended.
     const larger = this.#assigned.filter(({ share }) => share > grant.share)
-    this.dueMs = Math.min(askedMs + PART_RENEWAL_MS, ...larger.map(({ untilMs }) => untilMs))
+    this.dueMs = Math.min(askedMs + ALLOTMENT_RENEWAL_MS, ...larger.map(({ untilMs }) => untilMs))
     const isInNeed = grant.share < TOLERANCE * Math.min(grant.target, this.#demand)
     const sinceMs = this.#inNeedMs
     this.#inNeedMs = isInNeed ? (sinceMs ?? askedMs) : undefined

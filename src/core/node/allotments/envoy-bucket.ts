@@ -1,7 +1,7 @@
 import { WHOLE_SHARE } from '../../../../cluster/regions/allotment-messages.ts'
-import { PART_RENEWAL_MS, PART_TRANSIT_MS } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_RENEWAL_MS, ALLOTMENT_TRANSIT_MS } from '../../../../cluster/resource-limits.ts'
 import type { Rule } from '../../limiter/policy.ts'
-import type { ProxyPart } from './envoy-allotment.ts'
+import type { EnvoyAllotment } from './envoy-allotment.ts'
 import { slowestRate } from './held-allotment.ts'
 
 /** What a proxy may admit by itself. It refills `tokensPerFill / fillSeconds` continuously. */
@@ -22,15 +22,15 @@ const SECOND_MS = 1_000
 const UINT32_MAX = 0xffff_ffff
 
 /** One token bucket in a proxy. It has the lowest rate and burst of the parts of all its rules. */
-export class ProxyBucket {
-  readonly parts: readonly ProxyPart[]
+export class EnvoyBucket {
+  readonly parts: readonly EnvoyAllotment[]
   /** The last one that was sent. */
   assignment: Assignment | undefined
   #assignedMs = Number.NEGATIVE_INFINITY
   #usedMs: number
   #burstMax: number | undefined
 
-  constructor(parts: readonly ProxyPart[], nowMs: number) {
+  constructor(parts: readonly EnvoyAllotment[], nowMs: number) {
     this.parts = parts
     this.#usedMs = nowMs
   }
@@ -57,7 +57,7 @@ export class ProxyBucket {
 
   /** A new bucket starts full, so the key must have refilled before the proxy may forget this one. */
   isIdle(nowMs: number): boolean {
-    const hasRoom = ({ left, burst }: ProxyPart) => left >= burst / 2
+    const hasRoom = ({ left, burst }: EnvoyAllotment) => left >= burst / 2
     return nowMs - this.#usedMs >= BUCKET_IDLE_MS && this.parts.every(hasRoom)
   }
 
@@ -65,14 +65,17 @@ export class ProxyBucket {
    * The assignment to send now: each second, and at once after a change. Undefined if none is due, or
    * if a part would end before it. `percentOf`: how much of an adaptive limit applies.
    */
-  takeAssignment(percentOf: (part: ProxyPart) => number, nowMs: number): Assignment | undefined {
-    const untilMs = Math.min(...this.parts.map((part) => part.untilMs)) - PART_TRANSIT_MS
+  takeAssignment(
+    percentOf: (part: EnvoyAllotment) => number,
+    nowMs: number,
+  ): Assignment | undefined {
+    const untilMs = Math.min(...this.parts.map((part) => part.untilMs)) - ALLOTMENT_TRANSIT_MS
     const forSeconds = Math.min(ASSIGNMENT_SECONDS, Math.floor((untilMs - nowMs) / SECOND_MS))
     if (forSeconds < 1) return undefined
     const limit = { burst: this.#burst(), ...this.#refill(percentOf) }
     const former = this.assignment?.limit
     const isSame = former?.burst === limit.burst && former.tokensPerFill === limit.tokensPerFill
-    if (isSame && nowMs - this.#assignedMs < PART_RENEWAL_MS) return undefined
+    if (isSame && nowMs - this.#assignedMs < ALLOTMENT_RENEWAL_MS) return undefined
     for (const part of this.parts) part.recordAssignment(forSeconds * SECOND_MS, nowMs)
     this.#assignedMs = nowMs
     this.#burstMax = limit.burst
@@ -81,8 +84,8 @@ export class ProxyBucket {
   }
 
   /** In the time of one fill, the whole limit refills a million tokens. It changes only with the limits. */
-  #refill(percentOf: (part: ProxyPart) => number): Omit<Assignment['limit'], 'burst'> {
-    const perSecond = ({ rule }: ProxyPart) => SECOND_MS * slowestRate(rule.limits)
+  #refill(percentOf: (part: EnvoyAllotment) => number): Omit<Assignment['limit'], 'burst'> {
+    const perSecond = ({ rule }: EnvoyAllotment) => SECOND_MS * slowestRate(rule.limits)
     const exactSeconds = WHOLE_SHARE / Math.min(...this.parts.map(perSecond))
     const fillSeconds = Math.min(UINT32_MAX, Math.ceil(exactSeconds))
     const rates = this.parts.map((part) => {

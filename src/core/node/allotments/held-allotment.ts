@@ -1,23 +1,23 @@
 import {
-  type PartGrant,
-  type PartReport,
+  type AllotmentGrant,
+  type AllotmentReport,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
-import { PART_MS, PART_RENEWAL_MS } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../../cluster/resource-limits.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 
-/** A part that this node holds or asks for. `Parts` renews it. */
-export interface HeldPart {
+/** A part that this node holds or asks for. `Allotments` renews it. */
+export interface HeldAllotment {
   readonly key: KeyHash
   /** When to send the next report. */
   dueMs: number
   /** The request with the last report, until it is answered. Answers to former ones are ignored. */
   requestId: number | undefined
   /** Undefined if the part is not needed any more. */
-  report(nowMs: number): PartReport | undefined
-  onGrant(grant: PartGrant, askedMs: number, nowMs: number): void
+  report(nowMs: number): AllotmentReport | undefined
+  onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void
 }
 
 /** 53 bits of the hash, which includes the rule. */
@@ -32,7 +32,7 @@ export function refillPerMs({ rate, algorithm }: LimitPolicy, share: number): nu
 }
 
 /** A part without a check for this time is renewed only this often. */
-export const IDLE_RENEWAL_MS = PART_MS / 2
+export const IDLE_RENEWAL_MS = ALLOTMENT_MS / 2
 
 /** The key may be full while a part is empty, but no client expects a reset before its retry. */
 export function refusal(
@@ -48,7 +48,7 @@ export function refusal(
 }
 
 /** Counts arrive late, so a level may be too high by what refills in this time. */
-const LATE_COUNTS_MS = 2 * PART_RENEWAL_MS
+const LATE_COUNTS_MS = 2 * ALLOTMENT_RENEWAL_MS
 
 export function lateTokens(limit: LimitPolicy): number {
   return refillPerMs(limit, WHOLE_SHARE) * LATE_COUNTS_MS
@@ -69,7 +69,7 @@ export function mostTokens(
 /** Whether the key has room for a check, but its parts may never have: the owner must decide it. */
 export function needsWholeKey(
   limits: readonly LimitPolicy[],
-  { left, holders }: Pick<PartGrant, 'left' | 'holders'>,
+  { left, holders }: Pick<AllotmentGrant, 'left' | 'holders'>,
   cost: number,
 ): boolean {
   if (cost === 1 || cost > Math.min(...left)) return false
@@ -81,7 +81,7 @@ export function slowestRate(limits: readonly LimitPolicy[]): number {
   return Math.min(...limits.map(({ rate }) => rate.count / rate.periodMs))
 }
 
-/** A demand as `PartReport.demand`. */
+/** A demand as `AllotmentReport.demand`. */
 export function demandShare(tokensPerMs: number, limits: readonly LimitPolicy[]): number {
   return Math.min(DEMAND_MAX, Math.ceil((tokensPerMs / slowestRate(limits)) * WHOLE_SHARE))
 }

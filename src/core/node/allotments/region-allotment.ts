@@ -1,18 +1,22 @@
 import {
+  type AllotmentGrant,
+  type AllotmentReport,
   NO_PROXY,
-  type PartGrant,
-  type PartReport,
   TOKEN_PARTS,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
-import { PART_IDLE_MS, PART_MS, PART_RENEWAL_MS } from '../../../../cluster/resource-limits.ts'
+import {
+  ALLOTMENT_IDLE_MS,
+  ALLOTMENT_MS,
+  ALLOTMENT_RENEWAL_MS,
+} from '../../../../cluster/resource-limits.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import {
   demandShare,
-  type HeldPart,
+  type HeldAllotment,
   IDLE_RENEWAL_MS,
   mostTokens,
   needsWholeKey,
@@ -31,12 +35,12 @@ const RETURNED_SHARE_MIN = WHOLE_SHARE / 100
  * The part of a key by which this node decides: a small bucket for each limit. With a `proxy` number it
  * refills like the part of a proxy, also for windows.
  */
-export class RegionPart implements HeldPart {
+export class RegionAllotment implements HeldAllotment {
   readonly state: RuleState
   readonly key: KeyHash
   readonly proxy: number
   readonly #limits: readonly LimitPolicy[]
-  #grant: PartGrant | undefined
+  #grant: AllotmentGrant | undefined
   dueMs: number
   requestId: number | undefined
   #share = 0
@@ -102,7 +106,7 @@ export class RegionPart implements HeldPart {
       const perMs = refillPerMs(policy, this.#share)
       if (missing <= 0) return 0
       if (perMs > 0) return Math.ceil(missing / perMs)
-      return at === limit && remaining < cost ? resetMs : PART_RENEWAL_MS
+      return at === limit && remaining < cost ? resetMs : ALLOTMENT_RENEWAL_MS
     })
     return refusal({ limit, remaining: Math.floor(least), resetMs }, Math.max(...waits))
   }
@@ -111,7 +115,7 @@ export class RegionPart implements HeldPart {
     this.#demand = this.#demandAt(nowMs) + cost
     this.#checkedMs = nowMs
     this.#cost = Math.max(this.#cost, cost)
-    this.dueMs = Math.min(this.dueMs, this.#askedMs + PART_RENEWAL_MS)
+    this.dueMs = Math.min(this.dueMs, this.#askedMs + ALLOTMENT_RENEWAL_MS)
   }
 
   #demandAt(nowMs: number): number {
@@ -131,13 +135,13 @@ export class RegionPart implements HeldPart {
     }
   }
 
-  report(nowMs: number): PartReport | undefined {
+  report(nowMs: number): AllotmentReport | undefined {
     const idleMs = nowMs - this.#checkedMs
-    if (idleMs > PART_IDLE_MS) return undefined
+    if (idleMs > ALLOTMENT_IDLE_MS) return undefined
     this.#refill(nowMs)
     this.#askedMs = nowMs
     const { rule, costMax } = this.state
-    const cost = idleMs > PART_MS ? 0 : Math.max(this.#cost, this.#formerCost)
+    const cost = idleMs > ALLOTMENT_MS ? 0 : Math.max(this.#cost, this.#formerCost)
     this.#formerCost = this.#cost || this.#formerCost
     this.#cost = 0
     return {
@@ -152,7 +156,7 @@ export class RegionPart implements HeldPart {
     }
   }
 
-  onGrant(grant: PartGrant, askedMs: number, nowMs: number): void {
+  onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void {
     const { share, forMs, added, left, spare } = grant
     const tokensMax = mostTokens(this.#limits, left, share)
     this.#grant = grant
@@ -167,7 +171,7 @@ export class RegionPart implements HeldPart {
     }
     this.#lowTokens = LOW_SHARE * Math.min(...this.#tokens)
     const isIdle = nowMs - this.#checkedMs > IDLE_RENEWAL_MS
-    const renewalMs = askedMs + Math.min(forMs, isIdle ? IDLE_RENEWAL_MS : PART_RENEWAL_MS)
+    const renewalMs = askedMs + Math.min(forMs, isIdle ? IDLE_RENEWAL_MS : ALLOTMENT_RENEWAL_MS)
     // The owner gives a share to another holder only when it knows that this one has stopped.
     this.dueMs = isSmaller ? nowMs : renewalMs
   }

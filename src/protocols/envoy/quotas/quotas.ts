@@ -2,8 +2,8 @@ import { WHOLE_SHARE } from '../../../../cluster/regions/allotment-messages.ts'
 import { IDLE_TICK_MS } from '../../../../cluster/resource-limits.ts'
 import type { QuotaMetrics } from '../../../telemetry/metrics/quota-metrics.ts'
 import type { QuotaService, QuotaSession, QuotaStream } from '../quota-protocol.ts'
-import type { GatewaySettings } from '../settings.ts'
-import { GatewayQuotas, type QuotaDependencies } from './stream-quotas.ts'
+import type { EnvoySettings } from '../settings.ts'
+import { type QuotaDependencies, StreamQuotas } from './stream-quotas.ts'
 
 /** What one gateway has of one key. Rates are requests per second. */
 export interface Quota {
@@ -25,7 +25,7 @@ export function openQuotas(
   core: QuotaDependencies['core'],
   node: QuotaDependencies['node'],
   metrics: QuotaMetrics,
-  { SHADOW_MODE: isShadow }: GatewaySettings,
+  { SHADOW_MODE: isShadow }: EnvoySettings,
 ): Quotas {
   const quotas = new Quotas({ core, node, metrics, isShadow })
   metrics.source = () => quotas.list()
@@ -35,7 +35,7 @@ export function openQuotas(
 /** Answers Envoy's quota protocol by the rules of a node. */
 export class Quotas implements QuotaService {
   readonly #dependencies: QuotaDependencies
-  readonly #gateways = new Set<GatewayQuotas>()
+  readonly #gateways = new Set<StreamQuotas>()
   #tickedMs = Number.NEGATIVE_INFINITY
 
   constructor(dependencies: QuotaDependencies) {
@@ -43,7 +43,7 @@ export class Quotas implements QuotaService {
   }
 
   open(stream: QuotaStream): QuotaSession {
-    const gateway: GatewayQuotas = new GatewayQuotas(stream, this.#dependencies, () => {
+    const gateway: StreamQuotas = new StreamQuotas(stream, this.#dependencies, () => {
       this.#gateways.delete(gateway)
     })
     this.#gateways.add(gateway)

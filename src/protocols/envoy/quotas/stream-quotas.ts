@@ -1,7 +1,7 @@
-import { PARTS_MAX } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENTS_MAX } from '../../../../cluster/resource-limits.ts'
 import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
-import { ProxyPart, REPORT_MS } from '../../../core/node/allotments/envoy-allotment.ts'
-import { BUCKET_IDLE_MS, ProxyBucket } from '../../../core/node/allotments/envoy-bucket.ts'
+import { EnvoyAllotment, REPORT_MS } from '../../../core/node/allotments/envoy-allotment.ts'
+import { BUCKET_IDLE_MS, EnvoyBucket } from '../../../core/node/allotments/envoy-bucket.ts'
 import { slowestRate } from '../../../core/node/allotments/held-allotment.ts'
 import type { Node } from '../../../core/node/node.ts'
 import type { CountingNode } from '../../../runtime/node-api.ts'
@@ -17,7 +17,7 @@ import type {
 import { type CountedKey, findBucketLimits } from './bucket-limits.ts'
 
 export interface QuotaDependencies {
-  readonly core: Pick<Node, 'limiter' | 'parts' | 'terms'>
+  readonly core: Pick<Node, 'limiter' | 'allotments' | 'modifiers'>
   readonly node: Pick<CountingNode, 'book' | 'backend' | 'timeMs'> & {
     /** Sends the requests for new parts at once. */
     flushSoon(): void
@@ -32,7 +32,7 @@ export interface LimitedBucket {
   readonly id: BucketId
   /** In the order of the parts of `bucket`. */
   readonly keys: readonly CountedKey[]
-  readonly bucket: ProxyBucket
+  readonly bucket: EnvoyBucket
   reportedMs: number
   /** Requests per second in the last report. */
   allowed: number
@@ -53,7 +53,7 @@ const COUNTED_REFILL_MS_MIN = 30_000
 const SECOND_MS = 1_000
 
 /** The stream of one gateway: finds the limits of its buckets, and assigns it parts of them. */
-export class GatewayQuotas implements QuotaSession {
+export class StreamQuotas implements QuotaSession {
   readonly address: string
   readonly limited = new Map<string, LimitedBucket>()
   readonly #dependencies: QuotaDependencies
@@ -119,7 +119,7 @@ export class GatewayQuotas implements QuotaSession {
   ): BucketAction {
     this.#close(name)
     const known = this.#blanket.get(name)
-    if (known === undefined && this.#blanket.size >= PARTS_MAX) return this.#drop(bucket)
+    if (known === undefined && this.#blanket.size >= ALLOTMENTS_MAX) return this.#drop(bucket)
     const usedMs = allowed + denied > 0 ? nowMs : (known?.usedMs ?? nowMs)
     const unlimited = `domain ${domain} with ${bucket.map(({ key }) => key).join(', ')}`
     this.#blanket.set(name, { usedMs, unlimited: limit === 'allow' ? unlimited : undefined })
@@ -165,12 +165,12 @@ export class GatewayQuotas implements QuotaSession {
       const place = {
         rule: state.rule,
         key: state.hash(counted.key),
-        proxy: core.parts.nextProxy(),
+        proxy: core.allotments.nextProxy(),
       }
-      const part = new ProxyPart(place, onGrant, nowMs)
-      return core.parts.hold(part) ? [part] : []
+      const part = new EnvoyAllotment(place, onGrant, nowMs)
+      return core.allotments.hold(part) ? [part] : []
     })
-    const bucket = new ProxyBucket(parts, nowMs)
+    const bucket = new EnvoyBucket(parts, nowMs)
     if (parts.length < keys.length) return void bucket.close()
     const limited = { id, keys, bucket, reportedMs: nowMs, allowed: 0, denied: 0 }
     this.limited.set(name, limited)
@@ -198,7 +198,7 @@ export class GatewayQuotas implements QuotaSession {
     }
     const cost = Math.min(allowed, COUNT_MAX)
     for (const [at, { key }] of limited.keys.entries()) {
-      const { name: rule, limits } = (limited.bucket.parts[at] as ProxyPart).rule
+      const { name: rule, limits } = (limited.bucket.parts[at] as EnvoyAllotment).rule
       const isSlow = limits.some((one) => one.burst / slowestRate([one]) >= COUNTED_REFILL_MS_MIN)
       if (isSlow && cost > 0) void node.backend.adjust('penalise', { rule, key, cost })
     }
@@ -217,7 +217,7 @@ export class GatewayQuotas implements QuotaSession {
   #assign(buckets: Iterable<LimitedBucket>): void {
     const { core, node } = this.#dependencies
     const nowMs = node.timeMs()
-    const percentOf = (part: ProxyPart) => core.terms.percentOf(part)
+    const percentOf = (part: EnvoyAllotment) => core.modifiers.percentOf(part)
     const actions: BucketAction[] = []
     for (const { id, bucket } of buckets) {
       const assignment = bucket.takeAssignment(percentOf, nowMs)

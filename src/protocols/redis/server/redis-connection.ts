@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { RuleCheck } from '../../../rules/evaluation/rule-answer.ts'
-import type { InstrumentedChecks, RuleCheckResult } from '../../../runtime/checks/checks.ts'
+import type { Checks, RuleCheckResult } from '../../../runtime/checks/checks.ts'
 import type { Throttle } from '../commands/throttle.ts'
 import { CommandParser } from '../protocol/command-parser.ts'
 import { error } from '../protocol/reply.ts'
@@ -13,7 +13,7 @@ import {
 import { type RedisReply, Session, type SessionContext } from '../session.ts'
 
 export interface ConnectionContext extends SessionContext {
-  readonly checks: InstrumentedChecks
+  readonly checks: Checks
   readonly turns: ConnectionQueue
   /** Called for every error that is a bug in this program. */
   readonly onInternalError: (error: unknown) => void
@@ -192,7 +192,7 @@ export class RedisConnection {
  */
 function completeReplies(
   replies: readonly RedisReply[],
-  checks: InstrumentedChecks,
+  checks: Checks,
   throttle: Throttle,
 ): string | Promise<string> {
   const pending = replies.filter((reply): reply is RuleCheck => typeof reply === 'object')

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { PART_IDLE_MS, PART_MS } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_IDLE_MS, ALLOTMENT_MS } from '../../../../cluster/resource-limits.ts'
 import { SLOTS_RULE } from '../../../../src/core/limiter/modifiers/slots.ts'
 import type { LimitPolicy, Rule } from '../../../../src/core/limiter/policy.ts'
 import { n1, n2, n3, n4 } from '../../../support/nodes.ts'
@@ -15,7 +15,7 @@ function leased(limit: LimitPolicy): Rule {
 }
 
 /** The far region has checked the key once, and holds a part. */
-function withPart(limit = SLOW) {
+function withAllotment(limit = SLOW) {
   const cluster = regionalCluster(leased(limit))
   const key = keyOfFirst(cluster)
   const first = cluster.check(n4, { key })
@@ -25,7 +25,7 @@ function withPart(limit = SLOW) {
 
 describe('a region with a part of a key', () => {
   test('waits for the owner only with its first check', () => {
-    const { cluster, key, first } = withPart()
+    const { cluster, key, first } = withAllotment()
     expect(first).toMatchObject({ allowed: true, decidedBy: 'owner', consistency: 'exact' })
     for (const id of [n3, n4]) {
       const askedMs = cluster.nowMs
@@ -37,12 +37,12 @@ describe('a region with a part of a key', () => {
   })
 
   test('keeps it without checks for half a minute, and then returns it', () => {
-    const { cluster, key } = withPart()
-    cluster.advance(PART_IDLE_MS - 1_000)
+    const { cluster, key } = withAllotment()
+    cluster.advance(ALLOTMENT_IDLE_MS - 1_000)
     expect(cluster.check(n4, { key }).decidedBy).toBe('region')
-    cluster.advance(PART_IDLE_MS + 2 * PART_MS)
-    expect(cluster.node(n3).parts.heldCount).toBe(0)
-    expect(cluster.node(n1).parts.ledger.keyCount).toBe(0)
+    cluster.advance(ALLOTMENT_IDLE_MS + 2 * ALLOTMENT_MS)
+    expect(cluster.node(n3).allotments.heldCount).toBe(0)
+    expect(cluster.node(n1).allotments.ledger.keyCount).toBe(0)
     expect(allowedOf(cluster, n2, key, 110)).toBe(98)
   })
 
@@ -53,7 +53,7 @@ describe('a region with a part of a key', () => {
   ])(
     'shares a %s with another region: together they admit all of it, and no more',
     (_, limit, least) => {
-      const { cluster, key } = withPart(limit)
+      const { cluster, key } = withAllotment(limit)
       let allowed = 1
       for (let round = 0; round < 15; round++) {
         allowed += allowedOf(cluster, n4, key, 8) + allowedOf(cluster, n2, key, 8)
@@ -64,7 +64,7 @@ describe('a region with a part of a key', () => {
   )
 
   test('returns what is left of a window to the region that needs it', () => {
-    const { cluster, key } = withPart(DAILY)
+    const { cluster, key } = withAllotment(DAILY)
     let allowed = 1
     for (let round = 0; round < 10; round++) {
       allowed += allowedOf(cluster, n2, key, 30)
@@ -76,14 +76,14 @@ describe('a region with a part of a key', () => {
 
 describe('a part', () => {
   test('sends a check that costs more than its part to the owner', () => {
-    const { cluster, key } = withPart({ rate: { count: 10, periodMs: 1_000 }, burst: 1_000 })
+    const { cluster, key } = withAllotment({ rate: { count: 10, periodMs: 1_000 }, burst: 1_000 })
     expect(cluster.check(n4, { key, cost: 600 }).decidedBy).toBe('owner')
     cluster.advance(3_000)
     expect(cluster.check(n4, { key, cost: 600 }).allowed).toBe(true)
   })
 
   test('stops within a renewal after a penalty, and continues after a reset', () => {
-    const { cluster, key } = withPart()
+    const { cluster, key } = withAllotment()
     cluster.adjust(n2, 'penalise', { key, cost: 150 })
     cluster.advance(1_200)
     expect(allowedOf(cluster, n4, key, 5)).toBe(0)
@@ -92,7 +92,7 @@ describe('a part', () => {
   })
 
   test.each(['the holder', 'the owner'])('knows what was used after %s is killed', (role) => {
-    const { cluster, key } = withPart(DAILY)
+    const { cluster, key } = withAllotment(DAILY)
     expect(allowedOf(cluster, n4, key, 29)).toBe(29)
     cluster.advance(1_000)
     cluster.kill(role === 'the holder' ? n3 : n1)
@@ -106,7 +106,7 @@ describe('a part', () => {
   })
 
   test('states a larger bound while a member is unreachable', () => {
-    const { cluster, key } = withPart({ rate: { count: 100, periodMs: 1_000 }, burst: 100 })
+    const { cluster, key } = withAllotment({ rate: { count: 100, periodMs: 1_000 }, burst: 100 })
     cluster.stop(n2)
     cluster.advance(2_500)
     const answer = cluster.check(n4, { key })
@@ -134,7 +134,7 @@ describe('the owner takes the parts back', () => {
     ['a slow bucket', SLOW],
     ['a window', DAILY],
   ])('of %s for a cost that none of them can have', (_, limit) => {
-    const { cluster, key } = withPart(limit)
+    const { cluster, key } = withAllotment(limit)
     cluster.check(n2, { key })
     cluster.advance(4_000)
     const refusal = cluster.check(n4, { key, cost: 80 })
@@ -158,7 +158,7 @@ describe('the owner takes the parts back', () => {
   })
 
   test('in part until a penalty is paid', () => {
-    const { cluster, key } = withPart(FAST)
+    const { cluster, key } = withAllotment(FAST)
     flood(cluster, key, 5_000)
     cluster.adjust(n1, 'penalise', { key, cost: 180 })
     expect(flood(cluster, key, 10_000)).toBeLessThan(900)
@@ -177,7 +177,7 @@ describe('one owner decides for all regions', () => {
     const key = keyOfFirst(cluster)
     const deciders = Array.from({ length: 5 }, () => cluster.check(n4, { key }).decidedBy)
     expect(new Set(deciders)).toEqual(new Set(['owner']))
-    expect(cluster.node(n3).parts.heldCount).toBe(0)
+    expect(cluster.node(n3).allotments.heldCount).toBe(0)
   })
 
   test('exactly, although a round trip takes twice the forward timeout', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { PART_MS, PARTS_MAX } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS, ALLOTMENTS_MAX } from '../../../../cluster/resource-limits.ts'
 import { ASSIGNMENT_SECONDS } from '../../../../src/core/node/allotments/envoy-bucket.ts'
 import type { NodeOptions } from '../../../../src/index.ts'
 import { bucketOf, type QuotaClient } from '../../../support/envoy/quota-client.ts'
@@ -162,7 +162,7 @@ describe('a limit that is set at run time', () => {
     await weir('limits', 'block', '--rule', 'per-user', '--key', 'ann')
     envoy.report([ann])
     await expect.poll(() => lastLimit(envoy), SOON).toBe('deny')
-    clock.skip(PART_MS)
+    clock.skip(ALLOTMENT_MS)
     await weir('limits', 'rm', '--rule', 'per-user', '--key', 'ann')
     envoy.report([ann])
     await expect.poll(() => lastLimit(envoy), SOON).toEqual(limit(100, 40))
@@ -273,8 +273,8 @@ describe('the metrics', () => {
   test('count buckets for which the node has no room', async () => {
     const { envoy, scrape } = await start()
     const batch = 500
-    for (let first = 0; first <= PARTS_MAX; first += batch) {
-      const length = Math.min(batch, PARTS_MAX + 1 - first)
+    for (let first = 0; first <= ALLOTMENTS_MAX; first += batch) {
+      const length = Math.min(batch, ALLOTMENTS_MAX + 1 - first)
       envoy.report(
         Array.from({ length }, (_, at) => ({ bucket: bucketWith(`other=${first + at}`) })),
       )

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { GatewayLimits } from '../../../../src/protocols/envoy/envoy-limits.ts'
-import { readGatewaySettings } from '../../../../src/protocols/envoy/settings.ts'
+import { EnvoyLimits } from '../../../../src/protocols/envoy/envoy-limits.ts'
+import { readEnvoySettings } from '../../../../src/protocols/envoy/settings.ts'
 import { buildServers, postCheck, postJson } from '../../../support/http-servers.ts'
 import { makeLate } from '../../../support/late-nodes.ts'
 
@@ -58,7 +58,7 @@ describe('a late node rejects checks of a rule with a low priority', () => {
 
   test('of gateways', async () => {
     const { node, metrics, shedding } = startLate()
-    const service = new GatewayLimits(node, metrics, readGatewaySettings({}), shedding)
+    const service = new EnvoyLimits(node, metrics, readEnvoySettings({}), shedding)
     const call = (key: string) => {
       const descriptors = [{ entries: [{ key, value: '1' }] }]
       return service.shouldRateLimit({ domain: 'shop', hitsAddend: 0, descriptors }, 100, 'high')

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { GatewayLimits } from '../../../../src/protocols/envoy/envoy-limits.ts'
-import { listenForGateways } from '../../../../src/protocols/envoy/open-envoy.ts'
-import { readGatewaySettings } from '../../../../src/protocols/envoy/settings.ts'
+import { EnvoyLimits } from '../../../../src/protocols/envoy/envoy-limits.ts'
+import { listenForEnvoy } from '../../../../src/protocols/envoy/open-envoy.ts'
+import { readEnvoySettings } from '../../../../src/protocols/envoy/settings.ts'
 import { Listeners } from '../../../../src/protocols/listeners.ts'
 import { listenForRedisClients } from '../../../../src/protocols/redis/open-redis.ts'
 import type { Credentials } from '../../../../src/protocols/server/auth/credentials.ts'
@@ -29,9 +29,9 @@ async function start(tenantKey?: string) {
   })
   const listeners = new Listeners(dependencies, {}, NO_CREDENTIALS)
   onTestFinished(() => listeners.close())
-  const service = new GatewayLimits(node, metrics, readGatewaySettings({}), shedding)
+  const service = new EnvoyLimits(node, metrics, readEnvoySettings({}), shedding)
   const gateway = new RateLimitClient(
-    await listenForGateways(listeners, ANY, { ...dependencies, service }),
+    await listenForEnvoy(listeners, ANY, { ...dependencies, service }),
   )
   onTestFinished(() => gateway.close())
   const redisUrl = await listenForRedisClients(listeners, ANY, { ...dependencies, rule: 'any' })

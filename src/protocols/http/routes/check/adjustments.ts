@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify'
-import type { InstrumentedChecks } from '../../../../runtime/checks/checks.ts'
+import type { Checks } from '../../../../runtime/checks/checks.ts'
 import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
 import { sendRejection } from '../answers/send-result.ts'
@@ -10,7 +10,7 @@ import { AnswerBody, CheckBody } from './check-schema.ts'
  * Changes to a key that are not checks: `/v1/refund` gives tokens back, `/v1/penalty` takes tokens
  * even above the limit. The answer is the new state of the key.
  */
-export function addAdjustmentRoutes(app: FastifyInstance, checks: InstrumentedChecks): void {
+export function addAdjustmentRoutes(app: FastifyInstance, checks: Checks): void {
   addJsonParser(app)
 
   for (const [action, url, summary] of [

@@ -1,10 +1,10 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
-import type { KeyParts } from '../../../../insight/allotments/key-allotments.ts'
+import type { KeyAllotments } from '../../../../insight/allotments/key-allotments.ts'
 import { type Explanation, explain } from '../../../../insight/keys/explanation.ts'
 import type { KeyRefusals } from '../../../../insight/keys/refusals/key-refusals.ts'
 import type {
+  Checks,
   IndexedRejection,
-  InstrumentedChecks,
   RejectedBatch,
   RuleCheckResult,
 } from '../../../../runtime/checks/checks.ts'
@@ -31,10 +31,10 @@ import {
 
 export interface CheckRouteOptions {
   readonly node: Pick<RunningNode, 'book' | 'cluster' | 'inspect'>
-  readonly checks: InstrumentedChecks
+  readonly checks: Checks
   readonly headers: RateLimitHeaders
   readonly keyRefusals: Pick<KeyRefusals, 'find'> | undefined
-  readonly keyParts: Pick<KeyParts, 'find'> | undefined
+  readonly keyAllotments: Pick<KeyAllotments, 'find'> | undefined
 }
 
 /**
@@ -107,7 +107,7 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
 /** Adds to each explained rule how often it has refused the key, and who holds parts of it. */
 async function addReports(
   explained: RuleCheckResult & { explain?: Explanation },
-  { keyRefusals, keyParts }: CheckRouteOptions,
+  { keyRefusals, keyAllotments }: CheckRouteOptions,
 ): Promise<void> {
   const rules = explained.explain?.rules ?? []
   await Promise.all(
@@ -115,7 +115,7 @@ async function addReports(
       if (one.key === undefined) return
       const [refusals, parts] = await Promise.all([
         keyRefusals?.find(one.rule, one.key),
-        keyParts?.find(one.hash),
+        keyAllotments?.find(one.hash),
       ])
       Object.assign(one, { refusals, parts })
     }),

@@ -2,7 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { RuleCheck } from '../../../../rules/evaluation/rule-answer.ts'
 import { otherDecisionOf, traceparentOf } from '../../../../rules/matching/field-readers.ts'
 import { priorityIn } from '../../../../rules/priority.ts'
-import type { InstrumentedChecks } from '../../../../runtime/checks/checks.ts'
+import type { Checks } from '../../../../runtime/checks/checks.ts'
 import { addRoute } from '../../add-route.ts'
 import { validatorOf } from '../../client-validators.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
@@ -10,7 +10,7 @@ import { sendStatusResponse } from '../answers/status-response.ts'
 import { GateQuery } from './check-schema.ts'
 
 export interface StatusRouteOptions {
-  readonly checks: InstrumentedChecks
+  readonly checks: Checks
   readonly headers: RateLimitHeaders
 }
 

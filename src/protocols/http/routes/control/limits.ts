@@ -30,7 +30,7 @@ const EDITED = { 200: EditedBody, 201: EditedBody, 202: EditedBody }
 /** The limits that operators set at run time. */
 export function addLimitRoutes(
   app: FastifyInstance,
-  { limits, limitedKeys }: AdminServerDependencies,
+  { limits, keyInsight }: AdminServerDependencies,
 ): void {
   const editor = new LimitEditor(limits)
   addJsonParser(app)
@@ -55,7 +55,7 @@ export function addLimitRoutes(
     handler: async (request, reply) => {
       const { body } = request
       const options = editOptions(request)
-      const impact = options.isDryRun ? await findImpact(body, limits, limitedKeys.top) : undefined
+      const impact = options.isDryRun ? await findImpact(body, limits, keyInsight.top) : undefined
       return sendEdited(reply, editor.set(body, options), impact)
     },
   })

@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import { explain } from '../../../../insight/keys/explanation.ts'
 import type { RuleCheck } from '../../../../rules/evaluation/rule-answer.ts'
-import { InstrumentedChecks } from '../../../../runtime/checks/checks.ts'
+import { Checks } from '../../../../runtime/checks/checks.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
@@ -29,9 +29,9 @@ const ResetAnswer = Type.Object({
 /** Resets a key to its full burst; for operators. */
 export function addResetRoute(
   app: FastifyInstance,
-  { node, metrics, limitedKeys }: AdminServerDependencies,
+  { node, metrics, keyInsight }: AdminServerDependencies,
 ): void {
-  const checks = new InstrumentedChecks(node, metrics)
+  const checks = new Checks(node, metrics)
   addJsonParser(app)
   addRoute(app, 'POST', '/v1/reset', {
     summary: 'Reset a key',
@@ -43,7 +43,7 @@ export function addResetRoute(
       const result = await checks.adjust('reset', check)
       if (result.type === 'rejected') return sendRejection(reply, result)
       if (counted) return reply.send({ ...result, counted })
-      const similarKeys = [...(await limitedKeys.search.find(body.rule, body.key))]
+      const similarKeys = [...(await keyInsight.search.find(body.rule, body.key))]
       return reply.send({ ...result, counted, similarKeys })
     },
   })

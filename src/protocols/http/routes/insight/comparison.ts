@@ -60,7 +60,7 @@ const ComparisonBody = Type.Unsafe<ComparisonList>(
 /** How often the whole cluster and another limiter decide equally. */
 export function addComparisonRoute(
   app: FastifyInstance,
-  { node, limitedKeys }: AdminServerDependencies,
+  { node, keyInsight }: AdminServerDependencies,
 ): void {
   addRoute(app, 'GET', '/api/v1/comparison', {
     summary: 'Compare the decisions of all nodes with those of another limiter',
@@ -68,7 +68,7 @@ export function addComparisonRoute(
     response: { 200: ComparisonBody },
     handler: async ({ query: { rule, limit = LISTED_KEYS } }, reply) => {
       assertKnownRule(node.book, rule)
-      return reply.send(await limitedKeys.comparison.list({ rule, length: Number(limit) }))
+      return reply.send(await keyInsight.comparison.list({ rule, length: Number(limit) }))
     },
   })
 }

@@ -6,10 +6,7 @@ import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 
 /** The limits for gateways, where envoyproxy/ratelimit shows them. */
-export function addGatewayConfigRoute(
-  app: FastifyInstance,
-  { node }: AdminServerDependencies,
-): void {
+export function addEnvoyConfigRoute(app: FastifyInstance, { node }: AdminServerDependencies): void {
   addRoute(app, 'GET', '/rlconfig', {
     summary: 'The limits of --rls-config, one a line',
     handler: (_request, reply) => {

@@ -14,7 +14,7 @@ const KeyQuery = strictObject({ rule, key: Type.String() })
 /** What a node knows about a key, its cluster and itself. */
 export function addInspectionRoutes(
   app: FastifyInstance,
-  { node, overview, limitedKeys, keyParts }: AdminServerDependencies,
+  { node, overview, keyInsight, keyAllotments }: AdminServerDependencies,
 ): void {
   const inspect = async (reply: FastifyReply, ruleName: string, key: string) => {
     const inspection = node.inspect(ruleName, key)
@@ -25,8 +25,8 @@ export function addInspectionRoutes(
     const source = override === undefined ? undefined : { key: override }
     const change = node.book.changeOf({ rule: { name }, tier, override: source })
     const [refusals, parts] = await Promise.all([
-      limitedKeys.keyRefusals.find(name, key),
-      keyParts?.find(inspection.hash),
+      keyInsight.keyRefusals.find(name, key),
+      keyAllotments?.find(inspection.hash),
     ])
     // The change is not about the new limits, which the rollout describes.
     return reply.send({ ...inspection, ...(!rollout?.canary && { change }), refusals, parts })

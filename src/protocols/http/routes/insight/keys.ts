@@ -148,9 +148,9 @@ const UsageBody = Type.Unsafe<UsageList>(
 )
 
 /** Who is being limited in the whole cluster. */
-export function addLimitedKeysRoutes(
+export function addKeyRoutes(
   app: FastifyInstance,
-  { node, limitedKeys }: AdminServerDependencies,
+  { node, keyInsight }: AdminServerDependencies,
 ): void {
   addRoute(app, 'GET', '/api/v1/top', {
     summary: 'List the keys that are refused most, or use most, on all nodes',
@@ -158,7 +158,7 @@ export function addLimitedKeysRoutes(
     response: { 200: TopBody },
     handler: async ({ query: { rule, sort: order = 'refused', limit = LISTED_KEYS } }, reply) => {
       assertKnownRule(node.book, rule)
-      return reply.send(await limitedKeys.top.list({ order, rule, length: Number(limit) }))
+      return reply.send(await keyInsight.top.list({ order, rule, length: Number(limit) }))
     },
   })
 
@@ -168,7 +168,7 @@ export function addLimitedKeysRoutes(
     response: { 200: UsageBody },
     handler: async ({ query: { rule, key, since = SINCE } }, reply) => {
       assertKnownRule(node.book, rule)
-      return reply.send(await limitedKeys.usage.find(rule, key, parseStoredTime(since)))
+      return reply.send(await keyInsight.usage.find(rule, key, parseStoredTime(since)))
     },
   })
 
@@ -178,7 +178,7 @@ export function addLimitedKeysRoutes(
     response: { 200: PeaksBody },
     handler: async ({ query: { rule, per = 'minute', since = SINCE } }, reply) => {
       assertKnownRule(node.book, rule)
-      return reply.send(await limitedKeys.peaks.find(rule, parseStoredTime(since), per))
+      return reply.send(await keyInsight.peaks.find(rule, parseStoredTime(since), per))
     },
   })
 
@@ -192,7 +192,7 @@ export function addLimitedKeysRoutes(
       if (after !== undefined && positions === undefined) {
         return sendProblem(reply, problem('invalid_request', WRONG_CURSOR))
       }
-      return reply.send(await limitedKeys.refusals.list(positions, rule))
+      return reply.send(await keyInsight.refusals.list(positions, rule))
     },
   })
 }

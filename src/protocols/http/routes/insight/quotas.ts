@@ -42,7 +42,7 @@ const QuotaBody = Type.Unsafe<QuotaList>(
 /** The quotas of all Envoys, for operators. */
 export function addQuotasRoute(
   app: FastifyInstance,
-  { node, limitedKeys }: AdminServerDependencies,
+  { node, keyInsight }: AdminServerDependencies,
 ): void {
   addRoute(app, 'GET', '/api/v1/quotas', {
     summary: 'List the quotas of Envoys and their use, on all nodes',
@@ -50,7 +50,7 @@ export function addQuotasRoute(
     response: { 200: QuotaBody },
     handler: async ({ query: { rule, key, limit = LISTED_KEYS } }, reply) => {
       assertKnownRule(node.book, rule)
-      return reply.send(await limitedKeys.quotas.list({ rule, key }, Number(limit)))
+      return reply.send(await keyInsight.quotas.list({ rule, key }, Number(limit)))
     },
   })
 }
