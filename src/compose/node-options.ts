@@ -1,10 +1,12 @@
 import type { Logger } from 'pino'
 import { assertOptions, type OptionSpec } from '../base/options/assert-options.ts'
 import type { ClusterOptions } from '../base/options/cluster-options.ts'
-import type { RulesSource, WholeMode } from '../control/reload/rules-reloader.ts'
+import type { RulesSource } from '../control/reload/rules-reloader.ts'
+import type { EnvoyOptions } from '../protocols/envoy/config-stream/config-server.ts'
 import type { CertificateFiles, TlsListener } from '../protocols/server/auth/certificate.ts'
 import { parseTenantKey } from '../protocols/server/overload/tenant-key.ts'
 import type { HeaderFamily } from '../rules/definition.ts'
+import type { WholeMode } from '../rules/rule-book.ts'
 import type { ListeningNode } from '../runtime/node-api.ts'
 import type { Clock } from '../runtime/timing/clock.ts'
 
@@ -12,30 +14,11 @@ import type { Clock } from '../runtime/timing/clock.ts'
 export const KEY_FORMS = ['text', 'hash'] as const
 export type KeyForm = (typeof KEY_FORMS)[number]
 
-export interface NodeOptions {
+export interface NodeOptions extends EnvoyOptions {
   /** Shown in answers and logs. Default `weir`. */
   readonly name?: string
   /** With `rlsConfig`, the list may be empty. */
   readonly rules: RulesSource
-  /**
-   * File or folder with limits for gateways that use Envoy's rate limit protocol, in the format of
-   * envoyproxy/ratelimit. Or the server that sends them: `xds://host:port`, `xdss://` with TLS.
-   */
-  readonly rlsConfig?: string
-  /** PEM file with the authority of that server. Default: those that Node knows. */
-  readonly rlsConfigCa?: string
-  /** PEM files with the certificate that the server asks for, and its key. */
-  readonly rlsConfigCert?: string
-  readonly rlsConfigKey?: string
-  /** The name in the server's certificate. Default: its host. */
-  readonly rlsConfigServerName?: string
-  /** The id by which the server selects the limits. Default `default`. */
-  readonly rlsConfigNodeId?: string
-  /**
-   * Settings of envoyproxy/ratelimit, by the names of their environment variables. Default: none is
-   * set.
-   */
-  readonly rlsSettings?: Readonly<Record<string, string | undefined>>
   /** The time source. Default: the system's time, which never goes backwards here. */
   readonly clock?: Clock
   /** Table rows per rule. Default 1,000,000. Memory is used only as keys arrive. */

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
+import type { ClusterEvent } from '../../cluster/event.ts'
 import type { Discovery, Transport } from '../../cluster/transport.ts'
-import type { ReplicatedEntryStore } from '../control/store/replicated-entry-store.ts'
 import type { Node } from '../core/node/node.ts'
 import type { CheckObserver } from '../rules/evaluation/check-observer.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
@@ -27,7 +27,10 @@ export interface RuntimeDependencies {
   /** Absent if the transport does not discover peers. */
   readonly discovery?: Discovery
   /** The limits that operators set at run time. Default: none can be set. */
-  readonly entryStore?: ReplicatedEntryStore
+  readonly entryStore?: {
+    start(flushSoon: () => void): void
+    onClusterEvent(event: ClusterEvent): void
+  }
   /** Sees all answers with the texts of their keys. */
   readonly observer?: CheckObserver
   /** Default: nothing is traced. */

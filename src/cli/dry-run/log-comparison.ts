@@ -1,11 +1,8 @@
 import { alignColumns } from '../../base/terminal/table.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import {
-  noPairs,
-  type PairCounts,
-  pairOf,
-} from '../../insight/keys/comparison/compared-decisions.ts'
+import { noPairs, pairOf } from '../../insight/keys/comparison/compared-decisions.ts'
 import { DifferingKeys } from '../../insight/keys/comparison/differing-keys.ts'
+import type { PairCounts } from '../../telemetry/metrics/comparison-metrics.ts'
 import type { DryRunResult } from './dry-run.ts'
 
 /** Number of printed keys, those with most differences. */

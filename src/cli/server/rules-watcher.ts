@@ -3,8 +3,9 @@ import { stat } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import type { Logger } from 'pino'
 import { logReload } from '../../control/reload/log-reload.ts'
-import { type Reloaded, RulesError } from '../../index.ts'
+import type { Reloaded } from '../../control/reload/rules-reloader.ts'
 import { listConfigFiles } from '../../rules/envoy/config-files.ts'
+import { RulesError } from '../../rules/rules-error.ts'
 
 /**
  * Editors write files in several steps, and mounted folders swap links. The rules are read when

@@ -12,8 +12,6 @@ import type { Runtime } from '../../runtime/runtime.ts'
 import type { Clock } from '../../runtime/timing/clock.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 
-export type { WholeMode } from '../../rules/rule-book.ts'
-
 /**
  * Path or text of a rules file, a list of rules, or an object with the structure of a rules file.
  */

@@ -1,5 +1,4 @@
 import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import type { Quota, Quotas } from '../../protocols/envoy/quotas/quotas.ts'
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
 import {
   isNumber,
@@ -12,6 +11,30 @@ import {
 const SUBJECT = 'quotas'
 const UNLIMITED_MAX = 3
 const UNLIMITED_LENGTH_MAX = 200
+
+/** What one gateway has of one key. Rates are requests per second. */
+export interface Quota {
+  readonly rule: string
+  readonly key: string
+  /** The address of the gateway's stream. */
+  readonly gateway: string
+  /** Of the key's rate, from 0 to 1. */
+  readonly share: number
+  /** The bucket of the gateway. With several rules, the strictest one determines it. */
+  readonly rate: number
+  readonly burst: number
+  /** In its last report. */
+  readonly allowed: number
+  readonly denied: number
+}
+
+/** The quotas that one node has assigned to its Envoys. */
+export interface QuotaSource {
+  readonly streamCount: number
+  list(): Quota[]
+  /** The kinds of buckets to which no limit applies, each once for each bucket. */
+  unlimited(): string[]
+}
 
 export interface QuotaSelection {
   readonly rule?: string | undefined
@@ -54,7 +77,7 @@ export interface ClusterQuotasDependencies {
 /** Collects the quotas that all nodes have assigned to their gateways. */
 export class ClusterQuotas {
   /** The quotas of this node. */
-  source: Pick<Quotas, 'list' | 'streamCount' | 'unlimited'> | undefined
+  source: QuotaSource | undefined
   readonly #dependencies: ClusterQuotasDependencies
 
   constructor(dependencies: ClusterQuotasDependencies) {

@@ -89,8 +89,6 @@ export const BODY_BYTES_PER_REQUEST = 256
  * without a body, and of the call itself, is 1. A command takes 0.05 in a long pipeline, 0.3 alone.
  */
 export const TENANT_CHECK_TIME = 0.1
-/** `Retry-After` of a shed request, in seconds. */
-export const OVERLOADED_RETRY_AFTER_S = 1
 /**
  * Time that early retries get in one turn of the event loop, in requests without a body. Lower:
  * more turns for the same work. Higher: all other requests wait longer.

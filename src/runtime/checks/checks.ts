@@ -1,8 +1,4 @@
 import type { Rejection } from '../../core/limiter/check.ts'
-import {
-  OVERLOADED_REJECTION,
-  type RequestShedding,
-} from '../../protocols/server/overload/shedding.ts'
 import type { RuleCheckResult } from '../../rules/evaluation/multi-rule-check.ts'
 import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
@@ -15,6 +11,8 @@ import type {
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { RunningNode } from '../node-api.ts'
+import type { CheckShedding } from './check-shedding.ts'
+import { OVERLOADED_REJECTION } from './check-shedding.ts'
 
 export type { RuleCheckResult } from '../../rules/evaluation/multi-rule-check.ts'
 
@@ -48,10 +46,10 @@ export class Checks {
   readonly #node: RunningNode
   readonly #counters: CheckCounters
   readonly #tracing: Tracing | undefined
-  readonly #shedding: RequestShedding | undefined
+  readonly #shedding: CheckShedding | undefined
 
   /** Without `tracing`, nothing is traced. Without `shedding`, rules have no priority. */
-  constructor(node: RunningNode, metrics: Metrics, tracing?: Tracing, shedding?: RequestShedding) {
+  constructor(node: RunningNode, metrics: Metrics, tracing?: Tracing, shedding?: CheckShedding) {
     this.#node = node
     this.#counters = metrics.checks
     this.#tracing = tracing

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
-import type { WholeMode } from '../../control/reload/rules-reloader.ts'
+import type { WholeMode } from '../../rules/rule-book.ts'
 
 export interface LoneNodeOptions {
   readonly cluster?: ClusterOptions | false

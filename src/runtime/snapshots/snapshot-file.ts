@@ -1,10 +1,6 @@
 import { type FileHandle, open, rm } from 'node:fs/promises'
-import { SNAPSHOT_HEADER_BYTES, SNAPSHOT_REFUSAL_REASONS } from '../../../cluster/wire/snapshot.ts'
+import { SNAPSHOT_HEADER_BYTES } from '../../../cluster/wire/snapshot.ts'
 import { DATA_FILE_MODE, DataFile, openIfExists } from '../../base/data-file.ts'
-
-/** Why a snapshot is not loaded. This is a closed set; the values are labels of a metric. */
-export const SNAPSHOT_LOAD_ERRORS = [...SNAPSHOT_REFUSAL_REASONS, 'unreadable'] as const
-export type SnapshotLoadError = (typeof SNAPSHOT_LOAD_ERRORS)[number]
 
 const CHUNK_BYTES = 256 * 1024
 

@@ -10,8 +10,9 @@ import {
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import { selectPersistedRules } from '../../core/limiter/persisted-rules.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
+import type { SnapshotLoadError } from '../../telemetry/metrics/snapshot-metrics.ts'
 import type { Clock } from '../timing/clock.ts'
-import type { SnapshotFile, SnapshotLoadError } from './snapshot-file.ts'
+import type { SnapshotFile } from './snapshot-file.ts'
 
 /** Work in one turn of the event loop, and the pause after it: a tenth of a core. */
 const TURN_WORK_MS = 1

@@ -1,9 +1,9 @@
-import {
-  PAIRS,
-  type Pair,
-  type PairCounts,
-} from '../../insight/keys/comparison/compared-decisions.ts'
 import type { MetricRegistry } from './metric-registry.ts'
+
+/** What Weir and the other limiter decided about the same checks. */
+export const PAIRS = ['bothAllow', 'bothDeny', 'onlyWeirDenies', 'onlyOtherDenies'] as const
+export type Pair = (typeof PAIRS)[number]
+export type PairCounts = Record<Pair, number>
 
 const LABELS: Readonly<Record<Pair, { readonly weir: string; readonly other: string }>> = {
   bothAllow: { weir: 'allowed', other: 'allowed' },

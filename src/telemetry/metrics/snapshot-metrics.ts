@@ -1,9 +1,10 @@
 import type { Counter, Gauge } from 'prom-client'
-import {
-  SNAPSHOT_LOAD_ERRORS,
-  type SnapshotLoadError,
-} from '../../runtime/snapshots/snapshot-file.ts'
+import { SNAPSHOT_REFUSAL_REASONS } from '../../../cluster/wire/snapshot.ts'
 import type { MetricRegistry } from './metric-registry.ts'
+
+/** Why a snapshot is not loaded. This is a closed set; the values are labels of a metric. */
+const SNAPSHOT_LOAD_ERRORS = [...SNAPSHOT_REFUSAL_REASONS, 'unreadable'] as const
+export type SnapshotLoadError = (typeof SNAPSHOT_LOAD_ERRORS)[number]
 
 /** Results of scheduled snapshots. */
 const SNAPSHOT_RESULTS = ['written', 'failed', 'skipped'] as const

@@ -8,7 +8,7 @@ import {
   listOf,
   withFields,
 } from '../../../runtime/cluster/node-reports.ts'
-import { PAIRS, type PairCounts } from './compared-decisions.ts'
+import { PAIRS, type PairCounts } from '../../../telemetry/metrics/comparison-metrics.ts'
 import { type DifferingKey, mergeDifferingKeys } from './differing-keys.ts'
 import { type NodeComparison, type RuleReport, sumPairs } from './node-comparison.ts'
 

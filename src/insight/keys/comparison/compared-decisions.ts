@@ -1,9 +1,5 @@
 import type { RuleAnswer } from '../../../rules/evaluation/rule-answer.ts'
-
-/** What Weir and the other limiter decided about the same checks. */
-export const PAIRS = ['bothAllow', 'bothDeny', 'onlyWeirDenies', 'onlyOtherDenies'] as const
-export type Pair = (typeof PAIRS)[number]
-export type PairCounts = Record<Pair, number>
+import type { Pair, PairCounts } from '../../../telemetry/metrics/comparison-metrics.ts'
 
 /** The parts of an answer that explain a difference. */
 export type ComparedAnswer = Pick<

@@ -1,13 +1,8 @@
 import type { OtherDecision } from '../../../rules/evaluation/rule-answer.ts'
 import { fittingReport } from '../../../runtime/cluster/node-reports.ts'
+import { PAIRS, type PairCounts } from '../../../telemetry/metrics/comparison-metrics.ts'
 import type { KeyNaming } from '../top/top-keys.ts'
-import {
-  type ComparedAnswer,
-  noPairs,
-  PAIRS,
-  type PairCounts,
-  pairOf,
-} from './compared-decisions.ts'
+import { type ComparedAnswer, noPairs, pairOf } from './compared-decisions.ts'
 import { type DifferingKey, DifferingKeys } from './differing-keys.ts'
 
 /** The comparison of one rule on one node. */

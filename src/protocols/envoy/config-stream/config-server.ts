@@ -1,4 +1,25 @@
-import type { NodeOptions } from '../../../compose/node-options.ts'
+/** The options of a node that concern Envoy. `rls` is short for its rate limit service. */
+export interface EnvoyOptions {
+  /**
+   * File or folder with limits for gateways that use Envoy's rate limit protocol, in the format of
+   * envoyproxy/ratelimit. Or the server that sends them: `xds://host:port`, `xdss://` with TLS.
+   */
+  readonly rlsConfig?: string
+  /** PEM file with the authority of that server. Default: those that Node knows. */
+  readonly rlsConfigCa?: string
+  /** PEM files with the certificate that the server asks for, and its key. */
+  readonly rlsConfigCert?: string
+  readonly rlsConfigKey?: string
+  /** The name in the server's certificate. Default: its host. */
+  readonly rlsConfigServerName?: string
+  /** The id by which the server selects the limits. Default `default`. */
+  readonly rlsConfigNodeId?: string
+  /**
+   * Settings of envoyproxy/ratelimit, by the names of their environment variables. Default: none is
+   * set.
+   */
+  readonly rlsSettings?: Readonly<Record<string, string | undefined>>
+}
 
 /** A server that sends configurations, and how to connect to it. */
 export interface ConfigServer {
@@ -39,7 +60,7 @@ export function parseConfigServerUrl(url: string): Pick<ConfigServer, 'host' | '
 }
 
 /** Undefined if the limits are in files, or there are none. */
-export function configServerOf(options: NodeOptions): ConfigServer | undefined {
+export function configServerOf(options: EnvoyOptions): ConfigServer | undefined {
   const { rlsConfig: url, rlsConfigNodeId: nodeId = NODE_ID } = options
   if (url === undefined || !isConfigServerUrl(url)) return undefined
   const tls = {

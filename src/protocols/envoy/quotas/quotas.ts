@@ -1,25 +1,10 @@
 import { WHOLE_SHARE } from '../../../../cluster/regions/allotment-messages.ts'
 import { IDLE_TICK_MS } from '../../../../cluster/resource-limits.ts'
+import type { Quota } from '../../../insight/allotments/cluster-quotas.ts'
 import type { QuotaMetrics } from '../../../telemetry/metrics/quota-metrics.ts'
 import type { QuotaService, QuotaSession, QuotaStream } from '../quota-protocol.ts'
 import type { EnvoySettings } from '../settings.ts'
 import { type QuotaDependencies, StreamQuotas } from './stream-quotas.ts'
-
-/** What one gateway has of one key. Rates are requests per second. */
-export interface Quota {
-  readonly rule: string
-  readonly key: string
-  /** The address of the gateway's stream. */
-  readonly gateway: string
-  /** Of the key's rate, from 0 to 1. */
-  readonly share: number
-  /** The bucket of the gateway. With several rules, the strictest one determines it. */
-  readonly rate: number
-  readonly burst: number
-  /** In its last report. */
-  readonly allowed: number
-  readonly denied: number
-}
 
 export function openQuotas(
   core: QuotaDependencies['core'],

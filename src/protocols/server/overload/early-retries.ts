@@ -1,11 +1,11 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { PRIORITIES, type Priority } from '../../../rules/priority.ts'
+import { OVERLOADED_RETRY_AFTER_S } from '../../../runtime/checks/check-shedding.ts'
 import {
   EARLY_RETRIES_MAX,
   EARLY_RETRY_TIME_PER_TURN,
   EARLY_RETRY_WAIT_MS_MAX,
-  OVERLOADED_RETRY_AFTER_S,
 } from '../resource-limits.ts'
 import { priorityOf, timeOfRequest } from './request-head.ts'
 import type { TenantHash } from './tenant-usage.ts'

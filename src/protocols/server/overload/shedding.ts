@@ -1,8 +1,11 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
-import type { Rejection } from '../../../core/limiter/check.ts'
 import { priorityByRules, type RuledCheck } from '../../../rules/evaluation/priority-by-rules.ts'
 import { PRIORITIES, PRIORITY_HEADER, type Priority } from '../../../rules/priority.ts'
 import type { RuleBook } from '../../../rules/rule-book.ts'
+import {
+  OVERLOADED_REJECTION,
+  OVERLOADED_RETRY_AFTER_S,
+} from '../../../runtime/checks/check-shedding.ts'
 import type { RejectedRequests } from '../../../telemetry/metrics/rejected-requests.ts'
 import type { ClientAddressReader } from '../auth/client-address.ts'
 import { PROBLEM_MEDIA_TYPE, problem } from '../problem.ts'
@@ -12,7 +15,6 @@ import {
   OVERLOAD_INTERVAL_MS,
   OVERLOAD_LAG_MS,
   OVERLOAD_RELAPSE_MS,
-  OVERLOADED_RETRY_AFTER_S,
   SHED_SHARE_MIN,
 } from '../resource-limits.ts'
 import { EarlyRetries } from './early-retries.ts'
@@ -27,8 +29,7 @@ import type { TenantHash } from './tenant-usage.ts'
  */
 const EXEMPT_PATHS = /^\/(livez|readyz|metrics)(\?|$)/
 
-const OVERLOADED_DETAIL = `This node receives more requests than it can answer in time: retry in ${OVERLOADED_RETRY_AFTER_S} s.`
-const OVERLOADED_PROBLEM = problem('overloaded', OVERLOADED_DETAIL)
+const OVERLOADED_PROBLEM = problem('overloaded', OVERLOADED_REJECTION.detail)
 const OVERLOADED_BODY = JSON.stringify(OVERLOADED_PROBLEM)
 
 /** What listeners need to know of it. */
@@ -36,13 +37,6 @@ export type RequestShedding = Pick<
   Shedding,
   'active' | 'rejects' | 'rejectsOrCharges' | 'rejectsByRule' | 'tenants'
 >
-
-/** The result of a check that is rejected because of its rule. */
-export const OVERLOADED_REJECTION: Rejection = {
-  type: 'rejected',
-  code: 'overloaded',
-  detail: OVERLOADED_DETAIL,
-}
 
 interface ShedServer {
   readonly server: Server

@@ -6,8 +6,8 @@ import {
   EARLY_RETRIES_MAX,
   EARLY_RETRY_TIME_PER_TURN,
   EARLY_RETRY_WAIT_MS_MAX,
-  OVERLOADED_RETRY_AFTER_S,
 } from '../../../../src/protocols/server/resource-limits.ts'
+import { OVERLOADED_RETRY_AFTER_S } from '../../../../src/runtime/checks/check-shedding.ts'
 import { makeLate } from '../../../support/late-nodes.ts'
 import { listenLocally } from '../../../support/test-servers.ts'
 

@@ -1,9 +1,9 @@
 import type { FastifyReply } from 'fastify'
 import type { Rejection } from '../../../../core/limiter/check.ts'
 import { PRIORITY_HEADER } from '../../../../rules/priority.ts'
+import { OVERLOADED_RETRY_AFTER_S } from '../../../../runtime/checks/check-shedding.ts'
 import type { Unsettled } from '../../../../runtime/checks/reservations.ts'
 import { problem } from '../../../server/problem.ts'
-import { OVERLOADED_RETRY_AFTER_S } from '../../../server/resource-limits.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 
 /** Sends why a check was not decided, as a problem. */
