@@ -10,19 +10,19 @@ const legal: Sources = {
   'cluster/libp2p/transport.ts': `import { createServer } from 'node:net'
     import type { Message } from '../gossip/message.ts'
     export const send = (_: Message) => createServer()`,
-  'src/core/limiter/policy.ts': "export type { Count as Limit } from '../../crdt/count.ts'",
-  'src/core/node/node.ts': `import type { Message } from '../../cluster/gossip/message.ts'
+  'src/core/limiter/policy.ts': "export type { Count as Limit } from '../../../crdt/count.ts'",
+  'src/core/node/node.ts': `import type { Message } from '../../../cluster/gossip/message.ts'
     import type { Limit } from '../limiter/policy.ts'
     export type Node = Message & Limit`,
   'src/control/rollouts/trial/trial.ts':
-    "export type { Limit as Trial } from '../../limiter/policy.ts'",
+    "export type { Limit as Trial } from '../../../core/limiter/policy.ts'",
   'src/base/release.ts': "export { hostname } from 'node:os'",
   'src/base/terminal/output.ts':
     'export const print = (text: string) => process.stdout.write(text)',
   'src/runtime/runtime.ts': `import { send } from '../../cluster/libp2p/transport.ts'
-    import type { Node } from '../node/node.ts'
+    import type { Node } from '../core/node/node.ts'
     export const start = (node: Node) => setTimeout(() => send(node), Date.now())`,
-  'src/protocols/http/data-server.ts': "export { start } from '../runtime/runtime.ts'",
+  'src/protocols/http/data-server.ts': "export { start } from '../../runtime/runtime.ts'",
   'src/cli/commands/sim.ts': "export { seed } from '../../../sim/command/program.ts'",
   'sim/engine/simulation.ts': "export type { Node } from '../../src/core/node/node.ts'",
   'sim/report/page.ts': "export { writeFile } from 'node:fs/promises'",
@@ -71,16 +71,16 @@ const planted: Readonly<
     ["export type { Node } from '../../src/core/node/node.ts'", foreign],
   ],
   'src/core/limiter/planted.ts': [
-    ["export { edge } from '../edge-2.ts'", foreign],
-    ["export type { Message } from '../../cluster/gossip/message.ts'", foreign],
+    ["export { edge } from '../../edge-2.ts'", foreign],
+    ["export type { Message } from '../../../cluster/gossip/message.ts'", foreign],
     ["export { createHash } from 'node:crypto'", unknownModule],
   ],
   'src/core/node/planted.ts': [
-    ["export { edge } from '../edge-3.ts'", foreign],
+    ["export { edge } from '../../edge-3.ts'", foreign],
     ["export { createHash } from 'node:crypto'", unknownModule],
   ],
   'src/control/rollouts/trial/planted.ts': [
-    ["export { edge } from '../../edge-5.ts'", foreign],
+    ["export { edge } from '../../../edge-5.ts'", foreign],
     ["export { createHash } from 'node:crypto'", unknownModule],
   ],
   'sim/engine/planted.ts': [

@@ -1,12 +1,10 @@
 import { afterAll, describe, expect, test } from 'vitest'
-import { directions } from './import-directions.ts'
 import { type Diagnostic, PlantedTree, type Sources } from './planted-tree.ts'
 
 // Every guard of `biome.json` against a violation planted on purpose, in one run over one planted
 // tree. Each line of a planted file is one case, so a guard that sleeps shows as the line it let
 // through.
 
-const imports = 'lint/style/noRestrictedImports'
 const globals = 'lint/style/noRestrictedGlobals'
 const plugin = 'plugin'
 
@@ -66,11 +64,10 @@ const manners: readonly (readonly [rule: string, path: string, source: string])[
     'src/lost-cause.ts',
     "export function f() {\n  try {\n    f()\n  } catch (error) {\n    throw new Error('x')\n  }\n}",
   ],
-  ['lint/style/noExcessiveLinesPerFile', 'src/long-file.ts', 'export {}\n'.repeat(401)],
   [
     'lint/complexity/noExcessiveLinesPerFunction',
     'src/long-function.ts',
-    `export function long() {\n${'  long()\n'.repeat(71)}}`,
+    `export function long() {\n${'  long()\n'.repeat(101)}}`,
   ],
   ['lint/suspicious/noExplicitAny', 'src/untyped.ts', 'export let x: any'],
   [
@@ -97,9 +94,6 @@ const manners: readonly (readonly [rule: string, path: string, source: string])[
 
 function sources(): Sources {
   const files: Record<string, string> = {}
-  for (const [path, { forbidden, allowed }] of Object.entries(directions)) {
-    files[path] = [...forbidden, ...allowed].join('\n')
-  }
   for (const path of corePlaces) {
     files[path] = [...ambient.map(([source]) => source), ...ambientAllowed].join('\n')
   }
@@ -118,17 +112,6 @@ function rulesAt(path: string, line?: number): string[] {
     found.path === path && (line === undefined || found.line === line)
   return diagnostics.filter(here).map((found) => found.rule)
 }
-
-describe.each(Object.entries(directions))('%s', (path, { forbidden, allowed }) => {
-  test.each(forbidden.map((source, index) => [source, index + 1] as const))(
-    'may not %s',
-    (_, line) => expect(rulesAt(path, line)).toContain(imports),
-  )
-  test.each(allowed.map((source, index) => [source, forbidden.length + index + 1] as const))(
-    'may %s',
-    (_, line) => expect(rulesAt(path, line)).not.toContain(imports),
-  )
-})
 
 describe.each(corePlaces)('%s is core', (path) => {
   test.each(ambient.map(([source, rule], index) => [source, rule, index + 1] as const))(

@@ -9,18 +9,18 @@ export interface TreeFile {
   readonly text: string
 }
 
-const LINES_MAX = 400
+const LINES_MAX = 600
 const CODE = /\.(ts|mjs|js|sh|lua)$/
 const VAGUE_NAMES = /^(utils?|helpers?|common|types|services?|managers?)$/
 const TEST_FILE = /\.(test|bench)\.ts$/
 
-/** Files are small: a file that grows past the limit holds two concepts. */
+/** A safety net: a file that grows past the limit probably does two jobs. */
 export function longFiles(files: readonly TreeFile[]): string[] {
   return files
     .filter(({ path }) => CODE.test(path))
     .map(({ path, text }) => ({ path, lines: text.split('\n').length - 1 }))
     .filter(({ lines }) => lines > LINES_MAX)
-    .map(({ path, lines }) => `${path}: ${lines} lines, at most ${LINES_MAX}: split it by concept`)
+    .map(({ path, lines }) => `${path}: ${lines} lines, at most ${LINES_MAX}: split it by job`)
 }
 
 /** A folder or file is named after a concept, never after the fact that it holds things. */

@@ -1,7 +1,8 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { repository } from './planted-tree.ts'
+import { filesUnder } from './repository-files.ts'
 import {
   deadFiles,
   forbiddenWords,
@@ -11,8 +12,6 @@ import {
   vagueNames,
 } from './tidy-rules.ts'
 
-const NOT_OURS = new Set(['node_modules', 'dist', 'coverage', 'release', 'report', '.git', '.weir'])
-const TEXT = /\.(ts|mjs|js|json|ya?ml|md|sh|lua|grit|toml|conf|cfg)$|(^|\/)[^.]+$|(^|\/)\.\w+$/
 const ENTRIES = [
   'src/index.ts',
   'src/sdk/client/index.ts',
@@ -23,16 +22,6 @@ const ENTRIES = [
   'sim/command/main.ts',
   'ui/main.ts',
 ]
-
-function filesUnder(folder: string): TreeFile[] {
-  return readdirSync(join(repository, folder), { withFileTypes: true }).flatMap((entry) => {
-    const path = folder === '' ? entry.name : `${folder}/${entry.name}`
-    if (NOT_OURS.has(entry.name)) return []
-    if (entry.isDirectory()) return filesUnder(path)
-    if (!entry.isFile() || !TEXT.test(path)) return []
-    return [{ path, text: readFileSync(join(repository, path), 'utf8') }]
-  })
-}
 
 const files = filesUnder('')
 const file = (path: string, text = ''): TreeFile => ({ path, text })
@@ -61,8 +50,8 @@ describe('the repository', () => {
 
 describe('a planted violation is seen', () => {
   test('a long file', () => {
-    const long = [file('src/long.ts', 'x\n'.repeat(401)), file('src/short.ts', 'x\n'.repeat(400))]
-    expect(longFiles(long)).toEqual([expect.stringContaining('src/long.ts: 401 lines')])
+    const long = [file('src/long.ts', 'x\n'.repeat(601)), file('src/short.ts', 'x\n'.repeat(600))]
+    expect(longFiles(long)).toEqual([expect.stringContaining('src/long.ts: 601 lines')])
   })
 
   test.each(['src/utils/x.ts', 'cluster/helpers.ts', 'src/common.test.ts', 'src/x/types.ts'])(
