@@ -45,7 +45,8 @@ export const redisRoute: Benchmark = {
     const redis = await startRedis(stand)
     const route = stand.worker<RedisRouteJob, string>('redis-route', 'server')
     const routeUrl = await route.ask({
-      ...{ port: redis.port, limit: NEVER_REFUSED },
+      port: redis.port,
+      limit: NEVER_REFUSED,
       // With it a core does more and each check waits longer: `npm run bench:peers` has both.
       autoPipelining: false,
     })

@@ -37,7 +37,10 @@ export class FloorNode {
   /** Resolves when it listens. Then it connects to its seeds. */
   static async start({ preSharedKey, port, seedPorts }: FloorOptions): Promise<FloorNode> {
     const libp2p = await createLibp2pNode({
-      ...{ preSharedKey, topic: TOPIC, fanout: FANOUT, gossipIntervalMs: GOSSIP_INTERVAL_MS },
+      preSharedKey,
+      topic: TOPIC,
+      fanout: FANOUT,
+      gossipIntervalMs: GOSSIP_INTERVAL_MS,
       privateKey: await createIdentity(),
       listen: [addressOf(port)],
       isAllowed: () => true,

@@ -8,7 +8,10 @@ import { Redis, type RedisOptions } from 'ioredis'
  */
 export async function redisAt(port: number, options: RedisOptions = {}): Promise<Redis> {
   const redis = new Redis({
-    ...{ port, host: '127.0.0.1', connectTimeout: 500, maxRetriesPerRequest: 1 },
+    port,
+    host: '127.0.0.1',
+    connectTimeout: 500,
+    maxRetriesPerRequest: 1,
     ...options,
   })
   await once(redis, 'ready')

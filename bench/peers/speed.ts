@@ -135,7 +135,8 @@ function speedOf(
   const own = ({ requests, cpuSeconds: [own], seconds }: LoadMeasurement) =>
     (requests * checksIn(route)) / (own ?? seconds)
   return {
-    ...{ peer, title },
+    peer,
+    title,
     isBatched: checksIn(route) > 1,
     // A client that knows all instances asks all of them.
     own: clientUrls === undefined ? full.map(own) : checksPerCpuSecond(full),

@@ -46,7 +46,9 @@ async function waysTo(nodes: readonly ServedNode[], socket: string): Promise<Req
     // asked process is all three nodes, two of which share a core with the client.
     {
       title: 'Weir, any key, weir/client',
-      ...{ to, route: 'check', keys: keyTexts(KEYS) },
+      to,
+      route: 'check',
+      keys: keyTexts(KEYS),
       clientUrls: nodes.map(({ url }) => url),
     },
     { title: 'Weir, forwarded', to, route: 'gate', keys: foreign },

@@ -70,8 +70,11 @@ serveJobs(async (job: GatewayJob): Promise<GatewayResult> => {
   const used = totalCpuSeconds(pids) - cpuBefore
   for (const connection of connections) connection.close()
   return {
-    ...{ calls: total, refused: counts.OVER_LIMIT, failed: counts.failed },
-    ...{ p50Us: latency.percentile(0.5), p99Us: latency.percentile(0.99) },
+    calls: total,
+    refused: counts.OVER_LIMIT,
+    failed: counts.failed,
+    p50Us: latency.percentile(0.5),
+    p99Us: latency.percentile(0.99),
     cpuSeconds: Number.isNaN(used) ? undefined : used,
   }
 })

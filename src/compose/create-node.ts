@@ -170,7 +170,11 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const joinsCluster = (cluster.seeds ?? []).length > 0
   const ids = new LimitIds(clusterSecret)
   const entryStore = await openEntryStore({
-    ...{ node, clock, log, path: options.limitsFile, joinsCluster },
+    node,
+    clock,
+    log,
+    path: options.limitsFile,
+    joinsCluster,
     idSecret: { name: ids.secretName, convert: (former) => convertEntries(former, file, ids) },
   })
   const hashesKeys = options.limitKeys === 'hash'
@@ -192,7 +196,13 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const { queries, keyInsight, adaptiveLimits, recorder, timeline } = observers
   metrics.comparisons.source = () => keyInsight.nodeComparison.totals
   const runtime = new Runtime({
-    ...{ node, book, clock, metrics, log, reservationIds, tracing },
+    node,
+    book,
+    clock,
+    metrics,
+    log,
+    reservationIds,
+    tracing,
     onTick(lateMs, tickMs) {
       shedding.observeLag(lateMs, tickMs)
       observers.tick(tickMs, shedding.active)
@@ -200,7 +210,10 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
     },
     observer: keyInsight,
     ...(transport && { transport, discovery: transport }),
-    ...{ joinProblems, entryStore, queries, timeline: recorder.timeline },
+    joinProblems,
+    entryStore,
+    queries,
+    timeline: recorder.timeline,
     requiresJoin: cluster.requireJoin === true,
   })
   const { replica } = node
@@ -213,8 +226,20 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   keyInsight.quotas.source = quotas
   const servers = new Listeners(
     {
-      ...{ node: runtime, metrics, draining, openings, shedding, onInternalError, tracing },
-      ...{ limits, rollouts, keyInsight, adaptiveLimits, overview, timeline, gateways: service },
+      node: runtime,
+      metrics,
+      draining,
+      openings,
+      shedding,
+      onInternalError,
+      tracing,
+      limits,
+      rollouts,
+      keyInsight,
+      adaptiveLimits,
+      overview,
+      timeline,
+      gateways: service,
       keyAllotments: observers.keyAllotments,
     },
     options,
@@ -228,8 +253,19 @@ async function buildNode(parts: NodeResources, options: NodeOptions): Promise<We
   const redis = { node: runtime, rule: options.redisRule, metrics, shedding, onInternalError }
   const following = followEnvoyConfig(options, reloader, log)
   const weirNode = toWeirNode({
-    ...{ runtime, servers, openings, gateways, redis, reloader, following, transport },
-    ...{ snapshotStore, entryStore, observers, limits, rollouts },
+    runtime,
+    servers,
+    openings,
+    gateways,
+    redis,
+    reloader,
+    following,
+    transport,
+    snapshotStore,
+    entryStore,
+    observers,
+    limits,
+    rollouts,
   })
   return startNode(weirNode, runtime, options)
 }
@@ -251,8 +287,16 @@ async function startNode(
 }
 
 const CHECK_FIELDS = [
-  ...['rule', 'key', 'cost', 'descriptor', 'limits', 'timeoutMs', 'traceparent', 'compare'],
-  ...['maxWaitMs', 'priority'],
+  'rule',
+  'key',
+  'cost',
+  'descriptor',
+  'limits',
+  'timeoutMs',
+  'traceparent',
+  'compare',
+  'maxWaitMs',
+  'priority',
 ]
 
 const CHECK_WORDS = new Map([['compare', OTHER_DECISIONS]])

@@ -67,7 +67,14 @@ export async function openObservers(
   const usage = folder === undefined ? undefined : { folder, bytesMax: usageMb * BYTES_PER_MB }
   const keysOf = (rule: string) => limiter.rule(rule)?.store.table.keyCount ?? 0
   const keyInsight = new KeyInsight({
-    ...{ limits, queries, self, log, timeline, usage, keysOf, logsKeys },
+    limits,
+    queries,
+    self,
+    log,
+    timeline,
+    usage,
+    keysOf,
+    logsKeys,
   })
   const changes = (count: number) => changeEvents(limits, rollouts.records, count)
   clusterTimeline = new ClusterTimeline({
@@ -78,13 +85,20 @@ export async function openObservers(
     nowMs: limits.nowMs,
   })
   const adaptiveLimits = new AdaptiveLimits({
-    ...{ membership: replica.membership, queries, timeline, nowMs: limits.nowMs },
+    membership: replica.membership,
+    queries,
+    timeline,
+    nowMs: limits.nowMs,
     book: () => limits.book,
     apply: (adaptations) => modifiers.adapt(adaptations),
   })
   metrics.adaptiveLimits.source = () => adaptiveLimits.list()
   return {
-    ...{ queries, keyInsight, adaptiveLimits, recorder, timeline: clusterTimeline },
+    queries,
+    keyInsight,
+    adaptiveLimits,
+    recorder,
+    timeline: clusterTimeline,
     keyAllotments: new KeyAllotments(node, queries, limits.nowMs),
     tick(tickMs, isOverloaded) {
       keyInsight.tick(tickMs)

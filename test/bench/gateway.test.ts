@@ -52,13 +52,23 @@ describe('passed ÷ limit', () => {
 
 test('the table compares with the last service, round by round', () => {
   const finding: GatewayFinding = {
-    ...{ title: 'Weir', instances: 1, failed: 0, calls: 2_000 },
-    ...{ cpuUs: [200, 400], p50Us: [500, 500], p99Us: [1_000, 3_000] },
+    title: 'Weir',
+    instances: 1,
+    failed: 0,
+    calls: 2_000,
+    cpuUs: [200, 400],
+    p50Us: [500, 500],
+    p99Us: [1_000, 3_000],
     kills: [{ before: { passed: 1, failed: 0 }, around: { passed: 1.1, failed: 7 } }],
   }
   const base: GatewayFinding = {
-    ...{ title: 'Other', instances: 1, failed: 2, calls: 2_000 },
-    ...{ cpuUs: [400, 800], p50Us: [500, 500], p99Us: [2_000, 2_000] },
+    title: 'Other',
+    instances: 1,
+    failed: 2,
+    calls: 2_000,
+    cpuUs: [400, 800],
+    p50Us: [500, 500],
+    p99Us: [2_000, 2_000],
   }
   const [, , first, last] = gatewayTable([finding, base])
   expect(first).toBe(

@@ -9,8 +9,13 @@ import type { ClusterLoadResult } from '../../bench/processes/cluster-load.ts'
 import { readSection } from '../../sim/command/output/markdown-section.ts'
 
 const RESULT: ClusterLoadResult = {
-  ...{ allowed: 1_000, refused: 0, failed: 0, cpuSeconds: 0.5 },
-  ...{ p50Us: 1_000, p99Us: 4_000, lastFailedMs: 0 },
+  allowed: 1_000,
+  refused: 0,
+  failed: 0,
+  cpuSeconds: 0.5,
+  p50Us: 1_000,
+  p99Us: 4_000,
+  lastFailedMs: 0,
 }
 
 describe('an answer of gubernator', () => {
@@ -48,7 +53,10 @@ describe('after the owner of keys is killed', () => {
 
   test('the time until checks succeed again is counted from the kill', () => {
     expect(deathOf({ ...offered, failed: 100, lastFailedMs: 7_000 }, 5_000, 50_000)).toMatchObject({
-      ...{ requests: 1_000, failed: 100, failedForMs: 2_000, isLasting: false },
+      requests: 1_000,
+      failed: 100,
+      failedForMs: 2_000,
+      isLasting: false,
     })
     expect(deathOf(offered, 5_000, 50_000).failedForMs).toBe(0)
   })
@@ -63,8 +71,11 @@ test('the cost of a check is compared with gubernator, asked in the same way', (
   const cost = (title: string, cpuSeconds: number, failed = 0): CheckCost => {
     const results = [{ ...RESULT, cpuSeconds, failed }]
     return {
-      ...{ title, way: 'to the owner' },
-      ...{ fullSpeed: results, mediumRate: results, lowRate: results },
+      title,
+      way: 'to the owner',
+      fullSpeed: results,
+      mediumRate: results,
+      lowRate: results,
     }
   }
   const [, , weir, other] = checkCostTable([cost('Weir', 0.25), cost('gubernator', 0.5, 1)])
@@ -76,11 +87,16 @@ test('the cost of a check is compared with gubernator, asked in the same way', (
 
 test('the row of a cluster has medians, and the kill after which most checks failed', () => {
   const lifetime = (factor: number): Lifetime => ({
-    ...{ firstAnswerMs: 100 * factor, cpuSeconds: 0.02 * factor },
-    ...{ idleShare: 0.001 * factor, megabytes: 5 * factor },
+    firstAnswerMs: 100 * factor,
+    cpuSeconds: 0.02 * factor,
+    idleShare: 0.001 * factor,
+    megabytes: 5 * factor,
     death: {
-      ...{ requests: 50_000, failed: 1_000 * factor, failedForMs: 9_000 * factor },
-      ...{ isLasting: factor === 5, admitted: 0.5 },
+      requests: 50_000,
+      failed: 1_000 * factor,
+      failedForMs: 9_000 * factor,
+      isLasting: factor === 5,
+      admitted: 0.5,
     },
   })
   const table = lifetimeTable(new Map([['gubernator', [1, 5, 2].map(lifetime)]]))

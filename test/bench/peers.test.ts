@@ -83,7 +83,10 @@ const ACCURACY: Accuracy = {
 
 function speedOf(peer: string, perCore: number): Speed {
   return {
-    ...{ peer, title: peer, isBatched: false, isCpuKnown: true },
+    peer,
+    title: peer,
+    isBatched: false,
+    isCpuKnown: true,
     own: [perCore, 2 * perCore, perCore],
     all: [perCore / 2, perCore, perCore / 2],
     p50Us: [200, 180, 210],
@@ -96,10 +99,13 @@ const other: Competitor = { ...weir, name: 'other', title: 'Other' }
 const FINDINGS: readonly CompetitorResult[] = [
   { peer: weir, speeds: [speedOf('weir', 20_000)], accuracy: ACCURACY, skipped: undefined },
   {
-    ...{ peer: other, skipped: undefined },
+    peer: other,
+    skipped: undefined,
     speeds: [{ ...speedOf('other', 10_000), isCpuKnown: false }],
     accuracy: {
-      ...{ one: [share(1)], three: [share(3, { failed: 2 })], killedWhat: 'store' },
+      one: [share(1)],
+      three: [share(3, { failed: 2 })],
+      killedWhat: 'store',
       killed: [share(0.5, { failed: 1_234 })],
     },
   },

@@ -23,9 +23,23 @@ describe('the table of faults', () => {
 })
 
 const outcome: Outcome = {
-  ...{ fault: 'kill-owner', checks: 1_000, allowed: 400, bound: 10, sure: 1, seen: 2 },
-  ...{ unprepared: 0, stoodIn: 0, wronglyRefused: 0.01, slowestMs: 120, lost: 0, odd: {} },
-  ...{ isWithin: true, noticed: [], unnoticed: [], falseDeaths: [], violations: [] },
+  fault: 'kill-owner',
+  checks: 1_000,
+  allowed: 400,
+  bound: 10,
+  sure: 1,
+  seen: 2,
+  unprepared: 0,
+  stoodIn: 0,
+  wronglyRefused: 0.01,
+  slowestMs: 120,
+  lost: 0,
+  odd: {},
+  isWithin: true,
+  noticed: [],
+  unnoticed: [],
+  falseDeaths: [],
+  violations: [],
 }
 const [fault] = FAULTS as [(typeof FAULTS)[number]]
 

@@ -45,7 +45,10 @@ export function rowOf(
   const checks = wrong.reduce((sum, one) => sum + one.checks, 0)
   const refused = wrong.reduce((sum, one) => sum + (one.wronglyRefused ?? 0) * one.checks, 0)
   return {
-    ...{ fault: name, story, formula, skipped },
+    fault: name,
+    story,
+    formula,
+    skipped,
     times: outcomes.length,
     bound: nearest?.bound ?? bound(0),
     sure: nearest?.sure ?? 0,

@@ -35,11 +35,23 @@ export function samplesOf(release: string) {
       'identifiers.json',
     )
   return {
-    ...{ pathOf, salts, keyHashes },
-    ...{ peers, ringPointDigests, positions, rings, weightsDigest },
+    pathOf,
+    salts,
+    keyHashes,
+    peers,
+    ringPointDigests,
+    positions,
+    rings,
+    weightsDigest,
     /** A frame is an array, and its first item is the version. */
     protocolVersion: Number.parseInt(digest.slice(2, 4), 16),
-    ...{ frames, leanFrames, digest, broadcasts },
-    ...{ peerId, rulesVersion, ruleNames, reservations },
+    frames,
+    leanFrames,
+    digest,
+    broadcasts,
+    peerId,
+    rulesVersion,
+    ruleNames,
+    reservations,
   }
 }

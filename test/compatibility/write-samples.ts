@@ -125,7 +125,9 @@ async function runClusterNode(): Promise<{ peerId: string; reservation: string }
   const limitsFile = join(scratch, 'hashed-limits.log')
   const secretFile = join(folder, 'secret.key')
   const node = await createNode({
-    ...{ rules: join(folder, 'rules.yaml'), limitsFile, limitKeys: 'hash' },
+    rules: join(folder, 'rules.yaml'),
+    limitsFile,
+    limitKeys: 'hash',
     clock: { nowMs: () => SECOND_MS },
     cluster: { name: CLUSTER_NAME, secretFile, identityFile, listen: [] },
   })

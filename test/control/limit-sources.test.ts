@@ -70,16 +70,21 @@ const SOURCES: Readonly<Record<string, Source>> = {
   'a tier': { rule: TIERS, question: { plan: 'pro' }, limit: 20, isInFile: true },
   'an override': {
     file: { overrides: [{ rule: 'r', key: 'k', limits: per(30) }] },
-    ...{ limit: 30, isInFile: true, isOfKey: true },
+    limit: 30,
+    isInFile: true,
+    isOfKey: true,
   },
   'the key, at run time': {
     change: set({ rule: 'r', key: 'k', limits: per(40) }),
-    ...{ limit: 40, isOfKey: true },
+    limit: 40,
+    isOfKey: true,
   },
   'the rule, at run time': { change: set({ rule: 'r', limits: per(50) }), limit: 50 },
   'the tier, at run time': {
-    ...{ rule: TIERS, question: { plan: 'pro' } },
-    ...{ change: set({ tier: 'pro', limits: per(60) }), limit: 60 },
+    rule: TIERS,
+    question: { plan: 'pro' },
+    change: set({ tier: 'pro', limits: per(60) }),
+    limit: 60,
   },
   'a rollout': {
     change: (node) => startRollout(node, per(70)),

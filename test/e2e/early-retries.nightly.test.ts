@@ -47,7 +47,9 @@ async function measure(connections: number, keys: number, isQueued: boolean): Pr
   const pool = new Pool(url, { connections: OTHERS * OTHER_CONNECTIONS })
   const counts = new Int32Array(new SharedArrayBuffer(8))
   const workerData = {
-    ...{ port: Number(new URL(url).port), connections, counts },
+    port: Number(new URL(url).port),
+    connections,
+    counts,
     first: requestOf(isQueued ? 'greedy' : 'first', 1),
     request: requestOf('greedy', keys),
   }

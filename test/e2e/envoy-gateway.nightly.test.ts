@@ -33,14 +33,22 @@ afterAll(async () => {
 function startNode({ grpc, http, debug, peer }: (typeof NODES)[number]): Program {
   const [cert, key] = [gateway.certificate('tls.crt'), gateway.certificate('tls.key')]
   const variables = {
-    ...{ CONFIG_TYPE: 'GRPC_XDS_SOTW', CONFIG_GRPC_XDS_SERVER_URL: `localhost:${RELAY_PORT}` },
-    ...{ CONFIG_GRPC_XDS_NODE_ID: 'envoy-ratelimit', CONFIG_GRPC_XDS_SERVER_USE_TLS: 'true' },
-    ...{ CONFIG_GRPC_XDS_CLIENT_TLS_CERT: cert, CONFIG_GRPC_XDS_CLIENT_TLS_KEY: key },
+    CONFIG_TYPE: 'GRPC_XDS_SOTW',
+    CONFIG_GRPC_XDS_SERVER_URL: `localhost:${RELAY_PORT}`,
+    CONFIG_GRPC_XDS_NODE_ID: 'envoy-ratelimit',
+    CONFIG_GRPC_XDS_SERVER_USE_TLS: 'true',
+    CONFIG_GRPC_XDS_CLIENT_TLS_CERT: cert,
+    CONFIG_GRPC_XDS_CLIENT_TLS_KEY: key,
     CONFIG_GRPC_XDS_SERVER_TLS_CACERT: gateway.certificate('ca.crt'),
     CONFIG_GRPC_XDS_SERVER_TLS_SAN: 'envoy-gateway',
     FORCE_START_WITHOUT_INITIAL_CONFIG: 'true',
-    ...{ GRPC_SERVER_USE_TLS: 'true', GRPC_SERVER_TLS_CERT: cert, GRPC_SERVER_TLS_KEY: key },
-    ...{ PORT: http, GRPC_PORT: grpc, DEBUG_PORT: debug, WEIR_DRAIN_MS: 0 },
+    GRPC_SERVER_USE_TLS: 'true',
+    GRPC_SERVER_TLS_CERT: cert,
+    GRPC_SERVER_TLS_KEY: key,
+    PORT: http,
+    GRPC_PORT: grpc,
+    DEBUG_PORT: debug,
+    WEIR_DRAIN_MS: 0,
     WEIR_SEEDS: NODES.map((node) => `127.0.0.1:${node.peer}`).join(),
     WEIR_PEER_LISTEN: `127.0.0.1:${peer}`,
   }

@@ -54,7 +54,8 @@ function envoyConfig(ports: Readonly<Record<string, number>>): object {
   const filter = parse(yaml) as Filter
   const { filter_enforced: _, ...settings } = filter.typed_config
   const ofCluster = (name: string, changes: object) => ({
-    ...{ name, typed_config: { ...settings, timeout: '2s', stat_prefix: name, ...changes } },
+    name,
+    typed_config: { ...settings, timeout: '2s', stat_prefix: name, ...changes },
   })
   const presentService = {
     grpc_service: { envoy_grpc: { cluster_name: 'present' } },
@@ -92,7 +93,9 @@ function serviceCluster(name: string, port: number): object {
     explicit_http_config: { http2_protocol_options: {} },
   }
   return {
-    ...{ name, type: 'STATIC', load_assignment: assignment(name, [port]) },
+    name,
+    type: 'STATIC',
+    load_assignment: assignment(name, [port]),
     typed_extension_protocol_options: { [protocol]: options },
   }
 }

@@ -37,7 +37,8 @@ function start(self: string, changes: readonly DescribedEvent[] = []) {
   const others = { self, timeline, queries, changes: () => changes, nowMs: () => nowMs }
   const cluster = new ClusterTimeline(others)
   return {
-    ...{ timeline, cluster },
+    timeline,
+    cluster,
     texts: async (forMs?: number) =>
       (await cluster.list(500, forMs)).events.map(({ text }) => text),
     async wait(forMs: number) {

@@ -90,7 +90,10 @@ test('a check ends the rest of a node, so that an overload is noticed soon', () 
   const book = parseRulesValue(RULES)
   const onTick = vi.fn()
   const runtime = new Runtime({
-    ...{ book, onTick, metrics: createMetrics({ book }), log: pino({ level: 'silent' }) },
+    book,
+    onTick,
+    metrics: createMetrics({ book }),
+    log: pino({ level: 'silent' }),
     node: new Node(nodeOptions(RULES, { joinsCluster: false }), seededRandom(1), Date.now()),
     clock: { nowMs: () => Date.now() },
     reservationIds: new ReservationIds(Buffer.from('secret')),

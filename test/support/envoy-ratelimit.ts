@@ -26,10 +26,19 @@ export class EnvoyRateLimit {
     this.#run('redis-server', ['--port', '0', '--unixsocket', redis, '--save', ''])
     await this.#waitFor(async () => existsSync(redis))
     this.#run(envoyRateLimitProgram.file, [], {
-      ...{ GRPC_UDS: join(this.#folder, 'grpc'), HOST: '127.0.0.1', PORT: '0' },
-      ...{ DEBUG_HOST: '127.0.0.1', DEBUG_PORT: '0', USE_STATSD: 'false', DISABLE_STATS: 'true' },
-      ...{ REDIS_SOCKET_TYPE: 'unix', REDIS_URL: redis, LOG_LEVEL: 'fatal' },
-      ...{ RUNTIME_ROOT: this.#folder, RUNTIME_WATCH_ROOT: 'false', ...settings },
+      GRPC_UDS: join(this.#folder, 'grpc'),
+      HOST: '127.0.0.1',
+      PORT: '0',
+      DEBUG_HOST: '127.0.0.1',
+      DEBUG_PORT: '0',
+      USE_STATSD: 'false',
+      DISABLE_STATS: 'true',
+      REDIS_SOCKET_TYPE: 'unix',
+      REDIS_URL: redis,
+      LOG_LEVEL: 'fatal',
+      RUNTIME_ROOT: this.#folder,
+      RUNTIME_WATCH_ROOT: 'false',
+      ...settings,
     })
     await this.#waitFor(async () => (await this.client.health('ratelimit')).status === 'SERVING')
   }

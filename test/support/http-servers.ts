@@ -63,7 +63,10 @@ export function buildServers({
   metrics.comparisons.source = () => keyInsight.nodeComparison.totals
   const rollouts = memoryRollouts(node, limits)
   const adaptiveLimits = new AdaptiveLimits({
-    ...{ membership: node.membership, queries, timeline, nowMs: limits.nowMs },
+    membership: node.membership,
+    queries,
+    timeline,
+    nowMs: limits.nowMs,
     book: () => node.book,
     apply: (adaptations) => node.modifiers.adapt(adaptations),
   })

@@ -94,7 +94,8 @@ function costsOf(
     return SERVICES.map(({ title }) => {
       const own = results[title] as GatewayResult[]
       return {
-        ...{ title, instances: places.length },
+        title,
+        instances: places.length,
         cpuUs: own.map(({ cpuSeconds = Number.NaN, calls }) => (cpuSeconds * 1e6) / calls),
         p50Us: own.map(({ p50Us }) => p50Us),
         p99Us: own.map(({ p99Us }) => p99Us),

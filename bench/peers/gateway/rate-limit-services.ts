@@ -75,13 +75,20 @@ export const envoyRateLimit: GatewayService = {
 /** Sets only addresses, and disables statistics, which would only cost time. */
 async function variablesOf(folder: string, port: number, redisPort: number) {
   return {
-    ...{ GRPC_HOST: '127.0.0.1', GRPC_PORT: port },
-    ...{ HOST: '127.0.0.1', PORT: await freePort() },
-    ...{ DEBUG_HOST: '127.0.0.1', DEBUG_PORT: await freePort() },
-    ...{ REDIS_SOCKET_TYPE: 'tcp', REDIS_URL: `127.0.0.1:${redisPort}` },
-    ...{ RUNTIME_ROOT: dirname(folder), RUNTIME_APPDIRECTORY: basename(folder) },
-    ...{ RUNTIME_WATCH_ROOT: false, LOG_LEVEL: 'fatal' },
-    ...{ USE_STATSD: false, DISABLE_STATS: true },
+    GRPC_HOST: '127.0.0.1',
+    GRPC_PORT: port,
+    HOST: '127.0.0.1',
+    PORT: await freePort(),
+    DEBUG_HOST: '127.0.0.1',
+    DEBUG_PORT: await freePort(),
+    REDIS_SOCKET_TYPE: 'tcp',
+    REDIS_URL: `127.0.0.1:${redisPort}`,
+    RUNTIME_ROOT: dirname(folder),
+    RUNTIME_APPDIRECTORY: basename(folder),
+    RUNTIME_WATCH_ROOT: false,
+    LOG_LEVEL: 'fatal',
+    USE_STATSD: false,
+    DISABLE_STATS: true,
   }
 }
 

@@ -41,7 +41,8 @@ export async function measureCheckCosts(
   const mediumRate = await measure(rounds.roundMs, RATES.medium)
   const lowRate = await measure(rounds.roundMs, RATES.low)
   return loaded.map(({ title, way }) => ({
-    ...{ title, way },
+    title,
+    way,
     fullSpeed: fullSpeed[title] ?? [],
     mediumRate: mediumRate[title] ?? [],
     lowRate: lowRate[title] ?? [],

@@ -52,15 +52,19 @@ const CACHE_KEYS = 1_000_000
 function variablesOf(address: NodeAddress, all: readonly NodeAddress[]) {
   const { host, httpPort, memberPort } = address
   return {
-    ...{ GUBER_GRPC_ADDRESS: grpcAddress(address), GUBER_HTTP_ADDRESS: `${host}:${httpPort}` },
+    GUBER_GRPC_ADDRESS: grpcAddress(address),
+    GUBER_HTTP_ADDRESS: `${host}:${httpPort}`,
     GUBER_ADVERTISE_ADDRESS: grpcAddress(address),
     GUBER_PEER_DISCOVERY_TYPE: 'member-list',
     GUBER_MEMBERLIST_ADDRESS: `${host}:${memberPort}`,
     GUBER_MEMBERLIST_BIND_ADDRESS: `${host}:${memberPort}`,
     GUBER_MEMBERLIST_NODE_NAME: host,
     GUBER_MEMBERLIST_KNOWN_NODES: all.map((one) => `${one.host}:${one.memberPort}`).join(','),
-    ...{ GUBER_INSTANCE_ID: host, GUBER_CACHE_SIZE: CACHE_KEYS, ...PICKER },
-    ...{ GUBER_LOG_LEVEL: 'fatal', OTEL_TRACES_EXPORTER: 'none' },
+    GUBER_INSTANCE_ID: host,
+    GUBER_CACHE_SIZE: CACHE_KEYS,
+    ...PICKER,
+    GUBER_LOG_LEVEL: 'fatal',
+    OTEL_TRACES_EXPORTER: 'none',
   }
 }
 

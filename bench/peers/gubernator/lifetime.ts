@@ -69,8 +69,12 @@ async function killOwner(
       return { url: `http://${host}:${httpPort}`, keys }
     })
     return worker.ask({
-      ...{ protocol, limit: LIMIT, nodes, pids: [] },
-      ...{ perSecond: PER_SECOND, durationMs: forMs },
+      protocol,
+      limit: LIMIT,
+      nodes,
+      pids: [],
+      perSecond: PER_SECOND,
+      durationMs: forMs,
     })
   }
   for (let settling = 0; settling < SETTLINGS_MAX; settling++) {

@@ -23,8 +23,13 @@ const MS_PER_SECOND = 1_000
 /** A request of gubernator carries its limit. `LEAKY_BUCKET` is what Weir calls a token bucket. */
 export function gubernatorCheck(key: string, { perSecond, burst }: Limit, hits = 1): object {
   return {
-    ...{ name: RULE, uniqueKey: key, hits, algorithm: 'LEAKY_BUCKET' },
-    ...{ limit: perSecond, duration: MS_PER_SECOND, burst },
+    name: RULE,
+    uniqueKey: key,
+    hits,
+    algorithm: 'LEAKY_BUCKET',
+    limit: perSecond,
+    duration: MS_PER_SECOND,
+    burst,
   }
 }
 

@@ -50,8 +50,11 @@ function legacyDocument(bytes: Buffer): YamlDocument {
   const text = decodeWindows1252(Buffer.from(lines[index] ?? '', 'latin1')).trim()
   const message = `not in UTF-8: ${quote(text)}: save the file as UTF-8`
   return invalidDocument({
-    ...{ path: [], line: index + 1, column: 1 },
-    ...{ code: 'file_unreadable', message },
+    path: [],
+    line: index + 1,
+    column: 1,
+    code: 'file_unreadable',
+    message,
   })
 }
 

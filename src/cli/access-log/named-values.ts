@@ -94,7 +94,8 @@ export class NamedValues {
     const query = this.#text('query')?.replace(/^\?|^-$/, '') ?? ''
     const hasQuery = query === '' || target.includes('?')
     return {
-      ...{ atMs, ip: clientAddress(this.#text('client'), [this.#text('forwarded') ?? '']) },
+      atMs,
+      ip: clientAddress(this.#text('client'), [this.#text('forwarded') ?? '']),
       ...requestLine(method, hasQuery ? target : `${target}?${query}`, this.#text('host')),
       status: parseStatus(this.#text('status')),
       headers: knownHeaders(this.#headers),

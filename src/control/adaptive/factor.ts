@@ -28,15 +28,16 @@ export interface Load {
 }
 
 export const FULL: Factor = {
-  ...{
-    percent: 100,
-    formerPercent: 100,
-    servedPerS: 0,
-    sinceMs: 0,
-    badP95Ms: 0,
-    badErrorPercent: 0,
-  },
-  ...{ decidedMs: 0, p95Ms: 0, riseMs: 0, streak: 0 },
+  percent: 100,
+  formerPercent: 100,
+  servedPerS: 0,
+  sinceMs: 0,
+  badP95Ms: 0,
+  badErrorPercent: 0,
+  decidedMs: 0,
+  p95Ms: 0,
+  riseMs: 0,
+  streak: 0,
 }
 
 /** With fewer requests, one of them would be the 95th percentile. */
@@ -89,7 +90,9 @@ export function nextFactor(
     percent: Math.max(adapt.downToPercent, Math.min(100, step.percent)),
     sinceMs: last.percent < 100 ? last.sinceMs : nowMs,
     ...cause,
-    ...{ decidedMs: nowMs, p95Ms: load.p95Ms, riseMs },
+    decidedMs: nowMs,
+    p95Ms: load.p95Ms,
+    riseMs,
   }
 }
 

@@ -74,17 +74,31 @@ export class KeyInsight implements CheckObserver {
     this.#topKeys.tick(nowMs())
     this.top = new ClusterTopKeys({ topKeys: this.#topKeys, queries, goneWithin, book, isHash })
     this.peaks = new ClusterPeaks({
-      ...{ history, queries, goneWithin, top: this.top, hashOf, keysOf, nowMs },
+      history,
+      queries,
+      goneWithin,
+      top: this.top,
+      hashOf,
+      keysOf,
+      nowMs,
     })
     const shownKey = hashesKeys ? hashOf : (_rule: string, key: string) => key
     this.quotas = new ClusterQuotas({ queries, nameOf: shownKey, isHash })
     this.nodeComparison = new NodeComparison({ nodeName: self.name, nowMs, book, nameOf: shownKey })
     this.comparison = new ClusterComparison({
-      ...{ comparison: this.nodeComparison, queries, book, isHash },
+      comparison: this.nodeComparison,
+      queries,
+      book,
+      isHash,
     })
     this.#refusalLog = new RefusalLog({
-      ...{ log, timeline, nodeName: self.name, hashOf, nowMs },
-      ...{ showsKeys: !hashesKeys, logsKeys },
+      log,
+      timeline,
+      nodeName: self.name,
+      hashOf,
+      nowMs,
+      showsKeys: !hashesKeys,
+      logsKeys,
     })
     const refusals = this.#refusalLog.history
     this.refusals = new ClusterRefusals(refusals, queries, self.id)

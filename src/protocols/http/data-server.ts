@@ -61,7 +61,9 @@ export function buildDataServer(
     (app) => {
       if (tracing !== undefined) traceRoutes(app, tracing)
       addScope(app, addCheckRoute, {
-        ...{ node, checks, headers },
+        node,
+        checks,
+        headers,
         keyRefusals: dependencies.keyInsight?.keyRefusals,
         keyAllotments: dependencies.keyAllotments,
       })

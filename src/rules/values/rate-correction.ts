@@ -128,10 +128,29 @@ const LENGTHS_MS: Readonly<Record<string, number>> = {
 }
 
 const UNIT_NAMES: Readonly<Record<string, string>> = {
-  ...{ ms: 'ms', msec: 'ms', millisecond: 'ms', s: 's', sec: 's', second: 's' },
-  ...{ m: 'm', min: 'm', minute: 'm', h: 'h', hr: 'h', hour: 'h', d: 'd', day: 'd' },
-  ...{ w: 'week', wk: 'week', week: 'week', mo: 'month', mon: 'month', month: 'month' },
-  ...{ y: 'year', yr: 'year', year: 'year' },
+  ms: 'ms',
+  msec: 'ms',
+  millisecond: 'ms',
+  s: 's',
+  sec: 's',
+  second: 's',
+  m: 'm',
+  min: 'm',
+  minute: 'm',
+  h: 'h',
+  hr: 'h',
+  hour: 'h',
+  d: 'd',
+  day: 'd',
+  w: 'week',
+  wk: 'week',
+  week: 'week',
+  mo: 'month',
+  mon: 'month',
+  month: 'month',
+  y: 'year',
+  yr: 'year',
+  year: 'year',
 }
 
 /** Such a unit has another length than the one it resembles: `bimonth`, `microsecond`. */

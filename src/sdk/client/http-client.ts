@@ -50,7 +50,15 @@ type ProbeRequest = Pick<NodeRequest<unknown>, 'path' | 'body'>
 
 const CHECK_PATH = '/v1/check'
 const CHECK_FIELDS = [
-  ...['rule', 'key', 'keys', 'cost', 'descriptors', 'limits', 'forMs', 'compare', 'maxWaitMs'],
+  'rule',
+  'key',
+  'keys',
+  'cost',
+  'descriptors',
+  'limits',
+  'forMs',
+  'compare',
+  'maxWaitMs',
 ]
 
 export class HttpClient implements Client {

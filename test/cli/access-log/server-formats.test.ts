@@ -136,8 +136,14 @@ function parse(text: string) {
   const [plainPath] = (path ?? '').split('?')
   const name = host?.replace(/:\d+$/, '')
   return {
-    ...{ second, ip, method, path: plainPath, item: query('item'), status: request.status },
-    ...{ host: name, agent },
+    second,
+    ip,
+    method,
+    path: plainPath,
+    item: query('item'),
+    status: request.status,
+    host: name,
+    agent,
   }
 }
 

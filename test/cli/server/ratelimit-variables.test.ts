@@ -49,9 +49,16 @@ test('a node alone answers at the ports of envoyproxy/ratelimit, by its files', 
 
 test('ports, hosts and folders can be others', () => {
   const options = optionsOf({
-    ...{ HOST: '127.0.0.1', PORT: '32001', GRPC_HOST: '::1', GRPC_PORT: '32002' },
-    ...{ DEBUG_PORT: '32003', USE_PROMETHEUS: 'true', PROMETHEUS_ADDR: ':19001' },
-    ...{ RUNTIME_ROOT: '/srv', RUNTIME_APPDIRECTORY: 'limits', LOG_LEVEL: 'WARNING' },
+    HOST: '127.0.0.1',
+    PORT: '32001',
+    GRPC_HOST: '::1',
+    GRPC_PORT: '32002',
+    DEBUG_PORT: '32003',
+    USE_PROMETHEUS: 'true',
+    PROMETHEUS_ADDR: ':19001',
+    RUNTIME_ROOT: '/srv',
+    RUNTIME_APPDIRECTORY: 'limits',
+    LOG_LEVEL: 'WARNING',
   })
   expect(options).toMatchObject({
     listen: ['127.0.0.1:32001', ':19001'],
@@ -84,7 +91,9 @@ test('nodes with seeds form a cluster, whose secret can be the private key of th
   })
   const secret = { WEIR_SECRET_FILE: '/secret/secret.key', WEIR_KEYS_MAX: '5000' }
   expect(optionsOf({ ...TLS, ...seeds, ...secret })).toMatchObject({
-    ...{ ...cluster, secretFile: '/secret/secret.key', keysMax: 5_000 },
+    ...cluster,
+    secretFile: '/secret/secret.key',
+    keysMax: 5_000,
   })
 })
 
@@ -95,8 +104,10 @@ test('the limits can come from a server, as those of Envoy Gateway', () => {
     rlsConfigNodeId: 'default',
   })
   const secured = {
-    ...{ ...server, CONFIG_GRPC_XDS_NODE_ID: 'envoy-ratelimit' },
-    ...{ CONFIG_GRPC_XDS_SERVER_USE_TLS: 'true', CONFIG_GRPC_XDS_SERVER_TLS_SAN: 'gateway' },
+    ...server,
+    CONFIG_GRPC_XDS_NODE_ID: 'envoy-ratelimit',
+    CONFIG_GRPC_XDS_SERVER_USE_TLS: 'true',
+    CONFIG_GRPC_XDS_SERVER_TLS_SAN: 'gateway',
     CONFIG_GRPC_XDS_CLIENT_TLS_CERT: '/certs/tls.crt',
     CONFIG_GRPC_XDS_CLIENT_TLS_KEY: '/certs/tls.key',
     CONFIG_GRPC_XDS_SERVER_TLS_CACERT: '/certs/ca.crt',

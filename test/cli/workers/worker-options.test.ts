@@ -94,8 +94,14 @@ describe('workers', () => {
 
   it('get all their options as flags', () => {
     const written = optionsOf({
-      ...{ workers: '1', listen: '127.0.0.1:0,unix:/w', seeds: 'a:1,mdns', copies: '3' },
-      ...{ trustedProxies: 'none', mode: 'shadow', dataDir: 'data', peerListen: '[::1]:0' },
+      workers: '1',
+      listen: '127.0.0.1:0,unix:/w',
+      seeds: 'a:1,mdns',
+      copies: '3',
+      trustedProxies: 'none',
+      mode: 'shadow',
+      dataDir: 'data',
+      peerListen: '[::1]:0',
     })
     const flags = Object.fromEntries(
       OPTION_NAMES.map((name) => [name, formatOption(written[name])]),

@@ -33,7 +33,9 @@ function world({ ids = SECRET, hashesKeys = true } = {}) {
   const nowMs = () => node.nowMs
   const log = pino({ level: 'silent' })
   const store = new ReplicatedEntryStore({
-    ...{ replica: node.replica, nowMs, log },
+    replica: node.replica,
+    nowMs,
+    log,
     entryLog: undefined,
   })
   const limits = new ManagedLimits(BOOK, { store, log, nowMs, ids, hashesKeys })

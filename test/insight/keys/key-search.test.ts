@@ -6,8 +6,13 @@ import { TopKeys } from '../../../src/insight/keys/top/top-keys.ts'
 import type { Reporter } from '../../../src/runtime/cluster/cluster-queries.ts'
 
 const REFUSAL = {
-  ...{ time: '2026-12-21T09:00:00.000Z', node: 'n1', rule: 'login', owner: 'n1' },
-  ...{ reason: 'over_limit' as const, limit: 5, retryAfterMs: 700 },
+  time: '2026-12-21T09:00:00.000Z',
+  node: 'n1',
+  rule: 'login',
+  owner: 'n1',
+  reason: 'over_limit' as const,
+  limit: 5,
+  retryAfterMs: 700,
 }
 
 /** A node with one refused and two used keys. The other node reports `remote`. */

@@ -120,7 +120,8 @@ test('refused limits change nothing, and are refused once a second', async () =>
   server.serve(limitOf(6, 'bank'), { domain: 'shop', descriptors: [user, user] })
   const first = await server.request(isRefusal)
   expect(first).toMatchObject({
-    ...{ version_info: '1', response_nonce: '2' },
+    version_info: '1',
+    response_nonce: '2',
     error_detail: { message: expect.stringContaining('shop descriptors[1] descriptor "user"') },
   })
   const second = await server.request(isRefusal)

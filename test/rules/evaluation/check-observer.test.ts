@@ -35,7 +35,9 @@ test('a defect reaches only the caller of the check, and does not end the proces
   const evaluator = new RuleEvaluator({
     book: parseRulesValue([{ name: 'login', limits: [{ rate: '5/m' }] }]),
     backend: { check: fail, adjust: fail },
-    ...{ validate: () => undefined, nodeName: 'n1', nowMs: () => 0 },
+    validate: () => undefined,
+    nodeName: 'n1',
+    nowMs: () => 0,
     observer: { observe: () => undefined },
   })
   // Vitest reports a rejection that nobody handles as an error of the run.

@@ -114,13 +114,16 @@ export class EnvoyGateway {
 
 function settingsIn(folder: string): object {
   const host = {
-    ...{ configHome: join(folder, 'home'), dataHome: join(folder, 'data') },
-    ...{ stateHome: join(folder, 'state'), runtimeDir: join(folder, 'run') },
+    configHome: join(folder, 'home'),
+    dataHome: join(folder, 'data'),
+    stateHome: join(folder, 'state'),
+    runtimeDir: join(folder, 'run'),
   }
   const resources = { type: 'File', file: { paths: [join(folder, 'resources')] } }
   const custom = { resource: resources, infrastructure: { type: 'Host', host } }
   return {
-    ...{ apiVersion: `${ENVOY_API}/v1alpha1`, kind: 'EnvoyGateway' },
+    apiVersion: `${ENVOY_API}/v1alpha1`,
+    kind: 'EnvoyGateway',
     gateway: { controllerName: `${ENVOY_API}/gatewayclass-controller` },
     provider: { type: 'Custom', custom },
     extensionApis: { enableBackend: true, enableEnvoyPatchPolicy: true },

@@ -42,7 +42,10 @@ export async function startQuotaNode(options: NodeOptions) {
   // No share grows for this time after the start.
   clock.skip(ALLOTMENT_MS)
   return {
-    ...{ node, clock, admin, url },
+    node,
+    clock,
+    admin,
+    url,
     /** Opens a stream, which ends with the test. */
     connect(): QuotaClient {
       const client = new QuotaClient(rls)

@@ -147,7 +147,10 @@ export async function validateLines(
     const warnings = [warning, keyWarning].filter((text) => text !== undefined)
     if (warnings.length > 0) warned.push({ line, warnings })
     valid.push({
-      ...{ id, value: limits.valueOf(id, entry), line, reason: commonReason ?? reason },
+      id,
+      value: limits.valueOf(id, entry),
+      line,
+      reason: commonReason ?? reason,
       ...('name' in entry && !Object.hasOwn(value as object, 'name') && { limitsOfRule: value }),
     })
   }

@@ -29,7 +29,11 @@ export async function* undoImport(
   const former = await findFormer(limits, name)
   const batch = newBatch()
   let progress: ImportProgress = {
-    ...{ lines: 0, stored: 0, unchanged: 0, invalid: 0, unreplicated: 0 },
+    lines: 0,
+    stored: 0,
+    unchanged: 0,
+    invalid: 0,
+    unreplicated: 0,
     ...(isDryRun !== true && { import: batch }),
   }
   for await (const writes of writesOf(limits, name)) {

@@ -84,7 +84,8 @@ export class ClusterComparison {
       )
       const mode = book().definitions.find(({ name }) => name === rule)?.mode
       return {
-        ...{ rule, ...(mode && { mode }) },
+        rule,
+        ...(mode && { mode }),
         since: new Date(Math.min(...ofRule.map(({ sinceMs }) => sinceMs))).toISOString(),
         checks: PAIRS.reduce((sum, pair) => sum + counts[pair], 0),
         ...counts,

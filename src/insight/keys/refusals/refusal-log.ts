@@ -51,9 +51,16 @@ export class RefusalLog {
       trace_id: trace,
     })
     this.history.add({
-      ...{ time: new Date(nowMs()).toISOString(), node, rule },
-      ...{ key: showsKeys ? text : undefined, key_hash: hash },
-      ...{ reason, limit, retryAfterMs, owner, trace_id: trace },
+      time: new Date(nowMs()).toISOString(),
+      node,
+      rule,
+      key: showsKeys ? text : undefined,
+      key_hash: hash,
+      reason,
+      limit,
+      retryAfterMs,
+      owner,
+      trace_id: trace,
     })
   }
 

@@ -73,7 +73,12 @@ describe('CSV from a spreadsheet', () => {
     const limits = [{ rate: '1/s' }]
     expect((await read(rows.join('\n'))).map(({ value }) => value)).toEqual([
       {
-        ...{ rule: 'r', key: 'a', expires, reason: 'why', author: 'ana', changed: '2029' },
+        rule: 'r',
+        key: 'a',
+        expires,
+        reason: 'why',
+        author: 'ana',
+        changed: '2029',
         limits: [{ rate: '1/s' }, { rate: '9/m' }],
       },
       { rule: 'r', limits: 'unlimited' },

@@ -6,8 +6,11 @@ import { parseRulesValue } from '../../../../src/rules/load.ts'
 const BOOK = parseRulesValue({ rules: [{ name: 'api', limits: [{ rate: '5/m' }] }] })
 const COUNTS = { bothAllow: 7, bothDeny: 1, onlyWeirDenies: 2, onlyOtherDenies: 0 }
 const last = (second: number, node: string) => ({
-  ...{ time: `2026-12-21T09:00:0${second}.000Z`, node },
-  ...{ reason: 'over_limit', limit: 5, remaining: 0 },
+  time: `2026-12-21T09:00:0${second}.000Z`,
+  node,
+  reason: 'over_limit',
+  limit: 5,
+  remaining: 0,
 })
 const ANN = { key: 'ann', onlyWeirDenies: 1, onlyOtherDenies: 0, last: last(1, 'n1') }
 const HASH = { key: '#bob', onlyWeirDenies: 1, onlyOtherDenies: 0, last: last(2, 'n1') }
@@ -34,8 +37,14 @@ test('the counts of all nodes are added, and hashed keys are named as such', asy
   expect(await list([REPORT], [other])).toEqual({
     rules: [
       {
-        ...{ rule: 'api', mode: 'enforce', since: '1970-01-01T00:00:03.000Z', checks: 20 },
-        ...{ bothAllow: 14, bothDeny: 2, onlyWeirDenies: 4, onlyOtherDenies: 0 },
+        rule: 'api',
+        mode: 'enforce',
+        since: '1970-01-01T00:00:03.000Z',
+        checks: 20,
+        bothAllow: 14,
+        bothDeny: 2,
+        onlyWeirDenies: 4,
+        onlyOtherDenies: 0,
         keys: [
           { key: 'ann', onlyWeirDenies: 2, onlyOtherDenies: 4, last: latest },
           { key_hash: '#bob', onlyWeirDenies: 1, onlyOtherDenies: 0, last: HASH.last },

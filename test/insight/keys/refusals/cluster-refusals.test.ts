@@ -4,8 +4,13 @@ import { ClusterRefusals } from '../../../../src/insight/keys/refusals/cluster-r
 import { RefusalHistory } from '../../../../src/insight/keys/refusals/refusal-history.ts'
 
 const REFUSAL = {
-  ...{ time: '2026-12-21T09:00:00.000Z', node: 'n2', rule: 'login', owner: 'n1' },
-  ...{ reason: 'over_limit', limit: 5, retryAfterMs: 700 },
+  time: '2026-12-21T09:00:00.000Z',
+  node: 'n2',
+  rule: 'login',
+  owner: 'n1',
+  reason: 'over_limit',
+  limit: 5,
+  retryAfterMs: 700,
 }
 
 test.each([

@@ -2,8 +2,13 @@ import { expect, test } from 'vitest'
 import { RefusalHistory } from '../../../../src/insight/keys/refusals/refusal-history.ts'
 
 const REFUSAL = {
-  ...{ node: 'n2', rule: 'login', key_hash: 'h', owner: 'n1' },
-  ...{ reason: 'over_limit' as const, limit: 5, retryAfterMs: 700 },
+  node: 'n2',
+  rule: 'login',
+  key_hash: 'h',
+  owner: 'n1',
+  reason: 'over_limit' as const,
+  limit: 5,
+  retryAfterMs: 700,
 }
 
 test('refusals of a key belong together until there is none for five minutes', () => {

@@ -11,8 +11,11 @@ import {
 import { Timeline } from '../../../../src/telemetry/timeline/timeline.ts'
 
 const ANSWER: Refused = {
-  ...{ rule: 'login', reason: 'over_limit', limit: 5 },
-  ...{ retryAfterMs: 700, owner: 'n2' },
+  rule: 'login',
+  reason: 'over_limit',
+  limit: 5,
+  retryAfterMs: 700,
+  owner: 'n2',
 }
 const TRACEPARENT = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01'
 const TRACE_ID = '4bf92f3577b34da6a3ce929d0e0e4736'
@@ -30,7 +33,11 @@ function world({ showsKeys = true, logsKeys = false } = {}) {
     })
   const clock = { nowMs: 1_000 }
   const refusals = new RefusalLog({
-    ...{ log, timeline: new Timeline(), nodeName: 'n1', showsKeys, logsKeys },
+    log,
+    timeline: new Timeline(),
+    nodeName: 'n1',
+    showsKeys,
+    logsKeys,
     hashOf: (_rule, key) => `#${key}`,
     nowMs: () => clock.nowMs,
   })

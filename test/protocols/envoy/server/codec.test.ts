@@ -119,7 +119,10 @@ describe('a response', () => {
         {
           code: 'OK',
           currentLimit: {
-            ...{ name: 'größe', requestsPerUnit: 2 ** 32 - 1, unit: 'WEEK', unitMultiplier: 2 },
+            name: 'größe',
+            requestsPerUnit: 2 ** 32 - 1,
+            unit: 'WEEK',
+            unitMultiplier: 2,
           },
           limitRemaining: 2 ** 32 - 1,
           durationUntilResetMs: 1_500,
@@ -135,7 +138,9 @@ describe('a response', () => {
         {
           code: 'OK',
           currentLimit: {
-            ...{ name: 'größe', requestsPerUnit: 2 ** 32 - 1, unit: 'WEEK' },
+            name: 'größe',
+            requestsPerUnit: 2 ** 32 - 1,
+            unit: 'WEEK',
             unitMultiplier: { value: 2 },
           },
           limitRemaining: 2 ** 32 - 1,

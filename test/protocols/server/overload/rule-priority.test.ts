@@ -34,7 +34,9 @@ describe('a late node rejects checks of a rule with a low priority', () => {
   ] as const)('%s', async (_, method, url, payload) => {
     const { data, node, metrics } = startLate()
     const reply = await data.inject({
-      ...{ method, url, headers: { 'weir-priority': 'high' } },
+      method,
+      url,
+      headers: { 'weir-priority': 'high' },
       ...(payload !== undefined && { payload }),
     })
     expect(reply.json()).toMatchObject(OVERLOADED)

@@ -39,7 +39,9 @@ test('answers, explanations and the status say how far a limit is lowered, and w
   )
   const adapt = { percent: 95, text }
   expect(await check({ explain: true })).toMatchObject({
-    ...{ limit: 100, remaining: 94, adapt },
+    limit: 100,
+    remaining: 94,
+    adapt,
     explain: { rules: [{ adapt, limits: [{ inUse: 1 }] }] },
   })
   expect(await check({ rule: 'plain' })).not.toHaveProperty('adapt')

@@ -25,7 +25,9 @@ test('checks are counted by both decisions, and keys with differences say why', 
   const { data, comparison, metrics } = world()
   expect(await comparison()).toEqual({ status: 200, body: { rules: [], missing: [] } })
   const checks = ['allowed', 'allowed', 'allowed', 'denied'].map((compare) => ({
-    ...{ rule: 'per-user', key: 'ann', compare },
+    rule: 'per-user',
+    key: 'ann',
+    compare,
   }))
   await postCheck(data, { checks })
   await postCheck(data, { rule: 'per-user', key: 'bob', compare: 'denied' })
@@ -35,15 +37,22 @@ test('checks are counted by both decisions, and keys with differences say why', 
   const counts = { bothAllow: 2, bothDeny: 1, onlyWeirDenies: 1, onlyOtherDenies: 1 }
   expect(body.rules).toEqual([
     {
-      ...{ rule: 'per-user', mode: 'shadow', since: expect.any(String), checks: 5 },
+      rule: 'per-user',
+      mode: 'shadow',
+      since: expect.any(String),
+      checks: 5,
       ...counts,
       keys: [
         {
-          ...{ key: 'ann', onlyWeirDenies: 1, onlyOtherDenies: 0 },
+          key: 'ann',
+          onlyWeirDenies: 1,
+          onlyOtherDenies: 0,
           last: { ...last, reason: 'over_limit', remaining: 0 },
         },
         {
-          ...{ key: 'bob', onlyWeirDenies: 0, onlyOtherDenies: 1 },
+          key: 'bob',
+          onlyWeirDenies: 0,
+          onlyOtherDenies: 1,
           last: { ...last, reason: 'under_limit', remaining: 1 },
         },
       ],
@@ -74,7 +83,9 @@ test.each([
 test('a request under several rules is compared once, with their common decision', async () => {
   const { data, comparison } = world()
   const request = {
-    ...{ descriptors: {}, path: '/api/orders', ip: '192.0.2.1' },
+    descriptors: {},
+    path: '/api/orders',
+    ip: '192.0.2.1',
     compare: 'allowed',
   }
   await postCheck(data, { checks: [request, request] })
