@@ -1,5 +1,6 @@
-// `npm test`: install, build, every test and the lint; then one line that says how it went.
-// Arguments after `--` go to vitest, so `npm test -- test/crdt` runs the tests of one folder.
+// `npm test`: install, build, the quick tests and the lint; then one line that says how it went.
+// Arguments after `--` go to vitest. `npm test -- test/crdt` runs the quick and the slow tests of one
+// folder, and `--mode` selects one of the suites in `test/vitest.config.ts`.
 
 import { backgroundTool, bundle, compile, declare, install, StepFailed, step } from './prepare.mjs'
 
@@ -21,6 +22,7 @@ async function attempt(work) {
 async function runTests(args) {
   const { parseCLI, startVitest } = await import('vitest/node')
   const { filter, options } = parseCLI(['vitest', 'run', '--config=test/vitest.config.ts', ...args])
+  if (filter.length === 0) options.mode ??= 'quick'
   const vitest = await startVitest('test', filter, options)
   const tally = { passed: 0, failed: 0, skipped: [] }
   for (const file of vitest.state.getTestModules()) {
@@ -37,7 +39,12 @@ async function runTests(args) {
   }
   for (const { message } of vitest.state.getUnhandledErrors())
     failures.push(`unhandled: ${message}`)
-  if (tally.passed + tally.failed + tally.skipped.length === 0) failures.push('no test was found')
+  if (tally.passed + tally.failed + tally.skipped.length === 0) {
+    const hint = `; \`npm run test:all -- ${filter.join(' ')}\` looks in all suites`
+    failures.push(
+      `no test was found${filter.length === 0 || options.mode === 'nightly' ? '' : hint}`,
+    )
+  }
   await vitest.close()
   return tally
 }

@@ -2,10 +2,18 @@ import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-/**
- * Tests that take long. They run with `--mode nightly` only, which is what `npm run test:all` does.
- */
+/** Tests that every change must pass, and that do not fit into the three minutes of `npm test`. */
+const SLOW = 'test/**/*.slow.test.ts'
+
+/** Tests that measure time, use new seeds, need other programs or take many minutes. */
 const NIGHTLY = 'test/**/*.nightly.test.ts'
+
+/** The files that each `--mode` leaves out. Without a mode, the quick and the slow tests run. */
+const EXCLUDED: Readonly<Record<string, readonly string[]>> = {
+  quick: [SLOW, NIGHTLY],
+  slow: ['test/**/!(*.slow).test.ts'],
+  nightly: [],
+}
 
 /** Deterministic tests: time is an argument, and there are no sockets. */
 const CORE = [
@@ -21,7 +29,7 @@ const NETWORK = 'test/cluster/libp2p/**/*.test.ts'
 const MODEL = 'test/model/*.test.ts'
 
 /** Compares the public surface with its committed lists. Needs a fresh build. */
-const SURFACE = 'test/compatibility/surface.test.ts'
+const SURFACE = 'test/compatibility/surface*.test.ts'
 
 /** Installs the files of a release. They need no build of their own. */
 const RELEASE = 'test/release/**/*.test.ts'
@@ -31,6 +39,7 @@ const ALONE = [
   'test/e2e/three-nodes.test.ts',
   'test/e2e/npm-start.test.ts',
   'test/e2e/overload.test.ts',
+  'test/e2e/upgrade/*.slow.test.ts',
   'test/e2e/**/*.nightly.test.ts',
   'test/model/*.nightly.test.ts',
 ]
@@ -54,8 +63,7 @@ const WAITING_WORKERS = availableParallelism() + 1
 // Their timeouts are generous, and a test that waits polls a condition and ends as soon as it
 // holds.
 export default defineConfig(({ mode }) => {
-  const isNightly = mode === 'nightly'
-  const skipped = isNightly ? [] : [NIGHTLY]
+  const skipped = [...(EXCLUDED[mode] ?? [NIGHTLY])]
   /** Real processes that run `dist/`, which is built first. */
   const processes = {
     globalSetup: ['test/e2e/fresh-build.ts'],
@@ -94,6 +102,7 @@ export default defineConfig(({ mode }) => {
           test: {
             name: 'network',
             include: [NETWORK],
+            exclude: skipped,
             pool: 'threads',
             maxWorkers: WAITING_WORKERS,
             testTimeout: 30_000,
