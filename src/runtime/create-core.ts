@@ -12,7 +12,7 @@ import { INCARNATION_RANDOM_BITS, incarnationAt, type NodeId } from '../../crdt/
 import { assertAddressLength } from '../base/options/assert-node-options.ts'
 import type { ClusterOptions } from '../base/options/cluster-options.ts'
 import type { KeyHash } from '../core/limiter/key-hash.ts'
-import { withSettlementRule } from '../core/limiter/settlement.ts'
+import { withInternalRules } from '../core/limiter/settlement.ts'
 import { Node } from '../core/node/node.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import { calendarNamed, calendarNames } from '../rules/values/calendar.ts'
@@ -41,7 +41,7 @@ export function createCoreNode(parts: CoreNodeParts, nowMs: number): Node {
         state: 'joining',
         addresses: (transport?.addresses ?? []).map(assertAddressLength),
       },
-      rules: withSettlementRule(book.coreRules),
+      rules: withInternalRules(book.coreRules),
       hashKey,
       keysMax,
       gossipIntervalMs,

@@ -1,5 +1,5 @@
 import type { Limiter } from '../core/limiter/limiter.ts'
-import { withSettlementRule } from '../core/limiter/settlement.ts'
+import { withInternalRules } from '../core/limiter/settlement.ts'
 import type { RuleState } from '../core/limiter/tables/rule-state.ts'
 import type { Node } from '../core/node/node.ts'
 import type { Matched } from '../rules/find-limits.ts'
@@ -28,7 +28,7 @@ export function changeRulesOfNode(
   const moving = keysWithOtherRule(previous, book, nowMs).map(({ rule, key }) => {
     return { rule, key, before: findState(limiter, previous, rule, key, nowMs) }
   })
-  node.changeRules(withSettlementRule(book.coreRules), nowMs)
+  node.changeRules(withInternalRules(book.coreRules), nowMs)
   const { placement, self } = node.replica.membership
   for (const { rule, key, before } of moving) {
     const after = findState(limiter, book, rule, key, nowMs)
@@ -50,7 +50,7 @@ export async function loadCountsOfOverrides(
 ): Promise<void> {
   const former = book.withOverridesAsRules(true)
   if (former === book) return load()
-  const rules = withSettlementRule(book.coreRules)
+  const rules = withInternalRules(book.coreRules)
   const names = new Set(rules.map(({ name }) => name))
   const overrides = former.coreRules.filter(({ name }) => !names.has(name))
   limiter.changeRules([...rules, ...overrides], nowMs())

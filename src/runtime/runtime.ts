@@ -13,8 +13,7 @@ import type {
   Rejection,
 } from '../core/limiter/check.ts'
 import type { Rule } from '../core/limiter/policy.ts'
-import type { Node } from '../core/node/node.ts'
-import type { PendingAnswer } from '../core/node/node-contract.ts'
+import type { Node, PendingAnswer } from '../core/node/node.ts'
 import type { CheckObserver } from '../rules/evaluation/check-observer.ts'
 import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
 import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'

@@ -10,7 +10,7 @@ export const REGIONS: readonly Defect[] = [
     breaks: 'the owner admits tokens that are in the parts of regions',
     edits: [
       {
-        file: 'src/core/node/decider.ts',
+        file: 'src/core/node/allotments/allotments.ts',
         find: 'if (cost <= spare) return',
         replace: 'if (spare >= 0) return',
       },

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { seededRandom } from '../../cluster/random.ts'
 import type { Counts } from '../../crdt/counts.ts'
-import { withSettlementRule } from '../../src/core/limiter/settlement.ts'
+import { withInternalRules } from '../../src/core/limiter/settlement.ts'
 import { Node } from '../../src/core/node/node.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
 import type { RuleBook } from '../../src/rules/rule-book.ts'
@@ -24,7 +24,7 @@ function bookWith(fields: object, rate = '100/h'): RuleBook {
 
 function nodeWith({ coreRules }: RuleBook, id = 'n1'): Node {
   const self = memberRecord(id, 'joining')
-  const options = nodeOptions(withSettlementRule(coreRules), { self, joinsCluster: false })
+  const options = nodeOptions(withInternalRules(coreRules), { self, joinsCluster: false })
   return new Node(options, seededRandom(1), NOW_MS)
 }
 

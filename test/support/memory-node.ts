@@ -4,7 +4,7 @@ import { seededRandom } from '../../cluster/random.ts'
 import type { Replica } from '../../cluster/replica.ts'
 import type { Discovery } from '../../cluster/transport.ts'
 import type { Answer, CheckRequest } from '../../src/core/limiter/check.ts'
-import { withSettlementRule } from '../../src/core/limiter/settlement.ts'
+import { withInternalRules } from '../../src/core/limiter/settlement.ts'
 import { Node } from '../../src/core/node/node.ts'
 import type { CheckObserver } from '../../src/rules/evaluation/check-observer.ts'
 import type { RuleBook } from '../../src/rules/rule-book.ts'
@@ -53,7 +53,7 @@ export class MemoryNode extends Runtime {
   constructor(book: RuleBook, { keysMax = 1_000, ...dependencies }: MemoryNodeOptions = {}) {
     const self = memberRecord('id-1', 'joining', { name: 'n1' })
     const description = { rules: book.version, gossipIntervalMs: 500, fanout: 3 }
-    const options = nodeOptions(withSettlementRule(book.coreRules), { self, keysMax, description })
+    const options = nodeOptions(withInternalRules(book.coreRules), { self, keysMax, description })
     const core = new CoreNode(options, seededRandom(1), START_MS)
     super({
       node: core,

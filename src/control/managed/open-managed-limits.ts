@@ -1,4 +1,4 @@
-import { withSettlementRule } from '../../core/limiter/settlement.ts'
+import { withInternalRules } from '../../core/limiter/settlement.ts'
 import type { Node } from '../../core/node/node.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import type { Clock } from '../../runtime/timing/clock.ts'
@@ -24,7 +24,7 @@ export async function openManagedLimits(
   await limits.load()
   const { book } = limits
   if (book !== file) {
-    node.changeRules(withSettlementRule(book.coreRules), nowMs())
+    node.changeRules(withInternalRules(book.coreRules), nowMs())
     node.replica.peerMetadata.setRulesVersion(book.version)
   }
   return limits

@@ -10,7 +10,6 @@ import type { LevelsBlock } from '../../../crdt/levels.ts'
 import type { Actor } from '../../../crdt/node-id.ts'
 import type { Rejection } from './check.ts'
 import { unknownRuleRejection } from './check-validation.ts'
-import type { LimiterOptions } from './limiter-options.ts'
 import { SLOTS_RULE } from './modifiers/slots.ts'
 import type { LimitPolicy, Rule } from './policy.ts'
 import { ActorTable } from './store/actor-table.ts'
@@ -27,7 +26,7 @@ import {
 import { type FindDigests, scanRows } from './sync/digest-scan.ts'
 import { applyLevels, type KeyExport, LevelsWriter } from './sync/levels-transfer.ts'
 import { LocalModeRules, type WriteOwnCounts } from './sync/local-mode-rules.ts'
-import { CountsMerger } from './sync/merge-counts.ts'
+import { CountsMerger, type OnCredit } from './sync/merge-counts.ts'
 import {
   type EntryFilter,
   nextRepairBatch,
@@ -35,9 +34,21 @@ import {
   startRepair,
 } from './sync/repair-scan.ts'
 import { ruleOfLimitsName } from './tables/limits-name.ts'
-import type { RuleState } from './tables/rule-state.ts'
+import type { RuleState, RuleStateOptions } from './tables/rule-state.ts'
 import { RuleTables } from './tables/rule-tables.ts'
 import { ruleOfSharedTable } from './tables/shared-table.ts'
+
+export interface LimiterOptions extends RuleStateOptions {
+  /** Counts that are further ahead of this node's clock are rejected. */
+  readonly aheadMsMax: number
+  /** Maximum number of numbers, actors and rules in one counts message. */
+  readonly numbersMax: number
+  readonly actorsMax: number
+  readonly rulesMax: number
+  /** Maximum number of numbers in one levels message. */
+  readonly levelNumbersMax: number
+  readonly onCredit?: OnCredit
+}
 
 /**
  * All rules of one node, and the replicated counts of their keys. The limiter decides every check

@@ -45,7 +45,7 @@ export const RESET_RULE: Rule = {
 }
 
 /** All rules that a node must enforce for the configured rules. */
-export function withSettlementRule(rules: readonly Rule[]): readonly Rule[] {
+export function withInternalRules(rules: readonly Rule[]): readonly Rule[] {
   return [...rules, SETTLEMENT_RULE, RESET_RULE, SLOTS_RULE]
 }
 

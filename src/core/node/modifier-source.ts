@@ -59,7 +59,7 @@ export class ModifierSource {
   }
 
   /** Call it when another node has decided a check with modifiers. */
-  onDecided(key: KeyHash, nowMs: number): void {
+  repeatLastSlot(key: KeyHash, nowMs: number): void {
     const { slots } = this.#limiter
     if (slots !== undefined) repeatLastSlot(slots, key, nowMs)
   }

@@ -1,6 +1,13 @@
 import type { ClusterEvent, FallbackReason } from '../../../cluster/event.ts'
-import type { Action, Message, TraceContext } from '../../../cluster/message.ts'
-import { type CompletedCheck, NO_EFFECTS } from '../../../cluster/outbox.ts'
+import type {
+  Action,
+  ForwardedDecision,
+  MemberRecord,
+  Message,
+  NodeDescription,
+  TraceContext,
+} from '../../../cluster/message.ts'
+import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/outbox.ts'
 import type { Random } from '../../../cluster/random.ts'
 import { type LinkChange, Replica } from '../../../cluster/replica.ts'
 import type { ReplicaDependencies } from '../../../cluster/replica-options.ts'
@@ -12,11 +19,13 @@ import {
   LEVEL_NUMBERS_MAX,
   MESSAGE_RULES_MAX,
 } from '../../../cluster/resource-limits.ts'
+import type { CopiesWanted } from '../../../cluster/ring/replica-sets.ts'
 import {
   type Deadline,
   type InFlightCheck,
   NO_TRIED_NODES,
 } from '../../../cluster/routing/in-flight-check.ts'
+import { movedDecision } from '../../../cluster/routing/request-router.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type {
   Adjustment,
@@ -30,17 +39,24 @@ import { tooManyLimitsRejection, validateAdjustment } from '../limiter/check-val
 import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import { Limiter } from '../limiter/limiter.ts'
-import type { Rule } from '../limiter/policy.ts'
+import type { Calendar, Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { Allotments } from './allotments/allotments.ts'
 import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
-import { Decider } from './decider.ts'
 import type { DisciplinedClock } from './disciplined-clock.ts'
-import { fromForwardedDecision } from './forwarded-decision.ts'
-import { type LimitShare, limitShare } from './limit-share.ts'
+import {
+  fromForwardedDecision,
+  toForwardedDecision,
+  unknownRuleDecision,
+} from './forwarded-decision.ts'
+import {
+  adjustWithShare,
+  decideWithShare,
+  grantLease,
+  type LimitShare,
+  limitShare,
+} from './limit-share.ts'
 import { ModifierSource } from './modifier-source.ts'
-import type { CoreNodeOptions, NodeEffects, PendingAnswer } from './node-contract.ts'
-import { NO_NODE_EFFECTS } from './node-contract.ts'
 import {
   answerDeadline,
   type CountedCheck,
@@ -49,10 +65,70 @@ import {
 } from './pending-checks.ts'
 import { RemoteDecisionCache } from './remote-decision-cache.ts'
 
+export interface CoreNodeOptions {
+  readonly self: MemberRecord
+  readonly rules: readonly Rule[]
+  /** Secret of the hash that places keys on the ring. Must be equal on all nodes of a cluster. */
+  readonly hashKey: KeyHash
+  /** Maximum number of table rows per rule. */
+  readonly keysMax: number
+  readonly gossipIntervalMs: number
+  /** Upper limit of the adaptive forward timeout. */
+  readonly forwardTimeoutMs: number
+  /** Whether there are other nodes to join. If not, the node is active from the start. */
+  readonly joinsCluster: boolean
+  /** Whether the name of a seed was not resolved yet. Default: never. */
+  readonly isLookupPending?: () => boolean
+  /** Only these peers may be members. Default: every peer may. */
+  readonly allowedPeers?: ReadonlySet<NodeId> | undefined
+  /** How long a dead or left member is remembered; see `ReplicaOptions`. */
+  readonly forgetAfterMs?: number
+  /** How long a joining node waits for entries; see `ReplicaOptions`. */
+  readonly entriesWaitMs?: number | undefined
+  /** What this node tells its peers about itself. Default: nothing. */
+  readonly description?: NodeDescription
+  /** Whether messages still wait to be sent to this peer. Default: never. */
+  readonly isCongested?: (peer: NodeId) => boolean
+  /** Creates the calendar with this name; see `RuleStateOptions`. */
+  readonly createCalendar?: (name: string) => Calendar | undefined
+  /** The names of its calendars. */
+  readonly calendarNames?: Iterable<string>
+  /** Number of replicas of each key. Default `auto`. */
+  readonly copies?: CopiesWanted | undefined
+}
+
+/** The check was forwarded. A later `drain` returns its answer with this id. */
+export interface PendingAnswer {
+  readonly type: 'pending'
+  readonly id: number
+}
+
+export interface NodeEffects extends Effects {
+  readonly answers: readonly { readonly id: number; readonly answer: Answer }[]
+}
+
+const NO_NODE_EFFECTS: NodeEffects = { ...NO_EFFECTS, answers: [] }
+
+/**
+ * This node has decided a check of its own client that had waited, for example for an owner that
+ * did not reply. The ring may change until `drain`, so the decision keeps what it was based on.
+ */
+interface OwnDecision extends ForwardedDecision {
+  readonly owner: NodeId
+  readonly share: LimitShare
+}
+
 /**
  * One node as a state machine: the limiter, which counts, and the replica, which talks to the
  * cluster. It does no I/O and never waits. Time and randomness are arguments, and `drain` returns
  * the effects. The server and the simulator run the same class.
+ *
+ * The methods are in the order in which a check passes them:
+ *
+ * 1. `check` finds the rule and hashes the key.
+ * 2. `#decideOrForward` selects who decides. Unless that is another node, it returns the answer.
+ * 3. `#decideInFlight` runs at the node that receives the forwarded check.
+ * 4. `drain` turns the reply into an answer, back at the first node.
  */
 export class Node {
   readonly modifiers: ModifierSource
@@ -64,7 +140,6 @@ export class Node {
   readonly #answerBuilder: AnswerBuilder
   readonly #pendingChecks = new PendingChecks()
   readonly #fallbacks: FallbackReason[] = []
-  readonly #decider: Decider
   #lastCheckId = 0
 
   constructor(options: CoreNodeOptions, random: Random, nowMs: number) {
@@ -88,7 +163,7 @@ export class Node {
     this.modifiers = new ModifierSource(this.#limiter)
     const dependencies: ReplicaDependencies = {
       state: this.#limiter,
-      decide: (check, atMs) => this.#decider.decideInFlight(check, atMs),
+      decide: (check, atMs) => this.#decideInFlight(check, atMs),
       parts: {
         receive: (...message) => this.allotments.receive(...message),
         transfer: (...keys) => this.allotments.transfer(...keys),
@@ -97,8 +172,7 @@ export class Node {
       isCongested: options.isCongested,
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)
-    this.allotments = new Allotments(this.#limiter, this.#replica)
-    this.#decider = new Decider(this.#limiter, this.#replica, this.modifiers, this.allotments)
+    this.allotments = new Allotments(this.#limiter, this.#replica, this.modifiers)
     this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs)
     this.#answerBuilder = new AnswerBuilder(self, this.#replica, options.gossipIntervalMs)
   }
@@ -111,15 +185,9 @@ export class Node {
     return this.#replica
   }
 
-  /**
-   * Replaces the rules; see `Limiter.changeRules`. Pending checks are answered by the old rules.
-   */
-  changeRules(rules: readonly Rule[], nowMs: number): void {
-    if (this.#limiter.changeRules(rules, nowMs)) this.#replica.localModeSync.onRulesChanged(nowMs)
-    this.#remoteDecisions.clear()
-  }
+  // 1. A client asks this node.
 
-  /** Forwards the check, unless this node owns the key, has a lease or has cached a refusal. */
+  /** Returns the answer, or a `PendingAnswer` if another node has to decide. */
   check(
     request: BackendCheck,
     nowMs: number,
@@ -138,17 +206,6 @@ export class Node {
   validate(request: BackendCheck): Rejection | undefined {
     const state = this.#findRule(request)
     return 'type' in state ? state : this.#validateCheck(state, request)
-  }
-
-  #findRule({ rule, limits }: BackendCheck): RuleState | Rejection {
-    const state = this.#limiter.publicRule(rule)
-    if (state === undefined) return this.#limiter.unknownRuleRejection(rule)
-    if (limits === undefined) return state
-    return this.#limiter.ruleWithLimits(rule, limits) ?? tooManyLimitsRejection(rule)
-  }
-
-  #validateCheck(state: RuleState, request: BackendCheck): Rejection | undefined {
-    return state.validate(request, state.isLocalMode ? this.#replica.localModeSync.deciderCount : 1)
   }
 
   /**
@@ -179,6 +236,19 @@ export class Node {
     return this.#decideOrForward(action, state, request.key, request, nowMs)
   }
 
+  #findRule({ rule, limits }: BackendCheck): RuleState | Rejection {
+    const state = this.#limiter.publicRule(rule)
+    if (state === undefined) return this.#limiter.unknownRuleRejection(rule)
+    if (limits === undefined) return state
+    return this.#limiter.ruleWithLimits(rule, limits) ?? tooManyLimitsRejection(rule)
+  }
+
+  #validateCheck(state: RuleState, request: BackendCheck): Rejection | undefined {
+    return state.validate(request, state.isLocalMode ? this.#replica.localModeSync.deciderCount : 1)
+  }
+
+  // 2. This node answers the check or forwards it.
+
   #decideOrForward(
     action: Action,
     state: RuleState,
@@ -204,26 +274,39 @@ export class Node {
       trace,
       modifiers,
     }
+
+    // A rule with `regions` is decided in the client's region, if possible.
     const inRegion = state.rule.regions && this.#decideInRegion(check)
     if (inRegion !== undefined) return inRegion
+
+    // This node decides its own keys, and in local mode all keys.
     const mayDecideHere = owner === this.#self.id || this.#isDecidedByAll(check)
     if (mayDecideHere && this.#replica.canDecide(nowMs) && placement.members.length > 0) {
       return this.#decideHere(check, 'owner')
     }
-    if (action !== 'check') {
+
+    if (action === 'check') {
+      // A lease or a cached refusal saves the forward. A check that may wait for a slot ignores
+      // cached refusals, because the owner may still give it a slot.
+      const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
+      if (cached !== undefined)
+        return this.#buildAnswer(check, cached.decision, cached.decidedBy, nowMs)
+    } else {
+      // An adjustment may give tokens back, which ends a cached refusal.
       this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
-      return this.#forwardOrFallBack(check)
     }
-    const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
-    if (cached === undefined) return this.#forwardOrFallBack(check)
-    return this.#buildAnswer(check, cached.decision, cached.decidedBy, nowMs)
+    return this.#forwardOrFallBack(check)
   }
 
-  /** Lets the holder in this node's region decide. Undefined if the owner of the key decides. */
+  /**
+   * One node of each region is the holder of a key. With `regions: each` it decides by the region's
+   * own counts, and with `regions: lease` by the region's allotment. Returns undefined if the owner
+   * of the key has to decide.
+   */
   #decideInRegion(check: CountedCheck): Answer | PendingAnswer | undefined {
     const { state, key, cost, owner, askedMs: nowMs } = check
     const isForAllotment =
-      this.#decider.isForAllotment(state, check) && this.#replica.regions.isRemote(owner)
+      this.allotments.isForRegion(state, check) && this.#replica.regions.isRemote(owner)
     if (!isForAllotment && !state.isPerRegion) return undefined
     const holder = this.#replica.isFull ? 'self' : this.#replica.holder(key.hi, nowMs)
     if (holder !== 'self')
@@ -245,9 +328,204 @@ export class Node {
   #decideHere(check: CountedCheck, decidedBy: DecidedBy): Answer {
     const { state, key, owner, askedMs: nowMs } = check
     const share = limitShare(this.#replica, state, owner, nowMs)
-    const decision = this.#decider.decide(state, key, check, share, nowMs)
+    const decision = this.#decide(state, key, check, share, nowMs)
     return this.#buildAnswer(check, decision, decidedBy, nowMs, share)
   }
+
+  /** Forwards to the owner or the next available node. If there is none, this node decides. */
+  #forwardOrFallBack(check: CountedCheck): Answer | PendingAnswer {
+    const { key, owner, askedMs: nowMs, deadline } = check
+    const triedNodes =
+      deadline === undefined ? NO_TRIED_NODES : this.#replica.latePeers(owner, deadline.atMs, nowMs)
+    const route = this.#replica.route(key.hi, triedNodes, nowMs)
+    if (route === 'self' || this.#replica.isFull) {
+      this.#fallbacks.push(triedNodes.length > 0 ? 'deadline' : this.#missingOwnerReason())
+      return this.#decideHere(check, this.#answerBuilder.fallbackDecidedBy())
+    }
+    return this.#forward(route, check, triedNodes)
+  }
+
+  #forward(
+    route: NodeId | 'wait',
+    check: CountedCheck,
+    triedNodes: readonly NodeId[],
+    inRegion?: InFlightCheck['inRegion'],
+  ): PendingAnswer {
+    const id = ++this.#lastCheckId
+    const leaseTokens = this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
+    const inFlight = toInFlightCheck(id, check, leaseTokens, triedNodes, inRegion)
+    this.#replica.forward(route, inFlight, check.askedMs)
+    this.#pendingChecks.add(id, check)
+    return { type: 'pending', id }
+  }
+
+  #missingOwnerReason(): FallbackReason {
+    const { placement } = this.#replica.membership
+    return placement.members.length > 0 ? 'owner_unreachable' : 'not_in_ring'
+  }
+
+  // 3. The deciding node takes the tokens.
+
+  /** Decides a check that a peer has forwarded, or that has waited at this node. */
+  #decideInFlight(check: InFlightCheck, nowMs: number): ForwardedDecision | OwnDecision {
+    const { id, action, cost, forwardedBy } = check
+    const state = this.#limiter.rule(check.rule)
+    if (state === undefined || (action === 'check' && cost > state.costMax)) {
+      return unknownRuleDecision(id)
+    }
+    const key = { hi: check.hashHi, lo: check.hashLo }
+
+    // With 0 hops, a peer asks this node as the holder of its region. If the allotment cannot
+    // decide, `moved` makes the peer ask the owner.
+    if (forwardedBy !== undefined && check.hops === 0 && !state.isPerRegion) {
+      const byAllotment =
+        this.allotments.isForRegion(state, check) && this.allotments.decide(state, key, cost, nowMs)
+      return byAllotment ? toForwardedDecision(id, byAllotment) : movedDecision(id)
+    }
+
+    const owner = this.#replica.membership.placement.owner(key.hi) ?? this.#self.id
+    const share = limitShare(this.#replica, state, owner, nowMs)
+    const decision = this.#decide(state, key, check, share, nowMs)
+    if (forwardedBy === undefined)
+      return Object.assign(toForwardedDecision(id, decision), { owner, share })
+    const mayLease = check.requestedLeaseTokens !== undefined && this.#mayLease(state, key, nowMs)
+    const lease = mayLease
+      ? grantLease(this.#replica, state, check, decision, owner, nowMs)
+      : undefined
+    return toForwardedDecision(id, decision, lease)
+  }
+
+  /** Decides as the owner of the key or in its place, for this node's client or for a peer. */
+  #decide(
+    state: RuleState,
+    key: KeyHash,
+    check: CountedCheck | InFlightCheck,
+    share: LimitShare,
+    nowMs: number,
+  ): Decision {
+    const { action, cost } = check
+    const modifiers = this.modifiers.ofDecision(state, key, check.modifiers, share)
+    if (action !== 'check')
+      return adjustWithShare(state, action, key, check, share, nowMs, modifiers)
+    return (
+      this.allotments.decideAtOwner(state, key, check, share, nowMs) ??
+      decideWithShare(state, key, cost, share, nowMs, modifiers)
+    )
+  }
+
+  /** A lease is sized by the full limit, so it would bypass a lowered limit or an allotment. */
+  #mayLease(state: RuleState, key: KeyHash, nowMs: number): boolean {
+    const isLowered = this.modifiers.percentOf(state) < 100
+    return !isLowered && this.allotments.ledger.allotmentsOf(key, nowMs).length === 0
+  }
+
+  // 4. The decision comes back and becomes an answer.
+
+  /**
+   * Takes all effects since the last call: messages, events and answers. Called once per flush, and
+   * at the latest at `nextDeadlineMs`.
+   */
+  drain(nowMs: number): NodeEffects {
+    this.allotments.flush(nowMs)
+    const effects = this.#replica.takeEffects(nowMs)
+    const { messages, completedChecks } = effects
+    const answers =
+      completedChecks.length === 0 && nowMs < this.#pendingChecks.nextDeadlineMs
+        ? NO_NODE_EFFECTS.answers
+        : this.#buildAnswers(completedChecks, nowMs)
+    if (effects === NO_EFFECTS && answers.length + this.#fallbacks.length === 0)
+      return NO_NODE_EFFECTS
+    const events =
+      this.#fallbacks.length === 0 ? effects.events : this.#withFallbackEvents(effects.events)
+    return { messages, completedChecks, events, answers }
+  }
+
+  #withFallbackEvents(events: readonly ClusterEvent[]): readonly ClusterEvent[] {
+    const fallbackEvents = this.#fallbacks
+      .splice(0)
+      .map((reason) => ({ type: 'fallback', reason }) as const)
+    return [...events, ...fallbackEvents]
+  }
+
+  #buildAnswers(completed: readonly CompletedCheck[], nowMs: number): NodeEffects['answers'] {
+    const answers: { readonly id: number; readonly answer: Answer }[] = []
+    for (const outcome of completed) {
+      const { id } = outcome
+      const pending = this.#pendingChecks.take(id)
+      if (pending === undefined) continue
+      answers.push({ id, answer: this.#completeCheck(pending, outcome, nowMs) })
+    }
+    // These clients cannot wait any longer for the other node.
+    for (const { id, check } of this.#pendingChecks.takeOverdue(nowMs)) {
+      this.#fallbacks.push('deadline')
+      const decidedBy = this.#answerBuilder.fallbackDecidedBy()
+      answers.push({ id, answer: this.#decideHere({ ...check, askedMs: nowMs }, decidedBy) })
+    }
+    return answers
+  }
+
+  #completeCheck(pending: CountedCheck, completed: CompletedCheck, nowMs: number): Answer {
+    const { decision: forwarded, decidedByNode, isInRegion } = completed
+    const decision = fromForwardedDecision(forwarded, pending.state.rule.limits)
+    // Nothing is cached from a holder: it has to see every check to measure its region's demand.
+    if (isInRegion)
+      return this.#buildAnswer(pending, decision, inRegionBy(decidedByNode, pending), nowMs)
+
+    const check = this.#withActualOwner(pending, completed)
+    this.#learnFromDecision(check, decision, nowMs)
+    if (forwarded.lease !== undefined && this.#acceptsLease(check, decidedByNode))
+      this.#remoteDecisions.addLease(check, forwarded.lease, decision, check.askedMs, nowMs)
+
+    const decidedBy = this.#answerBuilder.decidedBy(decidedByNode, check.owner)
+    const share = isOwnDecision(forwarded) ? forwarded.share : undefined
+    return this.#buildAnswer(check, decision, decidedBy, nowMs, share)
+  }
+
+  /** Corrects the owner that this node assumed when the check arrived. */
+  #withActualOwner(check: CountedCheck, { decision, decidedByNode }: CompletedCheck): CountedCheck {
+    if (isOwnDecision(decision)) return { ...check, owner: decision.owner }
+    // A joining node knows no ring at first, and takes itself for the owner. It holds the check
+    // until it knows the ring, and then asks the real owner.
+    const wasHeld = check.owner === this.#self.id && decidedByNode !== this.#self.id
+    const owner = wasHeld ? this.#replica.membership.placement.owner(check.key.hi) : undefined
+    return owner === undefined ? check : { ...check, owner }
+  }
+
+  /** Keeps what a decision says about the next checks of its key. */
+  #learnFromDecision(check: CountedCheck, decision: Decision, nowMs: number): void {
+    const { action, state, key, modifiers, askedMs } = check
+    if (action !== 'check') {
+      this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
+    } else if (modifiers !== undefined) {
+      // A refusal is not cached: a check with another priority or waiting time may be allowed.
+      this.modifiers.repeatLastSlot(key, nowMs)
+    } else if (!this.allotments.isForRegion(state, check)) {
+      this.#remoteDecisions.addRefusal(check, decision, askedMs, nowMs)
+    }
+  }
+
+  /** A lease must come from the owner, and the rule must not have changed since the request. */
+  #acceptsLease({ state, owner }: CountedCheck, grantedBy: NodeId): boolean {
+    return grantedBy === owner && state === this.#limiter.rule(state.rule.name)
+  }
+
+  /** Also counts an admitted check as demand, which may determine this node's partition weight. */
+  #buildAnswer(
+    { action, state, cost, owner }: CountedCheck,
+    decision: Decision,
+    decidedBy: DecidedBy,
+    nowMs: number,
+    share?: LimitShare,
+  ): Answer {
+    const isDemand = action === 'check' && cost > 0 && decision.type === 'allowed'
+    if (isDemand && state.rule.partitionWeights === 'demand')
+      this.#replica.weightTables.recordDemand()
+    const answer = this.#answerBuilder.build(state, decision, decidedBy, owner, nowMs, share)
+    const adapt = this.modifiers.adaptationOf(state)
+    return adapt === undefined ? answer : Object.assign(answer, { adapt })
+  }
+
+  // Besides checks: messages, time and rules.
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
     this.#replica.receive(from, message, nowMs)
@@ -287,122 +565,14 @@ export class Node {
   }
 
   /**
-   * Takes all effects since the last call: messages, events and answers. Called once per flush, and
-   * at the latest at `nextDeadlineMs`.
+   * Replaces the rules; see `Limiter.changeRules`. Pending checks are answered by the old rules.
    */
-  drain(nowMs: number): NodeEffects {
-    this.allotments.flush(nowMs)
-    const effects = this.#replica.takeEffects(nowMs)
-    const { messages, completedChecks } = effects
-    const answers =
-      completedChecks.length === 0 && nowMs < this.#pendingChecks.nextDeadlineMs
-        ? NO_NODE_EFFECTS.answers
-        : this.#buildAnswers(completedChecks, nowMs)
-    if (effects === NO_EFFECTS && answers.length + this.#fallbacks.length === 0)
-      return NO_NODE_EFFECTS
-    const events =
-      this.#fallbacks.length === 0 ? effects.events : this.#withFallbackEvents(effects.events)
-    return { messages, completedChecks, events, answers }
+  changeRules(rules: readonly Rule[], nowMs: number): void {
+    if (this.#limiter.changeRules(rules, nowMs)) this.#replica.localModeSync.onRulesChanged(nowMs)
+    this.#remoteDecisions.clear()
   }
+}
 
-  #withFallbackEvents(events: readonly ClusterEvent[]): readonly ClusterEvent[] {
-    const fallbackEvents = this.#fallbacks
-      .splice(0)
-      .map((reason) => ({ type: 'fallback', reason }) as const)
-    return [...events, ...fallbackEvents]
-  }
-
-  #buildAnswers(completed: readonly CompletedCheck[], nowMs: number): NodeEffects['answers'] {
-    const answers: { readonly id: number; readonly answer: Answer }[] = []
-    for (const outcome of completed) {
-      const { id } = outcome
-      const pending = this.#pendingChecks.take(id)
-      if (pending === undefined) continue
-      answers.push({ id, answer: this.#completeCheck(pending, outcome, nowMs) })
-    }
-    for (const { id, check } of this.#pendingChecks.takeOverdue(nowMs)) {
-      this.#fallbacks.push('deadline')
-      const decidedBy = this.#answerBuilder.fallbackDecidedBy()
-      answers.push({ id, answer: this.#decideHere({ ...check, askedMs: nowMs }, decidedBy) })
-    }
-    return answers
-  }
-
-  #forwardOrFallBack(check: CountedCheck): Answer | PendingAnswer {
-    const { key, owner, askedMs: nowMs, deadline } = check
-    const triedNodes =
-      deadline === undefined ? NO_TRIED_NODES : this.#replica.latePeers(owner, deadline.atMs, nowMs)
-    const route = this.#replica.route(key.hi, triedNodes, nowMs)
-    if (route === 'self' || this.#replica.isFull) {
-      this.#fallbacks.push(triedNodes.length > 0 ? 'deadline' : this.#missingOwnerReason())
-      return this.#decideHere(check, this.#answerBuilder.fallbackDecidedBy())
-    }
-    return this.#forward(route, check, triedNodes)
-  }
-
-  #forward(
-    route: NodeId | 'wait',
-    check: CountedCheck,
-    triedNodes: readonly NodeId[],
-    inRegion?: InFlightCheck['inRegion'],
-  ): PendingAnswer {
-    const id = ++this.#lastCheckId
-    const leaseTokens = this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
-    const inFlight = toInFlightCheck(id, check, leaseTokens, triedNodes, inRegion)
-    this.#replica.forward(route, inFlight, check.askedMs)
-    this.#pendingChecks.add(id, check)
-    return { type: 'pending', id }
-  }
-
-  #missingOwnerReason(): FallbackReason {
-    const { placement } = this.#replica.membership
-    return placement.members.length > 0 ? 'owner_unreachable' : 'not_in_ring'
-  }
-
-  /** Also counts an admitted check as demand, which may determine this node's partition weight. */
-  #buildAnswer(
-    { action, state, cost, owner }: CountedCheck,
-    decision: Decision,
-    decidedBy: DecidedBy,
-    nowMs: number,
-    share?: LimitShare,
-  ): Answer {
-    const isDemand = action === 'check' && cost > 0 && decision.type === 'allowed'
-    if (isDemand && state.rule.partitionWeights === 'demand')
-      this.#replica.weightTables.recordDemand()
-    const answer = this.#answerBuilder.build(state, decision, decidedBy, owner, nowMs, share)
-    const adapt = this.modifiers.adaptationOf(state)
-    return adapt === undefined ? answer : Object.assign(answer, { adapt })
-  }
-
-  #completeCheck(
-    check: CountedCheck,
-    { decision: forwarded, decidedByNode, isInRegion }: CompletedCheck,
-    nowMs: number,
-  ): Answer {
-    const decision = fromForwardedDecision(forwarded, check.state.rule.limits)
-    // A holder measures the demand of its region, so its refusals are not cached.
-    if (isInRegion)
-      return this.#buildAnswer(check, decision, inRegionBy(decidedByNode, check), nowMs)
-    // A joining node knows no owner at first. It holds the check until it does, and asks the owner.
-    const wasHeld = check.owner === this.#self.id && decidedByNode !== this.#self.id
-    const present = wasHeld ? this.#replica.membership.placement.owner(check.key.hi) : undefined
-    const ownDecision = this.#decider.ownDecisions.get(forwarded)
-    const known = ownDecision?.owner ?? present
-    const pending = known === undefined ? check : { ...check, owner: known }
-    const { action, state, key, owner, askedMs } = pending
-    const decidedBy = this.#answerBuilder.decidedBy(decidedByNode, owner)
-    if (action !== 'check')
-      this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
-    // A refusal on special modifiers says nothing about other checks.
-    else if (check.modifiers) this.modifiers.onDecided(key, nowMs)
-    else if (!this.#decider.isForAllotment(state, check))
-      this.#remoteDecisions.addRefusal(pending, decision, askedMs, nowMs)
-    // Ignores a lease that is not from the owner, or that was requested before the rules changed.
-    const isValidLease = decidedByNode === owner && state === this.#limiter.rule(state.rule.name)
-    if (forwarded.lease !== undefined && isValidLease) {
-      this.#remoteDecisions.addLease(pending, forwarded.lease, decision, askedMs, nowMs)
-    }
-    return this.#buildAnswer(pending, decision, decidedBy, nowMs, ownDecision?.share)
-  }
+function isOwnDecision(decision: ForwardedDecision): decision is OwnDecision {
+  return 'share' in decision
 }

@@ -2,14 +2,14 @@ import { expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { withSettlementRule } from '../../../src/core/limiter/settlement.ts'
+import { withInternalRules } from '../../../src/core/limiter/settlement.ts'
 import { VirtualCluster } from '../../support/virtual-cluster.ts'
 
 const PER_20_MS: LimitPolicy = { rate: { count: 50, periodMs: 1_000 }, burst: 1 }
 const WAITING = { key: 'ann', maxWaitMs: 10_000 }
 
 function clusterWith(...limits: readonly LimitPolicy[]) {
-  const cluster = new VirtualCluster({ rules: withSettlementRule([{ name: 'demo', limits }]) })
+  const cluster = new VirtualCluster({ rules: withInternalRules([{ name: 'demo', limits }]) })
   cluster.settle()
   const owner = cluster.check(cluster.ids[0] as NodeId, { key: 'ann', cost: 0 }).owner as NodeId
   const others = cluster.ids.filter((id) => id !== owner) as [NodeId, NodeId]

@@ -15,15 +15,22 @@ import {
   FRAME_ALLOTMENTS_MAX,
   IDLE_TICK_MS,
 } from '../../../../cluster/resource-limits.ts'
+import type { InFlightCheck } from '../../../../cluster/routing/in-flight-check.ts'
 import { NO_COUNTS } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { decideWithShare, type LimitShare } from '../limit-share.ts'
+import type { ModifierSource } from '../modifier-source.ts'
 import { AllotmentLedger, type GrantedAllotment } from './allotment-ledger.ts'
-import { type HeldAllotment, keyNumber } from './held-allotment.ts'
+import { type HeldAllotment, keyNumber, refusal } from './held-allotment.ts'
 import { RegionAllotment } from './region-allotment.ts'
+
+type Check = Pick<InFlightCheck, 'action' | 'cost' | 'modifiers'> & {
+  readonly forwardedBy?: NodeId | undefined
+}
 
 interface Report {
   readonly part: HeldAllotment
@@ -41,6 +48,7 @@ export class Allotments implements AllotmentHandler {
   readonly ledger: AllotmentLedger
   readonly #limiter: Limiter
   readonly #replica: Replica
+  readonly #modifiers: ModifierSource
   readonly #held = new Set<HeldAllotment>()
   readonly #ofRegion = new Map<number, RegionAllotment>()
   /** Allotments without a first report. */
@@ -50,9 +58,10 @@ export class Allotments implements AllotmentHandler {
   readonly #ownProxy: number
   #renewedMs = Number.NEGATIVE_INFINITY
 
-  constructor(limiter: Limiter, replica: Replica) {
+  constructor(limiter: Limiter, replica: Replica, modifiers: ModifierSource) {
     this.#limiter = limiter
     this.#replica = replica
+    this.#modifiers = modifiers
     this.ledger = new AllotmentLedger(replica)
     // Grants for an earlier process of this node may still arrive.
     this.#lastId = replica.membership.self.incarnation % 2 ** 31
@@ -81,6 +90,19 @@ export class Allotments implements AllotmentHandler {
   }
 
   /**
+   * Whether the allotment of a region may decide the check. Adjustments, checks with cost 0, slots
+   * and lowered limits need the level of the whole key, which only its owner has.
+   */
+  isForRegion(state: RuleState, check: Check): boolean {
+    if (!state.hasAllotments || check.action !== 'check' || check.cost === 0) return false
+    return this.#replica.regions.areKnown && this.#isPlain(state, check)
+  }
+
+  #isPlain(state: RuleState, { modifiers }: Check): boolean {
+    return modifiers === undefined && this.#modifiers.percentOf(state) === 100
+  }
+
+  /**
    * Decides a check by the part of this node. Undefined if the owner must decide it. `isLikeProxy`: the
    * part is not for a region, but for the checks of a key that proxies share.
    */
@@ -100,6 +122,44 @@ export class Allotments implements AllotmentHandler {
       this.#ofRegion.set(keyNumber(key), part)
     }
     return part.decide(cost, nowMs)
+  }
+
+  /**
+   * Keeps the owner of a key from admitting tokens that it has allotted to others. Returns undefined
+   * if the limits alone decide: the key has no allotments, or they leave room for the check.
+   */
+  decideAtOwner(
+    state: RuleState,
+    key: KeyHash,
+    check: Check,
+    share: LimitShare,
+    nowMs: number,
+  ): Decision | undefined {
+    const { ledger } = this
+    const { cost, forwardedBy } = check
+    if (ledger.keyCount === 0 || cost === 0 || state.isLocalMode) return undefined
+    ledger.recallFor(state, key, check, share, nowMs)
+    const others = this.otherAllotments(key, nowMs)
+    if (others.length === 0) return undefined
+
+    // Busy holders would get the whole rate and leave nothing for the checks that the owner decides.
+    // So the owner competes with an allotment of its own. Among regions, it uses that for checks
+    // from its own region. Among Envoys, it uses it for all checks without modifiers.
+    const isForRegion = this.isForRegion(state, check)
+    const usesOwnAllotment = isForRegion
+      ? forwardedBy === undefined || !this.#replica.regions.isRemote(forwardedBy)
+      : others.some(({ proxy }) => proxy !== NO_PROXY) && this.#isPlain(state, check)
+    const byAllotment = usesOwnAllotment && this.decide(state, key, cost, nowMs, !isForRegion)
+    if (byAllotment) return byAllotment
+
+    const spare = ledger.spareTokens(state, key, share, nowMs)
+    if (cost <= spare) return undefined
+    // If the key itself is used up, its limits give the exact time for a retry. Otherwise the tokens
+    // are only allotted, and the next renewal may free some.
+    const { limit, remaining, resetMs } = decideWithShare(state, key, 0, share, nowMs)
+    const isUsedUp = remaining < cost && share.limit.type !== 'share'
+    if (isUsedUp) return decideWithShare(state, key, cost, share, nowMs)
+    return refusal({ limit, remaining: spare, resetMs }, ledger.retryAfterMs(key, nowMs))
   }
 
   /**
