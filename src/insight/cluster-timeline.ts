@@ -1,4 +1,5 @@
-import type { ClusterQueries } from '../runtime/cluster/cluster-queries.ts'
+import { type ClusterQueries, defineQuery } from '../runtime/cluster/cluster-queries.ts'
+import { isText, isTimeMs, listOf, optional, withFields } from '../runtime/cluster/node-reports.ts'
 import {
   byTime,
   type CopiedEvent,
@@ -7,13 +8,12 @@ import {
   EVENTS_KEPT_MS,
   eventsSince,
   fittingCount,
+  isCopiedEvent,
   mergeCopies,
-  parseCopies,
+  withoutUnknownFields,
 } from '../telemetry/timeline/copied-events.ts'
 import type { Timeline } from '../telemetry/timeline/timeline.ts'
 
-const SUBJECT = 'timeline'
-const TIMEOUT_MS = 500
 const COPY_INTERVAL_MS = 60_000
 /** A new member is linked with all others after this time. */
 const JOIN_MS = 2_000
@@ -45,11 +45,18 @@ interface Report {
   readonly nextMs?: number
 }
 
+const TIMELINE = defineQuery({
+  subject: 'timeline',
+  isQuestion: withFields<Question>({ nodes: listOf(isText), recentMs: isTimeMs, fromMs: isTimeMs }),
+  isReport: withFields<Report>({ events: listOf(isCopiedEvent), nextMs: optional(isTimeMs) }),
+  timeoutMs: 500,
+})
+
 export interface ClusterTimelineDependencies {
   /** The id of this node. */
   readonly self: string
   readonly timeline: Timeline
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   /** The changes of limits, which all nodes know. */
   readonly changes: (countMax: number) => readonly DescribedEvent[]
   readonly nowMs: () => number
@@ -65,7 +72,7 @@ export class ClusterTimeline {
   constructor(dependencies: ClusterTimelineDependencies) {
     this.#dependencies = dependencies
     this.#dueMs = dependencies.nowMs() + JOIN_MS
-    dependencies.queries.report(SUBJECT, (question) => this.#report(question))
+    dependencies.queries.answer(TIMELINE, (question) => this.#report(question))
   }
 
   /** Returns the latest events of the last `forMs`. */
@@ -98,26 +105,21 @@ export class ClusterTimeline {
     const absent = new Set<string>()
     let nodes: readonly string[] | undefined
     for (let fromMs = 0, page = 0; Number.isFinite(fromMs) && page < PAGES_MAX; page++) {
-      const { reports, missing } = await queries.ask(SUBJECT, { ...copied, fromMs }, TIMEOUT_MS)
+      const { reports, missing } = await queries.ask(TIMELINE, { ...copied, fromMs })
       for (const name of missing) absent.add(name)
       nodes = reports.map(({ id }): string => id).filter((id) => nodes?.includes(id) !== false)
-      const pages = reports.map(({ value }) => Object(value) as Partial<Report>)
-      const reported = pages.flatMap(({ events }) => parseCopies(events))
-      timeline.addCopies(reported, nowMs())
-      const nextMs = pages.map((one) =>
-        isTime(one.nextMs) ? one.nextMs : Number.POSITIVE_INFINITY,
-      )
+      const events = reports.flatMap(({ value }) => value.events)
+      timeline.addCopies(events.map(withoutUnknownFields), nowMs())
+      const nextMs = reports.map(({ value }) => value.nextMs ?? Number.POSITIVE_INFINITY)
       fromMs = Math.max(fromMs + 1, Math.min(...nextMs))
     }
     this.#copied = { nodes: nodes ?? [], recentMs: askedMs - OVERLAP_MS }
     return [...absent]
   }
 
-  #report(question: unknown): Report {
+  #report({ nodes, recentMs, fromMs }: Question): Report {
     const { self, timeline, nowMs } = this.#dependencies
-    const { nodes, recentMs, fromMs } = Object(question) as Partial<Question>
-    const isKnown = Array.isArray(nodes) && nodes.includes(self)
-    const sinceMs = Math.max(0, ...[fromMs, isKnown && recentMs].filter(isTime))
+    const sinceMs = Math.max(0, fromMs, nodes.includes(self) ? recentMs : 0)
     // Earlier events of this node are among its copies.
     const own = eventsSince(timeline.events, Math.max(sinceMs, this.#copied.recentMs)).map(copyOf)
     const events = mergeCopies([...eventsSince(timeline.copies, sinceMs), ...own], nowMs())
@@ -125,8 +127,4 @@ export class ClusterTimeline {
     const next = events[count]
     return { events: events.slice(0, count), ...(next && { nextMs: Date.parse(next.time) }) }
   }
-}
-
-function isTime(value: unknown): value is number {
-  return typeof value === 'number' && !Number.isNaN(new Date(value).getTime())
 }

@@ -1,39 +1,26 @@
 import { setImmediate as afterAnswers } from 'node:timers/promises'
 import { beforeEach, expect, test } from 'vitest'
-import { QUERY_BODY_BYTES_MAX } from '../../cluster/resource-limits.ts'
-import type { NodeId } from '../../crdt/node-id.ts'
 import { ClusterTimeline } from '../../src/insight/cluster-timeline.ts'
-import type { Reporter } from '../../src/runtime/cluster/cluster-queries.ts'
 import type { DescribedEvent } from '../../src/telemetry/timeline/copied-events.ts'
 import { Timeline } from '../../src/telemetry/timeline/timeline.ts'
+import { QueryNetwork } from '../support/query-network.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
 const N3 = { id: 'id-n3', name: 'n3' }
 
-/** The nodes that answer. */
-const reporters = new Map<string, Reporter>()
-let sent: string[] = []
+let network = new QueryNetwork()
 let nowMs = 0
 beforeEach(() => {
-  reporters.clear()
+  network = new QueryNetwork()
+  network.joinUnlinked('n4')
   nowMs = 10_000
 })
 
 function start(self: string, changes: readonly DescribedEvent[] = []) {
   const timeline = new Timeline()
-  const queries = {
-    report: (_: string, reporter: Reporter) => void reporters.set(self, reporter),
-    ask: async (_: string, question: unknown) => {
-      sent = Array.from(reporters.values(), (report) => JSON.stringify(report(question)))
-      if (sent.some(({ length }) => length > QUERY_BODY_BYTES_MAX)) throw new Error('too long')
-      const reports = [...reporters.keys()].map((node, index) => {
-        return { id: node as NodeId, node, value: JSON.parse(sent[index] as string) as unknown }
-      })
-      return { reports, missing: ['n4'] }
-    },
-  }
+  const queries = network.join(self)
   const others = { self, timeline, queries, changes: () => changes, nowMs: () => nowMs }
   const cluster = new ClusterTimeline(others)
   return {
@@ -74,23 +61,23 @@ test('what only one node has seen outlasts it, and all that have copied it', asy
   await second.wait(HOUR_MS)
   first.timeline.add({ type: 'overload', name: 'n1' }, nowMs - 5 * MINUTE_MS)
   await second.wait(MINUTE_MS)
-  reporters.delete('n1')
+  network.members.delete('n1')
   nowMs += DAY_MS
   const third = start('n3')
   await third.wait(2_000)
-  reporters.delete('n2')
+  network.members.delete('n2')
   expect(await third.texts()).toEqual(['n1 is overloaded'])
 })
 
 test('after a long split, a node soon copies what happened on the other side', async () => {
   const [first, second] = [start('n1'), start('n2')]
   await second.wait(MINUTE_MS)
-  const reporter = reporters.get('n1') as Reporter
-  reporters.delete('n1')
+  const queries = network.members.get('n1')
+  network.members.delete('n1')
   first.timeline.add({ type: 'overload', name: 'n1' }, nowMs)
   await second.wait(HOUR_MS)
   await second.wait(HOUR_MS)
-  reporters.set('n1', reporter)
+  network.members.set('n1', queries)
   second.cluster.copySoon()
   await second.wait(2_000)
   expect(second.timeline.copies).toEqual([])
@@ -105,7 +92,7 @@ test('nodes send no old events again, and have nothing new to store', async () =
   const { revision } = second.timeline
   await second.wait(HOUR_MS)
   await second.wait(MINUTE_MS)
-  expect(sent).toEqual(['{"events":[]}', '{"events":[]}'])
+  expect(network.reports).toEqual(['{"events":[]}'])
   expect(second.timeline.revision).toBe(revision)
 })
 
@@ -118,7 +105,7 @@ test('many refused keys leave room for other events, and a new node gets all tha
   }
   expect(second.timeline.copies).toHaveLength(1_001)
   expect(second.timeline.copies[0]).toMatchObject({ text: 'n3 has failed' })
-  reporters.delete('n1')
+  network.members.delete('n1')
   const third = start('n3')
   await third.wait(HOUR_MS)
   expect(third.timeline.copies).toEqual(second.timeline.copies)
@@ -152,9 +139,20 @@ test('a repetition does not become an event when the first one has expired', asy
   expect(await start('n3').texts()).toEqual([])
 })
 
-test('events of later releases are kept, and other values are not', async () => {
-  const later = { time: new Date(0).toISOString(), type: 'new', text: 'new', subject: '' }
-  const wrong = [null, { ...later, time: 'soon' }, { ...later, text: 'x'.repeat(9_999) }]
-  reporters.set('n2', () => ({ events: [later, ...wrong], nextMs: 0 }))
-  expect(await start('n1').texts()).toEqual(['new'])
+const LATER = { time: new Date(0).toISOString(), type: 'new', text: 'new', subject: '' }
+
+test('events of later releases are kept, without their unknown fields', async () => {
+  network.joinReporting('n2', 'timeline', { events: [{ ...LATER, news: 1 }], nextMs: 0 })
+  const node = start('n1')
+  expect(await node.texts()).toEqual(['new'])
+  expect(node.timeline.copies).toEqual([LATER])
+})
+
+test.each([
+  ['no event', null],
+  ['an event without a time', { ...LATER, time: 'soon' }],
+  ['an event that is too long', { ...LATER, text: 'x'.repeat(9_999) }],
+])('a node that reports %s counts as not having answered', async (_, wrong) => {
+  network.joinReporting('n2', 'timeline', { events: [LATER, wrong] })
+  expect(await start('n1').cluster.list(10)).toEqual({ events: [], missing: ['n4', 'n2'] })
 })

@@ -4,10 +4,22 @@ import type { Adaptation, Rejection } from '../../core/limiter/check.ts'
 import { ruleNameOf } from '../../rules/counter-name.ts'
 import type { AdaptDefinition } from '../../rules/definition.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
-import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import {
+  type ClusterQueries,
+  defineQuery,
+  type Reports,
+} from '../../runtime/cluster/cluster-queries.ts'
+import {
+  isBoolean,
+  isCount,
+  isText,
+  listOf,
+  optional,
+  withFields,
+} from '../../runtime/cluster/node-reports.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { nextFactor, SILENCE_MS } from './factor.ts'
-import { LATENCIES_MAX, type LoadReport, LoadTotals } from './load-totals.ts'
+import { LATENCIES_MAX, type LoadReport, LoadTotals, type RequestGroup } from './load-totals.ts'
 import { notAdaptiveText } from './not-adaptive-text.ts'
 import {
   adaptationOf,
@@ -16,20 +28,49 @@ import {
   type Hold,
   holdOf,
   holdText,
+  isSharedState,
   loweredText,
   mergeState,
   NO_STATE,
   type SharedState,
 } from './shared-state.ts'
 
-const SUBJECT = 'adaptive limit'
 const ROUND_MS = 1_000
-/** A round does not wait longer for a node. Its reports are then lost. */
-const TIMEOUT_MS = 500
+
+interface Question {
+  /** The name of the rule. A node on which it is not adaptive does not answer. */
+  readonly name: string
+  readonly state: SharedState
+  /** True if the leader collects the load. False if the sender only passes on its state. */
+  readonly takesReports: boolean
+}
+
+/** Empty unless the question has `takesReports`. */
+interface Report {
+  readonly state?: SharedState
+  readonly requests?: readonly RequestGroup[]
+}
+
+const isRequestGroup = withFields<RequestGroup>({
+  latencyMs: isCount,
+  count: optional(isCount),
+  errors: optional(isCount),
+})
+
+const ADAPTIVE_LIMIT = defineQuery({
+  subject: 'adaptive limit',
+  isQuestion: withFields<Question>({ name: isText, state: isSharedState, takesReports: isBoolean }),
+  isReport: withFields<Report>({
+    state: optional(isSharedState),
+    requests: optional(listOf(isRequestGroup)),
+  }),
+  // Half a round. The load that a slower node reports is lost.
+  timeoutMs: 500,
+})
 
 export interface AdaptiveLimitsDependencies {
   readonly membership: Pick<Membership, 'self' | 'placement' | 'unreachable'>
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly timeline: Pick<Timeline, 'observe' | 'add'>
   readonly book: () => RuleBook
   readonly nowMs: () => number
@@ -70,7 +111,7 @@ export class AdaptiveLimits {
 
   constructor(dependencies: AdaptiveLimitsDependencies) {
     this.#dependencies = dependencies
-    dependencies.queries.report(SUBJECT, (question) => this.#answer(question))
+    dependencies.queries.answer(ADAPTIVE_LIMIT, (question) => this.#answer(question))
   }
 
   report({ rule, requests }: LoadReport): Rejection | undefined {
@@ -143,9 +184,8 @@ export class AdaptiveLimits {
     rule.isInRound = false
     const nowMs = this.#dependencies.nowMs()
     for (const { value } of reports) {
-      const { state, requests } = Object(value) as { state?: unknown; requests?: unknown }
-      rule.state = mergeState(rule.state, state, nowMs)
-      if (!Array.isArray(requests)) continue
+      const { state, requests = [] } = value
+      if (state !== undefined) rule.state = mergeState(rule.state, state, nowMs)
       for (const group of requests.slice(0, LATENCIES_MAX)) rule.totals.add(group)
     }
     const last = factorOf(rule.adapt, rule.state, nowMs)
@@ -159,17 +199,16 @@ export class AdaptiveLimits {
     if (factor.percent !== last.percent) void this.#ask(rule, false)
   }
 
-  #ask({ name, state }: AdaptiveRule, takesReports: boolean): ReturnType<ClusterQueries['ask']> {
-    return this.#dependencies.queries.ask(SUBJECT, { name, state, takesReports }, TIMEOUT_MS)
+  #ask({ name, state }: AdaptiveRule, takesReports: boolean): Promise<Reports<Report>> {
+    return this.#dependencies.queries.ask(ADAPTIVE_LIMIT, { name, state, takesReports })
   }
 
-  #answer(question: unknown): object | undefined {
-    const { name, state, takesReports } = Object(question) as Readonly<Record<string, unknown>>
-    const rule = this.#presentRules().get(name as string)
+  #answer({ name, state, takesReports }: Question): Report | undefined {
+    const rule = this.#presentRules().get(name)
     if (rule === undefined) return undefined
     const nowMs = this.#dependencies.nowMs()
     this.#setState(rule, mergeState(rule.state, state, nowMs))
-    if (takesReports !== true) return {}
+    if (!takesReports) return {}
     const requests = rule.totals.groups
     rule.totals = new LoadTotals()
     rule.askedMs = nowMs

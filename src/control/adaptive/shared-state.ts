@@ -1,5 +1,6 @@
 import type { Adaptation } from '../../core/limiter/check.ts'
 import type { AdaptDefinition } from '../../rules/definition.ts'
+import { isNumber, isTimeMs, oneOf, withFields } from '../../runtime/cluster/node-reports.ts'
 import { type Factor, FULL } from './factor.ts'
 
 /** An operator's order. `frozen`: the percent stays. `ended`: the full limits apply. */
@@ -28,29 +29,30 @@ export const FACTOR_EXPIRY_MS = 15_000
 /** A later time is that of a wrong clock, and would never be replaced. */
 const AHEAD_MS_MAX = 5_000
 
-/** Takes the later factor and the later order. Ignores what no node of this release would send. */
-export function mergeState(own: SharedState, value: unknown, nowMs: number): SharedState {
-  const { factor, atMs, hold } = Object(value) as SharedState
+export const isSharedState = withFields<SharedState>({
+  factor: withFields<Factor>({
+    percent: isNumber,
+    formerPercent: isNumber,
+    servedPerS: isNumber,
+    sinceMs: isTimeMs,
+    badP95Ms: isNumber,
+    badErrorPercent: isNumber,
+    decidedMs: isNumber,
+    p95Ms: isNumber,
+    riseMs: isNumber,
+    streak: isNumber,
+  }),
+  atMs: isTimeMs,
+  hold: withFields<Hold>({ type: oneOf(['frozen', 'ended']), atMs: isTimeMs, untilMs: isTimeMs }),
+})
+
+/** Takes the later factor and the later hold. Ignores those whose time is too far in the future. */
+export function mergeState(own: SharedState, other: SharedState, nowMs: number): SharedState {
   const isLater = (timeMs: number, ownMs: number) =>
     timeMs > ownMs && timeMs <= nowMs + AHEAD_MS_MAX
-  const hasFactor = isTime(atMs) && isLater(atMs, own.atMs) && isFactor(factor)
-  const hasHold = isHold(hold) && isLater(hold.atMs, own.hold.atMs)
-  return { ...own, ...(hasFactor && { factor, atMs }), ...(hasHold && { hold }) }
-}
-
-function isFactor(value: unknown): boolean {
-  const factor = Object(value) as Factor
-  const names = Object.keys(FULL) as (keyof Factor)[]
-  return names.every((name) => Number.isFinite(factor[name])) && isTime(factor.sinceMs)
-}
-
-function isHold(value: unknown): boolean {
-  const { type, atMs, untilMs } = Object(value) as Hold
-  return (type === 'frozen' || type === 'ended') && isTime(atMs) && isTime(untilMs)
-}
-
-function isTime(value: number): boolean {
-  return typeof value === 'number' && !Number.isNaN(new Date(value).getTime())
+  const { factor, atMs } = isLater(other.atMs, own.atMs) ? other : own
+  const { hold } = isLater(other.hold.atMs, own.hold.atMs) ? other : own
+  return { factor, atMs, hold }
 }
 
 export function holdOf({ hold }: SharedState, nowMs: number): Hold['type'] | undefined {

@@ -1,14 +1,14 @@
 import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
 import {
+  isBoolean,
   isNumber,
-  isOptionalText,
   isText,
   listOf,
+  optional,
   withFields,
 } from '../../runtime/cluster/node-reports.ts'
 
-const SUBJECT = 'quotas'
 const UNLIMITED_MAX = 3
 const UNLIMITED_LENGTH_MAX = 200
 
@@ -67,8 +67,30 @@ interface QuotaReport extends Pick<QuotaList, 'more' | 'streams' | 'unlimited'> 
   readonly quotas: readonly Quota[]
 }
 
+const isQuota = withFields<Quota>({
+  rule: isText,
+  key: isText,
+  gateway: isText,
+  share: isNumber,
+  rate: isNumber,
+  burst: isNumber,
+  allowed: isNumber,
+  denied: isNumber,
+})
+
+const QUOTAS = defineQuery({
+  subject: 'quotas',
+  isQuestion: withFields<QuotaSelection>({ rule: optional(isText), key: optional(isText) }),
+  isReport: withFields<QuotaReport>({
+    quotas: listOf(isQuota),
+    more: isBoolean,
+    streams: Number.isInteger,
+    unlimited: listOf(isText),
+  }),
+})
+
 export interface ClusterQuotasDependencies {
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   /** The text of a key, or its hash. */
   readonly nameOf: (rule: string, key: string) => string
   readonly isHash: (key: string) => boolean
@@ -82,20 +104,16 @@ export class ClusterQuotas {
 
   constructor(dependencies: ClusterQuotasDependencies) {
     this.#dependencies = dependencies
-    dependencies.queries.report(SUBJECT, (question) => {
-      return isSelection(question) ? this.#report(question) : undefined
-    })
+    dependencies.queries.answer(QUOTAS, (selection) => this.#report(selection))
   }
 
   /** The quotas of the `length` busiest keys. */
   async list(selection: QuotaSelection, length: number): Promise<QuotaList> {
     const { queries, isHash } = this.#dependencies
-    const { reports, missing } = await queries.ask(SUBJECT, selection)
-    const valid = reports.flatMap(({ node, value }) =>
-      isReport(value) ? [{ ...value, node }] : [],
-    )
+    const { reports, missing } = await queries.ask(QUOTAS, selection)
+    const ofNodes = reports.map(({ node, value }) => ({ ...value, node }))
     const keys = groupByKey(
-      valid.flatMap(({ node, quotas }) => quotas.map((one) => ({ ...one, node }))),
+      ofNodes.flatMap(({ node, quotas }) => quotas.map((one) => ({ ...one, node }))),
     )
     const quotas = keys
       .slice(0, length)
@@ -103,9 +121,9 @@ export class ClusterQuotas {
       .map(({ key, ...quota }) => ({ ...quota, ...(isHash(key) ? { key_hash: key } : { key }) }))
     return {
       quotas,
-      more: keys.length > length || valid.some(({ more }) => more),
-      streams: valid.reduce((sum, { streams }) => sum + streams, 0),
-      unlimited: someOf(valid.flatMap(({ unlimited }) => unlimited)),
+      more: keys.length > length || ofNodes.some(({ more }) => more),
+      streams: ofNodes.reduce((sum, { streams }) => sum + streams, 0),
+      unlimited: someOf(ofNodes.flatMap(({ unlimited }) => unlimited)),
       missing,
     }
   }
@@ -149,22 +167,3 @@ function groupByKey<One extends Quota>(quotas: readonly One[]): One[][] {
   }
   return [...groups.values()].sort((a, b) => b.requests - a.requests).map((one) => one.quotas)
 }
-
-const isSelection = withFields<QuotaSelection>({ rule: isOptionalText, key: isOptionalText })
-
-const isQuota = withFields<Quota>({
-  rule: isText,
-  key: isText,
-  gateway: isText,
-  share: isNumber,
-  rate: isNumber,
-  burst: isNumber,
-  allowed: isNumber,
-  denied: isNumber,
-})
-const isReport = withFields<QuotaReport>({
-  quotas: listOf(isQuota),
-  more: (more) => typeof more === 'boolean',
-  streams: Number.isInteger,
-  unlimited: listOf(isText),
-})

@@ -2,17 +2,23 @@ import { NO_PROXY, WHOLE_SHARE } from '../../../cluster/regions/allotment-messag
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
 import type { Node } from '../../core/node/node.ts'
-import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
+import { isNumber, isText, listOf } from '../../runtime/cluster/node-reports.ts'
 import type { AllotmentOfKey } from './allotment-of-key.ts'
 
-const SUBJECT = 'parts of key'
-/** As long as the question for the refusals of a key, which all nodes get at the same time. */
-const TIMEOUT_MS = 500
 /** The largest parts that an owner reports. All parts of a key may not fit into one message. */
 const REPORTED_ALLOTMENTS_MAX = 256
 const HASH = /^[0-9a-f]{16}$/
 
 type ReportedAllotment = readonly [node: NodeId, share: number, proxy: number]
+
+const ALLOTMENTS_OF_KEY = defineQuery({
+  subject: 'parts of key',
+  isQuestion: isHashText,
+  isReport: listOf(isReportedAllotment),
+  // The same as for the refusals of a key, because an explanation waits for both at once.
+  timeoutMs: 500,
+})
 
 /** Asks the owner of a key who holds its parts. */
 export class KeyAllotments {
@@ -21,20 +27,18 @@ export class KeyAllotments {
 
   constructor(
     { replica, allotments }: Pick<Node, 'replica' | 'allotments'>,
-    queries: Pick<ClusterQueries, 'ask' | 'report'>,
+    queries: Pick<ClusterQueries, 'ask' | 'answer'>,
     nowMs: () => number,
   ) {
     this.#replica = replica
     this.#queries = queries
-    queries.report(SUBJECT, (hash): ReportedAllotment[] | undefined => {
-      const key = parseHash(hash)
-      if (key === undefined) return undefined
+    queries.answer(ALLOTMENTS_OF_KEY, (hash) => {
       const largestFirst = allotments.ledger
-        .allotmentsOf(key, nowMs())
+        .allotmentsOf(parseHash(hash), nowMs())
         .toSorted((a, b) => b.share - a.share)
       return largestFirst
         .slice(0, REPORTED_ALLOTMENTS_MAX)
-        .map(({ node, share, proxy }) => [node, share, proxy])
+        .map(({ node, share, proxy }): ReportedAllotment => [node, share, proxy])
     })
   }
 
@@ -44,13 +48,13 @@ export class KeyAllotments {
    */
   async find(hash: string | undefined): Promise<AllotmentOfKey[] | undefined> {
     const { membership, regions } = this.#replica
-    const key = parseHash(hash)
-    const owner = key && membership.placement.owner(key.hi)
+    if (!isHashText(hash)) return undefined
+    const owner = membership.placement.owner(parseHash(hash).hi)
     if (owner === undefined || !regions.knowsRegions(owner)) return undefined
-    const { reports } = await this.#queries.ask(SUBJECT, hash, TIMEOUT_MS, owner)
+    const { reports } = await this.#queries.ask(ALLOTMENTS_OF_KEY, hash, owner)
     const reported = reports[0]?.value
-    if (!Array.isArray(reported) || reported.length === 0) return undefined
-    return reported.filter(isReportedAllotment).map(([id, share, proxy]) => {
+    if (reported === undefined || reported.length === 0) return undefined
+    return reported.map(([id, share, proxy]) => {
       const region = regions.of(id)
       return {
         ...(region !== undefined && { region }),
@@ -62,14 +66,16 @@ export class KeyAllotments {
   }
 }
 
-function parseHash(text: unknown): KeyHash | undefined {
-  if (typeof text !== 'string' || !HASH.test(text)) return undefined
+function isHashText(value: unknown): value is string {
+  return isText(value) && HASH.test(value)
+}
+
+function parseHash(text: string): KeyHash {
   return { hi: Number.parseInt(text.slice(0, 8), 16), lo: Number.parseInt(text.slice(8), 16) }
 }
 
-/** Nodes of later releases may report something else. */
 function isReportedAllotment(value: unknown): value is ReportedAllotment {
   if (!Array.isArray(value)) return false
   const [node, share, proxy] = value
-  return typeof node === 'string' && Number.isFinite(share) && Number.isInteger(proxy)
+  return isText(node) && isNumber(share) && Number.isInteger(proxy)
 }

@@ -1,15 +1,12 @@
 import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
 import type { Forgotten, RefusedOrder } from '../../runtime/cluster/cluster-admin.ts'
-import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
+import { isText, listOf, oneOf, orNull, withFields } from '../../runtime/cluster/node-reports.ts'
 import type { NodeStatus, RunningNode } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 import type { MissingMember, Timeline } from '../../telemetry/timeline/timeline.ts'
 import { ownProblems } from './doctor-checks.ts'
 
-const HEALTH = 'health'
-const FORGET = 'forget missing'
-/** The live page asks every second, so it cannot wait long for a node that hangs. */
-const TIMEOUT_MS = 500
 /** Limits without effect in a status. */
 const PROBLEMS_MAX = 100
 
@@ -19,7 +16,7 @@ export interface ClusterHealthDependencies {
     timeMs(): number
   }
   readonly limits: Pick<ManagedLimits, 'problems' | 'size'>
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly adaptiveLimits: { list(): NonNullable<NodeStatus['adaptiveLimits']> }
 }
 
@@ -29,6 +26,32 @@ interface HealthReport {
   readonly missing: readonly MissingMember[]
 }
 
+const isProblem = withFields<DoctorResult>({
+  check: isText,
+  result: oneOf(['warn', 'fail']),
+  detail: isText,
+  mend: isText,
+})
+const isMissingMember = withFields<MissingMember>({ id: isText, name: isText, since: isText })
+
+const HEALTH = defineQuery({
+  subject: 'health',
+  isQuestion: (question) => question === null,
+  isReport: withFields<HealthReport>({
+    problems: listOf(isProblem),
+    missing: listOf(isMissingMember),
+  }),
+  // The live page asks every second, so it cannot wait long for a node that hangs.
+  timeoutMs: 500,
+})
+
+/** The question names a member. A node reports null if it does not miss that member. */
+const FORGET_MISSING = defineQuery({
+  subject: 'forget missing',
+  isQuestion: isText,
+  isReport: orNull(isMissingMember),
+})
+
 /** Collects what `weir doctor` and the live page check: also what only other nodes know. */
 export class ClusterHealth {
   readonly #dependencies: ClusterHealthDependencies
@@ -36,22 +59,19 @@ export class ClusterHealth {
   constructor(dependencies: ClusterHealthDependencies) {
     this.#dependencies = dependencies
     const { node, queries } = dependencies
-    queries.report(HEALTH, (): HealthReport => {
+    queries.answer(HEALTH, () => {
       const status = node.status()
       return { problems: ownProblems(status), missing: status.missing ?? [] }
     })
-    queries.report(FORGET, (member) => {
-      if (typeof member !== 'string') return undefined
-      return node.timeline.forget(member, node.timeMs()) ?? null
-    })
+    queries.answer(FORGET_MISSING, (member) => node.timeline.forget(member, node.timeMs()) ?? null)
   }
 
   async status(): Promise<NodeStatus> {
     const { node, limits, queries } = this.#dependencies
-    const { reports } = await queries.ask(HEALTH, null, TIMEOUT_MS)
+    const { reports } = await queries.ask(HEALTH, null)
     const status = node.status()
     const others = reports.flatMap(({ id, node: name, value }) => {
-      return id !== status.id && isHealthReport(value) ? [{ name, ...value }] : []
+      return id !== status.id ? [{ ...value, name }] : []
     })
     const missing = [...(status.missing ?? []), ...others.flatMap((other) => other.missing)]
     const { complete = true } = status.managedLimits ?? {}
@@ -73,27 +93,9 @@ export class ClusterHealth {
     const { node, queries } = this.#dependencies
     const result = node.forget(member)
     if (result.type === 'refused' && result.code !== 'unknown_member') return result
-    const { reports } = await queries.ask(FORGET, member)
-    const found = reports.map(({ value }) => value).find(isMissingMember)
+    const { reports } = await queries.ask(FORGET_MISSING, member)
+    const found = reports.map(({ value }) => value).find((value) => value !== null)
     if (result.type === 'forgotten' || found === undefined) return result
     return { type: 'forgotten', id: found.id, name: found.name }
   }
-}
-
-/** Nodes of later releases may report something else. */
-function isHealthReport(value: unknown): value is HealthReport {
-  const { problems, missing } = Object(value) as Readonly<Record<string, unknown>>
-  const isList = Array.isArray(problems) && problems.every(isResult)
-  return isList && Array.isArray(missing) && missing.every(isMissingMember)
-}
-
-function isResult(value: unknown): value is DoctorResult {
-  const { check, result, detail, mend } = Object(value) as Readonly<Record<string, unknown>>
-  const isKnown = result === 'warn' || result === 'fail'
-  return isKnown && [check, detail, mend].every((text) => typeof text === 'string')
-}
-
-function isMissingMember(value: unknown): value is MissingMember {
-  const { id, name, since } = Object(value) as Readonly<Record<string, unknown>>
-  return [id, name, since].every((text) => typeof text === 'string')
 }

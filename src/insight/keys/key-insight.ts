@@ -19,7 +19,7 @@ import { UsageHistory, type UsageHistoryOptions } from './usage/usage-history.ts
 
 export interface KeyInsightDependencies {
   readonly limits: Pick<ManagedLimits, 'book' | 'hashesKeys' | 'idOf' | 'ids' | 'nowMs'>
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly self: { readonly id: string; readonly name: string }
   readonly log: Logger
   /** Gets the keys that are refused again and again, and knows the nodes that are gone. */

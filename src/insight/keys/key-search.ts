@@ -1,15 +1,14 @@
-import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
-import { isText, withFields } from '../../runtime/cluster/node-reports.ts'
+import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
+import { isText, listOf, withFields } from '../../runtime/cluster/node-reports.ts'
 import type { RefusalHistory } from './refusals/refusal-history.ts'
 import type { TopKeys } from './top/top-keys.ts'
 
-const SUBJECT = 'keys'
 const FOUND_MAX = 10
 
 export interface KeySearchDependencies {
   readonly topKeys: Pick<TopKeys, 'keysOf'>
   readonly history: Pick<RefusalHistory, 'keysOf'>
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   /** Whether other nodes and operators may see the texts of keys. */
   readonly showsKeys: boolean
 }
@@ -19,15 +18,19 @@ interface Question {
   readonly text: string
 }
 
+const KEYS = defineQuery({
+  subject: 'keys',
+  isQuestion: withFields<Question>({ rule: isText, text: isText }),
+  isReport: listOf(isText),
+})
+
 /** Finds keys by a part of their text, among those that were refused or used lately. */
 export class KeySearch {
   readonly #queries: Pick<ClusterQueries, 'ask'>
 
   constructor({ topKeys, history, queries, showsKeys }: KeySearchDependencies) {
     this.#queries = queries
-    queries.report(SUBJECT, (question) => {
-      if (!isQuestion(question)) return undefined
-      const { rule, text } = question
+    queries.answer(KEYS, ({ rule, text }) => {
       if (!showsKeys) return []
       return matching([...history.keysOf(rule), ...topKeys.keysOf(rule)], text)
     })
@@ -35,9 +38,9 @@ export class KeySearch {
 
   /** Returns other keys of the rule that contain the text, in any case. */
   async find(rule: string, text: string): Promise<readonly string[]> {
-    const { reports } = await this.#queries.ask(SUBJECT, { rule, text } satisfies Question)
-    const keys = reports.flatMap(({ value }) => (Array.isArray(value) ? value : []))
-    return matching(keys.filter(isText), text)
+    const { reports } = await this.#queries.ask(KEYS, { rule, text })
+    const keys = reports.flatMap(({ value }) => value)
+    return matching(keys, text)
   }
 }
 
@@ -46,5 +49,3 @@ function matching(keys: readonly string[], text: string): string[] {
   const found = keys.filter((key) => key !== text && key.toLowerCase().includes(part))
   return [...new Set(found)].slice(0, FOUND_MAX)
 }
-
-const isQuestion = withFields<Question>({ rule: isText, text: isText })

@@ -1,8 +1,9 @@
 import type { Replica } from '../../../cluster/replica.ts'
 import type { Placement } from '../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
 import type { JoinProblem } from '../../runtime/cluster/join-problems.ts'
+import { isCount, isText, listOf, orNull, withFields } from '../../runtime/cluster/node-reports.ts'
 import type { MemberStatus, RunningNode } from '../../runtime/node-api.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import {
@@ -11,15 +12,13 @@ import {
 } from '../../telemetry/metrics/recent-answers.ts'
 import { ClusterHealth, type ClusterHealthDependencies } from '../health/cluster-health.ts'
 
-const SUBJECT = 'overview'
-/** The live page asks every second, so it cannot wait long for a node that hangs. */
-const TIMEOUT_MS = 500
+const ADMIN_LENGTH_MAX = 350
 
 export interface OverviewMember extends Omit<MemberStatus, 'addresses'> {
   /** The fraction of all keys that it owns. */
   readonly share: number
   /** Null if it has not answered. */
-  readonly report: NodeReport | null
+  readonly report: OverviewReport | null
 }
 
 /** The whole cluster, as the live page shows it. */
@@ -32,6 +31,48 @@ export interface Overview {
   /** Why this node is alone, although it has seeds. Otherwise empty. */
   readonly joinProblems: readonly JoinProblem[]
 }
+
+/** What each node says about itself on the live page. */
+interface OverviewReport {
+  /** The largest delay of a tick in the last seconds. */
+  readonly lagMs: number
+  /** `members`: those that may be alive. `reached`: those of them that the node can reach. */
+  readonly partition: { readonly reached: number; readonly members: number }
+  /** The address of its admin server. Null if it has none. */
+  readonly admin: string | null
+  readonly recent: AnswersPerSecond
+}
+
+const hasColumns = withFields<AnswersPerSecond>({
+  lastSecond: isCount,
+  answers: listOf(isCount),
+  refused: listOf(isCount),
+  degraded: listOf(isCount),
+  partitioned: listOf(isCount),
+  overshootBound: listOf(isCount),
+})
+
+/** Each column has one number for each second, so all have the same length. */
+function isAnswersPerSecond(value: unknown): boolean {
+  if (!hasColumns(value) || value.answers.length >= RECENT_SECONDS_MAX) return false
+  const others = [value.refused, value.degraded, value.partitioned, value.overshootBound]
+  return others.every(({ length }) => length === value.answers.length)
+}
+
+/** The question is the number of recent seconds that a report contains. */
+const OVERVIEW = defineQuery({
+  subject: 'overview',
+  isQuestion: (seconds): seconds is number =>
+    isCount(seconds) && Number.isInteger(seconds) && seconds >= 1,
+  isReport: withFields<OverviewReport>({
+    lagMs: isCount,
+    partition: withFields<OverviewReport['partition']>({ reached: isCount, members: isCount }),
+    admin: orNull(isText),
+    recent: isAnswersPerSecond,
+  }),
+  // The live page asks every second, so it cannot wait long for a node that hangs.
+  timeoutMs: 500,
+})
 
 export interface ClusterOverviewDependencies extends ClusterHealthDependencies {
   readonly node: ClusterHealthDependencies['node'] & Pick<RunningNode, 'book' | 'cluster'>
@@ -51,14 +92,14 @@ export class ClusterOverview {
   constructor(dependencies: ClusterOverviewDependencies) {
     this.#dependencies = dependencies
     this.health = new ClusterHealth(dependencies)
-    dependencies.queries.report(SUBJECT, (seconds) => this.#report(seconds))
+    dependencies.queries.answer(OVERVIEW, (seconds) => this.#report(seconds))
   }
 
   /** `seconds`: how many of the last seconds the reports contain. */
   async read(seconds: number): Promise<Overview> {
     const { node, replica, queries } = this.#dependencies
-    const { reports } = await queries.ask(SUBJECT, seconds, TIMEOUT_MS)
-    const reportOf = new Map(reports.map(({ id, value }) => [id, readNodeReport(value)]))
+    const { reports } = await queries.ask(OVERVIEW, seconds)
+    const reportOf = new Map(reports.map(({ id, value }) => [id, shownReport(value)]))
     // Read after the wait, so that a node that has died in the meantime is not shown as linked.
     const { node: name, members } = node.cluster()
     const { owners, shares } = this.#ring.read(replica.membership.placement)
@@ -75,61 +116,23 @@ export class ClusterOverview {
     }
   }
 
-  #report(seconds: unknown): NodeReport | undefined {
-    if (!Number.isInteger(seconds) || (seconds as number) < 1) return undefined
+  #report(seconds: number): OverviewReport {
     const { node, metrics } = this.#dependencies
     const { lagMs, partition } = node.status()
-    const recent = metrics.checks.recentAnswers.last(
-      Math.min(seconds as number, RECENT_SECONDS_MAX),
-    )
+    const recent = metrics.checks.recentAnswers.last(Math.min(seconds, RECENT_SECONDS_MAX))
     return { lagMs, partition, admin: this.admin, recent }
   }
 }
 
-/** What each node says about itself on the live page. */
-interface NodeReport {
-  /** The largest delay of a tick in the last seconds. */
-  readonly lagMs: number
-  /** `members`: those that may be alive. `reached`: those of them that the node can reach. */
-  readonly partition: { readonly reached: number; readonly members: number }
-  /** The address of its admin server. Null if it has none. */
-  readonly admin: string | null
-  readonly recent: AnswersPerSecond
-}
-
-const ADMIN_LENGTH_MAX = 350
-
-/** Reads the report of another node, which may run another release. Undefined if it is malformed. */
-export function readNodeReport(value: unknown): NodeReport | undefined {
-  if (!isRecord(value) || !isRecord(value.partition)) return undefined
-  const { lagMs, admin } = value
-  const { reached, members } = value.partition
-  const recent = readRecent(value.recent)
-  if (!isCount(lagMs) || !isCount(reached) || !isCount(members) || !recent) return undefined
-  const isAddress = typeof admin === 'string' && admin.length <= ADMIN_LENGTH_MAX
-  return { lagMs, partition: { reached, members }, admin: isAddress ? admin : null, recent }
-}
-
-function readRecent(value: unknown): AnswersPerSecond | undefined {
-  if (!isRecord(value)) return undefined
-  const { lastSecond, answers, refused, degraded, partitioned, overshootBound } = value
-  const columns = [answers, refused, degraded, partitioned, overshootBound]
-  if (!isCount(lastSecond) || !columns.every(isColumn)) return undefined
-  const [length = 0, ...lengths] = columns.map((column) => column.length)
-  if (length >= RECENT_SECONDS_MAX || lengths.some((other) => other !== length)) return undefined
-  return { lastSecond, answers, refused, degraded, partitioned, overshootBound } as AnswersPerSecond
-}
-
-function isColumn(value: unknown): value is readonly number[] {
-  return Array.isArray(value) && value.every(isCount)
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === 'number' && value >= 0
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null
+/** What the live page shows of a report: only the fields that this release knows. */
+function shownReport({ lagMs, partition, admin, recent }: OverviewReport): OverviewReport {
+  const { lastSecond, answers, refused, degraded, partitioned, overshootBound } = recent
+  return {
+    lagMs,
+    partition: { reached: partition.reached, members: partition.members },
+    admin: admin !== null && admin.length <= ADMIN_LENGTH_MAX ? admin : null,
+    recent: { lastSecond, answers, refused, degraded, partitioned, overshootBound },
+  }
 }
 
 /** Sectors of the ring, as many as a picture can show. */

@@ -11,31 +11,55 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 
 /** Questions that wait for reports. Further ones are answered by this node alone. */
 const WAITING_MAX = 256
-export const QUERY_TIMEOUT_MS = 1_000
+const DEFAULT_TIMEOUT_MS = 1_000
+
+/** A question that nodes ask each other, and the report with which they answer. Both are JSON. */
+export interface Query<Question, Report> {
+  /** Names the query on the wire, so it never changes. */
+  readonly subject: string
+  /** A node does not answer a question that fails this test. */
+  readonly isQuestion: (value: unknown) => value is Question
+  /** A node whose report fails this test counts as a node that has not answered. */
+  readonly isReport: (value: unknown) => value is Report
+  /** Maximum time to wait for the other nodes. */
+  readonly timeoutMs: number
+}
 
 /**
- * Answers a question with a JSON value, or with undefined if the question makes no sense. It may return a
- * promise, which never rejects.
+ * Nodes of neighbouring releases form one cluster. So both tests must accept all that the previous
+ * release sends, and ignore fields that they do not know. `timeoutMs` is one second by default.
  */
-export type Reporter = (question: unknown) => unknown
+export function defineQuery<Question, Report>(
+  query: Omit<Query<Question, Report>, 'timeoutMs'> & { readonly timeoutMs?: number },
+): Query<Question, Report> {
+  return { timeoutMs: DEFAULT_TIMEOUT_MS, ...query }
+}
 
-export interface Report {
+/** Returns the report of this node, or undefined to stay silent. It must not throw or reject. */
+export type Reporter<Question, Report> = (
+  question: Question,
+) => Report | undefined | Promise<Report | undefined>
+
+export interface NodeReport<Report> {
   readonly id: NodeId
   /** The name of the node. */
   readonly node: string
-  readonly value: unknown
+  readonly value: Report
 }
 
-export interface Reports {
+export interface Reports<Report> {
   /** The report of this node comes first. */
-  readonly reports: readonly Report[]
-  /** The names of active members that have not answered. */
+  readonly reports: readonly NodeReport<Report>[]
+  /** The names of active members that have not answered in time, or whose report is not valid. */
   readonly missing: readonly string[]
 }
 
+/** A question that waits for the reports of other nodes. */
 interface Waiting {
-  readonly missing: Map<NodeId, string>
-  readonly reports: Report[]
+  /** The nodes that got the question and have not replied yet. */
+  readonly pending: Set<NodeId>
+  /** The replies so far, not validated. */
+  readonly replies: Map<NodeId, unknown>
   readonly finish: () => void
 }
 
@@ -44,7 +68,7 @@ interface Waiting {
  * answer late or not at all.
  */
 export class ClusterQueries {
-  readonly #reporters = new Map<string, Reporter>()
+  readonly #reporters = new Map<string, (question: unknown) => unknown>()
   readonly #waiting = new Map<number, Waiting>()
   readonly #replica: Pick<Replica, 'membership' | 'peerMetadata'>
   readonly #transport: Pick<Transport, 'send'> | undefined
@@ -58,65 +82,71 @@ export class ClusterQueries {
     this.#transport = transport
   }
 
-  /** Answers questions about `subject` from now on, also those of this node. */
-  report(subject: string, reporter: Reporter): void {
-    this.#reporters.set(subject, reporter)
+  /** Answers the valid questions of `query` from now on, also those of this node. */
+  answer<Question, Report>(
+    query: Query<Question, Report>,
+    reporter: Reporter<NoInfer<Question>, NoInfer<Report>>,
+  ): void {
+    this.#reporters.set(query.subject, (question) => {
+      return query.isQuestion(question) ? reporter(question) : undefined
+    })
   }
 
-  /** Asks all nodes, or `only` this one, and waits for them at most `timeoutMs`. */
-  async ask(
-    subject: string,
-    question: unknown,
-    timeoutMs = QUERY_TIMEOUT_MS,
+  /** Asks all active members, including this node, or `only` one of them. */
+  async ask<Question, Report>(
+    query: Query<Question, Report>,
+    question: NoInfer<Question>,
     only?: NodeId,
-  ): Promise<Reports> {
+  ): Promise<Reports<Report>> {
     const { membership } = this.#replica
-    const reports: Report[] = []
+    const { self } = membership
     const isAsked = (id: NodeId) => only === undefined || id === only
-    const own = isAsked(membership.self.id) ? this.#reporters.get(subject)?.(question) : undefined
+    const ownReply = isAsked(self.id) ? this.#reporters.get(query.subject)?.(question) : undefined
     const others = membership.otherActiveMembers().filter(isAsked)
     const missing = new Map(others.map((id) => [id, membership.record(id)?.name ?? id]))
-    if (this.#waiting.size < WAITING_MAX) {
-      this.#lastId += 1
-      const id = this.#lastId
-      const message = { type: 'question', id, subject, body: JSON.stringify(question) } as const
-      const asked = others.filter((other) => this.#send(other, message))
-      if (asked.length > 0) await this.#collect(id, { missing, reports }, asked.length, timeoutMs)
+    const replies = await this.#askOthers(others, query, JSON.stringify(question))
+    const own = await ownReply
+    if (own !== undefined) missing.set(self.id, self.name)
+    const reports: NodeReport<Report>[] = []
+    for (const [id, value] of [[self.id, own] as const, ...replies]) {
+      const node = missing.get(id)
+      if (node === undefined || !query.isReport(value)) continue
+      missing.delete(id)
+      reports.push({ id, node, value })
     }
-    const value = await own
-    const { id, name: node } = membership.self
-    if (value !== undefined) reports.unshift({ id, node, value })
     return { reports, missing: [...missing.values()] }
   }
 
   onMessage(from: NodeId, message: QueryMessage): void {
-    if (message.type === 'question') void this.#answer(from, message)
+    if (message.type === 'question') void this.#onQuestion(from, message)
     else this.#onReport(from, message)
   }
 
-  #collect(
-    id: number,
-    { missing, reports }: Pick<Waiting, 'missing' | 'reports'>,
-    expected: number,
-    timeoutMs: number,
-  ): Promise<void> {
+  /** Returns the replies that arrive in time, in the order of their arrival. */
+  async #askOthers(
+    others: readonly NodeId[],
+    { subject, timeoutMs }: { readonly subject: string; readonly timeoutMs: number },
+    body: string,
+  ): Promise<ReadonlyMap<NodeId, unknown>> {
+    const replies = new Map<NodeId, unknown>()
+    if (this.#waiting.size >= WAITING_MAX) return replies
+    this.#lastId += 1
+    const id = this.#lastId
+    const message = { type: 'question', id, subject, body } as const
+    const pending = new Set(others.filter((other) => this.#send(other, message)))
+    if (pending.size === 0) return replies
     return new Promise((resolve) => {
-      let open = expected
-      const end = () => {
+      const finish = () => {
         clearTimeout(timer)
         this.#waiting.delete(id)
-        resolve()
+        resolve(replies)
       }
-      const timer = setTimeout(end, timeoutMs)
-      const finish = () => {
-        open -= 1
-        if (open === 0) end()
-      }
-      this.#waiting.set(id, { missing, reports, finish })
+      const timer = setTimeout(finish, timeoutMs)
+      this.#waiting.set(id, { pending, replies, finish })
     })
   }
 
-  async #answer(from: NodeId, { id, subject, body }: QuestionMessage): Promise<void> {
+  async #onQuestion(from: NodeId, { id, subject, body }: QuestionMessage): Promise<void> {
     const value = await this.#reporters.get(subject)?.(parseJson(body))
     if (value === undefined) return
     this.#send(from, { type: 'report', id, body: JSON.stringify(value) })
@@ -136,12 +166,9 @@ export class ClusterQueries {
 
   #onReport(from: NodeId, { id, body }: ReportMessage): void {
     const waiting = this.#waiting.get(id)
-    const node = waiting?.missing.get(from)
-    const value = parseJson(body)
-    if (waiting === undefined || node === undefined || value === undefined) return
-    waiting.missing.delete(from)
-    waiting.reports.push({ id: from, node, value })
-    waiting.finish()
+    if (!waiting?.pending.delete(from)) return
+    waiting.replies.set(from, parseJson(body))
+    if (waiting.pending.size === 0) waiting.finish()
   }
 }
 

@@ -30,15 +30,21 @@ export function copyOf(event: TimelineEvent): CopiedEvent {
   return { time, type, text, subject: subjectOf(event).slice(0, TEXT_LENGTH_MAX) }
 }
 
-/** The events in a message or a file. Later releases may write something else. */
+/** The valid events in a file. Later releases may write something else. */
 export function parseCopies(list: unknown): readonly CopiedEvent[] {
   if (!Array.isArray(list)) return []
-  return list.flatMap((value: unknown) => {
-    const { time, type, text, subject } = Object(value) as CopiedEvent
-    const isText = (one: unknown) => typeof one === 'string' && one.length <= TEXT_LENGTH_MAX
-    const isValid = [time, type, text, subject].every(isText) && Number.isFinite(Date.parse(time))
-    return isValid ? [{ time, type, text, subject }] : []
-  })
+  return list.filter(isCopiedEvent).map(withoutUnknownFields)
+}
+
+export function isCopiedEvent(value: unknown): value is CopiedEvent {
+  const { time, type, text, subject } = Object(value) as CopiedEvent
+  const isText = (one: unknown) => typeof one === 'string' && one.length <= TEXT_LENGTH_MAX
+  return [time, type, text, subject].every(isText) && Number.isFinite(Date.parse(time))
+}
+
+/** Fields of later releases have no limit on their size, so a node does not keep them. */
+export function withoutUnknownFields({ time, type, text, subject }: CopiedEvent): CopiedEvent {
+  return { time, type, text, subject }
 }
 
 /**

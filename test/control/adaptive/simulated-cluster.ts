@@ -3,7 +3,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { AdaptiveLimits } from '../../../src/control/adaptive/adaptive-limits.ts'
 import type { RequestGroup } from '../../../src/control/adaptive/load-totals.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
-import type { Report, Reporter, Reports } from '../../../src/runtime/cluster/cluster-queries.ts'
+import type { NodeReport, Query, Reports } from '../../../src/runtime/cluster/cluster-queries.ts'
 import { Timeline } from '../../../src/telemetry/timeline/timeline.ts'
 import { VirtualCluster } from '../../support/virtual-cluster.ts'
 import { ToyService } from './toy-service.ts'
@@ -29,10 +29,12 @@ export type Reporting = (
   random: Random,
 ) => { readonly request: RequestGroup; readonly lateMs: number } | undefined
 
+type Answer = (question: unknown) => unknown
+
 interface Life {
   readonly limits: AdaptiveLimits
   readonly timeline: Timeline
-  readonly answer: Reporter
+  readonly answer: Answer
 }
 
 /** Production nodes with an adaptive limit before a toy service, in virtual time. */
@@ -111,14 +113,14 @@ export class SimulatedCluster {
   #startLimits(id: NodeId): void {
     const node = this.nodes.node(id)
     const timeline = new Timeline()
-    let answer: Reporter = () => undefined
+    let answer: Answer = () => undefined
     const limits = new AdaptiveLimits({
       membership: node.replica.membership,
       queries: {
-        report(_, reporter) {
-          answer = reporter
+        answer(query, reporter) {
+          answer = (question) => (query.isQuestion(question) ? reporter(question) : undefined)
         },
-        ask: (_, question, timeoutMs = 0) => this.#ask(id, JSON.stringify(question), timeoutMs),
+        ask: (query, question) => this.#ask(id, query, JSON.stringify(question)),
       },
       timeline,
       book: () => BOOK,
@@ -128,11 +130,16 @@ export class SimulatedCluster {
     this.lives.set(id, { limits, timeline, answer })
   }
 
-  #ask(from: NodeId, question: string, timeoutMs: number): Promise<Reports> {
-    const reports: Report[] = []
+  #ask<Report>(
+    from: NodeId,
+    { isReport, timeoutMs }: Query<unknown, Report>,
+    question: string,
+  ): Promise<Reports<Report>> {
+    const reports: NodeReport<Report>[] = []
     for (const [id, { answer }] of this.lives) {
       if (this.#side.includes(id) !== this.#side.includes(from)) continue
       const value = JSON.parse(JSON.stringify(answer(JSON.parse(question))))
+      if (!isReport(value)) throw new Error(`the report of ${id} is not valid`)
       const isLost = id !== from && this.#random.nextInt(100) < 100 * this.lostShare
       if (!isLost) reports.push({ id, node: id, value })
     }

@@ -1,9 +1,8 @@
 import { expect, test } from 'vitest'
-import type { NodeId } from '../../../crdt/node-id.ts'
 import { KeySearch } from '../../../src/insight/keys/key-search.ts'
 import { RefusalHistory } from '../../../src/insight/keys/refusals/refusal-history.ts'
 import { TopKeys } from '../../../src/insight/keys/top/top-keys.ts'
-import type { Reporter } from '../../../src/runtime/cluster/cluster-queries.ts'
+import { QueryNetwork } from '../../support/query-network.ts'
 
 const REFUSAL = {
   time: '2026-12-21T09:00:00.000Z',
@@ -23,22 +22,14 @@ function search({ showsKeys = true, remote = [] as unknown } = {}): KeySearch {
   const topKeys = new TopKeys(Math.random)
   const answer = { rule: 'login', allowed: true, reason: 'under_limit' } as const
   for (const key of ['Joanna', 'bob']) topKeys.add(key, 1, { ...REFUSAL, ...answer })
-  let reporter: Reporter = () => undefined
-  const queries = {
-    report: (_: string, added: Reporter) => {
-      reporter = added
-    },
-    ask: async (_: string, question: unknown) => {
-      const values = [reporter(question), remote]
-      const reports = values.map((value, index) => ({ id: `n${index}` as NodeId, node: '', value }))
-      return { reports, missing: [] }
-    },
-  }
+  const network = new QueryNetwork()
+  const queries = network.join('n1')
+  network.joinReporting('n2', 'keys', remote)
   return new KeySearch({ history, topKeys, queries, showsKeys })
 }
 
 test('finds refused and used keys of all nodes, once each', async () => {
-  const remote = ['ann 10.0.0.1/32', 'ann 10.0.0.2/32', 'ann', 'bob', 5]
+  const remote = ['ann 10.0.0.1/32', 'ann 10.0.0.2/32', 'ann', 'bob']
   const found = await search({ remote }).find('login', 'ann')
   expect(found).toEqual(['ann 10.0.0.1/32', 'Joanna', 'ann 10.0.0.2/32'])
 })

@@ -1,15 +1,29 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Message } from '../../../cluster/message.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import { decodeMessage } from '../../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { Node } from '../../../src/core/node/node.ts'
-import { ClusterQueries } from '../../../src/runtime/cluster/cluster-queries.ts'
+import { ClusterQueries, defineQuery } from '../../../src/runtime/cluster/cluster-queries.ts'
+import { isNumber, isText, withFields } from '../../../src/runtime/cluster/node-reports.ts'
 import { memberRecord, n1, n2, n3, nodeOptions } from '../../support/nodes.ts'
+import { QueryNetwork } from '../../support/query-network.ts'
 
 const NOW_MS = 1_700_000_000_000
-const TIMEOUT_MS = 20
+
+const LENGTH = defineQuery({
+  subject: 'length',
+  isQuestion: withFields<{ text: string }>({ text: isText }),
+  isReport: withFields<{ length: number }>({ length: isNumber }),
+})
+const lengthOf = ({ text }: { text: string }) => ({ length: text.length })
+
+/** Time passes only when the test says so. A question that waits for its timeout never ends. */
+function stopTime(): void {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+}
 
 /** Linked nodes whose messages arrive at once. */
 function clusterOf(...ids: readonly NodeId[]): readonly ClusterQueries[] {
@@ -41,13 +55,16 @@ test('a question is answered by all nodes, and those that do not answer are name
     ClusterQueries,
     ClusterQueries,
   ]
-  one.report('sum', (question) => ({ asked: question, by: 'n1' }))
-  two.report('sum', (question) => ({ asked: question, by: 'n2' }))
-  three.report('other', () => 1)
-  expect(await one.ask('sum', { of: 5 }, TIMEOUT_MS)).toEqual({
+  stopTime()
+  one.answer(LENGTH, lengthOf)
+  two.answer(LENGTH, async (question) => lengthOf(question))
+  three.answer({ ...LENGTH, subject: 'other' }, lengthOf)
+  const asked = one.ask(LENGTH, { text: 'abc' })
+  await vi.advanceTimersByTimeAsync(LENGTH.timeoutMs)
+  expect(await asked).toEqual({
     reports: [
-      { id: n1, node: 'n1', value: { asked: { of: 5 }, by: 'n1' } },
-      { id: n2, node: 'n2', value: { asked: { of: 5 }, by: 'n2' } },
+      { id: n1, node: 'n1', value: { length: 3 } },
+      { id: n2, node: 'n2', value: { length: 3 } },
     ],
     missing: ['n3'],
   })
@@ -55,7 +72,40 @@ test('a question is answered by all nodes, and those that do not answer are name
 
 test('a question that is too long for a message is not sent', async () => {
   const [one, two] = clusterOf(n1, n2) as [ClusterQueries, ClusterQueries]
-  for (const node of [one, two]) node.report('length', (text) => `${text}`.length)
-  const { reports, missing } = await one.ask('length', 'ü'.repeat(31_000))
-  expect([reports.map(({ value }) => value), missing]).toEqual([[31_000], ['n2']])
+  for (const node of [one, two]) node.answer(LENGTH, lengthOf)
+  const { reports, missing } = await one.ask(LENGTH, { text: 'ü'.repeat(31_000) })
+  expect([reports.map(({ value }) => value.length), missing]).toEqual([[31_000], ['n2']])
+})
+
+test('a question for one node reaches no other', async () => {
+  const nodes = clusterOf(n1, n2, n3)
+  for (const node of nodes) node.answer(LENGTH, lengthOf)
+  expect(await nodes[0]?.ask(LENGTH, { text: '' }, n3)).toEqual({
+    reports: [{ id: n3, node: 'n3', value: { length: 0 } }],
+    missing: [],
+  })
+})
+
+test('a node with an invalid report is named as missing, without a wait for the timeout', async () => {
+  stopTime()
+  const network = new QueryNetwork()
+  const queries = network.join('n1')
+  queries.answer(LENGTH, () => ({ length: Number.NaN }))
+  network.joinReporting('n2', 'length', { length: 'three' })
+  network.joinReporting('n3', 'length', { length: 3, ofLaterRelease: true })
+  const { reports, missing } = await queries.ask(LENGTH, { text: 'abc' })
+  expect([reports.map(({ node }) => node), missing]).toEqual([['n3'], ['n2', 'n1']])
+})
+
+test.each([
+  ['an unknown field', '{"text":"abc","ofLaterRelease":true}', 1],
+  ['a field of the wrong type', '{"text":5}', 0],
+  ['no object', 'null', 0],
+  ['no JSON', '{', 0],
+])('only valid questions reach the reporter: %s', (_, body, calls) => {
+  const [one] = clusterOf(n1, n2) as [ClusterQueries]
+  const reporter = vi.fn(lengthOf)
+  one.answer(LENGTH, reporter)
+  one.onMessage(n2, { type: 'question', id: 1, subject: 'length', body })
+  expect(reporter).toHaveBeenCalledTimes(calls)
 })

@@ -1,18 +1,18 @@
 import type { Mode } from '../../../rules/definition.ts'
 import type { RuleBook } from '../../../rules/rule-book.ts'
-import type { ClusterQueries } from '../../../runtime/cluster/cluster-queries.ts'
+import { type ClusterQueries, defineQuery } from '../../../runtime/cluster/cluster-queries.ts'
 import {
   isCount,
-  isOptionalText,
   isText,
+  isTimeMs,
   listOf,
+  optional,
   withFields,
 } from '../../../runtime/cluster/node-reports.ts'
 import { PAIRS, type PairCounts } from '../../../telemetry/metrics/comparison-metrics.ts'
 import { type DifferingKey, mergeDifferingKeys } from './differing-keys.ts'
 import { type NodeComparison, type RuleReport, sumPairs } from './node-comparison.ts'
 
-const SUBJECT = 'comparison'
 /** Keys of each rule in a report of one node. */
 const COMPARED_KEYS_MAX = 100
 
@@ -48,9 +48,45 @@ export interface ComparisonList {
   readonly missing: readonly string[]
 }
 
+const isSafeCount = (value: unknown): boolean => isCount(value) && value <= Number.MAX_SAFE_INTEGER
+
+const isDifferingKey = withFields<DifferingKey>({
+  key: isText,
+  onlyWeirDenies: isSafeCount,
+  onlyOtherDenies: isSafeCount,
+  last: withFields<DifferingKey['last']>({
+    time: isText,
+    node: isText,
+    reason: isText,
+    limit: isSafeCount,
+    remaining: isSafeCount,
+  }),
+})
+
+const COMPARISON = defineQuery({
+  subject: 'comparison',
+  isQuestion: withFields<Question>({
+    rule: optional(isText),
+    length: (length) => isCount(length) && length <= COMPARED_KEYS_MAX,
+  }),
+  isReport: listOf(
+    withFields<RuleReport>({
+      rule: isText,
+      sinceMs: isTimeMs,
+      counts: withFields<PairCounts>({
+        bothAllow: isSafeCount,
+        bothDeny: isSafeCount,
+        onlyWeirDenies: isSafeCount,
+        onlyOtherDenies: isSafeCount,
+      }),
+      keys: listOf(isDifferingKey),
+    }),
+  ),
+})
+
 export interface ClusterComparisonDependencies {
   readonly comparison: Pick<NodeComparison, 'report'>
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   /** The rules in force. */
   readonly book: () => RuleBook
   /** Whether a reported key is the hash of one. */
@@ -64,22 +100,20 @@ export class ClusterComparison {
   constructor(dependencies: ClusterComparisonDependencies) {
     this.#dependencies = dependencies
     const { comparison, queries } = dependencies
-    queries.report(SUBJECT, (question) => {
-      return isQuestion(question) ? comparison.report(question.rule, question.length) : undefined
-    })
+    queries.answer(COMPARISON, ({ rule, length }) => comparison.report(rule, length))
   }
 
   async list({ rule: wanted, length }: Question): Promise<ComparisonList> {
     const { queries, book } = this.#dependencies
     // The first keys of the cluster may be further down in the list of a node.
     const question = { rule: wanted, length: Math.min(COMPARED_KEYS_MAX, 2 * length) }
-    const { reports, missing } = await queries.ask(SUBJECT, question)
-    const parts = reports.flatMap(({ value }) => (isReport(value) ? value : []))
-    const rules = Array.from(new Set(parts.map(({ rule }) => rule)), (rule): ComparedRule => {
-      const ofRule = parts.filter((part) => part.rule === rule)
-      const counts = sumPairs(ofRule.map((part) => part.counts))
+    const { reports, missing } = await queries.ask(COMPARISON, question)
+    const reported = reports.flatMap(({ value }) => value)
+    const rules = Array.from(new Set(reported.map(({ rule }) => rule)), (rule): ComparedRule => {
+      const ofRule = reported.filter((one) => one.rule === rule)
+      const counts = sumPairs(ofRule.map((one) => one.counts))
       const keys = mergeDifferingKeys(
-        ofRule.flatMap((part) => part.keys),
+        ofRule.flatMap((one) => one.keys),
         length,
       )
       const mode = book().definitions.find(({ name }) => name === rule)?.mode
@@ -100,34 +134,3 @@ export class ClusterComparison {
     return { ...(this.#dependencies.isHash(key) ? { key_hash: key } : { key }), ...differences }
   }
 }
-
-const isQuestion = withFields<Question>({
-  rule: isOptionalText,
-  length: (length) => isCount(length) && length <= COMPARED_KEYS_MAX,
-})
-
-/** The latest time that a `Date` can have. */
-const TIME_MS_MAX = 8.64e15
-const isExact = (value: unknown): boolean => isCount(value) && value <= Number.MAX_SAFE_INTEGER
-
-const isDifferingKey = withFields<DifferingKey>({
-  key: isText,
-  onlyWeirDenies: isExact,
-  onlyOtherDenies: isExact,
-  last: withFields({
-    time: isText,
-    node: isText,
-    reason: isText,
-    limit: isExact,
-    remaining: isExact,
-  }),
-})
-
-const isReport = listOf(
-  withFields<RuleReport>({
-    rule: isText,
-    sinceMs: (ms) => isCount(ms) && ms <= TIME_MS_MAX,
-    counts: (counts) => PAIRS.every((pair) => isExact(Object(counts)[pair])),
-    keys: listOf(isDifferingKey),
-  }),
-)

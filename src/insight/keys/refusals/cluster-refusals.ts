@@ -1,16 +1,15 @@
-import type { ClusterQueries } from '../../../runtime/cluster/cluster-queries.ts'
+import { type ClusterQueries, defineQuery } from '../../../runtime/cluster/cluster-queries.ts'
 import {
   isNumber,
-  isOptionalText,
   isText,
   listOf,
+  optional,
   withFields,
 } from '../../../runtime/cluster/node-reports.ts'
 import type { Refusal } from './refusal.ts'
 import { encodeCursor, isPositions, nodeInCursor, type Positions } from './refusal-cursor.ts'
 import type { RefusalHistory, RefusalPage } from './refusal-history.ts'
 
-const SUBJECT = 'refusals'
 /** Refusals of each node that are listed without a cursor. */
 const LATEST = 100
 
@@ -28,6 +27,26 @@ export interface RefusalList {
   readonly missing: readonly string[]
 }
 
+const isRefusal = withFields<Refusal>({
+  time: isText,
+  since: optional(isText),
+  node: isText,
+  rule: isText,
+  key: optional(isText),
+  key_hash: optional(isText),
+  reason: isText,
+  limit: isNumber,
+  retryAfterMs: isNumber,
+  owner: isText,
+  trace_id: optional(isText),
+})
+
+const REFUSALS = defineQuery({
+  subject: 'refusals',
+  isQuestion: withFields<Question>({ after: isPositions, rule: optional(isText) }),
+  isReport: withFields<RefusalPage>({ next: Number.isSafeInteger, refusals: listOf(isRefusal) }),
+})
+
 /** Collects the last refusals of the whole cluster. */
 export class ClusterRefusals {
   readonly #queries: Pick<ClusterQueries, 'ask'>
@@ -35,13 +54,11 @@ export class ClusterRefusals {
   /** `id`: that of this node. */
   constructor(
     history: Pick<RefusalHistory, 'after' | 'positionOfLast'>,
-    queries: Pick<ClusterQueries, 'ask' | 'report'>,
+    queries: Pick<ClusterQueries, 'ask' | 'answer'>,
     id: string,
   ) {
     this.#queries = queries
-    queries.report(SUBJECT, (question) => {
-      if (!isQuestion(question)) return undefined
-      const { after, rule } = question
+    queries.answer(REFUSALS, ({ after, rule }) => {
       const position = new Map(after).get(nodeInCursor(id)) ?? history.positionOfLast(LATEST)
       return history.after(position, (refusal) => rule === undefined || refusal.rule === rule)
     })
@@ -49,12 +66,10 @@ export class ClusterRefusals {
 
   /** `positions`: those of the former request. Default: the latest refusals of each node. */
   async list(positions: Positions = new Map(), rule?: string): Promise<RefusalList> {
-    const question: Question = { after: [...positions], rule }
-    const { reports, missing } = await this.#queries.ask(SUBJECT, question)
+    const { reports, missing } = await this.#queries.ask(REFUSALS, { after: [...positions], rule })
     const next = new Map(positions)
     const refusals: Refusal[] = []
     for (const { id, value } of reports) {
-      if (!isPage(value)) continue
       next.set(nodeInCursor(id), value.next)
       refusals.push(...value.refusals)
     }
@@ -62,16 +77,3 @@ export class ClusterRefusals {
     return { refusals, next: encodeCursor(next), missing }
   }
 }
-
-const isQuestion = withFields<Question>({ after: isPositions, rule: isOptionalText })
-
-const isRefusal = withFields<Refusal>({
-  time: isText,
-  node: isText,
-  rule: isText,
-  reason: isText,
-  owner: isText,
-  limit: isNumber,
-  retryAfterMs: isNumber,
-})
-const isPage = withFields<RefusalPage>({ next: Number.isSafeInteger, refusals: listOf(isRefusal) })

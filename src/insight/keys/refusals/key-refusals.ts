@@ -1,13 +1,9 @@
-import type { ClusterQueries } from '../../../runtime/cluster/cluster-queries.ts'
-import { isText, withFields } from '../../../runtime/cluster/node-reports.ts'
+import { type ClusterQueries, defineQuery } from '../../../runtime/cluster/cluster-queries.ts'
+import { isNumber, isText, optional, withFields } from '../../../runtime/cluster/node-reports.ts'
 import { WINDOWS } from '../top/recent-counts.ts'
 import type { TopKeys } from '../top/top-keys.ts'
-import type { Refusal } from './refusal.ts'
 import { PAUSE_MS, type RefusalHistory } from './refusal-history.ts'
 import type { RefusalLog } from './refusal-log.ts'
-
-const SUBJECT = 'refusals of key'
-const TIMEOUT_MS = 500
 
 /** How often a key is refused, and since when. */
 export interface RefusalsOfKey {
@@ -20,13 +16,35 @@ export interface RefusalsOfKey {
   readonly last?: string | undefined
 }
 
-type LastRefusal = Pick<Refusal, 'time' | 'since'>
+interface Question {
+  readonly rule: string
+  readonly key: string
+}
+
+/** The refusals of a key on one node. Times are in UTC, and absent if the node remembers none. */
+interface Report {
+  readonly count: number
+  /** The time of the last refusal. */
+  readonly time?: string | undefined
+  readonly since?: string | undefined
+}
+
+const REFUSALS_OF_KEY = defineQuery({
+  subject: 'refusals of key',
+  isQuestion: withFields<Question>({ rule: isText, key: isText }),
+  isReport: withFields<Report>({
+    count: isNumber,
+    time: optional(isText),
+    since: optional(isText),
+  }),
+  timeoutMs: 500,
+})
 
 export interface KeyRefusalsDependencies {
   readonly topKeys: Pick<TopKeys, 'refusalsOf'>
   readonly history: Pick<RefusalHistory, 'lastOf'>
   readonly log: Pick<RefusalLog, 'refusedSinceMs'>
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly hashOf: (rule: string, key: string) => string
 }
 
@@ -36,34 +54,30 @@ export class KeyRefusals {
 
   constructor({ topKeys, history, log, queries, hashOf }: KeyRefusalsDependencies) {
     this.#queries = queries
-    queries.report(SUBJECT, (question) => {
-      if (!isQuestion(question)) return undefined
-      const { rule, key } = question
+    queries.answer(REFUSALS_OF_KEY, ({ rule, key }) => {
       const { time, since } = history.lastOf(rule, hashOf(rule, key)) ?? {}
       const sinceMs = log.refusedSinceMs(rule, key)
-      const starts = [since, sinceMs && new Date(sinceMs).toISOString()].filter(Boolean)
+      const starts = [since ?? [], sinceMs ? new Date(sinceMs).toISOString() : []].flat()
       return { count: topKeys.refusalsOf(rule, key), time, since: starts.sort()[0] }
     })
   }
 
   async find(rule: string, key: string): Promise<RefusalsOfKey> {
-    const { reports } = await this.#queries.ask(SUBJECT, { rule, key }, TIMEOUT_MS)
-    const values = reports.map(({ value }) => Object(value) as Readonly<Record<string, unknown>>)
-    const counts = values.map(({ count }) => (typeof count === 'number' ? count : 0))
-    const count = Math.round(counts.reduce((sum, one) => sum + one, 0))
-    return { minutes: WINDOWS, count, ...spanOf(values.filter(isLastRefusal)) }
+    const { reports } = await this.#queries.ask(REFUSALS_OF_KEY, { rule, key })
+    const values = reports.map(({ value }) => value)
+    const count = Math.round(values.reduce((sum, one) => sum + one.count, 0))
+    return { minutes: WINDOWS, count, ...spanOf(values) }
   }
 }
 
-function spanOf(refusals: readonly LastRefusal[]): Pick<RefusalsOfKey, 'since' | 'last'> {
-  const last = refusals
+/** Leaves out the nodes whose last refusal was more than `PAUSE_MS` before the latest of all. */
+function spanOf(reports: readonly Report[]): Pick<RefusalsOfKey, 'since' | 'last'> {
+  const spans = reports.flatMap(({ time, since }) => (time && since ? [{ time, since }] : []))
+  const last = spans
     .map(({ time }) => time)
     .sort()
     .at(-1)
   if (last === undefined) return {}
-  const present = refusals.filter(({ time }) => Date.parse(last) - Date.parse(time) <= PAUSE_MS)
-  return { last, since: present.map(({ since, time }) => since ?? time).sort()[0] }
+  const present = spans.filter(({ time }) => Date.parse(last) - Date.parse(time) <= PAUSE_MS)
+  return { last, since: present.map(({ since }) => since).sort()[0] }
 }
-
-const isQuestion = withFields<{ rule: string; key: string }>({ rule: isText, key: isText })
-const isLastRefusal = withFields<LastRefusal>({ time: isText, since: isText })

@@ -1,11 +1,12 @@
 import type { Mode } from '../../../rules/definition.ts'
 import type { RuleBook } from '../../../rules/rule-book.ts'
-import type { ClusterQueries } from '../../../runtime/cluster/cluster-queries.ts'
+import { type ClusterQueries, defineQuery } from '../../../runtime/cluster/cluster-queries.ts'
 import {
   isCount,
-  isOptionalText,
   isText,
   listOf,
+  oneOf,
+  optional,
   withFields,
 } from '../../../runtime/cluster/node-reports.ts'
 import { errorOf, type KeyCount, mergeCounts } from './key-counts.ts'
@@ -17,8 +18,6 @@ import {
   type TopKeys,
   type TopQuestion,
 } from './top-keys.ts'
-
-const SUBJECT = 'top keys'
 
 export interface TopKey {
   readonly key?: string
@@ -44,9 +43,26 @@ export interface TopList {
   readonly missing: readonly string[]
 }
 
+const TOP_KEYS = defineQuery({
+  subject: 'top keys',
+  isQuestion: withFields<TopQuestion>({
+    order: oneOf(TOP_ORDERS),
+    rule: optional(isText),
+    length: (length) => Number.isInteger(length) && isCount(length) && length <= REPORTED_KEYS_MAX,
+  }),
+  isReport: listOf(
+    withFields<CountsOfRule>({
+      rule: isText,
+      total: isCount,
+      unlisted: isCount,
+      keys: listOf(withFields<KeyCount>({ key: isText, count: isCount, variance: isCount })),
+    }),
+  ),
+})
+
 export interface ClusterTopKeysDependencies {
   readonly topKeys: Pick<TopKeys, 'report'>
-  readonly queries: Pick<ClusterQueries, 'ask' | 'report'>
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   /** The names of nodes that have stopped or failed in this time. */
   readonly goneWithin: (forMs: number) => readonly string[]
   /** The rules in force. */
@@ -62,19 +78,17 @@ export class ClusterTopKeys {
   constructor(dependencies: ClusterTopKeysDependencies) {
     this.#dependencies = dependencies
     const { topKeys, queries } = dependencies
-    queries.report(SUBJECT, (question) => {
-      return isTopQuestion(question) ? topKeys.report(question) : undefined
-    })
+    queries.answer(TOP_KEYS, (question) => topKeys.report(question))
   }
 
   async list({ order, rule: wanted, length }: TopQuestion): Promise<TopList> {
     const { queries, book, goneWithin } = this.#dependencies
     // The first keys of the cluster may be further down in the list of a node.
     const question = { order, rule: wanted, length: Math.min(REPORTED_KEYS_MAX, 2 * length) }
-    const { reports, missing } = await queries.ask(SUBJECT, question)
-    const parts = reports.flatMap(({ value }) => (isReport(value) ? value : []))
-    const rules = Array.from(new Set(parts.map(({ rule }) => rule)), (rule): TopOfRule => {
-      const ofRule = parts.filter((part) => part.rule === rule)
+    const { reports, missing } = await queries.ask(TOP_KEYS, question)
+    const reported = reports.flatMap(({ value }) => value)
+    const rules = Array.from(new Set(reported.map(({ rule }) => rule)), (rule): TopOfRule => {
+      const ofRule = reported.filter((one) => one.rule === rule)
       const { total, keys } = mergeCounts(ofRule, length)
       const mode = book().definitions.find(({ name }) => name === rule)?.mode
       return { rule, ...(mode && { mode }), total, keys: keys.map((key) => this.#toTopKey(key)) }
@@ -90,19 +104,3 @@ export class ClusterTopKeys {
     return { ...name, count, error: errorOf(counted) }
   }
 }
-
-const isTopQuestion = withFields<TopQuestion>({
-  order: (order) => TOP_ORDERS.some((known) => known === order),
-  rule: isOptionalText,
-  length: (length) => Number.isInteger(length) && isCount(length) && length <= REPORTED_KEYS_MAX,
-})
-
-const isKeyCount = withFields<KeyCount>({ key: isText, count: isCount, variance: isCount })
-const isReport = listOf(
-  withFields<CountsOfRule>({
-    rule: isText,
-    total: isCount,
-    unlisted: isCount,
-    keys: listOf(isKeyCount),
-  }),
-)

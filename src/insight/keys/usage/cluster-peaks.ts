@@ -1,16 +1,23 @@
+import { defineQuery } from '../../../runtime/cluster/cluster-queries.ts'
 import {
   fittingReport,
   isNumber,
   isText,
+  isTimeMs,
   listOf,
+  oneOf,
+  orNull,
   withFields,
 } from '../../../runtime/cluster/node-reports.ts'
 import type { ClusterTopKeys } from '../top/cluster-top-keys.ts'
 import { REPORTED_KEYS_MAX, TOP_ORDERS } from '../top/top-keys.ts'
 import { type KeyPeak, KeyPeaks, mergePeaks } from './key-peaks.ts'
-import { askStoredUsage, type StoredUsageDependencies } from './stored-usage.ts'
+import {
+  askStoredUsage,
+  STORED_USAGE_TIMEOUT_MS,
+  type StoredUsageDependencies,
+} from './stored-usage.ts'
 
-const SUBJECT = 'usage peaks'
 const PEAKS_MAX = 500
 
 /** The periods in which the use of keys is compared, in milliseconds. */
@@ -39,6 +46,26 @@ interface NodePeaks extends Pick<PeakList, 'peaks' | 'keys'> {
   readonly hoursUntilMs: number
 }
 
+const isPeak = withFields<KeyPeak>({
+  key: isText,
+  most: isNumber,
+  startMs: isNumber,
+  usual: isNumber,
+})
+
+const USAGE_PEAKS = defineQuery({
+  subject: 'usage peaks',
+  isQuestion: withFields<Question>({
+    rule: isText,
+    sinceMs: isNumber,
+    period: oneOf(Object.keys(PERIODS_MS)),
+  }),
+  isReport: orNull(
+    withFields<NodePeaks>({ peaks: listOf(isPeak), keys: isNumber, hoursUntilMs: isTimeMs }),
+  ),
+  timeoutMs: STORED_USAGE_TIMEOUT_MS,
+})
+
 export interface ClusterPeaksDependencies extends StoredUsageDependencies {
   /** Has the texts of keys that were used lately. The history has only hashes. */
   readonly top: Pick<ClusterTopKeys, 'list'>
@@ -52,16 +79,18 @@ export class ClusterPeaks {
 
   constructor(dependencies: ClusterPeaksDependencies) {
     this.#dependencies = dependencies
-    dependencies.queries.report(SUBJECT, (question) => {
-      // A file may be removed while it is read, or belong to another user.
-      return isQuestion(question) ? this.#read(question).catch(() => null) : undefined
-    })
+    // Reading fails if a file is removed meanwhile, or belongs to another user.
+    dependencies.queries.answer(USAGE_PEAKS, (question) => this.#read(question).catch(() => null))
   }
 
   async find(rule: string, forMs: number, period: PeakPeriod): Promise<PeakList> {
     const question: Question = { rule, sinceMs: this.#dependencies.nowMs() - forMs, period }
-    const asked = { subject: SUBJECT, question, forMs }
-    const { known, missing } = await askStoredUsage(this.#dependencies, asked, isReport)
+    const { known, missing } = await askStoredUsage(
+      this.#dependencies,
+      USAGE_PEAKS,
+      question,
+      forMs,
+    )
     const lostMs = Math.max(0, ...known.map(({ hoursUntilMs }) => hoursUntilMs))
     const texts = await this.#recentTexts(rule)
     const peaks = known.flatMap((one) => one.peaks)
@@ -99,16 +128,3 @@ export class ClusterPeaks {
     return fittingReport(PEAKS_MAX, (most) => ({ peaks: found.highest(most), keys, hoursUntilMs }))
   }
 }
-
-const isQuestion = withFields<Question>({
-  rule: isText,
-  sinceMs: isNumber,
-  period: (period) => `${period}` in PERIODS_MS,
-})
-
-const isPeak = withFields({ key: isText, most: isNumber, startMs: isNumber, usual: isNumber })
-const isReport = withFields<NodePeaks>({
-  peaks: listOf(isPeak),
-  keys: isNumber,
-  hoursUntilMs: isNumber,
-})

@@ -1,8 +1,19 @@
-import { isNumber, isText, listOf, withFields } from '../../../runtime/cluster/node-reports.ts'
+import { defineQuery } from '../../../runtime/cluster/cluster-queries.ts'
+import {
+  isNumber,
+  isText,
+  listOf,
+  oneOf,
+  orNull,
+  withFields,
+} from '../../../runtime/cluster/node-reports.ts'
 import { TOP_ORDERS, type TopOrder } from '../top/top-keys.ts'
-import { askStoredUsage, type StoredUsageDependencies } from './stored-usage.ts'
+import {
+  askStoredUsage,
+  STORED_USAGE_TIMEOUT_MS,
+  type StoredUsageDependencies,
+} from './stored-usage.ts'
 
-const SUBJECT = 'usage'
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 /** Longer times are shown by hour. */
@@ -47,23 +58,40 @@ interface NodeUsage {
   readonly sinceMs: number
 }
 
+const isRow = (row: unknown): row is number[] => listOf(isNumber)(row) && row.length === 3
+
+const USAGE = defineQuery({
+  subject: 'usage',
+  isQuestion: withFields<Question>({
+    rule: isText,
+    key: isText,
+    sinceMs: isNumber,
+    stepMs: oneOf([MINUTE_MS, HOUR_MS]),
+  }),
+  isReport: orNull(
+    withFields<NodeUsage>({
+      rows: listOf(isRow),
+      more: withFields<Sums>({ used: isNumber, refused: isNumber }),
+      sinceMs: isNumber,
+    }),
+  ),
+  timeoutMs: STORED_USAGE_TIMEOUT_MS,
+})
+
 /** How much a key has used on all nodes. */
 export class ClusterUsage {
   readonly #dependencies: StoredUsageDependencies
 
   constructor(dependencies: StoredUsageDependencies) {
     this.#dependencies = dependencies
-    dependencies.queries.report(SUBJECT, (question) => {
-      // A file may be removed while it is read, or belong to another user.
-      return isQuestion(question) ? this.#read(question).catch(() => null) : undefined
-    })
+    // Reading fails if a file is removed meanwhile, or belongs to another user.
+    dependencies.queries.answer(USAGE, (question) => this.#read(question).catch(() => null))
   }
 
   async find(rule: string, key: string, forMs: number): Promise<UsageList> {
     const stepMs = forMs > MINUTES_SHOWN * MINUTE_MS ? HOUR_MS : MINUTE_MS
     const question: Question = { rule, key, sinceMs: this.#dependencies.nowMs() - forMs, stepMs }
-    const asked = { subject: SUBJECT, question, forMs }
-    const { known, missing } = await askStoredUsage(this.#dependencies, asked, isReport)
+    const { known, missing } = await askStoredUsage(this.#dependencies, USAGE, question, forMs)
     const rows = new Map<number, Sums>()
     const more: Sums = { used: 0, refused: 0 }
     for (const usage of known) {
@@ -114,17 +142,3 @@ function addTo(rows: Map<number, Sums>, atMs: number, order: TopOrder, count: nu
   const sums = rows.get(atMs) ?? { used: 0, refused: 0 }
   rows.set(atMs, { ...sums, [order]: sums[order] + count })
 }
-
-const isQuestion = withFields<Question>({
-  rule: isText,
-  key: isText,
-  sinceMs: isNumber,
-  stepMs: (ms) => ms === MINUTE_MS || ms === HOUR_MS,
-})
-
-const isRow = (row: unknown): row is number[] => listOf(isNumber)(row) && row.length === 3
-const isReport = withFields<NodeUsage>({
-  rows: listOf(isRow),
-  more: withFields<Sums>({ used: isNumber, refused: isNumber }),
-  sinceMs: isNumber,
-})

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { NodeId } from '../../../../crdt/node-id.ts'
 import { ClusterComparison } from '../../../../src/insight/keys/comparison/cluster-comparison.ts'
 import { parseRulesValue } from '../../../../src/rules/load.ts'
+import { QueryNetwork } from '../../../support/query-network.ts'
 
 const BOOK = parseRulesValue({ rules: [{ name: 'api', limits: [{ rate: '5/m' }] }] })
 const COUNTS = { bothAllow: 7, bothDeny: 1, onlyWeirDenies: 2, onlyOtherDenies: 0 }
@@ -18,13 +18,14 @@ const REPORT = { rule: 'api', sinceMs: 5_000, counts: COUNTS, keys: [ANN, HASH] 
 
 /** What `weir compare` gets if the nodes report these values. */
 function list(...values: readonly unknown[]) {
-  const reports = values.map((value, index) => {
-    const node = `n${index + 1}`
-    return { id: node as NodeId, node, value: JSON.parse(JSON.stringify(value)) }
-  })
+  const network = new QueryNetwork()
+  for (const [index, value] of values.entries()) {
+    network.joinReporting(`n${index + 1}`, 'comparison', value)
+  }
+  network.joinUnlinked('n9')
   const comparison = new ClusterComparison({
     comparison: { report: () => [] },
-    queries: { report: () => undefined, ask: async () => ({ reports, missing: ['n9'] }) },
+    queries: network.join('n0'),
     book: () => BOOK,
     isHash: (key) => key.startsWith('#'),
   })
@@ -61,5 +62,5 @@ test.each([
   ['the time is impossible', [{ ...REPORT, sinceMs: 1e17 }]],
   ['a key has no reason', [{ ...REPORT, keys: [{ ...ANN, last: {} }] }]],
 ])('a report of another node that is not understood is left out: %s', async (_, value) => {
-  expect((await list(value)).rules).toEqual([])
+  expect(await list(value)).toEqual({ rules: [], missing: ['n1', 'n9'] })
 })

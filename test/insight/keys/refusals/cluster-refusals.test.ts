@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { NodeId } from '../../../../crdt/node-id.ts'
 import { ClusterRefusals } from '../../../../src/insight/keys/refusals/cluster-refusals.ts'
 import { RefusalHistory } from '../../../../src/insight/keys/refusals/refusal-history.ts'
+import { QueryNetwork } from '../../../support/query-network.ts'
 
 const REFUSAL = {
   time: '2026-12-21T09:00:00.000Z',
@@ -18,11 +18,9 @@ test.each([
   ['a refusal without its owner', { ...REFUSAL, owner: undefined }, 0],
   ['a refusal without its limit', { ...REFUSAL, limit: null }, 0],
 ])('only complete refusals of other nodes are listed: %s', async (_, refusal, listed) => {
-  const value = JSON.parse(JSON.stringify({ next: 2, refusals: [refusal] }))
-  const queries = {
-    report: () => undefined,
-    ask: async () => ({ reports: [{ id: 'n2' as NodeId, node: 'n2', value }], missing: [] }),
-  }
+  const network = new QueryNetwork()
+  const queries = network.join('n1')
+  network.joinReporting('n2', 'refusals', { next: 2, refusals: [refusal] })
   const { refusals } = await new ClusterRefusals(new RefusalHistory(0), queries, 'n1').list()
   expect(refusals).toHaveLength(listed)
 })

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { beforeEach, expect, test } from 'vitest'
-import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { TopOrder } from '../../../../src/insight/keys/top/top-keys.ts'
 import { ClusterUsage } from '../../../../src/insight/keys/usage/cluster-usage.ts'
 import { UsageHistory } from '../../../../src/insight/keys/usage/usage-history.ts'
+import { QueryNetwork } from '../../../support/query-network.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -39,22 +39,12 @@ function cluster(
   nowMs = NOW_MS,
   gone: readonly string[] = [],
 ) {
-  const reporters: ((question: unknown) => unknown)[] = []
-  const queries = {
-    report: (_: string, reporter: (question: unknown) => unknown) => void reporters.push(reporter),
-    ask: async (_: string, question: unknown) => {
-      const reports = reporters.map(async (reporter, index) => {
-        const value: unknown = JSON.parse(JSON.stringify(await reporter(question)))
-        return { id: `${index}` as NodeId, node: `n${index + 1}`, value }
-      })
-      return { reports: await Promise.all(reports), missing: [] }
-    },
-  }
+  const network = new QueryNetwork()
   const hashOf = (_rule: string, key: string) => `#${key}`
-  const views = nodes.map((history) => {
+  const views = nodes.map((history, index) => {
     return new ClusterUsage({
       history,
-      queries,
+      queries: network.join(`n${index + 1}`),
       goneWithin: () => gone,
       hashOf,
       nowMs: () => nowMs,
