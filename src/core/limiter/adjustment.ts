@@ -78,10 +78,12 @@ function refund(
     const left = Math.max(0, cost - (elsewhere.returned[index] ?? 0))
     const uncounted = uncountedTokens(store, row, limit, before[index] as UnitsInUse)
     const isEmptied = (before[index] as UnitsInUse).level <= cost * limit.tokenUnits
-    // In a sliding window a penalty is in use until its time has passed, so older tokens come first.
+    // In a sliding window, the uncounted tokens of a penalty stay in use for a whole window.
+    // Counted tokens from before the penalty are older, so they are given back first.
     const isOldestFirst = limit.algorithm.derivesLevelFromCounts && others.length === 0
     const older = isOldestFirst && uncounted > 0 ? tokensUntilAddition(store, row, index, nowMs) : 0
-    // If nothing is left in use, the counts must keep nothing either. Other limits remember for longer.
+    // If the refund empties the limit, as many counted tokens as possible are credited. The counts
+    // would otherwise keep tokens that a limit with a longer memory still sees.
     const isDue = isEmptied || isHistory(limit)
     const due = isDue ? left : Math.min(left, Math.max(older, cost - uncounted))
     return creditTokens(store, row, index, due, nowMs, takenMs) + uncounted
@@ -99,7 +101,10 @@ function refund(
   }
 }
 
-/** Tokens in a sliding window that were counted before the last penalty above the maximum. */
+/**
+ * Tokens in a sliding window that were counted up to the last penalty that did not fit into the
+ * counts.
+ */
 function tokensUntilAddition(store: KeyStore, row: number, index: number, nowMs: number): number {
   const limit = store.limits[index] as Limit
   const last = sliceAt(limit, store.bucketTimeMs(row, index))
@@ -109,16 +114,19 @@ function tokensUntilAddition(store: KeyStore, row: number, index: number, nowMs:
   return tokens
 }
 
-/** Tokens of a refund that other tables of the rule have returned. */
+/** The tokens of a refund that were credited in other tables of the rule. */
 interface ReturnedElsewhere {
   readonly credited: number
-  /** By limit: those that need not be returned here. */
+  /** For each limit, the tokens that therefore need no credit in this table. */
   readonly returned: readonly number[]
 }
 
 const NOTHING_ELSEWHERE: ReturnedElsewhere = { credited: 0, returned: [] }
 
-/** Returns the tokens that were counted in other tables and are due first. */
+/**
+ * A refund gives tokens back in a fixed order: see `creditTokens`. This function credits those of
+ * them that were counted in other tables, when the key had other limits.
+ */
 function returnElsewhere(
   store: KeyStore,
   row: number,
@@ -148,8 +156,9 @@ function returnElsewhere(
 }
 
 /**
- * Tokens of a refund for which a window has not counted enough itself. A full window has no room for those
- * that were counted elsewhere.
+ * Tokens of a refund that must be credited in other tables, because this window has counted too few
+ * itself. They may be missing from its own rows: a full window keeps only as many tokens from other
+ * tables as fit.
  */
 function excessElsewhere(
   store: KeyStore,
@@ -165,8 +174,9 @@ function excessElsewhere(
 }
 
 /**
- * Returns tokens that were counted in other tables of the rule. Says how many are found there. A table may
- * know more tokens for some limits than for others, so each limit finds its own.
+ * Credits tokens in the other tables of the rule, and returns how many it has found there. A table
+ * may remember more tokens for one limit than for another, so the search is separate for each
+ * limit.
  */
 function creditOthers(
   { limits }: KeyStore,
@@ -193,7 +203,7 @@ function creditOthers(
   return tokens - Math.min(...left)
 }
 
-/** The tables by the last use of the key there. */
+/** Sorts the tables by the time at which the key was last used in them. */
 function inOrder(
   others: readonly TableRow[],
   isNewestFirst: boolean,
@@ -211,8 +221,11 @@ interface UnitsInUse {
 }
 
 /**
- * Tokens of a penalty that the counts do not contain: usually they are given back first. The extra charge of a
- * partition share is no usage, and the counts must not keep the tokens that it was for.
+ * Tokens of a penalty that are in the level but did not fit into the counts. A refund usually gives
+ * them back first, and needs no credit for them.
+ *
+ * 0 while the key has a partition multiplier. Then the level is above the counts because of the
+ * extra charge, and a refund must credit all its tokens.
  */
 function uncountedTokens(
   { table }: KeyStore,
@@ -256,6 +269,6 @@ function reset(store: KeyStore, row: number, others: readonly TableRow[], nowMs:
   }
   store.clearElsewhere(row)
   for (let index = 0; index < store.limits.length; index++) store.setLevel(row, index, 0, nowMs)
-  // Until then, other nodes may repeat refusals from before.
+  // Sends the credits at once. Until they arrive, other nodes may repeat cached refusals.
   store.markDirty(row)
 }

@@ -5,7 +5,7 @@ import type { Calendar, LimitPolicy } from './policy.ts'
 export interface CalendarSource {
   /** Creates the calendar with this name. */
   readonly createCalendar?: ((name: string) => Calendar | undefined) | undefined
-  /** The calendars that this node can find by the counts of a peer alone. */
+  /** Names of the calendars that this node can recognise by their id in the counts of a peer. */
   readonly calendarNames?: Iterable<string> | undefined
 }
 

@@ -44,7 +44,7 @@ export interface Adaptation {
 
 /** A check that the evaluation of rules sends to the node. */
 export interface BackendCheck extends CheckRequest {
-  /** Whether a refusal that this node remembers is no answer. Default: it is. */
+  /** If true, a cached refusal does not answer the check. Default: false. */
   readonly needsOwner?: boolean | undefined
 }
 

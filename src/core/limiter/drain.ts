@@ -6,8 +6,8 @@ import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW } from './store/key-table.ts'
 
 /**
- * An `undo` of no tokens that were taken this many milliseconds ago, plus a cost, drains the key after
- * a check of this cost was refused. Release 0.2.0 knows no message for this, and ignores such an `undo`.
+ * A drain has no action of its own on the wire. It is sent as an `undo` with cost 0 and an
+ * impossible age: `DRAIN_AGE_MS` plus the cost of the check that was refused.
  */
 export const DRAIN_AGE_MS = 2 ** 40
 
@@ -24,7 +24,8 @@ export function drain(store: KeyStore, key: number, refusedCost: number, nowMs: 
   for (const [index, limit] of store.limits.entries()) {
     const level = store.level(key, index, nowMs)
     const unitsPerToken = Math.ceil(limit.tokenUnits * weight)
-    // A history comes last.
+    // A history has no capacity of its own. It is listed after the other limits, and records the
+    // most that any of them has taken.
     const tokens = isHistory(limit)
       ? most
       : Math.floor((limit.capacityUnits - level) / unitsPerToken)

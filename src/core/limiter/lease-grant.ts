@@ -34,7 +34,10 @@ export function isLeasable({ algorithm, isShaping, policy }: Limit): boolean {
 /** A smaller burst leaves too few whole tokens for several regions. */
 export const ALLOTMENT_BURST_MIN = 10
 
-/** Whether regions can hold parts of a limit. Tokens of a sliding window return one by one. */
+/**
+ * Whether a limit can be divided into allotments. An allotment either refills at a rate or ends
+ * with its window, so a sliding window, whose tokens return one by one, cannot.
+ */
 export function isDivisible({ burst, algorithm }: LimitPolicy): boolean {
   const { type } = algorithm ?? { type: 'token-bucket' }
   const isAligned = algorithm?.type === 'fixed-window' && algorithm.opens === 'aligned'
@@ -51,7 +54,10 @@ const AUTOMATIC_ROOM_SHARE = 0.5
 
 /** They also have at most what refills in this time, so that unused tokens are soon back. */
 const AUTOMATIC_REFILL_MS = 100
-/** A limit with less gets none: two nodes could not both have a useful lease. */
+/**
+ * A limit with room for fewer leased tokens gets no automatic leases: two nodes could not both have
+ * a useful one.
+ */
 export const AUTOMATIC_TOKENS_MIN = 20
 
 /** The tokens in all automatic leases of a key. 0 for windows, where unused ones would be lost. */
@@ -69,7 +75,7 @@ export interface LeaseRequest {
   readonly tokensMin: number
   /** Number of nodes that may request leases of the same key. */
   readonly members: number
-  /** Whether the rule has not asked for leases. */
+  /** True if the rule does not set `leases`. Such automatic leases are smaller. */
   readonly isAutomatic?: boolean
 }
 

@@ -18,7 +18,8 @@ export const SLICES_PER_REFILL = 8
  */
 export const SLICES_MIN = 2 * SLICES_PER_REFILL + 2
 /**
- * Slices of a window that may begin at any time. At most one slice's tokens are admitted too few.
+ * Slices of a window that may begin at any time. It refuses too early by at most the tokens of one
+ * slice.
  */
 export const SLICES_PER_WINDOW = 32
 /** Gossip intervals for which a count must be kept, so that a late frame still finds its slice. */
@@ -183,7 +184,10 @@ function greatestCommonDivisor(a: number, b: number): number {
   return b === 0 ? a : greatestCommonDivisor(b, a - Math.floor(a / b) * b)
 }
 
-/** Several times faster than logarithms. Limits of their own are created for many checks. */
+/**
+ * Several times faster than logarithms. The speed matters, because checks with individual limits
+ * often create a new `Limit`.
+ */
 function nextPowerOfTwo(least: number): number {
   let power = 1
   while (power < least) power *= 2

@@ -62,7 +62,7 @@ export class Limiter {
   #ruleStates: readonly RuleState[] = []
   /** The tables of former limits. */
   #formerStates: readonly RuleState[] = []
-  /** The rules in local mode among them. */
+  /** The counters in local mode. */
   #localModeStates: readonly RuleState[] = []
   readonly #removedTables = new RemovedTables()
   readonly #countsMerger: CountsMerger
@@ -322,7 +322,7 @@ export class Limiter {
 
   /**
    * Adds this node's entries to the digests that `digestsOf` selects. Reads at most `rowsMax` rows.
-   * With `isHeld`, it gives up deciding all other keys.
+   * With `isHeld`, this node also stops deciding the keys that it does not hold.
    */
   scanDigests(
     digestsOf: FindDigests,

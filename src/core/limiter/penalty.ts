@@ -30,8 +30,10 @@ export function penalise(store: KeyStore, key: KeyHash, cost: number, nowMs: num
 }
 
 /**
- * Fills the counts of this node's actors in turn. All but the first count only what the bucket has
- * remembered (`owed`). Tokens for which none has room are owed only at this node.
+ * Writes a penalty into the counts. Peers reject a count above the limit, so a large penalty is
+ * spread over this node's actors: see `OWN_ACTORS`. The first counts up to `cost`. The others count
+ * only up to `owed`, the debt that the bucket keeps. Tokens that fit into none of them are owed
+ * only at this node.
  */
 function countPenalty(
   store: KeyStore,
@@ -52,7 +54,10 @@ function countPenalty(
   }
 }
 
-/** A window that opens on its first use may end in this slice. The next one needs room, too. */
+/**
+ * The highest count that a penalty may write into a slice. A window that opens on its first use may
+ * end in this slice, so the penalty takes only one burst and leaves room for the next window.
+ */
 function validCountMax(store: KeyStore, key: number, index: number, slice: number): number {
   const { algorithm, sliceCountMax, policy } = store.limits[index] as Limit
   const countMax = algorithm.opensOnFirstHit ? policy.burst : sliceCountMax

@@ -67,8 +67,8 @@ export interface Rule {
    */
   readonly leases?: boolean
   /**
-   * `lease`: each region holds a part of a key's limits. `each`: each region has all of them, and
-   * counts by itself. Default: one owner decides for all regions.
+   * `lease`: each region holds an allotment, a share of a key's limits. `each`: each region has all
+   * of them, and counts by itself. Default: one owner decides for all regions.
    */
   readonly regions?: 'lease' | 'each'
   /**

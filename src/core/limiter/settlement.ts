@@ -44,7 +44,7 @@ export const RESET_RULE: Rule = {
   isInternal: true,
 }
 
-/** All rules that a node must enforce for the configured rules. */
+/** Adds the rules that every node needs for itself: for settlements, resets and slots. */
 export function withInternalRules(rules: readonly Rule[]): readonly Rule[] {
   return [...rules, SETTLEMENT_RULE, RESET_RULE, SLOTS_RULE]
 }

@@ -84,7 +84,8 @@ export class AnswerBuilder {
     nowMs: number,
     knownShare: LimitShare | undefined,
   ): AnswerConsistency {
-    // In local mode the owner is a replica like any other. It decides for nodes that may not yet.
+    // In local mode every node decides, so a decision of the owner is no more exact than that of a
+    // replica. The owner only gets checks from nodes that may not decide by themselves yet.
     const isLocalMode =
       state.isLocalMode && state.quota(this.#replica.localModeSync.deciderCount) > 0
     const isAnyReplica = isLocalMode && decider === 'owner' && !this.#replica.replicaSets.isPartial
@@ -127,7 +128,10 @@ export class AnswerBuilder {
   }
 }
 
-/** Any node may hold a part, but a counter per region has one owner there. */
+/**
+ * `decidedBy` for a decision in the client's region. Any node may hold an allotment. But with
+ * `regions: each` a key has an owner in the region, and another node is only its fallback.
+ */
 export function inRegionBy(decider: NodeId, { state, owner }: RemoteCheck): DecidedBy {
   return state.isPerRegion && decider !== owner ? 'replica' : 'region'
 }

@@ -3,13 +3,20 @@
  * is constantly adjusted.
  */
 const TOLERANCE_MS = 50
-/** Comparisons that must find the clock behind, so that a wall clock that is wrong has no effect. */
+/**
+ * The clock jumps only after this many comparisons in a row have found it behind. So a wall clock
+ * that is wrong for a moment has no effect.
+ */
 const COMPARISONS = 10
-/** The same if the clocks of peers confirm it, as after a suspension of this machine. */
+/**
+ * Fewer comparisons suffice if the clocks of peers confirm the error, as after a suspension of this
+ * machine.
+ */
 const CONFIRMED_COMPARISONS = 2
 /**
- * Peers take a frame for delayed if it is more than `FORWARD_STALE_MS` later than the fastest one of
- * the last 20 s. At this rate their estimate follows.
+ * The speed of a clock that is ahead. It must not be slower: peers consider a frame delayed if it
+ * is more than `FORWARD_STALE_MS` later than the fastest one of the last 20 s, and a slow clock
+ * makes frames look late.
  */
 const SLOW_RATE = 0.98
 

@@ -24,7 +24,7 @@ export interface LimitShare {
   /** Whether this node reaches every member that may be alive. */
   readonly allMembersReachable: boolean
   readonly limit: PartitionLimit
-  /** Whether members are missing for so short a time that they may just have died. */
+  /** Whether the split is so recent that the missing members may turn out to be dead. */
   readonly isRecent?: boolean
 }
 

@@ -9,7 +9,11 @@ import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import type { LimitShare } from './limit-share.ts'
 
-/** Finds what decides a check besides its limits. Without adaptive limits and slots, this is nothing. */
+/**
+ * Finds the modifiers of a check: what changes its decision besides its cost and its limits. There
+ * are three: an adaptive limit that is lowered, a low priority, and waiting for a slot. Most checks
+ * have none, and then the methods return undefined.
+ */
 export class ModifierSource {
   readonly #limiter: Limiter
   #adaptations: ReadonlyMap<string, Adaptation> = new Map()
@@ -18,7 +22,7 @@ export class ModifierSource {
     this.#limiter = limiter
   }
 
-  /** `adaptations`: of all core rules with adaptive limits, by their names. */
+  /** Sets the present state of all adaptive limits, by the names of their counters. */
   adapt(adaptations: ReadonlyMap<string, Adaptation>): void {
     this.#adaptations = adaptations
   }
@@ -28,7 +32,10 @@ export class ModifierSource {
     return adaptations.size === 0 ? undefined : adaptations.get(ruleOfLimitsName(rule.name))
   }
 
-  /** What the deciding node must know of a client's request. */
+  /**
+   * The modifiers that a client asks for. They are forwarded with the check. A low priority matters
+   * only while the limit is lowered.
+   */
   ofRequest(
     state: RuleState,
     { maxWaitMs, priority }: Pick<CheckRequest, 'maxWaitMs' | 'priority'>,
@@ -37,6 +44,11 @@ export class ModifierSource {
     return maxWaitMs === undefined && !isLowPriority ? undefined : { maxWaitMs, isLowPriority }
   }
 
+  /**
+   * All modifiers at the deciding node: those of the request (`asked`), the percentage of an
+   * adaptive limit, and the slots that earlier checks of the key have reserved. Local mode has
+   * none.
+   */
   ofDecision(
     state: RuleState,
     { hi, lo }: KeyHash,
@@ -58,12 +70,13 @@ export class ModifierSource {
     }
   }
 
-  /** Call it when another node has decided a check with modifiers. */
+  /** Call it when a forwarded check with modifiers was decided: it may have reserved a slot. */
   repeatLastSlot(key: KeyHash, nowMs: number): void {
     const { slots } = this.#limiter
     if (slots !== undefined) repeatLastSlot(slots, key, nowMs)
   }
 
+  /** How much of the limits applies, from 1 to 100. */
   percentOf(state: Pick<RuleState, 'rule'>): number {
     return this.adaptationOf(state)?.percent ?? 100
   }

@@ -194,8 +194,8 @@ export class RefusalCache {
   }
 
   /**
-   * Called when tokens of the key were given back: it may be allowed again, by whatever limits it was
-   * refused.
+   * Called when tokens of the key were given back: it may be allowed again, whichever of its limits
+   * had refused it.
    */
   delete(rule: string, hashHi: number, hashLo: number, nowMs: number): void {
     this.#creditedMs[this.#slotOf(hashLo)] = nowMs

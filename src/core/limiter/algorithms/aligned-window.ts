@@ -28,7 +28,7 @@ export const alignedWindow: LimitAlgorithm = {
   },
   setLevel(limit, buckets, key, index, level, nowMs) {
     const usedMs = buckets.bucketTimeMs(key, index)
-    // A refund is no use.
+    // A refund does not change the time of the last use.
     const isLess = level < buckets.bucketLevel(key, index) && usedMs >= windowStartMs(limit, nowMs)
     buckets.setBucket(key, index, level, isLess ? usedMs : Math.max(nowMs, usedMs))
   },

@@ -4,8 +4,8 @@ import { firstSliceInWindow, slidingWindow } from './sliding-window.ts'
 
 /**
  * A window that opens with the first admission after the previous one has closed. The bucket holds
- * the tokens of the open window and the time when it opened. The fraction of its level is the part of
- * the window that had passed at its last use.
+ * the tokens of the open window and the time when it opened. The time of the last use is stored in
+ * the fraction of the level: 7.25 means 7 tokens, last used after a quarter of the window.
  *
  * The counts do not separate the windows. A replica counts what was admitted within the last window
  * length, which is never less than the tokens of the open window. A new decider assumes that the
@@ -68,7 +68,10 @@ export function setWindow(
   buckets.setBucket(key, index, level + roundedUp(passed), openedMs)
 }
 
-/** To a multiple that fits into a double besides any level, and below 1. */
+/**
+ * Rounds up to a multiple of 2^-20 below 1, so that one double holds both the level and the
+ * fraction.
+ */
 function roundedUp(fraction: number): number {
   return Math.min(FRACTION_STEPS - 1, Math.ceil(fraction * FRACTION_STEPS)) / FRACTION_STEPS
 }

@@ -2,9 +2,11 @@ import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { Limit, LimitAlgorithm } from './limit-algorithm.ts'
 
 /**
- * Only records what was used, and never refuses. Keys whose own limits remember a shorter time than
- * those of their rule have such a limit in addition. So the limits of the rule know everything that
- * was used when they apply again.
+ * A history is a limit that only records what was used, and never refuses.
+ *
+ * Example: a rule allows 1,000 per day, and one key gets 10 per second for a while. The counts of
+ * that limit expire within seconds. So the key has a history as a second limit, and when the daily
+ * limit applies again, it knows everything that the key has used.
  */
 const history: LimitAlgorithm = {
   derivesLevelFromCounts: false,

@@ -65,7 +65,7 @@ export interface LimitAlgorithm {
     index: number,
     nowMs: number,
   ): number
-  /** When the bucket was last used at the latest. 0: unknown. */
+  /** An upper bound of the time of the bucket's last use. 0 if it is unknown. */
   lastUseMs(limit: Limit, buckets: Buckets, key: number, index: number): number
   /** Units in use by the decider's bucket. */
   level(limit: Limit, buckets: Buckets, key: number, index: number, nowMs: number): number

@@ -28,7 +28,10 @@ export const slidingWindow: LimitAlgorithm = {
       buckets.replicatedLevel(key, index, nowMs) + addedLevel(limit, buckets, key, index, nowMs)
     )
   },
-  /** Only a higher addition lasts for another window. Without one, the time is that of the last use. */
+  /**
+   * The addition is what the bucket holds beyond the counts. It expires one window after it was
+   * last raised. Without an addition, the bucket's time is that of the last use.
+   */
   setLevel(limit, buckets, key, index, level, nowMs) {
     const added = Math.max(0, level - buckets.replicatedLevel(key, index, nowMs))
     const isHigher = added === 0 || added > addedLevel(limit, buckets, key, index, nowMs)

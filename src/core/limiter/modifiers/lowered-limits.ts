@@ -22,8 +22,9 @@ interface LoweredStores {
 const lastLowered = new WeakMap<KeyStore, LoweredStores>()
 
 /**
- * The same keys with a part of each rate and burst. A window has less room, and a bucket charges more
- * for each token. So levels are never below those by the full limits, and every bound holds.
+ * A view of the same keys, in which `percent` of each rate and burst applies. At 50 %, a window of
+ * 100 has room for 50, and a bucket charges 2 tokens for each one, which halves its rate and its
+ * burst. A level is never lower than by the full limits, so all their bounds still hold.
  */
 export function loweredStore(store: KeyStore, percent: number, isLowPriority: boolean): KeyStore {
   if (percent >= 100) return store
@@ -39,7 +40,7 @@ export function loweredStore(store: KeyStore, percent: number, isLowPriority: bo
   return isLowPriority ? stores.low : stores.normal
 }
 
-/** The burst is at least one token. */
+/** The lowered limit. Its burst is at least one token. */
 function loweredLimit(limit: Limit, percent: number, burstShare: number): Limit {
   const share = limit.drainPerMs > 0 ? burstShare * 100 : burstShare * percent
   return limitOf({
@@ -49,14 +50,18 @@ function loweredLimit(limit: Limit, percent: number, burstShare: number): Limit 
   })
 }
 
-/** Units that a token costs more than by the full limit. */
+/** The additional units that a token costs in a lowered bucket. 0 for windows. */
 function surcharge({ tokenUnits, drainPerMs }: Limit, percent: number): number {
   return drainPerMs > 0 ? tokenUnits * (100 / percent - 1) * ALMOST_ONE : 0
 }
 
 /**
- * Like `RuleState.adjust`, with the surcharge of lowered buckets. Counts have no surcharge, so it is set
- * aside meanwhile: otherwise a refund would take it for a penalty, and credit nothing.
+ * Like `RuleState.adjust`, but also charges or returns the surcharge of lowered buckets.
+ *
+ * The surcharge is in the level of a bucket, but not in the replicated counts. A refund takes any
+ * level above the counts for a penalty that was not counted, and returns that first, without a
+ * credit that replicas would see. So the surcharge is removed before a refund, and what remains of
+ * it is added again afterwards.
  */
 export function adjustLowered(
   state: RuleState,

@@ -9,7 +9,10 @@ import type { RuleState } from '../tables/rule-state.ts'
 import { loweredStore } from './lowered-limits.ts'
 import { addMissingSlots, reserveSlot, tooLate, UNSURE_RETRY_MS } from './slots.ts'
 
-/** What decides a check besides its cost and its limits. Most checks have none of it. */
+/**
+ * What changes the decision of a check besides its cost and its limits: an adaptive limit that is
+ * lowered, a low priority, and waiting for a slot. Most checks have no modifiers.
+ */
 export interface Modifiers {
   /** How much of the limits applies, from 1 to 100. */
   readonly percent: number
@@ -19,7 +22,10 @@ export interface Modifiers {
   readonly maxWaitMs: number | undefined
   /** The table of `SLOTS_RULE`. Without it, no slot is reserved. */
   readonly slots: KeyStore | undefined
-  /** Whether members have just vanished. Others may know later slots, so none is reserved yet. */
+  /**
+   * Whether members have just become unreachable. They may have reserved slots that this node has
+   * not heard of yet, so it reserves none for now.
+   */
   readonly isUnsure?: boolean | undefined
 }
 
@@ -37,7 +43,8 @@ export function decideWithModifiers(
   const full = state.claim(key, nowMs)
   const row = full.table.find(key.hi, key.lo)
   if (row !== NO_ROW) {
-    // By lowered limits, what the full ones have admitted would look like a debt.
+    // The level must be derived from the counts by the full limits. By the lowered ones, tokens
+    // that were admitted before the limits fell would look like a debt.
     decideFromNowOn(full, row, nowMs)
     if (partitionLimit.type === 'unpartitioned') {
       isFromCounts ||= full.table.hasFlag(row, PARTITION_MULTIPLIED)
@@ -58,8 +65,8 @@ export function decideWithModifiers(
 }
 
 /**
- * Only then a slot is exact. A second limit would count the check before its time, and windows count
- * no future use.
+ * Slots exist only for a rule with a single token bucket. A second limit would count the check now
+ * and not at the time of its slot, and a window cannot count future use.
  */
 function isOneTokenBucket({ rule, store, isShaping }: RuleState): boolean {
   return rule.limits.length === 1 && (store.limits[0] as Limit).drainPerMs > 0 && !isShaping

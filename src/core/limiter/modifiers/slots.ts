@@ -11,20 +11,24 @@ import { NO_ROW } from '../store/key-table.ts'
 import { decideFromNowOn } from '../store/limit-change.ts'
 
 /**
- * A check that may wait takes tokens that a bucket refills later: its slot is the time at which they
- * are there. The level is then above the burst, often for longer than counts are kept. So the time
- * of a key's last slot is replicated, too.
+ * A check that may wait takes tokens that the bucket has not refilled yet. Its slot is the time at
+ * which they are refilled: with an empty bucket of 10/s, three checks get slots in 100, 200 and 300
+ * ms.
+ *
+ * The level is then above the burst, often for longer than counts are kept. A new owner could not
+ * derive it from the counts, so the time of a key's last slot is replicated, too.
  */
 
 /** When to ask again for a slot that no node can reserve at the moment. */
 export const UNSURE_RETRY_MS = 100
 
-/** A count is kept for longer than a check can wait. */
+/** So long that the time of a slot is kept for longer than a check can wait. */
 const SLICE_MS = 120_000
 
 /**
- * A count is the time of the last slot of a key, in milliseconds since the start of its slice. Counts
- * merge by their maximum, so the latest slot wins.
+ * An internal rule that replicates the time of each key's last slot. It limits nothing: its "count"
+ * is that time, in milliseconds since the start of the slice. Counts merge by their maximum, so the
+ * latest slot wins.
  */
 export const SLOTS_RULE: Rule = {
   name: '~slots',
@@ -38,10 +42,16 @@ export const SLOTS_RULE: Rule = {
   isInternal: true,
 }
 
-/** A node repeats slots of other nodes as this actor. Its bucket contains only those of `SELF`. */
+/**
+ * The actor under which a node repeats slots that other nodes have reserved. `SELF` has only the
+ * slots that this node's own bucket contains, which `addMissingSlots` relies on.
+ */
 const REPEATER = OWN_ACTORS[1] as number
 
-/** The counts of a bucket that refills more slowly are kept for longer than a check can wait. */
+/**
+ * A bucket is fast if it refills within this time. Its counts may expire while checks still wait.
+ * Those of a slower bucket are kept for longer than a check can wait.
+ */
 const FAST_REFILL_MS_MAX = MAX_WAIT_MS / 2
 
 /** The time of the last slot of a key, by all actors or by one. 0 if there is none. */
@@ -51,7 +61,7 @@ function lastSlotMs(slots: KeyStore, { hi, lo }: KeyHash, nowMs: number, actor?:
   let lastMs = 0
   for (let row = slots.table.find(hi, lo); row !== NO_ROW; row = slots.table.next(row)) {
     if (actor !== undefined && slots.table.actor(row) !== actor) continue
-    // The clock of its writer may be ahead.
+    // Includes the next slice, because the clock of the writer may be ahead.
     for (let slice = current - 1; slice <= current + 1; slice++) {
       const count = counters.count(row, slice)
       if (count > 0) lastMs = Math.max(lastMs, slice * SLICE_MS + count)
@@ -61,9 +71,12 @@ function lastSlotMs(slots: KeyStore, { hi, lo }: KeyHash, nowMs: number, actor?:
 }
 
 /**
- * Raises the level of a bucket for slots that it lacks, so that it is full at the time of the last
- * one. It does so once, because refunds may shorten the queue. `isFromCounts`: whether the level has
- * just been derived from the counts.
+ * Adds slots that the bucket does not contain, for example those of a former owner. It raises the
+ * level so that the next token is refilled only after the last slot. A slot is added only once,
+ * because later refunds may shorten the queue.
+ *
+ * `isFromCounts`: the level has just been derived from the counts, so in a fast bucket even this
+ * node's own slots may be missing.
  */
 export function addMissingSlots(
   store: KeyStore,
@@ -85,7 +98,9 @@ export function addMissingSlots(
   writeSlot(slots, key, SELF, lastMs, nowMs)
 }
 
-/** Admits a check that one bucket has refused, for the time at which it has room. */
+/**
+ * Admits a check that the bucket has refused. `delayMs` is the time until its tokens are refilled.
+ */
 export function reserveSlot(
   store: KeyStore,
   slots: KeyStore,
@@ -106,7 +121,10 @@ export function reserveSlot(
   return { type: 'allowed', limit: 0, remaining: 0, resetMs, delayMs: refusal.retryAfterMs }
 }
 
-/** For a node whose client got a slot: tells the others of it, because the owner may die first. */
+/**
+ * Called at the node whose client got a slot. It gossips the time of the slot as well, because the
+ * owner may die before it has done so.
+ */
 export function repeatLastSlot(slots: KeyStore, key: KeyHash, nowMs: number): void {
   const lastMs = lastSlotMs(slots, key, nowMs)
   if (lastMs > nowMs) writeSlot(slots, key, REPEATER, lastMs, nowMs)

@@ -12,7 +12,8 @@ export const SELF = 0
 export const ELSEWHERE = 1
 /**
  * The actors whose admissions this node writes. Peers refuse a count above the limit, so a penalty
- * continues in the counts of the next actor. Peers take these for other starts of the node.
+ * continues in the counts of the next actor. To peers, these look like other incarnations of the
+ * node.
  */
 export const OWN_ACTORS: readonly number[] = [SELF, 2, 3, 4]
 
@@ -119,7 +120,10 @@ export class ActorTable {
   }
 }
 
-/** Differs from `self` only in the highest random bits. A node does not start twice in a millisecond. */
+/**
+ * A further actor of this node. Its incarnation differs only in the highest random bits. No real
+ * incarnation can be equal to it, because a node does not start twice in one millisecond.
+ */
 function ownActor({ node, incarnation }: Actor, part: number): Actor {
   const span = 2 ** INCARNATION_RANDOM_BITS
   const random = incarnation % span

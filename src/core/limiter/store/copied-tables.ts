@@ -10,8 +10,9 @@ interface CopiedTable {
 }
 
 /**
- * Tables that were created from the counts of other nodes. Their keys move to the table of the rule,
- * where other nodes send these counts, too.
+ * Tables whose keys are being copied into another table. This happens when peers load new limits
+ * first: this node keeps their counts in an extra table, and moves them into the rule's own table
+ * once it has the same limits.
  */
 export class CopiedTables {
   #tables: readonly CopiedTable[] = []
@@ -37,7 +38,10 @@ export class CopiedTables {
     for (const table of this.#tables) copyKey(table, key, nowMs)
   }
 
-  /** Copies some keys of each table, and forgets empty tables. Returns whether there were any. */
+  /**
+   * Copies some keys of each table, and forgets empty tables. Returns whether it has forgotten a
+   * table.
+   */
   sweep(rowsMax: number, nowMs: number): boolean {
     for (const copied of this.#tables) {
       const { table } = copied.source

@@ -8,7 +8,7 @@ import type { KeyStore } from './key-store.ts'
 import { ACTING, NO_ROW } from './key-table.ts'
 
 /**
- * Credits: admitted tokens that were given back. Credits are written into the slices of the
+ * Credits are admitted tokens that were given back. They are written into the slices of the
  * admissions that they cancel, and never exceed them. For each slice, all actors together then hold
  * the tokens that were admitted in it and not given back.
  *
@@ -19,9 +19,11 @@ import { ACTING, NO_ROW } from './key-table.ts'
  *   is known, its slice is used. Otherwise, while one client keeps taking and giving back, the
  *   tokens that other clients keep would always count as the newest ones.
  *
- * If there is no room for a credit, replicas do not learn of it and are stricter. Returns the number
- * of credited tokens: those that were counted in other tables of the rule must be credited there, in
- * the order of the limits that apply now. These have returned what was used before `sinceMs`.
+ * If there is no room for a credit, replicas do not learn of it and are stricter.
+ *
+ * Returns the number of credited tokens. The caller credits the rest in the other tables of the
+ * rule. For those calls, `isNewestFirst` is the order of the limits that apply now, and tokens from
+ * before `sinceMs` are skipped, because these limits no longer count them.
  */
 export function creditTokens(
   store: KeyStore,
@@ -123,20 +125,20 @@ function nthSlice(first: number, oldest: number, step: number): number {
   return step <= first - oldest ? first - step : oldest + step
 }
 
-/** Since when used tokens can still be in use. */
+/** The time of the oldest admission that the limit may still count. */
 export function inUseSinceMs(store: KeyStore, key: number, index: number, nowMs: number): number {
   const limit = store.limits[index] as Limit
   if (limit.calendar !== undefined) return limit.calendar.at(nowMs).startMs
   return limit.algorithm.oldestActiveSlice(limit, store, key, index, nowMs) * limit.sliceMs
 }
 
-/** An owner decides a request at most this much later. */
+/** The longest time between a request and the owner's decision. */
 const DECISION_MAX_MS = 1_000
 
 /**
- * Whether tokens may still be in use. `takenMs` is when they were requested: the owner has taken
- * them a moment later, perhaps in a new window. They are in that window if all tokens since then
- * are.
+ * Whether tokens that were requested at `takenMs` may still be in use. The owner has taken them a
+ * moment later, perhaps just after a new window began. This is assumed if the new window contains
+ * all tokens that were counted since `takenMs`.
  */
 export function mayBeInUse(
   store: KeyStore,
@@ -198,7 +200,7 @@ export function creditedTokens(store: KeyStore, key: number, index: number, slic
   return (store.counters[index] as SlicedCounters).sum(store.rows(key).credits, slice)
 }
 
-/** The same for all slices, by the limit that remembers the most. */
+/** Tokens that were given back in all slices. Of several limits, the one with the most counts. */
 export function allCreditedTokens(store: KeyStore, key: number, nowMs: number): number {
   const { credits } = store.rows(key)
   const byLimit = store.counters.map((counters) => {

@@ -2,8 +2,8 @@ import type { Column } from '../../../../crdt/sliced-counter.ts'
 import { DIRTY, type KeyTable, QUEUED } from './key-table.ts'
 
 /**
- * Number of recently taken keys that are remembered as in use. More: an ownership transfer takes
- * longer.
+ * Number of recently taken keys that are remembered as in use. With more of them, an ownership
+ * transfer takes longer.
  */
 const RECENT_KEYS_MAX = 1_024
 /**

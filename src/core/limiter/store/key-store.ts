@@ -78,7 +78,7 @@ export class KeyStore implements Buckets {
     return this.#limitColumn === undefined || this.#limitColumn.has(key, this.#limitWords)
   }
 
-  /** Whether this node knows only the counts of the keys with this store. */
+  /** Whether this is the store for keys of which this node knows the counts, but not the limits. */
   get hasUnknownLimits(): boolean {
     return this.#limitColumn?.unknownLimits === this
   }
@@ -246,7 +246,10 @@ export class KeyStore implements Buckets {
     if (row !== NO_ROW) for (const counters of this.counters) counters.clear(row)
   }
 
-  /** For a key that this node does not decide: none of the counted tokens was used later. */
+  /**
+   * Records for a key that this node does not decide that no counted token was used after
+   * `lastUseMs`.
+   */
   setLastUse(key: number, lastUseMs: number): void {
     for (let index = 0; index < this.limits.length; index++) {
       this.setBucket(key, index, 0, lastUseMs)
@@ -301,7 +304,10 @@ export class KeyStore implements Buckets {
     this.markDirty(key, cost)
   }
 
-  /** The key has this many more tokens to send to other nodes. Default: so many that it is urgent. */
+  /**
+   * The key has this many more tokens to send to other nodes. The default is so large that it
+   * requests an early flush.
+   */
   markDirty(key: number, tokens: number = this.#flushTokens + 1): void {
     this.dirtyKeys.add(key, tokens, this.#flushTokens)
   }

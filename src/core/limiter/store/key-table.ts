@@ -39,12 +39,13 @@ export const CREDIT = 0x10_0000
 /** The row is in the queue of dirty keys, and stays there even if it is reused for another key. */
 export const QUEUED = 0x20_0000
 
-/** Rows of a table before V8 learns of its memory. */
+/** A table reports its memory to V8 only when it uses more rows than this: see `knownMemory`. */
 const KNOWN_ROWS_MIN = 256
 
 /**
- * Memory with zeros, whose pages the operating system provides when they are first used. V8 does not
- * count shared memory. It would count all of any other, and collect garbage for it.
+ * Reserves zeroed memory, whose pages the operating system provides when they are first used. It is
+ * a `SharedArrayBuffer` only because V8 does not count those. V8 would count the whole size of an
+ * `ArrayBuffer`, even if it is unused, and start garbage collections because of it.
  */
 export function reserve(bytes: number): SharedArrayBuffer {
   return new SharedArrayBuffer(bytes)
@@ -63,8 +64,9 @@ export class KeyTable {
   /** Head of the list of free rows, linked through their next words. */
   #freeListHead = 0
   /**
-   * As large as the used memory, and itself never used. V8 counts it. So it collects a large table soon
-   * after the last use, and does nothing for a small one.
+   * A buffer that is never read or written, and about as large as the memory in use. V8 does not
+   * count the table's own memory (see `reserve`), but it counts this. So it frees a large table
+   * soon after that is dropped, and a small table causes no collections.
    */
   knownMemory = new ArrayBuffer(0)
   #knownRows = 0

@@ -30,9 +30,10 @@ export function haveEqualSlicing(before: readonly Limit[], after: readonly Limit
 }
 
 /**
- * Gives a store other limits with equal slices. The counts stay, and the higher maximum of a valid
- * count applies, because other nodes may still admit by the previous limits. If the limits count
- * otherwise, each key gets its levels from the counts when it is next used. O(rows), about 0.3 µs each.
+ * Gives a store other limits with equal slices. The counts stay. Of the two maximums of a valid
+ * count the higher applies, because other nodes may still admit by the previous limits. If the old
+ * levels do not fit the new limits, each key gets its levels from the counts when it is next used.
+ * O(rows), about 0.3 µs each.
  */
 export function changeLimits(store: KeyStore, limits: readonly Limit[], nowMs: number): void {
   const { limits: previous, table } = store
@@ -43,7 +44,8 @@ export function changeLimits(store: KeyStore, limits: readonly Limit[], nowMs: n
   const isSameBurst = previous.every((limit, at) => haveEqualBursts(limit, limits[at] as Limit))
   for (let row = 0; !(isEqual && isSameBurst) && row < table.highWaterRow; row++) {
     if (!table.hasFlag(row, ACTING)) continue
-    // What was used under other limits is only known up to the former burst.
+    // A key keeps its level if only the burst has changed. The exception is a key with use in other
+    // tables: that was copied only up to the former burst, and must be read again.
     if (isEqual && table.findActorRow(row, ELSEWHERE) === NO_ROW) continue
     const weight = store.partitionMultiplier(row)
     store.deactivateBucket(row, nowMs, lastUseOfBuckets(store, row, nowMs))
@@ -105,9 +107,11 @@ export function changeLimitsOfKey(
     addUncounted(former, formerOthers, store.limits, elsewhere, nowMs)
   }
   former?.store.deactivateBucket(former.row, nowMs)
-  // After a change of the rule, a row keeps its partition share without being decided.
+  // Clears all rows, not only the deciding one: after a change of the rule, a row that this node no
+  // longer decides can still have a partition multiplier.
   for (const place of places) place.store.clearPartitionMultiplier(place.row, nowMs)
-  // Without these times, the same use could be assumed to be new after each pause.
+  // Keeps the time of the last use in each table. Without it, old use would look recent each time
+  // that the key gets a bucket again.
   for (const [index, other] of others.entries()) {
     other.store.setLastUse(other.row, usedMs[index] as number)
   }
@@ -135,7 +139,10 @@ function firstUseMs(limit: Limit, { first, tokens }: SlicedTokens, nowMs: number
   return at < 0 ? Number.POSITIVE_INFINITY : (first + at + 1) * limit.sliceMs
 }
 
-/** A window has opened with the first use, whatever limits have admitted it. */
+/**
+ * A window opens with the key's first use, even if other limits admitted that. Moves the start of
+ * each such window back to this time.
+ */
 function openEarlier(
   store: KeyStore,
   row: number,
@@ -165,8 +172,9 @@ function formerDebt(limit: Limit, buckets: readonly FormerBucket[]): number {
 }
 
 /**
- * Units in use by the counts, with everything that other limits have admitted above the burst, and that
- * is no debt.
+ * Units in use by the counts. Unlike `replicatedLevel`, it is not capped at the burst for tokens
+ * that former limits have admitted. So a level above it can only come from tokens that were not
+ * counted.
  */
 export function countedUnits(store: KeyStore, row: number, index: number, nowMs: number): number {
   const limit = limitOf({ ...(store.limits[index] as Limit), sinceMs: 0 })
@@ -174,7 +182,10 @@ export function countedUnits(store: KeyStore, row: number, index: number, nowMs:
   return limit.algorithm.fold(limit, counters, store.rows(row), nowMs)
 }
 
-/** A penalty can be larger than the counts of a rule may contain. It counts like any use, too. */
+/**
+ * Adds tokens that are only in the former bucket to `elsewhere`. These are penalties that did not
+ * fit into the counts, and the new limits must count them like any other use.
+ */
 function addUncounted(
   { store, row }: TableRow,
   others: readonly TableRow[],
@@ -199,9 +210,11 @@ function addUncounted(
 }
 
 /**
- * Adds the use elsewhere to the counts of the key. A full bucket has no room for all tokens. Returns the
- * maximum level of each limit: the last token that fits may fit only partly. `owed`: the levels that a
- * debt has left.
+ * Writes what the key has used in other tables into its row of the actor `ELSEWHERE`.
+ *
+ * A window keeps only the tokens that fit into it, or into `owed`, its level with a debt. For a
+ * bucket, the result is the highest level that it may start with: the counts have whole tokens, but
+ * the last one may fit only partly.
  */
 function writeElsewhere(
   store: KeyStore,
@@ -226,8 +239,8 @@ function writeElsewhere(
 }
 
 /**
- * Reads the other tables again, after tokens were given back there. Buckets know their level. `owed`:
- * the levels that remain, which may be above the burst.
+ * Rewrites the `ELSEWHERE` row after tokens were given back in other tables. It does not change the
+ * levels. `owed`: the levels after the refund, which may be above the burst.
  */
 export function updateElsewhere(
   store: KeyStore,
@@ -242,8 +255,9 @@ export function updateElsewhere(
 }
 
 /**
- * Keeps the newest tokens, up to the burst. Older ones never decide when a check is admitted. They would
- * only look like a debt. Only if more is owed, more of them are kept.
+ * Reduces `tokens` to the newest ones that fit into the window. If a key has used 500 under a
+ * larger limit and now has 100, the newest 100 already decide when the next check is allowed. The
+ * other 400 would only look like a debt. More are kept only if the key really owes them (`owed`).
  */
 function fitIntoWindow(
   store: KeyStore,
@@ -284,9 +298,14 @@ function sumFrom(first: number, tokens: readonly number[]): number {
 }
 
 /**
- * A bucket that counts like a former one continues it exactly. If the former burst was smaller, its
- * level may say too little, but a window stays open. If it was larger, an open window may contain more
- * than its burst. Refunds return the excess first. If it was equal, a debt stays.
+ * If a new limit counts like a former one, its bucket takes over the exact level. The bursts may
+ * differ:
+ *
+ * - Equal: the level stays, including a debt.
+ * - The former was smaller: its level may be too low, so the level by the counts applies. An open
+ *   window stays open.
+ * - The former was larger: an open window may now contain more than its burst. Refunds give this
+ *   excess back first.
  */
 function continueBuckets(
   store: KeyStore,
@@ -309,7 +328,10 @@ function continueBuckets(
   }
 }
 
-/** Whether a level of `former` is one of `limit`, if it did not exceed the burst of either. */
+/**
+ * Whether a level means the same for both limits, apart from their bursts: they have the same
+ * algorithm, and the same rate or window.
+ */
 function countsLike(former: Limit, limit: Limit): boolean {
   if (former.algorithm !== limit.algorithm) return false
   if (limit.drainPerMs === 0) {

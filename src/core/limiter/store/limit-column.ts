@@ -10,9 +10,9 @@ import { algorithmLetter, policyOf } from '../tables/limits-name.ts'
  * algorithm is above the upper half of the count.
  */
 export const LIMIT_WORDS = 5
-/** Instead of words of limits: this node does not know those of the key. */
+/** Marks a key whose limits this node does not know. */
 export const UNKNOWN_LIMITS: readonly number[] = []
-/** In place of the letter of an algorithm. */
+/** Marks a history, where other limits have the letter of their algorithm. */
 const HISTORY_LETTER = 'h'
 const WORD = 2 ** 32
 /** Counts and periods have at most 53 bits. */

@@ -101,8 +101,9 @@ function forEachSlice(
 }
 
 /**
- * When the key was last used by these limits at the latest: the earliest of the times that each limit
- * and the counts allow. Some limits take a refund for a use.
+ * An upper bound of the time at which the key was last used under these limits. Each limit and the
+ * counts give such a bound, and the earliest is the best: some limits also record a refund as a
+ * use.
  */
 export function lastUseMs(store: KeyStore, row: number, nowMs: number): number {
   // Leased tokens may still be used.
@@ -113,7 +114,10 @@ export function lastUseMs(store: KeyStore, row: number, nowMs: number): number {
   return earliestMs([...known, lastCountedMs(store, row, nowMs)], nowMs)
 }
 
-/** When the key was last charged at the latest. The counts need not contain everything. */
+/**
+ * Like `lastUseMs`, but by the buckets alone. So it includes penalties that did not fit into the
+ * counts.
+ */
 export function lastChargedMs(store: KeyStore, row: number, nowMs: number): number {
   const known = store.limits.map((limit, index) => {
     const { derivesLevelFromCounts, lastUseMs: lastMs } = limit.algorithm
@@ -157,9 +161,13 @@ function lastCountedMs(store: KeyStore, key: number, nowMs: number): number {
 }
 
 /**
- * Of the limits that remember as long as `limit`, the one with the shortest slices. Returned tokens
- * cancel the newest ones for buckets and the oldest ones for windows, so the same kind is better,
- * unless its slices are much longer.
+ * Selects which of another table's `limits` to read counts from, on behalf of `limit`. Returns its
+ * index.
+ *
+ * It must remember as long as `limit` needs, or else as long as possible. Shorter slices are
+ * better, because they give more exact times. A limit of the same kind is preferred unless its
+ * slices are over 8 times as long, because refunds cancel the newest tokens of a bucket but the
+ * oldest of a window.
  */
 export function ringFor(limit: Limit, limits: readonly Limit[]): number {
   const penaltyOf = (one: Limit) => {
@@ -180,7 +188,7 @@ export function isWindow({ policy }: Limit): boolean {
   return policy.algorithm?.type.endsWith('bucket') === false
 }
 
-/** How long use matters for a limit. */
+/** How long an admission affects a limit: its refill time or its window. */
 export function neededMs(limit: Limit): number {
   return limit.drainPerMs > 0 ? limit.capacityUnits / limit.drainPerMs : periodMs(limit)
 }

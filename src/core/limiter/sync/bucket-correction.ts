@@ -59,8 +59,9 @@ export function applyRemoteAdmissions(
 }
 
 /**
- * Adds the tokens that holders of parts admit during a partition. They admit all the time. The fold
- * drains at the full rate, so it would forget a part of each report.
+ * Adds the tokens that holders of allotments have admitted during a partition, in full.
+ * `applyRemoteAdmissions` would add too few: it relies on the fold, which drains at the full rate,
+ * while this side has only a share of the rate and its holders admit all the time.
  */
 export function applyAdmissionsOfHolders(
   store: KeyStore,

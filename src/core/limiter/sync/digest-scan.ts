@@ -20,7 +20,8 @@ export interface RowRange {
 
 /**
  * Computes digests of some of the keys, for which there are no running digests: adds each entry to
- * those that include it. With `isHeld`, the node gives up deciding all other keys.
+ * those that include it. With `isHeld`, the node also stops deciding the keys that it does not
+ * hold.
  */
 export function scanRows(
   { rule, store, actors, fromRow, endRow }: RowRange,

@@ -35,7 +35,10 @@ const LEVEL_MAX = Number.MAX_SAFE_INTEGER
 const NAME_BYTES = 64
 const NUMBER_BYTES = 9
 
-/** Holders of parts admit while a level travels. What drains in this time can hide their counts. */
+/**
+ * The longest time that a level is assumed to travel to the next owner. Holders of allotments
+ * continue to admit in this time, and what drains meanwhile could hide their counts.
+ */
 const TRANSIT_MS_MAX = 500
 
 /** Collects levels into messages with a bounded number of numbers and rules. */

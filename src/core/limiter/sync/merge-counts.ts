@@ -104,7 +104,7 @@ export class CountsMerger {
     }
   }
 
-  /** Credits have no maximum. */
+  /** The entry with each count reduced to the highest valid one. Credits have no maximum. */
   #clamped(
     store: KeyStore,
     block: CountsBlock,

@@ -9,8 +9,8 @@ import { unknownLimit } from './shared-table.ts'
 const SHARED_SLICES_PER_REFILL_MIN = SLICES_PER_REFILL / 2
 
 /**
- * The limits of a key that has others than its rule. If those of the rule remember for longer, the
- * counts of the key also have a history. So they know what was used when they apply again.
+ * The limits of a key with individual limits. If the rule's own limits remember use for longer, the
+ * key also gets a history, so that they know all its use when they apply again.
  */
 export function limitsOfKey(
   policies: readonly LimitPolicy[],
@@ -24,8 +24,9 @@ export function limitsOfKey(
 }
 
 /**
- * Limits for a shared table, with a history for each of `others` whose use they do not know exactly.
- * A message may have no room for all of them. Those that remember longest come first.
+ * Returns `limits` for a shared table, plus a history for each of `others` that they do not cover:
+ * see `knowUseFor`. A message has room for only `BLOCK_LIMITS_MAX` limits, so the histories that
+ * must remember longest are added first.
  */
 export function limitsWithHistories(
   limits: readonly Limit[],

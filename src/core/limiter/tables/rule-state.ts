@@ -47,7 +47,7 @@ export interface KeyTables {
    * of the key. Returns the store that decides it: `store`, or one that also has a history.
    */
   claim(store: KeyStore, key: KeyHash, nowMs: number): KeyStore
-  /** The same, if this node decides the key by these limits already. */
+  /** The store that `claim` would return, if this node decides the key by these limits already. */
   presentStore(store: KeyStore, key: KeyHash): KeyStore | undefined
   /** The store by which this node decides the key at present, whatever its limits are. */
   storeOf(key: KeyHash): KeyStore | undefined
@@ -55,7 +55,13 @@ export interface KeyTables {
   otherRows(store: KeyStore, key: KeyHash): readonly TableRow[]
 }
 
-/** A rule in use: its limits, the hasher of its keys, and its key store. */
+/**
+ * A counter in use: its limits, the hasher of its keys, and its key store.
+ *
+ * A counter is what the core knows as a `Rule`: a name, and limits that are counted for each key. A
+ * rule of the rules file has one counter, and further ones for its tiers and overrides, for
+ * example.
+ */
 export class RuleState {
   readonly rule: Rule
   readonly store: KeyStore
@@ -66,8 +72,9 @@ export class RuleState {
   readonly allowsLeases: boolean
   /** Whether every node decides the rule's keys locally. */
   readonly isLocalMode: boolean
-  /** Whether regions hold parts of the keys, or each counts them by itself. */
+  /** Whether regions hold allotments of the keys (`regions: lease`). */
   readonly hasAllotments: boolean
+  /** Whether each region counts the keys by itself (`regions: each`). */
   readonly isPerRegion: boolean
   /** Undefined while the rule has only one table. */
   tables: KeyTables | undefined
@@ -194,8 +201,11 @@ export class RuleState {
   }
 
   /**
-   * Applies an adjustment, which no limit refuses. An `undo` without a time belongs to a late decision.
-   * If the key has other limits by now, it keeps them. The answer to an `undo` is ignored.
+   * Applies an adjustment, which no limit refuses.
+   *
+   * An `undo` without `ageMs` takes back a decision that came too late for its client. If the key
+   * has got other limits since then, the `undo` does not bring back the former ones. Its answer is
+   * ignored.
    */
   adjust(action: Adjustment, key: KeyHash, cost: number, nowMs: number, ageMs?: number): Decision {
     const isLate = action === 'undo' && ageMs === undefined && !this.isDeciding(key)

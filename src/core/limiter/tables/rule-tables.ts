@@ -37,7 +37,10 @@ import {
  */
 const STATES_MAX = 8_192
 
-/** Why a table was created, and how many such tables a rule may have. None takes the room of another. */
+/**
+ * How many tables a rule may have for each purpose. The purposes have separate maximums, so that
+ * tables for peers cannot use up those for this node's own checks.
+ */
 const TABLES_MAX = {
   limits: SHARED_TABLES_MAX,
   history: SHARED_TABLES_MAX,
@@ -46,7 +49,10 @@ const TABLES_MAX = {
 }
 type TablePurpose = keyof typeof TABLES_MAX
 
-/** With more tables in use, keys get no history that only has shorter slices. */
+/**
+ * With this many tables in use, a key gets a history only if its limits would forget too soon, and
+ * no longer to have more exact times.
+ */
 const TABLES_WITH_FINE_HISTORIES_MAX = SHARED_TABLES_MAX / 2
 
 /**
@@ -70,15 +76,21 @@ export class RuleTables implements KeyTables {
   /** The tables of former limits of the rule, by name. */
   readonly #former = new Map<string, RuleState>()
   readonly #copied = new CopiedTables()
-  /** The limits that the rule had before, and how long they may know what was used meanwhile. */
+  /**
+   * Limits that the rule had before. If one returns before its `untilMs`, it needs to know what was
+   * used meanwhile.
+   */
   #formerLimits: readonly FormerLimit[] = []
   /** The stores of all tables. */
   #stores: readonly KeyStore[] = []
-  /** By the store with the same limits, but without a history. */
+  /** For each store, the variants of it that also have histories. */
   #storesWithHistory = new WeakMap<KeyStore, readonly KeyStore[]>()
   /** By the name of the rule together with the limits. */
   readonly #states = new Map<string, RuleState>()
-  /** The same states. Most checks of equal limits have the same object. */
+  /**
+   * The same states by their array of limits. Most checks with equal limits pass the same array,
+   * which saves building the name.
+   */
   readonly #statesByLimits = new Map<readonly LimitPolicy[], RuleState>()
 
   constructor(
@@ -215,7 +227,7 @@ export class RuleTables implements KeyTables {
     this.#storesWithHistory = new WeakMap()
   }
 
-  /** The complete tables whose names are not among `names`. */
+  /** Requests all digest buckets of each table whose name is not in `names`. */
   tablesBesides(names: ReadonlySet<string>): RequestedBuckets[] {
     const all = [this.own.rule.name, ...this.#shared.keys(), ...this.#former.keys()]
     return all.filter((name) => !names.has(name)).map((rule) => ({ rule, bits: ALL_BUCKETS }))
@@ -263,8 +275,9 @@ export class RuleTables implements KeyTables {
   }
 
   /**
-   * The store for a key that has also used tokens under limits which remember for longer, or in shorter
-   * slices, than those of `store`. They may return, so until then its counts also have a history.
+   * Returns `store`, or a variant of it with histories. The key needs these if it has used tokens
+   * under other limits that remember for longer or in shorter slices. Those limits may apply again,
+   * and must then know what was used meanwhile.
    */
   #withHistory(store: KeyStore, others: readonly TableRow[], nowMs: number): KeyStore {
     if (this.own.isLocalMode) return store
@@ -289,7 +302,7 @@ export class RuleTables implements KeyTables {
     return created
   }
 
-  /** Whether it has limits that the rule had before. */
+  /** Whether the store belongs to limits that the rule had before. */
   #isFormer({ table }: KeyStore): boolean {
     return [...this.#former.values()].some(({ store }) => store.table === table)
   }

@@ -33,7 +33,10 @@ import {
   refillPerMs,
 } from './held-allotment.ts'
 
-/** The most that a holder can have. `tokens`: at `reportedMs`. */
+/**
+ * What the owner must assume about a holder: upper bounds of its share, and of the tokens that it
+ * had at `reportedMs`.
+ */
 export interface GrantedAllotment extends AllotmentReport {
   readonly node: NodeId
   readonly reportedMs: number
@@ -45,19 +48,26 @@ type Check = Pick<ForwardedCheck, 'cost' | 'modifiers'>
 interface AllotmentsOfKey {
   readonly hashHi: number
   readonly isPerRegion: boolean
-  parts: readonly GrantedAllotment[]
-  /** Until then there may be parts that this node does not know, so no share grows. */
+  allotments: readonly GrantedAllotment[]
+  /**
+   * No share grows before this time. After a change of the ring, allotments of the former owner may
+   * still be in use, and this node may not know them.
+   */
   growsFromMs: number
-  /** Until then regions get no share, because some checks need the whole key. */
+  /** Regions get no share before this time, because some checks need the whole key. */
   recalledUntilMs: number
 }
 
-/** The owner keeps this share of the tokens that are left, for checks of regions without any. */
+/**
+ * The owner does not hand out this share of the tokens that a key has left. It needs them for
+ * checks from regions whose allotment is empty or not granted yet.
+ */
 const RESERVE_SHARE = 0.25
 
 /**
- * The parts that the owner of a key has granted. Holders count their admissions like every node, so
- * a part that ends needs no return. For each limit the ledger keeps this true:
+ * The allotments that the owner of a key has granted. Holders count their admissions like every
+ * node, so an allotment that ends does not have to be returned. For each limit with the burst B,
+ * the ledger keeps this true:
  *
  *     Σ shares ≤ 1        level + Σ tokens that holders can have taken since their reports ≤ B
  */
@@ -74,17 +84,21 @@ export class AllotmentLedger {
   }
 
   allotmentsOf(key: KeyHash, nowMs: number): readonly GrantedAllotment[] {
-    const parts = this.#keys.get(keyNumber(key))?.parts ?? []
-    return parts.filter((part) => this.#mayBeInUse(part, nowMs))
+    const allotments = this.#keys.get(keyNumber(key))?.allotments ?? []
+    return allotments.filter((allotment) => this.#mayBeInUse(allotment, nowMs))
   }
 
-  /** Tokens that this node may admit beside the parts of the key. */
+  /** Tokens that this node may admit beside the allotments of the key. */
   spareTokens(state: RuleState, key: KeyHash, share: LimitShare, nowMs: number): number {
     const left = tokensLeft(state, key, share, nowMs)
-    return wholeTokens(roomBeside(this.allotmentsOf(key, nowMs), state, left, nowMs))
+    return leastWholeTokens(roomBeside(this.allotmentsOf(key, nowMs), state, left, nowMs))
   }
 
-  /** Takes the parts back from the regions if the check waits for a slot, or no part can have its cost. */
+  /**
+   * Takes the allotments back from the regions if the check needs the whole key: it waits for a
+   * slot, or it costs too much for one allotment. The regions lose their shares with their next
+   * renewals.
+   */
   recallFor(
     state: RuleState,
     key: KeyHash,
@@ -94,33 +108,37 @@ export class AllotmentLedger {
   ): void {
     const known = this.#keys.get(keyNumber(key))
     if (known === undefined || (cost <= 1 && !modifiers?.maxWaitMs)) return
-    const parts = {
+    const division = {
       left: tokensLeft(state, key, share, nowMs),
-      holders: Math.max(1, known.parts.length),
+      holders: Math.max(1, known.allotments.length),
     }
-    const isNeeded = modifiers?.maxWaitMs || needsWholeKey(state.rule.limits, parts, cost)
+    const isNeeded = modifiers?.maxWaitMs || needsWholeKey(state.rule.limits, division, cost)
     if (isNeeded) known.recalledUntilMs = nowMs + ALLOTMENT_MS
   }
 
-  /** When a check that only the parts leave no room for may pass. */
+  /**
+   * The retry delay of a check that is refused only because the tokens are allotted. Tokens come
+   * back with the next renewal. A recall also has to wait for idle holders, which renew less often.
+   */
   retryAfterMs(key: KeyHash, nowMs: number): number {
     const untilMs = this.#keys.get(keyNumber(key))?.recalledUntilMs ?? 0
     return ALLOTMENT_RENEWAL_MS + (nowMs < untilMs ? IDLE_RENEWAL_MS : 0)
   }
 
-  /** This node has stopped using its own part. */
+  /** Removes this node's own allotment, which it has stopped using. */
   remove(key: KeyHash, own: GrantedAllotment): void {
     const known = this.#keys.get(keyNumber(key))
-    if (known !== undefined) known.parts = known.parts.filter((part) => part !== own)
+    if (known !== undefined)
+      known.allotments = known.allotments.filter((allotment) => allotment !== own)
   }
 
-  /** The node that grants the parts of a key. */
+  /** The node that grants the allotments of a key. */
   ownerOf(hashHi: number, isPerRegion: boolean): NodeId | undefined {
     const { membership, regions } = this.#replica
     return (isPerRegion ? regions : membership).placement.owner(hashHi)
   }
 
-  /** Answers the report of a holder. Undefined if this node cannot grant parts of the key. */
+  /** Answers the report of a holder. Undefined if this node cannot grant allotments of the key. */
   grant(
     node: NodeId,
     report: AllotmentReport,
@@ -133,38 +151,42 @@ export class AllotmentLedger {
     const mayGrant = isOwner && this.#replica.canDecide(nowMs)
     const known = mayGrant ? this.#ensureKey(key, state.isPerRegion) : undefined
     const others = this.allotmentsOf(key, nowMs).filter(
-      (part) => !this.#yieldsTo(part, node, report, nowMs),
+      (allotment) => !this.#yieldsTo(allotment, node, report, nowMs),
     )
     if (known === undefined || others.length >= KEY_ALLOTMENTS_MAX) return undefined
     const sideShare = limitShare(this.#replica, state, membership.self.id, nowMs)
     const left = tokensLeft(state, key, sideShare, nowMs)
-    const isProxy = report.proxy !== NO_PROXY
+    const isEnvoy = report.proxy !== NO_PROXY
     const ofRegions = nowMs < known.recalledUntilMs ? 0 : fractionBesideDebt(state, left, report)
-    const fraction = limitFraction(sideShare.limit) * (isProxy ? 1 : ofRegions)
+    const fraction = limitFraction(sideShare.limit) * (isEnvoy ? 1 : ofRegions)
     const pool = Math.floor(fraction * WHOLE_SHARE)
     const { target, free } = this.#divide(report, others, pool, nowMs)
     const share = Math.min(target, free, nowMs < known.growsFromMs ? report.share : WHOLE_SHARE)
-    // The holder uses its former share until it has the answer.
+    // The holder uses its former share until the grant arrives, so the larger of both is recorded.
     const times = { reportedMs: nowMs - ALLOTMENT_TRANSIT_MS, untilMs: nowMs + ALLOTMENT_MS }
     const held = { ...report, ...times, node, share: Math.max(report.share, share) }
+    // The holder gets tokens up to its share of what the key has left, as far as the other
+    // allotments and the owner's reserve leave room. An Envoy gets none: it only accepts a rate and
+    // a burst.
     const room = roomBeside([...others, held], state, left, nowMs)
     const added = mostTokens(state.rule.limits, left, share).map((most, at) => {
       const wanted = most - (report.tokens[at] ?? 0) / TOKEN_PARTS
       const reserve = RESERVE_SHARE * Math.max(0, left[at] as number)
-      return isProxy ? 0 : wholeTokens([wanted, (room[at] as number) - reserve])
+      return isEnvoy ? 0 : leastWholeTokens([wanted, (room[at] as number) - reserve])
     })
     held.tokens = added.map((tokens, at) => tokens * TOKEN_PARTS + (report.tokens[at] ?? 0))
-    known.parts = isEnding(report) && report.share === 0 ? others : [...others, held]
-    const spare = wholeTokens(room.map((tokens, at) => tokens - (added[at] as number)))
-    const forMs = isProxy ? ALLOTMENT_MS : untilWindowsEndMs(state, nowMs)
-    const holders = known.parts.filter((part) => !isEnding(part)).length
-    const wholeLeft = left.map((tokens) => wholeTokens([tokens]))
+    known.allotments = isEnding(report) && report.share === 0 ? others : [...others, held]
+    const spare = leastWholeTokens(room.map((tokens, at) => tokens - (added[at] as number)))
+    const forMs = isEnvoy ? ALLOTMENT_MS : untilWindowsEndMs(state, nowMs)
+    const holders = known.allotments.filter((allotment) => !isEnding(allotment)).length
+    const wholeLeft = left.map((tokens) => leastWholeTokens([tokens]))
     return { share, target, forMs, added, left: wholeLeft, spare, holders }
   }
 
   /**
-   * What the holder should have, and what no other one has. `pool`: for this side of a split. Holders
-   * on other sides keep their shares until these end.
+   * Returns the share that the holder should have (`target`), and the share that no other holder
+   * has (`free`). `pool` is what this side of a split may divide. Unreachable holders do not use
+   * this pool, but they keep their shares until these end, and all shares together stay at most 1.
    */
   #divide(
     report: AllotmentReport,
@@ -174,7 +196,8 @@ export class AllotmentLedger {
   ) {
     const unreachable = this.#replica.membership.unreachable(nowMs)
     const reached = others.filter(({ node }) => !unreachable.has(node))
-    const sharesOf = (parts: readonly GrantedAllotment[]) => sumOf(parts, ({ share }) => share)
+    const sharesOf = (allotments: readonly GrantedAllotment[]) =>
+      sumOf(allotments, ({ share }) => share)
     const free = Math.min(pool - sharesOf(reached), WHOLE_SHARE - sharesOf(others))
     const claims = [...reached, report].filter((claim) => !isEnding(claim))
     return {
@@ -183,21 +206,27 @@ export class AllotmentLedger {
     }
   }
 
-  /** A report replaces the former one, and that of a silent holder in the same region. */
+  /**
+   * Whether a new report replaces this allotment. It replaces the former one of the same holder. It
+   * also replaces that of a silent node in the same region, whose place the sender has taken.
+   */
   #yieldsTo(
-    part: GrantedAllotment,
+    allotment: GrantedAllotment,
     node: NodeId,
     { proxy }: AllotmentReport,
     nowMs: number,
   ): boolean {
-    if (part.proxy !== proxy) return false
-    if (part.node === node) return true
+    if (allotment.proxy !== proxy) return false
+    if (allotment.node === node) return true
     const { regions, membership } = this.#replica
-    const isNeighbour = proxy === NO_PROXY && regions.of(part.node) === regions.of(node)
-    return isNeighbour && membership.hasMissedHeartbeat(part.node, nowMs)
+    const isNeighbour = proxy === NO_PROXY && regions.of(allotment.node) === regions.of(node)
+    return isNeighbour && membership.hasMissedHeartbeat(allotment.node, nowMs)
   }
 
-  /** A proxy continues without its node. */
+  /**
+   * An allotment ends early when its node is known to be gone. That of an Envoy does not, because
+   * the Envoy continues to admit requests without the node.
+   */
   #mayBeInUse({ node, proxy, untilMs }: GrantedAllotment, nowMs: number): boolean {
     if (nowMs >= untilMs) return false
     const { membership } = this.#replica
@@ -209,53 +238,58 @@ export class AllotmentLedger {
     if (known === undefined && this.#keys.size < ALLOTMENTS_MAX) {
       const { ringChangedMs } = this.#replica.membership
       const times = { growsFromMs: ringChangedMs + ALLOTMENT_MS, recalledUntilMs: 0 }
-      known = { hashHi: key.hi, isPerRegion, parts: [], ...times }
+      known = { hashHi: key.hi, isPerRegion, allotments: [], ...times }
       this.#keys.set(keyNumber(key), known)
     }
     return known
   }
 
-  /** Removes parts that have ended. */
+  /** Removes allotments that have ended. */
   sweep(nowMs: number): void {
     const { self } = this.#replica.membership
     for (const [number, known] of this.#keys) {
-      const isOver = known.parts.every(({ untilMs }) => nowMs >= untilMs)
+      const isOver = known.allotments.every(({ untilMs }) => nowMs >= untilMs)
       if (isOver && nowMs >= known.recalledUntilMs) this.#keys.delete(number)
       else if (this.ownerOf(known.hashHi, known.isPerRegion) !== self.id)
         known.growsFromMs = nowMs + ALLOTMENT_MS
     }
   }
 
-  /** The parts of the keys that `isMoved` selects, with all tokens that they can have by now. */
-  exportParts(
+  /**
+   * Lists the allotments of the keys that `isMoved` selects, for their next owner. Each has the
+   * most tokens that its holder can have by now.
+   */
+  exportAllotments(
     isMoved: (hashHi: number) => boolean,
     stateOf: (rule: string) => RuleState | undefined,
     nowMs: number,
   ): TransferredAllotment[] {
     return [...this.#keys.values()]
       .filter(({ hashHi, isPerRegion }) => !isPerRegion && isMoved(hashHi))
-      .flatMap(({ parts }) => parts)
-      .filter((part) => this.#mayBeInUse(part, nowMs))
-      .map((part) => {
-        const limits = stateOf(part.rule)?.rule.limits ?? []
+      .flatMap(({ allotments }) => allotments)
+      .filter((allotment) => this.#mayBeInUse(allotment, nowMs))
+      .map((allotment) => {
+        const limits = stateOf(allotment.rule)?.rule.limits ?? []
         const tokens = limits.map((limit, at) =>
-          Math.ceil(tokensOf(part, limit, at, nowMs) * TOKEN_PARTS),
+          Math.ceil(tokensOf(allotment, limit, at, nowMs) * TOKEN_PARTS),
         )
-        return { ...part, tokens, forMs: Math.min(ALLOTMENT_MS, part.untilMs - nowMs) }
+        return { ...allotment, tokens, forMs: Math.min(ALLOTMENT_MS, allotment.untilMs - nowMs) }
       })
   }
 
-  importPart({ forMs, ...transferred }: TransferredAllotment, nowMs: number): void {
+  importAllotment({ forMs, ...transferred }: TransferredAllotment, nowMs: number): void {
     const known = this.#ensureKey({ hi: transferred.hashHi, lo: transferred.hashLo }, false)
     if (known === undefined) return
-    const part = {
+    const allotment = {
       ...transferred,
       reportedMs: nowMs - ALLOTMENT_TRANSIT_MS,
       untilMs: nowMs + forMs,
     }
-    const same = known.parts.find(({ node, proxy }) => node === part.node && proxy === part.proxy)
-    if (same !== undefined && same.untilMs > part.untilMs) return
-    known.parts = [...known.parts.filter((other) => other !== same), part].slice(
+    const same = known.allotments.find(
+      ({ node, proxy }) => node === allotment.node && proxy === allotment.proxy,
+    )
+    if (same !== undefined && same.untilMs > allotment.untilMs) return
+    known.allotments = [...known.allotments.filter((other) => other !== same), allotment].slice(
       -KEY_ALLOTMENTS_MAX,
     )
   }
@@ -266,35 +300,52 @@ function isEnding({ demand, shareMin }: AllotmentReport): boolean {
   return demand === 0 && shareMin === 0
 }
 
-/** For each limit, the tokens that counts leave for this side of a split. Negative for a debt. */
+/**
+ * For each limit, the tokens that the key has left, reduced to the share of this side of a split.
+ * Negative if the key owes tokens.
+ */
 function tokensLeft(state: RuleState, key: KeyHash, share: LimitShare, nowMs: number): number[] {
-  // From now on this node keeps the exact level, also when other nodes admit the tokens.
+  // A check with cost 0 makes this node the key's decider. It then keeps the exact level, even if
+  // only holders admit tokens.
   decideWithShare(state, key, 0, share, nowMs)
   const used = state.exactUseOf(key, nowMs)
   const fraction = limitFraction(share.limit)
   return state.rule.limits.map(({ burst }, at) => fraction * (burst - (used[at] as number)))
 }
 
+/** For each limit, the tokens of `left` that are in none of these allotments. */
 function roomBeside(
-  parts: readonly GrantedAllotment[],
+  allotments: readonly GrantedAllotment[],
   { rule }: RuleState,
   left: readonly number[],
   nowMs: number,
 ): number[] {
   return rule.limits.map((limit, at) => {
-    return (left[at] as number) - sumOf(parts, (part) => tokensOf(part, limit, at, nowMs))
+    return (
+      (left[at] as number) - sumOf(allotments, (allotment) => tokensOf(allotment, limit, at, nowMs))
+    )
   })
 }
 
-/** What a holder has, or has admitted since its report. */
-function tokensOf(part: GrantedAllotment, limit: LimitPolicy, at: number, nowMs: number): number {
-  const refilled = refillPerMs(limit, part.share) * Math.max(0, nowMs - part.reportedMs)
-  return (part.tokens[at] ?? Math.max(0, ...part.tokens)) / TOKEN_PARTS + refilled
+/**
+ * The most tokens that a holder can have now, including those that it has used since its report.
+ */
+function tokensOf(
+  allotment: GrantedAllotment,
+  limit: LimitPolicy,
+  at: number,
+  nowMs: number,
+): number {
+  const refilled = refillPerMs(limit, allotment.share) * Math.max(0, nowMs - allotment.reportedMs)
+  return (allotment.tokens[at] ?? Math.max(0, ...allotment.tokens)) / TOKEN_PARTS + refilled
 }
 
 /**
- * How much of the rate regions get while the key owes tokens, so that the debt is paid. A level that
- * only late counts have raised then falls, too. A region without a share waits until it is paid.
+ * The fraction of the rate that regions get while the key owes tokens. The rest pays the debt.
+ *
+ * A small debt may only be the effect of late counts, so the fraction falls gradually: from 1
+ * without a debt to 0 at `lateTokens`. At 100/s, a debt of 50 tokens leaves 0.75. A region that has
+ * no share gets none until the debt is paid.
  */
 function fractionBesideDebt(
   { rule }: RuleState,
@@ -309,7 +360,10 @@ function fractionBesideDebt(
   return Math.min(...fractions)
 }
 
-/** Tokens of a window must be used in it. */
+/**
+ * How long an allotment may last. It ends with the window, because its tokens belong to that
+ * window.
+ */
 function untilWindowsEndMs({ rule, store }: RuleState, nowMs: number): number {
   const durations = rule.limits.map((_, at) => {
     return leaseDurationMs(store.limits[at] as Limit, ALLOTMENT_MS, nowMs)
@@ -317,7 +371,7 @@ function untilWindowsEndMs({ rule, store }: RuleState, nowMs: number): number {
   return Math.max(0, Math.min(ALLOTMENT_MS, ...durations))
 }
 
-/** The smallest of some amounts. */
-function wholeTokens(amounts: readonly number[]): number {
+/** The smallest of the amounts, rounded down and at least 0. */
+function leastWholeTokens(amounts: readonly number[]): number {
   return Math.max(0, Math.floor(Math.min(...amounts)))
 }

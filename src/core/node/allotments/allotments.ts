@@ -33,17 +33,26 @@ type Check = Pick<InFlightCheck, 'action' | 'cost' | 'modifiers'> & {
 }
 
 interface Report {
-  readonly part: HeldAllotment
+  readonly allotment: HeldAllotment
   readonly report: AllotmentReport
 }
 
 interface Request {
   readonly owner: NodeId
   readonly askedMs: number
-  readonly parts: readonly HeldAllotment[]
+  readonly allotments: readonly HeldAllotment[]
 }
 
-/** Both roles of a node: it renews the parts that it holds, and grants parts of its own keys. */
+/**
+ * An allotment is a share of the rate and burst of a key, for a few seconds. Its holder decides
+ * checks without asking the key's owner. A holder is a node that decides for its region, or an
+ * Envoy, for which a node acts.
+ *
+ * A node has both roles:
+ *
+ * - As a holder, it reports its demand to the owner about once a second, and gets a new grant.
+ * - As an owner, it answers these reports from its `AllotmentLedger`.
+ */
 export class Allotments implements AllotmentHandler {
   readonly ledger: AllotmentLedger
   readonly #limiter: Limiter
@@ -51,11 +60,12 @@ export class Allotments implements AllotmentHandler {
   readonly #modifiers: ModifierSource
   readonly #held = new Set<HeldAllotment>()
   readonly #ofRegion = new Map<number, RegionAllotment>()
-  /** Allotments without a first report. */
+  /** New allotments, whose first report has not been sent yet. */
   #added: HeldAllotment[] = []
   readonly #requests = new Map<number, Request>()
   #lastId: number
-  readonly #ownProxy: number
+  /** The Envoy number of this node's own allotments of keys that it shares with Envoys. */
+  readonly #ownEnvoyNumber: number
   #renewedMs = Number.NEGATIVE_INFINITY
 
   constructor(limiter: Limiter, replica: Replica, modifiers: ModifierSource) {
@@ -63,25 +73,29 @@ export class Allotments implements AllotmentHandler {
     this.#replica = replica
     this.#modifiers = modifiers
     this.ledger = new AllotmentLedger(replica)
-    // Grants for an earlier process of this node may still arrive.
+    // Grants for an earlier process of this node may still arrive. The ids start at a number that
+    // differs for each process, so that such a grant matches no request.
     this.#lastId = replica.membership.self.incarnation % 2 ** 31
-    this.#ownProxy = this.nextProxy()
+    this.#ownEnvoyNumber = this.nextEnvoyNumber()
   }
 
   get heldCount(): number {
     return this.#held.size
   }
 
-  /** Asks for the part and renews it from now on. False if this node holds too many. */
-  hold(part: HeldAllotment): boolean {
+  /** Asks for the allotment and renews it from now on. False if this node holds too many. */
+  hold(allotment: HeldAllotment): boolean {
     if (this.#held.size >= ALLOTMENTS_MAX) return false
-    this.#held.add(part)
-    this.#added.push(part)
+    this.#held.add(allotment)
+    this.#added.push(allotment)
     return true
   }
 
-  /** A number for `AllotmentReport.proxy` that no earlier process of this node is likely to have used. */
-  nextProxy(): number {
+  /**
+   * Returns a number by which the owner tells this node's Envoys apart. An earlier process of this
+   * node has probably not used it.
+   */
+  nextEnvoyNumber(): number {
     return ++this.#lastId
   }
 
@@ -103,25 +117,33 @@ export class Allotments implements AllotmentHandler {
   }
 
   /**
-   * Decides a check by the part of this node. Undefined if the owner must decide it. `isLikeProxy`: the
-   * part is not for a region, but for the checks of a key that proxies share.
+   * Decides a check by this node's allotment of the key, and asks for one if there is none. Returns
+   * undefined if the allotment cannot decide the check.
+   *
+   * `competesWithEnvoys`: the allotment is not that of a region. This node owns the key, and needs
+   * a share for its checks because Envoys divide the key's rate among themselves.
    */
   decide(
     state: RuleState,
     key: KeyHash,
     cost: number,
     nowMs: number,
-    isLikeProxy = false,
+    competesWithEnvoys = false,
   ): Decision | undefined {
     if (this.#replica.membership.self.state !== 'active') return undefined
-    let part = this.regionAllotment(key)
-    if (part?.state !== state || (part.proxy !== NO_PROXY) !== isLikeProxy) {
-      if (part !== undefined) this.#release(part)
-      part = new RegionAllotment(state, key, isLikeProxy ? this.#ownProxy : NO_PROXY, nowMs)
-      if (!this.hold(part)) return undefined
-      this.#ofRegion.set(keyNumber(key), part)
+    let allotment = this.regionAllotment(key)
+    if (allotment?.state !== state || (allotment.proxy !== NO_PROXY) !== competesWithEnvoys) {
+      if (allotment !== undefined) this.#release(allotment)
+      allotment = new RegionAllotment(
+        state,
+        key,
+        competesWithEnvoys ? this.#ownEnvoyNumber : NO_PROXY,
+        nowMs,
+      )
+      if (!this.hold(allotment)) return undefined
+      this.#ofRegion.set(keyNumber(key), allotment)
     }
-    return part.decide(cost, nowMs)
+    return allotment.decide(cost, nowMs)
   }
 
   /**
@@ -163,31 +185,36 @@ export class Allotments implements AllotmentHandler {
   }
 
   /**
-   * The parts of the key that other nodes and proxies may be using. An owner that is alone needs no part,
-   * and returns its own.
+   * Returns the allotments of the key that other nodes and Envoys may be using. If there are none,
+   * the owner has the whole key again, and this method also ends its own allotment.
    */
   otherAllotments(key: KeyHash, nowMs: number): readonly GrantedAllotment[] {
-    const parts = this.ledger.allotmentsOf(key, nowMs)
+    const allotments = this.ledger.allotmentsOf(key, nowMs)
     const { id } = this.#replica.membership.self
-    const own = parts.filter(
-      ({ node, proxy }) => node === id && [NO_PROXY, this.#ownProxy].includes(proxy),
+    const own = allotments.filter(
+      ({ node, proxy }) => node === id && [NO_PROXY, this.#ownEnvoyNumber].includes(proxy),
     )
-    const others = parts.filter(
-      (part) => !own.includes(part) && (part.share > 0 || part.tokens.some(Boolean)),
+    const others = allotments.filter(
+      (allotment) =>
+        !own.includes(allotment) && (allotment.share > 0 || allotment.tokens.some(Boolean)),
     )
     if (others.length > 0 || own.length === 0) return others
     const held = this.regionAllotment(key)
     if (held !== undefined) this.#release(held)
-    for (const part of own) this.ledger.remove(key, part)
+    for (const allotment of own) this.ledger.remove(key, allotment)
     return others
   }
 
-  #release(part: HeldAllotment): void {
-    this.#held.delete(part)
-    if (this.regionAllotment(part.key) === part) this.#ofRegion.delete(keyNumber(part.key))
+  #release(allotment: HeldAllotment): void {
+    this.#held.delete(allotment)
+    if (this.regionAllotment(allotment.key) === allotment)
+      this.#ofRegion.delete(keyNumber(allotment.key))
   }
 
-  /** Sends the reports that are due. Those of new parts leave at once, the others together. */
+  /**
+   * Sends the reports that are due. The first report of an allotment leaves at once. Renewals are
+   * collected for `IDLE_TICK_MS`, so that they share frames.
+   */
   flush(nowMs: number): void {
     if (this.#held.size + this.ledger.keyCount + this.#requests.size === 0) return
     const isRenewal = Math.abs(nowMs - this.#renewedMs) >= IDLE_TICK_MS
@@ -209,21 +236,21 @@ export class Allotments implements AllotmentHandler {
     }
   }
 
-  #takeReports(parts: Iterable<HeldAllotment>, nowMs: number): Map<NodeId, Report[]> {
+  #takeReports(allotments: Iterable<HeldAllotment>, nowMs: number): Map<NodeId, Report[]> {
     const { regions } = this.#replica
     const byOwner = new Map<NodeId, Report[]>()
-    for (const part of parts) {
-      if (nowMs < part.dueMs || !this.#held.has(part)) continue
-      part.dueMs = nowMs + ALLOTMENT_RENEWAL_MS
-      part.requestId = undefined
-      const report = part.report(nowMs)
-      if (report === undefined) this.#release(part)
+    for (const allotment of allotments) {
+      if (nowMs < allotment.dueMs || !this.#held.has(allotment)) continue
+      allotment.dueMs = nowMs + ALLOTMENT_RENEWAL_MS
+      allotment.requestId = undefined
+      const report = allotment.report(nowMs)
+      if (report === undefined) this.#release(allotment)
       const isPerRegion =
         report !== undefined && this.#limiter.rule(report.rule)?.isPerRegion === true
-      const owner = this.ledger.ownerOf(part.key.hi, isPerRegion)
+      const owner = this.ledger.ownerOf(allotment.key.hi, isPerRegion)
       if (report === undefined || owner === undefined || !regions.knowsRegions(owner)) continue
       const reports = byOwner.get(owner) ?? []
-      reports.push({ part, report })
+      reports.push({ allotment, report })
       byOwner.set(owner, reports)
     }
     return byOwner
@@ -233,8 +260,12 @@ export class Allotments implements AllotmentHandler {
     const { membership } = this.#replica
     const id = ++this.#lastId
     const reports = some.map(({ report }) => report)
-    for (const { part } of some) part.requestId = id
-    this.#requests.set(id, { owner, askedMs: nowMs, parts: some.map(({ part }) => part) })
+    for (const { allotment } of some) allotment.requestId = id
+    this.#requests.set(id, {
+      owner,
+      askedMs: nowMs,
+      allotments: some.map(({ allotment }) => allotment),
+    })
     if (owner === membership.self.id) {
       this.#onGrants(owner, this.#grant(owner, id, reports, nowMs), nowMs)
     } else if (membership.isLinked(owner)) {
@@ -249,7 +280,7 @@ export class Allotments implements AllotmentHandler {
   receive(from: NodeId, message: AllotmentMessage, nowMs: number): void {
     if (message.type === 'part-grant') this.#onGrants(from, message, nowMs)
     else if (message.type === 'part-transfer') {
-      for (const part of message.parts) this.ledger.importPart(part, nowMs)
+      for (const allotment of message.parts) this.ledger.importAllotment(allotment, nowMs)
     } else if (message.reports.length > 0) {
       this.#replica.send(from, this.#grant(from, message.id, message.reports, nowMs))
     }
@@ -272,17 +303,17 @@ export class Allotments implements AllotmentHandler {
     const request = this.#requests.get(id)
     if (request?.owner !== from) return
     this.#requests.delete(id)
-    for (const [at, part] of request.parts.entries()) {
+    for (const [at, allotment] of request.allotments.entries()) {
       const grant = grants[at]
-      if (part.requestId !== id || grant === undefined) continue
-      part.requestId = undefined
-      part.onGrant(grant, request.askedMs, nowMs)
+      if (allotment.requestId !== id || grant === undefined) continue
+      allotment.requestId = undefined
+      allotment.onGrant(grant, request.askedMs, nowMs)
     }
   }
 
   transfer(isMoved: (hashHi: number) => boolean, nowMs: number): AllotmentTransferMessage[] {
-    const all = this.ledger.exportParts(isMoved, (rule) => this.#limiter.rule(rule), nowMs)
-    return inFrames(all).map((parts) => ({ type: 'part-transfer', parts }))
+    const all = this.ledger.exportAllotments(isMoved, (rule) => this.#limiter.rule(rule), nowMs)
+    return inFrames(all).map((allotments) => ({ type: 'part-transfer', parts: allotments }))
   }
 }
 

@@ -5,14 +5,14 @@ import {
 
 export type Claim = Pick<AllotmentReport, 'share' | 'demand' | 'shareMin'>
 
-/** A holder with less than this part of its fair share gets more from the others. */
+/** A holder with less than this fraction of its fair share gets more from the others. */
 export const TOLERANCE = 0.9
 
 /**
- * The share that a holder should have of `pool`. `claims` are those of all holders.
+ * The share of `pool` that a holder should have. `claims` are those of all holders.
  *
- * A moving share is unused for a moment. So a holder that needs all of its share keeps it, while no
- * other one has much less than is fair.
+ * While a share moves to another holder, neither can use it. So a holder that uses all of its share
+ * keeps it, even above its fair share, until another holder falls below `TOLERANCE`.
  */
 export function targetShare(own: Claim, claims: readonly Claim[], pool: number): number {
   const fairShare = fairShares(claims, pool)
@@ -24,7 +24,8 @@ export function targetShare(own: Claim, claims: readonly Claim[], pool: number):
 
 /**
  * Each holder gets its minimum. The rest is divided by demand, so that a check has the same chance
- * everywhere. What no holder needs is divided equally, and one such part stays free for a newcomer.
+ * everywhere. What no holder needs is divided equally, and one such portion stays free for a
+ * newcomer.
  */
 function fairShares(claims: readonly Claim[], pool: number): (claim: Claim) => number {
   const minimumOf = ({ shareMin }: Claim) => Math.min(shareMin, pool / claims.length)

@@ -12,7 +12,9 @@ import { demandShare, type HeldAllotment, mostTokens, slowestRate } from './held
 
 /** Envoy reports its usage this often. */
 export const REPORT_MS = 5_000
-/** A proxy without demand keeps this share, so that its first requests need not wait for a report. */
+/**
+ * An Envoy without demand keeps this share, so that its first requests need not wait for a report.
+ */
 const SHARE_MIN = WHOLE_SHARE / 100
 /**
  * A demand is measured for at least the time in which the limit refills so many tokens. Envoy loses
@@ -21,30 +23,36 @@ const SHARE_MIN = WHOLE_SHARE / 100
 const MEASURED_TOKENS = 100
 const MEASURED_MS_MIN = 2_000
 
-/** The part of a key that this node holds for one proxy, which refills it by itself. */
+/** The allotment of a key that this node holds for one Envoy, which refills it by itself. */
 export class EnvoyAllotment implements HeldAllotment {
-  /** With the limits that the key has at present. */
+  /** The rule, with the limits that the key has at present. */
   rule: Rule
   readonly key: KeyHash
   dueMs: number
   requestId: number | undefined
-  /** The last one. Undefined before the first. */
+  /** The last grant of the owner. Undefined before the first. */
   grant: AllotmentGrant | undefined
   untilMs = Number.NEGATIVE_INFINITY
-  /** The proxy gets no further assignment of this part. */
+  /** If true, the Envoy gets no further assignment, and the allotment is being returned. */
   isClosed = false
-  readonly #proxy: number
+  readonly #envoyNumber: number
   readonly #onGrant: (followedMs: number | undefined) => void
-  /** Until it is measured, each proxy may need everything. */
+  /** Until it is measured, each Envoy may need everything. */
   #demand = WHOLE_SHARE
   #measured = { requests: 0, ms: 0 }
-  /** What the proxy may still use, because it confirms nothing. */
+  /**
+   * Shares that were sent to the Envoy and have not expired. Envoy does not confirm an assignment,
+   * so it may still use any of them.
+   */
   #assigned: { readonly share: number; readonly untilMs: number }[] = []
-  /** Since when it has much less than is fair. */
+  /** Since when the share is much smaller than it should be. Undefined if it is not. */
   #inNeedMs: number | undefined
   #isReturned = false
 
-  /** `onGrant`: with the time that the part has taken to follow a higher demand, if it just has. */
+  /**
+   * `onGrant` is called after each grant. If this grant ends a time with too small a share,
+   * `followedMs` is the length of that time.
+   */
   constructor(
     { rule, key, proxy }: { readonly rule: Rule; readonly key: KeyHash; readonly proxy: number },
     onGrant: (followedMs: number | undefined) => void,
@@ -52,17 +60,17 @@ export class EnvoyAllotment implements HeldAllotment {
   ) {
     this.rule = rule
     this.key = key
-    this.#proxy = proxy
+    this.#envoyNumber = proxy
     this.#onGrant = onGrant
     this.dueMs = nowMs
   }
 
-  /** The smallest of all limits. */
+  /** The smallest burst of the rule's limits. */
   get burst(): number {
     return Math.min(...this.rule.limits.map(({ burst }) => burst))
   }
 
-  /** Including this one. */
+  /** Number of holders of the key, including this one. */
   get holders(): number {
     return Math.max(1, this.grant?.holders ?? 1)
   }
@@ -83,7 +91,7 @@ export class EnvoyAllotment implements HeldAllotment {
     this.dueMs = nowMs
   }
 
-  /** The proxy is sent the present share, for this time. */
+  /** Records that the present share is sent to the Envoy, and is valid for `forMs`. */
   recordAssignment(forMs: number, nowMs: number): void {
     const untilMs = nowMs + forMs + ALLOTMENT_TRANSIT_MS
     const share = this.grant?.share ?? 0
@@ -98,14 +106,14 @@ export class EnvoyAllotment implements HeldAllotment {
     const share = Math.max(granted, ...this.#assigned.map((one) => one.share))
     this.#isReturned = this.isClosed && share === 0
     const { name, limits } = this.rule
-    // The proxy can have its burst, and what it has admitted since its last report.
+    // The Envoy can have its burst, and what it has admitted since its last report.
     const unreported = (slowestRate(limits) * REPORT_MS * share) / WHOLE_SHARE
     const tokens = unreported + this.burst / this.holders
     return {
       rule: name,
       hashHi: this.key.hi,
       hashLo: this.key.lo,
-      proxy: this.#proxy,
+      proxy: this.#envoyNumber,
       share,
       tokens: limits.map(() => Math.ceil(tokens * TOKEN_PARTS)),
       demand: this.isClosed ? 0 : this.#demand,
@@ -116,7 +124,8 @@ export class EnvoyAllotment implements HeldAllotment {
   onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void {
     this.grant = grant
     this.untilMs = askedMs + grant.forMs
-    // Another proxy gets a share as soon as the owner knows that its last assignment has ended.
+    // Reports again as soon as a larger assignment expires. Only then can the owner give the
+    // difference to another Envoy.
     const larger = this.#assigned.filter(({ share }) => share > grant.share)
     this.dueMs = Math.min(askedMs + ALLOTMENT_RENEWAL_MS, ...larger.map(({ untilMs }) => untilMs))
     const isInNeed = grant.share < TOLERANCE * Math.min(grant.target, this.#demand)

@@ -4,7 +4,7 @@ import type { Rule } from '../../limiter/policy.ts'
 import type { EnvoyAllotment } from './envoy-allotment.ts'
 import { slowestRate } from './held-allotment.ts'
 
-/** What a proxy may admit by itself. It refills `tokensPerFill / fillSeconds` continuously. */
+/** What an Envoy may admit by itself. It refills `tokensPerFill / fillSeconds` continuously. */
 export interface Assignment {
   readonly forSeconds: number
   readonly limit: {
@@ -14,24 +14,30 @@ export interface Assignment {
   }
 }
 
-/** Longer: a proxy outlasts a longer silence of its node, but a share moves later to another one. */
+/**
+ * How long an assignment is valid. With a longer time, an Envoy keeps its limit during a longer
+ * silence of its node, but a share takes longer to move to another Envoy.
+ */
 export const ASSIGNMENT_SECONDS = 3
 /** A bucket without requests is forgotten after this time, unless its key has used much. */
 export const BUCKET_IDLE_MS = 30_000
 const SECOND_MS = 1_000
 const UINT32_MAX = 0xffff_ffff
 
-/** One token bucket in a proxy. It has the lowest rate and burst of the parts of all its rules. */
+/**
+ * One token bucket in an Envoy. It has the lowest rate and burst of the allotments of all its
+ * rules.
+ */
 export class EnvoyBucket {
-  readonly parts: readonly EnvoyAllotment[]
-  /** The last one that was sent. */
+  readonly allotments: readonly EnvoyAllotment[]
+  /** The last assignment that was sent. */
   assignment: Assignment | undefined
   #assignedMs = Number.NEGATIVE_INFINITY
   #usedMs: number
   #burstMax: number | undefined
 
-  constructor(parts: readonly EnvoyAllotment[], nowMs: number) {
-    this.parts = parts
+  constructor(allotments: readonly EnvoyAllotment[], nowMs: number) {
+    this.allotments = allotments
     this.#usedMs = nowMs
   }
 
@@ -41,80 +47,101 @@ export class EnvoyBucket {
     return tokensPerFill / fillSeconds
   }
 
-  /** `rules`: for each part, with the limits that its key has now. A reload creates equal ones anew. */
+  /**
+   * `rules` has one rule for each allotment, with the limits that its key has now. A reload creates
+   * new objects for unchanged rules, so the bursts are compared: only a new burst lets the bucket
+   * grow.
+   */
   setRules(rules: readonly Rule[]): void {
-    for (const [at, part] of this.parts.entries()) {
-      const { burst } = part
-      part.rule = rules[at] ?? part.rule
-      if (part.burst !== burst) this.#burstMax &&= Number.POSITIVE_INFINITY
+    for (const [at, allotment] of this.allotments.entries()) {
+      const { burst } = allotment
+      allotment.rule = rules[at] ?? allotment.rule
+      if (allotment.burst !== burst) this.#burstMax &&= Number.POSITIVE_INFINITY
     }
   }
 
   recordUsage(requests: number, elapsedMs: number, nowMs: number): void {
     if (requests > 0) this.#usedMs = nowMs
-    for (const part of this.parts) part.recordUsage(requests, elapsedMs, nowMs)
+    for (const allotment of this.allotments) allotment.recordUsage(requests, elapsedMs, nowMs)
   }
 
-  /** A new bucket starts full, so the key must have refilled before the proxy may forget this one. */
+  /**
+   * Whether the Envoy may forget this bucket. A new bucket would start full, so the key must have
+   * refilled half of its burst first.
+   */
   isIdle(nowMs: number): boolean {
     const hasRoom = ({ left, burst }: EnvoyAllotment) => left >= burst / 2
-    return nowMs - this.#usedMs >= BUCKET_IDLE_MS && this.parts.every(hasRoom)
+    return nowMs - this.#usedMs >= BUCKET_IDLE_MS && this.allotments.every(hasRoom)
   }
 
   /**
    * The assignment to send now: each second, and at once after a change. Undefined if none is due, or
-   * if a part would end before it. `percentOf`: how much of an adaptive limit applies.
+   * if an allotment would end before it. `percentOf`: how much of an adaptive limit applies.
    */
   takeAssignment(
-    percentOf: (part: EnvoyAllotment) => number,
+    percentOf: (allotment: EnvoyAllotment) => number,
     nowMs: number,
   ): Assignment | undefined {
-    const untilMs = Math.min(...this.parts.map((part) => part.untilMs)) - ALLOTMENT_TRANSIT_MS
+    const untilMs =
+      Math.min(...this.allotments.map((allotment) => allotment.untilMs)) - ALLOTMENT_TRANSIT_MS
     const forSeconds = Math.min(ASSIGNMENT_SECONDS, Math.floor((untilMs - nowMs) / SECOND_MS))
     if (forSeconds < 1) return undefined
     const limit = { burst: this.#burst(), ...this.#refill(percentOf) }
     const former = this.assignment?.limit
     const isSame = former?.burst === limit.burst && former.tokensPerFill === limit.tokensPerFill
     if (isSame && nowMs - this.#assignedMs < ALLOTMENT_RENEWAL_MS) return undefined
-    for (const part of this.parts) part.recordAssignment(forSeconds * SECOND_MS, nowMs)
+    for (const allotment of this.allotments)
+      allotment.recordAssignment(forSeconds * SECOND_MS, nowMs)
     this.#assignedMs = nowMs
     this.#burstMax = limit.burst
     this.assignment = { forSeconds, limit }
     return this.assignment
   }
 
-  /** In the time of one fill, the whole limit refills a million tokens. It changes only with the limits. */
-  #refill(percentOf: (part: EnvoyAllotment) => number): Omit<Assignment['limit'], 'burst'> {
+  /**
+   * Expresses the allotted rate as Envoy needs it: whole tokens per fill interval. The interval is
+   * the time in which the full limit refills a million tokens, so that a share, which is in
+   * millionths, loses almost nothing by rounding. A quarter of 100/s is 250,000 tokens in 10,000 s.
+   * The interval changes only with the limits.
+   */
+  #refill(percentOf: (allotment: EnvoyAllotment) => number): Omit<Assignment['limit'], 'burst'> {
     const perSecond = ({ rule }: EnvoyAllotment) => SECOND_MS * slowestRate(rule.limits)
-    const exactSeconds = WHOLE_SHARE / Math.min(...this.parts.map(perSecond))
+    const exactSeconds = WHOLE_SHARE / Math.min(...this.allotments.map(perSecond))
     const fillSeconds = Math.min(UINT32_MAX, Math.ceil(exactSeconds))
-    const rates = this.parts.map((part) => {
-      return (perSecond(part) * (part.grant?.share ?? 0) * percentOf(part)) / (WHOLE_SHARE * 100)
+    const rates = this.allotments.map((allotment) => {
+      return (
+        (perSecond(allotment) * (allotment.grant?.share ?? 0) * percentOf(allotment)) /
+        (WHOLE_SHARE * 100)
+      )
     })
     const tokens = Math.floor(Math.min(...rates) * fillSeconds)
     const former = this.assignment?.limit
-    // Envoy ignores a change of only the time.
+    // Envoy ignores an assignment in which only the interval differs, so the tokens must differ,
+    // too.
     const isIgnored = former?.tokensPerFill === tokens && former.fillSeconds !== fillSeconds
     return { tokensPerFill: isIgnored ? Math.max(0, tokens - 1) : tokens, fillSeconds }
   }
 
   /**
-   * An equal part of the burst, and at first of what the key has left. It grows only with the limit: Envoy keeps the
-   * ratio of its tokens, so it would get new ones.
+   * Each holder gets an equal portion of the burst. A new bucket starts full, so it gets only its
+   * portion of the tokens that the key has left.
+   *
+   * Afterwards the burst does not grow, unless the limit changes. Envoy keeps a bucket equally full
+   * when its size changes: 5 of 10 tokens would become 10 of 20, and 5 of them were never granted.
    */
   #burst(): number {
     const former = this.#burstMax
-    const bursts = this.parts.map(({ burst, left, holders }) => {
+    const bursts = this.allotments.map(({ burst, left, holders }) => {
       return Math.floor((former === undefined ? left : burst) / holders)
     })
     return Math.max(1, Math.min(former ?? Number.POSITIVE_INFINITY, ...bursts))
   }
 
-  /** Returns the parts when the last assignment has ended. */
+  /** Gives the allotments back. The owner gets each share when its last assignment has expired. */
   close(): void {
-    for (const part of this.parts) {
-      part.isClosed = true
-      part.dueMs = 0
+    for (const allotment of this.allotments) {
+      allotment.isClosed = true
+      allotment.dueMs = 0
     }
   }
 }

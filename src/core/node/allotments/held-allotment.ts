@@ -8,33 +8,37 @@ import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 
-/** A part that this node holds or asks for. `Allotments` renews it. */
+/** An allotment that this node holds or asks for. `Allotments` renews it. */
 export interface HeldAllotment {
   readonly key: KeyHash
   /** When to send the next report. */
   dueMs: number
   /** The request with the last report, until it is answered. Answers to former ones are ignored. */
   requestId: number | undefined
-  /** Undefined if the part is not needed any more. */
+  /** Undefined if the allotment is not needed any more. */
   report(nowMs: number): AllotmentReport | undefined
   onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void
 }
 
-/** 53 bits of the hash, which includes the rule. */
+/** A key for a `Map`: 53 bits of the hash, which already depends on the rule. */
 export function keyNumber({ hi, lo }: KeyHash): number {
   return hi * 2 ** 21 + (lo >>> 11)
 }
 
-/** How fast a part gets tokens by itself. Windows do not refill. */
+/** Tokens per millisecond that an allotment with this share refills. 0 for windows. */
 export function refillPerMs({ rate, algorithm }: LimitPolicy, share: number): number {
   const isBucket = algorithm === undefined || algorithm.type.endsWith('bucket')
   return isBucket ? (rate.count * share) / (rate.periodMs * WHOLE_SHARE) : 0
 }
 
-/** A part without a check for this time is renewed only this often. */
+/** An allotment that has had no check for this time is renewed at this longer interval. */
 export const IDLE_RENEWAL_MS = ALLOTMENT_MS / 2
 
-/** The key may be full while a part is empty, but no client expects a reset before its retry. */
+/**
+ * A refusal because of allotments. The key may have all its tokens while one allotment is empty.
+ * Its `resetMs` would then be 0, so it is raised to `retryAfterMs`: clients expect no reset before
+ * the retry.
+ */
 export function refusal(
   {
     limit,
@@ -47,14 +51,20 @@ export function refusal(
   return { type: 'refused', reason: 'over_limit', ...numbers }
 }
 
-/** Counts arrive late, so a level may be too high by what refills in this time. */
+/**
+ * The counts of holders reach the owner late, so its level may be too high by what refills in this
+ * time.
+ */
 const LATE_COUNTS_MS = 2 * ALLOTMENT_RENEWAL_MS
 
 export function lateTokens(limit: LimitPolicy): number {
   return refillPerMs(limit, WHOLE_SHARE) * LATE_COUNTS_MS
 }
 
-/** For each limit, the most tokens that holders with this share may have. They return the rest. */
+/**
+ * For each limit, the most tokens that a holder with this share may have: its share of what the key
+ * has left. It drops any further tokens.
+ */
 export function mostTokens(
   limits: readonly LimitPolicy[],
   left: readonly number[],
@@ -66,7 +76,10 @@ export function mostTokens(
   })
 }
 
-/** Whether the key has room for a check, but its parts may never have: the owner must decide it. */
+/**
+ * Whether the key has room for a check that an allotment may never have room for. This is assumed
+ * above half of an equal portion: with 100 tokens and 5 holders, for a cost above 10.
+ */
 export function needsWholeKey(
   limits: readonly LimitPolicy[],
   { left, holders }: Pick<AllotmentGrant, 'left' | 'holders'>,
@@ -81,7 +94,7 @@ export function slowestRate(limits: readonly LimitPolicy[]): number {
   return Math.min(...limits.map(({ rate }) => rate.count / rate.periodMs))
 }
 
-/** A demand as `AllotmentReport.demand`. */
+/** Converts a demand to the unit of reports: millionths of the slowest rate. */
 export function demandShare(tokensPerMs: number, limits: readonly LimitPolicy[]): number {
   return Math.min(DEMAND_MAX, Math.ceil((tokensPerMs / slowestRate(limits)) * WHOLE_SHARE))
 }

@@ -28,12 +28,18 @@ import {
 const DEMAND_DECAY_MS = 1_000
 /** With less than this share of its tokens left, a holder asks for those that the owner has. */
 const LOW_SHARE = 0.25
-/** A smaller loss of a share is confirmed with the next renewal. */
+/**
+ * A holder that loses more than this share reports it at once. A smaller loss waits for the next
+ * renewal.
+ */
 const RETURNED_SHARE_MIN = WHOLE_SHARE / 100
 
 /**
- * The part of a key by which this node decides: a small bucket for each limit. With a `proxy` number it
- * refills like the part of a proxy, also for windows.
+ * The allotment by which this node decides checks of a key: a small bucket for each limit.
+ *
+ * Usually it is the allotment of this node's region. With an Envoy number it is that of an owner
+ * which shares the key with Envoys. Then it refills continuously like their buckets, even if the
+ * limit is a window.
  */
 export class RegionAllotment implements HeldAllotment {
   readonly state: RuleState
@@ -48,10 +54,15 @@ export class RegionAllotment implements HeldAllotment {
   readonly #tokens: number[]
   #tokensMs: number
   #lowTokens = 0
-  /** What the owner may still have. */
+  /**
+   * Tokens that are in no allotment, by the last grant. While there are some, checks that this
+   * allotment has no tokens for go to the owner.
+   */
   #spare = 0
   #demand = 0
-  /** The highest cost since the last report, and that before it. */
+  /**
+   * The highest cost since the last report. `#formerCost` is that of the last interval with checks.
+   */
   #cost = 0
   #formerCost = 0
   #checkedMs: number
@@ -67,7 +78,7 @@ export class RegionAllotment implements HeldAllotment {
     this.dueMs = this.#tokensMs = this.#checkedMs = this.#askedMs = nowMs
   }
 
-  /** In millionths. */
+  /** The present share, in millionths. 0 after the allotment has ended. */
   share(nowMs: number): number {
     return nowMs < this.#untilMs ? this.#share : 0
   }
@@ -76,6 +87,7 @@ export class RegionAllotment implements HeldAllotment {
   decide(cost: number, nowMs: number): Decision | undefined {
     this.#recordDemand(cost, nowMs)
     this.#refill(nowMs)
+    // The burst of this allotment is too small for the check, or nothing is granted yet.
     if (this.share(nowMs) * this.state.costMax < cost * WHOLE_SHARE) return undefined
     const least = Math.min(...this.#tokens)
     const isLow = least - cost < this.#lowTokens && this.#spare > 0
@@ -88,6 +100,7 @@ export class RegionAllotment implements HeldAllotment {
   }
 
   #admit(cost: number, least: number, nowMs: number): Decision {
+    // The allotment has decided already. A penalty counts the tokens without deciding again.
     const counted = this.state.adjust('penalise', this.key, cost, nowMs)
     if (counted.type === 'refused' && counted.reason === 'overloaded') return counted
     const tokens = this.#tokens
@@ -97,9 +110,13 @@ export class RegionAllotment implements HeldAllotment {
     return { type: 'allowed', limit, remaining, resetMs, delayMs: 0 }
   }
 
-  /** A window that has room elsewhere may give this part more with its next renewal. */
+  /**
+   * A bucket waits until it has refilled the missing tokens. A window that is used up waits for its
+   * end. Any other window waits for the next renewal, which may bring more tokens.
+   */
   #refuse(cost: number, least: number, nowMs: number): Decision {
-    // Unlike a check, this does not end the share of a split.
+    // A refund of 0 tokens only reads the numbers. A check with cost 0 would also remove the key's
+    // partition multiplier.
     const { limit, remaining, resetMs } = this.state.adjust('refund', this.key, 0, nowMs)
     const waits = this.#limits.map((policy, at) => {
       const missing = cost - (this.#tokens[at] as number)
@@ -122,7 +139,9 @@ export class RegionAllotment implements HeldAllotment {
     return this.#demand * Math.exp(Math.min(0, this.#checkedMs - nowMs) / DEMAND_DECAY_MS)
   }
 
-  /** The tokens of a part that has ended are lost, because the owner may have given them away. */
+  /**
+   * The tokens of an allotment that has ended are lost, because the owner may have given them away.
+   */
   #refill(nowMs: number): void {
     const elapsedMs = Math.max(0, nowMs - this.#tokensMs)
     const share = this.share(nowMs)
@@ -166,13 +185,15 @@ export class RegionAllotment implements HeldAllotment {
     this.#untilMs = askedMs + forMs
     this.#spare = spare
     for (const [at, tokens] of this.#tokens.entries()) {
-      // A fraction of a token is kept: a slow part would never complete one.
+      // The fraction of a token is kept. Otherwise a slow allotment would lose it with each grant,
+      // and never reach a whole token.
       this.#tokens[at] = Math.min(tokens + (added[at] ?? 0), (tokensMax[at] ?? 0) + (tokens % 1))
     }
     this.#lowTokens = LOW_SHARE * Math.min(...this.#tokens)
     const isIdle = nowMs - this.#checkedMs > IDLE_RENEWAL_MS
     const renewalMs = askedMs + Math.min(forMs, isIdle ? IDLE_RENEWAL_MS : ALLOTMENT_RENEWAL_MS)
-    // The owner gives a share to another holder only when it knows that this one has stopped.
+    // A lost share is reported at once: the owner gives it to another holder only when it knows
+    // that this one has stopped using it.
     this.dueMs = isSmaller ? nowMs : renewalMs
   }
 }

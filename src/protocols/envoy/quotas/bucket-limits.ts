@@ -10,7 +10,7 @@ import { prepareCheck } from '../descriptor-check.ts'
 import { factsOf } from '../envoy-limits.ts'
 import type { BucketId } from '../quota-protocol.ts'
 
-/** A key whose limits apply to a bucket. `rule`: the core rule that counts it. */
+/** A key whose limits apply to a bucket. `rule` is the name of its counter. */
 export interface CountedKey extends Pick<CheckRequest, 'rule' | 'key' | 'limits'> {
   /** The name in the rules file. */
   readonly name: string

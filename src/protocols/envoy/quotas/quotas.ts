@@ -55,12 +55,12 @@ export class Quotas implements QuotaService {
   list(): Quota[] {
     return [...this.#gateways].flatMap(({ address: gateway, limited }) => {
       return [...limited.values()].flatMap(({ keys, bucket, allowed, denied }) => {
-        const { rate, assignment, parts } = bucket
+        const { rate, assignment, allotments } = bucket
         const used = { gateway, rate, burst: assignment?.limit.burst ?? 0, allowed, denied }
         return keys.flatMap(({ name: rule, key }, at) => {
-          // The limits of a region are a second part of the same rule.
+          // The limits of a region are a second allotment of the same rule.
           if (keys[at - 1]?.name === rule) return []
-          return { rule, key, share: (parts[at]?.grant?.share ?? 0) / WHOLE_SHARE, ...used }
+          return { rule, key, share: (allotments[at]?.grant?.share ?? 0) / WHOLE_SHARE, ...used }
         })
       })
     })

@@ -165,7 +165,7 @@ export class StreamQuotas implements QuotaSession {
       const place = {
         rule: state.rule,
         key: state.hash(counted.key),
-        proxy: core.allotments.nextProxy(),
+        proxy: core.allotments.nextEnvoyNumber(),
       }
       const part = new EnvoyAllotment(place, onGrant, nowMs)
       return core.allotments.hold(part) ? [part] : []
@@ -198,7 +198,7 @@ export class StreamQuotas implements QuotaSession {
     }
     const cost = Math.min(allowed, COUNT_MAX)
     for (const [at, { key }] of limited.keys.entries()) {
-      const { name: rule, limits } = (limited.bucket.parts[at] as EnvoyAllotment).rule
+      const { name: rule, limits } = (limited.bucket.allotments[at] as EnvoyAllotment).rule
       const isSlow = limits.some((one) => one.burst / slowestRate([one]) >= COUNTED_REFILL_MS_MIN)
       if (isSlow && cost > 0) void node.backend.adjust('penalise', { rule, key, cost })
     }
