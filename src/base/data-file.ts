@@ -1,9 +1,69 @@
-import { access, constants, type FileHandle, open, rename } from 'node:fs/promises'
+import { access, constants, type FileHandle, open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
 const REJECTED_FILES_MAX = 9
 /** Only the owner may read the data of a node: keys and their usage. */
 export const DATA_FILE_MODE = 0o600
+/** A sync fails with these codes if the user may not read the folder, or the file system cannot do it. */
+const UNSYNCABLE_FOLDER_CODES = ['EACCES', 'EPERM', 'EINVAL', 'ENOTSUP']
+
+export interface ReplacementOptions {
+  /** Added to the path to name the temporary file. Default: `.tmp`. */
+  readonly suffix?: string
+  /** Whether each write goes to the end of the file, even after it was truncated. Default: false. */
+  readonly isAppendOnly?: boolean
+}
+
+/**
+ * Replaces or creates a file with what `write` writes. After a crash of the process or the machine,
+ * the file has either its old content or all of the new one. When the promise resolves, the new
+ * content is on the disk.
+ */
+export async function replaceFile(
+  path: string,
+  write: (handle: FileHandle) => Promise<void>,
+  options?: ReplacementOptions,
+): Promise<void> {
+  const handle = await replaceFileAndKeepOpen(
+    path,
+    async (file, commit) => {
+      await write(file)
+      await commit()
+    },
+    options,
+  )
+  await handle.close()
+}
+
+/**
+ * The same for a file that stays in use, such as a log. `write` must call `commit` once, and so
+ * chooses the moment at which the new file gets its name. The caller closes the returned handle,
+ * unless the promise rejects.
+ */
+export async function replaceFileAndKeepOpen(
+  path: string,
+  write: (handle: FileHandle, commit: () => Promise<void>) => Promise<void>,
+  { suffix = '.tmp', isAppendOnly = false }: ReplacementOptions = {},
+): Promise<FileHandle> {
+  const temporaryPath = `${path}${suffix}`
+  const { O_WRONLY, O_CREAT, O_TRUNC, O_APPEND } = constants
+  const flags = O_WRONLY | O_CREAT | O_TRUNC | (isAppendOnly ? O_APPEND : 0)
+  const handle = await open(temporaryPath, flags, DATA_FILE_MODE)
+  try {
+    await write(handle, async () => {
+      // Otherwise the new name may reach the disk before the content does.
+      await handle.sync()
+      await rename(temporaryPath, path)
+      await syncFolder(dirname(path))
+    })
+    return handle
+  } catch (error) {
+    await handle.close().catch(() => undefined)
+    // The disk may be full, so the temporary file must not stay.
+    await rm(temporaryPath, { force: true }).catch(() => undefined)
+    throw error
+  }
+}
 
 /** A file in which a node keeps its state for the next start. It is never overwritten unread. */
 export class DataFile {
@@ -11,11 +71,6 @@ export class DataFile {
 
   constructor(path: string) {
     this.path = path
-  }
-
-  /** Path of the file that is being written. It is never loaded. */
-  get temporaryPath(): string {
-    return `${this.path}.tmp`
   }
 
   /**
@@ -31,12 +86,6 @@ export class DataFile {
       const message = `cannot write ${content} to ${folder}: create the folder, and let this user write there`
       throw new Error(message, { cause: error })
     }
-  }
-
-  /** Makes the temporary file the current one. It must be on the disk already. */
-  async replaceByTemporary(): Promise<void> {
-    await rename(this.temporaryPath, this.path)
-    await syncFolder(dirname(this.path))
   }
 
   /**
@@ -75,16 +124,23 @@ export function openIfExists(path: string): Promise<FileHandle | undefined> {
 }
 
 function ignoreMissingFile(error: unknown): undefined {
-  if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
+  if (hasCode(error, ['ENOENT'])) return undefined
   throw error
+}
+
+function hasCode(error: unknown, codes: readonly unknown[]): boolean {
+  return error instanceof Error && 'code' in error && codes.includes(error.code)
 }
 
 /** Without this, a rename may be lost when the machine crashes. */
 async function syncFolder(folder: string): Promise<void> {
-  const handle = await open(folder, 'r')
+  let handle: FileHandle | undefined
   try {
+    handle = await open(folder, 'r')
     await handle.sync()
+  } catch (error) {
+    if (!hasCode(error, UNSYNCABLE_FOLDER_CODES)) throw error
   } finally {
-    await handle.close()
+    await handle?.close()
   }
 }

@@ -1,10 +1,15 @@
-import { type FileHandle, open, rm, stat } from 'node:fs/promises'
+import { type FileHandle, open, stat } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { splitIntoFrames } from '../../../cluster/entries/entry-frames.ts'
 import { EntryVersions } from '../../../cluster/entries/entry-versions.ts'
-import { DATA_FILE_MODE, type DataFile, openIfExists } from '../../base/data-file.ts'
+import {
+  DATA_FILE_MODE,
+  type DataFile,
+  openIfExists,
+  replaceFileAndKeepOpen,
+} from '../../base/data-file.ts'
 import { EntryLogParser, encodeHeader, encodeRecord, type LogCondition } from './log-format.ts'
 
 const CHUNK_BYTES = 1024 * 1024
@@ -262,32 +267,35 @@ export class EntryLog {
 
   /** Replaces the log by one that has only the writes that are needed. */
   async #rewrite(pauseMs: number): Promise<void> {
-    const { file, writes } = this.#dependencies
-    await rm(file.temporaryPath, { force: true })
-    const copy = await open(file.temporaryPath, 'a', DATA_FILE_MODE)
-    try {
-      await this.#enqueue(async () => {
-        this.#copy = copy
-        this.#copyBytes = 0
-        this.#copyCount = 0
-        this.#isIncomplete = false
-        await this.#appendToCopy(encodeHeader(this.#dependencies.idSecret.name))
-      })
-      for (const part of partsOf(writes(), TURN_WRITES)) {
-        const records = Buffer.concat(splitIntoFrames(part).map(encodeRecord))
-        await this.#enqueue(() => this.#appendToCopy(records))
-        this.#copyCount += part.length
-        if (pauseMs > 0 && !this.#isClosing) await delay(pauseMs, undefined, { ref: false })
+    const write = async (copy: FileHandle, commit: () => Promise<void>) => {
+      try {
+        await this.#fillCopy(copy, pauseMs)
+        await this.#enqueue(() => this.#replaceByCopy(copy, commit))
+      } finally {
+        this.#copy = undefined
       }
-      // Most of it is written before the log has to wait for the rest.
-      await copy.datasync()
-      await this.#enqueue(() => this.#replaceByCopy(copy))
-    } catch (error) {
-      this.#copy = undefined
-      await copy.close()
-      await rm(file.temporaryPath, { force: true })
-      throw error
     }
+    // The copy stays open as `#handle`.
+    await replaceFileAndKeepOpen(this.#dependencies.file.path, write, { isAppendOnly: true })
+  }
+
+  async #fillCopy(copy: FileHandle, pauseMs: number): Promise<void> {
+    const { idSecret, writes } = this.#dependencies
+    await this.#enqueue(async () => {
+      this.#copy = copy
+      this.#copyBytes = 0
+      this.#copyCount = 0
+      this.#isIncomplete = false
+      await this.#appendToCopy(encodeHeader(idSecret.name))
+    })
+    for (const batch of batchesOf(writes(), TURN_WRITES)) {
+      const records = Buffer.concat(splitIntoFrames(batch).map(encodeRecord))
+      await this.#enqueue(() => this.#appendToCopy(records))
+      this.#copyCount += batch.length
+      if (pauseMs > 0 && !this.#isClosing) await delay(pauseMs, undefined, { ref: false })
+    }
+    // New writes wait for the last sync of the copy. This one leaves it little to do.
+    await copy.datasync()
   }
 
   /** An error ends the compaction, but not the write for which a client waits. */
@@ -299,10 +307,9 @@ export class EntryLog {
     })
   }
 
-  async #replaceByCopy(copy: FileHandle): Promise<void> {
+  async #replaceByCopy(copy: FileHandle, commit: () => Promise<void>): Promise<void> {
     if (this.#copy !== copy) throw new Error('the disk cannot be written')
-    await copy.sync()
-    await this.#dependencies.file.replaceByTemporary()
+    await commit()
     const former = this.#handle
     this.#handle = copy
     this.#bytes = this.#copyBytes
@@ -314,13 +321,13 @@ export class EntryLog {
   }
 }
 
-function* partsOf<Item>(items: Iterable<Item>, size: number): Generator<Item[], void> {
-  let part: Item[] = []
+function* batchesOf<Item>(items: Iterable<Item>, size: number): Generator<Item[], void> {
+  let batch: Item[] = []
   for (const item of items) {
-    part.push(item)
-    if (part.length < size) continue
-    yield part
-    part = []
+    batch.push(item)
+    if (batch.length < size) continue
+    yield batch
+    batch = []
   }
-  if (part.length > 0) yield part
+  if (batch.length > 0) yield batch
 }

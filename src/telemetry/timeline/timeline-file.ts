@@ -1,6 +1,6 @@
-import { open, readFile, rm } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import type { Logger } from 'pino'
-import { DATA_FILE_MODE, DataFile } from '../../base/data-file.ts'
+import { DataFile, replaceFile } from '../../base/data-file.ts'
 import { parseCopies } from './copied-events.ts'
 import type { Timeline } from './timeline.ts'
 import { parseEvent } from './timeline-event.ts'
@@ -53,27 +53,16 @@ export class TimelineFile {
       const { revision, events, copies } = this.#timeline
       if (revision === this.#savedRevision) return
       try {
-        await this.#replace(JSON.stringify({ format: FORMAT, events, copies }))
+        const text = JSON.stringify({ format: FORMAT, events, copies })
+        await replaceFile(this.#file.path, (handle) => handle.writeFile(text))
         this.#savedRevision = revision
       } catch (err) {
-        await rm(this.#file.temporaryPath, { force: true }).catch(() => undefined)
         const message =
           'the timeline cannot be stored: free disk space, and let this user write there'
         this.#log.warn({ event: 'timeline_not_stored', path: this.#file.path, err }, message)
       }
     })
     return this.#saving
-  }
-
-  async #replace(text: string): Promise<void> {
-    const handle = await open(this.#file.temporaryPath, 'w', DATA_FILE_MODE)
-    try {
-      await handle.writeFile(text)
-      await handle.sync()
-    } finally {
-      await handle.close()
-    }
-    await this.#file.replaceByTemporary()
   }
 }
 

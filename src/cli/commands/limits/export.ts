@@ -1,8 +1,7 @@
 import { once } from 'node:events'
-import { createWriteStream } from 'node:fs'
-import { rename, rm } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import type { Readable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
+import { replaceFile } from '../../../base/data-file.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
 import { expandHome } from '../../expand-home.ts'
@@ -23,7 +22,7 @@ export async function exportFile(
 ): Promise<ExitCode> {
   const path = `${PATH}/export?format=${format}`
   await streamRequest(admin, { path }, access, (body) => {
-    return out === undefined ? printAll(body, terminal) : writeFile(body, expandHome(out))
+    return out === undefined ? printAll(body, terminal) : save(body, expandHome(out))
   })
   return 'ok'
 }
@@ -46,13 +45,12 @@ function isDrained(): Promise<boolean> {
 }
 
 /** The file has its name only when it is complete. */
-async function writeFile(content: Readable, path: string): Promise<void> {
-  const partial = `${path}.part`
+async function save(content: Readable, path: string): Promise<void> {
+  // The stream can fail while nothing reads it, which would end the process. Reading throws, too.
+  content.on('error', () => undefined)
   try {
-    await pipeline(content, createWriteStream(partial, { mode: 0o600 }))
-    await rename(partial, path)
+    await replaceFile(path, (handle) => writeFile(handle, content), { suffix: '.part' })
   } catch (cause) {
-    await rm(partial, { force: true })
     throw new CommandError(`${path}: cannot be written`, { cause, exit: 'failure' })
   }
 }

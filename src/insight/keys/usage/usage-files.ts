@@ -1,9 +1,9 @@
 import { createReadStream } from 'node:fs'
-import { appendFile, mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline/promises'
 import { setImmediate } from 'node:timers/promises'
-import { DATA_FILE_MODE } from '../../../base/data-file.ts'
+import { DATA_FILE_MODE, replaceFile } from '../../../base/data-file.ts'
 import {
   decodeWindow,
   encodeWindow,
@@ -89,17 +89,16 @@ export class UsageFiles {
     }
   }
 
-  /** Adds up the minutes of a day. */
+  /** Replaces the minutes of a day by their sums for each hour. */
   async #shorten(day: string): Promise<void> {
+    const [from, to] = [`${day}.minutes`, `${day}.hours`]
     const hours = new HourlyUsage()
-    const [from, to] = [`${day}.hours`, `${day}.minutes`]
-    for (const name of [from, to]) {
+    // A day that grew too large already has hours from an earlier call.
+    for (const name of [to, from]) {
       for await (const window of this.#windows(name)) hours.add(window)
     }
-    const path = join(this.#folder, from)
-    await writeFile(`${path}.tmp`, inTurns(hours.windows), { mode: DATA_FILE_MODE })
-    await rename(`${path}.tmp`, path)
-    await rm(join(this.#folder, to), { force: true })
+    await replaceFile(join(this.#folder, to), (handle) => writeFile(handle, inTurns(hours.windows)))
+    await rm(join(this.#folder, from), { force: true })
   }
 
   /** The earliest day comes first. */
@@ -139,7 +138,7 @@ export class UsageFiles {
   }
 }
 
-/** Between its parts, the node answers checks. */
+/** Encodes the windows, and pauses every `TURN_LINES` lines so that the node can answer checks. */
 async function* inTurns(windows: Iterable<UsageWindow>): AsyncGenerator<string, void> {
   let lines = 0
   for (const window of windows) {

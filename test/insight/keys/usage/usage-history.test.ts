@@ -7,6 +7,7 @@ import type { TopOrder } from '../../../../src/insight/keys/top/top-keys.ts'
 import { ClusterUsage } from '../../../../src/insight/keys/usage/cluster-usage.ts'
 import { UsageHistory } from '../../../../src/insight/keys/usage/usage-history.ts'
 import { QueryNetwork } from '../../../support/query-network.ts'
+import { recordSyncs } from '../../../support/syncs.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -130,6 +131,18 @@ test('former days are kept by hour, for 30 days', async () => {
   const { rows, used } = await cluster([history]).find('per-user', 'acme', 30 * DAY_MS)
   expect(rows.map((row) => row.used)).toEqual([60, 60, 1])
   expect(used).toBe(121)
+})
+
+test('the hours of a day are on the disk before its minutes are removed', async () => {
+  const { add } = start()
+  await add(NOW_MS - 2 * DAY_MS, { acme: 1 })
+  const syncs = await recordSyncs(folder)
+  await add(NOW_MS, { acme: 1 })
+  expect(syncs).toEqual([
+    ['file', ['2026-12-21.hours.tmp', '2026-12-21.minutes', '2026-12-23.minutes']],
+    ['folder', ['2026-12-21.hours', '2026-12-21.minutes', '2026-12-23.minutes']],
+  ])
+  expect((await readdir(folder)).sort()).toEqual(['2026-12-21.hours', '2026-12-23.minutes'])
 })
 
 test('the oldest days make room for the present one', async () => {
