@@ -1,3 +1,4 @@
+export type { DiagnosticCode } from './base/documents/diagnostic-code.ts'
 export { KEYS_MAX } from './base/options/assert-node-options.ts'
 export type { ClusterOptions } from './base/options/cluster-options.ts'
 export { createNode, type WeirNode } from './compose/create-node.ts'
