@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { clientProgramErrors } from './client-programs.ts'
 import { missingFacts } from './facts.ts'
 import { LISTS } from './surface/lists.ts'
 
@@ -27,4 +28,39 @@ describe.each(Object.entries(LISTS))('the public surface: %s', (name, list) => {
     const missing = missingFacts(name, before.split('\n'), lines)
     expect(missing, `Programs written for ${version} can depend on this`).toEqual([])
   })
+})
+
+/**
+ * Releases 0.2.0 and 0.3.0 made these methods of `Client` required. That cannot be taken back: programs
+ * of those releases call them. Further methods belong to a subtype that `createClient` returns.
+ */
+const ADDED_TO_CLIENT: Readonly<Record<string, readonly string[]>> = {
+  '0.1.0': ['penalty', 'refund', 'report', 'reserve', 'settle', 'slot'],
+  '0.2.0': ['report', 'slot'],
+}
+
+describe.each(readdirSync(released))('a program for the `Client` of %s', (version) => {
+  const library = readFileSync(join(released, version, 'library.txt'), 'utf8')
+
+  test('can call its methods, and give its own implementation to the middleware', () => {
+    const program = `
+      export const called: ReleasedClient = createClient({ url: '', onFailure: 'open' })
+      export const declared = (client: Client): ReleasedClient => client
+      export const forExpress: express.RateLimitOptions<never, never> = { client: own, rule: 'api' }
+      export const forFastify: fastify.RateLimitOptions = { client: own }`
+    expect(clientProgramErrors(library, program)).toEqual([])
+  })
+
+  test('can implement it without any method that was added after 0.3.0', () => {
+    const added = (ADDED_TO_CLIENT[version] ?? []).map((name) => `'${name}'`).join(' | ')
+    const program = `export const implemented: Omit<Client, ${added || 'never'}> = own`
+    expect(clientProgramErrors(library, program)).toEqual([])
+  })
+})
+
+test('a program that lacks a method of `Client` does not compile', () => {
+  const library = readFileSync(join(released, '0.2.0/library.txt'), 'utf8')
+  expect(clientProgramErrors(library, 'export const implemented: Client = own')).toEqual([
+    expect.stringContaining('slot, report'),
+  ])
 })
