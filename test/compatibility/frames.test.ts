@@ -22,7 +22,7 @@ import { RELEASES, samplesOf } from './samples.ts'
 
 describe.each(RELEASES)('a frame of release %s', (release) => {
   const { protocolVersion, frames, leanFrames, digest, broadcasts } = samplesOf(release)
-  const { full, lean } = messagesOf(protocolVersion)
+  const { full, lean } = messagesOf(release)
   // Nodes only read the frames of earlier versions, in snapshots.
   const isWritten = protocolVersion >= OLDEST_PROTOCOL_VERSION
   const fullRows = full.map((message, at) => [message.type, message, frames[at] ?? ''] as const)

@@ -7,6 +7,7 @@ import {
   loadOrCreateIdentity,
   nodeIdOf,
 } from '../../cluster/libp2p/security/identity.ts'
+import { createLibp2pTransport } from '../../cluster/libp2p/transport.ts'
 import type { Message } from '../../cluster/message.ts'
 import { IndexedWeightTable } from '../../cluster/partition/weight-table.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
@@ -41,6 +42,7 @@ export type {
   WeightReport,
 } from '../../cluster/message.ts'
 export { ACTIONS, MEMBER_STATES, SYNC_STATES, VERDICTS } from '../../cluster/message.ts'
+export type { AllotmentReport } from '../../cluster/regions/allotment-messages.ts'
 export {
   ADDRESS_BYTES_MAX,
   COST_MAX,
@@ -108,8 +110,11 @@ export function ringPoints(member: string): Uint32Array {
 export class SampleRing {
   readonly #placement: Placement
 
-  constructor(members: readonly string[]) {
-    this.#placement = new Placement(members as readonly NodeId[])
+  /** `capacities`: those of the first members. */
+  constructor(members: readonly string[], capacities?: readonly number[]) {
+    const ids = members as readonly NodeId[]
+    const byMember = capacities && new Map(ids.map((id, at) => [id, capacities[at] ?? 1]))
+    this.#placement = new Placement(ids, byMember)
   }
 
   /** The fingerprint of the members by which nodes notice that they disagree. */
@@ -146,6 +151,24 @@ export function digestFrame(version: number): string {
 /** What the id of a reservation says; undefined if nodes with this secret did not write it. */
 export function readReservation(secret: Uint8Array, id: string): Reservation | undefined {
   return new ReservationIds(secret).decode(id)
+}
+
+/** Calls `onSent` for each message that a node of this process sends on a link, until the result is called. */
+export async function watchLinks(
+  onSent: (from: string, to: string, message: Message) => void,
+): Promise<() => void> {
+  const options = { listen: [], topic: 'unused', fanout: 3, gossipIntervalMs: 500, seeds: [] }
+  const transport = await createLibp2pTransport(options)
+  await transport.stop()
+  const prototype: typeof transport = Object.getPrototypeOf(transport)
+  const { send } = prototype
+  prototype.send = function (to, frame) {
+    onSent(this.self, to, messageOf(Buffer.from(frame).toString('hex'), this.self))
+    return send.call(this, to, frame)
+  }
+  return () => {
+    prototype.send = send
+  }
 }
 
 /** Creates the file if it does not exist. */

@@ -1,4 +1,5 @@
 import type {
+  AllotmentReport,
   Counts,
   DigestBlock,
   EntryWrite,
@@ -14,8 +15,7 @@ import type {
 /**
  * One message of each kind, in the order of the numbers of kinds. Every field has a value of its
  * own, and every value of an enumeration occurs in its order: a test notices swapped ones.
- * `frames.json` of a release holds the frames of the messages of its protocol version, in the same
- * order.
+ * `frames.json` of a release holds the frames of its messages, in the same order.
  *
  * Every object has a declared type, so that tools that rename a property find it here.
  */
@@ -297,14 +297,87 @@ const LEAN_ADDITIONS: readonly Message[] = [
   { type: 'entry-range', prefix: '', isLast: false, writes: WRITES.slice(2) },
 ]
 
-/** The messages of a protocol version, and others without their optional fields. */
-export function messagesOf(version: number): {
+const ALLOTMENT: AllotmentReport = {
+  ...KEY,
+  rule: 'per-user',
+  proxy: 191,
+  share: 192_000,
+  tokens: [193_001, 194_002],
+  demand: 1_950_000,
+  shareMin: 196,
+}
+
+/** The kinds of messages that release 0.3.0 adds. */
+const ALLOTMENT_MESSAGES: readonly Message[] = [
+  {
+    type: 'part-request',
+    id: 197,
+    counts: COUNTS,
+    reports: [ALLOTMENT, { ...ALLOTMENT, rule: 'größe', proxy: 0, share: 0, tokens: [] }],
+  },
+  {
+    type: 'part-grant',
+    id: 201,
+    grants: [
+      {
+        share: 202,
+        target: 203,
+        forMs: 204,
+        added: [205, 206],
+        left: [207, 208],
+        spare: 209,
+        holders: 210,
+      },
+      undefined,
+    ],
+  },
+  { type: 'part-transfer', parts: [{ ...ALLOTMENT, node: OTHER, forMs: 211 }] },
+]
+
+const CHECK: ForwardedCheck = {
+  ...KEY,
+  id: 220,
+  rule: 'per-user',
+  action: 'check',
+  cost: 221,
+  hops: 1,
+}
+/** Checks with modifiers, and the `undo` that drains a key after a refusal of 224 tokens. */
+const MODIFIED_CHECKS: readonly ForwardedCheck[] = [
+  { ...CHECK, modifiers: { maxWaitMs: 222, isLowPriority: false } },
+  { ...CHECK, modifiers: { maxWaitMs: 0, isLowPriority: true } },
+  { ...CHECK, modifiers: { maxWaitMs: undefined, isLowPriority: true } },
+  { ...CHECK, action: 'undo', cost: 0, ageMs: 2 ** 40 + 224 },
+]
+
+/** The fields that release 0.3.0 adds. */
+function withRegionsAndModifiers(message: Message): Message {
+  if (message.type === 'forward') {
+    return { ...message, checks: [...message.checks, ...MODIFIED_CHECKS] }
+  }
+  if (message.type !== 'settings') return message
+  return { ...message, release: '0.3.0', capacity: 3, region: 'eu-süd' }
+}
+
+const WITHOUT_REGION: Message = {
+  type: 'settings',
+  rules: '0',
+  gossipIntervalMs: 19,
+  fanout: 20,
+  capacity: 1,
+}
+
+/** The messages of a release, and others without their optional fields. */
+export function messagesOf(release: string): {
   readonly full: readonly Message[]
   readonly lean: readonly Message[]
 } {
-  if (version === 1) return { full: MESSAGES, lean: LEAN_MESSAGES }
+  if (release === '0.1.0') return { full: MESSAGES, lean: LEAN_MESSAGES }
+  const full = [...MESSAGES.map(withAdditions), ...ADDITIONS]
+  const lean = [...LEAN_MESSAGES, ...LEAN_ADDITIONS]
+  if (release === '0.2.0') return { full, lean }
   return {
-    full: [...MESSAGES.map(withAdditions), ...ADDITIONS],
-    lean: [...LEAN_MESSAGES, ...LEAN_ADDITIONS],
+    full: [...full.map(withRegionsAndModifiers), ...ALLOTMENT_MESSAGES],
+    lean: [...lean, WITHOUT_REGION],
   }
 }

@@ -27,6 +27,10 @@ const LOADED: Readonly<Record<string, readonly object[]>> = {
     { event: 'limits_loaded', changes: 7 },
     { event: 'snapshot_loaded', ageMs: AGE_MS, counts: 19 },
   ],
+  '0.3.0': [
+    { event: 'limits_loaded', changes: 7 },
+    { event: 'snapshot_loaded', ageMs: AGE_MS, counts: 19 },
+  ],
 }
 
 /** On a busy machine, a node takes seconds to start. */

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { keyHashOf, ringPoints, SampleRing, weightDigest } from './frozen.ts'
-import { RELEASES, samplesOf } from './samples.ts'
-import { KEYS, PREFERENCE_COUNT, RING_SIZES, WEIGHTS } from './scenario.ts'
+import { RELEASES, releasesSince, samplesOf } from './samples.ts'
+import { CAPACITIES, KEYS, PREFERENCE_COUNT, RING_SIZES, WEIGHTS } from './scenario.ts'
 
 // Two nodes that place a key differently both decide it, which doubles its limit.
 
@@ -19,8 +19,16 @@ describe.each(RELEASES)('as in release %s', (release) => {
     expect(hashes).toEqual(keyHashes)
   })
 
+  const { ringsWithCapacities } = samplesOf(release)
+  const rows = [
+    ...rings.map((ring) => [ring[0], undefined, ring] as const),
+    ...ringsWithCapacities.map((ring) => [ring[0], CAPACITIES, ring] as const),
+  ]
+
   test('there are rings of all sizes', () => {
     expect(rings.map(([size]) => size)).toEqual(RING_SIZES)
+    const hasCapacities = releasesSince('0.3.0').includes(release)
+    expect(ringsWithCapacities.map(([size]) => size)).toEqual(hasCapacities ? RING_SIZES : [])
     expect(keys).toHaveLength(300)
   })
 
@@ -31,10 +39,10 @@ describe.each(RELEASES)('as in release %s', (release) => {
     expect(digests).toEqual(ringPointDigests)
   })
 
-  test.each(rings)(
-    'a ring of %i members gives each key its owner and successors',
-    (size, view, lists) => {
-      const ring = new SampleRing(peers.slice(0, size))
+  test.each(rows)(
+    'a ring of %i members with the capacities %j gives each key its owner and successors',
+    (size, capacities, [, view, lists]) => {
+      const ring = new SampleRing(peers.slice(0, size), capacities)
       const indices = Buffer.from(lists, 'hex')
       const length = Math.min(size, PREFERENCE_COUNT)
       expect(indices).toHaveLength(length * keys.length)

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { type Reservation, readReservation } from './frozen.ts'
-import { RELEASES, samplesOf } from './samples.ts'
+import { RELEASES, releasesSince, samplesOf } from './samples.ts'
 import { SECOND_MS } from './scenario.ts'
 
 test.each(RELEASES)('the id of a reservation of release %s has the same meaning', (release) => {
@@ -15,7 +15,25 @@ test.each(RELEASES)('the id of a reservation of release %s has the same meaning'
     askedMs: SECOND_MS,
     expiresMs: SECOND_MS + 3_600_000,
     nonce: Buffer.from(reservations[0], 'base64url').readUInt32BE(1),
+    source: releasesSince('0.3.0').includes(release)
+      ? { key: 'alice', tier: undefined, isFromRequest: false, resets: 0 }
+      : undefined,
   }
   expect(readReservation(secret, reservations[0])).toEqual(expected)
   expect(readReservation(Buffer.from('weir'), reservations[0])).toBeUndefined()
 })
+
+test.each(releasesSince('0.3.0'))(
+  'an id of release %s says where its limits came from',
+  (release) => {
+    const { json, pathOf } = samplesOf(release)
+    const secret = readFileSync(pathOf('secret.key'))
+    const ids = json<readonly string[]>('reservations.json')
+    expect(ids.map((id) => Buffer.from(id, 'base64url')[0])).toEqual([3, 3, 3])
+    expect(ids.map((id) => readReservation(secret, id)?.source)).toEqual([
+      { key: 'größe', tier: undefined, isFromRequest: false, resets: 1 },
+      { key: 'alice', tier: undefined, isFromRequest: true, resets: 0 },
+      { key: 'bob', tier: 'premium', isFromRequest: false, resets: 0 },
+    ])
+  },
+)

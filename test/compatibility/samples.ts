@@ -6,7 +6,13 @@ const FOLDER = join(import.meta.dirname, 'released')
 /** Each has a folder with what it wrote. */
 export const RELEASES: readonly string[] = readdirSync(FOLDER).sort()
 
+/** The releases from this one on. */
+export function releasesSince(first: string): readonly string[] {
+  return RELEASES.slice(RELEASES.indexOf(first))
+}
+
 type Three = readonly [string, string, string]
+type Ring = readonly [size: number, view: number, lists: string]
 
 /** The samples that a release wrote. `write-samples.ts` says what their values mean. */
 export function samplesOf(release: string) {
@@ -16,14 +22,15 @@ export function samplesOf(release: string) {
     json<readonly [Three, readonly (readonly [rule: string, key: string, ...Three])[]]>(
       'key-hashes.json',
     )
-  const [peers, ringPointDigests, positions, rings, weightsDigest] =
+  const [peers, ringPointDigests, positions, rings, weightsDigest, ringsWithCapacities = []] =
     json<
       readonly [
         readonly string[],
         readonly string[],
         string,
-        readonly (readonly [size: number, view: number, lists: string])[],
+        readonly Ring[],
         number,
+        (readonly Ring[])?,
       ]
     >('rings.json')
   const [frames, leanFrames, digest, broadcasts = []] =
@@ -36,6 +43,7 @@ export function samplesOf(release: string) {
     )
   return {
     pathOf,
+    json,
     salts,
     keyHashes,
     peers,
@@ -43,6 +51,7 @@ export function samplesOf(release: string) {
     positions,
     rings,
     weightsDigest,
+    ringsWithCapacities,
     /** A frame is an array, and its first item is the version. */
     protocolVersion: Number.parseInt(digest.slice(2, 4), 16),
     frames,

@@ -12,6 +12,8 @@ export const SECOND_MS = FIRST_MS + 600_000
 export const RING_SIZES = [1, 3, 7, 17, 48]
 /** Length of the preference lists: as many nodes hold a key in a large cluster. */
 export const PREFERENCE_COUNT = 3
+/** Capacities of the first members, in the rings that have any. 16 is the maximum. */
+export const CAPACITIES = [2, 1, 16, 3]
 /** Weights of the first members in the order of their ids. */
 export const WEIGHTS = [200, 1_000, 1_800]
 
@@ -115,6 +117,15 @@ rules:
     key: "{descriptor.tenant}"
     limits: [{ rate: 100/m }]
     priority: normal
+  - name: worldwide
+    limits: [{ rate: 1000/s }]
+    regions: lease
+    headers: draft-12
+  - name: regional
+    limits: [{ rate: 100/m, per: region }]
+  - name: shop
+    limits: [{ rate: 2000/s, burst: 200 }]
+    adapt: { down_to: 40%, when: { latency_p95: 500ms, errors: 5% }, mode: shadow }
 overrides:
   - { rule: monthly, key: vip, limits: [{ rate: 2000/month }] }
   - { rule: office, key: 192.0.2.0/28, limits: [{ rate: 0/d }], expires: 2038-12-31 }
@@ -145,3 +156,16 @@ export const ROLLOUT = { rule: 'leased', limits: [{ rate: '2000/s' }], observe: 
 export const HASHED_LIMIT = { rule: 'monthly', key: 'acme', limits: [{ rate: '7000/month' }] }
 /** The limits that a client sends for the rule `per-plan`. */
 export const SENT_LIMITS = [{ rate: '500/month' }]
+
+/** Three days before the others, a node stores usage. Its minutes are later added up to hours. */
+export const EARLIER_MS = FIRST_MS - 3 * 86_400_000
+/** When `history.json` was read from the timeline and the usage files. */
+export const HISTORY_MS = SECOND_MS + 300_000
+/** The requests whose answers `history.json` has. */
+export const HISTORY_URLS = [
+  '/api/v1/events?since=7d&limit=500',
+  '/api/v1/usage?rule=hourly&key=alice&since=7d',
+  '/api/v1/usage?rule=hourly&key=alice&since=1h',
+  '/api/v1/usage?rule=hourly&key=größe&since=7d',
+  '/api/v1/usage/peaks?rule=hourly&per=hour&since=7d',
+]

@@ -1,7 +1,8 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import {
   createNode,
   digestFrame,
@@ -16,10 +17,14 @@ import {
   type WeirNode,
   weightDigest,
 } from './frozen.ts'
+import { readHistory } from './history.ts'
 import { messagesOf, SENDER } from './messages.ts'
+import { recordQuestions } from './questions.ts'
 import {
+  CAPACITIES,
   CHANGED_LIMIT,
   CLUSTER_NAME,
+  EARLIER_MS,
   FIRST_MS,
   HASHED_LIMIT,
   KEYS,
@@ -33,11 +38,16 @@ import {
   WEIGHTS,
 } from './scenario.ts'
 
+/** By then two nodes have joined, and have copied each other's events. */
+const COPIES_MS = 12_000
+/** By then regions have allotments, and the usage of a minute is stored. */
+const QUESTIONS_MS = 20_000
+
 /**
  * Writes samples of everything that a release freezes:
  *
  *     npx tsc -b test
- *     node dist/test/compatibility/write-samples.js 0.3.0
+ *     node dist/test/compatibility/write-samples.js 0.4.0
  *     npm run format
  *
  * Run it once for a release, on the commit of that release. The samples of a release never change
@@ -45,9 +55,9 @@ import {
  * If a test fails, correct the product and not the sample. Samples hold values by position, without
  * any internal name.
  */
-const [release] = process.argv.slice(2)
-if (release === undefined || !/^\d+\.\d+\.\d+$/.test(release)) {
-  throw new Error('name the release, as in: write-samples.js 0.3.0')
+const [release = ''] = process.argv.slice(2)
+if (!/^\d+\.\d+\.\d+$/.test(release)) {
+  throw new Error('name the release, as in: write-samples.js 0.4.0')
 }
 const folder = join('test/compatibility/released', release)
 await mkdir(folder, { recursive: true })
@@ -68,6 +78,9 @@ async function writeAll(): Promise<void> {
   const { peerId, reservation } = await runClusterNode()
   const { version, ruleNames, reservations } = await runSingleNodes()
   await writeJson('identifiers.json', [peerId, version, ruleNames, [reservation, ...reservations]])
+  await writeJson('questions.json', await recordQuestions(join(folder, 'rules.yaml'), QUESTIONS_MS))
+  await writeHistory()
+  await writeJson('history.json', await readHistory(folder))
 }
 
 /** For each secret the salt; then for each rule and key the hash under each salt. */
@@ -84,7 +97,7 @@ function keyHashes(secrets: readonly string[]): unknown[] {
 
 /** Frames for peers of the same release; the frame of a digest; and what all peers get, old or new. */
 function frames(): unknown[] {
-  const { full, lean } = messagesOf(PROTOCOL_VERSION)
+  const { full, lean } = messagesOf(release)
   const broadcasts = [...full, ...lean].filter(({ type }) => type === 'gossip')
   return [
     full.map((message) => frameOf(message, PROTOCOL_VERSION, SENDER)),
@@ -96,27 +109,30 @@ function frames(): unknown[] {
 
 /**
  * Peer ids; digests of their points; positions of keys, 4 bytes each; for each number of members
- * the view and the preference lists, with one byte for the index of a peer id; a digest of weights.
+ * the view and the preference lists, with one byte for the index of a peer id; a digest of weights;
+ * the same rings with capacities.
  */
 async function rings(): Promise<unknown[]> {
   const peers = await Promise.all(Array.from({ length: Math.max(...RING_SIZES) }, newPeerId))
   const positions = randomBytes(4 * 300)
     .fill(0, 0, 4)
     .fill(0xff, 4, 8)
-  const lists = RING_SIZES.map((size) => {
-    const ring = new SampleRing(peers.slice(0, size))
+  const listsOf = (size: number, capacities?: readonly number[]) => {
+    const ring = new SampleRing(peers.slice(0, size), capacities)
     const indices: number[] = []
     for (let at = 0; at < positions.length; at += 4) {
       const list = ring.preferenceList(positions.readUInt32BE(at), PREFERENCE_COUNT)
       indices.push(...list.map((peer) => peers.indexOf(peer)))
     }
     return [size, ring.view, Buffer.from(indices).toString('hex')]
-  })
+  }
+  const lists = RING_SIZES.map((size) => listsOf(size))
+  const withCapacities = RING_SIZES.map((size) => listsOf(size, CAPACITIES))
   const points = peers.map((peer) => {
     return createHash('sha256').update(ringPoints(peer).join()).digest('hex').slice(0, 16)
   })
   const weights = weightDigest([...peers].sort().slice(0, WEIGHTS.length), WEIGHTS)
-  return [peers, points, positions.toString('hex'), lists, weights]
+  return [peers, points, positions.toString('hex'), lists, weights, withCapacities]
 }
 
 /** A node with a secret and an identity, which gives out a reservation and stores hashes of keys. */
@@ -133,6 +149,12 @@ async function runClusterNode(): Promise<{ peerId: string; reservation: string }
   })
   try {
     const reservation = await reserve(node, { rule: 'hourly', key: 'alice' })
+    await node.adjust('reset', { rule: 'hourly', key: 'größe', cost: 0 })
+    await writeJson('reservations.json', [
+      await reserve(node, { rule: 'hourly', key: 'größe' }),
+      await reserve(node, { rule: 'per-plan', key: 'alice', limits: SENT_LIMITS }),
+      await reserve(node, { rule: 'per-api-key', key: 'bob', descriptor: () => 'premium' }),
+    ])
     await send(node, '/api/v1/rate-limits', HASHED_LIMIT)
     await write('identity.key', await readFile(identityFile))
     await write('hashed-limits.log', await readFile(limitsFile))
@@ -185,6 +207,42 @@ async function runSingleNodes() {
   await write('limits.log', await readFile(limitsFile))
   const { version, coreRules } = second.book
   return { version, ruleNames: coreRules.map(({ name }) => name), reservations }
+}
+
+/**
+ * A node stores its timeline and its usage on two days, the first time with texts of keys and then
+ * with hashes. Each time it meets another node, and copies the events of that one.
+ */
+async function writeHistory(): Promise<void> {
+  const files = {
+    timelineFile: join(scratch, 'timeline.json'),
+    usageFolder: join(scratch, 'usage'),
+  }
+  for (const [startMs, logKeys] of [
+    [EARLIER_MS, 'text'],
+    [FIRST_MS, 'hash'],
+  ] as const) {
+    const offsetMs = startMs - Date.now()
+    const shared = {
+      rules: join(folder, 'rules.yaml'),
+      clock: { nowMs: () => Date.now() + offsetMs },
+    }
+    const cluster = { name: CLUSTER_NAME, listen: ['127.0.0.1:0'] }
+    const node = await createNode({ ...shared, ...files, name: 'first', logKeys, cluster })
+    const seeds = node.peerAddresses
+    const other = await createNode({ ...shared, name: 'other', cluster: { ...cluster, seeds } })
+    await send(node, '/api/v1/adaptive-limits', { rule: 'shop', order: 'freeze', for: '30m' })
+    await setTimeout(COPIES_MS)
+    for (const cost of [30, 20, 20, 20]) await node.check({ rule: 'hourly', key: 'alice', cost })
+    await node.check({ rule: 'hourly', key: 'größe', cost: 7 })
+    await other.close()
+    await node.close()
+  }
+  await write('timeline.json', await readFile(files.timelineFile))
+  await mkdir(join(folder, 'usage'))
+  for (const name of await readdir(files.usageFolder)) {
+    await write(join('usage', name), await readFile(join(files.usageFolder, name)))
+  }
 }
 
 async function reserve(node: WeirNode, check: Parameters<WeirNode['reserve']>[0]): Promise<string> {

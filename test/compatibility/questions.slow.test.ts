@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest'
+import { type Exchange, factsOf, recordQuestions } from './questions.ts'
+import { RELEASES, samplesOf } from './samples.ts'
+
+// Questions and reports are JSON inside a frame. A node ignores one in which it misses a field, and
+// operators then see only a part of their cluster.
+
+/** The only release whose nodes ask those of this build. */
+const release = RELEASES.at(-1) as string
+const DEADLINE_MS = 150_000
+
+/** Whether a node has problems depends on the machine. */
+const isCertain = (fact: string) => !fact.startsWith('health: report.problems[]')
+
+test(`nodes ask and report everything that those of release ${release} do`, {
+  timeout: 2 * DEADLINE_MS,
+}, async () => {
+  const { json, pathOf } = samplesOf(release)
+  const released = json<readonly Exchange[]>('questions.json')
+  expect(new Set(released.map(([subject]) => subject)).size).toBeGreaterThanOrEqual(14)
+  const missingIn = (exchanges: readonly Exchange[]) => {
+    const facts = factsOf(exchanges)
+    return factsOf(released).filter((fact) => isCertain(fact) && !facts.includes(fact))
+  }
+  const isEnough = (exchanges: readonly Exchange[]) => missingIn(exchanges).length === 0
+  expect(missingIn(await recordQuestions(pathOf('rules.yaml'), DEADLINE_MS, isEnough))).toEqual([])
+})
