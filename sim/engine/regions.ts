@@ -1,12 +1,26 @@
 import type { NodeDescription } from '../../cluster/message.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import type { Network } from './network/network.ts'
+import type { Delay } from './network/network-path.ts'
 import { nodeName } from './seeded-values.ts'
-import type { SimulationOptions } from './simulation-options.ts'
+
+export interface RegionLayout {
+  /** By node. */
+  readonly names: readonly string[]
+  /** The latency of paths between regions. */
+  readonly delay: Delay
+}
+
+/** The options of a simulation that a node describes to its peers. */
+interface DescribedOptions {
+  readonly regions?: RegionLayout
+  readonly capacities?: readonly number[]
+  readonly gossipIntervalMs?: number
+}
 
 /** What a node says about itself. Without regions and capacities no node needs to know. */
 export function descriptionOf(
-  { regions, capacities, gossipIntervalMs = GOSSIP_INTERVAL_MS }: SimulationOptions,
+  { regions, capacities, gossipIntervalMs = GOSSIP_INTERVAL_MS }: DescribedOptions,
   index: number,
 ): { readonly description?: NodeDescription } {
   if (regions === undefined && capacities === undefined) return {}
@@ -14,7 +28,7 @@ export function descriptionOf(
   return { description: { rules: 'simulated', gossipIntervalMs, fanout: FANOUT, ...place } }
 }
 
-export function delayBetweenRegions(network: Network, { regions }: SimulationOptions): void {
+export function delayBetweenRegions(network: Network, regions: RegionLayout | undefined): void {
   if (regions === undefined) return
   for (const [from, region] of regions.names.entries()) {
     for (const [to, other] of regions.names.entries()) {

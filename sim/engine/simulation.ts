@@ -3,6 +3,7 @@ import type { ClusterEvent } from '../../cluster/event.ts'
 import type { Message } from '../../cluster/message.ts'
 import type { OutboundMessage } from '../../cluster/outbox.ts'
 import type { Random } from '../../cluster/random.ts'
+import type { CopiesWanted } from '../../cluster/ring/replica-sets.ts'
 import { INCARNATION_RANDOM_BITS, incarnationAt, type NodeId } from '../../crdt/node-id.ts'
 import type { Answer, CheckRequest, Rejection } from '../../src/core/limiter/check.ts'
 import { createRuleHasher, type KeyHash, type KeyHasher } from '../../src/core/limiter/key-hash.ts'
@@ -13,11 +14,12 @@ import type { Fault } from './faults/fault.ts'
 import { type FaultTarget, injectFault } from './faults/inject-fault.ts'
 import { Disk } from './host/disk.ts'
 import { Host, type HostObserver } from './host/host.ts'
+import type { RolloutStart } from './host/rollout-runner.ts'
 import type { SnapshotReadResult } from './host/snapshots.ts'
 import { WallClock } from './host/wall-clock.ts'
 import { getOrCreate } from './maps.ts'
 import { FrameDecoder } from './network/frame-decoder.ts'
-import { memoryAddress, Network } from './network/network.ts'
+import { memoryAddress, Network, type NetworkOptions } from './network/network.ts'
 import {
   type ClientAction,
   type ClientAnswer,
@@ -27,12 +29,34 @@ import {
   withAnswer,
 } from './observer.ts'
 import { ObserverList } from './observer-list.ts'
-import { delayBetweenRegions, descriptionOf } from './regions.ts'
+import { delayBetweenRegions, descriptionOf, type RegionLayout } from './regions.ts'
 import { hashKeyOf, nodeName, randomStream } from './seeded-values.ts'
-import type { SimulationOptions } from './simulation-options.ts'
 import { TraceHash } from './trace-hash.ts'
 import { NUMBERS } from './trace-numbers.ts'
 import { IndividualLimits } from './workload/individual-limits.ts'
+
+export interface SimulationOptions {
+  readonly seed: number
+  readonly nodes: number
+  readonly rules: readonly Rule[]
+  readonly network?: Partial<Omit<NetworkOptions, 'random'>>
+  readonly keysMax?: number
+  /** Whether `answers` collects the answers to clients. Default: true. */
+  readonly recordsAnswers?: boolean
+  readonly gossipIntervalMs?: number
+  /** How many nodes hold each key. Default: as in production. */
+  readonly copies?: CopiesWanted
+  /** Default: all nodes are in one place. */
+  readonly regions?: RegionLayout
+  /** By node: how many times the usual number of keys it owns. Default: 1. */
+  readonly capacities?: readonly number[]
+  /** What operators first try on some keys, in order of time. Default: nothing. */
+  readonly rollouts?: readonly RolloutStart[]
+  /** By node: its clock minus the simulation's time, in milliseconds. Default: 0. */
+  readonly clockOffsetsMs?: readonly number[]
+  /** By node: how much too fast its clock is, in parts per million. */
+  readonly clockDriftsPpm?: readonly number[]
+}
 
 const PLAIN_CHECK: ClientAction = {}
 
@@ -75,7 +99,7 @@ export class Simulation implements HostObserver, FaultTarget {
       ...options.network,
       random: this.randomStream('network'),
     })
-    delayBetweenRegions(this.network, options)
+    delayBetweenRegions(this.network, options.regions)
     this.network.runUntil(START_MS)
     this.nodeIds = Array.from({ length: options.nodes }, (_, index) => nodeName(index))
     for (const id of this.nodeIds) this.#startNode(id)

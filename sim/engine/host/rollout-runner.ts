@@ -1,6 +1,7 @@
 import type { EntryChange } from '../../../cluster/entries/entry.ts'
 import type { EntryDigest } from '../../../cluster/entries/entry-digest.ts'
 import type { Replica } from '../../../cluster/replica.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
 import { SLOW_MS } from '../../../src/control/rollouts/trial/group-counts.ts'
 import {
   parseRollout,
@@ -15,7 +16,23 @@ import type { Answer, CheckRequest, Rejection } from '../../../src/core/limiter/
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { rolloutIdsOf } from '../entry-ids.ts'
 import { getOrCreate } from '../maps.ts'
-import type { RolloutStart } from '../rollout-start.ts'
+
+/**
+ * An operator starts a rollout at a node. Nothing happens if the node is down, or if a rollout of the
+ * rule is running. The rule must have `acceptsLimits`. Times count from when the cluster is ready.
+ */
+export interface RolloutStart {
+  readonly atMs: number
+  readonly node: NodeId
+  readonly rule: string
+  /** The new limits, without calendars. */
+  readonly limits: readonly LimitPolicy[]
+  /** The part of the keys that get them first. */
+  readonly share: number
+  readonly observeMs: number
+  /** How it must end. Default: in any way. */
+  readonly expects?: 'promoted' | 'reverted'
+}
 
 export interface RolloutRunnerDependencies {
   readonly replica: Replica

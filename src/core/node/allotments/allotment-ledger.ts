@@ -163,8 +163,13 @@ export class AllotmentLedger {
     const { target, free } = this.#divide(report, others, pool, nowMs)
     const share = Math.min(target, free, nowMs < known.growsFromMs ? report.share : WHOLE_SHARE)
     // The holder uses its former share until the grant arrives, so the larger of both is recorded.
-    const times = { reportedMs: nowMs - ALLOTMENT_TRANSIT_MS, untilMs: nowMs + ALLOTMENT_MS }
-    const held = { ...report, ...times, node, share: Math.max(report.share, share) }
+    const held = {
+      ...report,
+      reportedMs: nowMs - ALLOTMENT_TRANSIT_MS,
+      untilMs: nowMs + ALLOTMENT_MS,
+      node,
+      share: Math.max(report.share, share),
+    }
     // The holder gets tokens up to its share of what the key has left, as far as the other
     // allotments and the owner's reserve leave room. An Envoy gets none: it only accepts a rate and
     // a burst.
@@ -237,8 +242,13 @@ export class AllotmentLedger {
     let known = this.#keys.get(keyNumber(key))
     if (known === undefined && this.#keys.size < ALLOTMENTS_MAX) {
       const { ringChangedMs } = this.#replica.membership
-      const times = { growsFromMs: ringChangedMs + ALLOTMENT_MS, recalledUntilMs: 0 }
-      known = { hashHi: key.hi, isPerRegion, allotments: [], ...times }
+      known = {
+        hashHi: key.hi,
+        isPerRegion,
+        allotments: [],
+        growsFromMs: ringChangedMs + ALLOTMENT_MS,
+        recalledUntilMs: 0,
+      }
       this.#keys.set(keyNumber(key), known)
     }
     return known

@@ -47,8 +47,14 @@ export function refusal(
   }: { readonly limit: number; readonly remaining: number; readonly resetMs: number },
   retryAfterMs: number,
 ): Decision {
-  const numbers = { limit, remaining, resetMs: Math.max(resetMs, retryAfterMs), retryAfterMs }
-  return { type: 'refused', reason: 'over_limit', ...numbers }
+  return {
+    type: 'refused',
+    reason: 'over_limit',
+    limit,
+    remaining,
+    resetMs: Math.max(resetMs, retryAfterMs),
+    retryAfterMs,
+  }
 }
 
 /**
