@@ -1,8 +1,4 @@
-import { seededRandom } from '../../../cluster/random.ts'
-import { FORWARD_TIMEOUT_MS_MAX, GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
-import { incarnationAt, type NodeId } from '../../../crdt/node-id.ts'
-import type { PendingAnswer } from '../../core/node/node.ts'
-import { Node } from '../../core/node/node.ts'
+import type { Node, PendingAnswer } from '../../core/node/node.ts'
 import { BLOCKED } from '../../rules/definition.ts'
 import type { RuleCheckResult } from '../../rules/evaluation/multi-rule-check.ts'
 import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
@@ -11,6 +7,7 @@ import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { renderLimits } from '../../rules/render-limit.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import { RuleEvaluator } from '../../runtime/checks/rule-evaluator.ts'
+import { createCoreNode } from '../../runtime/create-core.ts'
 
 /** The decision about a request. */
 export interface DryRunResult {
@@ -48,32 +45,15 @@ export class DryRun {
   constructor(book: RuleBook, startMs: number, keysMax: number) {
     this.#book = book
     this.#nowMs = startMs
-    const id = 'dry-run' as NodeId
-    const incarnation = incarnationAt(startMs, 0)
-    const self = {
-      id,
-      name: id,
-      incarnation,
-      refutation: 0,
-      state: 'joining',
-      addresses: [],
-    } as const
-    this.#node = new Node(
-      {
-        self,
-        rules: book.coreRules,
-        hashKey: { hi: 1, lo: 2 },
-        keysMax,
-        gossipIntervalMs: GOSSIP_INTERVAL_MS,
-        forwardTimeoutMs: FORWARD_TIMEOUT_MS_MAX,
-        joinsCluster: false,
-      },
-      seededRandom(1),
+    const name = 'dry-run'
+    const hashKey = { hi: 1, lo: 2 }
+    this.#node = createCoreNode(
+      { name, book, transport: undefined, cluster: {}, hashKey, keysMax },
       startMs,
     )
     this.#checks = new RuleEvaluator({
       book,
-      nodeName: id,
+      nodeName: name,
       nowMs: () => this.#nowMs,
       backend: {
         check: (request) => requireImmediate(this.#node.check(request, this.#nowMs)),
