@@ -43,7 +43,7 @@ async function refreshLists(): Promise<void> {
   await Promise.all([events, top, limits, rollouts, quotas].map((view) => view.refresh()))
 }
 
-/** The seconds since the last answer. A browser slows down pages that nobody sees. */
+/** The seconds since the last answer. A browser slows down the timers of hidden pages. */
 function missedSeconds(): number {
   if (lastAnswerMs === undefined) return CHART_SECONDS
   const passed = Math.ceil((Date.now() - lastAnswerMs) / 1_000)

@@ -12,7 +12,7 @@ import type { ReferenceModel } from './model/reference-model.ts'
 export interface Oracle {
   readonly invariant: number
   readonly name: string
-  /** Whether it only holds while no region decides by a part. */
+  /** Whether it only holds while no region decides by an allotment. */
   readonly needsOneDecider?: true
   watch(watch: OracleContext): Observer
 }

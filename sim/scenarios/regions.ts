@@ -8,7 +8,7 @@ import { groupBy } from '../engine/maps.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 import { B, bursts, hotKey, R, type Scenario, splitFor, steady } from './scenario.ts'
 
-/** The first parts are granted 6 s after the ring has changed. By now they are steady. */
+/** The first allotments are granted 6 s after the ring has changed. By now they are steady. */
 const FAULT_AT_MS = 7_000
 const CUT_MS = 20_000
 /** A side that admits a tenth too much exceeds the bound in this time. */
@@ -16,7 +16,7 @@ const LONG_CUT_MS = 120_000
 const CLOCK_OFFSET_MS = 100
 /** Δ with two hops between regions. */
 const GOSSIP_DELAY_S = 0.85
-/** Every region has checks below the rate, and then a burst that shows what parts have saved. */
+/** Every region has checks below the rate, and then a burst that shows what allotments have saved. */
 const QUIET_DEMAND = 0.1
 
 /** The members of each region, in the order of the key's preference list. The owner is first. */
@@ -67,7 +67,7 @@ function demand(
   return { ...steady(perRate * R, fromMs, untilMs), origins }
 }
 
-/** Parts are full when the faults begin. Then each region asks for a burst, again and again. */
+/** Allotments are full when the faults begin. Then each region asks for a burst, again and again. */
 function burstsFrom(fromMs: number, untilMs: number): (regions: Regions) => Flow[] {
   return (regions) =>
     regions.flatMap((origins) => [
@@ -81,7 +81,7 @@ type Bound = Pick<Scenario, 'formula' | 'bound'>
 const NONE: Bound = { formula: '0', bound: () => 0 }
 const UNKNOWN_ALLOTMENTS: Bound = { formula: 'B + R·Δ', bound: () => B + R * GOSSIP_DELAY_S }
 
-/** The bound of a split, and what parts add. */
+/** The bound of a split, and what allotments add. */
 function cutBound(cutMs: number): Bound {
   return {
     formula: 'as a split + B + R·L',
@@ -161,22 +161,27 @@ export const REGION_SCENARIOS: readonly Scenario[] = [
       algorithm: { type: 'fixed-window', opens: 'aligned' },
     },
   }),
-  scenario('restart', '150 ms apart; the owner leaves and joins again while parts are full', NONE, {
-    delayMs: 150,
-    safetyMs: 16_000,
-    faults: ([[node]]) => [
-      { atMs: FAULT_AT_MS, type: 'leave', node: node as NodeId, drainMs: 1_000 },
-      { atMs: FAULT_AT_MS + 3_000, type: 'start', node: node as NodeId },
-    ],
-    workload: burstsFrom(FAULT_AT_MS, 16_000),
-  }),
+  scenario(
+    'restart',
+    '150 ms apart; the owner leaves and joins again while allotments are full',
+    NONE,
+    {
+      delayMs: 150,
+      safetyMs: 16_000,
+      faults: ([[node]]) => [
+        { atMs: FAULT_AT_MS, type: 'leave', node: node as NodeId, drainMs: 1_000 },
+        { atMs: FAULT_AT_MS + 3_000, type: 'start', node: node as NodeId },
+      ],
+      workload: burstsFrom(FAULT_AT_MS, 16_000),
+    },
+  ),
   scenario('holder-dies', 'the holder in the far region loses power', UNKNOWN_ALLOTMENTS, {
     ...AFTER_FAULT,
     faults: ([, far]) => faultOf('power-off', far.slice(0, 1)),
   }),
   scenario(
     'owner-dies',
-    '3 regions; the owner is killed while parts are full',
+    '3 regions; the owner is killed while allotments are full',
     UNKNOWN_ALLOTMENTS,
     {
       ...AFTER_FAULT,

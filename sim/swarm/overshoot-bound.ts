@@ -45,7 +45,7 @@ export type BoundOf = (rule: string, key: string, limit: number) => number
  * A rule with leases adds the maximum of leased tokens, B/2, for each of these faults. The next
  * decider may not know of the leases, or may consider them drained when they are spent.
  *
- * With parts for regions, every fault affects every key, and adds what docs/proofs.md says.
+ * With allotments, every fault affects every key, and adds what docs/proofs.md says.
  *
  * A fault affects a key if it affects the key's owner, or a fallback because a node before it in
  * the preference list has, or recently had, a fault. A slow node and a node that others cannot
@@ -194,8 +194,11 @@ class FaultCost {
     return this.#rule.regions === undefined ? 0 : this.#clockSkewTokens
   }
 
-  /** What parts add to a fault. Those of living nodes can be unknown until they end. */
-  #partTokens({ type }: Fault): number {
+  /**
+   * The overshoot that allotments add to a fault. An owner may not know those of living nodes until
+   * they end.
+   */
+  #allotmentTokens({ type }: Fault): number {
     if (this.#rule.regions === undefined || type === 'leave' || type === 'start') return 0
     if (type === 'kill' || type === 'power-off') return this.#burst + this.#unreplicatedTokens
     return allotmentsOvershoot({ tokensPerMs: this.#perMs, burst: this.#burst })
@@ -239,7 +242,7 @@ class FaultCost {
       untilMs + this.#staleMs + RECOVERY_GRACE_MS,
     )
     const mayLoseRefunds = window.fault.type === 'slow' && this.#demand.hasRefunds
-    const cost = this.#faultTokens(window, windows) + this.#partTokens(window.fault)
+    const cost = this.#faultTokens(window, windows) + this.#allotmentTokens(window.fault)
     return mayLoseRefunds
       ? requested
       : Math.min(requested, cost > 0 ? cost + this.#leasedTokensMax : 0)

@@ -1,13 +1,13 @@
 import type { Defect } from './defect.ts'
 
 const LEDGER = 'src/core/node/allotments/allotment-ledger.ts'
-const PART = 'src/core/node/allotments/region-allotment.ts'
+const ALLOTMENT = 'src/core/node/allotments/region-allotment.ts'
 
-/** Defects in the parts that regions hold. */
+/** Defects in the allotments that regions hold. */
 export const REGIONS: readonly Defect[] = [
   {
-    name: 'parts-not-reserved',
-    breaks: 'the owner admits tokens that are in the parts of regions',
+    name: 'allotments-not-reserved',
+    breaks: 'the owner admits tokens that are in the allotments of regions',
     edits: [
       {
         file: 'src/core/node/allotments/allotments.ts',
@@ -24,8 +24,8 @@ export const REGIONS: readonly Defect[] = [
     scenarios: ['regions-demand-moves', 'regions-steady'],
   },
   {
-    name: 'parts-not-transferred',
-    breaks: 'an owner that leaves does not pass on which parts it has granted',
+    name: 'allotments-not-transferred',
+    breaks: 'an owner that leaves does not pass on which allotments it has granted',
     edits: [
       {
         file: LEDGER,
@@ -36,7 +36,7 @@ export const REGIONS: readonly Defect[] = [
     scenarios: ['regions-restart'],
   },
   {
-    name: 'parts-granted-at-once',
+    name: 'allotments-granted-at-once',
     breaks: 'the successor of a dead owner grants shares before it knows the former ones',
     edits: [
       {
@@ -48,10 +48,10 @@ export const REGIONS: readonly Defect[] = [
     scenarios: ['regions-owner-dies'],
   },
   {
-    name: 'part-not-counted',
+    name: 'allotment-not-counted',
     breaks: 'a holder does not count what it admits, so the owner grants it again',
     edits: [
-      { file: PART, find: "'penalise', this.key, cost,", replace: "'penalise', this.key, 0," },
+      { file: ALLOTMENT, find: "'penalise', this.key, cost,", replace: "'penalise', this.key, 0," },
     ],
     scenarios: ['regions-window'],
   },
@@ -68,7 +68,7 @@ export const REGIONS: readonly Defect[] = [
     scenarios: ['regions-cut-pairs'],
   },
   {
-    name: 'parts-stay',
+    name: 'allotments-stay',
     breaks: 'a region keeps its share when its demand has gone',
     edits: [
       {

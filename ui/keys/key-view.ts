@@ -164,7 +164,7 @@ function deciderText({ owners, partition, perRegion, inRegion, parts }: Inspecte
   const weight = partition?.weight ?? 1
   const share =
     weight === 1 ? '' : ` Because of the split, this side admits ${percent(weight)} of the limit.`
-  const holders = parts === undefined ? '' : ` Parts: ${listed(parts.map(allotmentText))}.`
+  const holders = parts === undefined ? '' : ` Allotments: ${listed(parts.map(allotmentText))}.`
   const [near] = inRegion?.owners ?? []
   const besides = near === undefined ? '' : ` ${near} decides the limits of this region.`
   const where = perRegion ? ' in this region' : ''

@@ -15,7 +15,7 @@ const CONNECTED_FAULTS: readonly Fault['type'][] = ['kill', 'start', 'leave', 'r
 /** Invariant 34: the shares that the holders of a key use sum to at most 1. */
 export const allotmentShares: Oracle = {
   invariant: 34,
-  name: 'parts sum to at most the limit',
+  name: 'allotments sum to at most the limit',
   watch({ world, experiment, report }) {
     const isConnected = experiment.faults.every(({ type }) => CONNECTED_FAULTS.includes(type))
     const keys = isConnected ? leasedKeys(experiment) : []
@@ -37,10 +37,11 @@ export const allotmentShares: Oracle = {
   },
 }
 
-/** Parts follow a new demand within this time, and recover from a fault within the second one. */
+/** Allotments follow a new demand within this time. */
 const FOLLOW_MS = 10_000
+/** Allotments recover from a fault within this time. */
 const RECOVERY_MS = 20_000
-/** The use at the end of that time is measured over this one. */
+/** The use at the end of `FOLLOW_MS` is measured over this time. */
 const FOLLOW_WINDOW_MS = 2_000
 const FOLLOWED_USE = 0.9
 const STEADY_MS_MIN = 10_000
@@ -79,7 +80,7 @@ export const allotmentUse: Oracle = {
   },
 }
 
-/** Times with a constant demand above the rate, from when parts should have followed it. */
+/** Times with a constant demand above the rate, from when allotments should have followed it. */
 function overloads(experiment: Experiment, rule: string, key: string, limit: LimitPolicy) {
   const perMs = limit.rate.count / limit.rate.periodMs
   // A fault can leave a debt, which is paid while its counts are kept.

@@ -35,7 +35,7 @@ const RegionsSchema = Type.Enum(['owner', 'lease'], {
   type: 'string',
   title: 'one of owner and lease',
   description:
-    'owner (the default): one node decides a key for all regions. lease: each region decides by a part of the limits.',
+    'owner (the default): one node decides a key for all regions. lease: each region decides by a share of the limits.',
   default: 'owner',
 })
 

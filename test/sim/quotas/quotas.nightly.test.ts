@@ -3,7 +3,7 @@ import { expectRandomRunWithinBound } from './random-runs.ts'
 
 const RUNS = 300
 
-test('proxies stay within the bound in random runs with new seeds', { timeout: 600_000 }, () => {
+test('Envoys stay within the bound in random runs with new seeds', { timeout: 600_000 }, () => {
   const first = Number(process.env.QUOTA_SEED ?? Date.now() % 1e9)
   const used = Array.from({ length: RUNS }, (_, index) => expectRandomRunWithinBound(first + index))
   const highest = Math.round(100 * Math.max(...used))

@@ -2,7 +2,7 @@ import { expect } from 'vitest'
 import { randomStream } from '../../../sim/engine/seeded-values.ts'
 import { pick, randomInt } from '../../../sim/swarm/random-choice.ts'
 import type { LimitInput } from '../../../src/rules/limits-input.ts'
-import { ProxyCluster } from './proxy-cluster.ts'
+import { EnvoyCluster } from './envoy-cluster.ts'
 
 const LIMITS: readonly LimitInput[] = [
   { rate: '100/s' },
@@ -14,21 +14,21 @@ const LIMITS: readonly LimitInput[] = [
 const STEPS = 30
 
 /**
- * Two minutes in which demands change, messages are lost, streams are cut, and proxies and nodes
+ * Two minutes in which demands change, messages are lost, streams are cut, and Envoys and nodes
  * restart. Returns the overshoot as a share of its bound.
  */
 export function expectRandomRunWithinBound(seed: number): number {
   const random = randomStream(seed, 'quotas')
   const loss = pick([0, 0.05, 0.3], random)
-  const cluster = new ProxyCluster(seed, pick(LIMITS, random), randomInt(1, 6, random), loss)
-  const { world, proxies } = cluster
-  const changeDemand = () => cluster.demand(...proxies.map(() => pick([0, 0.1, 1, 3], random)))
+  const cluster = new EnvoyCluster(seed, pick(LIMITS, random), randomInt(1, 6, random), loss)
+  const { world, envoys } = cluster
+  const changeDemand = () => cluster.demand(...envoys.map(() => pick([0, 0.1, 1, 3], random)))
   const canStop = () => world.liveNodes.length === world.nodeIds.length
   const steps = [
     changeDemand,
     changeDemand,
-    () => pick(proxies, random).restart(),
-    () => pick(proxies, random).cutStream(),
+    () => pick(envoys, random).restart(),
+    () => pick(envoys, random).cutStream(),
     () => canStop() && world.kill(pick(world.nodeIds, random)),
     () => canStop() && world.leave(pick(world.nodeIds, random), 400),
     () => world.recoverAll(),

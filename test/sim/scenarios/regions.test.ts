@@ -23,7 +23,7 @@ function ratesOf(name: string, fromMs: number, untilMs: number): number[] {
 }
 
 test.each([
-  ['keep their parts', 7_000, 11_000, 0.15],
+  ['keep their allotments', 7_000, 11_000, 0.15],
   ['then each have the share of their side', 15_000, 27_000, 0.02],
 ])('regions that are cut off %s', (_, fromMs, untilMs, tolerance) => {
   const rates = ratesOf('regions-cut', fromMs, untilMs)

@@ -14,7 +14,7 @@ function leased(limit: LimitPolicy): Rule {
   return { name: 'demo', limits: [limit], regions: 'lease' }
 }
 
-/** The far region has checked the key once, and holds a part. */
+/** The far region has checked the key once, and holds an allotment. */
 function withAllotment(limit = SLOW) {
   const cluster = regionalCluster(leased(limit))
   const key = keyOfFirst(cluster)
@@ -23,7 +23,7 @@ function withAllotment(limit = SLOW) {
   return { cluster, key, first }
 }
 
-describe('a region with a part of a key', () => {
+describe('a region with an allotment of a key', () => {
   test('waits for the owner only with its first check', () => {
     const { cluster, key, first } = withAllotment()
     expect(first).toMatchObject({ allowed: true, decidedBy: 'owner', consistency: 'exact' })
@@ -47,7 +47,7 @@ describe('a region with a part of a key', () => {
   })
 
   test.each([
-    // The owner assumes that parts have refilled a little more than they have.
+    // The owner assumes that allotments have refilled a little more than they have.
     ['bucket', SLOW, 99],
     ['window', DAILY, 100],
   ])(
@@ -74,8 +74,8 @@ describe('a region with a part of a key', () => {
   })
 })
 
-describe('a part', () => {
-  test('sends a check that costs more than its part to the owner', () => {
+describe('an allotment', () => {
+  test('sends a check that costs more than its allotment to the owner', () => {
     const { cluster, key } = withAllotment({ rate: { count: 10, periodMs: 1_000 }, burst: 1_000 })
     expect(cluster.check(n4, { key, cost: 600 }).decidedBy).toBe('owner')
     cluster.advance(3_000)
@@ -111,7 +111,7 @@ describe('a part', () => {
     cluster.advance(2_500)
     const answer = cluster.check(n4, { key })
     expect(answer).toMatchObject({ decidedBy: 'region', consistency: 'partitioned' })
-    // (1 - 1/4)(B + R·2 s) + R·0.75 s for the split, and B + R·6 s for the parts.
+    // (1 - 1/4)(B + R·2 s) + R·0.75 s for the split, and B + R·6 s for the allotments.
     expect(answer.overshootBound).toBe(300 + 700)
   })
 })
@@ -128,7 +128,7 @@ function flood(cluster: VirtualCluster, key: string, forMs: number): number {
   return answers.filter((answer) => answer()?.allowed).length
 }
 
-describe('the owner takes the parts back', () => {
+describe('the owner takes the allotments back', () => {
   test.each([
     ['a fast bucket', FAST],
     ['a slow bucket', SLOW],
@@ -157,7 +157,7 @@ describe('the owner takes the parts back', () => {
     expect(flood(cluster, key, 5_000)).toBeGreaterThan(350)
   })
 
-  test('in part until a penalty is paid', () => {
+  test('partly until a penalty is paid', () => {
     const { cluster, key } = withAllotment(FAST)
     flood(cluster, key, 5_000)
     cluster.adjust(n1, 'penalise', { key, cost: 180 })

@@ -16,7 +16,7 @@ describe('the division of a limit', () => {
     expect(targets([50, 300], [50, 100])).toEqual([75, 25])
   })
 
-  test('keeps a part free for a newcomer when the demand is below the limit', () => {
+  test('keeps a share free for a newcomer when the demand is below the limit', () => {
     expect(targets([0, 0])).toEqual([50])
     expect(targets([0, 30], [0, 10])).toEqual([50, 30])
   })

@@ -11,8 +11,8 @@ import type { Quotas } from '../../../src/protocols/envoy/quotas/quotas.ts'
 const BUCKET = [{ key: 'user', value: 'ann' }]
 const REPORT_MS = 5_000
 
-/** What the proxies of a simulation share. */
-export interface ProxyWorld {
+/** What the Envoys of a simulation share. */
+export interface EnvoyWorld {
   readonly world: Simulation
   readonly random: Random
   /** Undefined while the node is down. */
@@ -29,17 +29,17 @@ export interface ProxyWorld {
  * One bucket of Envoy, as `test/e2e/envoy-quota-filter.nightly.test.ts` records it. It allows requests
  * before its first assignment, and denies them after an expired one.
  */
-export class ProxyModel {
+export class EnvoyModel {
   /** Requests per second. */
   demand = 0
-  readonly #context: ProxyWorld
+  readonly #context: EnvoyWorld
   #stream:
     | { readonly node: NodeId; readonly quotas: Quotas; readonly session: QuotaSession }
     | undefined
   #usage: { allowed: number; denied: number; sinceMs: number } | undefined
   #bucket: { limit: TokenBucket; tokens: number; atMs: number; untilMs: number } | undefined
 
-  constructor(context: ProxyWorld) {
+  constructor(context: EnvoyWorld) {
     this.#context = context
     this.#after(context.random.nextInt(REPORT_MS), () => this.#reportAgain())
     this.#after(context.random.nextInt(100), () => this.#requestAgain())

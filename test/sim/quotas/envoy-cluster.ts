@@ -9,7 +9,7 @@ import { Quotas } from '../../../src/protocols/envoy/quotas/quotas.ts'
 import type { LimitInput } from '../../../src/rules/limits-input.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
 import type { RuleBook } from '../../../src/rules/rule-book.ts'
-import { ProxyModel } from './proxy-model.ts'
+import { EnvoyModel } from './envoy-model.ts'
 
 const ignore = () => undefined
 const NO_METRICS = { countRequests: ignore, observeFollowed: ignore, countDropped: ignore }
@@ -18,12 +18,12 @@ function fail(node: NodeId, from: NodeId): never {
   throw new Error(`${from} has sent ${node} a malformed frame`)
 }
 
-/** Three production nodes and some modelled proxies with one key, in virtual time. */
-export class ProxyCluster {
+/** Three production nodes and some modelled Envoys with one key, in virtual time. */
+export class EnvoyCluster {
   readonly world: Simulation
-  readonly proxies: readonly ProxyModel[]
+  readonly envoys: readonly EnvoyModel[]
   readonly limit: LimitPolicy
-  /** Since the start of the proxies. */
+  /** Since the start of the Envoys. */
   readonly admittedMs: number[] = []
   /** Tokens of buckets that have started, and requests that have passed without an assignment. */
   startTokens = 0
@@ -33,7 +33,7 @@ export class ProxyCluster {
   readonly #quotas = new Map<NodeId, Quotas>()
   readonly #startMs: number
 
-  constructor(seed: number, limit: LimitInput, proxies: number, loss = 0) {
+  constructor(seed: number, limit: LimitInput, envoys: number, loss = 0) {
     const match = { domain: 'shop', descriptor: { user: '*' } }
     this.#book = parseRulesValue([
       { name: 'demo', match, key: '{descriptor.user}', limits: [limit] },
@@ -63,7 +63,7 @@ export class ProxyCluster {
         this.startTokens += tokens
       },
     }
-    this.proxies = Array.from({ length: proxies }, () => new ProxyModel(context))
+    this.envoys = Array.from({ length: envoys }, () => new EnvoyModel(context))
   }
 
   /** Tokens per second. */
@@ -80,9 +80,9 @@ export class ProxyCluster {
     )
   }
 
-  /** `perRate`: for each proxy, how many times the rate its clients ask for. */
+  /** `perRate`: for each Envoy, how many times the rate its clients ask for. */
   demand(...perRate: readonly number[]): void {
-    for (const [at, proxy] of this.proxies.entries()) proxy.demand = this.rate * (perRate[at] ?? 0)
+    for (const [at, envoy] of this.envoys.entries()) envoy.demand = this.rate * (perRate[at] ?? 0)
   }
 
   /** Returns how many requests are admitted meanwhile. */
@@ -92,9 +92,9 @@ export class ProxyCluster {
     return this.admittedMs.length - before
   }
 
-  /** The rate of each proxy, as a share of the limit. */
+  /** The rate of each Envoy, as a share of the limit. */
   shares(): number[] {
-    return this.proxies.map(({ limit }) => {
+    return this.envoys.map(({ limit }) => {
       return limit === undefined ? 0 : limit.tokensPerFill / limit.fillSeconds / this.rate
     })
   }
@@ -112,7 +112,7 @@ export class ProxyCluster {
 
   #tick(): void {
     for (const id of this.world.liveNodes) this.#quotas.get(id)?.tick(this.world.host(id).nowMs)
-    const shares = this.proxies === undefined ? [] : this.shares()
+    const shares = this.envoys === undefined ? [] : this.shares()
     this.ratesMax = Math.max(
       this.ratesMax,
       shares.reduce((sum, share) => sum + share, 0),
