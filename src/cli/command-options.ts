@@ -50,7 +50,7 @@ export const OUTPUT = new Option('-o, --output <format>', 'how to print the answ
   .choices(OUTPUT_FORMATS)
   .default('table')
 
-/** The same, for those who are used to it. */
+/** `--json`, the spelling that users know from other programs. */
 export const JSON_OUTPUT = new Option('--json', 'the same as -o json').implies({ output: 'json' })
 
 /** The rule that a command is about. */

@@ -2,7 +2,10 @@ import nodeModule from 'node:module'
 import { isSea } from 'node:sea'
 import { fileURLToPath } from 'node:url'
 
-/** By then a node has answered. Later, V8 forgets functions that are needed only at the start. */
+/**
+ * The cache is written after this time. By then a node has answered checks, and V8 has not yet
+ * dropped the functions that only the start needs.
+ */
 const STORE_AFTER_MS = 20_000
 
 /** Since Node 22. */
@@ -21,8 +24,8 @@ interface CompileCache {
  */
 export function keepCompiledCode(isNode: boolean): void {
   const cache = nodeModule as typeof nodeModule & CompileCache
-  // Who can write beside the program can change the program, too. In a folder for temporary files,
-  // others could replace the code.
+  // The cache is next to the program, so it is as well protected as the program. In a folder for
+  // temporary files, other users could replace the code.
   const folder = new URL(`../cache/${isNode ? 'node' : 'commands'}`, import.meta.url)
   if (!isSea()) cache.enableCompileCache?.(fileURLToPath(folder))
   setTimeout(() => cache.flushCompileCache?.(), STORE_AFTER_MS).unref()

@@ -1,9 +1,16 @@
 import { createHash } from 'node:crypto'
 
 /**
- * Names of counters. Tiers and overrides have their own limits, so each has its own key table, with
- * a name that no rule can have. The name of an override depends only on its rule and key, not on
- * its position or limits.
+ * A counter is a name with limits, which the core counts for each key. The core calls it a `Rule`,
+ * and a `RuleState` while it is in use. A rule of the rules file has one or more counters:
+ *
+ *     login               the rule itself
+ *     login@gold          one of its tiers
+ *     login!3f2a9c0d1e4b  an override, unless the counter of the rule counts it
+ *     login@              its limits per region
+ *
+ * No rule can have a name with `@` or `!`. The name of an override depends only on its rule and
+ * key, not on its position or limits.
  */
 
 /** Number of digits of the hash of an override key. */
@@ -18,12 +25,12 @@ export function overrideCounterName(rule: string, key: string): string {
   return `${rule}!${hash.slice(0, OVERRIDE_HASH_LENGTH)}`
 }
 
-/** The table of the limits per region, if a rule also has others. No tier has an empty name. */
+/** The counter of the limits per region, if a rule also has others. No tier has an empty name. */
 export function regionCounterName(rule: string): string {
   return tierCounterName(rule, '')
 }
 
-/** The table of blocked keys of a rule, shared by its tiers and overrides. */
+/** The counter of the blocked keys of a rule, shared by its tiers and overrides. */
 export function blockCounterName(rule: string): string {
   return overrideCounterName('~block', rule)
 }

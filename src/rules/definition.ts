@@ -113,13 +113,13 @@ export interface RulesDefinition {
   readonly rules: readonly RuleDefinition[]
   readonly tiers: readonly TierDefinition[]
   readonly overrides: readonly OverrideDefinition[]
-  /** Which rules count the descriptors of gateways. */
+  /** Which rules count the descriptors of Envoy. */
   readonly descriptorLimits?: DescriptorLimits
 }
 
 /** Limits from the configuration of another rate limit service; see `src/rules/envoy/descriptor-tree.ts`. */
 export interface DescriptorLimits {
-  /** Differs if anything differs, also what rules do not have. */
+  /** A hash of the whole configuration, including settings that rules cannot express. */
   readonly version: string
 }
 
@@ -134,7 +134,7 @@ export function hasDenyActions({ drainOnDeny, blockMs }: RuleDefinition): boolea
 /** Where the tokens of a key are counted, and by which limits. */
 export interface Counting {
   /**
-   * The core rule that counts the key. Absent: nothing is counted, because the key is unlimited or
+   * The counter that counts the key. Absent: nothing is counted, because the key is unlimited or
    * blocked, or the rule is off.
    */
   readonly counter?: string | undefined
@@ -148,6 +148,6 @@ export interface Counting {
 export interface Consequence {
   /** Whether a denied check takes all remaining tokens. */
   readonly drains: boolean
-  /** The core rule that holds blocked keys for the time of the block. */
+  /** The counter that holds blocked keys for the time of the block. */
   readonly block?: string
 }

@@ -33,12 +33,13 @@ export interface KnownLimits {
 const NOTHING_KNOWN: KnownLimits = {}
 
 /**
- * Which limits does a key have, and why? `ofRequest`: those in the request. The first source that has
- * some applies:
+ * Finds the limits of a key, and where they come from. The first source that has some applies:
  *
- * 1. limits of the key that were set at run time 2. the configuration of a gateway, or its call
- * 3. an override in the rules file 4. the request 5. the tier, or the rule. They can be about to
- * change for some keys first.
+ * 1. limits of the key that were set at run time
+ * 2. a configuration of envoyproxy/ratelimit, or Envoy's call
+ * 3. an override in the rules file
+ * 4. the request (`ofRequest`)
+ * 5. the tier, or the rule. During a rollout, some keys have the new limits already.
  */
 export function findLimits(
   entry: CountedRule,

@@ -52,7 +52,7 @@ export interface Resolution {
 
 export interface RuleBookOptions {
   /**
-   * Whether each override has a core rule of its own, as in release 0.1.0. Ignored for files that it
+   * Whether each override has a counter of its own, as in release 0.1.0. Ignored for files that it
    * could not load. Default: no.
    */
   readonly overridesAsRules?: boolean
@@ -72,11 +72,11 @@ export type WholeMode = Exclude<Mode, 'enforce'>
 /** The rules of a file, prepared for requests. Immutable: changed rules need a new book. */
 export class RuleBook {
   readonly definition: RulesDefinition
-  /** All rules that the core counts. */
+  /** The counters of all rules: see `counter-name.ts`. */
   readonly coreRules: readonly Rule[]
-  /** What happens after a denial, by core rule. Most rules have no entry. */
+  /** What happens after a denial, by counter. Most rules have no entry. */
   readonly consequences: ReadonlyMap<string, Consequence>
-  /** By core rule: that with the limits per region which apply besides. */
+  /** For a counter whose rule also has limits per region, the name of their counter. */
   readonly regionCounters: ReadonlyMap<string, string>
   /** 16 hexadecimal digits. Equal for files with the same definitions. */
   readonly version: string
@@ -186,8 +186,8 @@ export class RuleBook {
   }
 
   /**
-   * The keys with overrides that can be core rules. Keys of networks and patterns are missing,
-   * because only their hashes are known.
+   * The keys whose overrides can have counters of their own. Keys of networks and patterns are
+   * missing, because only their hashes are known.
    */
   get overriddenKeys(): readonly { readonly rule: string; readonly key: string }[] {
     if (!canCountOverridesAsRules(this.definition)) return []
@@ -284,7 +284,9 @@ function addTo(
   else unmatched.push(found)
 }
 
-/** Each key once. If the rule does not apply to any alternative, the first reason. */
+/**
+ * Removes repeated keys. If the rule applies to none of the alternatives, keeps the first reason.
+ */
 function distinct(found: readonly RuleResolution[]): readonly RuleResolution[] {
   const applying = new Map(
     found.flatMap((one) => ('why' in one ? [] : [['key' in one ? one.key : undefined, one]])),

@@ -43,7 +43,7 @@ export interface Canaries extends Pick<CanaryLimits, 'groupOf'> {
 
 /** How the keys with limits of their own are counted. */
 export interface CountingForm {
-  /** Whether each override has a core rule of its own. */
+  /** Whether each override has a counter of its own. */
   readonly countsOverridesAsRules: boolean
   readonly runTimeLimits: RunTimeLimits | undefined
 }
@@ -53,7 +53,7 @@ export const NO_TIER = ''
 type CoreRules = Map<string, Rule>
 
 /**
- * Whether each override can have a core rule of its own, as in release 0.1.0, which loads no other
+ * Whether each override can have a counter of its own, as in release 0.1.0, which loads no other
  * files.
  */
 export function canCountOverridesAsRules({ rules, tiers, overrides }: RulesDefinition): boolean {
@@ -62,9 +62,9 @@ export function canCountOverridesAsRules({ rules, tiers, overrides }: RulesDefin
 }
 
 /**
- * Adds the core rules of all rules, and says which of them counts which keys. The keys of overrides
- * are counted by the core rule with the name of the rule. With `countsOverridesAsRules`, each
- * override has a core rule of its own, as in release 0.1.0. The local mode always needs that, and
+ * Adds the counters of all rules, and says which of them counts which keys. The keys of overrides
+ * are counted by the counter with the name of the rule. With `countsOverridesAsRules`, each
+ * override has a counter of its own, as in release 0.1.0. The local mode always needs that, and
  * overrides with many long limits.
  */
 export function createRuleEntries(
@@ -157,7 +157,7 @@ function sharedCountings(rule: RuleDefinition): (limits: LimitSet) => Counting {
   }
 }
 
-/** Lets the core rule with the name of the rule count keys with individual limits. */
+/** Lets the counter with the name of the rule count keys with individual limits. */
 function addIndividualLimits(
   coreRules: CoreRules,
   rule: RuleDefinition,
@@ -171,7 +171,8 @@ function addIndividualLimits(
   )
   if (rule.mode === 'off' || (sets.size === 0 && !acceptsLimits)) return
   if (!coreRules.has(name)) {
-    // Checks of the other keys never use these limits.
+    // A rule with tiers has no counter with its own name yet. The new counter needs some limits,
+    // but they never apply: each of its checks brings individual ones.
     const fallback = tiers.find((tier) => {
       return isTiered(rule.limits) && tier.name === rule.limits.fallback
     })?.limits
@@ -187,7 +188,7 @@ function addIndividualLimits(
 
 const UNUSED_LIMITS = [{ rate: { count: 1, periodMs: 1_000 }, burst: 1 }]
 
-/** The policy of a rule for network splits, for all its key tables. */
+/** The policy of a rule for network splits, for all its counters. */
 function partitionFields({ onPartition, partitionWeights }: RuleDefinition) {
   return {
     ...(onPartition !== undefined && { onPartition }),
@@ -195,12 +196,13 @@ function partitionFields({ onPartition, partitionWeights }: RuleDefinition) {
   }
 }
 
-/** The settings of who decides keys, for all its key tables. */
+/** The settings of who decides keys, for all its counters. */
 function decisionFields(rule: RuleDefinition): Pick<Rule, 'leases' | 'local' | 'regions'> {
   const { local, regions } = rule
   if (local) return { local }
   const isDivided = regions === 'lease' && !hasDenyActions(rule)
-  // A key that is blocked or drained must not go on with a lease that no rule has asked for.
+  // Rules with deny actions get no automatic leases, because a blocked or drained key could
+  // continue to use one.
   const leases = rule.leases ?? (hasDenyActions(rule) ? false : undefined)
   return {
     ...(leases !== undefined && { leases }),
@@ -209,8 +211,8 @@ function decisionFields(rule: RuleDefinition): Pick<Rule, 'leases' | 'local' | '
 }
 
 /**
- * Adds a core rule for the limits per region of each rule that also has others. Returns it for each
- * counter of the rule.
+ * Adds a counter for the limits per region of each rule that also has other limits. The result maps
+ * each counter of such a rule to the new one.
  */
 export function createRegionCounters(
   rules: readonly RuleDefinition[],
@@ -228,7 +230,7 @@ export function createRegionCounters(
 }
 
 /**
- * Adds a core rule for each rule with a block. It has one token, which is back when the block ends.
+ * Adds a counter for each rule with a block. It has one token, which is back when the block ends.
  */
 export function createDenyActions(
   rules: readonly RuleDefinition[],

@@ -36,7 +36,7 @@ const named = (rule: string, key: string, from = book) => {
 }
 
 describe('keys with individual limits', () => {
-  it('are counted by the core rule with the name of the rule', () => {
+  it('are counted by the counter with the name of the rule', () => {
     expect(named('plain', 'a')).toEqual({ key: 'a', counter: 'plain', limits: [policy(7)] })
     expect(named('plain', 'b1').limits).toBe(named('plain', 'a').limits)
     expect(named('plain', 'c')).toEqual({ key: 'c', isBlocked: true })
@@ -45,7 +45,7 @@ describe('keys with individual limits', () => {
     expect(named('old', 'a')).toEqual({ key: 'a' })
   })
 
-  it('have a core rule of their own if their limits are too long to be sent with each check', () => {
+  it('have a counter of their own if their limits are too long to be sent with each check', () => {
     const rates = ['minute', 'hour', 'day', 'week', 'month', 'year'].map((unit, index) => {
       return `{ rate: ${10 ** index}/${unit}, timezone: America/Argentina/Buenos_Aires }`
     })
@@ -57,7 +57,7 @@ describe('keys with individual limits', () => {
     })
   })
 
-  it('add one core rule to a rule that has none with its name', () => {
+  it('add one counter to a rule that has none with its name', () => {
     const individualLimits = [[policy(7)]]
     expect(book.coreRules).toEqual([
       { name: 'plain', limits: [policy(5)], individualLimits, leases: false },
@@ -75,14 +75,14 @@ describe('the form of overrides for nodes of release 0.1.0', () => {
   const old = book.withOverridesAsRules(true)
   const oldRule = overrideCounterName('plain', 'a')
 
-  it('has one core rule for each override, and the same version', () => {
+  it('has one counter for each override, and the same version', () => {
     expect(old.version).toBe(book.version)
     expect(named('plain', 'a', old)).toEqual({ key: 'a', counter: oldRule })
     expect(old.coreRules.find(({ name }) => name === oldRule)?.limits).toEqual([policy(7)])
     expect(old.inMode('shadow').hasOverridesAsRules).toBe(true)
   })
 
-  it('is known for every exact key that another core rule counts', () => {
+  it('is known for every exact key that another counter counts', () => {
     expect(book.overriddenKeys).toEqual([
       { rule: 'plain', key: 'a' },
       { rule: 'tiered', key: 'a' },

@@ -64,7 +64,7 @@ function ofKey(key: string, nowMs = NOON, plan?: string): Partial<Matched> {
   return rest
 }
 
-describe('the core rules', () => {
+describe('the counters', () => {
   it('are one per rule and tier with limits, one for overrides in a rule with tiers, and one for the blocked keys of a rule', () => {
     expect(counters).toEqual([
       'per-api-key@free',

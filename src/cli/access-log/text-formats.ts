@@ -3,7 +3,8 @@ import { HOST } from './line-head.ts'
 import type { LoggedRequest } from './logged-request.ts'
 import { NamedValues } from './named-values.ts'
 
-// Each value has a largest length or cannot contain the next one, so that long lines take no longer.
+// Each value has a maximum length, or cannot contain the next one. So a long line causes no
+// backtracking.
 const TIME = [
   String.raw`\d{4}-\d\d-\d\dT[\d:.]{5,20}Z`,
   String.raw`\d{10}\.\d{1,9}`,

@@ -38,7 +38,8 @@ export async function serve(
     if (warning.code === 'unquoted_text') log.warn({ event: 'unquoted_text' }, text)
     else log.warn({ event: 'variable_unknown' }, text)
   }
-  // Workers lower their own. From this process they would inherit it for good.
+  // Each worker lowers its own priority. If it inherited a low one from this process, it would keep
+  // it forever.
   const restorePriority = options.workers === 1 ? lowerPriority() : () => undefined
   // The parent reports for its workers.
   const supervised = cluster.isWorker ? {} : variables

@@ -27,7 +27,7 @@ export function translateVariables(variables: EnvironmentVariables): Environment
     WEIR_DRAIN_MS: DRAIN_MS,
     WEIR_LOG_LEVEL: logLevel(text('LOG_LEVEL')),
     WEIR_PEER_LISTEN: isAlone ? 'none' : '0.0.0.0:4001',
-    // All replicas have the same.
+    // All replicas have the same TLS key, so it serves as the secret of the cluster.
     WEIR_SECRET_FILE: isAlone ? '' : text('GRPC_SERVER_TLS_KEY'),
     ...variables,
     WEIR_LISTEN: [
@@ -47,7 +47,7 @@ export function translateVariables(variables: EnvironmentVariables): Environment
   }
 }
 
-/** The beginnings of variables that Weir ignores, although somebody relies on them. */
+/** Prefixes of variables that Weir ignores, although a deployment may rely on them. */
 const WITHOUT_EFFECT = {
   REDIS_: 'nodes with WEIR_SEEDS share the limits without Redis',
   GRPC_CLIENT_TLS_SAN: 'all clients with a certificate of GRPC_CLIENT_TLS_CACERT can connect',

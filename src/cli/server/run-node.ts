@@ -134,7 +134,7 @@ async function listenForClients(
 }
 
 async function warmUpEnvoy(log: Logger): Promise<void> {
-  // Loaded on demand, because most nodes have no gateway.
+  // Loaded on demand, because most nodes do not serve Envoy.
   const { warmUp } = await import('./warm-up/warm-up.ts')
   const onInternalError = (err: unknown) => log.error({ event: 'internal_error', err })
   await warmUp(onInternalError).catch(onInternalError)

@@ -55,7 +55,8 @@ export function buildRules(domains: ReadonlyMap<string, DescriptorLevel>): Rules
         overrides.push(...createOverrides(name, group, own))
       }
     }
-    // The others apply only to descriptors that contain the exact text of a wildcard, such as `a*`.
+    // The limits that still have no rule apply only to descriptors that contain the exact text of a
+    // wildcard, such as `a*`.
     for (const { counted } of listDescriptorLimits(level)) {
       if (counted?.rule === '') enterSharedRule(counted, REQUEST_LIMITS_RULE)
     }

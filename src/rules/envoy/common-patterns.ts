@@ -5,7 +5,7 @@ const COMMON_PATTERNS_MAX = 8
 
 /** Finds what patterns have in common. Each `*` stands for any text. */
 export class CommonPatterns {
-  /** Searches end when there are none left. */
+  /** The steps that are left for all searches together. */
   #steps: number
 
   constructor(steps: number) {

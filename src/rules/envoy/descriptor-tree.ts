@@ -2,7 +2,7 @@ import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { DescriptorLimits, RulesDefinition } from '../definition.ts'
 import type { TextPattern } from '../matching/text-pattern.ts'
 
-/** The limits of gateways by domain. */
+/** The limits for Envoy by domain. */
 export interface DescriptorDomains extends DescriptorLimits {
   readonly levels: ReadonlyMap<string, DescriptorLevel>
 }
@@ -16,7 +16,7 @@ export function findDomain(
 }
 
 /**
- * The limits of a gateway's descriptors, found level by level. Each limit names the rule that counts
+ * The limits of Envoy's descriptors, found level by level. Each limit names the rule that counts
  * it.
  */
 export interface DescriptorLevel {
@@ -83,13 +83,13 @@ export interface DescriptorLimit {
   readonly counted?: CountedLimit
   /** The names of the limits that do not apply in a call with this descriptor. */
   readonly replaces: readonly string[]
-  /** What gateways get as dynamic metadata if the descriptor passes. */
+  /** What Envoy gets as dynamic metadata if the descriptor passes. */
   readonly metadata?: MetadataFields
 }
 
 export interface CountedLimit {
   readonly rule: string
-  /** As the gateway sees it. */
+  /** As Envoy sees it. */
   readonly currentLimit: {
     readonly name?: string
     readonly requestsPerUnit: number

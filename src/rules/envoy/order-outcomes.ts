@@ -10,8 +10,9 @@ interface MeasuredOutcome {
 }
 
 /**
- * A rule has its overrides in another order: the one with most text applies. Where that is a later
- * outcome, this adds one for the descriptors that both match.
+ * In envoyproxy/ratelimit the first matching pattern applies, but among the overrides of a rule it
+ * is the one with the most text. Where the two disagree, this function adds an outcome for the
+ * descriptors that both patterns match, with the limit of the first.
  */
 export function orderByText(outcomes: readonly DescriptorOutcome[]): readonly DescriptorOutcome[] {
   const ordered = outcomes.map(measure)
@@ -36,11 +37,11 @@ export function orderByText(outcomes: readonly DescriptorOutcome[]): readonly De
 
 /**
  * Each outcome is compared with all others, which takes half a second for this number. If a rule
- * has more, not all conflicts are resolved: gateways still get the right limits, but `weir explain`
+ * has more, not all conflicts are resolved: Envoy still gets the right limits, but `weir explain`
  * can show wrong ones.
  */
 const OUTCOMES_MAX = 2_000
-/** The same for the search of what two outcomes have in common. */
+/** Limits the search for what two outcomes have in common, with the same consequence. */
 const STEPS_MAX = 1_000_000
 
 function measure(outcome: DescriptorOutcome): MeasuredOutcome {

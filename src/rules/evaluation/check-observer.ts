@@ -1,6 +1,6 @@
 import type { OtherDecision, RuleAnswer } from './rule-answer.ts'
 
-/** What a check says, or the facts of a request from which the rules choose. */
+/** A check as the client has sent it, or the facts of a request from which the rules choose. */
 export interface ObservedCheck {
   readonly key?: string
   readonly traceparent?: string | undefined
@@ -9,6 +9,9 @@ export interface ObservedCheck {
 
 /** Sees every answer together with the text of its key, which the answer may not have. */
 export interface CheckObserver {
-  /** Called for each check, so it must cost next to nothing. Default of `cost`: that of the rule. */
+  /**
+   * Called for each check, so it must be very fast. Without a `cost`, the check has that of its
+   * rule.
+   */
   observe(answer: RuleAnswer, check: ObservedCheck, cost: number | undefined): void
 }

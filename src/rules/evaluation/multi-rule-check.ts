@@ -11,13 +11,13 @@ import type { RuleAnswer } from './rule-answer.ts'
 
 export type BackendResult = Answer | Rejection | Promise<Answer>
 
-/** Decides and counts by core rules. A node implements it. */
+/** Decides checks whose `rule` is the name of a counter. A node implements it. */
 export interface LimiterBackend {
   check(request: BackendCheck): BackendResult
   adjust(action: Adjustment, request: CheckRequest): BackendResult
 }
 
-/** Stays synchronous if the result is. */
+/** Applies `next` to a result. Returns a promise only if one of them is asynchronous. */
 export function mapResult(
   result: BackendResult,
   next: (result: Answer | Rejection) => BackendResult,
@@ -42,10 +42,12 @@ export type RuleCheckResult = RuleAnswer | Rejection
  * the tokens taken from the others are given back. Until then, for about the duration of one check,
  * other requests may be refused because of these tokens. No request is admitted wrongly.
  *
- * The combined answer is the first of these that exists:
+ * The combined answer is the first one that exists:
  *
- * 1. the refusal for a missing key 2. the refusal with the longest `retryAfterMs` 3. the refusal of
- * a rule in shadow mode, which allows the request 4. the allowance with the fewest remaining tokens
+ * 1. the refusal for a missing key
+ * 2. the refusal with the longest `retryAfterMs`
+ * 3. the refusal of a rule in shadow mode, which allows the request
+ * 4. the allowance with the fewest remaining tokens
  */
 export function checkAllRules(
   backend: LimiterBackend,
@@ -82,8 +84,8 @@ function combineResults(
 }
 
 /**
- * Gives the tokens of admissions back. `results` are those of the backend. There a refusal in
- * shadow mode is still a refusal, which has taken no tokens.
+ * Gives the tokens of admissions back. `results` come straight from the backend: a refusal in
+ * shadow mode is still a refusal there, so it is not mistaken for an admission.
  */
 function undoAdmissions(
   backend: LimiterBackend,
@@ -124,7 +126,7 @@ function maxBy(
   }, undefined)
 }
 
-/** Converts the result of a core rule to that of the rule in the rules file. */
+/** Converts the result of a counter to that of the rule in the rules file. */
 export function toRuleAnswer(
   result: Answer | RuleCheckResult,
   matched: Matched,
@@ -148,7 +150,7 @@ export function toRuleAnswer(
   const answer: RuleAnswer = Object.assign(result, { rule: name, matched: counted })
   if (mode !== 'shadow') return answer
   if (!result.allowed) return applyShadowMode(answer)
-  // Its slot is reserved, but no request waits for it.
+  // A rule in shadow mode must not delay the request, although its slot is reserved.
   return request?.maxWaitMs === undefined ? answer : { ...answer, delayMs: undefined }
 }
 

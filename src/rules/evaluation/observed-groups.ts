@@ -1,6 +1,9 @@
 import type { RuleCheckResult } from './multi-rule-check.ts'
 
-/** Decides checks, and reports the answers to the groups of their keys; see `CanaryLimits`. */
+/**
+ * Calls `decide`, and reports each answer to the group of its key in a rollout: the canaries or the
+ * other keys. See `CanaryLimits`.
+ */
 export function observeGroups<Now extends RuleCheckResult, Later extends RuleCheckResult>(
   decide: () => Now | Promise<Later>,
 ): Now | Promise<Later> {

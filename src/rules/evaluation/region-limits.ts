@@ -8,8 +8,9 @@ import type {
 import { type BackendResult, type LimiterBackend, mapResult } from './multi-rule-check.ts'
 
 /**
- * Passes checks to `backend`. If a rule has limits per region besides others, they are asked first:
- * what they refuse then takes no tokens that another region could have used.
+ * Passes checks to `backend`. A rule may have limits per region and limits for all regions
+ * together. Those of the region are checked first, so that a check that they refuse takes no tokens
+ * that another region could have used.
  */
 export class RegionLimits implements LimiterBackend {
   readonly #backend: LimiterBackend
@@ -49,7 +50,7 @@ export class RegionLimits implements LimiterBackend {
     return this.#validate(request) ?? (inRegion && this.#validate(inRegion))
   }
 
-  /** Also changes the counter of this node's region, and no other. */
+  /** Adjusts the counter for all regions and that of this node's region, but no other region's. */
   adjust(action: Adjustment, request: CheckRequest): BackendResult {
     const inRegion = this.#inRegion(request)
     const adjusted = this.#backend.adjust(action, request)
@@ -75,8 +76,9 @@ export class RegionLimits implements LimiterBackend {
 }
 
 /**
- * The numbers are those of the limit with fewer tokens. The check has waited for both deciders, so
- * the answer names that of all regions, unless the other one is less exact.
+ * Combines the answers of this region's counter (`near`) and of the counter for all regions. The
+ * numbers come from the one with fewer tokens left. `decidedBy` and the consistency come from
+ * `all`, unless only that answer is exact.
  */
 function combine(near: Answer, all: Answer): Answer {
   const isNearLessExact = near.consistency !== 'exact' && all.consistency === 'exact'

@@ -33,9 +33,12 @@ export interface RuleAnswer extends Omit<Answer, 'reason'> {
   readonly each?: readonly RuleAnswer[]
 }
 
-/** A check whose limits the configuration of a gateway, or the gateway itself, has chosen. */
+/** A check whose limits come from a configuration of envoyproxy/ratelimit, or from Envoy's call. */
 export interface ConfiguredCheck extends RuleCheck {
-  /** They replace overrides of the rules file. Null: the limits that the rule has for other keys. */
+  /**
+   * These limits replace overrides of the rules file. Null: the limits that the rule has for other
+   * keys.
+   */
   readonly configured?: LimitSet | null | undefined
 }
 

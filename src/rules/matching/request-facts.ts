@@ -16,9 +16,9 @@ export interface RequestFacts {
   readonly host?: string | undefined
   /** The address of the client, in any common notation. */
   readonly ip?: string | undefined
-  /** The domain of a gateway's descriptor. Only rules that select descriptors apply to it. */
+  /** The domain of a descriptor of Envoy. Only rules that select descriptors apply to it. */
   readonly domain?: string | undefined
-  /** The keys of a gateway's descriptor in their order. */
+  /** The keys of a descriptor of Envoy in their order. */
   readonly descriptorKeys?: readonly string[] | undefined
   /** Whether their order means nothing, as in a bucket of Envoy's quota protocol. */
   readonly hasUnorderedKeys?: boolean | undefined

@@ -12,7 +12,7 @@ export interface RequestPattern {
   readonly path?: PathPattern
   readonly host?: Pattern
   readonly client?: ClientPattern
-  /** The domain of a gateway's descriptor, which then has exactly the keys of `descriptors`. */
+  /** The domain of a descriptor of Envoy, which then has exactly the keys of `descriptors`. */
   readonly domain?: string
   /** Required values of descriptors. `*` matches any text, and a network its addresses. */
   readonly descriptors?: ReadonlyMap<string, string>

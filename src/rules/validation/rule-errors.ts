@@ -102,7 +102,10 @@ function hasLimitPerRegion({ limits }: Mapping): boolean {
   return [limits].flat().some((limit) => isMapping(limit) && limit.per !== undefined)
 }
 
-/** A settlement returns permits to one counter. */
+/**
+ * A settlement returns permits to only one counter, so permits per region cannot be combined with
+ * other limits.
+ */
 function validatePermitsPerRegion(path: Path, { limits }: Mapping): UnlocatedError[] {
   const all = locateMappings([...path, 'limits'], limits)
   if (all.every(([, { per }]) => per !== undefined)) return []

@@ -29,7 +29,8 @@ export async function waitForSlot<Result>(request: SlotRequest<Result>): Promise
     const waitMs = allowed ? delayMs : retryAfterMs
     const isTooLate = !allowed && performance.now() + waitMs > endMs
     if (waitMs === 0 || isTooLate || failure !== undefined) return result
-    // A leaky bucket delays a check without `maxWaitMs` for any time: a reservation has none.
+    // The wait is capped, because a reservation is sent without `maxWaitMs`, and a leaky bucket may
+    // then ask for any delay.
     await delay(Math.min(waitMs, leftMs), undefined, { signal }).catch(() =>
       signal?.throwIfAborted(),
     )

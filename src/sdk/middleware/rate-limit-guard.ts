@@ -119,7 +119,8 @@ export class RateLimitGuard<Request extends object> {
 
   #ask(check: Check, maxWaitMs?: number): Awaitable<LimiterResult> {
     const { count = 'all' } = this.#options
-    // A reservation of an estimate has no slot: it is asked for again.
+    // With the option `count`, the check is a reservation, which cannot get a slot. `waitForSlot`
+    // repeats it when the limit has room.
     if (count !== 'all') return this.#limiter.reserve(check)
     return this.#limiter.check(maxWaitMs === undefined ? check : { ...check, maxWaitMs })
   }

@@ -28,7 +28,7 @@ const TOO_MANY_REQUESTS = 429
 const RULES_WITHOUT_KEY =
   'No rule has a key, so none applies to a request of a log: add for example key: "{ip/32,64}"'
 
-/** Then all clients look like one. */
+/** The warning for a log that has only the address of a proxy: all clients look like one. */
 const ONLY_PROXY = (address: string) =>
   `All requests come from ${address}, probably a proxy: let the server log the address of the client, nginx for example with $http_x_forwarded_for`
 

@@ -22,17 +22,17 @@ const LIMIT = { unit: 'minute', requests_per_unit: 1_000_000 } as const
 const CALLS = 100
 
 /**
- * Lets two nodes in memory answer some calls of a gateway, half of which are forwarded. V8 compiles
- * code when it first runs: without this, the first calls of a new node take up to 30 ms, and gateways
- * wait 20 ms for an answer.
+ * Lets two nodes in memory answer some calls of Envoy, half of which are forwarded. V8 compiles
+ * code when it first runs: without this, the first calls of a new node take up to 30 ms, and Envoy
+ * waits 20 ms for an answer.
  */
 export async function warmUp(onInternalError: (error: unknown) => void): Promise<void> {
   const cluster = await PracticeCluster.start(createBook())
   const { runtime, metrics } = cluster.first
   const shedding = new Shedding(metrics.rejectedRequests)
   const service = new EnvoyLimits(runtime, metrics, readEnvoySettings({}), shedding)
-  const gateway = new GatewayClient(service, onInternalError)
-  for (let number = 0; number < CALLS; number++) await gateway.call(DOMAIN, KEY, `${number}`)
+  const envoy = new EnvoyClient(service, onInternalError)
+  for (let number = 0; number < CALLS; number++) await envoy.call(DOMAIN, KEY, `${number}`)
   cluster.stop()
 }
 
@@ -53,8 +53,8 @@ const HEADERS = encodeHeaders({
   'grpc-timeout': '20m',
 })
 
-/** Calls the service like a gateway does, without a network. */
-class GatewayClient {
+/** Calls the service like Envoy does, without a network. */
+class EnvoyClient {
   readonly #connection: Http2Connection
   #nextStreamId = 1
   #onAnswer: () => void = () => undefined

@@ -34,7 +34,8 @@ export function toOutcome({ status, headers, text }: HttpResponse): Outcome {
     const isRuleMissing = code === 'rule_not_loaded'
     return new LimiterFailure(message, {
       code: isRuleMissing ? code : 'unavailable',
-      // A node counts nothing then. A proxy has no code, and may have lost the response of a node.
+      // A node that answers with such a status has counted nothing, and sends a code. Without a
+      // code the status is from a proxy, which may have lost the response of a node.
       mayBeCounted: typeof code !== 'string',
       retryAfterMs,
       rejectedPriority: PRIORITIES.find((priority) => priority === headers[PRIORITY_HEADER]),

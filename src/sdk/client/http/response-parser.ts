@@ -70,7 +70,7 @@ export class ResponseParser {
       const head = parseHead(rest.toString('latin1', 0, end))
       rest = rest.subarray(end + HEAD_END.length)
       if (head.status === 101) throw new Error('the server changed the protocol')
-      // Others below 200 announce the response.
+      // A status below 200 is an interim response. The real one follows.
       if (head.status >= 200) {
         this.#head = head
         return rest
@@ -173,9 +173,12 @@ interface ResponseHead {
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-5]\d\d)(?: |$)/
 const FIELD_NAME = /^[\w!#$%&'*+.^`|~-]+$/
 
-/** A connection is used again for so long if the server does not say how long it keeps it. */
+/** How long a connection is reused if the server does not say how long it keeps it open. */
 const REUSABLE_MS_DEFAULT = 4_000
-/** The connection is given up so long before the server closes it: the request needs time, too. */
+/**
+ * A connection is dropped this long before the server closes it, because a request needs time to
+ * arrive.
+ */
 const REUSABLE_MARGIN_MS = 2_000
 
 /**

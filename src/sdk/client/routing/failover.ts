@@ -57,7 +57,7 @@ interface Settle<Result> {
   reject(error: unknown): void
 }
 
-/** Timers can fire so much too early. */
+/** A timer can fire this much too early. */
 const TIMER_PRECISION_MS = 1
 
 class Failover<Result> {
