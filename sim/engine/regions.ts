@@ -18,7 +18,10 @@ interface DescribedOptions {
   readonly gossipIntervalMs?: number
 }
 
-/** What a node says about itself. Without regions and capacities no node needs to know. */
+/**
+ * The description that a node sends to its peers. It has none in a run without regions and
+ * capacities.
+ */
 export function descriptionOf(
   { regions, capacities, gossipIntervalMs = GOSSIP_INTERVAL_MS }: DescribedOptions,
   index: number,

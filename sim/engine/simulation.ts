@@ -48,9 +48,9 @@ export interface SimulationOptions {
   readonly copies?: CopiesWanted
   /** Default: all nodes are in one place. */
   readonly regions?: RegionLayout
-  /** By node: how many times the usual number of keys it owns. Default: 1. */
+  /** For each node, how many keys it owns, as a multiple of the usual number. Default: 1. */
   readonly capacities?: readonly number[]
-  /** What operators first try on some keys, in order of time. Default: nothing. */
+  /** Rollouts that operators start, in order of time. Default: none. */
   readonly rollouts?: readonly RolloutStart[]
   /** By node: its clock minus the simulation's time, in milliseconds. Default: 0. */
   readonly clockOffsetsMs?: readonly number[]

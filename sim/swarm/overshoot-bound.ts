@@ -93,7 +93,9 @@ export function overshootBoundOf(experiment: Experiment): BoundOf {
         )
       const windowPhaseTokens = faultTokens > 0 ? highest((cost) => cost.windowPhaseTokens) : 0
       const lateLeaseTokens = costs.length > 1 ? highest((cost) => cost.lateLeaseTokens) : 0
-      const clockWindowTokens = highest((cost) => cost.clockWindowTokens + cost.clockPartTokens)
+      const clockWindowTokens = highest(
+        (cost) => cost.clockWindowTokens + cost.clockAllotmentTokens,
+      )
       return faultTokens + clockWindowTokens + windowPhaseTokens + lateLeaseTokens
     })
   }
@@ -190,7 +192,7 @@ class FaultCost {
   }
 
   /** The owner reads the counts of holders by its own clock. */
-  get clockPartTokens(): number {
+  get clockAllotmentTokens(): number {
     return this.#rule.regions === undefined ? 0 : this.#clockSkewTokens
   }
 

@@ -17,7 +17,7 @@ export const hopLimit: Oracle = {
   invariant: 12,
   name: 'hop limit and no circles',
   watch({ world, experiment, report }) {
-    // The way to the holder in a region is no hop.
+    // A check for the holder in a region is sent with 0 hops.
     const hopsMin = experiment.regions === undefined ? 1 : 0
     const inFlight = new InFlightChecks()
     const clientChecks = new Map<number, { readonly node: NodeId; readonly key: string }>()

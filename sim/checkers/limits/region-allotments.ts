@@ -9,7 +9,7 @@ import { countRetentionMs } from '../model/count-retention.ts'
 import { isDraining } from '../model/meter.ts'
 import type { Oracle } from '../oracle.ts'
 
-/** After these faults no node is alive but unheard. */
+/** These faults never leave a node that is alive but cannot be heard. */
 const CONNECTED_FAULTS: readonly Fault['type'][] = ['kill', 'start', 'leave', 'reload']
 
 /** Invariant 34: the shares that the holders of a key use sum to at most 1. */

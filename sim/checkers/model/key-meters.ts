@@ -102,8 +102,8 @@ export class KeyMeters {
   }
 
   /**
-   * Which tokens a refund returned matters only for limits that begin later. The newest ones: then the
-   * others return first.
+   * Which tokens a refund returns matters only for limits that the key gets later. The model
+   * returns the newest ones, so the remaining ones are the first to become free.
    */
   #refund(cost: number): void {
     let left = cost
