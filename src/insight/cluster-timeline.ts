@@ -15,24 +15,29 @@ import {
 import type { Timeline } from '../telemetry/timeline/timeline.ts'
 
 const COPY_INTERVAL_MS = 60_000
-/** A new member is linked with all others after this time. */
+/** The time that a new member needs to connect to all others. */
 const JOIN_MS = 2_000
-/** While many nodes join, they need their processor time for that. */
+/** Minimum time between two copies. When many nodes join, a copy for each would slow them down. */
 const PAUSE_MS_MIN = 10_000
-/** Events are recorded up to some minutes after their time, and clocks differ. */
+/**
+ * A copy reaches back this far before the previous one, because a node may record an event minutes
+ * after it happened, and because clocks differ.
+ */
 const OVERLAP_MS = 15 * 60_000
-/** Enough for all events of a node. */
+/** Maximum number of pages in one copy. They can hold all events that a node keeps. */
 const PAGES_MAX = 20
 
 export interface EventList {
   /** The earliest comes first. */
   readonly events: readonly DescribedEvent[]
-  /** The nodes that have not answered. What only they have seen lately is missing. */
+  /** The nodes that have not answered. Recent events that only they know are not listed. */
   readonly missing: readonly string[]
 }
 
 interface Question {
-  /** These nodes have answered the last time. They only send the events since `recentMs`. */
+  /**
+   * The ids of the nodes that answered the previous copy. They send only events since `recentMs`.
+   */
   readonly nodes: readonly string[]
   readonly recentMs: number
   /** Where the page begins. */
@@ -62,7 +67,7 @@ export interface ClusterTimelineDependencies {
   readonly nowMs: () => number
 }
 
-/** Copies what all nodes have seen, so that it outlasts each of them. */
+/** Copies the events of all nodes to this one, so that they remain when a node is gone. */
 export class ClusterTimeline {
   readonly #dependencies: ClusterTimelineDependencies
   #copied: Omit<Question, 'fromMs'> = { nodes: [], recentMs: 0 }
@@ -84,7 +89,9 @@ export class ClusterTimeline {
     return { events: latest.map(({ time, type, text }) => ({ time, type, text })), missing }
   }
 
-  /** A member has joined or returned. It may know what happened meanwhile. */
+  /**
+   * Call it when a member joins or returns, because it may know events that this node has missed.
+   */
   copySoon(): void {
     const soonMs = Math.max(this.#dependencies.nowMs() + JOIN_MS, this.#askedMs + PAUSE_MS_MIN)
     this.#dueMs = Math.min(this.#dueMs, soonMs)

@@ -90,18 +90,20 @@ interface AdaptiveRule {
   readonly hash: number
   adapt: AdaptDefinition
   state: SharedState
-  /** Reports that no decision has used yet, and when a leader has last asked for them. */
+  /** The reported load that no decision has used yet. */
   totals: LoadTotals
+  /** When a leader last collected `totals`. */
   askedMs: number
   isInRound: boolean
 }
 
 /**
- * Lowers the limits of rules with `adapt` while their service struggles.
+ * Lowers the limits of rules with `adapt` while their service is slow or fails.
  *
- * The leader of a rule is the first node on the ring for its name that is reachable, so a split has
- * one on each side. Each second it takes the reports from all nodes, decides, and sends them the
- * factor. Nodes also send it theirs, so a new leader continues where the former one has stopped.
+ * The leader of a rule is the first reachable node on the ring for its name, so each side of a
+ * split has one. Each second, the leader collects the load from all nodes, computes the factor and
+ * sends it to them. The nodes report their own factor, too, so a new leader continues where the
+ * former one stopped.
  */
 export class AdaptiveLimits {
   readonly #dependencies: AdaptiveLimitsDependencies
@@ -138,8 +140,8 @@ export class AdaptiveLimits {
   }
 
   /**
-   * Gives an order to all nodes; 0 ms ends the former one. Returns those that have not confirmed it.
-   * Undefined if the rule is not adaptive.
+   * Freezes or ends the adaptation on all nodes for `forMs`; 0 lets the rule adapt again. Returns
+   * the nodes that have not confirmed it, or undefined if the rule is not adaptive.
    */
   async hold(
     name: string,
@@ -166,7 +168,7 @@ export class AdaptiveLimits {
       if (this.#isLeader(rule, nowMs)) void this.#lead(rule)
       else if (nowMs - rule.askedMs > FACTOR_EXPIRY_MS) rule.totals = new LoadTotals()
     }
-    // Factors and orders expire.
+    // Applies the state even if it is unchanged, because factors and holds expire.
     this.#apply()
   }
 
@@ -242,7 +244,10 @@ export class AdaptiveLimits {
     this.#dependencies.timeline.observe('adapted', name, nowMs, loweredText(adapt, factor))
   }
 
-  /** Follows changes of the rules. */
+  /**
+   * Returns the adaptive rules in force. After a change of the rules, those that remain keep their
+   * state.
+   */
   #presentRules(): ReadonlyMap<string, AdaptiveRule> {
     const book = this.#dependencies.book()
     if (book === this.#book) return this.#rules

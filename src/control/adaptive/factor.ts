@@ -9,7 +9,7 @@ export interface Factor {
   readonly servedPerS: number
   /** Since when the limits are lowered. */
   readonly sinceMs: number
-  /** Why: the last latency that was too high, or else 0, and the errors of that time. */
+  /** The cause of the last cut: the latency if it was too high, otherwise 0, and the error rate. */
   readonly badP95Ms: number
   readonly badErrorPercent: number
   /** The time of the last decision, its latency, and how much that had risen. */
@@ -42,7 +42,7 @@ export const FULL: Factor = {
 
 /** With fewer requests, one of them would be the 95th percentile. */
 const REQUESTS_MIN = 20
-/** Without enough reports for so long, the limits return by `SILENT_STEP` at each call. */
+/** After this time without enough reports, each call raises the percent by `SILENT_STEP`. */
 export const SILENCE_MS = 15_000
 const SILENT_STEP = 10
 /** Shares of the limit that one decision takes away. */
@@ -51,14 +51,16 @@ const CUT_MAX = 0.7
 const CUT_MIN = 0.05
 /** A queue at the service should be gone after this time. */
 const DRAIN_MS = 3_000
-/** For so many good decisions, the limits rise quickly to most of what the service has served. */
+/**
+ * During this many good decisions, the limits rise quickly to most of what the service has served.
+ */
 const FAST_DECISIONS = 6
 const FAST_RISE = 0.25
 const SERVED_SHARE = 0.93
 /** Decisions for which a rising latency is predicted. */
 const LOOK_AHEAD = 8
 const SLOW_RISE = 0.01
-/** The slow rise doubles after so many good decisions, and then twice more, after 4 each. */
+/** The slow rise doubles after this many good decisions, and again after 4 and after 8 more. */
 const PATIENCE = 10
 
 /** Call it about once a second. Undefined: too little is known yet, so keep the reports. */
@@ -110,7 +112,10 @@ function isFailing(errorsPercent: number | undefined, { errorShare }: Load): boo
 
 interface Trend extends Load {
   readonly riseMs: number
-  /** Milliseconds of latency per millisecond. In a queue, this is the share that is too much. */
+  /**
+   * The rise of the latency in each millisecond. If requests queue, it equals the excess load: 0.2
+   * means that 20 % more requests arrive than the service answers.
+   */
   readonly growth: number
   /** Answers without an error. */
   readonly perS: number
@@ -133,7 +138,7 @@ function whileBad(adapt: AdaptDefinition, last: Factor, trend: Trend): Step {
   const lateMs = Math.max(0, trend.p95Ms - wantedMs)
   const excess = Math.max(failing, lateMs > 0 ? trend.growth : 0)
   const cut = Math.min(CUT_MAX, excess + lateMs / Math.max(DRAIN_MS / 2, 3 * wantedMs) + CUT_MIN)
-  // Reports show what was admitted before the last cuts.
+  // Cuts from the percent before the trouble, because the reports do not show the last cuts yet.
   const percent = Math.min(formerPercent * (1 - cut), last.percent * (1 - 2 * CUT_MIN))
   return { ...known, percent }
 }

@@ -14,10 +14,12 @@ export interface RequestGroup {
   readonly errors?: number | undefined
 }
 
-/** So many fit into the body of a request. */
+/** Maximum number of groups in a report. This many fit into the body of a request. */
 export const REQUEST_GROUPS_MAX = 300
 export const GROUP_COUNT_MAX = 1_000_000_000
-/** Longer requests count as this long. With two digits, there are then 461 latencies. */
+/**
+ * Longer requests count as this long. Rounded to two significant digits, that leaves 461 latencies.
+ */
 const LATENCY_MS_MAX = 1_000_000
 export const LATENCIES_MAX = 461
 
@@ -27,7 +29,7 @@ export class LoadTotals {
   requests = 0
   #errors = 0
 
-  /** Ignores a group that makes no sense, because it may come from a peer. */
+  /** Ignores a group with invalid numbers. */
   add(group: RequestGroup): void {
     const { latencyMs, count = 1, errors = 0 } = Object(group) as RequestGroup
     if (!(isCount(count) && isCount(errors) && typeof latencyMs === 'number' && latencyMs >= 0))

@@ -24,9 +24,12 @@ export const NO_STATE: SharedState = {
   hold: { type: 'ended', atMs: 0, untilMs: 0 },
 }
 
-/** Longer than the next leader needs to take over. */
+/** A factor that no leader confirms expires after this time. A new leader takes over sooner. */
 export const FACTOR_EXPIRY_MS = 15_000
-/** A later time is that of a wrong clock, and would never be replaced. */
+/**
+ * A time further in the future comes from a wrong clock. It is ignored, because no correct state
+ * could replace it.
+ */
 const AHEAD_MS_MAX = 5_000
 
 export const isSharedState = withFields<SharedState>({
@@ -66,7 +69,10 @@ export function factorOf(adapt: AdaptDefinition, state: SharedState, nowMs: numb
   return { ...factor, percent: Math.max(adapt.downToPercent, Math.min(100, factor.percent)) }
 }
 
-/** What answers say. In shadow mode, the percent is 100, and the text says what it would be. */
+/**
+ * The adaptation that answers show. In shadow mode, the percent is 100, and the text says what it
+ * would be.
+ */
 export function adaptationOf(
   adapt: AdaptDefinition,
   state: SharedState,

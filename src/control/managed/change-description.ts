@@ -24,14 +24,14 @@ export function describeChange(
         ? limits.toOverride(entry)
         : findOverride(limits, id, target)
     const before = currentOverride(limits, id) ?? findOverride(limits, id, target)
-    // What is stored may have only the hash of the key.
+    // Both sides get the same name, because the stored entry may have only the hash of the key.
     const key = target.key ?? target.keyHash
     const [change, ...others] = differences(withOverride(before, key), withOverride(after, key))
     const isNew = before === undefined && after !== undefined
     const replaced = isNew ? limitsOfRule(limits, target.name) : ''
     return change === undefined ? [] : [`${change}${replaced}`, ...others]
   }
-  // Not the rules in force: they may lack other changes that are stored already.
+  // Starts from the stored changes, because the rules in force may not include all of them yet.
   const before = new Map([...limits.changes].filter(([, one]) => !limits.isExpired(one)))
   const after = new Map(before)
   if (entry === undefined) after.delete(id)
@@ -49,7 +49,10 @@ function rulesWith(
   return { ...definition, overrides: [] }
 }
 
-/** The limits of a key replace all limits of its rule, which is easily forgotten. */
+/**
+ * Names the limits of the rule, because operators easily forget that a key's limits replace all of
+ * them.
+ */
 function limitsOfRule({ book }: ManagedLimits, name: string): string {
   const { limits } = book.definitions.find((rule) => rule.name === name) ?? {}
   return limits === undefined || isTiered(limits) ? '' : `, instead of ${renderLimits(limits)}`

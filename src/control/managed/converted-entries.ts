@@ -32,7 +32,9 @@ export function convertEntries(
   return { writes, lost }
 }
 
-/** What a removed entry was about. */
+/**
+ * Returns an earlier value of a removed entry, which shows the key, rule or tier that it was for.
+ */
 function formerValue(versions: EntryVersions, id: string): string | undefined {
   return versions.historyOf(id).find(({ write }) => write.value !== null)?.write.value ?? undefined
 }

@@ -60,7 +60,10 @@ export function shapeOf({ shape }: RuleBook): FileShape {
   return (shape as FileShape | undefined) ?? NO_RULES
 }
 
-/** The file's overrides are valid, and there can be a million. Trials of changes leave them out. */
+/**
+ * Leaves out the file's overrides, to test changes quickly. They are known to be valid, and there
+ * can be a million.
+ */
 export function withoutOverrides(file: RuleBook): RuleBook {
   return file.with({ ...file.definition, overrides: [] }, { version: file.version })
 }

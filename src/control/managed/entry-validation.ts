@@ -28,7 +28,7 @@ export type ValidatedEntry =
       readonly type: 'valid'
       readonly entry: LimitEntry
       readonly id: string
-      /** If the entry is about a single key, so that the rules do not change. */
+      /** Present if the entry sets the limits of a single key, which leaves the rules unchanged. */
       readonly keyLimits?: LimitSet
     }
   | InvalidEntry
@@ -42,8 +42,9 @@ interface InvalidEntry {
 const RULE_CHANGES_MAX = 10_000
 
 /**
- * Validates values like the parts of a rules file, with the same errors. Their paths begin in the
- * value. Each value must be about something else. In large batches, a key takes some microseconds.
+ * Validates values as if they stood in a rules file, with the same errors. The path of an error is
+ * relative to its value. No two values may be for the same key, rule or tier. In large batches, a
+ * key takes a few microseconds.
  */
 export function validateEntries(
   inputs: readonly unknown[],
@@ -87,8 +88,8 @@ export function validateEntries(
 }
 
 /**
- * Validates something before operators do. The first time takes a tenth of a second, in which the
- * node could not answer checks.
+ * Warms up the validation at the start. Its first run takes a tenth of a second, in which the node
+ * could not answer checks.
  */
 export function prepareValidation(limits: ManagedLimits): void {
   const sample = { rule: '', key: 'sample', limits: 'unlimited' } as const
@@ -116,14 +117,15 @@ function findHashErrors(value: unknown, { ids }: ManagedLimits): readonly Unloca
 /** No check has a longer key, so the limits would have no effect. */
 function findLengthErrors(value: unknown): readonly UnlocatedError[] {
   const { key } = Object(value) as Readonly<Record<string, unknown>>
-  // Checks may have accents in their shorter form.
+  // Measures the composed form of accents (NFC), which is shorter, because a check may use that
+  // one.
   const bytes = typeof key === 'string' ? utf8Length(key.normalize()) : 0
   if (bytes <= KEY_BYTES_MAX) return []
   const message = `the key has ${bytes} bytes, and those of checks have at most ${KEY_BYTES_MAX}: write it as the checks do`
   return [errorAt('too_long', ['key'], 'value', message)]
 }
 
-/** A rules file has the texts of all keys. */
+/** Puts the hash in the place of the key, because the schema of a rules file has no `key_hash`. */
 function withText(entry: KeyEntry | HashedKeyEntry): KeyEntry {
   if (!('key_hash' in entry) || 'key' in entry) return entry as KeyEntry
   const { key_hash: key, ...others } = entry

@@ -11,7 +11,9 @@ import type { LimitIds } from './limit-ids.ts'
 
 type Compile = (entry: KeyEntry | HashedKeyEntry) => KeyLimit | undefined
 
-/** Notations of keys that are kept ready. Others take some microseconds longer. */
+/**
+ * Maximum number of cached key notations. A lookup that misses the cache takes a few microseconds.
+ */
 const KEPT_MAX = 262_144
 
 /** What the store has for a key at present. */
@@ -21,8 +23,8 @@ interface Slot {
 }
 
 /**
- * The limits of single keys. They are only in the store, which needs little memory for a million of
- * them. This class finds them for checks, and keeps those of recent checks ready.
+ * The limits of single keys. Only the store holds all of them, because it needs little memory for a
+ * million. This class looks them up for checks, and caches the results.
  */
 export class StoredKeyLimits {
   readonly #store: Pick<EntryStore, 'get'>
@@ -32,7 +34,7 @@ export class StoredKeyLimits {
   /** By the id of the entry. */
   readonly #slots = new Map<string, Slot>()
   readonly #rules = new Map<string, RecentKeys>()
-  /** Notations that were read since the last `#clear`. There can be many of one key. */
+  /** The number of notations that were read since the last `#clear`. One key can have many. */
   #notations = 0
 
   /** `compile` returns undefined for entries that are not about a single key. */

@@ -125,7 +125,7 @@ export class LimitEditor {
     const about: EditOptions = {
       ...options,
       reason: startOf(reason, REASON_LENGTH_MAX),
-      // Another change at the same time is not the one to be undone.
+      // Refuses the undo if another change has arrived meanwhile, because it would undo that one.
       accepts: (current) => {
         const isLast = current === (last.value === null ? undefined : version)
         return isLast && options.accepts?.(current) !== false
@@ -147,7 +147,8 @@ export class LimitEditor {
         const limits = read()
         if (limits.type === 'refused') return limits
         const { entry, keyLimits } = limits
-        // Other entries must be written before anything else can change.
+        // Only the limits of a key wait here. Other entries are written at once, before the rules
+        // against which they were validated can change.
         if (keyLimits !== undefined) {
           const { name } = targetOf(entry as LimitEntry)
           const error = await new SharedTables(this.#limits).findError(name, keyLimits, id)
@@ -195,7 +196,10 @@ export class LimitEditor {
   }
 }
 
-/** What the API adds to limits. Clients send back what they have read. */
+/**
+ * Properties that the API adds to limits. Input may have them, because clients send back what they
+ * read.
+ */
 const VIEW_PROPERTIES = [
   'id',
   'author',
@@ -235,7 +239,7 @@ export function readInput(input: unknown): Input {
 
 const SUBJECTS = ['rule', 'key', 'key_hash', 'tier', 'name']
 
-/** The limits of an entry need not repeat what they are about. */
+/** Adds the rule, key or tier to the value, so that a change by id does not have to repeat them. */
 function withTarget(value: unknown, target: Target | undefined): unknown {
   if (typeof value !== 'object' || value === null || target === undefined) return value
   if (SUBJECTS.some((name) => Object.hasOwn(value, name))) return value

@@ -47,13 +47,13 @@ export interface Target {
   readonly kind: 'key' | 'rule' | 'tier'
   /** The rule, or the tier. */
   readonly name: string
-  /** Only of a key. */
+  /** Only for the limits of a key. */
   readonly key?: string
   /** Instead of the key, if its text is not known. */
   readonly keyHash?: string
 }
 
-/** The part of a rule that determines the form of its keys. */
+/** The properties of a rule that determine the form of its keys. */
 export type KeyedRule = Pick<RuleDefinition, 'name' | 'key' | 'local'>
 
 /** Undefined without a value, and for entries of a later release that this one does not know. */
@@ -105,7 +105,7 @@ export function isKeyEntry(entry: LimitEntry): entry is KeyEntry {
   return 'rule' in entry && 'key' in entry
 }
 
-/** Also if only the hash of the key is stored. */
+/** Whether the entry has a key, as text or as a hash. */
 export function isOfOneKey(entry: LimitEntry): entry is KeyEntry | HashedKeyEntry {
   return 'rule' in entry && ('key' in entry || 'key_hash' in entry)
 }
@@ -120,7 +120,7 @@ export function describeTarget({ kind, name, key, keyHash }: Target): string {
 export function hashedId(kind: string, ...names: readonly string[]): string {
   const text = [kind, ...names].join('\0')
   const hash = createHash('sha256').update(text).digest('base64url')
-  // Commands take an id with a hyphen at the start for an option.
+  // Removes leading hyphens, because the command line would read such an id as an option.
   return hash.replace(/^-+/, '').slice(0, ENTRY_ID_LENGTH)
 }
 

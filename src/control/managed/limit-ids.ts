@@ -25,7 +25,7 @@ export class LimitIds {
   idOf({ kind, name, key, keyHash }: Target, rule: KeyedRule): string {
     if (keyHash !== undefined) return keyHash.slice(0, ENTRY_ID_LENGTH)
     if (key === undefined) return hashedId(kind, name, '')
-    // Some editors save accents as separate characters.
+    // Normalizes the key, because some editors save an accent as a separate character.
     return hashedId(this.#secret, kind, name, canonicalKey(rule, key).normalize())
   }
 

@@ -22,8 +22,8 @@ import {
 import type { LimitIds } from './limit-ids.ts'
 
 /**
- * The text of most entries: one limit for a key without special characters. The index needs only its
- * rule and limits, and a million entries take seconds to parse.
+ * Matches most entries: one limit for a key without special characters. The index needs only the
+ * rule and the limits, and parsing a million entries as JSON would take seconds.
  */
 const PLAIN_KEY =
   /^\{"rule":"([^"\\]+)","key(_hash)?":"[^"\\*/]+","limits":("\w+"|\[\{[^{}]*\}\])[,}]/
@@ -33,8 +33,8 @@ export class LimitIndex {
   /** The entries that change the rules. */
   readonly changes = new Map<string, LimitEntry>()
   /**
-   * For each rule that has had limits of single keys: the texts of the first different ones, as many as
-   * the rule can have tables.
+   * For each rule that has had limits of single keys: the distinct limits as JSON, up to
+   * `SHARED_TABLES_MAX` of them.
    */
   readonly #limitTexts = new Map<string, Set<string>>()
   #hasTexts = false
@@ -43,7 +43,10 @@ export class LimitIndex {
   readonly #rules: ReadonlyMap<string, KeyedRule>
   readonly #compiled: CompiledLimits
   readonly #keys: StoredKeyLimits
-  /** Equal for books that give the same index. */
+  /**
+   * Summarizes what the index uses of the rules. If new rules have another form, it must be
+   * rebuilt.
+   */
   readonly form: string
 
   /** `book`: the rules that determine the form of the keys. */
@@ -64,7 +67,9 @@ export class LimitIndex {
     return [...this.#limitTexts.keys()]
   }
 
-  /** The number of different limits that single keys of the rule have had. Counts only the first ones. */
+  /**
+   * The number of distinct limits that single keys of the rule have had, up to `SHARED_TABLES_MAX`.
+   */
   differentLimits(rule: string): number {
     return this.#limitTexts.get(rule)?.size ?? 0
   }

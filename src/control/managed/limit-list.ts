@@ -79,7 +79,10 @@ export function listLimits(
   return { limits, total }
 }
 
-/** The place of a limit in the rules file. No id has a dot. */
+/**
+ * Matches an `after` that points into the rules file, such as `.12`. Ids have no dot, so they never
+ * match.
+ */
 const FILE_PLACE = /^(?:\.(\d+))?$/
 
 function* candidates(
@@ -132,7 +135,7 @@ export function listChanges(
   for (const { write, outcome, replaces } of managed.store.history(id)) {
     if (changes.length === limit) break
     const isRemoved = write.value === null
-    // What was removed is in the change before.
+    // A removal has no value, so the previous write shows what was removed.
     const value = write.value ?? managed.formerValue(write.id)
     const entry = parseEntry(value)
     // Not a limit, but for example the report of a rollout.

@@ -75,7 +75,10 @@ export function problemOf(
   return error === undefined ? problemInRules(limits, entry) : error.message
 }
 
-/** The same for limits that are a part of the rules. */
+/**
+ * Why an entry has no effect although the rules have accepted it, for example because it has
+ * expired.
+ */
 export function problemInRules(limits: ManagedLimits, entry: LimitEntry): string | undefined {
   const { kind, name: tier } = targetOf(entry)
   if (kind === 'tier') return problemOfTier(limits, tier)
@@ -88,12 +91,12 @@ export function problemInRules(limits: ManagedLimits, entry: LimitEntry): string
 /** Why no check has the key of an entry: it has an invisible character, for example. */
 export function findKeyWarning(entry: LimitEntry): string | undefined {
   if (!isKeyEntry(entry)) return undefined
-  // Accents apply in both of their forms.
+  // A separate accent needs no warning, because the limits apply to both forms of the key.
   const override = { ...entry, key: entry.key.normalize() }
   return findCharacterWarnings({ rules: [], overrides: [override] })[0]?.message
 }
 
-/** Why these limits have no effect. */
+/** Says if the rule is off or in shadow mode, so that its limits refuse nothing. */
 export function problemOfMode(
   { book }: ManagedLimits,
   { kind, name }: Partial<Target> = {},

@@ -28,9 +28,12 @@ import { TaskQueue } from './task-queue.ts'
 
 /** Entries that are read in one turn of the event loop. */
 const TURN_ENTRIES = 1_000
-/** Creating new rules takes at most one part in so many of the time, however many changes arrive. */
+/**
+ * Before an update of the rules, the node pauses this many times as long as the last update took.
+ * So updates use less than a tenth of its time, however many changes arrive.
+ */
 const UPDATE_SHARE = 10
-/** There can be as many limits without effect as there are changes. */
+/** Maximum number of limits without effect that are logged. Every stored change could be one. */
 const PROBLEMS_LOGGED_MAX = 100
 /** Maximum delay of a timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1
@@ -264,7 +267,8 @@ export class ManagedLimits implements RunTimeLimits {
     }
     this.#warnOfTexts()
     if (needsUpdate) void this.#scheduleUpdate()
-    // At once: the member that makes the change waits only until this node has stored it.
+    // Applies the limits without a pause, because the member that made the change reports success
+    // as soon as this node has stored it.
     else if (this.#hasNewKeys()) this.#use(this.#applyChanges())
   }
 
@@ -277,7 +281,10 @@ export class ManagedLimits implements RunTimeLimits {
     this.#log.warn({ event: 'key_texts_stored' }, message)
   }
 
-  /** Whether a rule has its first keys in the table. The rules in force do not use it yet. */
+  /**
+   * Whether a rule has got its first limits of single keys, which the rules in force do not look up
+   * yet.
+   */
   #hasNewKeys(): boolean {
     return this.#book.definitions.some(({ name, local }) => {
       return !local && this.keysOf(name) !== undefined && !this.#book.hasRunTimeKeys(name)

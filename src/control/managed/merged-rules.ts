@@ -24,7 +24,9 @@ interface MergedRules {
 
 type MergedRulesResult = MergedRules | { readonly type: 'invalid'; readonly errors: ChangeErrors }
 
-/** The place of errors in the file itself, which any of the changes can have caused. */
+/**
+ * The id under which errors in the file itself are listed. Any of the changes may have caused them.
+ */
 export const IN_FILE = ''
 
 /** Merges changes into the text of a rules file, and validates the result as a file. */
@@ -46,7 +48,7 @@ export function mergeRules(file: FileShape, changes: readonly RuleChange[]): Mer
   return { type: 'invalid', errors }
 }
 
-/** The error as one of a value without this path. */
+/** Moves the path of an error into its message, for an entry that does not have this path. */
 export function withPlace({ path, code, message }: UnlocatedError): UnlocatedError {
   return errorAt(code, [], 'value', `${renderPath(path)}: ${message}`)
 }
@@ -57,7 +59,10 @@ function addError(errors: Map<string, UnlocatedError[]>, id: string, error: Unlo
 
 interface MergedShapes {
   readonly shape: RulesShape
-  /** The change behind a part of `shape`, such as `rules per-user` or `overrides 3`. */
+  /**
+   * The id of the change that produced an item of `shape`, such as `rules per-user` or `overrides
+   * 3`.
+   */
   readonly idOf: ReadonlyMap<string, string>
   readonly errors: Map<string, UnlocatedError[]>
 }
@@ -97,7 +102,11 @@ function mergeShapes(file: FileShape, changes: readonly RuleChange[]): MergedSha
 export const NEEDS_TEXT =
   'only hashes of keys are stored, and this needs the text: set patterns, networks, keys of rules with "decided_by: local" and keys with many long limits in the rules file'
 
-/** The limits replace the tiers of the rule, but limits per region only if it has no others. */
+/**
+ * Gives a rule new limits, which also replace its tiers. Its limits per region stay, unless the new
+ * limits are a word such as `unlimited`. If the rule has only limits per region, the new ones
+ * replace them and count per region, too.
+ */
 export function withLimits(
   { tier: _tier, tier_default: _default, ...rule }: RuleShape,
   { limits }: RuleLimitsEntry,

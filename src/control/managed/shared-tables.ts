@@ -12,14 +12,15 @@ const TURN_ENTRIES = 1_000
 /** The tables of one rule that are known to be in use. */
 interface UsedTables {
   readonly names: Set<string>
-  /** Whether these are all. */
+  /** Whether `names` has all tables of the rule. */
   isComplete: boolean
 }
 
 /**
- * The key tables for the keys that have limits of their own. A rule can have only a few of them, each
- * for limits with one period. There can be a million keys, so their limits are read only if many of
- * them differ, and only until one needs the same table.
+ * Checks that a rule does not need too many key tables. Keys with limits of their own share a table
+ * if their limits have the same period, and a rule can have `SHARED_TABLES_MAX` tables. There can
+ * be a million keys, so their limits are read only if many of them differ, and only until one is
+ * found that uses the wanted table.
  *
  * Use one object for each change or import: it remembers the limits that it has accepted.
  */

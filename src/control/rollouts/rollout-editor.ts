@@ -20,7 +20,7 @@ import { type RolloutView, rolloutViewOf } from './rollout-view.ts'
 import type { Rollouts } from './rollouts.ts'
 import { type Rollout, rolloutText } from './trial/rollout.ts'
 
-/** The part of the keys that get new limits first. */
+/** The fraction of the keys that get new limits first. */
 const SHARE = 0.1
 const OBSERVE = '30m'
 const OBSERVE_MS_MIN = 1_000

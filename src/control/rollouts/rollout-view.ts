@@ -16,7 +16,7 @@ export interface RolloutView extends RolloutCounts {
   readonly started: string
   /** When the observation ends, or the rollout has ended. */
   readonly ends: string
-  /** The part of the keys with the new limits, while it runs. */
+  /** The fraction of the keys that have the new limits while the rollout runs. */
   readonly share: number
 }
 

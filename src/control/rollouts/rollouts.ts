@@ -174,7 +174,7 @@ export class Rollouts implements CanarySource {
         continue
       }
       const { report, end } = tasks
-      // A later report contains the same.
+      // A failed write loses nothing, because the next report includes these counts.
       if (report !== undefined) limits.store.write([report], NOBODY).catch(() => undefined)
       if (end !== undefined && !this.#ending.has(id)) this.#endAsDecided(id, end, trial.rollout)
     }

@@ -13,11 +13,14 @@ import {
 import { EntryLogParser, encodeHeader, encodeRecord, type LogCondition } from './log-format.ts'
 
 const CHUNK_BYTES = 1024 * 1024
-/** Writes of a compaction in one turn of the event loop, about a millisecond, and the pause after it. */
+/**
+ * A compaction encodes this many writes in about a millisecond, and then pauses for
+ * `TURN_PAUSE_MS`.
+ */
 const TURN_WRITES = 500
 const TURN_PAUSE_MS = 10
 const TOUCH_INTERVAL_MS = 86_400_000
-/** A smaller log is never written again. */
+/** A log with fewer writes is not compacted for its size. */
 const COMPACTION_WRITES_MIN = 100_000
 /** The pause after a compaction that has failed, because each writes the whole log. */
 export const COMPACTION_RETRY_MS = 60_000
@@ -70,7 +73,7 @@ export class EntryLog {
   #isIncomplete = false
   /** Number of writes in the log. */
   #count = 0
-  /** Below this number of writes, the log is not written again. */
+  /** Below this number of writes, the log is not compacted for its size. */
   #compactionCount = COMPACTION_WRITES_MIN
   /** When the next compaction may start. */
   #compactionMs = 0
@@ -84,7 +87,7 @@ export class EntryLog {
   #pending: Buffer[] = []
   /** Writes `#pending`, as soon as the disk is free. */
   #nextFlush: Promise<void> | undefined
-  /** The end of everything that uses the files, one after the other. */
+  /** The last task in the queue. Tasks that use the files run one after the other. */
   #lastTask: Promise<unknown> = Promise.resolve()
 
   constructor(dependencies: EntryLogDependencies) {
@@ -187,7 +190,10 @@ export class EntryLog {
     )
   }
 
-  /** The log looks the same if the process ended while it wrote a change, which then was not confirmed. */
+  /**
+   * Only a warning, because a crash during an unconfirmed write leaves the same torn end and loses
+   * nothing.
+   */
   #warnOfCut(condition: 'torn' | 'empty'): void {
     const { file, log } = this.#dependencies
     const missing =
@@ -298,7 +304,9 @@ export class EntryLog {
     await copy.datasync()
   }
 
-  /** An error ends the compaction, but not the write for which a client waits. */
+  /**
+   * An error here aborts the compaction. The client's write still succeeds, because the log has it.
+   */
   async #appendToCopy(records: Uint8Array): Promise<void> {
     if (this.#copy === undefined) return
     this.#copyBytes += records.length

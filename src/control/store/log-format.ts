@@ -34,11 +34,11 @@ export function encodeRecord(writes: readonly EntryWrite[]): Buffer {
 /** Only a complete log can be continued as it is. */
 export type LogCondition =
   | 'complete'
-  /** The log has no bytes. A new one has a header at once. */
+  /** The file has no bytes. That is never normal, because a new log is created with its header. */
   | 'empty'
   /** The last record is incomplete: it was being written when the process ended, or the log was cut. */
   | 'torn'
-  /** It begins like no log. */
+  /** The file does not begin with the header of a log. */
   | 'headless'
   /** Something was changed before the end. */
   | 'damaged'
@@ -49,7 +49,9 @@ export type LogCondition =
 export class EntryLogParser {
   #rest: Buffer = Buffer.alloc(0)
   #hasHeader = false
-  /** Set if the next record cannot be found any more: whether there are only zeros from there on. */
+  /**
+   * Undefined until a record has an invalid length. Then: whether all bytes from there on are zero.
+   */
   #hasOnlyZeros: boolean | undefined
   #damagedRecords = 0
   #condition: LogCondition | undefined
@@ -120,7 +122,10 @@ export class EntryLogParser {
   }
 }
 
-/** The condition of a log with this start and no more. `torn`: a log of this version can have it. */
+/**
+ * The condition of a log that has only these bytes. `torn` means that they match this version's
+ * header.
+ */
 function conditionOf(start: Buffer): LogCondition {
   if (start.length === 0) return 'empty'
   const length = Math.min(start.length, TITLE.length)

@@ -130,7 +130,7 @@ export class ReplicatedEntryStore implements EntryStore {
     options: WriteOptions = {},
   ): Promise<Acknowledgement> {
     const submitted = this.#validate(changes, about)
-    const { writes, sequences, error } = await this.#submitParts(submitted, options)
+    const { writes, sequences, error } = await this.#submitInChunks(submitted, options)
     try {
       const isReplicated = await this.#waitForPeers(sequences, options)
       this.#unconfirmed.end(writes, isReplicated)
@@ -217,8 +217,8 @@ export class ReplicatedEntryStore implements EntryStore {
     throw new EntryError('too_many', message)
   }
 
-  /** After an error, the parts before it have an effect. */
-  async #submitParts(
+  /** Submits the changes in chunks. If one fails, the chunks before it stay in effect. */
+  async #submitInChunks(
     changes: readonly DescribedChange[],
     { isAllOrNone = false }: WriteOptions,
   ): Promise<PublishedWrites & { readonly error?: EntryError }> {
@@ -226,9 +226,9 @@ export class ReplicatedEntryStore implements EntryStore {
     const sequences: number[] = []
     for (let at = 0; at < changes.length; at += TURN_CHANGES) {
       try {
-        const part = await this.#submit(changes.slice(at, at + TURN_CHANGES), isAllOrNone)
-        writes.push(...part.writes)
-        sequences.push(...part.sequences)
+        const chunk = await this.#submit(changes.slice(at, at + TURN_CHANGES), isAllOrNone)
+        writes.push(...chunk.writes)
+        sequences.push(...chunk.sequences)
       } catch (cause) {
         return { writes, sequences, error: notStored(at, changes.length, cause) }
       }
@@ -245,8 +245,8 @@ export class ReplicatedEntryStore implements EntryStore {
 
   /**
    * Writes to the disk, and only then applies the writes and sends them. So a write that fails has
-   * no effect, and a stamp that another node has seen is never given again. Waiting submissions
-   * share a write to the disk.
+   * no effect, and this node never reuses a stamp that another node has seen. Waiting submissions
+   * share one write to the disk.
    */
   async #writeSubmissions(): Promise<void> {
     this.#isWriting = true
@@ -337,7 +337,7 @@ export class ReplicatedEntryStore implements EntryStore {
     return isReplicated()
   }
 
-  /** Whether all members have the writes that are alive. */
+  /** Whether all members that are not dead have the writes. */
   #haveAllConfirmed(sequences: readonly number[]): boolean {
     return this.#otherMembers().every(({ id, state }) => {
       return state === 'dead' || this.#has(id, sequences)
@@ -391,7 +391,10 @@ function assertLength(what: string, text: string, bytesMax: number): void {
   )
 }
 
-/** Replaces half characters, which no other node would receive as they are. */
+/**
+ * Replaces lone surrogates. UTF-8 cannot encode them, so other nodes would receive a different
+ * text.
+ */
 function wellFormed(text: string): string {
   return text.replace(/\p{Surrogate}/gu, '\ufffd')
 }

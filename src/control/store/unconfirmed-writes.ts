@@ -1,10 +1,10 @@
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import type { Stamp } from '../../../crdt/lww-map.ts'
 
-/** After this time, a write is on a disk and on other members for sure, if there are any. */
+/** After this time, a write counts as confirmed even if its confirmation failed. */
 const CONFIRMED_AFTER_MS = 10_000
 
-/** The recent writes of which it is not known whether they would survive this node. */
+/** Tracks the recent writes that might be lost if this node failed. */
 export class UnconfirmedWrites {
   /** The last write of each entry that waits for the disk or for another member. */
   readonly #waiting = new Map<string, Stamp>()

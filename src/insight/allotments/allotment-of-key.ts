@@ -1,11 +1,11 @@
-/** A share of the limits of a key, and its holder. */
+/** An allotment: the share of a key's rate that a region or an Envoy holds. */
 export interface AllotmentOfKey {
-  /** Absent if the node has none. */
+  /** The region of the node. Absent if it has none. */
   readonly region?: string
   readonly node: string
   /** Rounded down to tenths. */
   readonly percent: number
-  /** Present if an Envoy proxy of the node uses the part: the node's number for it. */
+  /** Present if an Envoy holds the allotment: the number by which its node identifies it. */
   readonly proxy?: number
 }
 

@@ -12,18 +12,18 @@ import {
 const UNLIMITED_MAX = 3
 const UNLIMITED_LENGTH_MAX = 200
 
-/** What one gateway has of one key. Rates are requests per second. */
+/** The quota of one Envoy for one key. Rates are requests per second. */
 export interface Quota {
   readonly rule: string
   readonly key: string
-  /** The address of the gateway's stream. */
+  /** The address of the Envoy's stream. */
   readonly gateway: string
-  /** Of the key's rate, from 0 to 1. */
+  /** The Envoy's allotment as a fraction of the key's rate, from 0 to 1. */
   readonly share: number
-  /** The bucket of the gateway. With several rules, the strictest one determines it. */
+  /** The Envoy's token bucket. With several rules, the strictest one determines it. */
   readonly rate: number
   readonly burst: number
-  /** In its last report. */
+  /** The rates of allowed and denied requests in the Envoy's last report. */
   readonly allowed: number
   readonly denied: number
 }
@@ -38,7 +38,7 @@ export interface QuotaSource {
 
 export interface QuotaSelection {
   readonly rule?: string | undefined
-  /** Its text, or its hash if the nodes hash keys. */
+  /** The text of the key, or its hash if the nodes hash keys. */
   readonly key?: string | undefined
 }
 
@@ -46,16 +46,16 @@ export interface ListedQuota extends Omit<Quota, 'key'> {
   readonly key?: string
   /** Instead of the key, if the node hashes keys. */
   readonly key_hash?: string
-  /** The node that has the stream of the gateway. */
+  /** The node to which the Envoy is connected. */
   readonly node: string
 }
 
 export interface QuotaList {
-  /** The busiest key comes first, and its largest share. */
+  /** The busiest key comes first. Within a key, the largest share comes first. */
   readonly quotas: readonly ListedQuota[]
   /** Whether the nodes have further quotas of the selection. */
   readonly more: boolean
-  /** The streams of all gateways. */
+  /** The number of streams from all Envoys. */
   readonly streams: number
   /** Some kinds of buckets to which no limit applies. */
   readonly unlimited: readonly string[]
@@ -96,7 +96,7 @@ export interface ClusterQuotasDependencies {
   readonly isHash: (key: string) => boolean
 }
 
-/** Collects the quotas that all nodes have assigned to their gateways. */
+/** Collects the quotas that all nodes have assigned to their Envoys. */
 export class ClusterQuotas {
   /** The quotas of this node. */
   source: QuotaSource | undefined
@@ -128,7 +128,10 @@ export class ClusterQuotas {
     }
   }
 
-  /** As many as fit into a message: the busiest key of the cluster may be a quiet one here. */
+  /**
+   * Reports as many quotas as fit into a message, and not only the busiest keys: a key that is
+   * quiet on this node may be the busiest of the cluster.
+   */
   #report({ rule, key }: QuotaSelection): QuotaReport {
     const { nameOf, isHash } = this.#dependencies
     const isByHash = key !== undefined && isHash(key)

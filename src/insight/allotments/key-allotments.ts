@@ -6,7 +6,7 @@ import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-
 import { isNumber, isText, listOf } from '../../runtime/cluster/node-reports.ts'
 import type { AllotmentOfKey } from './allotment-of-key.ts'
 
-/** The largest parts that an owner reports. All parts of a key may not fit into one message. */
+/** An owner reports only the largest allotments, because all of them may not fit into a message. */
 const REPORTED_ALLOTMENTS_MAX = 256
 const HASH = /^[0-9a-f]{16}$/
 
@@ -20,7 +20,7 @@ const ALLOTMENTS_OF_KEY = defineQuery({
   timeoutMs: 500,
 })
 
-/** Asks the owner of a key who holds its parts. */
+/** Asks the owner of a key who holds its allotments. */
 export class KeyAllotments {
   readonly #replica: Node['replica']
   readonly #queries: Pick<ClusterQueries, 'ask'>
@@ -43,8 +43,8 @@ export class KeyAllotments {
   }
 
   /**
-   * `hash`: that of a `KeyInspection`. The largest part comes first. Undefined if the key has none,
-   * or if its owner does not answer.
+   * Returns the allotments of the key with this `KeyInspection.hash`, the largest first. Undefined
+   * if the key has none, or if its owner does not answer.
    */
   async find(hash: string | undefined): Promise<AllotmentOfKey[] | undefined> {
     const { membership, regions } = this.#replica

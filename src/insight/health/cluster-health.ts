@@ -7,7 +7,7 @@ import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 import type { MissingMember, Timeline } from '../../telemetry/timeline/timeline.ts'
 import { ownProblems } from './doctor-checks.ts'
 
-/** Limits without effect in a status. */
+/** Maximum number of limits without effect that a status lists. */
 const PROBLEMS_MAX = 100
 
 export interface ClusterHealthDependencies {
@@ -52,7 +52,9 @@ const FORGET_MISSING = defineQuery({
   isReport: orNull(isMissingMember),
 })
 
-/** Collects what `weir doctor` and the live page check: also what only other nodes know. */
+/**
+ * Collects the status that `weir doctor` and the live page check, with the problems of other nodes.
+ */
 export class ClusterHealth {
   readonly #dependencies: ClusterHealthDependencies
 
@@ -83,7 +85,8 @@ export class ClusterHealth {
         return problems.map((problem) => ({ node: name, ...problem }))
       }),
       adaptiveLimits: this.#dependencies.adaptiveLimits.list(),
-      // The node also counts entries that are no limits, such as rollouts.
+      // Replaces the node's own count, which includes entries that are not limits, such as
+      // rollouts.
       managedLimits: { count: limits.size, complete, withoutEffect },
     }
   }

@@ -41,7 +41,9 @@ const LAG_MS_WARN = 150
 /** One gossip interval. A node with this lag does not trust its own failure detection. */
 const LAG_MS_FAIL = 500
 
-/** In a large cluster, all nodes may have the same problem. */
+/**
+ * Maximum number of listed problems of one kind. In a large cluster, all nodes may have the same.
+ */
 const PROBLEMS_OF_KIND_MAX = 2
 
 export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
@@ -147,7 +149,7 @@ function checkMembers(status: NodeStatus): ReturnType<DoctorCheck> {
   const replaced = known.filter((member) => isReplaced(member, members))
   const others = known.filter((member) => !replaced.includes(member))
   const absences = absentMembers(status).map(({ name, since }) => {
-    // Without seconds.
+    // Cuts the time after the minutes.
     return `${name} has been missing since ${since.slice(0, 16)}Z`
   })
   const failed = [...failuresOf(others), ...absences]

@@ -60,7 +60,9 @@ export interface RuleExplanation {
   readonly inRegion?: Pick<RuleExplanation, 'owners' | 'limits'>
   /** Only in the answer to a check without cost. */
   readonly refusals?: RefusalsOfKey
-  /** Only in the answer to a check without cost, and if the key has some. */
+  /**
+   * The allotments of the key. Only in the answer to a check without cost, and if there are any.
+   */
   readonly parts?: readonly AllotmentOfKey[]
   /** See `KeyInspection`. Not part of the JSON. */
   readonly hash?: string
@@ -99,7 +101,7 @@ export function explain(
   }
 }
 
-/** The time 0 is correct here: only overrides depend on the time. */
+/** Passes 0 as the time, because only overrides depend on it, and matching does not. */
 function unmatchedRules({ book }: ExplainableNode, facts: RequestFacts): Explanation['unmatched'] {
   return book.resolve(facts, 0).unmatched.map(({ rule, why, detail }: Unmatched) => {
     return { rule: rule.name, why, detail }
@@ -167,13 +169,14 @@ function overrideExplanation({ key, expiresMs, reason }: OverrideDefinition) {
   }
 }
 
-/** `answer`: absent if its numbers describe none of these limits. */
+/** `answer`: undefined if its `remaining` and `limitIndex` refer to other limits than these. */
 function limitExplanations(
   limits: KeyInspection['limits'],
   members: ReturnType<RunningNode['cluster']>['members'],
   answer: RuleAnswer | undefined,
 ): LimitExplanation[] {
-  // A node that has restarted with a new identity has its name twice.
+  // A node that has restarted with a new identity is listed twice. The map keeps the one heard
+  // last.
   const latestLast = members.toSorted(
     (a, b) => (b.heardMsAgo ?? Number.MAX_VALUE) - (a.heardMsAgo ?? Number.MAX_VALUE),
   )

@@ -36,7 +36,7 @@ export class KeySearch {
     })
   }
 
-  /** Returns other keys of the rule that contain the text, in any case. */
+  /** Returns other keys of the rule that contain the text, ignoring upper and lower case. */
   async find(rule: string, text: string): Promise<readonly string[]> {
     const { reports } = await this.#queries.ask(KEYS, { rule, text })
     const keys = reports.flatMap(({ value }) => value)
@@ -45,7 +45,7 @@ export class KeySearch {
 }
 
 function matching(keys: readonly string[], text: string): string[] {
-  const part = text.toLowerCase()
-  const found = keys.filter((key) => key !== text && key.toLowerCase().includes(part))
+  const wanted = text.toLowerCase()
+  const found = keys.filter((key) => key !== text && key.toLowerCase().includes(wanted))
   return [...new Set(found)].slice(0, FOUND_MAX)
 }

@@ -4,8 +4,8 @@ import type { MemberStatus } from '../../runtime/node-api.ts'
 export type Condition = 'running' | 'joining' | 'silent' | 'failed' | 'left'
 
 /**
- * A link that is lost tells of a failure at once. The cluster itself waits longer before it moves
- * keys.
+ * A lost link shows a failure at once, so operators see it before the cluster declares the member
+ * dead and moves its keys.
  */
 export function conditionOf({
   state,
@@ -26,7 +26,7 @@ export const CONDITION_TEXTS: Readonly<Record<Condition, string>> = {
   left: 'stopped',
 }
 
-/** Members that the live page shows. Those that have left in order are no news after a while. */
+/** Whether the live page shows a member. It hides one that has stopped normally after a minute. */
 export function isShown({
   state,
   heardMsAgo,

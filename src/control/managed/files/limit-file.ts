@@ -11,7 +11,7 @@ export interface FileItem {
   readonly value?: unknown
   /** Why the line cannot be read. */
   readonly error?: string
-  /** Why the line may have another meaning. */
+  /** Why the line may not mean what its author intended. */
   readonly warning?: string
 }
 
@@ -55,7 +55,7 @@ export async function* readLimitFile(
 interface OpenRecord {
   readonly line: number
   readonly parts: string[]
-  /** Of all parts. */
+  /** The total length of `parts`. */
   readonly length: number
 }
 

@@ -34,7 +34,10 @@ export async function* readLines(
   if (rest.length > 0) yield splitLines(rest)
 }
 
-/** Converts UTF-16 to UTF-8, and removes the byte-order mark. Both have the line ends of ASCII. */
+/**
+ * Converts UTF-16 to UTF-8, and removes the byte-order mark. Afterwards, line ends are ASCII bytes
+ * in every encoding.
+ */
 async function* toAsciiCompatible(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
   let start: Buffer | undefined = Buffer.alloc(0)
   let utf16: InstanceType<typeof TextDecoder> | undefined

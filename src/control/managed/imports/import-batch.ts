@@ -19,7 +19,7 @@ export interface WarnedLine {
   readonly warnings: readonly string[]
 }
 
-/** What has become of some lines of a file. */
+/** The result of importing some lines of a file. */
 export interface Batch {
   readonly lastLine: number
   readonly stored: number
@@ -87,7 +87,7 @@ export async function storeLines(
   return results.reduce(withResult, batch)
 }
 
-/** What has become of changes that were stored together. */
+/** The result of changes that were stored together. */
 interface StoringResult {
   readonly unreplicated: number
   readonly failed: number

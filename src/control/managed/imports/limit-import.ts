@@ -116,7 +116,7 @@ class BatchesInFlight {
       (result) => {
         batch.result = result
       },
-      // `take` throws it.
+      // Ignores the error here, because `take` throws it.
       () => undefined,
     )
   }
@@ -220,7 +220,10 @@ function subjectOf(value: unknown): Subject {
   return { rule, isRule: key === undefined && key_hash === undefined }
 }
 
-/** A dry run cannot validate a line about a rule that only the file defines. */
+/**
+ * Whether a line is about a rule that the import itself defines. A dry run does not store that
+ * rule, so it cannot validate the line.
+ */
 function isOfNewRule(
   { book }: ManagedLimits,
   { value }: FileItem,

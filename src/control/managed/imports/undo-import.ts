@@ -52,7 +52,7 @@ export async function* undoImport(
   yield progress
 }
 
-/** What the entries of an import had before. Those without a value were new. */
+/** Returns the values that the entries had before the import. An entry without one was new. */
 async function findFormer(limits: ManagedLimits, name: string): Promise<Map<string, string>> {
   const former = new Map<string, string>()
   let found = 0

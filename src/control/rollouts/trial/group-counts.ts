@@ -1,7 +1,7 @@
 /** The checks of a group of keys, and how many of them are signs of a problem. */
 export interface GroupCounts {
   readonly checks: number
-  /** Without those that exceed `RefusalCap`. They are not in `checks` either. */
+  /** Refusals that exceed the `RefusalCap` count neither here nor in `checks`. */
   readonly refused: number
   readonly failed: number
   /** Took longer than `SLOW_MS`. */
@@ -23,7 +23,7 @@ export const SLOW_MS = 10
 export const NO_CHECKS: GroupCounts = { checks: 0, refused: 0, failed: 0, slow: 0 }
 export const NO_GROUP_COUNTS: RolloutCounts = { canaries: NO_CHECKS, others: NO_CHECKS }
 
-/** Counts that still change. */
+/** A mutable form of `RolloutCounts`. */
 export type CountingGroups = {
   readonly [Group in keyof RolloutCounts]: { -readonly [Name in keyof GroupCounts]: number }
 }

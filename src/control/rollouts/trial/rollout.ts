@@ -16,7 +16,7 @@ export interface Rollout {
   readonly change: RolloutChange
   /** 16 hexadecimal digits that no other rollout has. They select the keys. */
   readonly seed: string
-  /** The part of the keys that have the new limits, from 0 to 1. */
+  /** The fraction of the keys that have the new limits, from 0 to 1. */
   readonly share: number
   /** Since 1970, in the time of the cluster. */
   readonly startMs: number
@@ -26,7 +26,7 @@ export interface Rollout {
   /** The version of the limits that the change replaces. Absent if they are from the rules file. */
   readonly replaces?: string
   readonly state: RolloutState
-  /** The rest is known when it has ended. */
+  /** This field and the following ones are set when the rollout ends. */
   readonly endMs?: number
   readonly why?: string
   readonly counts?: RolloutCounts
@@ -102,7 +102,7 @@ function isVerdict(value: unknown): boolean {
 }
 
 const SEED = /^[0-9a-f]{16}$/
-/** The sum of two is still a valid date. */
+/** Maximum of a time or a duration. It keeps `startMs + observeMs` a valid date. */
 const TIME_MS_MAX = 4e15
 
 function isTimeOrShare(value: unknown): boolean {

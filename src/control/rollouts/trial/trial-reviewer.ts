@@ -21,9 +21,10 @@ import { judge } from './verdict.ts'
 /** How often a node looks whether it has to report its counts, or to end a rollout. */
 export const REVIEW_MS = 500
 /**
- * A node reports each time its checks have doubled, because fewer cannot change the comparison much.
- * In addition, it reports so often during an observation, and all nodes together at most so often:
- * reports need space in the history of changes.
+ * A node reports whenever its number of checks has doubled, because fewer new checks cannot change
+ * the comparison much. It also reports up to `REPORTS` times at even intervals of the observation.
+ * All nodes together make at most `CLUSTER_REPORTS_MAX` of these, because each takes space in the
+ * history of changes.
  */
 const REPORTS = 60
 const CLUSTER_REPORTS_MAX = 600
@@ -122,7 +123,10 @@ export class TrialReviewer {
     return !text.includes(`"limits":${JSON.stringify(change.limits)}`)
   }
 
-  /** An operator has decided, so no votes are needed. */
+  /**
+   * Aborts a rollout whose limits an operator has replaced. That needs no votes, but this node must
+   * reach a majority.
+   */
   #abortion(nowMs: number): RolloutEnd | undefined {
     if (!this.#reachesMajority(nowMs)) return undefined
     return REPLACED
@@ -137,8 +141,8 @@ export class TrialReviewer {
   }
 
   /**
-   * Whether this node acts now. `sinceMs`: since when there is something to do. The owner of the id
-   * acts at once, and the next nodes later.
+   * Whether it is this node's turn to do what has been due since `sinceMs`. The owner of the
+   * rollout's id acts at once, and each next node on the ring `TAKEOVER_MS` later.
    */
   #isTurn({ ids }: Trial, sinceMs: number | undefined, nowMs: number): boolean {
     if (sinceMs === undefined) return false

@@ -17,9 +17,9 @@ import { UnconfirmedProblems } from './unconfirmed-problems.ts'
 import { PROBLEMS_MIN } from './verdict.ts'
 
 export interface TrialOptions {
-  /** That of the observation, as operators read it. */
+  /** The length of the observation as text, such as `30m`. */
   readonly duration: string
-  /** As in `RefusalCap`. */
+  /** Returns the number of nodes that count the same key; see `RefusalCap`. */
   readonly nodes: () => number
   /** What this node has reported before it restarted. */
   readonly report: RolloutReport | undefined
@@ -41,9 +41,9 @@ export class Trial {
   vote: RolloutVerdict | undefined
   /** The last report. */
   reported = { checks: 0, atMs: 0, hasVote: false }
-  /** Since when this node would end the rollout. */
+  /** When this node reached its own verdict. Undefined while it has none. */
   verdictMs: number | undefined
-  /** Since when this node knows how the rollout has to end. */
+  /** When the votes or an operator's change decided the end. Undefined while it is open. */
   endMs: number | undefined
 
   constructor(
@@ -107,7 +107,10 @@ export class RefusalCap {
   readonly #refusals = new Uint8Array(SLOTS)
   readonly #nodes: () => number
 
-  /** `nodes`: how many nodes count the same key. Together they count too few refusals for a verdict. */
+  /**
+   * `nodes`: the number of nodes that count the same key. They divide the cap, so that the refusals
+   * of one key stay below `PROBLEMS_MIN` in total. Each node counts at least one.
+   */
   constructor(hasher: KeyHasher, nodes: () => number) {
     this.#hasher = hasher
     this.#nodes = nodes

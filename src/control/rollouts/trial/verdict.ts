@@ -1,16 +1,19 @@
 import { type GroupCounts, type GroupProblem, type RolloutCounts, SLOW_MS } from './group-counts.ts'
 import type { Rollout, RolloutVerdict } from './rollout.ts'
 
-/** The limits are harmful if a problem is more than so many times as frequent as for other keys, */
+/**
+ * New limits are harmful if a problem is more than this many times as frequent as for other keys.
+ */
 const RATIO_MAX = 2
-/** and so many percentage points more frequent. */
+/** The problem must also be at least this many percentage points more frequent. */
 const POINTS_MIN = 1
 /**
- * Fewer checks of a group say nothing about it. If a limit is so low that it refuses almost everything,
- * this does not apply to the keys with it: few of their refusals count, see `RefusalCap`.
+ * A group with fewer checks is not compared. Refusals of the keys with new limits are an exception:
+ * a very low limit refuses almost all their checks, and `RefusalCap` lets only a few of those
+ * count.
  */
 export const CHECKS_MIN = 100
-/** Fewer problems can be chance. */
+/** Fewer problems than this may be chance, so they never revert a rollout. */
 export const PROBLEMS_MIN = 20
 
 const DESCRIPTIONS: Readonly<Record<GroupProblem, string>> = {

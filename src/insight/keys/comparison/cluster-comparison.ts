@@ -13,7 +13,7 @@ import { PAIRS, type PairCounts } from '../../../telemetry/metrics/comparison-me
 import { type DifferingKey, mergeDifferingKeys } from './differing-keys.ts'
 import { type NodeComparison, type RuleReport, sumPairs } from './node-comparison.ts'
 
-/** Keys of each rule in a report of one node. */
+/** Maximum number of keys for each rule in the report of one node. */
 const COMPARED_KEYS_MAX = 100
 
 interface Question {
@@ -23,7 +23,7 @@ interface Question {
   readonly length: number
 }
 
-/** Absent fields: the request has no value for the key. */
+/** Has neither `key` nor `key_hash` if the request has no value for the key. */
 export interface ComparedKey extends Omit<DifferingKey, 'key'> {
   readonly key?: string
   /** Instead of the key, if the node hashes keys. */
@@ -105,7 +105,7 @@ export class ClusterComparison {
 
   async list({ rule: wanted, length }: Question): Promise<ComparisonList> {
     const { queries, book } = this.#dependencies
-    // The first keys of the cluster may be further down in the list of a node.
+    // Asks for more keys than wanted, because a top key of the cluster may rank lower on one node.
     const question = { rule: wanted, length: Math.min(COMPARED_KEYS_MAX, 2 * length) }
     const { reports, missing } = await queries.ask(COMPARISON, question)
     const reported = reports.flatMap(({ value }) => value)

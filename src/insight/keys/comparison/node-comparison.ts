@@ -37,7 +37,7 @@ export interface NodeComparisonOptions {
 export class NodeComparison {
   readonly #options: NodeComparisonOptions
   readonly #rules = new Map<string, ComparedRule>()
-  /** Only of rules that exist, so their number is limited. */
+  /** Has only rules that exist, which bounds its size. */
   readonly #totals = new Map<string, PairCounts>()
   #rulesVersion: string
 

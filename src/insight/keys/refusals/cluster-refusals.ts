@@ -10,7 +10,7 @@ import type { Refusal } from './refusal.ts'
 import { encodeCursor, isPositions, nodeInCursor, type Positions } from './refusal-cursor.ts'
 import type { RefusalHistory, RefusalPage } from './refusal-history.ts'
 
-/** Refusals of each node that are listed without a cursor. */
+/** The number of refusals that each node lists if the request has no cursor. */
 const LATEST = 100
 
 interface Question {

@@ -7,11 +7,14 @@ import type { RefusalLog } from './refusal-log.ts'
 
 /** How often a key is refused, and since when. */
 export interface RefusalsOfKey {
-  /** `count` is about the last minutes. */
+  /** The number of recent minutes that `count` covers. */
   readonly minutes: number
   /** In shadow mode, the checks that the rule would refuse. */
   readonly count: number
-  /** When the last refusals began, without a pause of five minutes. Absent: none is remembered. */
+  /**
+   * When the last series of refusals began. A pause of five minutes ends a series. Absent if no
+   * node remembers a refusal.
+   */
   readonly since?: string | undefined
   readonly last?: string | undefined
 }

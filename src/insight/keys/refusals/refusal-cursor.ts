@@ -1,9 +1,11 @@
-/** Positions in the histories of all nodes, as one word for the next request. */
+/** The position in the history of each node. A cursor encodes them for the next request. */
 export type Positions = ReadonlyMap<string, number>
 
-/** Each node has a position, and former nodes are forgotten at last. */
+/**
+ * Maximum number of positions in a cursor. The oldest are dropped, such as those of former nodes.
+ */
 const NODES_MAX = 1_024
-/** The end of a node's id. It is random, and a cursor with complete ids would be too long. */
+/** A cursor has only this many characters from the random end of each node id, to stay short. */
 const NODE_LENGTH = 12
 
 export function nodeInCursor(id: string): string {

@@ -2,13 +2,13 @@ import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
 import type { Refusal } from './refusal.ts'
 
 const REFUSALS_MAX = 1_000
-/** The rest of a message to another node. */
+/** Bytes that are reserved for the rest of a page, besides its refusals. */
 const FRAME_BYTES = 100
 
-/** Refusals of a key after a longer pause are new ones. */
+/** After a longer pause, a refusal of a key begins a new series, with a new `since`. */
 export const PAUSE_MS = 300_000
 
-/** A part of the history of one node. */
+/** A page of the refusals of one node. */
 export interface RefusalPage {
   /** The position behind the last refusal. It is higher than all positions before a restart. */
   readonly next: number
@@ -58,7 +58,7 @@ export class RefusalHistory {
     return this.#refusals.flatMap((one) => (one.rule === rule ? (one.key ?? []) : [])).reverse()
   }
 
-  /** The position from which there are `count` refusals. */
+  /** Returns the position at which the last `count` refusals begin. */
   positionOfLast(count: number): number {
     return this.#next - Math.min(count, this.#refusals.length)
   }

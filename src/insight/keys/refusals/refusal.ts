@@ -4,7 +4,9 @@ import type { AnswerReason } from '../../../rules/evaluation/rule-answer.ts'
 export interface Refusal {
   /** In UTC. */
   readonly time: string
-  /** In UTC: when the refusals of this key began, without a pause of five minutes. */
+  /**
+   * In UTC: when this series of refusals of the key began. A pause of five minutes ends a series.
+   */
   readonly since?: string
   /** The name of the node that received the check. */
   readonly node: string

@@ -83,7 +83,7 @@ export class ClusterTopKeys {
 
   async list({ order, rule: wanted, length }: TopQuestion): Promise<TopList> {
     const { queries, book, goneWithin } = this.#dependencies
-    // The first keys of the cluster may be further down in the list of a node.
+    // Asks for more keys than wanted, because a top key of the cluster may rank lower on one node.
     const question = { order, rule: wanted, length: Math.min(REPORTED_KEYS_MAX, 2 * length) }
     const { reports, missing } = await queries.ask(TOP_KEYS, question)
     const reported = reports.flatMap(({ value }) => value)

@@ -10,7 +10,7 @@ export interface KeyCount {
 export interface KeyCounts {
   /** The sum of all keys, also of those that are not listed. */
   readonly total: number
-  /** About the highest count that a key can have which is not listed. */
+  /** An estimate of the highest count that an unlisted key can have. */
   readonly unlisted: number
   /** The highest count comes first. */
   readonly keys: readonly KeyCount[]
@@ -33,11 +33,11 @@ export function highestCounts(
 }
 
 /** Adds the counts of several streams, for example of several nodes. */
-export function mergeCounts(parts: readonly KeyCounts[], length: number): KeyCounts {
-  // A key that a part does not list may still be in it.
-  const absent = parts.reduce((sum, { unlisted }) => sum + unlisted ** 2, 0)
+export function mergeCounts(streams: readonly KeyCounts[], length: number): KeyCounts {
+  // A stream may contain a key that it does not list, which adds to the variance of that key.
+  const absent = streams.reduce((sum, { unlisted }) => sum + unlisted ** 2, 0)
   const merged = new Map<string, KeyCount>()
-  for (const { unlisted, keys } of parts) {
+  for (const { unlisted, keys } of streams) {
     for (const { key, count, variance } of keys) {
       const other = merged.get(key) ?? { count: 0, variance: absent }
       merged.set(key, {
@@ -47,7 +47,7 @@ export function mergeCounts(parts: readonly KeyCounts[], length: number): KeyCou
       })
     }
   }
-  const total = parts.reduce((sum, part) => sum + part.total, 0)
-  const unlisted = parts.reduce((sum, part) => sum + part.unlisted, 0)
+  const total = streams.reduce((sum, stream) => sum + stream.total, 0)
+  const unlisted = streams.reduce((sum, stream) => sum + stream.unlisted, 0)
   return highestCounts([...merged.values()], { total, unlisted }, length)
 }

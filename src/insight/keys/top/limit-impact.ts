@@ -4,11 +4,11 @@ import { BLOCKED, type LimitSet, UNLIMITED } from '../../../rules/definition.ts'
 import type { ClusterTopKeys } from './cluster-top-keys.ts'
 import { REPORTED_KEYS_MAX } from './top-keys.ts'
 
-/** Whom new limits of a rule would refuse now. */
+/** How many keys the new limits of a rule would refuse now. */
 export interface LimitImpact {
-  /** The keys that have used most lately. Those with limits of their own do not count. */
+  /** The number of busiest keys that were examined. Keys with limits of their own are left out. */
   readonly keys: number
-  /** Those of them that have used up the new limits. */
+  /** The number of these keys whose recent usage reaches the new limits. */
   readonly refused: number
 }
 
@@ -45,7 +45,10 @@ function hasOwnLimits(
   return book.named(rule, key, () => undefined, nowMs())?.override !== undefined
 }
 
-/** The most tokens that a key can use in a period. Those of `concurrency` are returned. */
+/**
+ * The most tokens that a key can use in a period. Ignores `concurrency` limits, because keys give
+ * those tokens back.
+ */
 function tokensWithin(limits: LimitSet, periodMs: number): number {
   if (limits === UNLIMITED) return Number.POSITIVE_INFINITY
   if (limits === BLOCKED) return 0

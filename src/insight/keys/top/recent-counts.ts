@@ -3,12 +3,12 @@ import { highestCounts, type KeyCount, type KeyCounts, mergeCounts } from './key
 /** The counts cover the current minute and the ones before it. */
 export const WINDOWS = 5
 export const WINDOW_MS = 60_000
-/** Keys that are kept of a window when it has ended. */
+/** The number of keys that are kept when a window ends. */
 const KEPT_KEYS = 128
 
 /** The counts of a minute of the clock. */
 export interface Minute {
-  /** When counting began in it. After a restart, a minute has two parts. */
+  /** When counting began. A node that restarts within a minute has two records for that minute. */
   readonly startMs: number
   readonly counts: KeyCounts
 }
@@ -93,7 +93,7 @@ export class HeavyHitters {
     return this.#total
   }
 
-  /** `checks`: for how many checks with this weight the present one stands; see `CheckSampler`. */
+  /** `checks`: the number of checks that this sampled one represents; see `CheckSampler`. */
   add(key: string, weight: number, checks = 1): void {
     const count = weight * checks
     const variance = checks === 1 ? 0 : (checks - 1) * checks * weight ** 2
@@ -152,7 +152,7 @@ export class HeavyHitters {
   }
 }
 
-/** Multiplies once for two characters, because each step waits for the one before. */
+/** Hashes two characters in each step. That halves the multiplications, which cannot overlap. */
 function hashOf(text: string, seed: number): number {
   const { length } = text
   const last = length - 1
@@ -165,7 +165,7 @@ function hashOf(text: string, seed: number): number {
   return hash ^ (hash >>> 15)
 }
 
-/** A key may be a slice of a long URL, which would stay in memory with it. */
+/** Copies a key. It may be a slice of a long URL, and would keep the whole URL in memory. */
 function copyOf(key: string): string {
   return ` ${key}`.slice(1)
 }

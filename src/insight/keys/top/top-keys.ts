@@ -8,7 +8,7 @@ import { type Minute, RecentCounts } from './recent-counts.ts'
 export const TOP_ORDERS = ['refused', 'used'] as const
 export type TopOrder = (typeof TOP_ORDERS)[number]
 
-/** Keys of each rule in a report of one node. */
+/** Maximum number of keys for each rule in the report of one node. */
 export const REPORTED_KEYS_MAX = 100
 
 export interface TopQuestion {
@@ -93,7 +93,7 @@ export class TopKeys {
   }
 }
 
-/** Rules with keys in one list. Each delays checks by a fifth of a millisecond. */
+/** Only this many rules are listed with their keys, because each delays checks by about 0.2 ms. */
 const DETAILED_RULES_MAX = 20
 
 /** The most frequent keys of one rule. */
@@ -107,7 +107,7 @@ class RuleCounts {
   readonly #sampler: CheckSampler
   readonly #onMinute: (rule: string, minute: Minute) => void
   readonly #rules = new Map<string, RecentCounts>()
-  /** The rule of the last check, because those of a batch have the same. */
+  /** Caches the rule of the last check, because the checks of a batch have the same rule. */
   #lastRule: string | undefined
   #last: RecentCounts | undefined
   #nowMs = 0
@@ -142,7 +142,10 @@ class RuleCounts {
     for (let left = Math.min(rules, this.#rules.size); left > 0; left--) this.#endWindow(nowMs)
   }
 
-  /** Looks at one rule after another, because the end of a window takes time. */
+  /**
+   * Ends the window of the next rule if it is due. Rules take turns, because all at once would
+   * delay checks.
+   */
   #endWindow(nowMs: number): void {
     this.#ticks += 1
     const [rule, counts] = [...this.#rules][this.#ticks % this.#rules.size] ?? []
@@ -168,17 +171,17 @@ class RuleCounts {
     }))
   }
 
-  /** The same of one rule. */
+  /** Like `highest`, for one rule. */
   highestOf(rule: string, length: number): readonly CountsOfRule[] {
     const counts = this.#rules.get(rule)
     return counts === undefined ? [] : [{ rule, ...counts.highest(length) }]
   }
 }
 
-/** Checks that are all counted, in a millisecond and at once. */
+/** The rate and the burst up to which every check is counted. */
 const CHECKS_PER_MS = 20
 const CHECKS_MAX = 20_000
-/** Of more checks, one of so many is counted. */
+/** Above that rate, one in this many checks is counted. */
 const SAMPLE_EVERY = 32
 
 /** Bounds the time that counting takes: it is exact up to 20,000 checks a second. */
@@ -192,7 +195,7 @@ export class CheckSampler {
     this.#random = random
   }
 
-  /** For how many checks the present one counts; 0 if it does not count. */
+  /** Returns the number of checks that the current one represents, or 0 if it is not counted. */
   next(): number {
     if (this.#left > 0) {
       this.#left -= 1

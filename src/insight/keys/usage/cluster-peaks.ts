@@ -27,7 +27,7 @@ export type PeakPeriod = keyof typeof PERIODS_MS
 export interface PeakList {
   /** The keys that have used most in one period, refused checks included. */
   readonly peaks: readonly KeyPeak[]
-  /** About as many keys of the rule are in use. */
+  /** An estimate of the number of keys that the rule has in use. */
   readonly keys: number
   /** Before this time only hours are stored, so minutes cannot be compared. In UTC. */
   readonly storedSince?: string
@@ -104,7 +104,7 @@ export class ClusterPeaks {
     }
   }
 
-  /** By hash. */
+  /** Returns the texts of recently used keys, by their hash. */
   async #recentTexts(rule: string): Promise<ReadonlyMap<string, string>> {
     const { top, hashOf } = this.#dependencies
     const lists = await Promise.all(

@@ -16,7 +16,7 @@ import {
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
-/** Longer times are shown by hour. */
+/** A time span of more minutes than this is shown by hour. */
 const MINUTES_SHOWN = 180
 
 type Sums = Record<TopOrder, number>
@@ -31,11 +31,14 @@ export interface UsageRow {
 }
 
 export interface UsageList {
-  /** Those in which the key was listed, the earliest first. */
+  /** The minutes or hours in which the key was among the top keys, the earliest first. */
   readonly rows: readonly UsageRow[]
   readonly used: number
   readonly refused: number
-  /** The tokens that the key may have used in addition: nodes store only the first keys of each minute. */
+  /**
+   * The tokens that the key may have used in addition, because nodes store only the top keys of
+   * each minute.
+   */
   readonly usedMore: number
   /** The same for refused checks. */
   readonly refusedMore: number

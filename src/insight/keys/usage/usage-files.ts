@@ -48,7 +48,7 @@ export class UsageFiles {
     const path = join(this.#folder, `${dayOf(nowMs)}.minutes`)
     // A full disk or a crash may have left a line incomplete.
     await appendFile(path, `\n${windows.map(encodeWindow).join('')}`, { mode: DATA_FILE_MODE })
-    // The windows are stored. The next call tries again.
+    // The windows are stored even if tidying fails, and the next call tidies again.
     await this.#tidy(nowMs).catch(() => undefined)
   }
 
@@ -80,7 +80,7 @@ export class UsageFiles {
       return !isComplete && (day < minutesSince || (sizes[index] as number) > this.#bytesMax / 2)
     })
     for (const { day } of toShorten) await this.#shorten(day)
-    // This may have made room.
+    // Shortening may have made room, so the sizes are read again before any file is removed.
     if (toShorten.length > 0) return this.#tidy(nowMs)
     for (const [index, { name, day }] of files.entries()) {
       if (day >= oldest && (bytes <= this.#bytesMax || day >= today)) return

@@ -4,7 +4,10 @@ import type { KeyNaming, TopOrder } from '../top/top-keys.ts'
 import { UsageFiles } from './usage-files.ts'
 import type { UsageWindow } from './usage-window.ts'
 
-/** After a minute has ended. The minutes of several rules end one after the other. */
+/**
+ * Minimum time between two writes. The minutes of the rules end one after the other, and so share a
+ * write.
+ */
 const SAVE_INTERVAL_MS = 5_000
 /** Windows that wait for the disk. With more, the earliest are lost. */
 const WAITING_MAX = 10_000
@@ -12,12 +15,12 @@ const WAITING_MAX = 10_000
 export interface UsageHistoryOptions {
   readonly folder: string
   readonly bytesMax: number
-  /** What the files have of a key: its text or its hash. */
+  /** Returns what the files store for a key: its text or its hash. */
   readonly nameOf: KeyNaming
   readonly log: Logger
 }
 
-/** Stores what the first keys of each rule have used, minute by minute. */
+/** Stores what the top keys of each rule have used, minute by minute. */
 export class UsageHistory {
   readonly files: UsageFiles
   readonly #nameOf: KeyNaming

@@ -2,7 +2,9 @@ import { isCount } from '../../../runtime/cluster/node-reports.ts'
 import { type KeyCounts, mergeCounts } from '../top/key-counts.ts'
 import { TOP_ORDERS, type TopOrder } from '../top/top-keys.ts'
 
-/** What the first keys of a rule have used, or how often they were refused, in a minute or an hour. */
+/**
+ * What the top keys of a rule have used, or how often they were refused, in a minute or an hour.
+ */
 export interface UsageWindow {
   /** When it began, in milliseconds since 1970. */
   readonly startMs: number
