@@ -27,7 +27,10 @@ export type ClusterEvent =
   | { readonly type: 'member_forgotten'; readonly id: NodeId }
   | { readonly type: 'ring_changed'; readonly view: number; readonly members: number }
   | { readonly type: 'link'; readonly peer: NodeId; readonly up: boolean }
-  /** A linked peer places keys on other nodes than this one does. It is not accepted as a member. */
+  /**
+   * A linked peer places keys on other nodes than this one does, or its release is too old. It is not
+   * accepted as a member.
+   */
   | {
       readonly type: 'peer_incompatible'
       readonly peer: NodeId

@@ -238,7 +238,7 @@ export class MessageHandler {
   #onSettings(from: NodeId, { type: _, ...description }: SettingsMessage, nowMs: number): void {
     this.#peerMetadata.setDescription(from, description)
     this.#membership.failureDetector.setInterval(from, description.gossipIntervalMs)
-    this.#membership.ring.setCapacity(from, description.capacity, nowMs)
+    this.#membership.ring.setCapacity(from, description.capacity ?? 1, nowMs)
     if (this.#peerMetadata.placesKeysDifferently(from)) this.#expel(from, nowMs)
   }
 

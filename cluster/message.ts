@@ -114,7 +114,7 @@ export interface TraceContext {
   readonly spanId: string
 }
 
-/** What a client has asked for besides tokens. Release 0.2.0 ignores it. */
+/** What a client has asked for besides tokens. */
 export interface CheckModifiers {
   /** How long the check may wait for a slot. */
   readonly maxWaitMs: number | undefined
@@ -253,11 +253,11 @@ export interface Settings {
 
 /** What a node says about itself. */
 export interface NodeDescription extends Settings {
-  /** The release of Weir, for example `0.2.0`. */
+  /** The release of Weir, for example `0.3.0`. */
   readonly release?: string | undefined
   /** Fingerprint of everything that determines the owner of a key. */
   readonly keyPlacement?: string | undefined
-  /** How many times the usual number of keys it owns. Release 0.2.0 has neither this nor regions. */
+  /** How many times the usual number of keys it owns. Default: 1. */
   readonly capacity?: number | undefined
   readonly region?: string | undefined
 }

@@ -352,7 +352,7 @@ export class Replica {
       this.#antiEntropy.lastProgressMs,
       nowMs,
     )
-    if (!ready || !this.entries.mayJoin(nowMs)) return
+    if (!ready || !this.entries.mayJoin(nowMs) || this.peerMetadata.hasActiveOldPeer) return
     if (this.membership.linkedPeers().length === 0) {
       if (!this.peerMetadata.mayStartAlone) return
       this.#outbox.emit({ type: 'joined_alone' })

@@ -22,7 +22,7 @@ export const DIRECT_SOCKET_TIMEOUT_MS = 2_000
 export const KEEPALIVE_INTERVAL_MS = 2_500
 /**
  * After this many intervals without any data, the other end counts as lost. Fewer: links to busy
- * peers are closed, and those to nodes of 0.2.0 that send only a heartbeat every 10 s.
+ * peers are closed.
  */
 export const KEEPALIVES_MISSED_MAX = 5
 

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { MemberState, NodeDescription } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
-import { OLDEST_PROTOCOL_VERSION } from '../wire/protocol-version.ts'
+import { OLDEST_MEMBER_RELEASE, OLDEST_PROTOCOL_VERSION } from '../wire/protocol-version.ts'
 import type { Membership } from './membership.ts'
 
 /** Information that a peer sends about itself. */
@@ -15,6 +15,9 @@ interface PeerMetadata {
   state?: MemberState
 }
 
+/** Equals the fingerprint of no node, so the peer that gets it refuses the sender. */
+const REFUSING_PLACEMENT = 'refused'
+
 type LinkedPeers = Pick<Membership, 'linkedPeers'>
 
 /**
@@ -27,6 +30,8 @@ export class PeerMetadataTable {
   readonly #outbox: Outbox
   /** Updated in place: every gossip frame contains a view. */
   readonly #entries = new Map<NodeId, PeerMetadata>()
+  /** Peers whose release is older than `OLDEST_MEMBER_RELEASE`. */
+  readonly #tooOld = new Set<NodeId>()
   #own: NodeDescription | undefined
   /** Rises with each description that a peer sends. */
   revision = 0
@@ -57,9 +62,10 @@ export class PeerMetadataTable {
 
   /**
    * Whether the peer places keys on other nodes than this one does. Together they would enforce
-   * every limit twice.
+   * every limit twice. Assumed for every peer whose release is too old.
    */
   placesKeysDifferently(peer: NodeId): boolean {
+    if (this.#tooOld.has(peer)) return true
     const theirs = this.#entries.get(peer)?.description?.keyPlacement
     const own = this.#own?.keyPlacement
     return theirs !== undefined && own !== undefined && theirs !== own
@@ -74,11 +80,6 @@ export class PeerMetadataTable {
   /** Whether any linked peer has other rules: they are being rolled out. */
   get areRulesDiffering(): boolean {
     return this.#membership.linkedPeers().some((peer) => this.hasOtherRules(peer))
-  }
-
-  /** Whether any linked peer runs another release, or has not said yet which one. */
-  get areReleasesDiffering(): boolean {
-    return this.#membership.linkedPeers().some((peer) => this.release(peer) !== this.#own?.release)
   }
 
   /** The linked peers that place keys differently. */
@@ -101,6 +102,17 @@ export class PeerMetadataTable {
     if (first === undefined) return true
     const [, { state, description }] = first
     return refused.length === 1 && state === 'joining' && isOlder(this.#own, description)
+  }
+
+  /**
+   * Whether a linked peer is active with a release that is too old. This node must not join then,
+   * even if it has other peers: nodes of the release in between accept both, so the three would
+   * disagree on the owners of keys.
+   */
+  get hasActiveOldPeer(): boolean {
+    return this.incompatiblePeers().some((peer) => {
+      return this.#tooOld.has(peer) && this.#entries.get(peer)?.state === 'active'
+    })
   }
 
   /** A peer that places keys differently reports its own state. */
@@ -137,12 +149,26 @@ export class PeerMetadataTable {
     const wasReported = this.placesKeysDifferently(peer)
     this.#entryOf(peer).description = description
     this.revision += 1
+    const { release = OLDEST_MEMBER_RELEASE } = description
+    if (isBefore(release, OLDEST_MEMBER_RELEASE)) this.#refuseOldPeer(peer)
+    else this.#tooOld.delete(peer)
     if (wasReported || !this.placesKeysDifferently(peer)) return
     this.#outbox.emit({ type: 'peer_incompatible', peer, release: description.release })
   }
 
   forget(peer: NodeId): void {
     this.#entries.delete(peer)
+    this.#tooOld.delete(peer)
+  }
+
+  /**
+   * An old node sees no reason to refuse this one, and would become active with the full limits. So
+   * it gets a description that makes it refuse this node, too.
+   */
+  #refuseOldPeer(peer: NodeId): void {
+    this.#tooOld.add(peer)
+    if (this.#own === undefined) return
+    this.#outbox.send(peer, { type: 'settings', ...this.#own, keyPlacement: REFUSING_PLACEMENT })
   }
 
   #entryOf(peer: NodeId): PeerMetadata {
@@ -159,5 +185,10 @@ export class PeerMetadataTable {
 function isOlder(a: NodeDescription | undefined, b: NodeDescription | undefined): boolean {
   const orderOf = (node: NodeDescription | undefined) =>
     `${node?.release ?? ''} ${node?.keyPlacement}`
-  return orderOf(a).localeCompare(orderOf(b), 'en', { numeric: true }) < 0
+  return isBefore(orderOf(a), orderOf(b))
+}
+
+/** Compares numbers by their value: `0.9.0` is before `0.10.0`. */
+function isBefore(a: string, b: string): boolean {
+  return a.localeCompare(b, 'en', { numeric: true }) < 0
 }

@@ -34,10 +34,10 @@ export class Regions {
     return this.of(id) !== this.own
   }
 
-  /** Whether the member understands parts and counters of regions. Release 0.2.0 does not. */
-  knowsRegions(id: NodeId): boolean {
+  /** Whether the member has described itself. Until then, this node cannot tell its region. */
+  isDescribed(id: NodeId): boolean {
     if (id === this.#membership.self.id) return true
-    return this.#peerMetadata.get(id)?.description?.capacity !== undefined
+    return this.#peerMetadata.get(id)?.description !== undefined
   }
 
   /** Whether this node and every member of the ring have a region. */
@@ -69,7 +69,7 @@ export class Regions {
     this.#cached = {
       ring,
       revision,
-      placement: ring.withMembers(near.filter((id) => this.knowsRegions(id))),
+      placement: ring.withMembers(near.filter((id) => this.isDescribed(id))),
       areKnown: ring.members.every((id) => this.of(id) !== undefined),
       areSeveral: near.length < ring.members.length,
     }

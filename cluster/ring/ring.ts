@@ -6,10 +6,8 @@ export class Ring {
   /** Replaced when a member or a capacity changes. */
   placement = new Placement([])
   changedMs = Number.NEGATIVE_INFINITY
-  /** Only those above 1. */
+  /** The capacities above 1. */
   readonly #capacities = new Map<NodeId, number>()
-  /** Nodes of release 0.2.0. While one of them is a member, all members get equally many keys. */
-  readonly #withoutCapacity = new Set<NodeId>()
 
   setMember(id: NodeId, isIn: boolean, nowMs: number): void {
     if (this.placement.has(id) === isIn) return
@@ -18,11 +16,10 @@ export class Ring {
     this.changedMs = nowMs
   }
 
-  /** `capacity`: what the node says about itself. Undefined if it does not know capacities. */
-  setCapacity(id: NodeId, capacity: number | undefined, nowMs: number): void {
+  /** `capacity`: how many times the usual number of keys the node wants to own. */
+  setCapacity(id: NodeId, capacity: number, nowMs: number): void {
     this.forget(id)
-    if (capacity === undefined) this.#withoutCapacity.add(id)
-    else if (capacity > 1) this.#capacities.set(id, capacity)
+    if (capacity > 1) this.#capacities.set(id, capacity)
     if (!this.placement.has(id)) return
     const placement = this.placementOf(this.placement.members)
     if (placement.view === this.placement.view) return
@@ -32,12 +29,10 @@ export class Ring {
 
   forget(id: NodeId): void {
     this.#capacities.delete(id)
-    this.#withoutCapacity.delete(id)
   }
 
   placementOf(members: readonly NodeId[]): Placement {
-    const isWeighted =
-      this.#capacities.size > 0 && !members.some((id) => this.#withoutCapacity.has(id))
+    const isWeighted = this.#capacities.size > 0
     return new Placement(members, isWeighted ? new Map(this.#capacities) : undefined)
   }
 }

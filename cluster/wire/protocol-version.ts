@@ -2,7 +2,7 @@
  * The version of the protocol between nodes. Nodes of two neighbouring releases form one cluster,
  * so every release also supports the version of the previous one.
  *
- * - 1: release 0.1.0. Only snapshots and the broadcasts of release 0.2.0 still have this version.
+ * - 1: release 0.1.0. Only snapshots still have this version.
  * - 2: since release 0.2.0. Nodes ignore additional fields and unknown kinds of messages.
  *
  * The two ends of a link agree on the highest version that both support. A new field, kind,
@@ -15,6 +15,12 @@ export const PROTOCOL_VERSION = 2
  * that this node does not know yet.
  */
 export const OLDEST_PROTOCOL_VERSION = 2
+
+/**
+ * The oldest release whose nodes may be members. The protocol version alone does not keep older ones
+ * out: release 0.2.0 has version 2, too, but ignores capacities and so finds other owners for keys.
+ */
+export const OLDEST_MEMBER_RELEASE = '0.3.0'
 
 /**
  * Snapshots always have frames of this version, and every release can read it. An older release can

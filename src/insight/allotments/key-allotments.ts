@@ -50,7 +50,7 @@ export class KeyAllotments {
     const { membership, regions } = this.#replica
     if (!isHashText(hash)) return undefined
     const owner = membership.placement.owner(parseHash(hash).hi)
-    if (owner === undefined || !regions.knowsRegions(owner)) return undefined
+    if (owner === undefined || !regions.isDescribed(owner)) return undefined
     const { reports } = await this.#queries.ask(ALLOTMENTS_OF_KEY, hash, owner)
     const reported = reports[0]?.value
     if (reported === undefined || reported.length === 0) return undefined

@@ -310,7 +310,10 @@ function checkReleases({ members, incompatiblePeers = [] }: NodeStatus): ReturnT
     )
     const fix =
       'give all nodes the same release and an exact copy of the secret file, with the same line breaks'
-    return fail(`refused, because they place keys on other nodes: ${peers.join(', ')}`, fix)
+    return fail(
+      `refused, because they place keys on other nodes or are too old: ${peers.join(', ')}`,
+      fix,
+    )
   }
   const known = members.filter(({ release }) => typeof release === 'string')
   const releases = new Set(known.map(({ release }) => release))

@@ -1,11 +1,9 @@
 import type { MemberReport, NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 
-/** Health checks of settings that have no effect until all members support them. */
+/** Health checks of the regions and capacities of the members. */
 
 type Outcome = Omit<DoctorResult, 'check'>
-
-const RELEASE_WITHOUT_REGIONS = '0.2.0'
 
 export function checkRegions({ members, leasedRules = [] }: NodeStatus): Outcome {
   const known = describedMembers(members)
@@ -29,20 +27,11 @@ function differsInCase(one: string, other: string): boolean {
 }
 
 function undividedRules(rules: string, known: readonly MemberReport[]): Outcome {
-  const older = known.filter(isOlder)
-  const unplaced = known.filter((member) => member.region === undefined && !isOlder(member))
-  const causes = [
-    ...(older.length > 0 ? [olderText(older)] : []),
-    ...(unplaced.length > 0 ? [`no region on ${namesOf(unplaced)}`] : []),
-  ]
-  const fixes = [
-    ...(older.length > 0 ? [`upgrade ${namesOf(older)} with --region`] : []),
-    ...(unplaced.length > 0 ? [`restart ${namesOf(unplaced)} with --region`] : []),
-  ]
+  const unplaced = namesOf(known.filter(({ region }) => region === undefined))
   return {
     result: 'warn',
-    detail: `each key of ${rules} keeps one owner despite regions: lease: ${causes.join('; ')}`,
-    mend: `${fixes.join(' and ')}, or remove regions from the rules`,
+    detail: `each key of ${rules} keeps one owner despite regions: lease: no region on ${unplaced}`,
+    mend: `restart ${unplaced} with --region, or remove regions from the rules`,
   }
 }
 
@@ -50,16 +39,8 @@ export function checkCapacities({ members }: NodeStatus): Outcome {
   const known = describedMembers(members)
   const larger = known.filter(({ capacity = 1 }) => capacity > 1)
   if (larger.length === 0) return { result: 'pass', detail: 'all members have the same capacity' }
-  const older = known.filter(isOlder)
-  if (older.length === 0) {
-    const factors = larger.map(({ name, capacity }) => `${name} (${capacity} times)`)
-    return { result: 'pass', detail: `more keys go to ${factors.join(', ')}` }
-  }
-  return {
-    result: 'warn',
-    detail: `the capacity of ${namesOf(larger)} has no effect yet: ${olderText(older)}`,
-    mend: `upgrade ${namesOf(older)}; until then all members own equally many keys`,
-  }
+  const factors = larger.map(({ name, capacity }) => `${name} (${capacity} times)`)
+  return { result: 'pass', detail: `more keys go to ${factors.join(', ')}` }
 }
 
 /** The members of the ring that have described themselves. */
@@ -67,14 +48,6 @@ function describedMembers(members: readonly MemberReport[]): MemberReport[] {
   return members.filter(({ state, settings }) => {
     return (state === 'active' || state === 'suspect') && settings !== null
   })
-}
-
-function isOlder({ release }: MemberReport): boolean {
-  return release === RELEASE_WITHOUT_REGIONS
-}
-
-function olderText(older: readonly MemberReport[]): string {
-  return `release ${RELEASE_WITHOUT_REGIONS} runs on ${namesOf(older)}`
 }
 
 function namesOf(members: readonly MemberReport[]): string {

@@ -120,12 +120,7 @@ export class DenyActions implements LimiterBackend {
   #drain(request: CheckRequest, refusal: Answer): BackendResult {
     if (refusal.decidedBy === 'cache') return refusal
     void this.#backend.adjust('undo', { ...request, cost: 0, ageMs: DRAIN_AGE_MS + request.cost })
-    return mapResult(this.#refuseAgain(request, refusal), (last) => {
-      if (last === refusal || !isOverLimit(last) || last.remaining === 0) return last
-      // An owner of release 0.2.0 has not drained the key. This check creates no debt.
-      void this.#backend.check({ ...request, cost: last.remaining })
-      return this.#refuseAgain(request, last)
-    })
+    return this.#refuseAgain(request, refusal)
   }
 
   /**

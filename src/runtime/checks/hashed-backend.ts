@@ -13,13 +13,11 @@ export interface HashedLimiterBackend {
     action: Adjustment | 'check',
     request: HashedCheckRequest,
   ): Answer | Rejection | Promise<Answer>
-  /** Whether the cluster has a node of another release, which may have to settle a reservation. */
-  hasOtherReleases(): boolean
   nowMs(): number
 }
 
 export function createHashedBackend(
-  { limiter, replica }: Node,
+  { limiter }: Node,
   execute: HashedLimiterBackend['execute'],
   nowMs: () => number,
 ): HashedLimiterBackend {
@@ -28,7 +26,6 @@ export function createHashedBackend(
     nameWith: (rule, limits) => limiter.ruleWithLimits(rule, limits)?.rule.name,
     hash: (rule, key) => limiter.rule(rule)?.hash(key),
     execute,
-    hasOtherReleases: () => replica.peerMetadata.areReleasesDiffering,
     nowMs,
   }
 }

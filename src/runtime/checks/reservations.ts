@@ -30,7 +30,7 @@ export interface Reservation {
   readonly expiresMs: number
   /** Distinguishes reservations with otherwise equal fields. */
   readonly nonce: number
-  /** Absent if release 0.2.0 has to read the id, or has written it. */
+  /** Absent in ids of version 2. */
   readonly source?: ReservationSource | undefined
 }
 
@@ -125,9 +125,7 @@ export class Reservations {
       cost,
       askedMs,
       expiresMs: Math.max(askedMs, this.#backend.nowMs()) + expiresInMs,
-      source: this.#backend.hasOtherReleases()
-        ? undefined
-        : { ...limitsSource, resets: await resets },
+      source: { ...limitsSource, resets: await resets },
     })
     return { type: 'reserved', answer, id, expiresInMs }
   }
@@ -205,7 +203,10 @@ function unsettled(code: SettlementCode, detail: string): Unsettled {
   return { type: 'unsettled', code, detail }
 }
 
-/** Release 0.2.0 reads only the first version. The second one also has a `ReservationSource`. */
+/**
+ * Version 2 has no `ReservationSource`, and is only read. Releases up to 0.2.0 write it, and so does
+ * 0.3.0 while its cluster has another release.
+ */
 const ID_VERSION = 2
 const ID_VERSION_WITH_SOURCE = 3
 const SIGNATURE_BYTES = 12
@@ -225,17 +226,17 @@ export class ReservationIds {
     this.#secret = createHmac('sha256', secret).update('weir reservations').digest()
   }
 
-  encode(reservation: Omit<Reservation, 'nonce'>): string {
+  encode(reservation: Omit<Reservation, 'nonce'> & { readonly source: ReservationSource }): string {
     const { rule, key, cost, askedMs, expiresMs, source } = reservation
     const fixed = Buffer.alloc(FIXED_BYTES)
-    fixed.writeUInt8(source === undefined ? ID_VERSION : ID_VERSION_WITH_SOURCE, 0)
+    fixed.writeUInt8(ID_VERSION_WITH_SOURCE, 0)
     randomBytes(4).copy(fixed, 1)
     fixed.writeUInt32BE(key.hi, 5)
     fixed.writeUInt32BE(key.lo, 9)
     fixed.writeUInt32BE(cost, 13)
     fixed.writeUIntBE(askedMs, 17, 6)
     fixed.writeUInt32BE(expiresMs - askedMs, 23)
-    const text = source === undefined ? rule : JSON.stringify(toTuple(rule, source))
+    const text = JSON.stringify(toTuple(rule, source))
     const signed = Buffer.concat([fixed, Buffer.from(text)])
     return Buffer.concat([signed, this.#sign(signed)]).toString('base64url')
   }

@@ -24,7 +24,7 @@ export function recordClusterEvent(
     case 'peer_incompatible':
       log.error(
         { event: 'peer_incompatible', peer: event.peer, release: event.release },
-        'this peer places keys on other nodes and is not accepted: give all nodes the same release and an exact copy of the secret file, with the same line breaks',
+        'this peer places keys on other nodes, or its release is too old, and it is not accepted: give all nodes the same release and an exact copy of the secret file, with the same line breaks',
       )
       break
     case 'hand_over_missed':

@@ -9,7 +9,7 @@ const DESCRIPTION = {
   gossipIntervalMs: 500,
   fanout: 3,
   keyPlacement: 'aaaa',
-  release: '0.2.0',
+  release: '0.3.0',
 }
 
 function clusterOf(descriptions: Record<string, NodeDescription>): VirtualCluster {
@@ -25,7 +25,7 @@ function view(cluster: VirtualCluster, id: NodeId) {
 }
 
 describe('a node that places keys differently', () => {
-  const other = { ...DESCRIPTION, keyPlacement: 'bbbb', release: '0.3.0' }
+  const other = { ...DESCRIPTION, keyPlacement: 'bbbb', release: '0.4.0' }
   const cluster = clusterOf({ n1: DESCRIPTION, n2: DESCRIPTION, n3: other })
 
   it('is refused by the others, which work together', () => {
@@ -57,6 +57,32 @@ describe('a node that places keys differently', () => {
         .events(id)
         .flatMap((event) => (event.type === 'peer_incompatible' ? [event.peer] : []))
     expect([n1, n2, n3].map(reports)).toEqual([[n3], [n3], [n1, n2]])
+  })
+})
+
+describe('a node whose release is too old', () => {
+  const old = { ...DESCRIPTION, release: '0.2.0' }
+
+  it('is refused, and learns it although it places keys alike', () => {
+    const cluster = clusterOf({ n1: DESCRIPTION, n2: DESCRIPTION, n3: old })
+    expect(view(cluster, n1)).toEqual({ state: 'active', ring: [n1, n2] })
+    expect(view(cluster, n3)).toEqual({ state: 'joining', ring: [] })
+    expect(cluster.events(n1)).toContainEqual({
+      type: 'peer_incompatible',
+      peer: n3,
+      release: '0.2.0',
+    })
+    expect(cluster.events(n3)).toContainEqual({
+      type: 'peer_incompatible',
+      peer: n1,
+      release: '0.3.0',
+    })
+  })
+
+  it('is not mistaken for one whose release has more digits', () => {
+    const later = { ...DESCRIPTION, release: '0.10.0' }
+    const cluster = clusterOf({ n1: DESCRIPTION, n2: DESCRIPTION, n3: later })
+    expect(view(cluster, n1)).toEqual({ state: 'active', ring: [n1, n2, n3] })
   })
 })
 

@@ -67,13 +67,16 @@ describe('a peer', () => {
     expect(metadata.protocolVersion(n2)).toBe(OLDEST_PROTOCOL_VERSION)
   })
 
-  it('runs another release until it says that it runs the same', () => {
-    const metadata = new PeerMetadataTable({ ...own, release: '0.3.0' }, linked(n2), new Outbox())
-    expect(metadata.areReleasesDiffering).toBe(true)
+  it('whose release is too old keeps this node from joining while it is linked and active', () => {
+    const metadata = new PeerMetadataTable(own, linked(), new Outbox())
+    metadata.setProtocolVersion(n2, 2)
     metadata.setDescription(n2, { ...own, release: '0.2.0' })
-    expect(metadata.areReleasesDiffering).toBe(true)
-    metadata.setDescription(n2, { ...own, release: '0.3.0' })
-    expect(metadata.areReleasesDiffering).toBe(false)
+    metadata.setState(n2, 'joining')
+    expect(metadata.hasActiveOldPeer).toBe(false)
+    metadata.setState(n2, 'active')
+    expect(metadata.hasActiveOldPeer).toBe(true)
+    metadata.onLinkDown(n2)
+    expect(metadata.hasActiveOldPeer).toBe(false)
   })
 
   it('that places keys differently is reported once per link', () => {

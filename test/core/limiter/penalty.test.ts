@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000
 function successorAfter(limits: readonly LimitPolicy[], ...penalties: readonly number[]): Limiter {
   const [owner, successor] = twoLimiters(ruleOf(...limits))
   for (const cost of penalties) adjust(owner, 'penalise', cost)
-  // It throws if a count is above the limit, which release 0.2.0 refuses, too.
+  // It throws if a count is above the limit, which peers refuse.
   sendCounts(owner, successor)
   return successor
 }

@@ -55,20 +55,8 @@ const PROBLEMS: [
   [
     'regions',
     'warn',
-    'regions: lease: release 0.2.0 runs on n2; no region on n1',
-    { leasedRules: ['api'], members: [SELF, { ...PEER, release: '0.2.0' }] },
-  ],
-  [
-    'regions',
-    'warn',
     'the regions US and us differ only in case',
     both({ region: 'us' }, { region: 'US' }),
-  ],
-  [
-    'capacity',
-    'warn',
-    'the capacity of n1 has no effect yet: release 0.2.0 runs on n2',
-    both({ capacity: 2 }, { release: '0.2.0' }),
   ],
   ['ready', 'fail', 'n1 is leaving', { ready: false, state: 'leaving' }],
   [
@@ -154,7 +142,7 @@ const PROBLEMS: [
   [
     'releases',
     'fail',
-    'refused, because they place keys on other nodes: id-3 (release 0.9.0)',
+    'refused, because they place keys on other nodes or are too old: id-3 (release 0.9.0)',
     { incompatiblePeers: [{ id: 'id-3', release: '0.9.0' }] },
   ],
   ['event-loop', 'fail', 'lag: 501 ms', { lagMs: 501 }],
@@ -214,8 +202,10 @@ describe('the checks of weir doctor', () => {
     ])
   })
 
-  it('each have a test with a problem', () => {
-    expect(new Set(PROBLEMS.map(([check]) => check))).toEqual(new Set(DOCTOR_CHECKS.keys()))
+  it('each have a test with a problem, except `capacity`, which only informs', () => {
+    expect(new Set([...PROBLEMS.map(([check]) => check), 'capacity'])).toEqual(
+      new Set(DOCTOR_CHECKS.keys()),
+    )
   })
 
   it('ignore a member that has left', () => {

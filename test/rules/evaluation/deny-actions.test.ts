@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
+import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
 import { DenyActions } from '../../../src/rules/evaluation/deny-actions.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
@@ -240,7 +241,8 @@ test('a rule that drains creates no debt, however many checks are refused at onc
   const checks = new DenyActions(
     {
       check: ({ cost }) => remote(() => take(cost, cost <= left)),
-      adjust: (_, { cost }) => remote(() => take(cost, true)),
+      adjust: (_, { cost, ageMs = 0 }) =>
+        remote(() => take(ageMs >= DRAIN_AGE_MS ? left : cost, true)),
     },
     new Map([['login', { drains: true }]]),
   )

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Adjustment, Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
+import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
 import { DenyActions } from '../../../src/rules/evaluation/deny-actions.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
@@ -70,8 +71,11 @@ test.each([
   /** Decides in the order in which it is asked. */
   const remote = {
     check: async (request: CheckRequest) => node.check({ ...request, limits: undefined }) as Answer,
-    adjust: async (action: Adjustment, request: CheckRequest) =>
-      node.adjust(action, { ...request, limits: undefined }) as Answer,
+    adjust: async (action: Adjustment, { rule, key, cost, ageMs = 0 }: CheckRequest) => {
+      if (ageMs < DRAIN_AGE_MS) return node.adjust(action, { rule, key, cost }) as Answer
+      const { remaining } = node.check({ rule, key, cost: 0 }) as Answer
+      return node.check({ rule, key, cost: remaining }) as Answer
+    },
   }
   const checks = new DenyActions(remote, new Map([['a', { drains: true, block: 'blocks' }]]))
   await checks.check({ rule: 'a', key: 'k', cost: 2 })

@@ -59,14 +59,7 @@ test('a settlement of a blocked key answers like a check with cost 0', async () 
   expect(await node.settle(id, 0)).toMatchObject({ again: false, answer })
 })
 
-test('an id without the text of the key, as release 0.2.0 writes it, can be settled', async () => {
-  const node = nodeWith({ rules: [rule] })
-  const { source, ...reservation } = ids.decode(
-    await reservationOf(node, { cost: 10 }),
-  ) as Reservation
+test('an id says how the limits of its key were found', async () => {
+  const { source } = ids.decode(await reservationOf(nodeWith({ rules: [rule] }))) as Reservation
   expect(source).toEqual({ key: 'acme', tier: undefined, isFromRequest: false, resets: 0 })
-  const id = ids.encode(reservation)
-  expect(Buffer.from(id, 'base64url')[0]).toBe(2)
-  const answer = { rule: 'tokens', limit: 1_000, remaining: 993 }
-  expect(await node.settle(id, 7)).toMatchObject({ again: false, answer })
 })

@@ -248,7 +248,7 @@ export class Allotments implements AllotmentHandler {
       const isPerRegion =
         report !== undefined && this.#limiter.rule(report.rule)?.isPerRegion === true
       const owner = this.ledger.ownerOf(allotment.key.hi, isPerRegion)
-      if (report === undefined || owner === undefined || !regions.knowsRegions(owner)) continue
+      if (report === undefined || owner === undefined || !regions.isDescribed(owner)) continue
       const reports = byOwner.get(owner) ?? []
       reports.push({ allotment, report })
       byOwner.set(owner, reports)

@@ -168,7 +168,6 @@ describe('the owner takes the allotments back', () => {
 
 describe('one owner decides for all regions', () => {
   test.each([
-    ['a node of release 0.2.0 is a member', SLOW, { n2: described() }],
     ['a member has no region', SLOW, { n2: described({ capacity: 1 }) }],
     ['the burst is below 10', { ...SLOW, burst: 9 }, {}],
     ['the window slides', { ...SLOW, algorithm: { type: 'sliding-window' } } as const, {}],

@@ -38,17 +38,6 @@ describe('a node with the capacity 2', () => {
     }
   })
 
-  test('has the usual keys until the last node of release 0.2.0 has left', () => {
-    const cluster = clusterWith(described())
-    const { view } = new Placement([n1, n2, n3])
-    expect(placementsOf(cluster, [n1, n2]).map((placement) => placement.view)).toEqual([view, view])
-    cluster.node(n3).leave(cluster.nowMs)
-    cluster.advance(100)
-    for (const placement of placementsOf(cluster, [n1, n2])) {
-      expect(shareOf(placement, n1)).toBeCloseTo(2 / 3, 1)
-    }
-  })
-
   test('gets the counts of all its keys when it joins', () => {
     const cluster = clusterWith(described({ capacity: 1 }))
     const keys = Array.from({ length: 20 }, (_, index) => `key-${index}`)

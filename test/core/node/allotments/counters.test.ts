@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Rule } from '../../../../src/core/limiter/policy.ts'
 import { n1, n2, n3, n4 } from '../../../support/nodes.ts'
-import { allowedOf, described, regionalCluster } from './regional-cluster.ts'
+import { allowedOf, regionalCluster } from './regional-cluster.ts'
 
 const EACH: Rule = {
   name: 'demo',
@@ -53,11 +53,5 @@ describe('a limit per region', () => {
     cluster.advance(3_000)
     expect(cluster.check(n4, { key }).consistency).toBe('partitioned')
     expect(cluster.check(n1, { key }).consistency).toBe('exact')
-  })
-
-  test('is never decided by a node of release 0.2.0', () => {
-    const unnamed = described({ capacity: 1 })
-    const cluster = regionalCluster(EACH, { n1: described(), n2: unnamed })
-    expect(KEYS.map((key) => cluster.check(n2, { key }).owner)).toEqual(KEYS.map(() => 'n2'))
   })
 })

@@ -8,7 +8,6 @@ import { VirtualCluster } from '../../../support/virtual-cluster.ts'
 
 export const DELAY_MS = 40
 
-/** Like a node of release 0.2.0 without `more`. */
 export function described(more: Partial<NodeDescription> = {}): NodeDescription {
   return { rules: 'equal', gossipIntervalMs: 500, fanout: 3, ...more }
 }
