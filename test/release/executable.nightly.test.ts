@@ -108,7 +108,7 @@ describe('the executable file', () => {
     expect(statuses).toEqual([204, 429])
   })
 
-  test('continues with the data and the identity of release 0.2.0', async ({ skip }) => {
+  test('continues with the data and the identity of the previous release', async ({ skip }) => {
     skip(releaseMissing() !== undefined, releaseMissing())
     const ports = await freePorts(3)
     const old = await useData({ program: releasedCommand(), folder }, ports, 4)

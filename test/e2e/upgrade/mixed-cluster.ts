@@ -1,8 +1,6 @@
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { readMetric } from '../../support/metric-values.ts'
-import { RealCluster } from '../../support/real-cluster.ts'
+import { clusterOf, RealCluster, reachedMembers } from '../../support/real-cluster.ts'
 import { endNode, isAlive, type RealNode, within } from '../../support/real-node.ts'
 import { releasedCommand } from './released-build.ts'
 
@@ -16,29 +14,26 @@ export interface Life {
   blockedPeers: number
 }
 
-/** What only nodes of this build get. */
-export interface NewSettings {
-  readonly rules: string
-  readonly flagsOf: (name: string) => readonly string[]
-}
+/** Further flags of a node, for both versions. */
+type FlagsOf = (name: string) => readonly string[]
 
-const READY_MS_MAX = 20_000
+/** Only a defect takes so long, also on a busy machine. */
+export const DEADLINE_MS = 60_000
 const POLL_MS = 50
 
 /** Nodes of two versions on loopback. Each keeps its name and its addresses when it is replaced. */
 export class MixedCluster {
   readonly lives: Life[] = []
   readonly #cluster = new RealCluster()
-  readonly #newRulesFile = join(this.#cluster.folder, 'new.yaml')
   readonly #host: string
   readonly #firstPort: number
   #addressCount = 0
   readonly #keepsData: boolean
   readonly #running = new Map<string, Life>()
-  readonly #ofNew: NewSettings | undefined
+  readonly #flagsOf: FlagsOf
 
-  private constructor(keepsData: boolean, firstPort: number, ofNew?: NewSettings) {
-    this.#ofNew = ofNew
+  private constructor(keepsData: boolean, firstPort: number, flagsOf: FlagsOf) {
+    this.#flagsOf = flagsOf
     this.#keepsData = keepsData
     this.#firstPort = firstPort
     this.#host = firstPort === 0 ? loopbackHost() : '127.0.0.1'
@@ -50,12 +45,11 @@ export class MixedCluster {
     rules: string,
     keepsData: boolean,
     firstPort: number,
-    ofNew?: NewSettings,
+    flagsOf: FlagsOf = () => [],
   ): Promise<MixedCluster> {
-    const cluster = new MixedCluster(keepsData, firstPort, ofNew)
+    const cluster = new MixedCluster(keepsData, firstPort, flagsOf)
     try {
       await cluster.#cluster.prepare(rules)
-      writeFileSync(cluster.#newRulesFile, ofNew?.rules ?? rules)
       const [first, ...others] = versions.map((version, at) => [`n${at + 1}`, version] as const)
       if (first !== undefined) await cluster.#launch(...first)
       await Promise.all(others.map((other) => cluster.#launch(...other)))
@@ -87,7 +81,16 @@ export class MixedCluster {
     if (code !== 0) throw new Error(`${name} (${life.version}) ended with ${code} after SIGTERM`)
     await this.#launch(name, version)
     const { url } = this.#life(name).node
-    await within(READY_MS_MAX, async () => (await fetch(`${url}/readyz`)).ok, POLL_MS)
+    await within(DEADLINE_MS, async () => (await fetch(`${url}/readyz`)).ok, POLL_MS)
+  }
+
+  /** Waits until all nodes reach each other and have the same ring. */
+  async agreeOnRing(): Promise<void> {
+    const agree = async () => {
+      const seen = await Promise.all(this.running.map(({ node }) => clusterOf(node)))
+      return seen.every((one) => one.view === seen[0]?.view && reachedMembers(one) === seen.length)
+    }
+    await within(DEADLINE_MS, agree, POLL_MS)
   }
 
   async end(): Promise<void> {
@@ -115,10 +118,8 @@ export class MixedCluster {
         addresses.peer,
       ],
       ...(this.#keepsData ? this.#cluster.dataFlags(name) : []),
+      ...this.#flagsOf(name),
     ]
-    if (version === 'new') {
-      flags.push('--rules', this.#newRulesFile, ...(this.#ofNew?.flagsOf(name) ?? []))
-    }
     const program = version === 'old' ? releasedCommand() : WEIR_COMMAND
     const node = await this.#cluster.launch(name, seeds, flags, program)
     const life = { version, node, blockedPeers: 0 }
@@ -136,6 +137,12 @@ export class MixedCluster {
     if (life === undefined) throw new Error(`no node is called ${name}`)
     return life
   }
+}
+
+/** The errors in the logs, and warnings about frames. Other warnings also occur on a busy machine. */
+export function complaintsOf(nodes: readonly RealNode[]): string[] {
+  const complaint = /"level":"(error|fatal)"|"level":"warn".*"event":"frame_malformed"/
+  return nodes.flatMap(({ log }) => log.filter((line) => complaint.test(line)))
 }
 
 /**

@@ -8,6 +8,7 @@ import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 const COMMITS = {
   '0.1.0': 'af174473dff4dd8de5d53424df506f76fccb0861',
   '0.2.0': '5a7a0d5a3b097deac5994db9312e6439ad6fcd80',
+  '0.3.0': '9402b7a09b1990f9e10f0fb380df19b29aea8190',
 } as const
 
 export type Release = keyof typeof COMMITS
@@ -15,9 +16,11 @@ export type Release = keyof typeof COMMITS
 export const RELEASES = Object.keys(COMMITS) as readonly Release[]
 
 /** The only release whose nodes run in one cluster with nodes of this build. */
-export const PREVIOUS_RELEASE: Release = '0.2.0'
+export const PREVIOUS_RELEASE: Release = '0.3.0'
 
-/** `WEIR_COMMAND` is `dist/bin/main.js`. */
+const COMMAND = 'dist/bin/main.js'
+
+/** `WEIR_COMMAND` ends with `COMMAND`. */
 const repository = dirname(dirname(dirname(WEIR_COMMAND)))
 
 /** Why the release cannot be built here; undefined if it can, or has been. */
@@ -37,7 +40,7 @@ export function releaseMissing(release = PREVIOUS_RELEASE): string | undefined {
 export function releasedCommand(release = PREVIOUS_RELEASE): string {
   const folder = cacheFolder(release)
   if (!existsSync(folder)) build(release, folder)
-  return join(folder, 'dist/bin/main.js')
+  return join(folder, COMMAND)
 }
 
 /** Outside the work tree, whose tools would check these files too. */
@@ -47,7 +50,7 @@ function cacheFolder(release: Release): string {
 
 /** The folder gets its name when it is complete: an interrupted build is never used. */
 function build(release: Release, folder: string): void {
-  console.error(`building release ${release}, which takes a minute or two ...`)
+  console.error(`building release ${release} ...`)
   const unfinished = mkdtempSync(`${folder}-`)
   try {
     const archive = join(unfinished, 'release.tar')
@@ -57,8 +60,9 @@ function build(release: Release, folder: string): void {
     }
     run('tar', '-xf', archive)
     rmSync(archive)
-    run('npm', 'ci', '--no-audit', '--no-fund')
-    run('npm', 'run', 'build')
+    run('npm', 'ci', '--no-audit', '--no-fund', '--prefer-offline')
+    // Later releases build their command while they are installed.
+    if (!existsSync(join(unfinished, COMMAND))) run('npm', 'run', 'build')
     renameSync(unfinished, folder)
   } catch (error) {
     rmSync(unfinished, { recursive: true, force: true })

@@ -3,14 +3,15 @@ import type { Answer } from '../../../src/core/limiter/check.ts'
 import { fetchJson } from '../../support/json-requests.ts'
 import { endNode, type RealNode, within } from '../../support/real-node.ts'
 import { emptyCluster } from '../../support/test-clusters.ts'
+import { DEADLINE_MS } from './mixed-cluster.ts'
 import { PREVIOUS_RELEASE, releasedCommand, releaseMissing } from './released-build.ts'
 
 const RULES = `version: 1
 rules:
   - name: tokens
-    limits: [{ rate: 100/d, algorithm: fixed-window }]
+    limits: [{ rate: 100/d, algorithm: fixed-window, opens: first-hit }]
 `
-const KEYS = Array.from({ length: 20 }, (_, at) => `user-${at}`)
+const KEYS = Array.from({ length: 40 }, (_, at) => `user-${at}`)
 
 function post({ url }: RealNode, path: string, key: string, cost: number): Promise<Answer> {
   return fetchJson(url + path, { rule: 'tokens', key, cost })
@@ -29,10 +30,14 @@ test('a node of the previous release knows the debts of a dead owner', async ({ 
   }
   expect(owned.length).toBeGreaterThan(0)
   // The old node gets the counts of a key with the answer to a check.
-  for (const key of owned) await post(old, '/v1/check', key, 1)
+  for (const key of owned) {
+    await within(DEADLINE_MS, async () => {
+      return (await post(old, '/v1/check', key, 1)).decidedBy === 'owner'
+    })
+  }
 
   await endNode(owner, 'SIGKILL')
   const [first = ''] = owned
-  await within(20_000, async () => (await post(old, '/v1/check', first, 0)).owner === 'n1')
+  await within(DEADLINE_MS, async () => (await post(old, '/v1/check', first, 0)).owner === 'n1')
   for (const key of owned) expect((await post(old, '/v1/check', key, 0)).allowed).toBe(false)
 }, 600_000)

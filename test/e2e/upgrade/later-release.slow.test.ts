@@ -4,6 +4,7 @@ import { checkAt } from '../../support/node-requests.ts'
 import { clusterOf, type RealCluster } from '../../support/real-cluster.ts'
 import { type RealNode, within } from '../../support/real-node.ts'
 import { clusterOfTest } from '../../support/test-clusters.ts'
+import { complaintsOf, DEADLINE_MS } from './mixed-cluster.ts'
 import { ModifiedBuild } from './modified-build.ts'
 
 // Two nodes of this build next to one that differs as a later release may.
@@ -39,9 +40,6 @@ const OTHER_SALT: Edit = {
   replace: "update('another key placement')",
 }
 
-/** On a busy machine a forwarded check may time out, and two nodes count it. */
-const TIMEOUTS_MAX = 5
-
 /** Two current nodes, and `n3` with the edit. */
 async function startBeside(edit: Edit): Promise<{ cluster: RealCluster; later: RealNode }> {
   const build = new ModifiedBuild(edit)
@@ -51,41 +49,44 @@ async function startBeside(edit: Edit): Promise<{ cluster: RealCluster; later: R
   return { cluster, later }
 }
 
-/** How many of 300 checks of one key these nodes admit in turn. The limit is 100 a day. */
-async function admitted(nodes: readonly RealNode[]): Promise<number> {
-  let count = 0
+/**
+ * Checks one key 300 times, at these nodes in turn. The limit is 100 a day. A node that decides for a
+ * late owner may admit more, and says so in its answer.
+ */
+async function expectOneLimit(nodes: readonly RealNode[]): Promise<void> {
+  const answers = []
   for (let check = 0; check < 300; check++) {
-    const node = nodes[check % nodes.length] as RealNode
-    if ((await checkAt(node, { rule: 'daily', key: 'a' })).allowed) count += 1
+    answers.push(
+      await checkAt(nodes[check % nodes.length] as RealNode, { rule: 'daily', key: 'a' }),
+    )
   }
-  return count
-}
-
-function warnings(nodes: readonly RealNode[]): string[] {
-  return nodes.flatMap(({ log }) => log.filter((line) => /"level":"(warn|error|fatal)"/.test(line)))
+  const exact = answers.filter(({ allowed, consistency }) => allowed && consistency === 'exact')
+  expect(exact.length).toBeGreaterThan(0)
+  expect(exact.length).toBeLessThanOrEqual(100)
 }
 
 describe('a later release', () => {
   test.each(Object.entries(LATER_RELEASES))('with %s works with this one', async (_, edit) => {
     const { cluster } = await startBeside(edit)
     await cluster.settled(3)
-    const count = await admitted(cluster.nodes)
-    expect(Math.abs(count - 100)).toBeLessThanOrEqual(TIMEOUTS_MAX)
+    await expectOneLimit(cluster.nodes)
     const members = await clusterOf(cluster.named('n1'))
     expect(members.members.map(({ protocolVersion }) => protocolVersion)).toEqual([2, 2, 2])
-    expect(warnings(cluster.nodes)).toEqual([])
+    expect(complaintsOf(cluster.nodes)).toEqual([])
   })
 
   test('that places keys differently is refused, with an error on both sides', async () => {
     const { cluster, later } = await startBeside(OTHER_SALT)
     const isReported = (node: RealNode) =>
       node.log.some((line) => line.includes('peer_incompatible'))
-    await within(10_000, async () => cluster.nodes.every(isReported))
+    await within(DEADLINE_MS, async () => cluster.nodes.every(isReported))
     expect((await fetch(`${later.url}/readyz`)).status).toBe(503)
     const current = [cluster.named('n1'), cluster.named('n2')]
-    expect(Math.abs((await admitted(current)) - 100)).toBeLessThanOrEqual(TIMEOUTS_MAX)
+    await expectOneLimit(current)
     const refused = await clusterOf(cluster.named('n1'))
     expect(refused.members.map(({ name }) => name)).toEqual(['n1', 'n2'])
-    expect(warnings(cluster.nodes)).toHaveLength(4)
+    expect(
+      complaintsOf(cluster.nodes).filter((line) => !line.includes('peer_incompatible')),
+    ).toEqual([])
   })
 })

@@ -1,0 +1,54 @@
+import { describe, expect, test } from 'vitest'
+import { clusterOf } from '../../support/real-cluster.ts'
+import { endNode, type RealNode, within } from '../../support/real-node.ts'
+import { emptyCluster } from '../../support/test-clusters.ts'
+import { continueWithDataOf } from './data-directory.ts'
+import { DEADLINE_MS } from './mixed-cluster.ts'
+import { PREVIOUS_RELEASE, RELEASES, releasedCommand, releaseMissing } from './released-build.ts'
+
+// Each of these releases takes a minute or two to build.
+
+test.for(RELEASES.filter((release) => release !== PREVIOUS_RELEASE))(
+  'this build continues with the data of release %s',
+  { timeout: 600_000 },
+  continueWithDataOf,
+)
+
+/** Longer than a node waits for others before it becomes active. */
+const OBSERVED_MS = 8_000
+
+const hasRefused = ({ log }: RealNode) => log.some((line) => line.includes('peer_incompatible'))
+const isReady = async ({ url }: RealNode) => (await fetch(`${url}/readyz`)).ok
+
+async function expectRefused(joining: RealNode, active: RealNode): Promise<void> {
+  await within(DEADLINE_MS, async () => hasRefused(joining) && hasRefused(active))
+  await expect(within(OBSERVED_MS, () => isReady(joining))).rejects.toThrow('did not come true')
+  expect(await isReady(active)).toBe(true)
+  expect((await clusterOf(active)).members.map(({ name }) => name)).not.toContain(joining.name)
+}
+
+describe('release 0.2.0 and this build refuse each other', { timeout: 600_000 }, () => {
+  const missing = releaseMissing('0.2.0') ?? releaseMissing('0.3.0')
+
+  test.for(['old', 'new'])('if the %s node is the first', async (first, { skip }) => {
+    skip(missing !== undefined, missing)
+    const programs = [releasedCommand('0.2.0'), undefined]
+    if (first === 'new') programs.reverse()
+    const cluster = await emptyCluster()
+    const active = await cluster.launch('n1', [], [], programs[0])
+    await cluster.settled(1)
+    await expectRefused(await cluster.launch('n2', active.peer, [], programs[1]), active)
+  })
+
+  test('beside a node of 0.3.0, until the old node has left', async ({ skip }) => {
+    skip(missing !== undefined, missing)
+    const cluster = await emptyCluster()
+    const old = await cluster.launch('n1', [], [], releasedCommand('0.2.0'))
+    const between = await cluster.launch('n2', old.peer, [], releasedCommand('0.3.0'))
+    await cluster.settled(2)
+    const joining = await cluster.launch('n3', between.peer)
+    await expectRefused(joining, old)
+    await endNode(old, 'SIGTERM')
+    await cluster.settled(2)
+  })
+})

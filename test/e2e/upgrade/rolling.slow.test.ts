@@ -1,0 +1,90 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { checkAt } from '../../support/node-requests.ts'
+import { inspectionOf } from '../../support/real-cluster.ts'
+import { type RealNode, within } from '../../support/real-node.ts'
+import { complaintsOf, DEADLINE_MS, MixedCluster } from './mixed-cluster.ts'
+import { releaseMissing } from './released-build.ts'
+
+// No token returns during this test, so its speed does not matter. `npm run upgrade` replaces nodes
+// under load, and measures what they admit.
+
+const LIMIT = 4
+const RULES = `version: 1
+rules:
+  - { name: bucket, limits: [{ rate: ${LIMIT}/d }] }
+  - { name: window, limits: [{ rate: ${LIMIT}/d, algorithm: fixed-window, opens: first-hit }] }
+  - { name: override, limits: [{ rate: 1000000/d }] }
+overrides:
+  - { rule: override, key: "*", limits: [{ rate: ${LIMIT}/d }] }
+`
+/** New keys of each rule, for each mixture of releases. */
+const KEYS = 3
+
+interface Key {
+  readonly rule: string
+  readonly key: string
+}
+
+function keysOf(prefix: string): Key[] {
+  return ['bucket', 'window', 'override'].flatMap((rule) => {
+    return Array.from({ length: KEYS }, (_, at) => ({ rule, key: `${prefix}-${at}` }))
+  })
+}
+
+/** A node that decides for a late owner may admit more, and says so in its answer. */
+async function useUp(nodes: readonly RealNode[], key: Key): Promise<void> {
+  const owners = await Promise.all(nodes.map((node) => inspectionOf(node, key.rule, key.key)))
+  expect(new Set(owners.map(({ owners: [first] }) => first)).size).toBe(1)
+  let admitted = 0
+  await within(DEADLINE_MS, async () => {
+    const answers = await Promise.all(nodes.map((node) => checkAt(node, key)))
+    admitted += answers.filter((one) => one.allowed && one.consistency === 'exact').length
+    return answers.every((one) => !one.allowed && one.consistency === 'exact')
+  })
+  expect(admitted).toBeLessThanOrEqual(LIMIT)
+}
+
+/** These checks take nothing, so counts that were lost stay lost however often they are repeated. */
+async function expectUsedUp(nodes: readonly RealNode[], keys: readonly Key[]): Promise<void> {
+  const withTokens = async () => {
+    const found: string[] = []
+    for (const key of keys) {
+      const answers = await Promise.all(nodes.map((node) => checkAt(node, { ...key, cost: 0 })))
+      if (answers.some(({ remaining }) => remaining > 0)) found.push(`${key.rule} ${key.key}`)
+    }
+    return found
+  }
+  await expect.poll(withTokens, { timeout: DEADLINE_MS }).toEqual([])
+}
+
+test.for([
+  ['with', true],
+  ['without', false],
+] as const)(
+  'what was used stays used in an upgrade and a rollback, %s data directories',
+  { timeout: 600_000 },
+  async ([, keepsData], { skip }) => {
+    const missing = releaseMissing()
+    skip(missing !== undefined, missing)
+    const flagsOf = (name: string) => (name === 'n1' ? ['--capacity', '2'] : [])
+    const cluster = await MixedCluster.start(['old', 'old', 'old'], RULES, keepsData, 0, flagsOf)
+    onTestFinished(() => cluster.end())
+    const used: Key[] = []
+    const useAndCheck = async (prefix: string) => {
+      await cluster.agreeOnRing()
+      const nodes = cluster.running.map(({ node }) => node)
+      const keys = keysOf(prefix)
+      for (const key of keys) await useUp(nodes, key)
+      used.push(...keys)
+      await expectUsedUp(nodes, used)
+    }
+    await useAndCheck('first')
+    for (const version of ['new', 'old'] as const) {
+      for (const name of cluster.names) {
+        await cluster.replace(name, version)
+        await useAndCheck(`${name}-${version}`)
+      }
+    }
+    expect(complaintsOf(cluster.lives.map(({ node }) => node))).toEqual([])
+  },
+)
