@@ -45,7 +45,7 @@ export interface MessageHandlerDependencies {
   readonly weightTables: PartitionWeightTables
   readonly localModeSync: LocalModeSync
   readonly entries: EntryReplication
-  readonly parts?: AllotmentHandler | undefined
+  readonly allotments?: AllotmentHandler | undefined
   readonly outbox: Outbox
   /** If given, only these peers may be members. */
   readonly allowedPeers?: ReadonlySet<NodeId> | undefined
@@ -71,7 +71,7 @@ export class MessageHandler {
   readonly #weightTables: PartitionWeightTables
   readonly #localModeSync: LocalModeSync
   readonly #entries: EntryReplication
-  readonly #parts: AllotmentHandler | undefined
+  readonly #allotments: AllotmentHandler | undefined
   readonly #outbox: Outbox
   readonly #allowedPeers: ReadonlySet<NodeId> | undefined
   readonly #expel: MessageHandlerDependencies['expel']
@@ -89,7 +89,7 @@ export class MessageHandler {
     this.#weightTables = dependencies.weightTables
     this.#localModeSync = dependencies.localModeSync
     this.#entries = dependencies.entries
-    this.#parts = dependencies.parts
+    this.#allotments = dependencies.allotments
     this.#outbox = dependencies.outbox
     this.#allowedPeers = dependencies.allowedPeers
     this.#expel = dependencies.expel
@@ -135,13 +135,13 @@ export class MessageHandler {
       case 'local-sync':
         this.#onLocalSync(from, message, nowMs)
         break
-      case 'part-request':
+      case 'allotment-request':
         this.#mergeCounts(message.counts, from, from, nowMs)
-        this.#parts?.receive(from, message, nowMs)
+        this.#allotments?.receive(from, message, nowMs)
         break
-      case 'part-grant':
-      case 'part-transfer':
-        this.#parts?.receive(from, message, nowMs)
+      case 'allotment-grant':
+      case 'allotment-transfer':
+        this.#allotments?.receive(from, message, nowMs)
         break
       case 'question':
       case 'report':

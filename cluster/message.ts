@@ -156,7 +156,7 @@ export interface ForwardMessage {
 /**
  * How a forwarded check was decided, or why it was not, in which case the sender decides it itself.
  * `unknown_rule`: the receiver does not have this rule. `moved`: the ring has changed, and the
- * receiver has sent the change before this answer; or the receiver's part has no tokens for it.
+ * receiver has sent the change before this answer; or the receiver's allotment has no tokens for it.
  */
 export const VERDICTS = [
   'allowed',

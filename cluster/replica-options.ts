@@ -10,8 +10,8 @@ export interface ReplicaDependencies {
   readonly state: ReplicatedState
   /** Decides a check immediately and records its admission. */
   readonly decide: RequestRouterDependencies['decide']
-  /** Default: this node neither grants nor holds parts. */
-  readonly parts?: AllotmentHandler | undefined
+  /** Default: this node neither grants nor holds allotments. */
+  readonly allotments?: AllotmentHandler | undefined
   readonly random: Random
   /** Whether messages still wait to be sent to this peer. Default: never. */
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined

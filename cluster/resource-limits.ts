@@ -335,21 +335,21 @@ export const CAPACITY_MAX = 16
 /** How much longer a node waits for another region: two round trips of 300 ms. */
 export const REGION_WAIT_MS = 600
 /**
- * How long a part lasts. Longer: a region that is cut off keeps it for longer, and so does a holder
+ * How long an allotment lasts. Longer: a region that is cut off keeps it for longer, and so does a holder
  * that has vanished. It outlasts the time until silent members are dead and another owner renews it.
  */
 export const ALLOTMENT_MS = 6_000
-/** How often a part in use is renewed. Shorter: parts follow the demand sooner, in more frames. */
+/** How often an allotment in use is renewed. Shorter: allotments follow the demand sooner, in more frames. */
 export const ALLOTMENT_RENEWAL_MS = 1_000
-/** A region keeps the part of a key without checks for this time, and renews it less often. */
+/** A region keeps the allotment of a key without checks for this time, and renews it less often. */
 export const ALLOTMENT_IDLE_MS = 30_000
 /** The owner assumes that the report of a holder is at most this old when it arrives. */
 export const ALLOTMENT_TRANSIT_MS = 500
-/** Parts that a node holds, and keys of which it grants parts. Owners decide all further keys. */
+/** Allotments that a node holds, and keys of which it grants allotments. Owners decide all further keys. */
 export const ALLOTMENTS_MAX = 32_768
-/** Parts of one key. */
+/** Allotments of one key. */
 export const KEY_ALLOTMENTS_MAX = 1_024
-/** Parts in one frame. With the longest names and the counts of their keys they fit into it. */
+/** Allotments in one frame. With the longest names and the counts of their keys they fit into it. */
 export const FRAME_ALLOTMENTS_MAX = 48
 
 /** Bytes of a question of one node to the others, or of an answer, as JSON. Fits into a frame. */

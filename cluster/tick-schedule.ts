@@ -9,7 +9,7 @@ import type { Forwarder } from './routing/forwarder.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 
 /** What has work for ticks. */
-interface TickedAllotments {
+interface TickScheduleDependencies {
   readonly membership: Membership
   readonly heartbeats: Heartbeats
   readonly state: ReplicatedState
@@ -22,7 +22,7 @@ interface TickedAllotments {
 
 /** Lets a node without work sleep, and notices when it was called later than planned. */
 export class TickSchedule {
-  readonly #parts: TickedAllotments
+  readonly #dependencies: TickScheduleDependencies
   #tickedMs: number
   /** When the node must be called again. If that comes later, this process was stalled. */
   dueMs: number
@@ -31,8 +31,8 @@ export class TickSchedule {
   /** By how much the planned sleep is longer than `IDLE_TICK_MS`. */
   #restMs = 0
 
-  constructor(parts: TickedAllotments, nowMs: number) {
-    this.#parts = parts
+  constructor(dependencies: TickScheduleDependencies, nowMs: number) {
+    this.#dependencies = dependencies
     this.#tickedMs = nowMs
     this.usedMs = nowMs
     this.dueMs = nowMs + TICK_MS
@@ -71,7 +71,7 @@ export class TickSchedule {
   #findNext(nowMs: number): number {
     const soonMs = nowMs + TICK_MS
     if (this.#hasWork) return soonMs
-    const { membership, heartbeats, gossipSchedule } = this.#parts
+    const { membership, heartbeats, gossipSchedule } = this.#dependencies
     const dueMs = Math.min(
       membership.nextCheckMs,
       heartbeats.nextCheckMs,
@@ -86,8 +86,8 @@ export class TickSchedule {
 
   /** Whether a part continues with something at every tick. */
   get #hasWork(): boolean {
-    const { membership, state, gossipSchedule, forwarder, ownershipTransfer } = this.#parts
-    const { antiEntropy, entries } = this.#parts
+    const { membership, state, gossipSchedule, forwarder, ownershipTransfer } = this.#dependencies
+    const { antiEntropy, entries } = this.#dependencies
     return (
       membership.self.state !== 'active' ||
       state.flushRequested ||

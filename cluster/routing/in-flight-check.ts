@@ -23,7 +23,7 @@ export interface InFlightCheck extends ForwardedCheck {
    * Why the check is for the holder in this node's region. If that does not decide it, the owner of
    * the key does so for a `part`, and the next node of the region for a `counter`.
    */
-  readonly inRegion?: 'part' | 'counter' | undefined
+  readonly inRegion?: 'allotment' | 'counter' | undefined
 }
 
 /** `triedNodes` of a check that is sent for the first time. */

@@ -13,7 +13,7 @@ export interface OwnershipTransferDependencies {
   readonly membership: Membership
   readonly regions: Regions
   readonly state: ReplicatedState
-  readonly parts?: AllotmentHandler | undefined
+  readonly allotments?: AllotmentHandler | undefined
   readonly outbox: Outbox
 }
 
@@ -55,7 +55,7 @@ export class OwnershipTransfer {
   readonly #membership: Membership
   readonly #regions: Regions
   readonly #state: ReplicatedState
-  readonly #parts: AllotmentHandler | undefined
+  readonly #allotments: AllotmentHandler | undefined
   readonly #outbox: Outbox
   /** Peers whose counts are still missing, and the message that will complete them. */
   readonly #pendingPeers = new Map<NodeId, 'ownership-transfer' | 'repair'>()
@@ -65,9 +65,9 @@ export class OwnershipTransfer {
   /** While true, this node decides neither the keys it owns nor keys without a known owner. */
   isPending: boolean
 
-  constructor({ membership, regions, state, parts, outbox }: OwnershipTransferDependencies) {
+  constructor({ membership, regions, state, allotments, outbox }: OwnershipTransferDependencies) {
     this.#regions = regions
-    this.#parts = parts
+    this.#allotments = allotments
     this.#membership = membership
     this.#state = state
     this.#outbox = outbox
@@ -118,12 +118,12 @@ export class OwnershipTransfer {
     // `placement` builds the ring when it is read. Without keys this is not necessary.
     const isOwnedByPeer = (hashHi: number) => this.#membership.placement.owner(hashHi) === peer
     const { counts, levels } = this.#state.exportKeys(isOwnedByPeer, nowMs)
-    const send = (part: Partial<OwnershipTransferMessage>) =>
-      this.#outbox.send(peer, { ...EMPTY_TRANSFER, ...part })
-    for (const part of [...finalDelta, ...counts]) send({ counts: part })
-    for (const part of levels) send({ levels: part })
-    for (const parts of this.#parts?.transfer(isOwnedByPeer, nowMs) ?? []) {
-      this.#outbox.send(peer, parts)
+    const send = (fields: Partial<OwnershipTransferMessage>) =>
+      this.#outbox.send(peer, { ...EMPTY_TRANSFER, ...fields })
+    for (const some of [...finalDelta, ...counts]) send({ counts: some })
+    for (const some of levels) send({ levels: some })
+    for (const message of this.#allotments?.transfer(isOwnedByPeer, nowMs) ?? []) {
+      this.#outbox.send(peer, message)
     }
     send({ members: [self] })
   }

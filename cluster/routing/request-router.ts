@@ -157,7 +157,7 @@ export class RequestRouter {
    */
   reroute(check: InFlightCheck, nowMs: number): void {
     if (check.inRegion === undefined) this.#rerouteOnRing(check, nowMs)
-    else if (check.inRegion === 'part') {
+    else if (check.inRegion === 'allotment') {
       this.#routeAndDispatch({ ...check, inRegion: undefined, triedNodes: NO_TRIED_NODES }, nowMs)
     } else {
       const next = this.#routeSelector.selectInRegion(check.hashHi, check.triedNodes, nowMs)

@@ -22,12 +22,18 @@ export function encodeAllotmentMessage(
   sender: NodeId | undefined,
 ): unknown[] {
   switch (message.type) {
-    case 'part-request':
+    case 'allotment-request':
       return [message.id, encodeCounts(message.counts, sender), message.reports.map(encodeReport)]
-    case 'part-grant':
+    case 'allotment-grant':
       return [message.id, message.grants.map(encodeGrant)]
-    case 'part-transfer':
-      return [message.parts.map((part) => [...encodeReport(part), part.node, part.forMs])]
+    case 'allotment-transfer':
+      return [
+        message.allotments.map((allotment) => [
+          ...encodeReport(allotment),
+          allotment.node,
+          allotment.forMs,
+        ]),
+      ]
   }
 }
 
@@ -36,9 +42,10 @@ export function decodeAllotmentMessage(
   frame: FrameReader,
   decodeCounts: (item: FrameReader) => Counts,
 ): AllotmentMessage {
-  if (type === 'part-transfer') return { type, parts: frame.list(FRAME_ALLOTMENTS_MAX, decodePart) }
+  if (type === 'allotment-transfer')
+    return { type, allotments: frame.list(FRAME_ALLOTMENTS_MAX, decodeTransferred) }
   const id = frame.uint()
-  if (type === 'part-grant')
+  if (type === 'allotment-grant')
     return { type, id, grants: frame.list(FRAME_ALLOTMENTS_MAX, decodeGrant) }
   const counts = frame.nested(decodeCounts)
   return { type, id, counts, reports: frame.list(FRAME_ALLOTMENTS_MAX, decodeReport) }
@@ -63,7 +70,7 @@ function decodeReport(item: FrameReader): AllotmentReport {
   }
 }
 
-function decodePart(item: FrameReader): TransferredAllotment {
+function decodeTransferred(item: FrameReader): TransferredAllotment {
   const report = decodeReport(item)
   return {
     ...report,

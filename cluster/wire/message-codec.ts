@@ -89,9 +89,9 @@ const MESSAGE_KINDS = [
   'entry-range',
   'question',
   'report',
-  'part-request',
-  'part-grant',
-  'part-transfer',
+  'allotment-request',
+  'allotment-grant',
+  'allotment-transfer',
 ] as const
 
 const packr = new Packr({ useRecords: false })
@@ -219,9 +219,9 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'question':
     case 'report':
       return [version, kind, ...encodeQueryMessage(message)]
-    case 'part-request':
-    case 'part-grant':
-    case 'part-transfer':
+    case 'allotment-request':
+    case 'allotment-grant':
+    case 'allotment-transfer':
       return [version, kind, ...encodeAllotmentMessage(message, sender)]
     default:
       return [version, kind, ...encodeEntryMessage(message)]
@@ -337,9 +337,9 @@ function decodeFields(
     case 'question':
     case 'report':
       return decodeQueryMessage(type, frame)
-    case 'part-request':
-    case 'part-grant':
-    case 'part-transfer':
+    case 'allotment-request':
+    case 'allotment-grant':
+    case 'allotment-transfer':
       return decodeAllotmentMessage(type, frame, decodeSenderCounts)
     default:
       return decodeEntryMessage(type, frame)

@@ -26,9 +26,9 @@ const MESSAGE_NUMBERS: Readonly<Record<Message['type'], number>> = {
   'entry-range': 16,
   question: 17,
   report: 18,
-  'part-request': 19,
-  'part-grant': 20,
-  'part-transfer': 21,
+  'allotment-request': 19,
+  'allotment-grant': 20,
+  'allotment-transfer': 21,
 }
 
 const SNAPSHOT_NUMBERS: Readonly<Record<'read' | SnapshotRefusalReason, number>> = {

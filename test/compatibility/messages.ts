@@ -310,13 +310,13 @@ const ALLOTMENT: AllotmentReport = {
 /** The kinds of messages that release 0.3.0 adds. */
 const ALLOTMENT_MESSAGES: readonly Message[] = [
   {
-    type: 'part-request',
+    type: 'allotment-request',
     id: 197,
     counts: COUNTS,
     reports: [ALLOTMENT, { ...ALLOTMENT, rule: 'größe', proxy: 0, share: 0, tokens: [] }],
   },
   {
-    type: 'part-grant',
+    type: 'allotment-grant',
     id: 201,
     grants: [
       {
@@ -331,7 +331,7 @@ const ALLOTMENT_MESSAGES: readonly Message[] = [
       undefined,
     ],
   },
-  { type: 'part-transfer', parts: [{ ...ALLOTMENT, node: OTHER, forMs: 211 }] },
+  { type: 'allotment-transfer', allotments: [{ ...ALLOTMENT, node: OTHER, forMs: 211 }] },
 ]
 
 const CHECK: ForwardedCheck = {

@@ -172,7 +172,11 @@ function isAllotmentMessage(message: Message): message is AllotmentMessage {
 
 function judgeParts(message: AllotmentMessage, found: Findings): void {
   const parts: readonly (AllotmentReport | AllotmentGrant | undefined)[] =
-    'reports' in message ? message.reports : 'grants' in message ? message.grants : message.parts
+    'reports' in message
+      ? message.reports
+      : 'grants' in message
+        ? message.grants
+        : message.allotments
   found.list(parts, 'parts', FRAME_ALLOTMENTS_MAX)
   for (const part of parts.filter((one) => one !== undefined)) {
     found.must(

@@ -350,20 +350,20 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     writes,
     isLast: fc.boolean(),
   }),
-  'part-request': fc.record({
-    type: fc.constant('part-request' as const),
+  'allotment-request': fc.record({
+    type: fc.constant('allotment-request' as const),
     id: whole,
     counts,
     reports: upTo(FRAME_ALLOTMENTS_MAX, fc.record(allotmentReport)),
   }),
-  'part-grant': fc.record({
-    type: fc.constant('part-grant' as const),
+  'allotment-grant': fc.record({
+    type: fc.constant('allotment-grant' as const),
     id: whole,
     grants: upTo(FRAME_ALLOTMENTS_MAX, fc.option(grant, { nil: undefined })),
   }),
-  'part-transfer': fc.record({
-    type: fc.constant('part-transfer' as const),
-    parts: upTo(FRAME_ALLOTMENTS_MAX, fc.record({ ...allotmentReport, node: nodeId, forMs })),
+  'allotment-transfer': fc.record({
+    type: fc.constant('allotment-transfer' as const),
+    allotments: upTo(FRAME_ALLOTMENTS_MAX, fc.record({ ...allotmentReport, node: nodeId, forMs })),
   }),
   question: fc.record({
     type: fc.constant('question' as const),

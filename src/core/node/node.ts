@@ -164,7 +164,7 @@ export class Node {
     const dependencies: ReplicaDependencies = {
       state: this.#limiter,
       decide: (check, atMs) => this.#decideInFlight(check, atMs),
-      parts: {
+      allotments: {
         receive: (...message) => this.allotments.receive(...message),
         transfer: (...keys) => this.allotments.transfer(...keys),
       },
@@ -310,7 +310,7 @@ export class Node {
     if (!isForAllotment && !state.isPerRegion) return undefined
     const holder = this.#replica.isFull ? 'self' : this.#replica.holder(key.hi, nowMs)
     if (holder !== 'self')
-      return this.#forward(holder, check, [], isForAllotment ? 'part' : 'counter')
+      return this.#forward(holder, check, [], isForAllotment ? 'allotment' : 'counter')
     if (!isForAllotment) return this.#decideHere(check, inRegionBy(this.#self.id, check))
     const decision = this.allotments.decide(state, key, cost, nowMs)
     return decision && this.#buildAnswer(check, decision, 'region', nowMs)

@@ -3,8 +3,8 @@ import { limitFraction } from '../../../../cluster/partition/partition-policy.ts
 import {
   type AllotmentGrant,
   type AllotmentReport,
+  MILLITOKENS_PER_TOKEN,
   NO_PROXY,
-  TOKEN_PARTS,
   type TransferredAllotment,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
@@ -175,11 +175,13 @@ export class AllotmentLedger {
     // a burst.
     const room = roomBeside([...others, held], state, left, nowMs)
     const added = mostTokens(state.rule.limits, left, share).map((most, at) => {
-      const wanted = most - (report.tokens[at] ?? 0) / TOKEN_PARTS
+      const wanted = most - (report.tokens[at] ?? 0) / MILLITOKENS_PER_TOKEN
       const reserve = RESERVE_SHARE * Math.max(0, left[at] as number)
       return isEnvoy ? 0 : leastWholeTokens([wanted, (room[at] as number) - reserve])
     })
-    held.tokens = added.map((tokens, at) => tokens * TOKEN_PARTS + (report.tokens[at] ?? 0))
+    held.tokens = added.map(
+      (tokens, at) => tokens * MILLITOKENS_PER_TOKEN + (report.tokens[at] ?? 0),
+    )
     known.allotments = isEnding(report) && report.share === 0 ? others : [...others, held]
     const spare = leastWholeTokens(room.map((tokens, at) => tokens - (added[at] as number)))
     const forMs = isEnvoy ? ALLOTMENT_MS : untilWindowsEndMs(state, nowMs)
@@ -281,7 +283,7 @@ export class AllotmentLedger {
       .map((allotment) => {
         const limits = stateOf(allotment.rule)?.rule.limits ?? []
         const tokens = limits.map((limit, at) =>
-          Math.ceil(tokensOf(allotment, limit, at, nowMs) * TOKEN_PARTS),
+          Math.ceil(tokensOf(allotment, limit, at, nowMs) * MILLITOKENS_PER_TOKEN),
         )
         return { ...allotment, tokens, forMs: Math.min(ALLOTMENT_MS, allotment.untilMs - nowMs) }
       })
@@ -347,7 +349,9 @@ function tokensOf(
   nowMs: number,
 ): number {
   const refilled = refillPerMs(limit, allotment.share) * Math.max(0, nowMs - allotment.reportedMs)
-  return (allotment.tokens[at] ?? Math.max(0, ...allotment.tokens)) / TOKEN_PARTS + refilled
+  return (
+    (allotment.tokens[at] ?? Math.max(0, ...allotment.tokens)) / MILLITOKENS_PER_TOKEN + refilled
+  )
 }
 
 /**

@@ -271,16 +271,16 @@ export class Allotments implements AllotmentHandler {
     } else if (membership.isLinked(owner)) {
       const counts = this.#limiter.ownCountsSince(reports, nowMs - ALLOTMENT_MS, nowMs)
       const last = counts.pop() ?? NO_COUNTS
-      const type = 'part-request'
+      const type = 'allotment-request'
       for (const more of counts) this.#replica.send(owner, { type, id, counts: more, reports: [] })
       this.#replica.send(owner, { type, id, counts: last, reports })
     }
   }
 
   receive(from: NodeId, message: AllotmentMessage, nowMs: number): void {
-    if (message.type === 'part-grant') this.#onGrants(from, message, nowMs)
-    else if (message.type === 'part-transfer') {
-      for (const allotment of message.parts) this.ledger.importAllotment(allotment, nowMs)
+    if (message.type === 'allotment-grant') this.#onGrants(from, message, nowMs)
+    else if (message.type === 'allotment-transfer') {
+      for (const allotment of message.allotments) this.ledger.importAllotment(allotment, nowMs)
     } else if (message.reports.length > 0) {
       this.#replica.send(from, this.#grant(from, message.id, message.reports, nowMs))
     }
@@ -296,7 +296,7 @@ export class Allotments implements AllotmentHandler {
       const state = this.#limiter.rule(report.rule)
       return state && this.ledger.grant(from, report, state, nowMs)
     })
-    return { type: 'part-grant', id, grants }
+    return { type: 'allotment-grant', id, grants }
   }
 
   #onGrants(from: NodeId, { id, grants }: AllotmentGrantMessage, nowMs: number): void {
@@ -313,7 +313,7 @@ export class Allotments implements AllotmentHandler {
 
   transfer(isMoved: (hashHi: number) => boolean, nowMs: number): AllotmentTransferMessage[] {
     const all = this.ledger.exportAllotments(isMoved, (rule) => this.#limiter.rule(rule), nowMs)
-    return inFrames(all).map((allotments) => ({ type: 'part-transfer', parts: allotments }))
+    return inFrames(all).map((allotments) => ({ type: 'allotment-transfer', allotments }))
   }
 }
 

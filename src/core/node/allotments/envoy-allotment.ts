@@ -1,7 +1,7 @@
 import {
   type AllotmentGrant,
   type AllotmentReport,
-  TOKEN_PARTS,
+  MILLITOKENS_PER_TOKEN,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import { ALLOTMENT_RENEWAL_MS, ALLOTMENT_TRANSIT_MS } from '../../../../cluster/resource-limits.ts'
@@ -115,7 +115,7 @@ export class EnvoyAllotment implements HeldAllotment {
       hashLo: this.key.lo,
       proxy: this.#envoyNumber,
       share,
-      tokens: limits.map(() => Math.ceil(tokens * TOKEN_PARTS)),
+      tokens: limits.map(() => Math.ceil(tokens * MILLITOKENS_PER_TOKEN)),
       demand: this.isClosed ? 0 : this.#demand,
       shareMin: this.isClosed ? 0 : SHARE_MIN,
     }

@@ -1,8 +1,8 @@
 import {
   type AllotmentGrant,
   type AllotmentReport,
+  MILLITOKENS_PER_TOKEN,
   NO_PROXY,
-  TOKEN_PARTS,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import {
@@ -169,7 +169,7 @@ export class RegionAllotment implements HeldAllotment {
       hashLo: this.key.lo,
       proxy: this.proxy,
       share: this.share(nowMs),
-      tokens: this.#tokens.map((tokens) => Math.ceil(tokens * TOKEN_PARTS)),
+      tokens: this.#tokens.map((tokens) => Math.ceil(tokens * MILLITOKENS_PER_TOKEN)),
       demand: demandShare(this.#demandAt(nowMs) / DEMAND_DECAY_MS, rule.limits),
       shareMin: Math.ceil((cost * WHOLE_SHARE) / costMax),
     }
