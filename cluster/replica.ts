@@ -11,24 +11,68 @@ import { JoinBarrier } from './membership/join-barrier.ts'
 import { Membership } from './membership/membership.ts'
 import { MembershipSync } from './membership/membership-sync.ts'
 import { PeerMetadataTable } from './membership/peer-metadata.ts'
-import type { MemberRecord, Message } from './message.ts'
+import type { MemberRecord, Message, NodeDescription } from './message.ts'
 import { MessageHandler } from './message-handler.ts'
 import { type Effects, Outbox } from './outbox.ts'
 import { Reachability } from './partition/reachability.ts'
 import { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { PeerObserver } from './peer-observer.ts'
-import type { AllotmentMessage } from './regions/allotment-messages.ts'
+import type { Random } from './random.ts'
+import type { AllotmentHandler, AllotmentMessage } from './regions/allotment-messages.ts'
 import { Regions } from './regions/regions.ts'
-import type { ReplicaDependencies, ReplicaOptions } from './replica-options.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK } from './resource-limits.ts'
-import { ReplicaSets } from './ring/replica-sets.ts'
+import { type CopiesWanted, ReplicaSets } from './ring/replica-sets.ts'
 import { Forwarder } from './routing/forwarder.ts'
 import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
 import { OwnershipTransfer } from './routing/ownership-transfer.ts'
-import { type CheckRoute, RequestRouter } from './routing/request-router.ts'
+import {
+  type CheckRoute,
+  RequestRouter,
+  type RequestRouterDependencies,
+} from './routing/request-router.ts'
 import { type Decider, RouteSelector } from './routing/route-selector.ts'
 import { TickSchedule } from './tick-schedule.ts'
+
+export interface ReplicaDependencies {
+  readonly state: ReplicatedState
+  /** Decides a check immediately and records its admission. */
+  readonly decide: RequestRouterDependencies['decide']
+  /** Default: this node neither grants nor holds allotments. */
+  readonly allotments?: AllotmentHandler | undefined
+  readonly random: Random
+  /** Whether messages still wait to be sent to this peer. Default: never. */
+  readonly isCongested?: ((peer: NodeId) => boolean) | undefined
+}
+
+export interface ReplicaOptions {
+  readonly gossipIntervalMs: number
+  /** Upper limit of the adaptive forward timeout. */
+  readonly forwardTimeoutMs: number
+  /** Only these peers may be members, whatever rumours say. Default: every peer may. */
+  readonly allowedPeers?: ReadonlySet<NodeId> | undefined
+  /** Whether there are other nodes to join. If not, the node is active from the start. */
+  readonly joinsCluster: boolean
+  /** Whether the name of a seed was not resolved yet. Default: never. */
+  readonly isLookupPending?: (() => boolean) | undefined
+  /**
+   * Number of replicas of each key. Must be equal on all nodes. Default `auto`: it depends on the
+   * number of members.
+   */
+  readonly copies?: CopiesWanted | undefined
+  /**
+   * How long a dead or left member is remembered and dialled, and may be alive on the other side of
+   * a partition.
+   */
+  readonly forgetAfterMs?: number
+  /**
+   * How long a joining node waits for the entries of its peers before it becomes active. Default
+   * `ENTRIES_WAIT_MS`.
+   */
+  readonly entriesWaitMs?: number | undefined
+  /** What this node tells its peers about itself. Default: nothing. */
+  readonly description?: NodeDescription
+}
 
 /** A change of the link to a peer, as the transport reports it. */
 export type LinkChange =
@@ -67,6 +111,8 @@ export class Replica {
   readonly #state: ReplicatedState
   readonly #gossipIntervalMs: number
   readonly #outbox = new Outbox()
+  readonly #membershipSync: MembershipSync
+  readonly #heartbeats: Heartbeats
   readonly #gossipSchedule: GossipSchedule
   readonly #antiEntropy: AntiEntropy
   readonly #forwarder: Forwarder
@@ -76,7 +122,6 @@ export class Replica {
   readonly #routeSelector: RouteSelector
   readonly #requestRouter: RequestRouter
   readonly #messageHandler: MessageHandler
-  /** In the order of notification: membership comes before the components that query it. */
   readonly #peerObservers: readonly PeerObserver[]
   readonly #tickSchedule: TickSchedule
 
@@ -86,73 +131,144 @@ export class Replica {
     options: ReplicaOptions,
     nowMs: number,
   ) {
-    const { state, decide, random } = dependencies
-    const { gossipIntervalMs, forwardTimeoutMs: timeoutMs, forgetAfterMs, allowedPeers } = options
+    const { state, decide, allotments, random, isCongested } = dependencies
+    const { gossipIntervalMs, forwardTimeoutMs, description } = options
     const outbox = this.#outbox
-    const membership = new Membership(self, gossipIntervalMs, nowMs, forgetAfterMs)
-    const replicaSets = new ReplicaSets(membership, options.copies ?? 'auto', gossipIntervalMs)
-    const gossipSchedule = new GossipSchedule(state, random, gossipIntervalMs, nowMs)
-    const syncDependencies = { ...dependencies, membership, replicaSets, outbox }
-    const antiEntropy = new AntiEntropy(self.id, syncDependencies, nowMs)
-    const peerMetadata = new PeerMetadataTable(options.description, membership, outbox)
-    const regions = new Regions(membership, peerMetadata)
-    const forwarder = new Forwarder(state, outbox, random, timeoutMs, self.incarnation, regions)
-    const weightTables = new PartitionWeightTables(membership, outbox)
-    const membershipSync = new MembershipSync(membership, random, outbox, gossipIntervalMs)
-    const heartbeats = new Heartbeats(membership, weightTables, outbox)
-    const joinBarrier = new JoinBarrier(nowMs, options.isLookupPending, regions.own !== undefined)
-    membership.ring.setCapacity(self.id, options.description?.capacity ?? 1, nowMs)
-    if (!options.joinsCluster) membership.setOwnState('active', nowMs)
-    const ownershipTransfer = new OwnershipTransfer({ ...syncDependencies, regions })
-    const routeSelector = new RouteSelector(membership, regions, forwarder)
-    const routing = { membership, routeSelector, forwarder, ownershipTransfer, outbox, decide }
-    const requestRouter = new RequestRouter(routing)
-    const syncing = { ...syncDependencies, antiEntropy }
-    const localModeSync = new LocalModeSync(syncing, nowMs)
-    const entries = new EntryReplication(syncing, options.entriesWaitMs)
-    const { clockOffsets } = this
-    const members = { membershipSync, heartbeats, clockOffsets, peerMetadata, allowedPeers }
-    const keys = { ownershipTransfer, requestRouter, weightTables, localModeSync, entries }
-    const expel = (peer: NodeId, atMs: number) => this.#expel(peer, atMs)
-    this.#messageHandler = new MessageHandler({ ...syncing, ...members, ...keys, expel })
-    this.#peerObservers = [
-      clockOffsets,
-      membership,
-      joinBarrier,
-      heartbeats,
-      // Before all components that send something, because a peer must know first who this is.
-      peerMetadata,
-      membershipSync,
-      weightTables,
-      entries,
-      antiEntropy,
-      localModeSync,
-      ownershipTransfer,
-      requestRouter,
-    ]
     this.#state = state
     this.#gossipIntervalMs = gossipIntervalMs
-    this.#tickSchedule = new TickSchedule(
-      { ...syncing, heartbeats, gossipSchedule, forwarder, ownershipTransfer, entries },
+
+    // Who the members are, and which keys each of them has.
+    const membership = new Membership(self, gossipIntervalMs, nowMs, options.forgetAfterMs)
+    this.membership = membership
+    this.replicaSets = new ReplicaSets(membership, options.copies ?? 'auto', gossipIntervalMs)
+    this.peerMetadata = new PeerMetadataTable(description, membership, outbox)
+    this.regions = new Regions(membership, this.peerMetadata)
+    this.weightTables = new PartitionWeightTables(membership, outbox)
+    this.#membershipSync = new MembershipSync(membership, random, outbox, gossipIntervalMs)
+    this.#heartbeats = new Heartbeats(membership, this.weightTables, outbox)
+    this.#joinBarrier = new JoinBarrier(
+      nowMs,
+      options.isLookupPending,
+      this.regions.own !== undefined,
+    )
+    membership.ring.setCapacity(self.id, description?.capacity ?? 1, nowMs)
+    if (!options.joinsCluster) membership.setOwnState('active', nowMs)
+
+    // How counts and entries reach the other nodes.
+    const { replicaSets, regions } = this
+    this.#gossipSchedule = new GossipSchedule(state, random, gossipIntervalMs, nowMs)
+    this.#gossiper = new Gossiper(
+      membership,
+      this.#gossipSchedule,
+      this.#heartbeats,
+      replicaSets,
+      outbox,
+    )
+    const antiEntropy = new AntiEntropy(
+      self.id,
+      { membership, state, replicaSets, random, outbox, isCongested },
       nowMs,
     )
-    this.membership = membership
-    const unresponsivePeers = () => forwarder.unresponsivePeers()
-    this.reachability = new Reachability(membership, weightTables, unresponsivePeers)
-    this.peerMetadata = peerMetadata
-    this.weightTables = weightTables
-    this.replicaSets = replicaSets
-    this.localModeSync = localModeSync
-    this.entries = entries
-    this.#gossipSchedule = gossipSchedule
-    this.#gossiper = new Gossiper(membership, gossipSchedule, heartbeats, replicaSets, outbox)
     this.#antiEntropy = antiEntropy
+    this.localModeSync = new LocalModeSync(
+      { membership, state, antiEntropy, replicaSets, outbox },
+      nowMs,
+    )
+    this.entries = new EntryReplication({ membership, outbox, isCongested }, options.entriesWaitMs)
+
+    // How a check reaches the node that decides it.
+    const forwarder = new Forwarder(
+      state,
+      outbox,
+      random,
+      forwardTimeoutMs,
+      self.incarnation,
+      regions,
+    )
     this.#forwarder = forwarder
-    this.#joinBarrier = joinBarrier
-    this.#ownershipTransfer = ownershipTransfer
-    this.regions = regions
-    this.#routeSelector = routeSelector
-    this.#requestRouter = requestRouter
+    this.#ownershipTransfer = new OwnershipTransfer({
+      membership,
+      regions,
+      state,
+      allotments,
+      outbox,
+    })
+    this.#routeSelector = new RouteSelector(membership, regions, forwarder)
+    this.#requestRouter = new RequestRouter({
+      membership,
+      routeSelector: this.#routeSelector,
+      forwarder,
+      ownershipTransfer: this.#ownershipTransfer,
+      outbox,
+      decide,
+    })
+    this.reachability = new Reachability(membership, this.weightTables, () =>
+      forwarder.unresponsivePeers(),
+    )
+
+    // What calls these components: messages, changes of links, and time.
+    this.#messageHandler = this.#createMessageHandler(allotments, options.allowedPeers)
+    this.#peerObservers = this.#listPeerObservers()
+    this.#tickSchedule = this.#createTickSchedule(nowMs)
+  }
+
+  #createMessageHandler(
+    allotments: AllotmentHandler | undefined,
+    allowedPeers: ReadonlySet<NodeId> | undefined,
+  ): MessageHandler {
+    return new MessageHandler({
+      membership: this.membership,
+      membershipSync: this.#membershipSync,
+      heartbeats: this.#heartbeats,
+      clockOffsets: this.clockOffsets,
+      peerMetadata: this.peerMetadata,
+      weightTables: this.weightTables,
+      state: this.#state,
+      antiEntropy: this.#antiEntropy,
+      localModeSync: this.localModeSync,
+      entries: this.entries,
+      ownershipTransfer: this.#ownershipTransfer,
+      requestRouter: this.#requestRouter,
+      outbox: this.#outbox,
+      allotments,
+      allowedPeers,
+      expel: (peer, nowMs) => this.#expel(peer, nowMs),
+    })
+  }
+
+  /** In the order of notification: membership comes before the components that query it. */
+  #listPeerObservers(): readonly PeerObserver[] {
+    return [
+      this.clockOffsets,
+      this.membership,
+      this.#joinBarrier,
+      this.#heartbeats,
+      // Before all components that send something, because a peer must know first who this is.
+      this.peerMetadata,
+      this.#membershipSync,
+      this.weightTables,
+      this.entries,
+      this.#antiEntropy,
+      this.localModeSync,
+      this.#ownershipTransfer,
+      this.#requestRouter,
+    ]
+  }
+
+  #createTickSchedule(nowMs: number): TickSchedule {
+    return new TickSchedule(
+      {
+        membership: this.membership,
+        heartbeats: this.#heartbeats,
+        state: this.#state,
+        gossipSchedule: this.#gossipSchedule,
+        antiEntropy: this.#antiEntropy,
+        entries: this.entries,
+        forwarder: this.#forwarder,
+        ownershipTransfer: this.#ownershipTransfer,
+      },
+      nowMs,
+    )
   }
 
   /** Number of checks that wait for a peer's decision or for an ownership transfer. */

@@ -1,4 +1,3 @@
-import type { Libp2pTransportOptions } from './transport-options.ts'
 import './promise-with-resolvers.ts'
 import type { Message, PrivateKey } from '@libp2p/interface'
 import { compareNodeIds, type NodeId } from '../../crdt/node-id.ts'
@@ -40,6 +39,54 @@ import {
 import { DuplicateIdentity } from './security/duplicate-identity.ts'
 import { createIdentity, loadOrCreateIdentity, nodeIdOf } from './security/identity.ts'
 import { PeerBlocklist } from './security/peer-blocklist.ts'
+
+export interface Libp2pTransportOptions {
+  /**
+   * This node's identity. Takes precedence over `identityFile`. Without either, the node has a new
+   * identity at each start.
+   */
+  readonly privateKey?: PrivateKey
+  /** The file with the private key. It is created at the first start. */
+  readonly identityFile?: string
+  /**
+   * The content of the cluster's key file. Without it the node may only listen on loopback
+   * addresses.
+   */
+  readonly preSharedKey?: Uint8Array
+  /** Where to accept peers, as multiaddrs or `host:port`. With port 0 the system chooses one. */
+  readonly listen: readonly string[]
+  /** Addresses to announce to peers instead of the listening addresses, for nodes behind NAT. */
+  readonly announce?: readonly string[]
+  /** Identifies the cluster. Nodes with different topics never link. */
+  readonly topic: string
+  /**
+   * Number of peers to which each node relays a broadcast. More: fewer hops and losses, but more
+   * traffic.
+   */
+  readonly fanout: number
+  /**
+   * How often gossipsub repairs its mesh and announces the messages that it has relayed, in
+   * milliseconds.
+   */
+  readonly gossipIntervalMs: number
+  /**
+   * Where to look for members: multiaddrs with or without `/p2p/<id>`, `host:port`, `srv:` and a
+   * name with SRV records, or `mdns` for the local network.
+   */
+  readonly seeds: readonly string[]
+  /** Name servers to use instead of the system's resolver, as `ip:port`. */
+  readonly nameServers?: readonly string[]
+  /** How often names are resolved again, in milliseconds. Default: `DISCOVERY_INTERVAL_MS`. */
+  readonly discoveryPollMs?: number
+  /** Default: `DIAL_TIMEOUT_MS`. */
+  readonly dialTimeoutMs?: number
+  /** Only these peers may connect and be heard. Default: all peers. */
+  readonly allow?: readonly NodeId[]
+  /**
+   * Called for every fault that is not fatal. Unlike the listener, it may be called at any time.
+   */
+  readonly onFault?: OnFault
+}
 
 /**
  * The transport over libp2p: gossipsub for broadcasts, and one stream per pair of peers for
@@ -115,6 +162,27 @@ interface KnownPeer {
   readonly addresses: readonly PeerAddress[]
 }
 
+interface AdapterDependencies {
+  readonly node: Libp2pNode
+  readonly sharedPort: SharedPort
+  readonly silentPeers: SilentPeers
+  readonly self: NodeId
+  readonly isAllowed: (peer: NodeId) => boolean
+  readonly blocklist: PeerBlocklist
+  readonly duplicateIdentity: DuplicateIdentity
+  readonly onFault: OnFault
+}
+
+/** The options that the adapter itself uses, with parsed addresses. */
+interface AdapterOptions
+  extends Pick<
+    Libp2pTransportOptions,
+    'topic' | 'nameServers' | 'discoveryPollMs' | 'dialTimeoutMs'
+  > {
+  readonly announce: readonly PeerAddress[]
+  readonly seeds: readonly SeedAddress[]
+}
+
 class Libp2pAdapter implements Libp2pTransport {
   readonly self: NodeId
   readonly #node: Libp2pNode
@@ -135,25 +203,7 @@ class Libp2pAdapter implements Libp2pTransport {
   #listener: TransportListener | undefined
   #stopping: Promise<void> | undefined
 
-  constructor(
-    dependencies: {
-      readonly node: Libp2pNode
-      readonly sharedPort: SharedPort
-      readonly silentPeers: SilentPeers
-      readonly self: NodeId
-      readonly isAllowed: (peer: NodeId) => boolean
-      readonly blocklist: PeerBlocklist
-      readonly duplicateIdentity: DuplicateIdentity
-      readonly onFault: OnFault
-    },
-    options: Pick<
-      Libp2pTransportOptions,
-      'topic' | 'nameServers' | 'discoveryPollMs' | 'dialTimeoutMs'
-    > & {
-      readonly announce: readonly PeerAddress[]
-      readonly seeds: readonly SeedAddress[]
-    },
-  ) {
+  constructor(dependencies: AdapterDependencies, options: AdapterOptions) {
     const { node, sharedPort, silentPeers, self, isAllowed, blocklist, onFault } = dependencies
     this.self = self
     this.#node = node

@@ -12,9 +12,19 @@ import {
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
 import { Ring } from '../ring/ring.ts'
 import { FailureDetector } from './failure-detector.ts'
-import type { Member } from './member.ts'
 import { deathAsSuspicion, isNewerRecord, isRingState } from './member-record.ts'
 import { RumourQueue } from './rumour-queue.ts'
+
+/** What this node knows about a member, in addition to its record. */
+interface Member {
+  record: MemberRecord
+  /** The member's host has refused a connection: no process listens there any more. */
+  isConfirmedDead: boolean
+  /** When the last link closed. For a new member, when this node learned of it. */
+  unlinkedSinceMs: number
+  wasLinked: boolean
+  goneSinceMs: number
+}
 
 /**
  * The members of the cluster, as far as this node knows: a table of records that only become newer,

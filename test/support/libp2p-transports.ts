@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { PrivateKey } from '@libp2p/interface'
 import type { Libp2pFault } from '../../cluster/libp2p/fault.ts'
 import { createIdentity } from '../../cluster/libp2p/security/identity.ts'
+import type { Libp2pTransportOptions } from '../../cluster/libp2p/transport.ts'
 import { createLibp2pTransport, type Libp2pTransport } from '../../cluster/libp2p/transport.ts'
-import type { Libp2pTransportOptions } from '../../cluster/libp2p/transport-options.ts'
 
 /** Polls, because real sockets do not report when they are done. */
 export async function until(

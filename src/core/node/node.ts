@@ -9,8 +9,8 @@ import type {
 } from '../../../cluster/message.ts'
 import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/outbox.ts'
 import type { Random } from '../../../cluster/random.ts'
+import type { ReplicaDependencies } from '../../../cluster/replica.ts'
 import { type LinkChange, Replica } from '../../../cluster/replica.ts'
-import type { ReplicaDependencies } from '../../../cluster/replica-options.ts'
 import {
   CLOCK_AHEAD_MS_MAX,
   COUNT_NUMBERS_MAX,

@@ -3,8 +3,10 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { parseSeedAddress } from '../../../../cluster/libp2p/discovery/seed-address.ts'
-import type { Libp2pTransport } from '../../../../cluster/libp2p/transport.ts'
-import type { Libp2pTransportOptions } from '../../../../cluster/libp2p/transport-options.ts'
+import type {
+  Libp2pTransport,
+  Libp2pTransportOptions,
+} from '../../../../cluster/libp2p/transport.ts'
 import { Libp2pTransports, until } from '../../../support/libp2p-transports.ts'
 import { NameServer, startSilentNameServer } from '../../../support/name-server.ts'
 import { Recorder } from '../../../support/transport-recorder.ts'
