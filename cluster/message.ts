@@ -130,7 +130,8 @@ export interface ForwardedCheck extends KeyRef {
   readonly ageMs?: number | undefined
   /**
    * How often the check has been forwarded already. At the hop limit, the node that it has reached
-   * decides it. 0 on the wire: it is for the holder in the sender's region, which never forwards it.
+   * decides it. A received check with 0 hops is addressed to the holder in the sender's region,
+   * which never forwards it.
    */
   readonly hops: number
   /** Number of tokens that the sender would accept as a lease. */

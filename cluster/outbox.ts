@@ -12,7 +12,7 @@ export interface CompletedCheck {
   readonly decision: ForwardedDecision
   /** The node that decided. */
   readonly decidedByNode: NodeId
-  /** Whether it has decided as the holder in this node's region. */
+  /** Whether `decidedByNode` has decided for this node's region, and not as the key's owner. */
   readonly isInRegion: boolean
 }
 

@@ -80,7 +80,7 @@ export type LinkChange =
   | { readonly type: 'link-down' }
   | { readonly type: 'connection-refused' }
 
-/** Nodes send these also when no client asks anything. */
+/** Messages that nodes also exchange without any check. They do not end the rest of a node. */
 const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([
   'heartbeat',
   'digest',
@@ -303,14 +303,14 @@ export class Replica {
     return this.#forwarder.latePeers(owner, deadlineMs - nowMs, nowMs)
   }
 
-  /** The node of this region that decides for it; see `RouteSelector.selectInRegion`. */
+  /** The node that decides the key for this region; see `RouteSelector.selectInRegion`. */
   holder(hashHi: number, nowMs: number): Decider {
     return this.#routeSelector.selectInRegion(hashHi, NO_TRIED_NODES, nowMs)
   }
 
   /**
-   * Sends a client's check to a peer, or holds it. Its decision in `Effects` has its id. There is
-   * none after `deadline.isAnswered` is set.
+   * Sends a client's check to a peer, or holds it. The decision appears in `Effects` with the id of
+   * the check, unless `deadline.isAnswered` is set before.
    */
   forward(route: NodeId | 'wait', check: InFlightCheck, nowMs: number): void {
     this.#tickSchedule.usedMs = nowMs

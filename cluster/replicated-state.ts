@@ -62,8 +62,8 @@ export interface ReplicatedState {
     mayExceedLimits?: boolean,
   ): MergeResult
   /**
-   * Digests of all live slices that ended before `untilMs`. With the blocks of another node: only of
-   * those tables for individual limits that it does not have yet.
+   * Digests of all live slices that ended before `untilMs`. `blocks` are the digests of a peer. If
+   * they are given, the result covers only the tables for individual limits that the peer lacks.
    */
   digest(untilMs: number, nowMs: number, blocks?: readonly DigestBlock[]): DigestBlock[]
   /**

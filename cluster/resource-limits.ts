@@ -345,11 +345,17 @@ export const ALLOTMENT_RENEWAL_MS = 1_000
 export const ALLOTMENT_IDLE_MS = 30_000
 /** The owner assumes that the report of a holder is at most this old when it arrives. */
 export const ALLOTMENT_TRANSIT_MS = 500
-/** Allotments that a node holds, and keys of which it grants allotments. Owners decide all further keys. */
+/**
+ * Maximum number of allotments that a node holds, and of keys for which it grants any. The owners
+ * of all further keys decide them alone.
+ */
 export const ALLOTMENTS_MAX = 32_768
-/** Allotments of one key. */
+/** Maximum number of allotments of one key. */
 export const KEY_ALLOTMENTS_MAX = 1_024
-/** Allotments in one frame. With the longest names and the counts of their keys they fit into it. */
+/**
+ * Maximum number of allotments in one frame. So many fit even with the longest names and the counts
+ * of their keys.
+ */
 export const FRAME_ALLOTMENTS_MAX = 48
 
 /** Bytes of a question of one node to the others, or of an answer, as JSON. Fits into a frame. */

@@ -8,7 +8,7 @@ import { IDLE_TICK_MS, REST_AFTER_MS, REST_TICK_MS, STALL_MS, TICK_MS } from './
 import type { Forwarder } from './routing/forwarder.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 
-/** What has work for ticks. */
+/** The components whose state determines when the next tick is needed. */
 interface TickScheduleDependencies {
   readonly membership: Membership
   readonly heartbeats: Heartbeats
@@ -20,7 +20,11 @@ interface TickScheduleDependencies {
   readonly entries: EntryReplication
 }
 
-/** Lets a node without work sleep, and notices when it was called later than planned. */
+/**
+ * Plans the next tick, and detects stalls. A node with work has a tick every `TICK_MS`. Without
+ * work it sleeps up to `IDLE_TICK_MS`. After `REST_AFTER_MS` without a check it rests, and sleeps
+ * up to `REST_TICK_MS`.
+ */
 export class TickSchedule {
   readonly #dependencies: TickScheduleDependencies
   #tickedMs: number
@@ -39,8 +43,8 @@ export class TickSchedule {
   }
 
   /**
-   * Something was called. Returns how late this is, which is negative if it is in time. A stall may
-   * have begun at any time of a rest, so the rest counts, too.
+   * Records that the node runs. Returns how much later than planned this is; negative if it is in
+   * time. A stall may have begun at any time during a rest, so the result then includes the rest.
    */
   recordActivity(nowMs: number): number {
     const lateMs = nowMs - this.dueMs
@@ -84,7 +88,7 @@ export class TickSchedule {
     return nowMs - this.usedMs < REST_AFTER_MS ? IDLE_TICK_MS : REST_TICK_MS
   }
 
-  /** Whether a part continues with something at every tick. */
+  /** Whether a component has work in progress, and so needs every tick. */
   get #hasWork(): boolean {
     const { membership, state, gossipSchedule, forwarder, ownershipTransfer } = this.#dependencies
     const { antiEntropy, entries } = this.#dependencies

@@ -36,7 +36,10 @@ export const KEY_RULE_BYTES_MAX = 256
 
 /** A key as it is sent: the rule's name and the key's 64-bit hash. */
 export interface KeyRef {
-  /** With the limits of the key, if it has others than the rule: see `src/core/limiter/tables/limits-name.ts`. */
+  /**
+   * The name of the rule. If the key has other limits than its rule, the name also contains these
+   * limits: see `src/core/limiter/tables/limits-name.ts`.
+   */
   readonly rule: string
   readonly hashHi: number
   readonly hashLo: number

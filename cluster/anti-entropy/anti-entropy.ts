@@ -98,7 +98,7 @@ export class AntiEntropy {
     this.#nextSyncMs = nowMs + random.nextInt(ANTI_ENTROPY_INTERVAL_MS)
   }
 
-  /** Whether the next tick continues with something. */
+  /** Whether work is in progress that needs the next tick. */
   get isActive(): boolean {
     return this.#repairJobs.length > 0 || this.#digestScan.isActive
   }

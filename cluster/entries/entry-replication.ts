@@ -82,7 +82,7 @@ export class EntryReplication implements PeerObserver {
     this.#sync = new EntrySync(this.versions, this.#outbox, this.#membership, peers)
   }
 
-  /** Whether the next tick continues with something. */
+  /** Whether work is in progress that needs the next tick. */
   get isActive(): boolean {
     return this.#sync.isActive
   }

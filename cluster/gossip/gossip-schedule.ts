@@ -35,7 +35,7 @@ export class GossipSchedule {
    */
   #remainingKeys = 0
   #deltaSinceMs: number
-  /** The times of the rounds before this one, while it has sent nothing. */
+  /** The times of the last two rounds. They are restored if the current round sends nothing. */
   #unsentRound: RoundTimes | undefined
 
   constructor(state: ReplicatedState, random: Random, intervalMs: number, nowMs: number) {
@@ -121,7 +121,10 @@ export class GossipSchedule {
     this.#lastRoundMs = nowMs
   }
 
-  /** If all counts have expired, nothing is sent. Such a round would not replace a lost frame. */
+  /**
+   * Ends one tick's portion of a round. A round that has sent nothing, because all its counts had
+   * expired, does not count as a round: it has not repeated the counts of a lost frame.
+   */
   #endPart(isSent: boolean): void {
     if (isSent) this.#unsentRound = undefined
     if (this.isRoundInProgress || this.#unsentRound === undefined) return

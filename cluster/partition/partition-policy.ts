@@ -122,7 +122,11 @@ export function overshootBound(
   return Math.ceil(unnoticed + (tokensPerMs / 2) * heldMs)
 }
 
-/** What the parts of regions add to any fault: unknown holders use them until they end. */
+/**
+ * How many tokens allotments add to the overshoot of any fault. A new owner may not know all
+ * holders, and they admit until their allotments expire: at most one burst, and the rate for
+ * `ALLOTMENT_MS`.
+ */
 export function allotmentsOvershoot({ tokensPerMs, burst }: TokenRate): number {
   return Math.ceil(burst + tokensPerMs * ALLOTMENT_MS)
 }

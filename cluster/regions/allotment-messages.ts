@@ -2,8 +2,10 @@ import type { Counts, KeyRef } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 
 /**
- * An allotment is a share of the rates and bursts of a key, for a few seconds. Its holder is a node that
- * decides for a region, or a proxy. The owner of the key grants it; see `src/core/node/allotments/`.
+ * An allotment is a share of the rates and bursts of one key, valid for a few seconds. The owner of
+ * the key grants it to a holder: the node that decides for another region, or an Envoy. The holder
+ * then admits checks without asking the owner. For example, with 30 % of `1000/s` it admits up to
+ * 300 checks a second. See `src/core/node/allotments/`.
  */
 export type AllotmentMessage =
   | AllotmentRequestMessage
@@ -19,15 +21,15 @@ export const MILLITOKENS_PER_TOKEN = 1_000
 /** `AllotmentReport.proxy` of an allotment that the sender holds for its region. */
 export const NO_PROXY = 0
 
-/** What a holder has and needs. If that is nothing, it returns its allotment. */
+/** What a holder has of one key, and what it needs. A report of nothing returns the allotment. */
 export interface AllotmentReport extends KeyRef {
-  /** The sender's number for the proxy that uses the allotment. */
+  /** Which of the sender's Envoys uses the allotment, or `NO_PROXY`. */
   readonly proxy: number
   readonly share: number
   /** For each limit, the tokens that the holder can admit at once, in `MILLITOKENS_PER_TOKEN`. */
   readonly tokens: readonly number[]
   readonly demand: number
-  /** A smaller share is of no use to the holder. */
+  /** The smallest share that the holder can use. */
   readonly shareMin: number
 }
 
@@ -41,20 +43,27 @@ export interface AllotmentRequestMessage {
 
 export interface AllotmentGrant {
   readonly share: number
-  /** What it should be. The rest comes when other holders have returned it. */
+  /**
+   * The share that the holder should have. `share` is lower until other holders have returned the
+   * difference.
+   */
   readonly target: number
-  /** Counts from when the holder has asked. */
+  /** How long the grant is valid, from the time at which the holder sent its request. */
   readonly forMs: number
-  /** For each limit, the tokens that the holder gets, and those that the key has left by its counts. */
+  /** For each limit, the tokens that the holder gets with this grant. */
   readonly added: readonly number[]
+  /** For each limit, the tokens that the whole key has left, according to its counts. */
   readonly left: readonly number[]
-  /** Tokens that are in no allotment. The owner admits them itself. */
+  /** Tokens of the key that belong to no allotment. The owner admits them itself. */
   readonly spare: number
   /** Number of allotments of the key. */
   readonly holders: number
 }
 
-/** One answer for each report of the request. Undefined: the sender does not own the key. */
+/**
+ * One grant for each report of the request, in the same order. A grant is undefined if the sender
+ * does not own the key.
+ */
 export interface AllotmentGrantMessage {
   readonly type: 'allotment-grant'
   readonly id: number

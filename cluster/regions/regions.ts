@@ -12,7 +12,7 @@ interface RegionsOfRing {
   readonly areSeveral: boolean
 }
 
-/** Where the members are. Those without a region count as one region. */
+/** Knows the region of each member. All members without a region count as one region. */
 export class Regions {
   readonly own: string | undefined
   readonly #membership: Membership
@@ -50,12 +50,15 @@ export class Regions {
     return this.#ofRing().placement
   }
 
-  /** How long a new owner waits for the former ones at most. */
+  /** Maximum time that a new owner waits for the counts of the former owners. */
   get transferMsMax(): number {
     return OWNERSHIP_TRANSFER_MS_MAX + (this.#ofRing().areSeveral ? REGION_WAIT_MS : 0)
   }
 
-  /** Whether a new owner may hold checks because it waits for other regions. */
+  /**
+   * Whether the ring has changed so recently that a new owner may still hold checks back, because
+   * it waits for counts from another region.
+   */
   mayAwaitTransfer(nowMs: number): boolean {
     const sinceMs = nowMs - this.#membership.ringChangedMs
     return sinceMs < OWNERSHIP_TRANSFER_MS_MAX + REGION_WAIT_MS && this.#ofRing().areSeveral

@@ -25,7 +25,10 @@ export class Placement {
   readonly view: number
   readonly members: readonly NodeId[]
   readonly #capacities: ReadonlyMap<NodeId, number> | undefined
-  /** A member has one seat on the ring for each unit of its capacity. Sorted. */
+  /**
+   * The ids that have points on the ring, sorted. A member has one such seat for each unit of its
+   * capacity: `a` with the capacity 3 has `a`, `a#2` and `a#3`.
+   */
   readonly #seats: readonly NodeId[]
   readonly #memberOfSeat: readonly NodeId[]
   #index: RingIndex | undefined
@@ -40,7 +43,10 @@ export class Placement {
     this.view = this.#seats.reduce((sum, seat) => (sum + memberHash(seat)) >>> 0, 0)
   }
 
-  /** Other members with the same capacities. Those in both keep their order for every key. */
+  /**
+   * A placement of other members, with the same capacities. Members that are in both placements
+   * have the same order in the preference list of every key.
+   */
   withMembers(members: Iterable<NodeId>): Placement {
     return new Placement(members, this.#capacities)
   }

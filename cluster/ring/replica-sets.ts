@@ -31,7 +31,7 @@ export class ReplicaSets {
   readonly #membership: Membership
   readonly #stableAfterMs: number
   #isPartial = false
-  /** When the ring of the last full comparison had changed. */
+  /** The time of the last change of the ring that `takeRingChanged` has reported. */
   #comparedRingMs = Number.NEGATIVE_INFINITY
   #ringWithJoiners = { view: 0, joining: NO_NODES, placement: new Placement([]) }
 

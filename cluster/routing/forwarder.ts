@@ -33,8 +33,8 @@ interface PendingForward {
   /** Whether another node was asked first. */
   readonly isSecond: boolean
   /**
-   * Whether the target may ask the owner, because this node cannot. Then the time says nothing about
-   * the target.
+   * True if the target is not the owner, and may pass the check on to it. The latency then includes
+   * a second hop, and says nothing about the target.
    */
   readonly isRelayed: boolean
   /** The span of this attempt. Undefined if the check is not traced. */
@@ -45,9 +45,12 @@ interface PeerHealth {
   readonly circuitBreaker: CircuitBreaker
   readonly latencies: LatencyHistogram
   lastReplyMs: number
-  /** Until then, checks with a short deadline skip this peer. */
+  /** Until this time, checks with a short deadline skip this peer; see `silentMs`. */
   lateUntilMs: number
-  /** How long it has not answered. A deadline is short if it is at most twice as far away. */
+  /**
+   * How long the peer has not answered. A deadline is short if it is at most twice as far away:
+   * after 20 ms of silence, checks with up to 40 ms left skip the peer.
+   */
   silentMs: number
 }
 
@@ -73,7 +76,10 @@ export class Forwarder {
   /** When `takeHedged` must be called. */
   nextHedgeMs = Number.POSITIVE_INFINITY
 
-  /** Decisions for an earlier process of this node may still arrive. So this one needs other ids. */
+  /**
+   * `incarnation` determines the first id of a check. Decisions for an earlier process of this node
+   * may still arrive, and must not match a check of this process.
+   */
   constructor(
     state: ReplicatedState,
     outbox: Outbox,
@@ -117,8 +123,8 @@ export class Forwarder {
   }
 
   /**
-   * Peers that did not answer a check before its deadline, have not answered since, and would also be
-   * late for a check that has `withinMs`. Empty if `owner` is not one of them.
+   * The peers to skip for a check that must be answered in `withinMs`: they have missed a deadline,
+   * have not answered since, and would be late again. Empty unless `owner` is one of them.
    */
   latePeers(owner: NodeId, withinMs: number, nowMs: number): readonly NodeId[] {
     if (!isLate(this.#peerHealth.get(owner), withinMs, nowMs)) return NO_TRIED_NODES

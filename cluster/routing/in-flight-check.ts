@@ -5,9 +5,12 @@ import type { ForwardedCheck } from '../message.ts'
 export interface Deadline {
   /** The latest time for the answer. */
   readonly atMs: number
-  /** If true, further decisions of other nodes are undone. */
+  /** True once the client has its answer. Tokens that a later decision takes are given back. */
   isAnswered: boolean
-  /** Whether a node was asked. Further ones have less time, so they can be late without being slow. */
+  /**
+   * Whether the check was already sent to one node. A second node has only the remaining time, so a
+   * late answer does not show that it is slow.
+   */
   isForwarded?: boolean
 }
 
@@ -20,8 +23,11 @@ export interface InFlightCheck extends ForwardedCheck {
   /** Undefined if its client has no timeout. */
   readonly deadline: Deadline | undefined
   /**
-   * Why the check is for the holder in this node's region. If that does not decide it, the owner of
-   * the key does so for a `part`, and the next node of the region for a `counter`.
+   * Set if the check goes to a node of this region instead of the key's owner. It determines who is
+   * asked next if that node does not decide the check:
+   *
+   * - `allotment`: the node holds the region's share of the key. The owner is asked next.
+   * - `counter`: the limit is `per: region`. The next node of the region is asked.
    */
   readonly inRegion?: 'allotment' | 'counter' | undefined
 }

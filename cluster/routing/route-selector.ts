@@ -28,7 +28,10 @@ export class RouteSelector {
     return this.#selectOn(this.#membership.placement, hashHi, tried, nowMs)
   }
 
-  /** The same among the members of this node's region: the holder of the key. */
+  /**
+   * Like `select`, but among the members of this node's region. The result is the key's holder
+   * there.
+   */
   selectInRegion(hashHi: number, tried: readonly NodeId[], nowMs: number): Decider {
     return this.#selectOn(this.#regions.placement, hashHi, tried, nowMs)
   }

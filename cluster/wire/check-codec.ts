@@ -96,7 +96,10 @@ export function encodeLeaseRequests(checks: readonly ForwardedCheck[]): number[]
   return flat
 }
 
-/** The index of a check, its wait plus 1 or else 0, and 1 for a low priority. */
+/**
+ * Three numbers for each check with modifiers: its index; `maxWaitMs` plus 1, or 0 without it; and
+ * 1 for a low priority, else 0. For example, `[2, 501, 0]`: the third check may wait 500 ms.
+ */
 export function encodeModifiers(checks: readonly ForwardedCheck[]): number[] {
   const flat: number[] = []
   checks.forEach(({ modifiers }, at) => {

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { SILENT_INTERVALS } from '../resource-limits.ts'
 
-/** Time between two questions counts at most as this share of a gossip interval. */
+/** The most that one call of `isSilent` advances the clock of this class, in gossip intervals. */
 const STEP_INTERVALS_MAX = 0.5
 
 /** Updated in place with every frame. */
@@ -10,9 +10,11 @@ interface PeerActivity {
 }
 
 /**
- * Knows which linked peers have stopped sending. Members send heartbeats all the time. Only the time
- * between questions counts, and little of each: after a stall, this node has not read yet what the
- * peers have sent meanwhile.
+ * Knows which linked peers have stopped sending. Members send heartbeats all the time.
+ *
+ * Silence is measured by a clock that advances only in `isSilent`, and by little at each call. For
+ * example, a stall of 10 s counts as half a gossip interval. Otherwise all peers would look silent
+ * after a stall, because this node has not read their frames yet.
  */
 export class SilentPeers {
   readonly #activities = new Map<string, PeerActivity>()
