@@ -1,15 +1,21 @@
 import type { Redis } from 'ioredis'
-import type { Answer } from '../../src/core/limiter/check.ts'
+import { pino } from 'pino'
+import type { Answer, CheckRequest } from '../../src/core/limiter/check.ts'
 import { buildDataServer } from '../../src/protocols/http/data-server.ts'
 import { Draining } from '../../src/protocols/http/draining.ts'
 import { listen } from '../../src/protocols/server/listen-address.ts'
 import { Openings } from '../../src/protocols/server/openings.ts'
 import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
-import type { RuleCheck } from '../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
-import type { RuleBook } from '../../src/rules/rule-book.ts'
-import type { RunningNode } from '../../src/runtime/node-api.ts'
+import { Checks } from '../../src/runtime/checks/checks.ts'
+import { ReservationIds } from '../../src/runtime/checks/reservations.ts'
+import { JoinProblems } from '../../src/runtime/cluster/join-problems.ts'
+import { createCoreNode } from '../../src/runtime/create-core.ts'
+import { Driver, type DriverDependencies } from '../../src/runtime/driver.ts'
+import { Status } from '../../src/runtime/status/status.ts'
+import { createWallClock } from '../../src/runtime/timing/clock.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
+import { Timeline } from '../../src/telemetry/timeline/timeline.ts'
 import { serveJobs } from '../harness/job-process.ts'
 import { redisAt } from '../harness/redis-client.ts'
 import { TOKEN_BUCKET } from '../harness/token-bucket-script.ts'
@@ -33,32 +39,20 @@ interface TokenBuckets extends Redis {
   take(key: string, tokenUs: number, burst: number, cost: number): Promise<Decided>
 }
 
-function unused(): never {
-  throw new Error('benchmarks only check keys')
-}
-
-class RedisNode implements RunningNode {
-  readonly name = 'bench'
-  readonly book: RuleBook
+/** Lets Redis decide instead of the core. */
+class RedisDriver extends Driver {
   readonly #limit: Limit
   readonly #redis: TokenBuckets
 
-  constructor(redis: Redis, limit: Limit) {
+  constructor(dependencies: DriverDependencies, redis: Redis, limit: Limit) {
+    super(dependencies)
     // Sent by its digest after the first time.
     redis.defineCommand('take', { numberOfKeys: 1, lua: TOKEN_BUCKET })
     this.#redis = redis as TokenBuckets
     this.#limit = limit
-    this.book = parseRulesValue({
-      version: 1,
-      rules: [{ name: RULE, limits: [{ rate: `${limit.perSecond}/s`, burst: limit.burst }] }],
-    })
   }
 
-  get rules() {
-    return this.book.coreRules
-  }
-
-  async check({ rule, key, cost = 1 }: RuleCheck): Promise<Answer> {
+  override async check({ rule, key, cost }: CheckRequest): Promise<Answer> {
     const { perSecond, burst } = this.#limit
     const tokenUs = MICROSECONDS_PER_SECOND / perSecond
     const decided = await this.#redis.take(`${rule}:${key}`, tokenUs, burst, cost)
@@ -81,52 +75,40 @@ class RedisNode implements RunningNode {
       limitIndex: 0,
     }
   }
-
-  atOnce<Result>(ask: () => Result): Result {
-    return ask()
-  }
-
-  mistake() {
-    return undefined
-  }
-
-  checkRequest = unused
-  adjust = unused
-  reserve = unused
-  settle = unused
-  status = unused
-  forget = unused
-  join = unused
-
-  rule(name: string) {
-    return this.rules.find((rule) => rule.name === name)
-  }
-
-  readiness() {
-    return { ready: true, state: 'active' } as const
-  }
-
-  cluster() {
-    return { node: this.name, id: this.name, view: 0, members: [] }
-  }
-
-  inspect(rule: string, key: string) {
-    return { rule, key, hash: '', owners: [this.name], limits: [] }
-  }
 }
 
 /** Where it listens. */
 serveJobs(async ({ port, limit, autoPipelining }: RedisRouteJob): Promise<string> => {
   const redis = await redisAt(port, { enableAutoPipelining: autoPipelining })
-  const node = new RedisNode(redis, limit)
-  const metrics = createMetrics({ book: node.book })
+  const book = parseRulesValue({
+    version: 1,
+    rules: [{ name: RULE, limits: [{ rate: `${limit.perSecond}/s`, burst: limit.burst }] }],
+  })
+  const hashKey = { hi: 0, lo: 0 }
+  const core = createCoreNode(
+    { name: 'bench', book, transport: undefined, cluster: {}, hashKey, keysMax: 1_000 },
+    Date.now(),
+  )
+  const metrics = createMetrics({ book })
+  const log = pino({ level: 'silent' })
+  const clock = createWallClock()
+  const driver = new RedisDriver({ core, book, clock, metrics, log }, redis, limit)
+  // A node without peers is ready after its first tick.
+  driver.start()
+  const joinProblems = new JoinProblems(log)
+  const timeline = new Timeline()
   const app = buildDataServer(
     {
-      node,
+      checks: new Checks({
+        driver,
+        metrics,
+        reservationIds: new ReservationIds(new Uint8Array(32)),
+      }),
+      status: new Status({ driver, metrics, timeline, joinProblems, requiresJoin: false }),
       metrics,
       draining: new Draining(),
       openings: new Openings(),
-      gateways: { isServing: true },
+      isServingEnvoy: () => true,
       shedding: new Shedding(metrics.rejectedRequests),
       // While Redis is gone, each check is an error.
       onInternalError: once((error) => console.error(`without Redis: ${error}`)),

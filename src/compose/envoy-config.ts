@@ -66,15 +66,15 @@ async function receiveFirstConfig(
   return first
 }
 
-/** Applies all configurations of the server, until the returned controller aborts. */
+/** Applies all configurations of the server, until it is closed. Undefined without a server. */
 export function followEnvoyConfig(
   options: NodeOptions,
   reloader: RulesReloader,
   log: Logger,
-): AbortController {
-  const closing = new AbortController()
+): { close(): void } | undefined {
   const server = configServerOf(options)
-  if (server === undefined) return closing
+  if (server === undefined) return undefined
+  const closing = new AbortController()
   const listener = async (config: readonly ConfigSource[]) => {
     const outcome = await logReload(() => reloader.receive(config), server.url, log)
     return outcome instanceof Error ? outcome.message : undefined
@@ -82,5 +82,5 @@ export function followEnvoyConfig(
   void import('../protocols/envoy/config-stream/follow-configs.ts').then(({ followConfigs }) =>
     followConfigs(server, listener, log, closing.signal),
   )
-  return closing
+  return { close: () => closing.abort() }
 }

@@ -1,6 +1,12 @@
 import type { Logger } from 'pino'
+import {
+  assertCopies,
+  assertNameAndKeysMax,
+  assertRegionAndCapacity,
+  KEYS_MAX,
+} from '../base/options/assert-node-options.ts'
 import { assertOptions, type OptionSpec } from '../base/options/assert-options.ts'
-import type { ClusterOptions } from '../base/options/cluster-options.ts'
+import { CLUSTER_OPTIONS, type ClusterOptions } from '../base/options/cluster-options.ts'
 import type { RulesSource } from '../control/reload/rules-reloader.ts'
 import type { EnvoyOptions } from '../protocols/envoy/config-stream/config-server.ts'
 import type { CertificateFiles, TlsListener } from '../protocols/server/auth/certificate.ts'
@@ -147,12 +153,23 @@ export const NODE_OPTIONS: OptionSpec<NodeOptions> = {
   cluster: undefined,
 }
 
-/** @throws Error if an option is unknown or missing, or the tenants have no valid template */
+/** @throws Error if an option is unknown or missing, or has a value that cannot be used */
 export function assertNodeOptions(options: NodeOptions): void {
   assertOptions('createNode', options, NODE_OPTIONS)
-  if (options.tenantKey === undefined) return
+  const { name = 'weir', keysMax = KEYS_MAX, cluster = false, tenantKey } = options
+  if (tenantKey !== undefined) assertTenantKey(tenantKey)
+  assertNameAndKeysMax(name, keysMax)
+  if (cluster !== false) {
+    assertOptions('cluster', cluster, CLUSTER_OPTIONS)
+    assertCopies(cluster.copies)
+    assertRegionAndCapacity(cluster)
+  }
+  assertLimitKeys(options.limitKeys, cluster !== false && cluster.secretFile !== undefined)
+}
+
+function assertTenantKey(template: string): void {
   try {
-    parseTenantKey(options.tenantKey)
+    parseTenantKey(template)
   } catch (cause) {
     throw new Error(`createNode: tenantKey: ${(cause as Error).message}`, { cause })
   }
@@ -163,11 +180,11 @@ export function assertNodeOptions(options: NodeOptions): void {
  *
  * @throws Error if hashes are wanted and there is no secret, or the word is unknown
  */
-export function assertLimitKeys({ limitKeys }: NodeOptions, secret: Uint8Array | undefined): void {
+function assertLimitKeys(limitKeys: KeyForm | undefined, hasSecret: boolean): void {
   if (limitKeys === undefined || limitKeys === 'text') return
   const known = KEY_FORMS.join(' or ')
   if (limitKeys !== 'hash') throw new Error(`limitKeys ${JSON.stringify(limitKeys)}: use ${known}`)
-  if (secret !== undefined) return
+  if (hasSecret) return
   throw new Error(
     'limitKeys "hash" needs cluster.secretFile: without a secret, everybody can find short keys by trying',
   )

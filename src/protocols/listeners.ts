@@ -1,44 +1,38 @@
-import type { Server } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { FastifyInstance } from 'fastify'
-import type { BearerTokens } from '../base/options/bearer-token.ts'
 import { prepareValidation } from '../control/managed/entry-validation.ts'
-import type { AdminServerDependencies } from './http/admin-dependencies.ts'
+import type { EnvoySettings } from './envoy/settings.ts'
 import { buildAdminServer } from './http/admin-server.ts'
 import { buildDataServer, type DataServerOptions } from './http/data-server.ts'
 import { closeServer } from './http/draining.ts'
+import type { ProtocolDependencies, ProtocolServer } from './protocol-server.ts'
 import { type Certificate, TLS_LISTENERS, type TlsListener } from './server/auth/certificate.ts'
 import type { Credentials } from './server/auth/credentials.ts'
-import {
-  isLocalAddress,
-  type Listener,
-  listen,
-  parseListenAddress,
-} from './server/listen-address.ts'
-
-/** A server for another protocol than that of the data and admin servers. */
-export interface ProtocolServer extends Listener {
-  readonly server: Server
-  /** Resolves when all connections are closed. */
-  close(): Promise<void>
-}
+import { isLocalAddress, listen, parseListenAddress } from './server/listen-address.ts'
 
 export interface ListenersOptions extends DataServerOptions {
   /** Default: all. */
   readonly tlsListeners?: readonly TlsListener[]
+  /** The rule that counts the keys of Redis clients. Default: the only one that accepts limits. */
+  readonly redisRule?: string | undefined
+  readonly envoySettings: EnvoySettings
 }
+
+/** Time for load balancers to notice that this node is not ready. It still answers meanwhile. */
+const DRAIN_MS = 1_000
 
 /** The node's servers: one for each address. */
 export class Listeners {
   readonly app: FastifyInstance
   readonly admin: FastifyInstance
-  readonly #dependencies: AdminServerDependencies
+  readonly #dependencies: ProtocolDependencies
   readonly #options: ListenersOptions
   readonly #credentials: Credentials
   readonly #listeningServers: FastifyInstance[] = []
   readonly #protocolServers: ProtocolServer[] = []
 
   constructor(
-    dependencies: AdminServerDependencies,
+    dependencies: ProtocolDependencies,
     options: ListenersOptions,
     credentials: Credentials,
   ) {
@@ -49,16 +43,24 @@ export class Listeners {
     this.admin = this.#buildAdminServer(undefined)
   }
 
-  get isListening(): boolean {
-    return this.#listeningServers.length + this.#protocolServers.length > 0
+  /** Each of these methods adds a server, and returns its URL when it listens. */
+  listen(address: string): Promise<string> {
+    return this.#dependencies.openings.add(this.#listenData(address))
   }
 
-  /** The tokens of Redis clients at present. Undefined if they need none. */
-  get redisTokens(): BearerTokens | undefined {
-    return this.#credentials.redisTokens
+  listenAdmin(address: string): Promise<string> {
+    return this.#dependencies.openings.add(this.#listenAdmin(address))
   }
 
-  async listen(address: string): Promise<string> {
+  listenEnvoy(address: string): Promise<string> {
+    return this.#dependencies.openings.add(this.#listenEnvoy(address))
+  }
+
+  listenRedis(address: string): Promise<string> {
+    return this.#dependencies.openings.add(this.#listenRedis(address))
+  }
+
+  async #listenData(address: string): Promise<string> {
     const certificate = this.#certificateFor('listen', address)
     const isFirst = certificate === undefined && !this.#listeningServers.includes(this.app)
     const app = isFirst
@@ -67,7 +69,7 @@ export class Listeners {
     return this.#listen(app, address, this.#options.sharesDoors)
   }
 
-  async listenAdmin(address: string): Promise<string> {
+  async #listenAdmin(address: string): Promise<string> {
     if (
       this.#credentials.adminTokens === undefined &&
       !isLocalAddress(parseListenAddress(address))
@@ -82,17 +84,28 @@ export class Listeners {
       certificate === undefined ? this.admin : this.#buildAdminServer(certificate),
       address,
     )
-    this.#dependencies.overview.admin = url
+    this.#dependencies.overview.showAdminUrl(url)
     return url
   }
 
-  /** Starts a server for another protocol. It is also for clients, so workers share its address. */
-  listenWith(
-    name: 'rls' | 'redis',
-    createServer: (certificate: Certificate | undefined) => ProtocolServer,
-    address: string,
-  ): Promise<string> {
-    const protocolServer = createServer(this.#certificateFor(name, address))
+  // Envoy and Redis are loaded on demand, because most nodes have no such clients.
+
+  async #listenEnvoy(address: string): Promise<string> {
+    const { openEnvoy } = await import('./envoy/open-envoy.ts')
+    const certificate = this.#certificateFor('rls', address)
+    const server = openEnvoy(this.#dependencies, this.#options.envoySettings, certificate)
+    return this.#listenWith(server, address)
+  }
+
+  async #listenRedis(address: string): Promise<string> {
+    const { openRedis } = await import('./redis/open-redis.ts')
+    const options = { rule: this.#options.redisRule, tokens: () => this.#credentials.redisTokens }
+    const server = openRedis(this.#dependencies, options, this.#certificateFor('redis', address))
+    return this.#listenWith(server, address)
+  }
+
+  /** These servers are for clients, too, so workers share their addresses. */
+  #listenWith(protocolServer: ProtocolServer, address: string): Promise<string> {
     this.#protocolServers.push(protocolServer)
     this.#credentials.addServer(protocolServer.server)
     return listen(protocolServer, address, this.#options.sharesDoors)
@@ -118,16 +131,18 @@ export class Listeners {
     return isTcp && tlsListeners.includes(name) ? this.#credentials.certificate : undefined
   }
 
-  renewCredentials(): Promise<void> {
-    return this.#credentials.renew()
+  /** See `WeirNode.drain`. */
+  drain(): void {
+    this.#dependencies.draining.begin()
   }
 
+  /** Answers the requests in flight, and closes all servers. Call `drain` before. */
   async close(): Promise<void> {
+    if (this.#listeningServers.length + this.#protocolServers.length > 0) await delay(DRAIN_MS)
     const servers = new Set([this.app, this.admin, ...this.#listeningServers])
     await Promise.all([
       ...[...servers].map((server) => closeServer(server)),
       ...this.#protocolServers.map((server) => server.close()),
     ])
-    this.#credentials.close()
   }
 }

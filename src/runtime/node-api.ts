@@ -1,19 +1,16 @@
 import type { MemberState, Settings } from '../../cluster/message.ts'
 import type { Adaptation, Adjustment, Rejection } from '../core/limiter/check.ts'
 import type { OnPartition, PartitionWeights, Rule } from '../core/limiter/policy.ts'
-import type { CheckObserver } from '../rules/evaluation/check-observer.ts'
-import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
 import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../rules/matching/request-facts.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { MissingMember } from '../telemetry/timeline/timeline.ts'
 import type { Reserved, Settled, Unsettled } from './checks/reservations.ts'
-import type { RuleEvaluator } from './checks/rule-evaluator.ts'
 import type { Forgotten, Joined, RefusedOrder } from './cluster/cluster-admin.ts'
 import type { JoinProblem } from './cluster/join-problems.ts'
 import type { DoctorResult } from './status/doctor-result.ts'
 
-/** The API of a running node, for HTTP, the command line and embedding programs. */
+/** What programs can ask a node in their own process. */
 export interface RunningNode {
   readonly name: string
   /** The rules that the node enforces. */
@@ -77,17 +74,6 @@ export interface ListeningNode extends RunningNode {
   listenRls(address: string): Promise<string>
   /** Adds a listener for Redis clients, which check keys with `CL.THROTTLE`. Address as above. */
   listenRedis(address: string): Promise<string>
-}
-
-/** A running node for gateways, whose calls have several checks. */
-export interface CountingNode extends RunningNode {
-  /** Decides like the node, but does not show the answers to `observer`. */
-  readonly unobserved: Pick<RuleEvaluator, 'check' | 'checkRequest' | 'adjust'>
-  /** Counts by core rules. */
-  readonly backend: LimiterBackend
-  readonly observer: CheckObserver | undefined
-  /** The time by which the node decides, in milliseconds since 1970. */
-  timeMs(): number
 }
 
 /** A partition or another node's failure never makes a node unready. */

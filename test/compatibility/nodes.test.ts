@@ -3,14 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { SMALL_TABLES } from '../support/nodes.ts'
-import {
-  createNode,
-  type NodeOptions,
-  OLDEST_PROTOCOL_VERSION,
-  offersOf,
-  type WeirNode,
-} from './frozen.ts'
+import { createNode, type NodeOptions, OLDEST_PROTOCOL_VERSION, offersOf } from './frozen.ts'
 import { RELEASES, samplesOf } from './samples.ts'
 import { CLUSTER_NAME, FIRST_MS, SECOND_MS } from './scenario.ts'
 

@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { findRedis } from '../../bench/harness/redis-server.ts'
-import { createNode, type WeirNode } from '../../src/index.ts'
+import { parseRulesValue } from '../../src/rules/load.ts'
+import { MemoryNode } from '../support/memory-node.ts'
 import { RedisClient, type RedisReply } from '../support/redis-client.ts'
 import { startRedisServer } from '../support/redis-servers.ts'
 
@@ -16,16 +17,15 @@ const found = findRedis()
 const folder = mkdtempSync(join(tmpdir(), 'weir-redis-'))
 const socket = join(folder, 'redis.sock')
 let redis: ChildProcess | undefined
-let node: WeirNode
 let started: Awaited<ReturnType<typeof startRedisServer>>
 
 beforeAll(async () => {
   if (found !== true) return
   const options = ['--port', '0', '--unixsocket', socket, '--dir', folder, '--save', '']
   redis = spawn('redis-server', options, { stdio: 'ignore' })
-  node = await createNode({
-    rules: [{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: true }],
-  })
+  const node = new MemoryNode(
+    parseRulesValue([{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: true }]),
+  )
   started = await startRedisServer(node)
   await vi.waitFor(() => expect(existsSync(socket)).toBe(true), { timeout: 10_000 })
 })
@@ -34,7 +34,6 @@ afterAll(async () => {
     redis.kill()
     await once(redis, 'exit')
     await started.server.close()
-    await node.close()
   }
   rmSync(folder, { recursive: true })
 })

@@ -7,10 +7,9 @@ import {
   RulesReloader,
   readFirstRules,
 } from '../../src/control/reload/rules-reloader.ts'
-import { EnvoyLimits } from '../../src/protocols/envoy/envoy-limits.ts'
+import type { EnvoyLimits } from '../../src/protocols/envoy/envoy-limits.ts'
 import type { Descriptor, RateLimitUnit } from '../../src/protocols/envoy/protocol.ts'
 import { configOptions, readEnvoySettings } from '../../src/protocols/envoy/settings.ts'
-import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import { loadConfig } from '../../src/rules/envoy/load-config.ts'
 import { renderRules } from '../../src/rules/envoy/render-rules.ts'
 import { parseRules } from '../../src/rules/load.ts'
@@ -138,7 +137,7 @@ export class RlsWorld {
       clock: { nowMs: () => START_MS },
       log: pino({ level: 'silent' }),
       mode: undefined,
-      gateway: { path: folder, ...configOptions(settings) },
+      envoy: { path: folder, ...configOptions(settings) },
     }
     const book = isConverted ? await convert(folder) : (await readFirstRules([], readOptions)).book
     const metrics = createMetrics({ book })
@@ -146,17 +145,17 @@ export class RlsWorld {
     const startMs = start === 'minute' ? Math.ceil(START_MS / MINUTE_MS) * MINUTE_MS : START_MS
     node.nowMs = startMs
     const reloader = new RulesReloader(
-      { runtime: node, metrics, limits: memoryLimits(node) },
+      {
+        driver: node.driver,
+        status: node.status,
+        timeline: node.timeline,
+        metrics,
+        limits: memoryLimits(node),
+      },
       [],
       readOptions,
     )
-    return new RlsWorld(
-      folder,
-      node,
-      reloader,
-      metrics,
-      new EnvoyLimits(node, metrics, settings, new Shedding(metrics.rejectedRequests)),
-    )
+    return new RlsWorld(folder, node, reloader, metrics, node.envoyLimits(variables))
   }
 
   close(): void {

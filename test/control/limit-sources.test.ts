@@ -5,15 +5,11 @@ import type { ManagedLimits } from '../../src/control/managed/managed-limits.ts'
 import { RolloutEditor } from '../../src/control/rollouts/rollout-editor.ts'
 import { explain } from '../../src/insight/keys/explanation.ts'
 import { TopKeys } from '../../src/insight/keys/top/top-keys.ts'
-import { EnvoyLimits } from '../../src/protocols/envoy/envoy-limits.ts'
 import type { Descriptor } from '../../src/protocols/envoy/protocol.ts'
-import { readEnvoySettings } from '../../src/protocols/envoy/settings.ts'
-import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import type { CheckObserver } from '../../src/rules/evaluation/check-observer.ts'
 import type { RuleAnswer } from '../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
 import { factsFromDescriptors } from '../../src/rules/matching/request-facts.ts'
-import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 import { memoryLimits, memoryRollouts } from '../support/memory-limits.ts'
 import { MemoryNode } from '../support/memory-node.ts'
 import { RedisClient } from '../support/redis-client.ts'
@@ -129,9 +125,7 @@ const PROTOCOLS: Readonly<Record<string, Protocol>> = {
   'a call of Envoy': {
     match: { match: { descriptor: { user: '*' } }, key: '{descriptor.user}' },
     async ask(node, { key, plan, limits }, cost = 0) {
-      const metrics = createMetrics({ book: node.book })
-      const shedding = new Shedding(metrics.rejectedRequests)
-      const gateway = new EnvoyLimits(node, metrics, readEnvoySettings({}), shedding)
+      const gateway = node.envoyLimits()
       const entries = Object.entries({ user: key, plan }).map(([name, value]) => {
         return { key: name, value }
       })
@@ -210,7 +204,7 @@ describe.each(Object.entries(PROTOCOLS))('%s, with the limit of', (_, protocol) 
       const { question, limit } = await questionFor(source, protocol, node)
       expect((await protocol.ask(node, question)).limit).toBe(limit)
       const answer = node.check(checkOf(question)) as RuleAnswer
-      const { rules } = explain(node, { key: question.key }, answer)
+      const { rules } = explain(node.status, { key: question.key }, answer)
       expect(rules[0]?.limits[0]?.limit).toContain(`${limit}/m`)
     })
 

@@ -19,7 +19,7 @@ const legal: Sources = {
   'src/base/release.ts': "export { hostname } from 'node:os'",
   'src/base/terminal/output.ts':
     'export const print = (text: string) => process.stdout.write(text)',
-  'src/runtime/runtime.ts': `import { send } from '../../cluster/libp2p/transport.ts'
+  'src/runtime/driver.ts': `import { send } from '../../cluster/libp2p/transport.ts'
     import type { Node } from '../core/node/node.ts'
     export const start = (node: Node) => setTimeout(() => send(node), Date.now())`,
   'src/protocols/http/data-server.ts': "export { start } from '../../runtime/runtime.ts'",
@@ -28,7 +28,7 @@ const legal: Sources = {
   'sim/report/page.ts': "export { writeFile } from 'node:fs/promises'",
   'sim/command/program.ts': `import type { Node } from '../engine/simulation.ts'
     export const seed: Node = Number(process.argv[2])`,
-  'bench/load/workload.ts': "export { start } from '../../src/runtime/runtime.ts'",
+  'bench/load/workload.ts': "export { start } from '../../src/runtime/driver.ts'",
   'test/support/fixtures.ts': 'export const seed = 1',
   'ui/main.ts': `import type { start } from '../src/runtime/runtime.ts'
     export const show = (result: ReturnType<typeof start>) => document.body.append(String(result))`,
@@ -89,7 +89,7 @@ const planted: Readonly<
     ["export { seed } from '../command/program.ts'", foreign],
     ["export { readFileSync } from 'node:fs'", unknownModule],
   ],
-  'sim/command/planted.ts': [["export { start } from '../../src/runtime/runtime.ts'", foreign]],
+  'sim/command/planted.ts': [["export { start } from '../../src/runtime/driver.ts'", foreign]],
   'src/planted.ts': [
     ["export { seed } from '../test/support/fixtures.ts'", foreign],
     ["export { start } from '../bench/load/workload.ts'", foreign],

@@ -120,7 +120,8 @@ interface Import {
   /** A path from the root of the repository, or a package. Undefined if it is computed. */
   readonly target: string | undefined
   readonly line: number
-  readonly isType: boolean
+  /** Whether it is loaded with the file, loaded on demand, or only known to the compiler. */
+  readonly kind: 'static' | 'dynamic' | 'type'
 }
 
 /** One complaint for each import of these shipped files that breaks a rule. */
@@ -137,7 +138,20 @@ export function wrongImports(files: readonly TreeFile[]): string[] {
     })
 }
 
-function objection(path: string, { target, isType }: Import): string | undefined {
+/** The files and packages that are loaded together with the file `entry`. */
+export function loadedWith(entry: string, files: readonly TreeFile[]): string[] {
+  const texts = new Map(files.map(({ path, text }) => [path, text]))
+  const loaded = new Set([entry])
+  for (const path of loaded) {
+    const text = texts.get(path)
+    for (const { target, kind } of text === undefined ? [] : importsOf(path, text)) {
+      if (kind === 'static' && target !== undefined) loaded.add(target)
+    }
+  }
+  return [...loaded]
+}
+
+function objection(path: string, { target, kind }: Import): string | undefined {
   if (target === undefined) return 'write the path as a plain string, so that it can be checked'
   if (/^weir(\/|$)|^dist\/|^\.\.\/|^\/|^file:/.test(target)) {
     return 'import the source file, by a relative path within the repository'
@@ -148,7 +162,7 @@ function objection(path: string, { target, isType }: Import): string | undefined
   }
   const list = ALLOW_LISTS.find(({ files }) => files.test(path))
   if (list?.allowed.some((entry) => isListed(target, entry)) === false) return list.reason
-  if (isType && FRAMEWORKS.includes(target)) return undefined
+  if (kind === 'type' && FRAMEWORKS.includes(target)) return undefined
   if (target === 'express') return 'the application brings Express, so import only its types'
   return RESERVED.find(({ what, importers }) => what.test(target) && !importers.test(path))?.reason
 }
@@ -166,20 +180,20 @@ function wingOf(path: string): number | undefined {
 /** Static imports, exports from other modules, and dynamic imports. */
 function importsOf(path: string, text: string): Import[] {
   const { program, module } = parseSync(path, text)
-  const found = (specifier: string | undefined, at: number, isType: boolean): Import => ({
+  const found = (specifier: string | undefined, at: number, kind: Import['kind']): Import => ({
     target: specifier?.startsWith('.') ? posix.join(posix.dirname(path), specifier) : specifier,
     line: text.slice(0, at).split('\n').length,
-    isType,
+    kind,
   })
   const statements = program.body.flatMap((statement) => {
     if (!('source' in statement) || statement.source === null) return []
     const kind =
       statement.type === 'ImportDeclaration' ? statement.importKind : statement.exportKind
-    return found(statement.source.value, statement.start, kind === 'type')
+    return found(statement.source.value, statement.start, kind === 'type' ? 'type' : 'static')
   })
   const calls = module.dynamicImports.map(({ moduleRequest: { start, end } }) => {
     const [, , specifier] = /^(['"`])([^'"`$]*)\1$/.exec(text.slice(start, end)) ?? []
-    return found(specifier, start, false)
+    return found(specifier, start, 'dynamic')
   })
   return [...statements, ...calls]
 }

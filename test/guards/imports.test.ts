@@ -1,18 +1,36 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { SHIPPED_FOLDERS, WINGS, wrongImports } from './import-rules.ts'
+import { loadedWith, SHIPPED_FOLDERS, WINGS, wrongImports } from './import-rules.ts'
 import { repository } from './planted-tree.ts'
 import { filesUnder } from './repository-files.ts'
 
+const files = SHIPPED_FOLDERS.flatMap(filesUnder)
 const complaintsAbout = (path: string, text: string) => wrongImports([{ path, text }])
 
 test('the repository has no wrong import', () => {
-  expect(wrongImports(SHIPPED_FOLDERS.flatMap(filesUnder))).toEqual([])
+  expect(wrongImports(files)).toEqual([])
 })
 
 test('src/ has the wings and nothing else', () => {
   expect(readdirSync(join(repository, 'src')).sort()).toEqual([...WINGS, 'tsconfig.json'].sort())
+})
+
+describe('the library', () => {
+  const loaded = loadedWith('src/index.ts', files)
+
+  test('loads the core', () => expect(loaded).toContain('src/core/limiter/admission.ts'))
+
+  test.each([
+    ['Envoy', /^src\/protocols\/envoy\/(?!settings|config-stream\/config-server)/],
+    ["Envoy's configuration", /^src\/rules\/envoy\//],
+    ['Redis', /^src\/protocols\/redis\//],
+    ['libp2p', /^(libp2p|@libp2p|@chainsafe)/],
+    ['OpenTelemetry', /^@opentelemetry\//],
+    ['the command line', /^(src\/cli|sim)\//],
+  ])('does not load %s before it is needed', (_, pattern) => {
+    expect(loaded.filter((path) => pattern.test(path))).toEqual([])
+  })
 })
 
 describe('an import of a higher wing is reported', () => {

@@ -15,8 +15,7 @@ import { FRAME_BYTES_MAX } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { Node } from '../../src/core/node/node.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
-import { ReservationIds } from '../../src/runtime/checks/reservations.ts'
-import { Runtime } from '../../src/runtime/runtime.ts'
+import { Driver } from '../../src/runtime/driver.ts'
 import { createWallClock } from '../../src/runtime/timing/clock.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 import { stateOf } from '../support/attacked-cluster.ts'
@@ -32,14 +31,14 @@ const RULES = [{ name: 'demo', limits: [{ rate: { count: 60, periodMs: 60_000 },
 const transports = new Libp2pTransports()
 const opened: Victim[] = []
 afterEach(async () => {
-  for (const victim of opened.splice(0)) victim.runtime.stop()
+  for (const victim of opened.splice(0)) victim.driver.stop()
   await transports.stopAll()
 })
 
 /** A whole node on a real transport, whose inside can be looked at. */
 class Victim {
   readonly node: Node
-  readonly runtime: Runtime
+  readonly driver: Driver
   readonly log: string[] = []
   readonly #metrics = createMetrics({ book: parseRulesValue(RULES) })
   readonly #transport: Libp2pTransport
@@ -47,7 +46,7 @@ class Victim {
   static async start(): Promise<Victim> {
     const victim = new Victim(await transports.start('victim'))
     opened.push(victim)
-    await victim.runtime.check({ rule: 'demo', key: 'watched', cost: 20 })
+    await victim.driver.check({ rule: 'demo', key: 'watched', cost: 20 })
     return victim
   }
 
@@ -57,16 +56,15 @@ class Victim {
     const { addresses } = transport
     const self = memberRecord(transport.self, 'joining', { name: 'victim', addresses })
     this.node = new Node(nodeOptions(book.coreRules, { self }), seededRandom(1), Date.now())
-    this.runtime = new Runtime({
-      node: this.node,
+    this.driver = new Driver({
+      core: this.node,
       book,
       clock: createWallClock(),
       metrics: this.#metrics,
       log: pino({ level: 'warn' }, { write: (line: string) => void this.log.push(line) }),
-      reservationIds: new ReservationIds(new Uint8Array(32)),
       transport,
     })
-    this.runtime.start()
+    this.driver.start()
   }
 
   get addresses(): readonly string[] {
@@ -156,7 +154,7 @@ describe('a peer that sends rubbish', () => {
     expect(await victim.counted('rate_limiter_malformed_frames_total')).toBe(frames)
     expect(victim.state()).toBe(before)
     expect(process.memoryUsage().rss - memoryBefore).toBeLessThan(256 * 1024 ** 2)
-    expect(await victim.runtime.check({ rule: 'demo', key: 'watched', cost: 0 })).toMatchObject({
+    expect(await victim.driver.check({ rule: 'demo', key: 'watched', cost: 0 })).toMatchObject({
       type: 'answer',
       decidedBy: 'owner',
     })

@@ -1,21 +1,16 @@
 import type { FastifyInstance } from 'fastify'
 import { pino } from 'pino'
 import { AdaptiveLimits } from '../../src/control/adaptive/adaptive-limits.ts'
-import { changeEvents } from '../../src/control/rollouts/change-events.ts'
 import type { Rule } from '../../src/core/limiter/policy.ts'
-import { ClusterTimeline } from '../../src/insight/cluster-timeline.ts'
-import { KeyInsight } from '../../src/insight/keys/key-insight.ts'
-import { ClusterOverview } from '../../src/insight/overview/cluster-overview.ts'
+import { openInsight } from '../../src/insight/open-insight.ts'
 import { buildAdminServer } from '../../src/protocols/http/admin-server.ts'
 import { buildDataServer } from '../../src/protocols/http/data-server.ts'
 import { Draining } from '../../src/protocols/http/draining.ts'
 import { Openings } from '../../src/protocols/server/openings.ts'
-import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import type { HeaderFamily } from '../../src/rules/definition.ts'
 import type { CheckObserver } from '../../src/rules/evaluation/check-observer.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
-import { ClusterQueries } from '../../src/runtime/cluster/cluster-queries.ts'
-import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
+import { registerRolloutMetrics } from '../../src/telemetry/metrics/rollout-metrics.ts'
 import { memoryLimits, memoryRollouts } from './memory-limits.ts'
 import { MemoryNode, type MemoryNodeOptions } from './memory-node.ts'
 
@@ -33,35 +28,27 @@ export const RULES: readonly Rule[] = [
   },
 ]
 
-/** Both servers of one node in memory, not listening. Errors inside a door are collected. */
+/** Both servers of one node in memory, not listening. Errors inside a route are collected. */
 export function buildServers({
   rules = RULES,
   headers,
   sharesDoors,
   clientAddressHeader,
-  tenantKey,
   ...options
 }: MemoryNodeOptions & {
   headers?: HeaderFamily
   rules?: readonly Rule[] | object
   sharesDoors?: boolean
   clientAddressHeader?: string
-  tenantKey?: string
 } = {}) {
   const book = parseRulesValue(rules)
-  const metrics = createMetrics({ book })
-  const observer: CheckObserver = {
-    observe: (...seen) => keyInsight.observe(...seen),
-  }
-  const node = new MemoryNode(book, { metrics, observer, ...options })
+  // The insight needs the node, and the checks of the node need the insight.
+  const observer: CheckObserver = { observe: (...seen) => insight.keys.observe(...seen) }
+  const node = new MemoryNode(book, { observer, ...options })
+  const { checks, driver, status, clusterAdmin, queries, metrics, timeline, shedding } = node
   const limits = memoryLimits(node)
-  const queries = new ClusterQueries(node.replica, undefined)
-  const log = pino({ level: 'silent' })
-  const { timeline } = node
-  const { self } = node.membership
-  const keyInsight = new KeyInsight({ limits, queries, self, log, timeline, keysOf: () => 0 })
-  metrics.comparisons.source = () => keyInsight.nodeComparison.totals
   const rollouts = memoryRollouts(node, limits)
+  registerRolloutMetrics(metrics.registry, () => rollouts.figures)
   const adaptiveLimits = new AdaptiveLimits({
     membership: node.membership,
     queries,
@@ -70,26 +57,28 @@ export function buildServers({
     book: () => node.book,
     apply: (adaptations) => node.modifiers.adapt(adaptations),
   })
-  const { replica } = node
-  const overview = new ClusterOverview({ node, replica, limits, queries, metrics, adaptiveLimits })
-  const changes = (count: number) => changeEvents(limits, rollouts.records, count)
+  const control = { limits, rollouts, adaptiveLimits }
+  const log = pino({ level: 'silent' })
+  const insight = openInsight({ runtime: node, recorders: node, control, log }, {})
   const draining = new Draining()
   const openings = new Openings()
-  const shedding = new Shedding(metrics.rejectedRequests, tenantKey)
   const internalErrors: unknown[] = []
   const dependencies = {
-    node,
+    ...control,
+    checks,
+    driver,
+    status,
+    clusterAdmin,
     metrics,
     draining,
     openings,
-    gateways: { isServing: true },
-    timeline: new ClusterTimeline({ self: '', timeline, queries, changes, nowMs: limits.nowMs }),
+    isServingEnvoy: () => true,
     shedding,
-    limits,
-    rollouts,
-    keyInsight,
-    adaptiveLimits,
-    overview,
+    keyInsight: insight.keys,
+    quotas: insight.quotas,
+    quotaStreams: insight.quotaStreams,
+    overview: insight.overview,
+    timeline: insight.timeline,
     onInternalError: (error: unknown) => internalErrors.push(error),
   }
   const data = buildDataServer(dependencies, {

@@ -12,7 +12,7 @@ export function memoryLimits(node: MemoryNode): ManagedLimits {
   const { replica } = node
   const store = new ReplicatedEntryStore({ replica, nowMs, log, entryLog: undefined })
   const limits = new ManagedLimits(node.book, { store, log, nowMs, ids: LIMIT_IDS })
-  limits.start((book) => node.changeRules(book))
+  limits.start((book) => node.driver.changeRules(book))
   return limits
 }
 

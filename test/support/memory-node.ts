@@ -6,17 +6,28 @@ import type { Discovery } from '../../cluster/transport.ts'
 import type { Answer, CheckRequest } from '../../src/core/limiter/check.ts'
 import { withInternalRules } from '../../src/core/limiter/settlement.ts'
 import { Node } from '../../src/core/node/node.ts'
+import { EnvoyLimits } from '../../src/protocols/envoy/envoy-limits.ts'
+import { readEnvoySettings } from '../../src/protocols/envoy/settings.ts'
+import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import type { CheckObserver } from '../../src/rules/evaluation/check-observer.ts'
 import type { RuleBook } from '../../src/rules/rule-book.ts'
+import { Checks } from '../../src/runtime/checks/checks.ts'
 import { ReservationIds } from '../../src/runtime/checks/reservations.ts'
-import { Runtime } from '../../src/runtime/runtime.ts'
-import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
+import type { ClusterAdmin } from '../../src/runtime/cluster/cluster-admin.ts'
+import type { ClusterQueries } from '../../src/runtime/cluster/cluster-queries.ts'
+import type { Driver } from '../../src/runtime/driver.ts'
+import type { RunningNode } from '../../src/runtime/node-api.ts'
+import { openRuntime } from '../../src/runtime/open-runtime.ts'
+import type { Status } from '../../src/runtime/status/status.ts'
+import { createMetrics, type Metrics } from '../../src/telemetry/metrics/metrics.ts'
+import { Timeline } from '../../src/telemetry/timeline/timeline.ts'
 import { memberRecord, nodeOptions } from './nodes.ts'
 
 export interface MemoryNodeOptions {
-  readonly metrics?: ReturnType<typeof createMetrics>
+  readonly metrics?: Metrics
   readonly discovery?: Discovery
   readonly keysMax?: number
+  readonly tenantKey?: string
   readonly observer?: CheckObserver
 }
 
@@ -36,7 +47,7 @@ class CoreNode extends Node {
       const decide = () => super.check(request, nowMs) as Answer
       this.waiting.push(() => resolve({ ...decide(), owner: 'n2' }))
     })
-    // The runtime returns everything that is not pending as it is.
+    // The driver returns everything that is not pending as it is.
     return answer as never
   }
 }
@@ -45,28 +56,69 @@ class CoreNode extends Node {
  * The production node without peers and in virtual time. The answers for keys in `remote` are
  * promises that wait for `deliver`, like those for keys of another owner.
  */
-export class MemoryNode extends Runtime {
+export class MemoryNode {
   readonly #core: CoreNode
   readonly remote: Set<string>
   readonly membership: Membership
+  readonly metrics: Metrics
+  readonly timeline = new Timeline()
+  readonly driver: Driver
+  readonly status: Status
+  readonly clusterAdmin: ClusterAdmin
+  readonly queries: ClusterQueries
+  readonly shedding: Shedding
+  readonly checks: Checks
 
-  constructor(book: RuleBook, { keysMax = 1_000, ...dependencies }: MemoryNodeOptions = {}) {
+  constructor(book: RuleBook, dependencies: MemoryNodeOptions = {}) {
+    const { keysMax = 1_000, metrics = createMetrics({ book }), discovery } = dependencies
     const self = memberRecord('id-1', 'joining', { name: 'n1' })
     const description = { rules: book.version, gossipIntervalMs: 500, fanout: 3 }
     const options = nodeOptions(withInternalRules(book.coreRules), { self, keysMax, description })
     const core = new CoreNode(options, seededRandom(1), START_MS)
-    super({
-      node: core,
+    const { driver, status, clusterAdmin, queries } = openRuntime({
+      core,
       book,
       clock: { nowMs: () => core.nowMs },
-      metrics: createMetrics({ book }),
       log: pino({ level: 'silent' }),
+      recorders: { metrics, timeline: this.timeline, tracing: undefined, tick: () => undefined },
+      discovery,
+    })
+    this.metrics = metrics
+    this.driver = driver
+    this.status = status
+    this.clusterAdmin = clusterAdmin
+    this.queries = queries
+    this.shedding = new Shedding(metrics.rejectedRequests, dependencies.tenantKey)
+    this.checks = new Checks({
+      driver,
       reservationIds: new ReservationIds(new Uint8Array(32)),
-      ...dependencies,
+      metrics,
+      shedding: this.shedding,
+      observer: dependencies.observer,
     })
     this.#core = core
     this.remote = core.remoteKeys
     this.membership = core.replica.membership
+  }
+
+  get book(): RuleBook {
+    return this.driver.book
+  }
+
+  // The methods of the library.
+  readonly check = ((check) => this.checks.check(check)) as RunningNode['check']
+  readonly checkRequest: RunningNode['checkRequest'] = (facts, cost) =>
+    this.checks.check({ facts, cost })
+  readonly adjust: RunningNode['adjust'] = (action, check) => this.checks.adjust(action, check)
+  readonly reserve: RunningNode['reserve'] = (check, forMs) => this.checks.reserve(check, forMs)
+  readonly settle: RunningNode['settle'] = (id, cost) => this.checks.settle(id, cost)
+  readonly inspect: RunningNode['inspect'] = (...key) => this.status.inspect(...key)
+
+  /** What answers Envoy for this node. `variables`: the settings of envoyproxy/ratelimit. */
+  envoyLimits(variables: Readonly<Record<string, string>> = {}): EnvoyLimits {
+    const { checks, driver, status, metrics, shedding } = this
+    const settings = readEnvoySettings(variables)
+    return new EnvoyLimits({ checks, driver, status, metrics, shedding, settings })
   }
 
   get modifiers(): Node['modifiers'] {

@@ -2,28 +2,19 @@ import type { BearerTokens } from '../../src/base/options/bearer-token.ts'
 import { Throttle } from '../../src/protocols/redis/commands/throttle.ts'
 import { RedisServer } from '../../src/protocols/redis/server/redis-server.ts'
 import { listen } from '../../src/protocols/server/listen-address.ts'
-import { Checks } from '../../src/runtime/checks/checks.ts'
-import type { RunningNode } from '../../src/runtime/node-api.ts'
-import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
+import type { MemoryNode } from './memory-node.ts'
 
 /** A server for Redis clients in front of a node, with everything else in the hand of the test. */
-export async function startRedisServer(node: RunningNode, tokens?: BearerTokens) {
+export async function startRedisServer(node: MemoryNode, tokens?: BearerTokens) {
   const state = { tokens, isOverloaded: false }
-  const shedding = {
-    get active() {
-      return state.isOverloaded
-    },
-    tenants: undefined,
-    rejects: () => true,
-    rejectsOrCharges: () => state.isOverloaded,
-    rejectsByRule: () => true,
-  }
+  const shedding = { tenants: undefined, rejectsOrCharges: () => state.isOverloaded }
+  const { checks, status } = node
   const defects: unknown[] = []
   const counts = { missing: 0, wrong: 0, refused: 0 }
   const dependencies = {
-    throttle: new Throttle(node, undefined, shedding),
-    checks: new Checks(node, createMetrics({ book: node.book })),
-    nodeName: node.name,
+    throttle: new Throttle({ checks, status, shedding, rule: undefined }),
+    checks,
+    nodeName: status.name,
     tokens: () => state.tokens,
     countUnauthorized: (reason: 'missing' | 'wrong') => counts[reason]++,
     countRefusedConnection: () => counts.refused++,

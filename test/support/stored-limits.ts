@@ -24,7 +24,14 @@ export async function openStoredLimits(): Promise<StoredLimits> {
   const cluster = settledCluster({ nodes: 1 })
   const [node, nowMs] = [cluster.node('n1' as NodeId), () => cluster.nowMs]
   const path = join(folder, 'limits.log')
-  const storing = { node, clock: { nowMs }, log, path, joinsCluster: false, idSecret: ID_SECRET }
+  const storing = {
+    replica: node.replica,
+    nowMs,
+    log,
+    path,
+    joinsCluster: false,
+    idSecret: ID_SECRET,
+  }
   const store = await openEntryStore(storing)
   const file = parseRulesValue([{ name: 'api', limits: [{ rate: '5/m' }] }])
   const limits = new ManagedLimits(file, { store, log, nowMs, ids: LIMIT_IDS })

@@ -37,7 +37,7 @@ export interface HostObserver {
 }
 
 /**
- * Runs one process of a node in virtual time, as `src/runtime/runtime.ts` does in production. It
+ * Runs one process of a node in virtual time, as `src/runtime/driver.ts` does in production. It
  * ticks the node, passes input to it, and flushes its effects once per turn.
  *
  * A host can be paused, like a process that is stopped or collects garbage, and it can be slow.

@@ -1,16 +1,17 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { ConfigOrigin, ConfigSource } from '../../rules/envoy/config-source.ts'
-import { addEnvoyRules, NO_RULES } from '../../rules/envoy/envoy-rules.ts'
 import { parseRulesValue } from '../../rules/load.ts'
 import { loadInBackground } from '../../rules/load-in-background.ts'
 import type { RuleBook, WholeMode } from '../../rules/rule-book.ts'
 import { differences } from '../../rules/rules-diff.ts'
 import { RulesError } from '../../rules/rules-error.ts'
 import type { WarningListener } from '../../rules/warning-listener.ts'
-import type { Runtime } from '../../runtime/runtime.ts'
+import type { Driver } from '../../runtime/driver.ts'
+import type { Status } from '../../runtime/status/status.ts'
 import type { Clock } from '../../runtime/timing/clock.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
+import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 
 /**
  * Path or text of a rules file, a list of rules, or an object with the structure of a rules file.
@@ -31,7 +32,7 @@ export interface RulesReadOptions {
   readonly log: Logger
   readonly mode: WholeMode | undefined
   /** The configuration of envoyproxy/ratelimit, whose limits become further rules. */
-  readonly gateway?: EnvoyConfig | undefined
+  readonly envoy?: EnvoyConfig | undefined
 }
 
 export interface EnvoyConfig extends ConfigOrigin {
@@ -50,17 +51,17 @@ export async function readFirstRules(
   rules: RulesSource,
   readOptions: RulesReadOptions,
 ): Promise<FirstRules> {
-  const { gateway, log } = readOptions
+  const { envoy, log } = readOptions
   try {
     return { book: await readRuleBook(rules, readOptions), readOptions }
   } catch (error) {
-    if (!(error instanceof RulesError) || gateway?.canStartRefused !== true) throw error
+    if (!(error instanceof RulesError) || envoy?.canStartRefused !== true) throw error
     const problems = error.message.split('\n')
     const message = 'the limits for gateways are not valid: calls get an error until they are'
-    log.error({ event: 'rules_refused', file: gateway.path, problems }, message)
-    const withoutLimits = { ...readOptions, gateway: { ...gateway, received: null } }
+    log.error({ event: 'rules_refused', file: envoy.path, problems }, message)
+    const withoutLimits = { ...readOptions, envoy: { ...envoy, received: null } }
     const book = await readRuleBook(rules, withoutLimits)
-    return { book, readOptions: gateway.received === undefined ? readOptions : withoutLimits }
+    return { book, readOptions: envoy.received === undefined ? readOptions : withoutLimits }
   }
 }
 
@@ -75,7 +76,7 @@ function isEmptyList(rules: RulesSource): boolean {
  */
 export async function readRuleBook(
   rules: RulesSource,
-  { clock, log, mode, gateway }: RulesReadOptions,
+  { clock, log, mode, envoy }: RulesReadOptions,
 ): Promise<RuleBook> {
   const listener: WarningListener = {
     nowMs: clock.nowMs(),
@@ -83,15 +84,18 @@ export async function readRuleBook(
       log.warn({ event: 'rules_warning', place, code }, message)
     },
   }
-  const hasRules = gateway === undefined || !isEmptyList(rules)
   const read = () => {
     return typeof rules === 'string'
       ? loadInBackground(rules, listener)
       : parseRulesValue(rules, listener)
   }
-  const own = hasRules ? await read() : NO_RULES
-  const hasLimits = gateway !== undefined && gateway.received !== null
-  const book = hasLimits ? await addEnvoyRules(own, gateway, listener) : own
+  const readWithEnvoyRules = async (config: EnvoyConfig) => {
+    // Loaded on demand, because most nodes have no such configuration.
+    const { addEnvoyRules, NO_RULES } = await import('../../rules/envoy/envoy-rules.ts')
+    const own = isEmptyList(rules) ? NO_RULES : await read()
+    return config.received === null ? own : addEnvoyRules(own, config, listener)
+  }
+  const book = envoy === undefined ? await read() : await readWithEnvoyRules(envoy)
   return mode === undefined ? book : book.inMode(mode)
 }
 
@@ -103,7 +107,9 @@ interface FileLimits {
 }
 
 export interface RulesReloaderDependencies {
-  readonly runtime: Runtime
+  readonly driver: Pick<Driver, 'name' | 'timeMs'>
+  readonly status: Pick<Status, 'setRulesError'>
+  readonly timeline: Timeline
   readonly metrics: Metrics
   /** Merges the rules of the file with what operators have set at run time. */
   readonly limits: FileLimits
@@ -111,21 +117,17 @@ export interface RulesReloaderDependencies {
 
 /** Reloads rules. Reloads run one after another, so the last call determines the rules. */
 export class RulesReloader {
-  readonly #runtime: Runtime
-  readonly #metrics: Metrics
-  readonly #limits: FileLimits
+  readonly #dependencies: RulesReloaderDependencies
   #readOptions: RulesReadOptions
   #source: RulesSource
   #lastReload: Promise<unknown> = Promise.resolve()
 
   constructor(
-    { runtime, metrics, limits }: RulesReloaderDependencies,
+    dependencies: RulesReloaderDependencies,
     rules: RulesSource,
     readOptions: RulesReadOptions,
   ) {
-    this.#runtime = runtime
-    this.#metrics = metrics
-    this.#limits = limits
+    this.#dependencies = dependencies
     this.#source = rules
     this.#readOptions = readOptions
   }
@@ -138,8 +140,8 @@ export class RulesReloader {
   /** Replaces the limits for gateways by those that a server has sent. */
   receive(received: readonly ConfigSource[]): Promise<Reloaded> {
     return this.#enqueue(() => {
-      const { gateway, ...others } = this.#readOptions
-      return this.#read(this.#source, { ...others, gateway: gateway && { ...gateway, received } })
+      const { envoy, ...others } = this.#readOptions
+      return this.#read(this.#source, { ...others, envoy: envoy && { ...envoy, received } })
     })
   }
 
@@ -150,34 +152,34 @@ export class RulesReloader {
   }
 
   async #read(rules: RulesSource, readOptions: RulesReadOptions): Promise<Reloaded> {
+    const { driver, status, timeline, metrics, limits: fileLimits } = this.#dependencies
+    const { name } = driver
     try {
       const book = await readRuleBook(rules, readOptions)
       // With thousands of overrides, each step takes some milliseconds. Between them, the node
       // answers checks.
       await setImmediate()
-      const { definition, version } = this.#limits.file
+      const { definition, version } = fileLimits.file
       const changes = differences(definition, book.definition)
       const isChanged = book.version !== version
       const limits = book.definition.descriptorLimits
       if (changes.length === 0 && definition.descriptorLimits?.version !== limits?.version)
         changes.push('descriptors have other names or replace other limits')
       await setImmediate()
-      if (isChanged) await this.#limits.changeFile(book)
-      this.#runtime.setRulesError(null)
-      const { timeline, name } = this.#runtime
-      timeline.end('rules_refused', name, this.#runtime.timeMs())
-      timeline.add({ type: 'rules', name: '', detail: book.version }, this.#runtime.timeMs())
+      if (isChanged) await fileLimits.changeFile(book)
+      status.setRulesError(null)
+      timeline.end('rules_refused', name, driver.timeMs())
+      timeline.add({ type: 'rules', name: '', detail: book.version }, driver.timeMs())
       this.#source = rules
       this.#readOptions = readOptions
-      this.#metrics.countReload(isChanged ? 'changed' : 'unchanged')
+      metrics.countReload(isChanged ? 'changed' : 'unchanged')
       return { version: book.version, differences: changes }
     } catch (error) {
-      this.#metrics.countReload('refused')
+      metrics.countReload('refused')
       const message = error instanceof Error ? error.message : String(error)
-      this.#runtime.setRulesError(message)
-      const { timeline, name } = this.#runtime
+      status.setRulesError(message)
       const [detail = ''] = message.split('\n')
-      timeline.add({ type: 'rules_refused', name, detail }, this.#runtime.timeMs())
+      timeline.add({ type: 'rules_refused', name, detail }, driver.timeMs())
       throw error
     }
   }

@@ -1,14 +1,14 @@
 import type { Logger } from 'pino'
 import { ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
+import type { Replica } from '../../../cluster/replica.ts'
 import { DataFile } from '../../base/data-file.ts'
-import type { Node } from '../../core/node/node.ts'
-import type { Clock } from '../../runtime/timing/clock.ts'
 import { EntryLog, type IdSecret } from './entry-log.ts'
 import { ReplicatedEntryStore } from './replicated-entry-store.ts'
 
 export interface EntryStoreOptions {
-  readonly node: Node
-  readonly clock: Clock
+  readonly replica: Replica
+  /** The time in whole milliseconds. */
+  readonly nowMs: () => number
   readonly log: Logger
   /** The file that keeps the entries. Absent: they are only in memory. */
   readonly path: string | undefined
@@ -19,11 +19,15 @@ export interface EntryStoreOptions {
 
 /** Creates the entry store of a node, with the entries of its last run. */
 export async function openEntryStore(options: EntryStoreOptions): Promise<ReplicatedEntryStore> {
-  const { node, clock, log, path, joinsCluster, idSecret } = options
-  const { replica } = node
-  const nowMs = () => Math.floor(clock.nowMs())
-  if (path === undefined)
-    return new ReplicatedEntryStore({ replica, nowMs, log, entryLog: undefined })
+  const { replica, nowMs, log, path } = options
+  const entryLog = path === undefined ? undefined : await openEntryLog(path, options)
+  return new ReplicatedEntryStore({ replica, nowMs, log, entryLog })
+}
+
+async function openEntryLog(
+  path: string,
+  { replica, nowMs, log, joinsCluster, idSecret }: EntryStoreOptions,
+): Promise<EntryLog> {
   const { entries } = replica
   const entryLog = new EntryLog({
     file: new DataFile(path),
@@ -34,5 +38,5 @@ export async function openEntryStore(options: EntryStoreOptions): Promise<Replic
   })
   const ageMsMax = joinsCluster ? ENTRY_TOMBSTONE_MS : Number.POSITIVE_INFINITY
   await entryLog.open((writes) => entries.restore(writes, nowMs()), ageMsMax)
-  return new ReplicatedEntryStore({ replica, nowMs, log, entryLog })
+  return entryLog
 }

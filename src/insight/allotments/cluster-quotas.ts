@@ -28,9 +28,8 @@ export interface Quota {
   readonly denied: number
 }
 
-/** The quotas that one node has assigned to its Envoys. */
-export interface QuotaSource {
-  readonly streamCount: number
+/** The stream of one Envoy to this node. */
+export interface QuotaStreamView {
   list(): Quota[]
   /** The kinds of buckets to which no limit applies, each once for each bucket. */
   unlimited(): string[]
@@ -91,6 +90,8 @@ const QUOTAS = defineQuery({
 
 export interface ClusterQuotasDependencies {
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
+  /** The streams that are open now. */
+  readonly streams: ReadonlySet<QuotaStreamView>
   /** The text of a key, or its hash. */
   readonly nameOf: (rule: string, key: string) => string
   readonly isHash: (key: string) => boolean
@@ -98,8 +99,6 @@ export interface ClusterQuotasDependencies {
 
 /** Collects the quotas that all nodes have assigned to their Envoys. */
 export class ClusterQuotas {
-  /** The quotas of this node. */
-  source: QuotaSource | undefined
   readonly #dependencies: ClusterQuotasDependencies
 
   constructor(dependencies: ClusterQuotasDependencies) {
@@ -128,20 +127,25 @@ export class ClusterQuotas {
     }
   }
 
+  /** The quotas that this node has assigned. */
+  listOwn(): Quota[] {
+    return [...this.#dependencies.streams].flatMap((stream) => stream.list())
+  }
+
   /**
    * Reports as many quotas as fit into a message, and not only the busiest keys: a key that is
    * quiet on this node may be the busiest of the cluster.
    */
   #report({ rule, key }: QuotaSelection): QuotaReport {
-    const { nameOf, isHash } = this.#dependencies
+    const { streams, nameOf, isHash } = this.#dependencies
     const isByHash = key !== undefined && isHash(key)
-    const selected = (this.source?.list() ?? []).filter((one) => {
+    const selected = this.listOwn().filter((one) => {
       if (rule !== undefined && one.rule !== rule) return false
       return key === undefined || one.key === key || (isByHash && nameOf(one.rule, one.key) === key)
     })
     const quotas: Quota[] = []
-    const unlimited = someOf(this.source?.unlimited() ?? [])
-    const report = { quotas, more: false, streams: this.source?.streamCount ?? 0, unlimited }
+    const unlimited = someOf([...streams].flatMap((stream) => stream.unlimited()))
+    const report = { quotas, more: false, streams: streams.size, unlimited }
     let bytesLeft = QUERY_BODY_BYTES_MAX - Buffer.byteLength(JSON.stringify(report))
     for (const one of groupByKey(selected).flat()) {
       const quota = { ...one, key: nameOf(one.rule, one.key) }

@@ -1,9 +1,10 @@
 import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
-import type { Forgotten, RefusedOrder } from '../../runtime/cluster/cluster-admin.ts'
+import type { ClusterAdmin, Forgotten, RefusedOrder } from '../../runtime/cluster/cluster-admin.ts'
 import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
 import { isText, listOf, oneOf, orNull, withFields } from '../../runtime/cluster/node-reports.ts'
-import type { NodeStatus, RunningNode } from '../../runtime/node-api.ts'
+import type { NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
+import type { Status } from '../../runtime/status/status.ts'
 import type { MissingMember, Timeline } from '../../telemetry/timeline/timeline.ts'
 import { ownProblems } from './doctor-checks.ts'
 
@@ -11,10 +12,10 @@ import { ownProblems } from './doctor-checks.ts'
 const PROBLEMS_MAX = 100
 
 export interface ClusterHealthDependencies {
-  readonly node: Pick<RunningNode, 'status' | 'forget'> & {
-    readonly timeline: Pick<Timeline, 'forget'>
-    timeMs(): number
-  }
+  readonly status: Pick<Status, 'node'>
+  readonly clusterAdmin: Pick<ClusterAdmin, 'forget'>
+  readonly timeline: Pick<Timeline, 'forget'>
+  readonly nowMs: () => number
   readonly limits: Pick<ManagedLimits, 'problems' | 'size'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly adaptiveLimits: { list(): NonNullable<NodeStatus['adaptiveLimits']> }
@@ -60,18 +61,18 @@ export class ClusterHealth {
 
   constructor(dependencies: ClusterHealthDependencies) {
     this.#dependencies = dependencies
-    const { node, queries } = dependencies
+    const { queries, timeline, nowMs } = dependencies
     queries.answer(HEALTH, () => {
-      const status = node.status()
+      const status = dependencies.status.node()
       return { problems: ownProblems(status), missing: status.missing ?? [] }
     })
-    queries.answer(FORGET_MISSING, (member) => node.timeline.forget(member, node.timeMs()) ?? null)
+    queries.answer(FORGET_MISSING, (member) => timeline.forget(member, nowMs()) ?? null)
   }
 
   async status(): Promise<NodeStatus> {
-    const { node, limits, queries } = this.#dependencies
+    const { limits, queries } = this.#dependencies
     const { reports } = await queries.ask(HEALTH, null)
-    const status = node.status()
+    const status = this.#dependencies.status.node()
     const others = reports.flatMap(({ id, node: name, value }) => {
       return id !== status.id ? [{ ...value, name }] : []
     })
@@ -93,8 +94,8 @@ export class ClusterHealth {
 
   /** Forgets a dead member, also if the membership has already dropped it. */
   async forget(member: string): Promise<Forgotten | RefusedOrder> {
-    const { node, queries } = this.#dependencies
-    const result = node.forget(member)
+    const { clusterAdmin, queries } = this.#dependencies
+    const result = clusterAdmin.forget(member)
     if (result.type === 'refused' && result.code !== 'unknown_member') return result
     const { reports } = await queries.ask(FORGET_MISSING, member)
     const found = reports.map(({ value }) => value).find((value) => value !== null)

@@ -4,7 +4,6 @@ import type { CheckObserver, ObservedCheck } from '../../rules/evaluation/check-
 import { OTHER_DECISIONS, type RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
-import { ClusterQuotas } from '../allotments/cluster-quotas.ts'
 import { ClusterComparison } from './comparison/cluster-comparison.ts'
 import { NodeComparison } from './comparison/node-comparison.ts'
 import { KeySearch } from './key-search.ts'
@@ -52,8 +51,8 @@ export class KeyInsight implements CheckObserver {
   readonly nodeComparison: NodeComparison
   /** The same of the whole cluster. */
   readonly comparison: ClusterComparison
-  /** What the gateways of the whole cluster may admit by themselves. */
-  readonly quotas: ClusterQuotas
+  /** A key as operators see it: its text, or its hash if the node hashes keys. */
+  readonly shownKey: (rule: string, key: string) => string
 
   constructor(dependencies: KeyInsightDependencies) {
     const { limits, queries, self, log, timeline, usage, keysOf, logsKeys = false } = dependencies
@@ -83,7 +82,7 @@ export class KeyInsight implements CheckObserver {
       nowMs,
     })
     const shownKey = hashesKeys ? hashOf : (_rule: string, key: string) => key
-    this.quotas = new ClusterQuotas({ queries, nameOf: shownKey, isHash })
+    this.shownKey = shownKey
     this.nodeComparison = new NodeComparison({ nodeName: self.name, nowMs, book, nameOf: shownKey })
     this.comparison = new ClusterComparison({
       comparison: this.nodeComparison,

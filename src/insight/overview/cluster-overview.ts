@@ -4,7 +4,8 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
 import type { JoinProblem } from '../../runtime/cluster/join-problems.ts'
 import { isCount, isText, listOf, orNull, withFields } from '../../runtime/cluster/node-reports.ts'
-import type { MemberStatus, RunningNode } from '../../runtime/node-api.ts'
+import type { MemberStatus } from '../../runtime/node-api.ts'
+import type { Status } from '../../runtime/status/status.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import {
   type AnswersPerSecond,
@@ -75,7 +76,7 @@ const OVERVIEW = defineQuery({
 })
 
 export interface ClusterOverviewDependencies extends ClusterHealthDependencies {
-  readonly node: ClusterHealthDependencies['node'] & Pick<RunningNode, 'book' | 'cluster'>
+  readonly status: Pick<Status, 'node' | 'book' | 'cluster'>
   readonly replica: Pick<Replica, 'membership'>
   readonly queries: ClusterQueries
   readonly metrics: Pick<Metrics, 'checks'>
@@ -86,8 +87,7 @@ export class ClusterOverview {
   readonly #dependencies: ClusterOverviewDependencies
   readonly #ring = new RingSectorsReader()
   readonly health: ClusterHealth
-  /** The address of this node's admin server. */
-  admin: string | null = null
+  #adminUrl: string | null = null
 
   constructor(dependencies: ClusterOverviewDependencies) {
     this.#dependencies = dependencies
@@ -95,13 +95,18 @@ export class ClusterOverview {
     dependencies.queries.answer(OVERVIEW, (seconds) => this.#report(seconds))
   }
 
+  /** Call it when the admin server of this node listens. The live page links to it. */
+  showAdminUrl(url: string): void {
+    this.#adminUrl = url
+  }
+
   /** `seconds`: how many of the last seconds the reports contain. */
   async read(seconds: number): Promise<Overview> {
-    const { node, replica, queries } = this.#dependencies
+    const { status, replica, queries } = this.#dependencies
     const { reports } = await queries.ask(OVERVIEW, seconds)
     const reportOf = new Map(reports.map(({ id, value }) => [id, shownReport(value)]))
     // Read after the wait, so that a node that has died in the meantime is not shown as linked.
-    const { node: name, members } = node.cluster()
+    const { node: name, members } = status.cluster()
     const { owners, shares } = this.#ring.read(replica.membership.placement)
     const indexOf = new Map(members.map(({ id }, index) => [id, index]))
     return {
@@ -111,16 +116,16 @@ export class ClusterOverview {
         return { ...member, share: shares.get(id) ?? 0, report: reportOf.get(id) ?? null }
       }),
       ring: owners.map((owner) => indexOf.get(owner) ?? -1),
-      rules: node.book.definitions.map((rule) => rule.name),
-      joinProblems: node.status().joinProblems ?? [],
+      rules: status.book.definitions.map((rule) => rule.name),
+      joinProblems: status.node().joinProblems ?? [],
     }
   }
 
   #report(seconds: number): OverviewReport {
-    const { node, metrics } = this.#dependencies
-    const { lagMs, partition } = node.status()
+    const { status, metrics } = this.#dependencies
+    const { lagMs, partition } = status.node()
     const recent = metrics.checks.recentAnswers.last(Math.min(seconds, RECENT_SECONDS_MAX))
-    return { lagMs, partition, admin: this.admin, recent }
+    return { lagMs, partition, admin: this.#adminUrl, recent }
   }
 }
 

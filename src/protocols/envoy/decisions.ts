@@ -1,39 +1,17 @@
 import type { Rejection } from '../../core/limiter/check.ts'
 import type { MetadataValue } from '../../rules/envoy/descriptor-tree.ts'
-import { applyShadowMode } from '../../rules/evaluation/multi-rule-check.ts'
+import type { LimiterBackend } from '../../rules/evaluation/multi-rule-check.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
-import type { CountingNode } from '../../runtime/node-api.ts'
-import type {
-  DecisionPath,
-  RequestStrategy,
-  Strategy,
-} from '../../telemetry/metrics/check-counters.ts'
-import type { Metrics } from '../../telemetry/metrics/metrics.ts'
+import type { EnvoyMetrics } from '../../telemetry/metrics/envoy-metrics.ts'
 import type { DescriptorCheck } from './descriptor-check.ts'
 import type { LimitStatus } from './response.ts'
 
 /** The answer of the node. Undefined if no limit applies. */
 export type DescriptorDecision = RuleAnswer | Rejection | undefined
 
-/** Counts the descriptors of a call, and the time of their decisions. */
-export function countDecisions(
-  metrics: Metrics,
-  checks: readonly DescriptorCheck[],
-  decisions: readonly DescriptorDecision[],
-  path: DecisionPath,
-  seconds: number,
-): void {
-  let strategy: RequestStrategy | undefined
-  for (let index = 0; index < checks.length; index++) {
-    const one = countDecision(metrics, checks[index] as DescriptorCheck, decisions[index])
-    strategy = strategy === undefined || strategy === one ? one : 'mixed'
-  }
-  metrics.checks.observeLatency(strategy ?? 'none', path, seconds)
-}
-
 /** Counts hits under the names of envoyproxy/ratelimit, which has no metrics for other checks. */
 export function countHits(
-  { gateways }: Metrics,
+  metrics: EnvoyMetrics,
   domain: string,
   checks: readonly DescriptorCheck[],
   decisions: readonly DescriptorDecision[],
@@ -49,42 +27,7 @@ export function countHits(
     // A node can also refuse for other reasons than the count.
     const before = isAdmitted ? used - hits : Math.max(used, used + hits > limit ? 0 : limit)
     const isShadow = counted.mode === 'shadow'
-    gateways.countHits(domain, configured.path, { hits, limit, before, isShadow })
-  }
-}
-
-function countDecision(
-  metrics: Metrics,
-  { check, isRefund }: DescriptorCheck,
-  decision: DescriptorDecision,
-): Strategy {
-  if (decision === undefined) return metrics.checks.countCheck('', 'none', UNCOUNTED)
-  if (decision.type === 'rejected') return metrics.checks.countRejection(check?.rule ?? '')
-  if (!isRefund) return metrics.checks.countAnswer(decision)
-  metrics.checks.countAdjustment('refund', decision.rule)
-  return 'none'
-}
-
-const UNCOUNTED = { allowed: true, reason: 'no_rule' } as const
-
-/**
- * Shows the decisions to the observer. `isShadow`: whether the gateway never refuses a call.
- * `isUndone`: whether admissions are given back.
- */
-export function reportDecisions(
-  { observer }: CountingNode,
-  checks: readonly DescriptorCheck[],
-  decisions: readonly DescriptorDecision[],
-  { isShadow, isUndone }: { readonly isShadow: boolean; readonly isUndone: boolean },
-): void {
-  if (observer === undefined) return
-  for (let index = 0; index < checks.length; index++) {
-    const { check, hits, isRefund } = checks[index] as DescriptorCheck
-    const decision = decisions[index]
-    if (isRefund || decision?.type !== 'answer') continue
-    if (isUndone && isAdmission(decision)) continue
-    const answer = isShadow && !decision.allowed ? applyShadowMode(decision) : decision
-    observer.observe(answer, { key: check?.key ?? '' }, hits)
+    metrics.countHits(domain, configured.path, { hits, limit, before, isShadow })
   }
 }
 
@@ -97,7 +40,7 @@ function isAdmission({ allowed, reason }: RuleAnswer): boolean {
  * it, and asks without hits before the next one, which is then refused.
  */
 export function chargeExcess(
-  node: CountingNode,
+  backend: LimiterBackend,
   checks: readonly DescriptorCheck[],
   decisions: readonly DescriptorDecision[],
 ): void {
@@ -108,7 +51,7 @@ export function chargeExcess(
     for (const one of decision.each ?? [decision]) {
       // A refusal from memory follows one that has exceeded the window.
       const isKnown = check !== undefined && one.decidedBy === 'cache'
-      if (isOverLimit(one) && !isKnown) adjust(node, 'penalise', one, check?.key ?? '', hits)
+      if (isOverLimit(one) && !isKnown) adjust(backend, 'penalise', one, check?.key ?? '', hits)
     }
   }
 }
@@ -119,7 +62,7 @@ function isOverLimit({ reason, shadowed }: RuleAnswer): boolean {
 
 /** Gives back what a refused call has taken. Returns the statuses as they are then. */
 export function undoAdmissions(
-  node: CountingNode,
+  backend: LimiterBackend,
   checks: readonly DescriptorCheck[],
   decisions: readonly DescriptorDecision[],
   statuses: readonly LimitStatus[],
@@ -132,7 +75,7 @@ export function undoAdmissions(
     if (!isAdmission(decision)) return status
     const key = check?.key ?? ''
     for (const one of decision.each ?? [decision]) {
-      if (one.reason === 'under_limit') adjust(node, 'undo', one, key, hits, ageMs)
+      if (one.reason === 'under_limit') adjust(backend, 'undo', one, key, hits, ageMs)
     }
     const isCounted = status.currentLimit !== undefined
     return isCounted ? { ...status, limitRemaining: status.limitRemaining + hits } : status
@@ -141,7 +84,7 @@ export function undoAdmissions(
 
 /** Does not wait for the result: the adjustment is sent before any later check. */
 function adjust(
-  { backend }: CountingNode,
+  backend: LimiterBackend,
   action: 'undo' | 'penalise',
   { rule, matched }: RuleAnswer,
   key: string,

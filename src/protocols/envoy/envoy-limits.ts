@@ -5,24 +5,24 @@ import {
   periodMsOf,
 } from '../../rules/envoy/descriptor-tree.ts'
 import { REQUEST_LIMITS_RULE } from '../../rules/envoy/windows.ts'
+import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import { factsFromDescriptors, type RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { Priority } from '../../rules/priority.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import { renderRate } from '../../rules/values/rate.ts'
-import type { CountingNode } from '../../runtime/node-api.ts'
+import type { CallItem, CallOutcome, Checks } from '../../runtime/checks/checks.ts'
+import type { Driver } from '../../runtime/driver.ts'
+import type { Status } from '../../runtime/status/status.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
-import type { Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { RequestShedding } from '../server/overload/shedding.ts'
 import { tenantFacts } from '../server/overload/tenant-key.ts'
 import { TENANT_CHECK_TIME } from '../server/resource-limits.ts'
 import {
   chargeExcess,
-  countDecisions,
   countHits,
   type DescriptorDecision,
   describeDecisions,
-  reportDecisions,
   undoAdmissions,
 } from './decisions.ts'
 import {
@@ -41,7 +41,7 @@ import type {
   RequestedLimit,
 } from './protocol.ts'
 import { createResponse, isExceeded } from './response.ts'
-import type { EnvoySettings } from './settings.ts'
+import { type EnvoySettings, isServingEnvoy } from './settings.ts'
 
 const SECOND_MS = 1_000
 /** Lets the gateway continue at once, instead of when its deadline has passed. */
@@ -55,41 +55,40 @@ const NO_LIMITS: RateLimitError = {
   message: 'no limits are loaded: see the option --rls-config',
 }
 
-/** Answers gateways by the rules of a node. */
+export interface EnvoyLimitsDependencies {
+  readonly checks: Checks
+  readonly driver: Driver
+  readonly status: Status
+  readonly metrics: Pick<Metrics, 'envoy'>
+  readonly shedding: RequestShedding
+  readonly settings: EnvoySettings
+}
+
+/** Answers the calls of Envoy by the rules of a node. */
 export class EnvoyLimits implements RateLimitService {
-  readonly #node: CountingNode
-  readonly #metrics: Metrics
-  readonly #settings: EnvoySettings
+  readonly #checks: Checks
+  readonly #driver: Driver
+  readonly #status: Status
+  readonly #metrics: Metrics['envoy']
   readonly #shedding: RequestShedding
-  readonly #tracing: Tracing | undefined
+  readonly #settings: EnvoySettings
   #book: RuleBook | undefined
   /** Every call is an error. A server can send that there are no limits. */
   #hasNoLimits = true
   /** The mode of the node for all rules. */
   #mode: 'enforce' | 'shadow' | 'off' = 'enforce'
 
-  constructor(
-    node: CountingNode,
-    metrics: Metrics,
-    settings: EnvoySettings,
-    shedding: RequestShedding,
-    tracing?: Tracing,
-  ) {
-    this.#node = node
-    this.#metrics = metrics
-    this.#settings = settings
+  constructor({ checks, driver, status, metrics, shedding, settings }: EnvoyLimitsDependencies) {
+    this.#checks = checks
+    this.#driver = driver
+    this.#status = status
+    this.#metrics = metrics.envoy
     this.#shedding = shedding
-    this.#tracing = tracing
+    this.#settings = settings
   }
 
-  /**
-   * Without limits, every call would be an error. But a node that waits for those of a server must
-   * not be restarted.
-   */
   get isServing(): boolean {
-    const { areLimitsSent, HEALTHY_WITH_AT_LEAST_ONE_CONFIG_LOADED: needsLimits } = this.#settings
-    const isHealthy = this.#node.book.definitions.length > 0 || (areLimitsSent && !needsLimits)
-    return this.#node.readiness().ready && isHealthy === true
+    return isServingEnvoy(this.#status, this.#settings)
   }
 
   shouldRateLimit(
@@ -100,13 +99,14 @@ export class EnvoyLimits implements RateLimitService {
     if (this.#rejects(request, priority)) return OVERLOADED
     const checks = this.#prepare(request)
     if ('error' in checks) {
-      this.#metrics.gateways.countError()
+      this.#metrics.countError()
       return checks
     }
-    if (this.#shedding.active && checks.some((check) => this.#isShed(check))) return OVERLOADED
-    return checks.length === 1
-      ? this.#answer(request, checks, timeoutMs, priority)
-      : this.#node.atOnce(() => this.#answer(request, checks, timeoutMs, priority))
+    const items = checks.map((check) => this.#toItem(check, timeoutMs, priority))
+    const response = this.#checks.checkCall(items, (decisions, elapsedMs) =>
+      this.#conclude(request, checks, decisions, elapsedMs),
+    )
+    return response ?? OVERLOADED
   }
 
   /** Whether the node has no time for the call. If it has, the call counts for its tenant. */
@@ -117,13 +117,8 @@ export class EnvoyLimits implements RateLimitService {
     return shedding.rejectsOrCharges(priority, tenant, time)
   }
 
-  #isShed({ check, facts }: DescriptorCheck): boolean {
-    const subject = facts === undefined ? { rule: check?.rule ?? '' } : { facts }
-    return this.#shedding.rejectsByRule(this.#node.book, subject)
-  }
-
   #readBook(): void {
-    const { book } = this.#node
+    const { book } = this.#driver
     this.#book = book
     const isEmptied = this.#settings.areLimitsSent && book.definition.descriptorLimits !== undefined
     this.#hasNoLimits = book.definitions.length === 0 && !isEmptied
@@ -138,7 +133,7 @@ export class EnvoyLimits implements RateLimitService {
     if (descriptors.length === 0) {
       return { error: 'UNKNOWN', message: 'there are no descriptors: send at least one' }
     }
-    if (this.#node.book !== this.#book) this.#readBook()
+    if (this.#driver.book !== this.#book) this.#readBook()
     if (this.#hasNoLimits) return NO_LIMITS
     const level = this.#book && findDomain(this.#book.definition, domain)
     const checks: DescriptorCheck[] = []
@@ -173,71 +168,53 @@ export class EnvoyLimits implements RateLimitService {
     return { ...UNMATCHED, hits, isRefund, countsExcess, facts }
   }
 
-  #answer(
-    request: RateLimitRequest,
-    checks: readonly DescriptorCheck[],
-    timeoutMs: number | undefined,
-    priority: Priority,
-  ): RateLimitResponse | RateLimitError | Promise<RateLimitResponse | RateLimitError> {
-    const startMs = performance.now()
-    const tracing = this.#tracing
-    const decide = (check: DescriptorCheck) => this.#decide(check, timeoutMs, priority)
-    const decisions = checks.map(
-      tracing === undefined ? decide : (check) => tracing.traceCheck(() => decide(check)),
-    )
-    if (!decisions.some((decision) => decision instanceof Promise)) {
-      return this.#respond(request, checks, decisions as DescriptorDecision[], startMs, 'local')
-    }
-    return Promise.all(decisions).then((decided) =>
-      this.#respond(request, checks, decided, startMs, 'forwarded'),
-    )
-  }
-
-  #decide(
+  #toItem(
     { check, facts, hits, isRefund }: DescriptorCheck,
     timeoutMs: number | undefined,
     priority: Priority,
-  ): DescriptorDecision | Promise<DescriptorDecision> {
-    const { unobserved } = this.#node
+  ): CallItem {
     if (facts !== undefined) {
-      return isRefund
-        ? refundRules(this.#node, facts, hits)
-        : unobserved.checkRequest({ ...facts, timeoutMs, priority }, hits)
+      if (isRefund) return { refunds: this.#refundsOf(facts, hits) }
+      return { facts: Object.assign(facts, { timeoutMs, priority }), cost: hits }
     }
     if (check === undefined) return undefined
-    if (isRefund) return unobserved.adjust('refund', check)
+    if (isRefund) return { refunds: [check] }
     const { rule, key, cost, configured } = check
-    return unobserved.check({ rule, key, cost, configured, timeoutMs, priority })
+    return { rule, key, cost, configured, timeoutMs, priority }
   }
 
-  #respond(
+  /** One refund for each rule that counts the descriptor. */
+  #refundsOf(facts: RequestFacts, hits: number): RuleCheck[] {
+    const { descriptor } = facts
+    const { matched } = this.#driver.book.resolve(facts, this.#driver.timeMs())
+    return matched.map(({ rule, key }) => ({ rule: rule.name, key, cost: hits, descriptor }))
+  }
+
+  #conclude(
     request: RateLimitRequest,
     checks: readonly DescriptorCheck[],
     decisions: readonly DescriptorDecision[],
-    startMs: number,
-    path: 'local' | 'forwarded',
-  ): RateLimitResponse | RateLimitError {
+    elapsedMs: number,
+  ): CallOutcome<RateLimitResponse | RateLimitError> {
     const settings = this.#settings
-    const nowMs = this.#node.timeMs()
+    const nowMs = this.#driver.timeMs()
     const statuses = checks.map((check, index) =>
-      describeLimit(this.#node, check, decisions[index], settings.QUOTA_MODE, nowMs),
+      describeLimit(this.#status, check, decisions[index], settings.QUOTA_MODE, nowMs),
     )
     const isShadow = settings.SHADOW_MODE || this.#mode === 'shadow'
     const isRefused = !isShadow && isExceeded(checks, statuses, settings.QUOTA_MODE)
-    const elapsedMs = performance.now() - startMs
-    countDecisions(this.#metrics, checks, decisions, path, elapsedMs / SECOND_MS)
     countHits(this.#metrics, request.domain, checks, decisions)
-    this.#metrics.gateways.countCall(elapsedMs / SECOND_MS)
-    chargeExcess(this.#node, checks, decisions)
+    this.#metrics.countCall(elapsedMs / SECOND_MS)
+    chargeExcess(this.#driver, checks, decisions)
     const isUndone =
       isRefused && (settings.STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT ?? checks.some(isOfRulesFile))
-    reportDecisions(this.#node, checks, decisions, { isShadow, isUndone })
     const answered = isUndone
-      ? undoAdmissions(this.#node, checks, decisions, statuses, Math.round(elapsedMs))
+      ? undoAdmissions(this.#driver, checks, decisions, statuses, Math.round(elapsedMs))
       : statuses
     const isDescribed = settings.RESPONSE_DYNAMIC_METADATA === 'decision'
     const decision = describeDecisions(decisions, isDescribed)
-    return createResponse(settings, { request, checks, statuses: answered }, isRefused, decision)
+    const call = { request, checks, statuses: answered }
+    return { reply: createResponse(settings, call, isRefused, decision), isShadow, isUndone }
   }
 }
 
@@ -266,8 +243,6 @@ function withoutReplaced(checks: readonly DescriptorCheck[]): DescriptorCheck[] 
   })
 }
 
-/** Descriptors that the rules of a Weir rules file select and count. */
-
 /** What rules see of a descriptor. If a key is repeated, they see its first value. */
 export function factsOf(domain: string, { entries }: Descriptor): RequestFacts {
   const value = (name: string) => entries.find(({ key }) => key === name)?.value
@@ -280,17 +255,4 @@ function limitsOf({ requestsPerUnit, unit, unitMultiplier }: RequestedLimit): Li
   const periodMs = periodMsOf({ unit: unit as DescriptorUnit, unitMultiplier })
   const rate = renderRate({ count: requestsPerUnit, periodMs })
   return [{ rate, algorithm: 'fixed-window' }]
-}
-
-/** Gives hits back to all rules that count the descriptor. Returns the answer of the first. */
-function refundRules(
-  node: CountingNode,
-  facts: RequestFacts,
-  hits: number,
-): ReturnType<CountingNode['adjust']> | undefined {
-  const { descriptor } = facts
-  const [first] = node.book.resolve(facts, node.timeMs()).matched.map(({ rule, key }) => {
-    return node.adjust('refund', { rule: rule.name, key, cost: hits, descriptor })
-  })
-  return first
 }

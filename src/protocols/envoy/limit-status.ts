@@ -6,7 +6,7 @@ import {
   periodMsOf,
 } from '../../rules/envoy/descriptor-tree.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
-import type { CountingNode } from '../../runtime/node-api.ts'
+import type { Status } from '../../runtime/status/status.ts'
 import type { DescriptorDecision } from './decisions.ts'
 import type { DescriptorCheck } from './descriptor-check.ts'
 import { type DescriptorStatus, RATE_LIMIT_UNITS, type RateLimitUnit } from './protocol.ts'
@@ -19,7 +19,7 @@ const SECOND_MS = 1_000
 
 /** @param areAllQuotas Whether all limits are in quota mode. */
 export function describeLimit(
-  node: CountingNode,
+  rules: Pick<Status, 'rule'>,
   { counted, isUnlimited, countsExcess }: DescriptorCheck,
   decision: DescriptorDecision,
   areAllQuotas: boolean,
@@ -31,7 +31,7 @@ export function describeLimit(
   const isOver = !allowed || reason === 'shadow'
   const mode = counted?.mode ?? (reason === 'shadow' ? 'shadow' : 'enforce')
   const code = isOver ? codeOf(mode, areAllQuotas) : 'OK'
-  const limit = limitOf(node, decision, counted, nowMs)
+  const limit = limitOf(rules, decision, counted, nowMs)
   if (limit === undefined) {
     return reason === 'override' || reason === 'under_limit' ? UNLIMITED : { ...UNMATCHED, code }
   }
@@ -48,7 +48,7 @@ function codeOf(mode: CountedLimit['mode'], areAllQuotas: boolean): LimitStatus[
 
 /** The limit that an answer describes. It is not the configured one if the key has another now. */
 function limitOf(
-  node: CountingNode,
+  rules: Pick<Status, 'rule'>,
   { allowed, rule, limit, matched, limitIndex, resetMs, retryAfterMs }: RuleAnswer,
   counted: CountedLimit | undefined,
   nowMs: number,
@@ -57,7 +57,7 @@ function limitOf(
   const policy =
     counter === undefined
       ? undefined
-      : (matched?.limits ?? node.rule(counter)?.limits)?.[limitIndex]
+      : (matched?.limits ?? rules.rule(counter)?.limits)?.[limitIndex]
   if (policy === undefined) {
     // The key is blocked, unlimited or unknown.
     if (limit !== 0 || counted === undefined) return undefined

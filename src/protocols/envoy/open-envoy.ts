@@ -1,33 +1,24 @@
-import type { Tracing } from '../../telemetry/tracing/tracing.ts'
-import type { Draining } from '../http/draining.ts'
-import type { InternalErrorListener } from '../http/errors/error-handler.ts'
-import type { Listeners } from '../listeners.ts'
-import type { RateLimitService } from './protocol.ts'
-import type { QuotaService } from './quota-protocol.ts'
+import type { ProtocolDependencies, ProtocolServer } from '../protocol-server.ts'
+import type { Certificate } from '../server/auth/certificate.ts'
+import { EnvoyLimits } from './envoy-limits.ts'
+import { Quotas } from './quotas/quotas.ts'
+import { RateLimitServer } from './server/rate-limit-server.ts'
+import type { EnvoySettings } from './settings.ts'
 
-export interface EnvoyListenerDependencies {
-  readonly service: RateLimitService
-  /** Absent: the quota protocol is answered with UNIMPLEMENTED. */
-  readonly quotas?: QuotaService | undefined
-  readonly draining: Draining
-  readonly onInternalError: InternalErrorListener
-  /** Absent: nothing is traced. */
-  readonly tracing?: Tracing | undefined
-}
-
-/** Adds a listener for gateways to the node's others. Returns its URL. */
-export async function listenForEnvoy(
-  listeners: Listeners,
-  address: string,
-  { service, quotas, draining, onInternalError, tracing }: EnvoyListenerDependencies,
-): Promise<string> {
-  // Loaded on demand, because most nodes have no gateway.
-  const { RateLimitServer } = await import('./server/rate-limit-server.ts')
-  const isDraining = () => draining.active
-  const dependencies = { service, quotas, isDraining, onInternalError, tracing }
-  return listeners.listenWith(
-    'rls',
-    (certificate) => new RateLimitServer(dependencies, certificate),
-    address,
+/** Creates a server for Envoy's rate limit and quota protocols. It does not listen yet. */
+export function openEnvoy(
+  dependencies: ProtocolDependencies,
+  settings: EnvoySettings,
+  certificate: Certificate | undefined,
+): ProtocolServer {
+  const { checks, driver, status, metrics, shedding, quotaStreams } = dependencies
+  const { draining, onInternalError, tracing } = dependencies
+  const service = new EnvoyLimits({ checks, driver, status, metrics, shedding, settings })
+  const quotas = new Quotas(
+    { core: driver.core, driver, metrics: metrics.quotas, isShadow: settings.SHADOW_MODE },
+    quotaStreams,
   )
+  driver.onTick((nowMs) => quotas.tick(nowMs))
+  const isDraining = () => draining.active
+  return new RateLimitServer({ service, quotas, isDraining, onInternalError, tracing }, certificate)
 }

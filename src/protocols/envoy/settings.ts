@@ -1,4 +1,5 @@
 import { plainValue } from '../../base/options/option-text.ts'
+import type { Status } from '../../runtime/status/status.ts'
 
 /** The settings of envoyproxy/ratelimit that Weir knows, by the names of their variables. */
 export interface EnvoySettings {
@@ -59,6 +60,18 @@ export function readEnvoySettings(
     return [name, typeof fallback === 'string' ? readHeader(name, text) : readFlag(name, text)]
   })
   return Object.fromEntries(entries) as EnvoySettings
+}
+
+/**
+ * Whether a node wants calls. Without limits, every call would be an error. But a node that waits for
+ * the limits of a server must not be restarted.
+ */
+export function isServingEnvoy(
+  status: Pick<Status, 'book' | 'readiness'>,
+  { areLimitsSent, HEALTHY_WITH_AT_LEAST_ONE_CONFIG_LOADED: needsLimits }: EnvoySettings,
+): boolean {
+  const isHealthy = status.book.definitions.length > 0 || (areLimitsSent === true && !needsLimits)
+  return status.readiness().ready && isHealthy
 }
 
 /** The settings for loading the configuration. */

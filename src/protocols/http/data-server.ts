@@ -3,7 +3,6 @@ import type { AdaptiveLimits } from '../../control/adaptive/adaptive-limits.ts'
 import type { KeyAllotments } from '../../insight/allotments/key-allotments.ts'
 import type { KeyInsight } from '../../insight/keys/key-insight.ts'
 import type { HeaderFamily } from '../../rules/definition.ts'
-import { Checks } from '../../runtime/checks/checks.ts'
 import type { RequestOutcome, Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
 import { createClientAddressReader } from '../server/auth/client-address.ts'
@@ -46,10 +45,9 @@ export function buildDataServer(
   },
   options: DataServerOptions,
 ): HttpServer {
-  const { node, metrics, tracing, openings, shedding, adaptiveLimits } = dependencies
+  const { checks, status, tracing, openings, shedding, adaptiveLimits } = dependencies
   const { trustedProxies = LOOPBACK_NETWORKS, certificate, sharesDoors } = options
-  const checks = new Checks(node, metrics, tracing, shedding)
-  const headers = new RateLimitHeaders(node, options.headers ?? 'draft-11')
+  const headers = new RateLimitHeaders(status, options.headers ?? 'draft-11')
   const isTrustedProxy = createProxyMatcher(trustedProxies)
   const clientAddress = createClientAddressReader({
     isTrustedProxy,
@@ -61,7 +59,7 @@ export function buildDataServer(
     (app) => {
       if (tracing !== undefined) traceRoutes(app, tracing)
       addScope(app, addCheckRoute, {
-        node,
+        status,
         checks,
         headers,
         keyRefusals: dependencies.keyInsight?.keyRefusals,

@@ -11,7 +11,8 @@ import Fastify, {
   type FastifyServerOptions,
 } from 'fastify'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
-import type { RunningNode } from '../../runtime/node-api.ts'
+import type { Checks } from '../../runtime/checks/checks.ts'
+import type { Status } from '../../runtime/status/status.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
@@ -41,13 +42,14 @@ import { addHealthRoutes } from './routes/health.ts'
 import { VALIDATOR_OPTIONS } from './validator-options.ts'
 
 export interface HttpServerDependencies {
-  readonly node: RunningNode
+  readonly checks: Checks
+  readonly status: Status
   readonly metrics: Metrics
   /** Shared by all servers of a node. */
   readonly draining: Draining
   readonly openings: Openings
-  /** What answers gateways that use Envoy's rate limit protocol. */
-  readonly gateways: { readonly isServing: boolean }
+  /** Whether the node wants calls of Envoy. */
+  readonly isServingEnvoy: () => boolean
   /** Shared by all data servers of a node. */
   readonly shedding: Shedding
   readonly onInternalError: InternalErrorListener

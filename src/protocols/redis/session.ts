@@ -6,7 +6,7 @@ import type {
   CommandDefinition,
 } from './commands/command-definition.ts'
 import { findCommand, findMistake } from './commands/command-table.ts'
-import { THROTTLE, type Throttle } from './commands/throttle.ts'
+import { OVERLOADED, THROTTLE, type Throttle } from './commands/throttle.ts'
 import { CommandParser } from './protocol/command-parser.ts'
 import { arrayHeader, error, OK, status } from './protocol/reply.ts'
 import { TRANSACTION_BYTES_MAX } from './resource-limits.ts'
@@ -18,9 +18,6 @@ export interface SessionContext extends CommandContext {
 /** A reply, or the check that it depends on. */
 export type RedisReply = string | RuleCheck
 
-const OVERLOADED = error(
-  'BUSY this node receives more commands than it can answer in time: retry in 1 s',
-)
 const NO_HTTP = error('ERR this address is for Redis clients, not for HTTP: that is --listen')
 /** The words with which requests of browsers and their lines begin. */
 const HTTP_WORDS = ['POST', 'HOST:']

@@ -1,6 +1,10 @@
 import type { Rejection } from '../../core/limiter/check.ts'
+import { applyShadowMode } from '../../rules/evaluation/multi-rule-check.ts'
 import type { RuledCheck } from '../../rules/evaluation/priority-by-rules.ts'
+import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
+import type { Priority } from '../../rules/priority.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
+import { uncountedAnswer } from './rule-evaluator.ts'
 
 /** How long a client waits after an overloaded node has rejected its request. */
 export const OVERLOADED_RETRY_AFTER_S = 1
@@ -9,12 +13,37 @@ export const OVERLOADED_RETRY_AFTER_S = 1
 export interface CheckShedding {
   /** False while the node is in time. Then it rejects nothing. */
   readonly active: boolean
-  /** Whether the rules of the check have a priority that is rejected now. Counts the rejection. */
-  rejectsByRule(book: RuleBook, check: RuledCheck): boolean
+  /** Whether checks of this priority are rejected now. Counts the rejection. */
+  rejects(priority: Priority): boolean
 }
 
 export const OVERLOADED_REJECTION: Rejection = {
   type: 'rejected',
   code: 'overloaded',
   detail: `This node receives more requests than it can answer in time: retry in ${OVERLOADED_RETRY_AFTER_S} s.`,
+}
+
+/**
+ * The same as a refusal, for callers in the node's own process. A check passes if none of its rules
+ * is enforced. `node`: the name of this node.
+ */
+export function overloadedAnswer(node: string, book: RuleBook, check: RuledCheck): RuleAnswer {
+  // The time only determines which limits apply, and not which rules.
+  const rules =
+    'facts' in check
+      ? book.resolve(check.facts, 0).matched.map(({ rule }) => rule)
+      : book.definitions.filter(({ name }) => name === check.rule)
+  const enforced = rules.find(({ mode }) => mode === 'enforce')
+  const waitMs = OVERLOADED_RETRY_AFTER_S * 1_000
+  const refusal = Object.assign(
+    uncountedAnswer(node, (enforced ?? rules[0])?.name ?? '', 'overloaded'),
+    {
+      allowed: false,
+      limit: 0,
+      remaining: 0,
+      retryAfterMs: waitMs,
+      resetMs: waitMs,
+    },
+  )
+  return enforced === undefined ? applyShadowMode(refusal) : refusal
 }

@@ -1,7 +1,7 @@
 import type { Adjustment, Answer, HashedCheckRequest, Rejection } from '../../core/limiter/check.ts'
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
-import type { Node } from '../../core/node/node.ts'
+import type { Driver } from '../driver.ts'
 
 /** Checks and adjusts keys that are given by their hashes, under all rules of the core. */
 export interface HashedLimiterBackend {
@@ -16,16 +16,13 @@ export interface HashedLimiterBackend {
   nowMs(): number
 }
 
-export function createHashedBackend(
-  { limiter }: Node,
-  execute: HashedLimiterBackend['execute'],
-  nowMs: () => number,
-): HashedLimiterBackend {
+export function createHashedBackend(driver: Driver): HashedLimiterBackend {
+  const { limiter } = driver.core
   return {
     rule: (name) => limiter.rule(name)?.rule,
     nameWith: (rule, limits) => limiter.ruleWithLimits(rule, limits)?.rule.name,
     hash: (rule, key) => limiter.rule(rule)?.hash(key),
-    execute,
-    nowMs,
+    execute: (action, request) => driver.execute(action, request),
+    nowMs: () => driver.timeMs(),
   }
 }

@@ -1,14 +1,9 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
-import {
-  ruleNotLoadedRejection,
-  unknownRuleRejection,
-  validateAdjustment,
-} from '../../core/limiter/check-validation.ts'
+import { validateAdjustment } from '../../core/limiter/check-validation.ts'
 import { ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
 import { ruleNameOf } from '../../rules/counter-name.ts'
 import type { LimitSet } from '../../rules/definition.ts'
-import type { CheckObserver, ObservedCheck } from '../../rules/evaluation/check-observer.ts'
 import { DenyActions, type ResetCounter } from '../../rules/evaluation/deny-actions.ts'
 import {
   applyShadowMode,
@@ -36,6 +31,7 @@ import type {
   Settled,
   SettledReservation,
 } from './reservations.ts'
+import { unknownRule } from './unknown-rule.ts'
 
 export interface RuleEvaluatorDependencies {
   readonly book: RuleBook
@@ -48,14 +44,9 @@ export interface RuleEvaluatorDependencies {
   readonly nowMs: () => number
   /** See `DenyActions`. */
   readonly resets?: ResetCounter
-  /** Default: nobody needs to know the keys. */
-  readonly observer?: CheckObserver | undefined
 }
 
 const noDescriptor = (): undefined => undefined
-
-/** The caller of a check handles its errors. Without a second handler they would end the process. */
-const leaveToCaller = (): undefined => undefined
 
 /**
  * For a block without an end: when to ask again. Clients repeat a request as soon as the answer
@@ -69,7 +60,7 @@ const BLOCKED_RETRY_MS = 3_600_000
  * applies shadow mode and deny actions.
  */
 export class RuleEvaluator {
-  readonly #book: RuleBook
+  readonly book: RuleBook
   /** For rules without tiers, overrides, shadow mode or deny actions. */
   readonly #plainBackend: LimiterBackend
   readonly #backend: LimiterBackend
@@ -77,19 +68,17 @@ export class RuleEvaluator {
   readonly #areRulesDiffering: () => boolean
   readonly #nodeName: string
   readonly #nowMs: () => number
-  readonly #observer: CheckObserver | undefined
 
   constructor(dependencies: RuleEvaluatorDependencies) {
     const { book, backend, validate, nodeName, nowMs } = dependencies
     this.#areRulesDiffering = dependencies.areRulesDiffering ?? (() => false)
-    this.#book = book
+    this.book = book
     this.#plainBackend = backend
     const inRegions = new RegionLimits(backend, book.regionCounters, validate)
     this.#backend = new DenyActions(inRegions, book.consequences, dependencies.resets)
     this.#validateRequest = (request) => inRegions.validate(request)
     this.#nodeName = nodeName
     this.#nowMs = nowMs
-    this.#observer = dependencies.observer
   }
 
   /** See `RunningNode.check`. */
@@ -97,14 +86,13 @@ export class RuleEvaluator {
     const simpleCost = this.#simpleCost(check)
     if (simpleCost !== undefined) {
       const request = withDefaultCost(check, simpleCost)
-      const result = this.#refuseExcess(check, this.#plainBackend.check(request))
-      return this.#report(result, check, request.cost)
+      return this.#refuseExcess(check, this.#plainBackend.check(request))
     }
     const decide = (request: CheckRequest) => this.#backend.check(request)
-    const result = this.#book.hasCanaries
+    const result = this.book.hasCanaries
       ? observeGroups(() => this.#runOne(check, decide))
       : this.#runOne(check, decide)
-    return this.#report(this.#refuseExcess(check, result), check, check.cost)
+    return this.#refuseExcess(check, result)
   }
 
   /** Gateways get a refusal if they ask for more than a limit ever admits. */
@@ -114,33 +102,16 @@ export class RuleEvaluator {
   ): Result | RuleAnswer {
     if (configured === undefined || result instanceof Promise) return result
     if (result.type !== 'rejected' || result.code !== 'invalid_cost') return result
-    const matched = this.#book.named(rule, key, noDescriptor, this.#nowMs(), undefined, {
+    const matched = this.book.named(rule, key, noDescriptor, this.#nowMs(), undefined, {
       configured,
     })
-    const refusal = Object.assign(this.#uncountedAnswer(rule, 'over_limit'), {
+    const refusal = Object.assign(uncountedAnswer(this.#nodeName, rule, 'over_limit'), {
       allowed: false,
       limit: matched === undefined ? 0 : smallestBurst(matched),
       remaining: 0,
       matched,
     })
     return matched?.rule.mode === 'shadow' ? applyShadowMode(refusal) : refusal
-  }
-
-  /** Shows the answer to the observer. */
-  #report<Result extends RuleAnswer | Rejection, Later extends RuleAnswer | Rejection>(
-    result: Result | Promise<Later>,
-    check: ObservedCheck,
-    cost: number | undefined,
-  ): Result | Promise<Later> {
-    const observer = this.#observer
-    if (observer === undefined) return result
-    if (result instanceof Promise) {
-      const report = (answer: Later) => {
-        if (answer.type === 'answer') observer.observe(answer, check, cost)
-      }
-      void result.then(report, leaveToCaller)
-    } else if (result.type === 'answer') observer.observe(result, check, cost)
-    return result
   }
 
   /** See `RunningNode.mistake`. */
@@ -170,7 +141,6 @@ export class RuleEvaluator {
     const prepared = this.#prepareNamed(check)
     if (prepared.type === 'rejected') return prepared
     if (prepared.type === 'answered') {
-      void this.#report(prepared.answer, check, check.cost)
       return { type: 'reserved', answer: prepared.answer, expiresInMs: 0 }
     }
     const startMs = performance.now()
@@ -180,7 +150,6 @@ export class RuleEvaluator {
     const result = await take(prepared.request, this.#backend, source)
     if (result.type === 'rejected') return toRuleAnswer(result, prepared.matched) as Rejection
     const answer = toRuleAnswer(result.answer, prepared.matched) as RuleAnswer
-    void this.#report(answer, check, check.cost)
     return { ...result, answer: reportToGroups(answer, startMs) }
   }
 
@@ -198,7 +167,7 @@ export class RuleEvaluator {
     const name = ruleNameOf(rule)
     const ofRequest = source?.isFromRequest ? limits : undefined
     const matched =
-      source && this.#book.named(name, source.key, noDescriptor, this.#nowMs(), ofRequest, source)
+      source && this.book.named(name, source.key, noDescriptor, this.#nowMs(), ofRequest, source)
     return matched && this.#prepare(matched, 0, {})
   }
 
@@ -216,7 +185,7 @@ export class RuleEvaluator {
     if (prepared.type === 'answered') return { type: 'settled', again, answer: prepared.answer }
     const { request, matched } = prepared
     const isPresent = ruleOfLimitsName(rule) === request.rule
-    const mayBeBlocked = this.#book.consequences.get(request.rule)?.block !== undefined
+    const mayBeBlocked = this.book.consequences.get(request.rule)?.block !== undefined
     const state = isPresent && !mayBeBlocked ? answer : await this.#backend.check(request)
     const described = toRuleAnswer(state.type === 'rejected' ? answer : state, matched)
     return { type: 'settled', again, answer: described as RuleAnswer }
@@ -227,11 +196,11 @@ export class RuleEvaluator {
     facts: RequestFacts,
     cost: number | undefined,
   ): RuleAnswer | Rejection | Promise<RuleAnswer | Rejection> {
-    const limits = this.#book.readLimits(undefined, facts.limits)
+    const limits = this.book.readLimits(undefined, facts.limits)
     if (isRejection(limits)) return limits
-    const { matched, missing } = this.#book.resolve(facts, this.#nowMs(), limits)
+    const { matched, missing } = this.book.resolve(facts, this.#nowMs(), limits)
     if (matched.length + missing.length === 0) {
-      return this.#report(this.#uncountedAnswer('', 'no_rule'), facts, cost)
+      return uncountedAnswer(this.#nodeName, '', 'no_rule')
     }
     // With several rules, a slot of one would be lost if another refuses.
     const isOneRule = matched.length + missing.length === 1
@@ -242,14 +211,13 @@ export class RuleEvaluator {
       ),
       ...matched.map((one) => this.#prepare(one, cost, modifiers)),
     ]
-    const result = this.#book.hasCanaries
+    return this.book.hasCanaries
       ? observeGroups(() => checkAllRules(this.#backend, checks, this.#nowMs))
       : checkAllRules(this.#backend, checks, this.#nowMs)
-    return this.#report(result, facts, cost)
   }
 
   #simpleCost({ rule, limits, configured }: ConfiguredCheck): number | undefined {
-    return limits === undefined && !configured ? this.#book.simpleCost(rule) : undefined
+    return limits === undefined && !configured ? this.book.simpleCost(rule) : undefined
   }
 
   #runOne(
@@ -269,11 +237,11 @@ export class RuleEvaluator {
   /** Prepares a check that names its rule and key. */
   #prepareNamed(check: ConfiguredCheck): PreparedCheck | Rejection {
     const { rule, key, cost, descriptor = noDescriptor, limits: requestLimits, configured } = check
-    const limits = this.#book.readLimits(rule, requestLimits)
+    const limits = this.book.readLimits(rule, requestLimits)
     if (isRejection(limits)) return limits
     const known = configured === undefined ? undefined : { configured }
-    const matched = this.#book.named(rule, key, descriptor, this.#nowMs(), limits, known)
-    if (matched === undefined) return this.unknownRuleRejection(rule)
+    const matched = this.book.named(rule, key, descriptor, this.#nowMs(), limits, known)
+    if (matched === undefined) return unknownRule(rule, this.book, this.#areRulesDiffering())
     const prepared = this.#prepare(matched, cost, check)
     if (prepared.type === 'counted') return prepared
     return validateAdjustment({ rule, key, cost: cost ?? matched.rule.cost }) ?? prepared
@@ -305,14 +273,14 @@ export class RuleEvaluator {
     const { rule, override } = matched
     const limited = override === undefined ? 'under_limit' : 'override'
     const reason = rule.mode === 'off' ? 'no_rule' : limited
-    return Object.assign(this.#uncountedAnswer(rule.name, reason), { matched })
+    return Object.assign(uncountedAnswer(this.#nodeName, rule.name, reason), { matched })
   }
 
   #blockedAnswer(matched: Matched): RuleAnswer {
     const { rule, override } = matched
     const expiresMs = override?.expiresMs
     const waitMs = expiresMs === undefined ? BLOCKED_RETRY_MS : Math.ceil(expiresMs - this.#nowMs())
-    const refusal = Object.assign(this.#uncountedAnswer(rule.name, 'blocked'), {
+    const refusal = Object.assign(uncountedAnswer(this.#nodeName, rule.name, 'blocked'), {
       allowed: false,
       limit: 0,
       remaining: 0,
@@ -324,35 +292,30 @@ export class RuleEvaluator {
   }
 
   #missingKeyAnswer({ rule, missing }: MissingKey): RuleAnswer {
-    const uncounted = this.#uncountedAnswer(rule.name, 'key_missing')
+    const uncounted = uncountedAnswer(this.#nodeName, rule.name, 'key_missing')
     const refusal = Object.assign(uncounted, { allowed: false, remaining: 0, missing })
     return rule.mode === 'shadow' ? applyShadowMode(refusal) : refusal
   }
+}
 
-  #uncountedAnswer(rule: string, reason: AnswerReason): RuleAnswer {
-    return {
-      type: 'answer',
-      allowed: true,
-      rule,
-      limit: COUNT_MAX,
-      remaining: COUNT_MAX,
-      retryAfterMs: 0,
-      resetMs: 0,
-      reason,
-      decidedBy: 'local',
-      consistency: 'exact',
-      overshootBound: 0,
-      weight: 1,
-      owner: this.#nodeName,
-      node: this.#nodeName,
-      limitIndex: 0,
-    }
-  }
-
-  unknownRuleRejection(rule: string): Rejection {
-    if (this.#areRulesDiffering()) return ruleNotLoadedRejection(rule)
-    const known = this.#book.definitions.map(({ name }) => name)
-    return unknownRuleRejection(rule, known)
+/** An admission for which nothing was counted. `node`: the name of this node. */
+export function uncountedAnswer(node: string, rule: string, reason: AnswerReason): RuleAnswer {
+  return {
+    type: 'answer',
+    allowed: true,
+    rule,
+    limit: COUNT_MAX,
+    remaining: COUNT_MAX,
+    retryAfterMs: 0,
+    resetMs: 0,
+    reason,
+    decidedBy: 'local',
+    consistency: 'exact',
+    overshootBound: 0,
+    weight: 1,
+    owner: node,
+    node,
+    limitIndex: 0,
   }
 }
 

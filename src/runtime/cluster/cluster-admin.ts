@@ -1,8 +1,8 @@
+import type { Logger } from 'pino'
 import type { Membership } from '../../../cluster/membership/membership.ts'
 import type { MemberRecord } from '../../../cluster/message.ts'
 import type { Discovery } from '../../../cluster/transport.ts'
-
-/** Commands of an operator about the members of the cluster, and their results. */
+import type { Driver } from '../driver.ts'
 
 /** Stable codes, listed in docs/reference/errors.md. */
 export type RefusedOrderCode =
@@ -32,8 +32,38 @@ export interface Joined {
   readonly address: string
 }
 
+/** Carries out the commands of an operator about the members of the cluster. */
+export class ClusterAdmin {
+  readonly #driver: Driver
+  readonly #discovery: Discovery | undefined
+  readonly #log: Logger
+
+  /** `discovery`: undefined if the node has no cluster. */
+  constructor(driver: Driver, discovery: Discovery | undefined, log: Logger) {
+    this.#driver = driver
+    this.#discovery = discovery
+    this.#log = log
+  }
+
+  forget(member: string): Forgotten | RefusedOrder {
+    const driver = this.#driver
+    const outcome = forgetMember(driver.core.replica.membership, member, driver.timeMs())
+    if (outcome.type === 'forgotten') {
+      this.#log.warn({ event: 'member_dismissed', id: outcome.id, name: outcome.name })
+      driver.flushSoon()
+    }
+    return outcome
+  }
+
+  join(address: string): Joined | RefusedOrder {
+    const outcome = addSeed(this.#discovery, address)
+    if (outcome.type === 'joined') this.#log.info({ event: 'seed_added', address })
+    return outcome
+  }
+}
+
 /** Removes a dead member; see `Membership.forceLeave`. `idOrName` may be a name if it is unique. */
-export function forgetMember(
+function forgetMember(
   membership: Membership,
   idOrName: string,
   nowMs: number,
@@ -84,7 +114,7 @@ function unknownMemberDetail({ records, self }: Membership, idOrName: string): s
 }
 
 /** Adds an address at which this node looks for members. */
-export function addSeed(discovery: Discovery | undefined, address: string): Joined | RefusedOrder {
+function addSeed(discovery: Discovery | undefined, address: string): Joined | RefusedOrder {
   if (discovery === undefined) {
     return adminError('not_clustered', 'this node is alone by configuration: give it --peer-listen')
   }

@@ -46,11 +46,14 @@ export interface LimiterResult {
   readonly settle?: ((cost: number) => Promise<unknown>) | undefined
 }
 
-/** Both methods throw a WeirRequestError for an invalid check, directly or through the promise. */
+/**
+ * Both methods throw a WeirRequestError for an invalid check, directly or through the promise.
+ * `traceparent`: the header of the request. A node in this process continues its trace.
+ */
 export interface LimiterAdapter {
-  check(check: Check): LimiterResult | Promise<LimiterResult>
+  check(check: Check, traceparent?: string): LimiterResult | Promise<LimiterResult>
   /** Like `check`, for a cost that is corrected later. */
-  reserve(check: Check): Promise<LimiterResult>
+  reserve(check: Check, traceparent?: string): Promise<LimiterResult>
 }
 
 export interface AdapterOptions {
@@ -105,12 +108,15 @@ function createNodeAdapter(
     }
   }
   return {
-    check(check) {
-      const result = node.check(toRuleCheck(check, priority))
+    check(check, traceparent) {
+      const result = node.check(toRuleCheck(check, priority, traceparent))
       return result instanceof Promise ? result.then(toLimiterResult) : toLimiterResult(result)
     },
-    async reserve(check) {
-      const result = await node.reserve?.(toRuleCheck(check, priority), RESERVATION_MS_MAX)
+    async reserve(check, traceparent) {
+      const result = await node.reserve?.(
+        toRuleCheck(check, priority, traceparent),
+        RESERVATION_MS_MAX,
+      )
       if (result === undefined) throw missingMethod('node')
       if (result.type === 'rejected') return toLimiterResult(result)
       const { answer, id } = result
@@ -124,12 +130,16 @@ function createNodeAdapter(
 }
 
 /** Converts a check for a node in this process. */
-function toRuleCheck(check: Check, priority: Priority | undefined): RuleCheck {
+function toRuleCheck(
+  check: Check,
+  priority: Priority | undefined,
+  traceparent: string | undefined,
+): RuleCheck {
   const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = check
-  if (descriptors === undefined && priority === undefined) return check
+  if ((descriptors ?? priority ?? traceparent) === undefined) return check
   const values = new Map(Object.entries(descriptors ?? {}))
   const descriptor = (name: string) => values.get(name)
-  return { rule, key, cost, descriptor, limits, compare, maxWaitMs, priority }
+  return { rule, key, cost, descriptor, limits, compare, maxWaitMs, priority, traceparent }
 }
 
 function fromClientAnswer(

@@ -1,3 +1,4 @@
+import type { IncomingHttpHeaders } from 'node:http'
 import { deniedCheckProblem } from '../../protocols/http/errors/denial-problem.ts'
 import { type Problem, problem } from '../../protocols/server/problem.ts'
 import type { OtherDecision } from '../../rules/evaluation/rule-answer.ts'
@@ -102,10 +103,11 @@ export class RateLimitGuard<Request extends object> {
   check(request: Request, prepared: Check | GuardResult): Awaitable<GuardResult> {
     if ('allowed' in prepared) return prepared
     const { maxWaitMs, maxWaiting = WAITING_DEFAULT } = this.#options
+    const traceparent = traceparentOf(request)
     const ask = () =>
       maxWaitMs === undefined
-        ? this.#ask(prepared)
-        : this.#wait(prepared, this.#waiting < maxWaiting ? maxWaitMs : 0)
+        ? this.#ask(prepared, traceparent)
+        : this.#wait(prepared, traceparent, this.#waiting < maxWaiting ? maxWaitMs : 0)
     return whenKnown(whenKnown(this.#limiterState.settlements.ofKey(prepared), ask), (result) =>
       this.#toGuardResult(request, prepared, result),
     )
@@ -117,19 +119,30 @@ export class RateLimitGuard<Request extends object> {
     if (isAdaptive) this.#loadReporter.measure(response)
   }
 
-  #ask(check: Check, maxWaitMs?: number): Awaitable<LimiterResult> {
+  #ask(
+    check: Check,
+    traceparent: string | undefined,
+    maxWaitMs?: number,
+  ): Awaitable<LimiterResult> {
     const { count = 'all' } = this.#options
     // With the option `count`, the check is a reservation, which cannot get a slot. `waitForSlot`
     // repeats it when the limit has room.
-    if (count !== 'all') return this.#limiter.reserve(check)
-    return this.#limiter.check(maxWaitMs === undefined ? check : { ...check, maxWaitMs })
+    if (count !== 'all') return this.#limiter.reserve(check, traceparent)
+    return this.#limiter.check(
+      maxWaitMs === undefined ? check : { ...check, maxWaitMs },
+      traceparent,
+    )
   }
 
-  async #wait(check: Check, maxWaitMs: number): Promise<LimiterResult> {
+  async #wait(
+    check: Check,
+    traceparent: string | undefined,
+    maxWaitMs: number,
+  ): Promise<LimiterResult> {
     const waiting = maxWaitMs > 0 ? 1 : 0
     this.#waiting += waiting
     try {
-      const ask = (leftMs: number) => this.#ask(check, leftMs)
+      const ask = (leftMs: number) => this.#ask(check, traceparent, leftMs)
       return await waitForSlot({ maxWaitMs, ask, answerOf: ({ answer }) => answer })
     } finally {
       this.#waiting -= waiting
@@ -206,6 +219,14 @@ const answersByRequest = new WeakMap<object, LimitAnswer>()
  */
 export function answerOf(request: object): LimitAnswer | undefined {
   return answersByRequest.get(request)
+}
+
+function traceparentOf({
+  headers,
+}: {
+  readonly headers?: IncomingHttpHeaders
+}): string | undefined {
+  return typeof headers?.traceparent === 'string' ? headers.traceparent : undefined
 }
 
 function denialProblem(answer: LimitAnswer, policy: string): Problem {

@@ -6,16 +6,15 @@ interface AdaptiveFigures {
   readonly wantedPercent: number
 }
 
-/** How much of each adaptive limit applies. It is read when it is collected. */
-export class AdaptiveMetrics {
-  source: () => readonly AdaptiveFigures[] = () => []
-
-  constructor(registry: MetricRegistry) {
-    registry.collectGauge('rate_limiter_adaptive_ratio', ['rule', 'mode'], (gauge) => {
-      for (const { rule, percent, wantedPercent } of this.source()) {
-        gauge.set({ rule, mode: 'applied' }, percent / 100)
-        gauge.set({ rule, mode: 'wanted' }, wantedPercent / 100)
-      }
-    })
-  }
+/** How much of each adaptive limit applies. `source` is read when the metrics are collected. */
+export function registerAdaptiveMetrics(
+  registry: MetricRegistry,
+  source: () => readonly AdaptiveFigures[],
+): void {
+  registry.collectGauge('rate_limiter_adaptive_ratio', ['rule', 'mode'], (gauge) => {
+    for (const { rule, percent, wantedPercent } of source()) {
+      gauge.set({ rule, mode: 'applied' }, percent / 100)
+      gauge.set({ rule, mode: 'wanted' }, wantedPercent / 100)
+    }
+  })
 }

@@ -115,13 +115,14 @@ export class CheckCounters {
   /** Requests that match no rule, and checks of rules that do not exist. */
   noRuleChecks = 0
   unknownRuleChecks = 0
-  /** See `GaugeSource.isRemote`. */
-  isRemote: ((name: string) => boolean) | undefined
+  /** Whether the member with this name is in another region. Undefined if this node has no region. */
+  readonly isRemote: ((name: string) => boolean) | undefined
   /** For the live page. Monitoring systems compute the same from the counters. */
   readonly recentAnswers = new RecentAnswers()
   readonly #latency: Record<RequestStrategy, Record<DecisionPath, Observations>>
 
-  constructor(rules: CountedRules, latency: Histogram) {
+  constructor(rules: CountedRules, latency: Histogram, isRemote?: (name: string) => boolean) {
+    this.isRemote = isRemote
     this.setRules(rules)
     const active = new Set<RequestStrategy>(['mixed'])
     for (const { strategies } of this.#rules.values()) {
@@ -183,14 +184,11 @@ export class CheckCounters {
     return counters?.strategy ?? 'none'
   }
 
-  /** Counts a check whose rule and strategy are known. */
-  countCheck(rule: string, strategy: Strategy, answer: CheckOutcome): Strategy {
-    this.#countRecent(answer)
-    const counters = this.#rules.get(rule)?.forStrategy(strategy)
-    this.#countInexact(rule, answer)
-    if (counters !== undefined) countAnswer(answer, counters)
-    else if (answer.reason === 'no_rule') this.noRuleChecks++
-    return strategy
+  /** Counts a check to which no limit applies, and for which no rule was asked. */
+  countUnlimited(): Strategy {
+    this.recentAnswers.present.answers++
+    this.noRuleChecks++
+    return 'none'
   }
 
   /** All unknown rules share one series, so that callers cannot create labels. */
@@ -206,8 +204,7 @@ export class CheckCounters {
     if (counters !== undefined) counters.adjustments[label]++
   }
 
-  /** Only answers that the cluster has decided say how exact they are. */
-  #countRecent({ allowed, consistency = 'exact', overshootBound = 0 }: CheckOutcome): void {
+  #countRecent({ allowed, consistency, overshootBound }: RuleAnswer): void {
     const { present } = this.recentAnswers
     present.answers++
     if (!allowed) present.refused++
@@ -226,7 +223,7 @@ export class CheckCounters {
     }
   }
 
-  #countInexact(rule: string, { consistency = 'exact', overshootBound = 0 }: CheckOutcome): void {
+  #countInexact(rule: string, { consistency, overshootBound }: RuleAnswer): void {
     if (consistency !== 'exact') this.#rules.get(rule)?.countInexact(consistency, overshootBound)
   }
 
@@ -244,11 +241,8 @@ export class CheckCounters {
   }
 }
 
-export type CheckOutcome = Pick<RuleAnswer, 'allowed' | 'reason'> &
-  Partial<Pick<RuleAnswer, 'consistency' | 'overshootBound'>>
-
 function countAnswer(
-  { allowed, reason }: CheckOutcome,
+  { allowed, reason }: RuleAnswer,
   counters: StrategyCounters | undefined,
 ): void {
   if (counters === undefined) return

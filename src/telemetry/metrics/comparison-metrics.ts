@@ -12,20 +12,21 @@ const LABELS: Readonly<Record<Pair, { readonly weir: string; readonly other: str
   onlyOtherDenies: { weir: 'allowed', other: 'denied' },
 }
 
-/** The decisions of this node beside those of another limiter. They are read when collected. */
-export class ComparisonMetrics {
-  /** The counts of each rule since the start. */
-  source: () => ReadonlyMap<string, Readonly<PairCounts>> = () => new Map()
-
-  constructor(registry: MetricRegistry) {
-    registry.collectCounter(
-      'rate_limiter_comparisons_total',
-      ['weir', 'other', 'rule'],
-      (counter) => {
-        for (const [rule, counts] of this.source()) {
-          for (const pair of PAIRS) counter.inc({ ...LABELS[pair], rule }, counts[pair])
-        }
-      },
-    )
-  }
+/**
+ * The decisions of this node beside those of another limiter. `source` has the counts of each rule
+ * since the start, and is read when the metrics are collected.
+ */
+export function registerComparisonMetrics(
+  registry: MetricRegistry,
+  source: () => ReadonlyMap<string, Readonly<PairCounts>>,
+): void {
+  registry.collectCounter(
+    'rate_limiter_comparisons_total',
+    ['weir', 'other', 'rule'],
+    (counter) => {
+      for (const [rule, counts] of source()) {
+        for (const pair of PAIRS) counter.inc({ ...LABELS[pair], rule }, counts[pair])
+      }
+    },
+  )
 }

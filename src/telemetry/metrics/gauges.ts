@@ -29,22 +29,14 @@ export interface GaugeSource {
   members(): readonly MemberVersion[]
   /** The allotments that this node holds, and the keys of which it has granted allotments. */
   allotments(): { readonly held: number; readonly keys: number }
-  /** Whether the member with this name is in another region. Absent if this node has no region. */
-  readonly isRemote?: ((name: string) => boolean) | undefined
 }
 
 type ReadGauge = (gauge: Gauge, source: GaugeSource) => void
 
 /** Registers gauges that `source` fills when they are collected. */
-export function registerGauges(
-  source: () => GaugeSource | undefined,
-  registry: MetricRegistry,
-): void {
+export function registerGauges(registry: MetricRegistry, source: GaugeSource): void {
   const add = (name: MetricName, labelNames: string[], read: ReadGauge) => {
-    registry.collectGauge(name, labelNames, (gauge) => {
-      const values = source()
-      if (values !== undefined) read(gauge, values)
-    })
+    registry.collectGauge(name, labelNames, (gauge) => read(gauge, source))
   }
   add('rate_limiter_keys', [], (keys, values) => keys.set(values.keyCount()))
   add('rate_limiter_used_ratio', ['rule'], (ratios, values) => {

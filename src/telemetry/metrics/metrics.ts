@@ -1,19 +1,16 @@
 import { type Counter, Registry } from 'prom-client'
 import type { FallbackReason, ForwardResult } from '../../../cluster/event.ts'
 import type { MalformedReason } from '../../../cluster/wire/message-codec.ts'
-import { AdaptiveMetrics } from './adaptive-metrics.ts'
+import { EVENT_TYPES, type EventType } from '../timeline/timeline-event.ts'
 import { CheckCounters, type CountedRules } from './check-counters.ts'
 import { registerCheckMetrics } from './check-metrics.ts'
-import { ComparisonMetrics } from './comparison-metrics.ts'
 import { ConfigMetrics, type ReloadResult } from './config-metrics.ts'
 import { EnvoyMetrics } from './envoy-metrics.ts'
-import { type GaugeSource, registerGauges } from './gauges.ts'
 import type { Observations } from './histogram.ts'
 import { type LabelCounter, labelValues } from './labelled-counters.ts'
 import { MetricRegistry } from './metric-registry.ts'
 import { QuotaMetrics } from './quota-metrics.ts'
 import { RejectedRequests } from './rejected-requests.ts'
-import { RolloutMetrics } from './rollout-metrics.ts'
 import { SnapshotMetrics } from './snapshot-metrics.ts'
 
 /**
@@ -84,6 +81,8 @@ export interface MetricsOptions {
   readonly book: VersionedRules
   /** The registry for the metrics. Default: a new one, never the global one. */
   readonly registry?: Registry
+  /** Whether the member with this name is in another region. Absent if this node has no region. */
+  readonly isRemote?: ((name: string) => boolean) | undefined
   /** The number of lines that could not be written to the log. */
   readonly lostLogLines?: (() => number) | undefined
 }
@@ -94,10 +93,10 @@ export function createMetrics(options: MetricsOptions): Metrics {
 
 export class Metrics {
   readonly rejectedRequests: RejectedRequests
-  readonly #registry: Registry
-  readonly #metricRegistry: MetricRegistry
+  readonly #prometheus: Registry
+  /** Other wings add here the metrics that are read from their state. */
+  readonly registry: MetricRegistry
   readonly checks: CheckCounters
-  #gaugeSource: GaugeSource | undefined
 
   readonly #forwardSeconds: Observations
   readonly #forwards: Record<ForwardResult, LabelCounter>
@@ -111,21 +110,19 @@ export class Metrics {
   readonly #eventLoopLag: Observations
   /** Metrics of the file with the counts of slow limits. */
   readonly snapshots: SnapshotMetrics
-  readonly rollouts: RolloutMetrics
-  readonly adaptiveLimits: AdaptiveMetrics
   readonly quotas: QuotaMetrics
-  readonly comparisons: ComparisonMetrics
-  readonly gateways: EnvoyMetrics
+  readonly envoy: EnvoyMetrics
+  /** What happens in the cluster: the events of the timeline, and changes of limits. */
+  readonly events: Record<EventType | 'limits', LabelCounter>
 
   constructor(options: MetricsOptions) {
     const { book, lostLogLines = () => 0 } = options
-    this.#registry = options.registry ?? new Registry()
-    const registry = new MetricRegistry(this.#registry)
-    this.#metricRegistry = registry
+    this.#prometheus = options.registry ?? new Registry()
+    const registry = new MetricRegistry(this.#prometheus)
+    this.registry = registry
     const latency = registry.histogram('rate_limiter_latency_seconds', LATENCY_BUCKETS)
-    this.checks = new CheckCounters(book, latency)
+    this.checks = new CheckCounters(book, latency, options.isRemote)
     registerCheckMetrics(this.checks, registry)
-    registerGauges(() => this.#gaugeSource, registry)
     this.#forwardSeconds = registry
       .histogram('rate_limiter_forward_seconds', LATENCY_BUCKETS)
       .series()
@@ -147,11 +144,9 @@ export class Metrics {
       MALFORMED_REASONS,
     )
     this.snapshots = new SnapshotMetrics(registry)
-    this.rollouts = new RolloutMetrics(registry)
-    this.adaptiveLimits = new AdaptiveMetrics(registry)
     this.quotas = new QuotaMetrics(registry)
-    this.comparisons = new ComparisonMetrics(registry)
-    this.gateways = new EnvoyMetrics(registry)
+    this.envoy = new EnvoyMetrics(registry)
+    this.events = registry.counters('rate_limiter_events_total', 'type', [...EVENT_TYPES, 'limits'])
     this.#config = new ConfigMetrics(book.version, registry)
     this.rejectedRequests = new RejectedRequests(registry, this.checks.recentAnswers)
     this.#keysEvicted = registry.counter('rate_limiter_keys_evicted_total')
@@ -164,11 +159,6 @@ export class Metrics {
       .series()
   }
 
-  /** Adds the counters of what happens in the cluster. Call it once. */
-  addEventCounters<Type extends string>(types: readonly Type[]): Record<Type, LabelCounter> {
-    return this.#metricRegistry.counters('rate_limiter_events_total', 'type', types)
-  }
-
   /** Replaces the rules. Removed rules are no longer counted. */
   setRules(book: VersionedRules): void {
     this.checks.setRules(book)
@@ -177,7 +167,7 @@ export class Metrics {
 
   countReload(result: ReloadResult): void {
     this.#config.countReload(result)
-    this.gateways.countLoad(result === 'refused' ? 'error' : 'success')
+    this.envoy.countLoad(result === 'refused' ? 'error' : 'success')
   }
 
   countGossip(direction: Direction, bytes: number): void {
@@ -214,20 +204,14 @@ export class Metrics {
     this.checks.recentAnswers.tick(nowMs)
   }
 
-  /** Sets the source of the gauges. */
-  setGaugeSource(source: GaugeSource): void {
-    this.#gaugeSource = source
-    this.checks.isRemote = source.isRemote
-  }
-
   /** All metrics in the text format of Prometheus. */
   exposition(): Promise<string> {
-    return this.#registry.metrics()
+    return this.#prometheus.metrics()
   }
 
   /** The same figures for programs that do not read this format. */
   async list(): Promise<readonly MetricValues[]> {
-    const metrics = await this.#registry.getMetricsAsJSON()
+    const metrics = await this.#prometheus.getMetricsAsJSON()
     return metrics.map(({ name, help, type, values }) => {
       const samples = values.map((value) => ({
         // A histogram has the series of its buckets, its sum and its count.
@@ -240,6 +224,6 @@ export class Metrics {
   }
 
   get contentType(): string {
-    return this.#registry.contentType
+    return this.#prometheus.contentType
   }
 }

@@ -13,7 +13,6 @@ const FOLLOW_BUCKETS = [1, 2, 4, 6, 8, 10, 15, 30]
 
 /** What gateways enforce by themselves, with Envoy's quota protocol. */
 export class QuotaMetrics {
-  source: () => readonly QuotaFigures[] = () => []
   readonly #requests: Counter
   readonly #dropped: Counter
   readonly #followed: Observations
@@ -24,9 +23,6 @@ export class QuotaMetrics {
     this.#followed = registry
       .histogram('rate_limiter_quota_follow_seconds', FOLLOW_BUCKETS)
       .series()
-    registry.collectGauge('rate_limiter_quota_unused_ratio', ['rule'], (gauge) => {
-      for (const [rule, ratio] of unusedRatios(this.source())) gauge.set({ rule }, ratio)
-    })
   }
 
   countRequests(rule: string, allowed: number, denied: number): void {
@@ -41,6 +37,16 @@ export class QuotaMetrics {
   observeFollowed(seconds: number): void {
     this.#followed.observe(seconds)
   }
+}
+
+/** How much of their quotas Envoys leave unused. `source` is read when the metrics are collected. */
+export function registerUnusedQuotas(
+  registry: MetricRegistry,
+  source: () => readonly QuotaFigures[],
+): void {
+  registry.collectGauge('rate_limiter_quota_unused_ratio', ['rule'], (gauge) => {
+    for (const [rule, ratio] of unusedRatios(source())) gauge.set({ rule }, ratio)
+  })
 }
 
 function unusedRatios(quotas: readonly QuotaFigures[]): [rule: string, ratio: number][] {

@@ -20,29 +20,26 @@ export interface RolloutFigures {
 const GROUPS = ['canaries', 'others'] as const
 const RESULTS = ['refused', 'failed', 'slow'] as const
 
-/** Metrics of limits that first apply to some keys. They are read when they are collected. */
-export class RolloutMetrics {
-  source: () => readonly RolloutFigures[] = () => []
-
-  constructor(registry: MetricRegistry) {
-    registry.collectGauge('rate_limiter_rollout_info', ['of', 'state'], (gauge) => {
-      for (const { of, state } of this.source()) gauge.set({ of, state }, 1)
-    })
-    registry.collectGauge('rate_limiter_rollout_checks', ['of', 'group'], (gauge) => {
-      for (const { of, group, counts } of this.#groups()) gauge.set({ of, group }, counts.checks)
-    })
-    registry.collectGauge('rate_limiter_rollout_share', ['of', 'group', 'result'], (gauge) => {
-      for (const { of, group, counts } of this.#groups()) {
-        for (const result of RESULTS) {
-          gauge.set({ of, group, result }, counts[result] / Math.max(1, counts.checks))
-        }
+/** Metrics of limits that first apply to some keys. `source` is read when they are collected. */
+export function registerRolloutMetrics(
+  registry: MetricRegistry,
+  source: () => readonly RolloutFigures[],
+): void {
+  const groups = () =>
+    source().flatMap((rollout) =>
+      GROUPS.map((group) => ({ of: rollout.of, group, counts: rollout[group] })),
+    )
+  registry.collectGauge('rate_limiter_rollout_info', ['of', 'state'], (gauge) => {
+    for (const { of, state } of source()) gauge.set({ of, state }, 1)
+  })
+  registry.collectGauge('rate_limiter_rollout_checks', ['of', 'group'], (gauge) => {
+    for (const { of, group, counts } of groups()) gauge.set({ of, group }, counts.checks)
+  })
+  registry.collectGauge('rate_limiter_rollout_share', ['of', 'group', 'result'], (gauge) => {
+    for (const { of, group, counts } of groups()) {
+      for (const result of RESULTS) {
+        gauge.set({ of, group, result }, counts[result] / Math.max(1, counts.checks))
       }
-    })
-  }
-
-  #groups(): { of: string; group: string; counts: GroupFigures }[] {
-    return this.source().flatMap(({ of, ...groups }) => {
-      return GROUPS.map((group) => ({ of, group, counts: groups[group] }))
-    })
-  }
+    }
+  })
 }

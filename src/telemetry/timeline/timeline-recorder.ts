@@ -24,7 +24,8 @@ export class TimelineRecorder {
   #recordedMs = 0
 
   constructor({ replica, path, onEvent, log }: TimelineRecorderOptions) {
-    this.timeline = new Timeline(onEvent)
+    this.timeline = new Timeline()
+    this.timeline.subscribe(onEvent)
     this.#replica = replica
     this.#file = path === undefined ? undefined : new TimelineFile(path, this.timeline, log)
   }
@@ -42,8 +43,7 @@ export class TimelineRecorder {
     return recorder
   }
 
-  tick(nowMs: number, isOverloaded: boolean): void {
-    if (isOverloaded) this.timeline.observe('overload', this.#replica.membership.self.name, nowMs)
+  tick(nowMs: number): void {
     if (nowMs - this.#recordedMs < INTERVAL_MS) return
     this.#recordedMs = nowMs
     const { reachability, membership } = this.#replica

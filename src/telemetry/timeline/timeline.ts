@@ -41,13 +41,13 @@ export class Timeline {
   readonly #states = new Map<string, TimelineEvent>()
   readonly #lasting = new Map<string, Lasting>()
   readonly #counts = new Map<EventType, number>()
-  readonly #onEvent: (type: EventType) => void
+  readonly #listeners: ((type: EventType) => void)[] = []
   /** Increases with each change. */
   revision = 0
 
-  /** `onEvent`: called for each event, but not for those of an earlier run. */
-  constructor(onEvent: (type: EventType) => void = () => undefined) {
-    this.#onEvent = onEvent
+  /** Calls the listener for each new event. Those of an earlier run are not new. */
+  subscribe(listener: (type: EventType) => void): void {
+    this.#listeners.push(listener)
   }
 
   get events(): readonly TimelineEvent[] {
@@ -80,7 +80,7 @@ export class Timeline {
     const last = this.#states.get(subjectOf(event))
     if (last !== undefined && describe(last) === describe(added)) return
     this.#append(added)
-    this.#onEvent(added.type)
+    for (const listener of this.#listeners) listener(added.type)
   }
 
   /** Ends what `add` has begun. */

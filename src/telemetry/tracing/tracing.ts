@@ -29,7 +29,12 @@ export interface RequestOutcome {
 }
 
 /** The result of a check. Undefined if no limit applies. */
-export type CheckResult = Answer | RuleAnswer | Rejection | undefined
+export type CheckResult =
+  | Answer
+  | RuleAnswer
+  | Rejection
+  | { readonly type: 'reserved'; readonly answer: RuleAnswer }
+  | undefined
 
 /**
  * Traces requests, their checks, and what other nodes do for them. A node has none if tracing is
@@ -41,9 +46,13 @@ export type CheckResult = Answer | RuleAnswer | Rejection | undefined
 export interface Tracing {
   /** Answers a request in a span, which continues the trace of the caller. */
   traceRequest<Result>(request: TracedRequest, answer: () => Result): Result
-  /** Decides a check in a span of the request that is being answered. */
+  /**
+   * Decides a check in a span of the request that is being answered. Checks of the library and of
+   * Redis clients have no such request: their span continues the trace in `traceparent`.
+   */
   traceCheck<Now extends CheckResult, Later extends CheckResult>(
     decide: () => Now | Promise<Later>,
+    traceparent: string | undefined,
   ): Now | Promise<Later>
   /** The span of the check that is being decided. Undefined if it is not traced. */
   readonly checkSpan: TraceContext | undefined

@@ -39,7 +39,7 @@ function world({ ids = SECRET, hashesKeys = true } = {}) {
     entryLog: undefined,
   })
   const limits = new ManagedLimits(BOOK, { store, log, nowMs, ids, hashesKeys })
-  limits.start((book) => node.changeRules(book))
+  limits.start((book) => node.driver.changeRules(book))
   const editor = new LimitEditor(limits)
   const limitOf = (key: string, rule = 'per-user') =>
     (node.check({ rule, key, cost: 0 }) as RuleAnswer).limit

@@ -35,8 +35,14 @@ async function operate(cluster: VirtualCluster, id: NodeId): Promise<Operated> {
   const node = cluster.node(id)
   const nowMs = () => cluster.nowMs
   const log = pino({ level: 'silent' })
-  const clock = { nowMs }
-  const storing = { node, clock, log, path: undefined, joinsCluster: true, idSecret: ID_SECRET }
+  const storing = {
+    replica: node.replica,
+    nowMs,
+    log,
+    path: undefined,
+    joinsCluster: true,
+    idSecret: ID_SECRET,
+  }
   const store = await openEntryStore(storing)
   const limits = new ManagedLimits(BOOK, { store, log, nowMs, ids: LIMIT_IDS })
   const rollouts = new Rollouts({ limits, replica: node.replica, log })

@@ -31,10 +31,10 @@ function openStore(
   id: NodeId,
   path?: string,
 ): Promise<ReplicatedEntryStore> {
-  const node = cluster.node(id)
-  const clock = { nowMs: () => cluster.nowMs }
+  const { replica } = cluster.node(id)
+  const nowMs = () => cluster.nowMs
   const log = pino({ level: 'silent' })
-  return openEntryStore({ node, clock, log, path, joinsCluster: true, idSecret: ID_SECRET })
+  return openEntryStore({ replica, nowMs, log, path, joinsCluster: true, idSecret: ID_SECRET })
 }
 
 /** Lets virtual time pass until the result is there. `handled`: numbers of handled events. */

@@ -15,7 +15,12 @@ test('a list says that a node has more, and names silent nodes and malformed rep
     ...streams,
   })
   network.joinUnlinked('n3')
-  const quotas = new ClusterQuotas({ queries, nameOf: (_rule, key) => key, isHash: () => false })
+  const quotas = new ClusterQuotas({
+    queries,
+    streams: new Set(),
+    nameOf: (_rule, key) => key,
+    isHash: () => false,
+  })
   const expected = {
     quotas: [{ ...quota, node: 'n1' }],
     more: true,

@@ -18,7 +18,13 @@ async function shown(value: unknown) {
   const network = new QueryNetwork()
   network.joinReporting(node.membership.self.id, 'overview', value)
   const queries = network.join('asking')
-  const overview = new ClusterOverview({ ...dependencies, replica: node.replica, queries })
+  const overview = new ClusterOverview({
+    ...dependencies,
+    replica: node.replica,
+    timeline: node.timeline,
+    nowMs: () => node.nowMs,
+    queries,
+  })
   return (await overview.read(2)).members[0]?.report
 }
 

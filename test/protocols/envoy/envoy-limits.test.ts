@@ -1,12 +1,10 @@
 import { pino } from 'pino'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { readRuleBook } from '../../../src/control/reload/rules-reloader.ts'
 import { RolloutEditor } from '../../../src/control/rollouts/rollout-editor.ts'
-import { EnvoyLimits } from '../../../src/protocols/envoy/envoy-limits.ts'
 import type { RateLimitRequest } from '../../../src/protocols/envoy/protocol.ts'
 import { readEnvoySettings } from '../../../src/protocols/envoy/settings.ts'
-import { Shedding } from '../../../src/protocols/server/overload/shedding.ts'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
 import type { WholeMode } from '../../../src/rules/rule-book.ts'
 import { createMetrics } from '../../../src/telemetry/metrics/metrics.ts'
@@ -44,7 +42,7 @@ async function start(variables: Record<string, string> = {}, mode?: WholeMode, c
     clock: { nowMs: () => 0 },
     log: pino({ level: 'silent' }),
     mode,
-    gateway: { path: folder, mergesDomains: false },
+    envoy: { path: folder, mergesDomains: false },
   })
   const metrics = createMetrics({ book })
   const observed: string[] = []
@@ -52,8 +50,7 @@ async function start(variables: Record<string, string> = {}, mode?: WholeMode, c
     observe: ({ rule, reason }, { key }, cost) => observed.push(`${rule} ${key} ${cost} ${reason}`),
   }
   const node = new MemoryNode(book, { metrics, observer })
-  const shedding = new Shedding(metrics.rejectedRequests)
-  const limits = new EnvoyLimits(node, metrics, readEnvoySettings(variables), shedding)
+  const limits = node.envoyLimits(variables)
   return { limits, metrics, node, observed }
 }
 
@@ -95,16 +92,9 @@ test('a refused call can take nothing, also from limits that other nodes count',
 
 test('the age of returned hits is a whole number, as messages between nodes need it', async () => {
   const { limits, node } = await start(STOPPED)
-  const ages: unknown[] = []
-  const { adjust } = node.backend
-  Object.assign(node.backend, {
-    adjust: (...[action, request]: Parameters<typeof adjust>) => {
-      ages.push(request.ageMs)
-      return adjust(action, request)
-    },
-  })
+  const adjust = vi.spyOn(node.driver, 'adjust')
   await limits.shouldRateLimit(call('user=ann', 'user=bob', 'user=blocked'))
-  expect(ages.map(Number.isInteger)).toEqual([true, true])
+  expect(adjust.mock.calls.map(([, { ageMs }]) => Number.isInteger(ageMs))).toEqual([true, true])
 })
 
 test('descriptors are counted under the names of their rules', async () => {

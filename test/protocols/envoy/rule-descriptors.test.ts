@@ -1,10 +1,6 @@
 import { expect, test } from 'vitest'
-import { EnvoyLimits } from '../../../src/protocols/envoy/envoy-limits.ts'
 import type { Descriptor } from '../../../src/protocols/envoy/protocol.ts'
-import { readEnvoySettings } from '../../../src/protocols/envoy/settings.ts'
-import { Shedding } from '../../../src/protocols/server/overload/shedding.ts'
 import { parseRules } from '../../../src/rules/load.ts'
-import { createMetrics } from '../../../src/telemetry/metrics/metrics.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
 
 const RULES = `
@@ -47,10 +43,7 @@ overrides:
 
 function start() {
   const book = parseRules(RULES, 'rules.yaml')
-  const metrics = createMetrics({ book })
-  const node = new MemoryNode(book, { metrics })
-  const shedding = new Shedding(metrics.rejectedRequests)
-  const limits = new EnvoyLimits(node, metrics, readEnvoySettings({}), shedding)
+  const limits = new MemoryNode(book).envoyLimits()
   return async (domain: string, ...descriptors: Descriptor[]) => {
     const answer = await limits.shouldRateLimit({ domain, hitsAddend: 0, descriptors })
     return 'error' in answer ? answer : answer.statuses

@@ -48,7 +48,7 @@ test.each([
 
 test('the cluster is shown as this node sees it', async () => {
   const { admin, node } = buildServers()
-  expect((await admin.inject('/api/v1/cluster')).json()).toEqual(node.cluster())
+  expect((await admin.inject('/api/v1/cluster')).json()).toEqual(node.status.cluster())
 })
 
 test('the limits for gateways are shown as envoyproxy/ratelimit shows them', async () => {

@@ -8,8 +8,8 @@ const JSON_TYPE = 'application/json'
 async function keyOf(payload: Buffer, type = JSON_TYPE, encoding?: string): Promise<string> {
   const { data, node } = buildServers()
   const keys: string[] = []
-  const check = node.check.bind(node)
-  node.check = (request) => {
+  const check = node.driver.check.bind(node.driver)
+  node.driver.check = (request) => {
     keys.push(request.key)
     return check(request)
   }

@@ -49,8 +49,8 @@ test('a server decides all requests that have arrived before it answers the firs
   const responses: ServerResponse[] = []
   data.server.prependListener('request', (_, response) => responses.push(response))
   const answered: boolean[][] = []
-  const check = node.check.bind(node)
-  node.check = (request) => {
+  const check = node.driver.check.bind(node.driver)
+  node.driver.check = (request) => {
     answered.push(responses.map(({ headersSent }) => headersSent))
     return check(request)
   }

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises'
+import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { describeDoors } from '../../support/openapi.ts'
 
@@ -7,7 +8,7 @@ const REFERENCE = new URL('../../../docs/reference/openapi.json', import.meta.ur
 describe('the OpenAPI description', () => {
   test('matches the schemas: `npx vitest run test/protocols/http/openapi.test.ts -u` updates it', async () => {
     const described = `${JSON.stringify(await describeDoors(), undefined, 2)}\n`
-    await expect(described).toMatchFileSnapshot('../../docs/reference/openapi.json')
+    await expect(described).toMatchFileSnapshot(fileURLToPath(REFERENCE))
   })
 
   test('has every path of the HTTP reference', async () => {

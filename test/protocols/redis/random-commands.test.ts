@@ -1,21 +1,20 @@
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import { encodeCommand } from '../../../src/protocols/redis/protocol/inline-command.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
+import { MemoryNode } from '../../support/memory-node.ts'
 import { RedisClient } from '../../support/redis-client.ts'
 import { startRedisServer } from '../../support/redis-servers.ts'
 
-let node: WeirNode
 let started: Awaited<ReturnType<typeof startRedisServer>>
 beforeAll(async () => {
-  node = await createNode({
-    rules: [{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: true }],
-  })
+  const node = new MemoryNode(
+    parseRulesValue([{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: true }]),
+  )
   started = await startRedisServer(node)
 })
 afterAll(async () => {
   await started.server.close()
-  await node.close()
 })
 
 const NAMES = [

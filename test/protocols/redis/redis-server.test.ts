@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { BearerTokens } from '../../../src/base/options/bearer-token.ts'
-import { createNode, type WeirNode } from '../../../src/index.ts'
+import type { Answer } from '../../../src/core/limiter/check.ts'
 import {
   AUTHENTICATION_TIMEOUT_MS,
   COMMAND_BYTES_MAX,
@@ -12,7 +12,8 @@ import {
   STALLED_TIMEOUT_MS,
   TRANSACTION_BYTES_MAX,
 } from '../../../src/protocols/redis/resource-limits.ts'
-import type { RuleAnswer, RuleCheck } from '../../../src/rules/evaluation/rule-answer.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
+import { MemoryNode } from '../../support/memory-node.ts'
 import { RedisClient, type RedisReply } from '../../support/redis-client.ts'
 import { startRedisServer } from '../../support/redis-servers.ts'
 
@@ -20,18 +21,19 @@ const TOKEN = 'a'.repeat(32)
 const RULES = [{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: true }]
 const CHECK = 'CL.THROTTLE ann 999 1 60'
 
-/** Decides like the node, but keys that begin with `slow` wait for `release`. */
+/** A node at which keys that begin with `slow` wait for `release`. */
 class SlowNode {
   readonly #waiting: (() => void)[] = []
-  readonly node: WeirNode
+  readonly node = new MemoryNode(parseRulesValue(RULES))
 
-  constructor(node: WeirNode) {
-    const check = (request: RuleCheck) => {
-      if (!request.key.startsWith('slow')) return node.check(request)
-      const answer = node.check(request) as RuleAnswer
-      return new Promise<RuleAnswer>((resolve) => this.#waiting.push(() => resolve(answer)))
+  constructor() {
+    const { driver } = this.node
+    const check = driver.check.bind(driver)
+    driver.check = (request) => {
+      const answer = check(request) as Answer
+      if (!request.key.startsWith('slow')) return answer
+      return new Promise((resolve) => this.#waiting.push(() => resolve(answer)))
     }
-    this.node = { ...node, check }
   }
 
   get waiting(): number {
@@ -43,12 +45,10 @@ class SlowNode {
   }
 }
 
-let node: WeirNode
-let slow: SlowNode
+const slow = new SlowNode()
+const { node } = slow
 let started: Awaited<ReturnType<typeof startRedisServer>>
 beforeAll(async () => {
-  node = await createNode({ rules: RULES })
-  slow = new SlowNode(node)
   started = await startRedisServer(slow.node)
 })
 afterEach(() => {
@@ -58,7 +58,6 @@ afterEach(() => {
 afterAll(async () => {
   expect(started.defects).toEqual([])
   await started.server.close()
-  await node.close()
 })
 
 async function open(): Promise<RedisClient> {
@@ -294,7 +293,7 @@ describe('the server', () => {
   })
 
   test('answers what it has received before it closes', async () => {
-    const other = new SlowNode(node)
+    const other = new SlowNode()
     const { server, url } = await startRedisServer(other.node)
     const client = await RedisClient.open(url)
     const replies = client.sendAll(['CL.THROTTLE slow-close 9 1 60', 'PING'])

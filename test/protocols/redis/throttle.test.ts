@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import type { RedisServer } from '../../../src/protocols/redis/server/redis-server.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
+import { MemoryNode } from '../../support/memory-node.ts'
 import { RedisClient } from '../../support/redis-client.ts'
 import { startRedisServer } from '../../support/redis-servers.ts'
 
@@ -13,12 +14,10 @@ const RULES = {
   ],
 }
 
-let nowMs = 1_700_000_000_000
-let node: WeirNode
+const node = new MemoryNode(parseRulesValue(RULES))
 let server: RedisServer
 let client: RedisClient
 beforeAll(async () => {
-  node = await createNode({ rules: RULES, clock: { nowMs: () => nowMs } })
   const started = await startRedisServer(node)
   server = started.server
   client = await RedisClient.open(started.url)
@@ -26,7 +25,6 @@ beforeAll(async () => {
 afterAll(async () => {
   client.socket.destroy()
   await server.close()
-  await node.close()
 })
 
 describe('CL.THROTTLE', () => {
@@ -53,7 +51,7 @@ describe('CL.THROTTLE', () => {
     [9_500, 2, 0, 2, -1, 3],
     [9_500, 5, 1, 2, 3, 3],
   ])('after %i ms, quantity %i', async (afterMs, quantity, limited, remaining, retry, reset) => {
-    nowMs = 1_800_000_000_000 + afterMs
+    node.nowMs = 1_800_000_000_000 + afterMs
     const reply = await client.send(`CL.THROTTLE foo 4 1 1 ${quantity}`)
     expect(reply).toEqual([limited, 5, remaining, retry, reset])
   })

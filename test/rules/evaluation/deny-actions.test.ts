@@ -103,7 +103,7 @@ describe('a block starts only by what the owner knows now', () => {
    */
   function startTwoNodes(deliver: (refusal: Answer) => Answer | Promise<Answer>) {
     const check = start({ block: '10m' })
-    const { backend, book } = node
+    const { driver: backend, book } = node
     let resets = 0
     const counter = { add: () => void resets++, count: () => resets }
     const local = new DenyActions(backend, book.consequences, counter)

@@ -222,7 +222,7 @@ describe('a mode for all rules', () => {
 
   test('off counts nothing', () => {
     const at = new MemoryNode(parseRulesValue(RULES).inMode('off'))
-    expect(at.rules).toEqual([])
+    expect(at.status.rules).toEqual([])
     expect(at.check({ rule: 'per-user', key: 'u' })).toMatchObject({ reason: 'no_rule' })
   })
 })

@@ -39,7 +39,7 @@ test.each([
   const node = nodeWith(before)
   const descriptor = () => 'free'
   const id = await reservationOf(node, { descriptor })
-  node.changeRules(parseRulesValue({ version: 1, ...after }))
+  node.driver.changeRules(parseRulesValue({ version: 1, ...after }))
   const outcome = await node.settle(id, 1)
   expect(outcome).toMatchObject({ answer: { rule: 'tokens', limit: 4, remaining: 3 } })
   expect(node.check({ ...CHECK, cost: 0, descriptor })).toMatchObject({ limit: 4, remaining: 3 })

@@ -6,6 +6,7 @@ import { Simulation } from '../../../sim/engine/simulation.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { Quotas } from '../../../src/protocols/envoy/quotas/quotas.ts'
+import type { QuotaDependencies } from '../../../src/protocols/envoy/quotas/stream-quotas.ts'
 import type { LimitInput } from '../../../src/rules/limits-input.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
 import type { RuleBook } from '../../../src/rules/rule-book.ts'
@@ -102,12 +103,14 @@ export class EnvoyCluster {
   #open(id: NodeId): void {
     const host = this.world.host(id)
     const { node: core } = host
-    const backend = {
-      check: (request) => core.check(request, host.nowMs) as Answer,
+    const driver: QuotaDependencies['driver'] = {
+      book: this.#book,
       adjust: (action, request) => core.adjust(action, request, host.nowMs) as Answer,
-    } satisfies ConstructorParameters<typeof Quotas>[0]['node']['backend']
-    const node = { book: this.#book, backend, timeMs: () => host.nowMs, flushSoon: ignore }
-    this.#quotas.set(id, new Quotas({ core, node, metrics: NO_METRICS, isShadow: false }))
+      timeMs: () => host.nowMs,
+      flushSoon: ignore,
+    }
+    const dependencies = { core, driver, metrics: NO_METRICS, isShadow: false }
+    this.#quotas.set(id, new Quotas(dependencies, new Set()))
   }
 
   #tick(): void {

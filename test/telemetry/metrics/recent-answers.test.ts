@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import type { CheckOutcome } from '../../../src/telemetry/metrics/check-counters.ts'
+import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
+import { uncountedAnswer } from '../../../src/runtime/checks/rule-evaluator.ts'
 import { createMetrics } from '../../../src/telemetry/metrics/metrics.ts'
 import { RECENT_SECONDS_MAX } from '../../../src/telemetry/metrics/recent-answers.ts'
 
@@ -9,9 +10,9 @@ const SPLIT = { allowed: true, consistency: 'partitioned', overshootBound: 3 } a
 
 function counting() {
   const { checks } = createMetrics({ book: { definitions: [], coreRules: [], version: '' } })
-  const count = (outcome: Omit<CheckOutcome, 'reason'>) =>
-    checks.countCheck('', 'none', { ...outcome, reason: 'no_rule' })
-  return { recent: checks.recentAnswers, count }
+  const count = (outcome: Partial<RuleAnswer>) =>
+    checks.countAnswer({ ...uncountedAnswer('n1', '', 'no_rule'), ...outcome })
+  return { recent: checks.recentAnswers, count, checks }
 }
 
 test('answers are counted by second, and the present second is not shown yet', () => {
@@ -60,10 +61,10 @@ test('a clock that is set back does not change what was counted', () => {
   expect(recent.last(1)).toMatchObject({ lastSecond: 10, answers: [1] })
 })
 
-test('answers that say nothing about their accuracy count as exact', () => {
-  const { recent, count } = counting()
+test('checks to which no limit applies count as exact', () => {
+  const { recent, checks } = counting()
   recent.tick(10_000)
-  count({ allowed: true })
+  checks.countUnlimited()
   recent.tick(11_000)
   expect(recent.last(1)).toMatchObject({ answers: [1], degraded: [0], partitioned: [0] })
 })

@@ -4,19 +4,21 @@ import type { Transport, TransportListener } from '../../../../cluster/transport
 import { PROTOCOL_VERSION } from '../../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { RuleBook } from '../../../rules/rule-book.ts'
+import { Checks } from '../../../runtime/checks/checks.ts'
 import { ReservationIds } from '../../../runtime/checks/reservations.ts'
 import { createCoreNode } from '../../../runtime/create-core.ts'
-import { Runtime } from '../../../runtime/runtime.ts'
+import { openRuntime, type Runtime } from '../../../runtime/open-runtime.ts'
 import { createWallClock } from '../../../runtime/timing/clock.ts'
 import { createMetrics, type Metrics } from '../../../telemetry/metrics/metrics.ts'
+import { Timeline } from '../../../telemetry/timeline/timeline.ts'
 
 const READY_POLL_MS = 5
 /** If the nodes take longer, the first one answers alone. */
 const READY_MS_MAX = 1_000
 const KEYS_MAX = 1_000
 
-interface PracticeNode {
-  readonly runtime: Runtime
+interface PracticeNode extends Runtime {
+  readonly checks: Checks
   readonly metrics: Metrics
 }
 
@@ -44,17 +46,21 @@ export class PracticeCluster {
 
   /** Whether each node knows that the other one owns keys, too. */
   get #hasJoined(): boolean {
-    return [this.first, this.#second].every(({ runtime }) => {
-      return runtime.cluster().members.filter(({ state }) => state === 'active').length === 2
+    return [this.first, this.#second].every(({ status }) => {
+      return status.cluster().members.filter(({ state }) => state === 'active').length === 2
     })
   }
 
   stop(): void {
-    for (const { runtime } of [this.first, this.#second]) runtime.stop()
+    for (const { driver } of [this.first, this.#second]) driver.stop()
   }
 }
 
-function startNode(book: RuleBook, transport: MemoryTransport, joinsCluster: boolean) {
+function startNode(
+  book: RuleBook,
+  transport: MemoryTransport,
+  joinsCluster: boolean,
+): PracticeNode {
   const clock = createWallClock()
   const parts = {
     name: transport.self,
@@ -65,17 +71,18 @@ function startNode(book: RuleBook, transport: MemoryTransport, joinsCluster: boo
     keysMax: KEYS_MAX,
   }
   const metrics = createMetrics({ book })
-  const runtime = new Runtime({
-    node: createCoreNode(parts, Math.floor(clock.nowMs())),
+  const runtime = openRuntime({
+    core: createCoreNode(parts, Math.floor(clock.nowMs())),
     book,
     clock,
-    metrics,
     log: pino({ level: 'silent' }),
-    reservationIds: new ReservationIds(new Uint8Array(32)),
+    recorders: { metrics, timeline: new Timeline(), tracing: undefined, tick: () => undefined },
     transport,
   })
-  runtime.start()
-  return { runtime, metrics }
+  const { driver } = runtime
+  const reservationIds = new ReservationIds(new Uint8Array(32))
+  driver.start()
+  return { ...runtime, metrics, checks: new Checks({ driver, reservationIds, metrics }) }
 }
 
 /** Connects two nodes of this process. */

@@ -28,9 +28,10 @@ const CALLS = 100
  */
 export async function warmUp(onInternalError: (error: unknown) => void): Promise<void> {
   const cluster = await PracticeCluster.start(createBook())
-  const { runtime, metrics } = cluster.first
+  const { checks, driver, status, metrics } = cluster.first
   const shedding = new Shedding(metrics.rejectedRequests)
-  const service = new EnvoyLimits(runtime, metrics, readEnvoySettings({}), shedding)
+  const settings = readEnvoySettings({})
+  const service = new EnvoyLimits({ checks, driver, status, metrics, shedding, settings })
   const envoy = new EnvoyClient(service, onInternalError)
   for (let number = 0; number < CALLS; number++) await envoy.call(DOMAIN, KEY, `${number}`)
   cluster.stop()

@@ -1,10 +1,12 @@
+import { WHOLE_SHARE } from '../../../../cluster/regions/allotment-messages.ts'
 import { ALLOTMENTS_MAX } from '../../../../cluster/resource-limits.ts'
 import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
 import { EnvoyAllotment, REPORT_MS } from '../../../core/node/allotments/envoy-allotment.ts'
 import { BUCKET_IDLE_MS, EnvoyBucket } from '../../../core/node/allotments/envoy-bucket.ts'
 import { slowestRate } from '../../../core/node/allotments/held-allotment.ts'
 import type { Node } from '../../../core/node/node.ts'
-import type { CountingNode } from '../../../runtime/node-api.ts'
+import type { Quota, QuotaStreamView } from '../../../insight/allotments/cluster-quotas.ts'
+import type { Driver } from '../../../runtime/driver.ts'
 import type { QuotaMetrics } from '../../../telemetry/metrics/quota-metrics.ts'
 import type {
   BucketAction,
@@ -18,10 +20,7 @@ import { type CountedKey, findBucketLimits } from './bucket-limits.ts'
 
 export interface QuotaDependencies {
   readonly core: Pick<Node, 'limiter' | 'allotments' | 'modifiers'>
-  readonly node: Pick<CountingNode, 'book' | 'backend' | 'timeMs'> & {
-    /** Sends the requests for new parts at once. */
-    flushSoon(): void
-  }
+  readonly driver: Pick<Driver, 'book' | 'adjust' | 'timeMs' | 'flushSoon'>
   readonly metrics: Pick<QuotaMetrics, 'countRequests' | 'observeFollowed' | 'countDropped'>
   /** No request is refused. */
   readonly isShadow: boolean
@@ -53,16 +52,20 @@ const COUNTED_REFILL_MS_MIN = 30_000
 const SECOND_MS = 1_000
 
 /** The stream of one gateway: finds the limits of its buckets, and assigns it parts of them. */
-export class StreamQuotas implements QuotaSession {
+export class StreamQuotas implements QuotaSession, QuotaStreamView {
   readonly address: string
   readonly limited = new Map<string, LimitedBucket>()
   readonly #dependencies: QuotaDependencies
   readonly #stream: QuotaStream
-  readonly #onClose: () => void
+  readonly #onClose: (closed: StreamQuotas) => void
   readonly #blanket = new Map<string, BlanketBucket>()
   readonly #granted = new Set<LimitedBucket>()
 
-  constructor(stream: QuotaStream, dependencies: QuotaDependencies, onClose: () => void) {
+  constructor(
+    stream: QuotaStream,
+    dependencies: QuotaDependencies,
+    onClose: (closed: StreamQuotas) => void,
+  ) {
     this.address = stream.address
     this.#stream = stream
     this.#dependencies = dependencies
@@ -70,17 +73,30 @@ export class StreamQuotas implements QuotaSession {
   }
 
   onReport({ domain, usages }: UsageReport): void {
-    const { node } = this.#dependencies
-    const nowMs = node.timeMs()
+    const { driver } = this.#dependencies
+    const nowMs = driver.timeMs()
     this.#send(usages.flatMap((usage) => this.#onUsage(domain, usage, nowMs) ?? []))
-    node.flushSoon()
+    driver.flushSoon()
   }
 
   onClose(): void {
     for (const { bucket } of this.limited.values()) bucket.close()
     this.limited.clear()
     this.#granted.clear()
-    this.#onClose()
+    this.#onClose(this)
+  }
+
+  list(): Quota[] {
+    return [...this.limited.values()].flatMap(({ keys, bucket, allowed, denied }) => {
+      const { rate, assignment, allotments } = bucket
+      const burst = assignment?.limit.burst ?? 0
+      return keys.flatMap(({ name: rule, key }, at) => {
+        // A rule with limits per region has a second allotment, which is not listed.
+        if (keys[at - 1]?.name === rule) return []
+        const share = (allotments[at]?.grant?.share ?? 0) / WHOLE_SHARE
+        return { rule, key, share, gateway: this.address, rate, burst, allowed, denied }
+      })
+    })
   }
 
   /** The kinds of buckets to which no limit applies. */
@@ -94,10 +110,10 @@ export class StreamQuotas implements QuotaSession {
   }
 
   #onUsage(domain: string, usage: BucketUsage, nowMs: number): BucketAction | undefined {
-    const { node, isShadow } = this.#dependencies
+    const { driver, isShadow } = this.#dependencies
     const { bucket: id } = usage
     const name = JSON.stringify([domain, id])
-    const keys = isShadow ? 'allow' : findBucketLimits(node.book, domain, id, nowMs)
+    const keys = isShadow ? 'allow' : findBucketLimits(driver.book, domain, id, nowMs)
     if (typeof keys === 'string') return this.#assignBlanket(name, domain, usage, keys, nowMs)
     this.#blanket.delete(name)
     const known = this.limited.get(name)
@@ -187,7 +203,7 @@ export class StreamQuotas implements QuotaSession {
 
   /** Slow limits count the requests, for all other checks and for the next bucket of the key. */
   #record(limited: LimitedBucket, usage: BucketUsage, elapsedMs: number, nowMs: number): void {
-    const { node, metrics } = this.#dependencies
+    const { driver, metrics } = this.#dependencies
     const { allowed, denied } = usage
     limited.bucket.recordUsage(allowed + denied, elapsedMs, nowMs)
     limited.reportedMs = nowMs
@@ -200,7 +216,7 @@ export class StreamQuotas implements QuotaSession {
     for (const [at, { key }] of limited.keys.entries()) {
       const { name: rule, limits } = (limited.bucket.allotments[at] as EnvoyAllotment).rule
       const isSlow = limits.some((one) => one.burst / slowestRate([one]) >= COUNTED_REFILL_MS_MIN)
-      if (isSlow && cost > 0) void node.backend.adjust('penalise', { rule, key, cost })
+      if (isSlow && cost > 0) void driver.adjust('penalise', { rule, key, cost })
     }
   }
 
@@ -215,8 +231,8 @@ export class StreamQuotas implements QuotaSession {
   }
 
   #assign(buckets: Iterable<LimitedBucket>): void {
-    const { core, node } = this.#dependencies
-    const nowMs = node.timeMs()
+    const { core, driver } = this.#dependencies
+    const nowMs = driver.timeMs()
     const percentOf = (part: EnvoyAllotment) => core.modifiers.percentOf(part)
     const actions: BucketAction[] = []
     for (const { id, bucket } of buckets) {

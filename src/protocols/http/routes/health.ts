@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import type { Static } from 'typebox'
-import type { RunningNode } from '../../../runtime/node-api.ts'
+import type { Status } from '../../../runtime/status/status.ts'
 import type { Metrics } from '../../../telemetry/metrics/metrics.ts'
 import type { Openings } from '../../server/openings.ts'
 import { problem } from '../../server/problem.ts'
@@ -11,11 +11,11 @@ import { sendProblem } from '../errors/send-problem.ts'
 import { LiveBody, ReadyBody, ReadyQuery } from './health-schema.ts'
 
 export interface HealthRouteOptions {
-  readonly node: RunningNode
+  readonly status: Pick<Status, 'readiness'>
   readonly metrics: Metrics
   readonly draining: Draining
   readonly openings: Openings
-  readonly gateways: { readonly isServing: boolean }
+  readonly isServingEnvoy: () => boolean
   /** Whether other processes listen on the same address. */
   readonly isShared: boolean
 }
@@ -69,7 +69,7 @@ export function addHealthRoutes(app: FastifyInstance, options: HealthRouteOption
   addRoute(app, 'GET', '/healthcheck', {
     summary: 'Whether this node wants calls of gateways',
     handler: (_request, reply) => {
-      const isHealthy = options.gateways.isServing && readinessChecks(options).every(isPassed)
+      const isHealthy = options.isServingEnvoy() && readinessChecks(options).every(isPassed)
       reply
         .code(isHealthy ? 200 : 500)
         .type('text/plain')
@@ -89,8 +89,8 @@ export function addHealthRoutes(app: FastifyInstance, options: HealthRouteOption
 
 type ReadinessCheck = NonNullable<Static<typeof ReadyBody>['checks']>[number]
 
-function readinessChecks({ node, draining, openings }: HealthRouteOptions): ReadinessCheck[] {
-  const { ready, state } = node.readiness()
+function readinessChecks({ status, draining, openings }: HealthRouteOptions): ReadinessCheck[] {
+  const { ready, state } = status.readiness()
   return [
     { name: 'node', passed: ready, detail: state },
     {

@@ -30,3 +30,13 @@ export function findThrottleRule(
 }
 
 const NAMES_LISTED_MAX = 5
+
+/**
+ * `ruleName`: the rule for the keys of Redis clients. Without a name, the only one that is possible.
+ *
+ * @throws Error if there is none
+ */
+export function assertThrottleRule(book: RuleBook, ruleName: string | null | undefined): void {
+  const rule = findThrottleRule(book, ruleName ?? undefined)
+  if (typeof rule !== 'string') throw new Error(`Redis clients: ${rule.error}`)
+}

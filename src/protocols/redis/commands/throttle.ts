@@ -1,7 +1,8 @@
 import type { Rejection } from '../../../core/limiter/check.ts'
 import type { LimitsInput, RuleAnswer, RuleCheck } from '../../../rules/evaluation/rule-answer.ts'
 import type { RuleBook } from '../../../rules/rule-book.ts'
-import type { RunningNode } from '../../../runtime/node-api.ts'
+import type { Checks } from '../../../runtime/checks/checks.ts'
+import type { Status } from '../../../runtime/status/status.ts'
 import type { RequestShedding } from '../../server/overload/shedding.ts'
 import { tenantFacts } from '../../server/overload/tenant-key.ts'
 import type { TenantHash } from '../../server/overload/tenant-usage.ts'
@@ -21,25 +22,38 @@ const WORDS_MIN = 5
 
 const MS_PER_SECOND = 1_000
 
+export const OVERLOADED = error(
+  'BUSY this node receives more commands than it can answer in time: retry in 1 s',
+)
+
+export interface ThrottleDependencies {
+  readonly checks: Pick<Checks, 'peek'>
+  readonly status: Pick<Status, 'book'>
+  readonly shedding: RequestShedding
+  /** The rule that counts the keys. Default: the only one that accepts limits. */
+  readonly rule: string | undefined
+}
+
 /** Converts CL.THROTTLE to checks, and their results to replies. */
 export class Throttle {
-  readonly #node: RunningNode
+  readonly #checks: ThrottleDependencies['checks']
+  readonly #status: ThrottleDependencies['status']
   readonly #ruleName: string | undefined
   readonly #shedding: RequestShedding
   readonly #limits = new ThrottleLimits()
   #book: RuleBook | undefined
   #rule: string | NoThrottleRule = ''
 
-  /** @param ruleName The rule that counts the keys. Default: the only one that accepts limits. */
-  constructor(node: RunningNode, ruleName: string | undefined, shedding: RequestShedding) {
-    this.#node = node
-    this.#ruleName = ruleName
+  constructor({ checks, status, shedding, rule }: ThrottleDependencies) {
+    this.#checks = checks
+    this.#status = status
+    this.#ruleName = rule
     this.#shedding = shedding
   }
 
   /** The rule that counts the keys at present. */
   get rule(): string | NoThrottleRule {
-    const { book } = this.#node
+    const { book } = this.#status
     if (book !== this.#book) {
       this.#book = book
       this.#rule = findThrottleRule(book, this.#ruleName)
@@ -57,10 +71,7 @@ export class Throttle {
 
   /** Whether the node has no time for one more check. Counts it as refused, or for its tenant. */
   isShed(tenant: TenantHash | undefined): boolean {
-    const shedding = this.#shedding
-    const rule = shedding.active ? this.rule : undefined
-    const isOfRule = typeof rule === 'string' && shedding.rejectsByRule(this.#node.book, { rule })
-    return isOfRule || shedding.rejectsOrCharges('normal', tenant, TENANT_CHECK_TIME)
+    return this.#shedding.rejectsOrCharges('normal', tenant, TENANT_CHECK_TIME)
   }
 
   /** Returns the check for a command, or the reply to one that is not valid. */
@@ -83,9 +94,10 @@ export class Throttle {
   /** The reply to a check, from its result. */
   reply(check: RuleCheck, result: RuleAnswer | Rejection): string | Promise<string> {
     if (result.type === 'answer') return replyTo(result)
+    if (result.code === 'overloaded') return OVERLOADED
     if (result.code !== 'invalid_cost') return refusal(result)
     // A quantity above the limit is never allowed. The reply has the state of the key.
-    const state = this.#node.check({ ...check, cost: 0 })
+    const state = this.#checks.peek(check)
     return state instanceof Promise ? state.then(replyToExcess) : replyToExcess(state)
   }
 }

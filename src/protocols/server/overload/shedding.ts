@@ -1,7 +1,5 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
-import { priorityByRules, type RuledCheck } from '../../../rules/evaluation/priority-by-rules.ts'
 import { PRIORITIES, PRIORITY_HEADER, type Priority } from '../../../rules/priority.ts'
-import type { RuleBook } from '../../../rules/rule-book.ts'
 import {
   OVERLOADED_REJECTION,
   OVERLOADED_RETRY_AFTER_S,
@@ -33,10 +31,7 @@ const OVERLOADED_PROBLEM = problem('overloaded', OVERLOADED_REJECTION.detail)
 const OVERLOADED_BODY = JSON.stringify(OVERLOADED_PROBLEM)
 
 /** What listeners need to know of it. */
-export type RequestShedding = Pick<
-  Shedding,
-  'active' | 'rejects' | 'rejectsOrCharges' | 'rejectsByRule' | 'tenants'
->
+export type RequestShedding = Pick<Shedding, 'rejectsOrCharges' | 'tenants'>
 
 interface ShedServer {
   readonly server: Server
@@ -85,16 +80,6 @@ export class Shedding {
     if (this.rejects(priority, usage.isAboveShare(tenant))) return true
     usage.add(tenant, time)
     return false
-  }
-
-  /**
-   * Call for each check whose rules are known, because they can lower its priority. Returns whether
-   * it has to be rejected, and then counts it.
-   */
-  rejectsByRule(book: RuleBook, check: RuledCheck): boolean {
-    if (!this.active) return false
-    const priority = priorityByRules(book, check)
-    return priority !== 'high' && this.rejects(priority)
   }
 
   /** Adds a server whose only `request` listener is its router. */

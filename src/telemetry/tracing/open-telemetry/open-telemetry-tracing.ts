@@ -45,7 +45,8 @@ type Event<Type extends ClusterEvent['type']> = Extract<ClusterEvent, { readonly
 interface RequestSpan {
   /** The parent of the request's checks. */
   readonly context: Context
-  checks: number
+  /** How many more of its checks get a span. 0 if the request is not sampled. */
+  checksLeft: number
 }
 
 /** Sends traces to a collector. */
@@ -55,6 +56,8 @@ export class OpenTelemetryTracing implements Tracing {
   readonly #propagator = new W3CTraceContextPropagator()
   readonly #provider: BasicTracerProvider
   readonly #tracer: Tracer
+  /** Whether the operator has chosen a sampler. The default one only continues traces. */
+  readonly #startsTraces = (process.env.OTEL_TRACES_SAMPLER?.trim() ?? '') !== ''
   /** The request that is being answered. */
   #request: RequestSpan | undefined
   checkSpan: TraceContext | undefined
@@ -74,20 +77,20 @@ export class OpenTelemetryTracing implements Tracing {
       resource: resource.merge(detectResources({ detectors: [envDetector] })),
       idGenerator: this.#ids,
       spanProcessors: [new BatchSpanProcessor(createSpanSender(collector, log))],
-      ...((process.env.OTEL_TRACES_SAMPLER?.trim() ?? '') === '' && { sampler: CONTINUING }),
+      ...(!this.#startsTraces && { sampler: CONTINUING }),
     })
     this.#tracer = this.#provider.getTracer('weir', release)
   }
 
   traceRequest<Result>(request: TracedRequest, answer: () => Result): Result {
     const { name, attributes, header, outcomeOf } = request
-    const carrier = { traceparent: header('traceparent'), tracestate: header('tracestate') }
-    const caller = this.#propagator.extract(ROOT_CONTEXT, carrier, defaultTextMapGetter)
+    const caller = this.#callerOf(header('traceparent'), header('tracestate'))
     const span = this.#start(name, SpanKind.SERVER, attributes, caller)
-    if (!span.isRecording()) return answer()
     const outer = this.#request
-    this.#request = { context: trace.setSpan(caller, span), checks: 0 }
+    const checksLeft = span.isRecording() ? REQUEST_CHECKS_MAX : 0
+    this.#request = { context: trace.setSpan(caller, span), checksLeft }
     try {
+      if (!span.isRecording()) return answer()
       return this.#endWith(span, answer, (result, error) => {
         const { attributes, failure } = outcomeOf(result, error)
         if (failure !== undefined) {
@@ -102,11 +105,11 @@ export class OpenTelemetryTracing implements Tracing {
 
   traceCheck<Now extends CheckResult, Later extends CheckResult>(
     decide: () => Now | Promise<Later>,
+    traceparent: string | undefined,
   ): Now | Promise<Later> {
-    const request = this.#request
-    if (request === undefined || request.checks >= REQUEST_CHECKS_MAX) return decide()
-    request.checks++
-    const span = this.#start('check', SpanKind.INTERNAL, {}, request.context)
+    const parent = this.#parentOfCheck(traceparent)
+    const span = parent && this.#start('check', SpanKind.INTERNAL, {}, parent)
+    if (span?.isRecording() !== true) return decide()
     this.checkSpan = span.spanContext()
     try {
       return this.#endWith(span, decide, checkAttributes)
@@ -141,6 +144,18 @@ export class OpenTelemetryTracing implements Tracing {
       this.#provider.shutdown().catch(() => undefined),
       after(CLOSE_TIMEOUT_MS, undefined, { ref: false }),
     ])
+  }
+
+  /** Undefined if the check gets no span. */
+  #parentOfCheck(traceparent: string | undefined): Context | undefined {
+    const request = this.#request
+    if (request !== undefined) return request.checksLeft-- > 0 ? request.context : undefined
+    if (typeof traceparent === 'string') return this.#callerOf(traceparent, undefined)
+    return this.#startsTraces ? ROOT_CONTEXT : undefined
+  }
+
+  #callerOf(traceparent: string | undefined, tracestate: string | undefined): Context {
+    return this.#propagator.extract(ROOT_CONTEXT, { traceparent, tracestate }, defaultTextMapGetter)
   }
 
   #start(name: string, kind: SpanKind, attributes: Attributes, parent: Context): Span {
@@ -228,6 +243,7 @@ function remoteParent(context: TraceContext): Context {
 /** Who decided a check, and why. */
 function checkAttributes(result: CheckResult): Attributes {
   if (result === undefined) return { 'weir.decision': 'allowed', 'weir.reason': 'no_rule' }
+  if (result.type === 'reserved') return checkAttributes(result.answer)
   if (result.type === 'rejected') return { 'weir.decision': 'rejected', 'weir.reason': result.code }
   return {
     'weir.rule': result.rule,

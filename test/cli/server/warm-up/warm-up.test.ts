@@ -14,9 +14,9 @@ test('a warm-up causes no errors', async () => {
 async function findOwners(): Promise<string[]> {
   const book = parseRulesValue([{ name: 'api', limits: [{ rate: '100/s' }] }])
   const cluster = await PracticeCluster.start(book)
-  const { runtime } = cluster.first
+  const { checks } = cluster.first
   const keys = Array.from({ length: 50 }, (_, number) => `${number}`)
-  const answers = await Promise.all(keys.map((key) => runtime.check({ rule: 'api', key })))
+  const answers = await Promise.all(keys.map((key) => checks.check({ rule: 'api', key })))
   cluster.stop()
   return [...new Set(answers.map((answer) => (answer as RuleAnswer).owner))].sort()
 }

@@ -12,7 +12,7 @@ describe.each(['data', 'admin'] as const)('health on the %s server', (name) => {
     const doors = buildServers()
     const statuses: number[] = []
     for (const state of ['joining', 'active', 'leaving'] as const) {
-      doors.node.readiness = () => ({ ready: state === 'active', state })
+      doors.node.status.readiness = () => ({ ready: state === 'active', state })
       statuses.push((await doors[name].inject('/readyz')).statusCode)
     }
     expect(statuses).toEqual([503, 200, 503])

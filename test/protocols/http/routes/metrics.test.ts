@@ -3,9 +3,14 @@ import { Registry } from 'prom-client'
 import { describe, expect, test, vi } from 'vitest'
 import { createNode } from '../../../../src/index.ts'
 import { parseRulesValue } from '../../../../src/rules/load.ts'
+import { uncountedAnswer } from '../../../../src/runtime/checks/rule-evaluator.ts'
+import { registerAdaptiveMetrics } from '../../../../src/telemetry/metrics/adaptive-metrics.ts'
+import { registerComparisonMetrics } from '../../../../src/telemetry/metrics/comparison-metrics.ts'
 import type { GaugeSource } from '../../../../src/telemetry/metrics/gauges.ts'
+import { registerGauges } from '../../../../src/telemetry/metrics/gauges.ts'
 import { createMetrics, type Metrics } from '../../../../src/telemetry/metrics/metrics.ts'
-import { EVENT_TYPES } from '../../../../src/telemetry/timeline/timeline-event.ts'
+import { registerUnusedQuotas } from '../../../../src/telemetry/metrics/quota-metrics.ts'
+import { registerRolloutMetrics } from '../../../../src/telemetry/metrics/rollout-metrics.ts'
 import { buildServers, postCheck, RULES } from '../../../support/http-servers.ts'
 
 const BOOK = parseRulesValue(RULES)
@@ -90,17 +95,20 @@ async function counted(
 describe('the reference of metrics', () => {
   test('lists every metric with its type and labels', async () => {
     const registry = new Registry()
-    const metrics = createMetrics({ book: BOOK, registry })
-    metrics.setGaugeSource({ ...GAUGES, isRemote: () => false })
+    const metrics = createMetrics({ book: BOOK, registry, isRemote: () => false })
+    registerGauges(metrics.registry, GAUGES)
     const counts = { checks: 1, refused: 0, failed: 0, slow: 0 }
     const groups = { canaries: counts, others: counts }
-    metrics.rollouts.source = () => [{ of: 'rule per-user', state: 'running', ...groups }]
+    registerRolloutMetrics(metrics.registry, () => [
+      { of: 'rule per-user', state: 'running', ...groups },
+    ])
     const pairs = { bothAllow: 1, bothDeny: 0, onlyWeirDenies: 0, onlyOtherDenies: 0 }
-    metrics.comparisons.source = () => new Map([['per-user', pairs]])
-    metrics.adaptiveLimits.source = () => [{ rule: 'per-user', percent: 70, wantedPercent: 70 }]
-    metrics.quotas.source = () => [{ rule: 'per-user', rate: 2, allowed: 1 }]
+    registerComparisonMetrics(metrics.registry, () => new Map([['per-user', pairs]]))
+    registerAdaptiveMetrics(metrics.registry, () => [
+      { rule: 'per-user', percent: 70, wantedPercent: 70 },
+    ])
+    registerUnusedQuotas(metrics.registry, () => [{ rule: 'per-user', rate: 2, allowed: 1 }])
     metrics.quotas.countRequests('per-user', 1, 0)
-    metrics.addEventCounters(EVENT_TYPES)
     const exported = (await registry.getMetricsAsJSON()).map(({ name, type, values }) => {
       const labels = new Set(values.flatMap((value) => Object.keys(value.labels)))
       return `${name} ${type} ${[...labels].filter((label) => label !== 'le').sort()}`
@@ -306,10 +314,13 @@ test('an overloaded node has its own denial reason', async () => {
 test('inexact answers are counted, with the highest overshoot that they allow', async () => {
   vi.useFakeTimers({ toFake: ['performance'] })
   const metrics = createMetrics({ book: BOOK })
-  const answer = { allowed: true, reason: 'under_limit', consistency: 'degraded' } as const
-  metrics.checks.countCheck('per-user', 'token-bucket', { ...answer, overshootBound: 5 })
-  metrics.checks.countCheck('per-user', 'token-bucket', { ...answer, overshootBound: 3 })
-  metrics.checks.countCheck('per-user', 'token-bucket', { ...answer, consistency: 'exact' })
+  const answer = {
+    ...uncountedAnswer('n1', 'per-user', 'under_limit'),
+    consistency: 'degraded',
+  } as const
+  metrics.checks.countAnswer({ ...answer, overshootBound: 5 })
+  metrics.checks.countAnswer({ ...answer, overshootBound: 3 })
+  metrics.checks.countAnswer({ ...answer, consistency: 'exact' })
   const bound = 'rate_limiter_overshoot_bound_tokens{rule="per-user"}'
   expect(await counted(metrics, /inexact|overshoot/)).toEqual({
     'rate_limiter_inexact_answers_total{consistency="degraded",rule="per-user"}': 2,
@@ -372,7 +383,7 @@ test('cluster events are counted', async () => {
   metrics.countEvictedKeys(3)
   metrics.countRingChange()
   metrics.observeTick(0.3, 0)
-  metrics.setGaugeSource(GAUGES)
+  registerGauges(metrics.registry, GAUGES)
   expect(Object.fromEntries(samples(await metrics.exposition()))).toMatchObject({
     'rate_limiter_member_info{node="n2",release="0.1.0",protocol="1"}': 1,
     'rate_limiter_gossip_messages_total{direction="sent"}': 2,

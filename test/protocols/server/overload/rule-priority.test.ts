@@ -1,6 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { EnvoyLimits } from '../../../../src/protocols/envoy/envoy-limits.ts'
-import { readEnvoySettings } from '../../../../src/protocols/envoy/settings.ts'
 import { buildServers, postCheck, postJson } from '../../../support/http-servers.ts'
 import { makeLate } from '../../../support/late-nodes.ts'
 
@@ -59,8 +57,7 @@ describe('a late node rejects checks of a rule with a low priority', () => {
   })
 
   test('of gateways', async () => {
-    const { node, metrics, shedding } = startLate()
-    const service = new EnvoyLimits(node, metrics, readEnvoySettings({}), shedding)
+    const service = startLate().node.envoyLimits()
     const call = (key: string) => {
       const descriptors = [{ entries: [{ key, value: '1' }] }]
       return service.shouldRateLimit({ domain: 'shop', hitsAddend: 0, descriptors }, 100, 'high')

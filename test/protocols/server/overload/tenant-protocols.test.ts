@@ -1,9 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { EnvoyLimits } from '../../../../src/protocols/envoy/envoy-limits.ts'
-import { listenForEnvoy } from '../../../../src/protocols/envoy/open-envoy.ts'
 import { readEnvoySettings } from '../../../../src/protocols/envoy/settings.ts'
 import { Listeners } from '../../../../src/protocols/listeners.ts'
-import { listenForRedisClients } from '../../../../src/protocols/redis/open-redis.ts'
 import type { Credentials } from '../../../../src/protocols/server/auth/credentials.ts'
 import { buildServers } from '../../../support/http-servers.ts'
 import { makeLate } from '../../../support/late-nodes.ts'
@@ -23,18 +20,19 @@ const ANY = '127.0.0.1:0'
 
 /** One node with listeners for all protocols. */
 async function start(tenantKey?: string) {
-  const { dependencies, node, metrics, shedding } = buildServers({
+  const { dependencies, metrics, shedding } = buildServers({
     rules: RULES,
     ...(tenantKey && { tenantKey }),
   })
-  const listeners = new Listeners(dependencies, {}, NO_CREDENTIALS)
-  onTestFinished(() => listeners.close())
-  const service = new EnvoyLimits(node, metrics, readEnvoySettings({}), shedding)
-  const gateway = new RateLimitClient(
-    await listenForEnvoy(listeners, ANY, { ...dependencies, service }),
+  const listeners = new Listeners(
+    dependencies,
+    { envoySettings: readEnvoySettings({}), redisRule: 'any' },
+    NO_CREDENTIALS,
   )
+  onTestFinished(() => listeners.close())
+  const gateway = new RateLimitClient(await listeners.listenEnvoy(ANY))
   onTestFinished(() => gateway.close())
-  const redisUrl = await listenForRedisClients(listeners, ANY, { ...dependencies, rule: 'any' })
+  const redisUrl = await listeners.listenRedis(ANY)
   const url = await listeners.listen(ANY)
   return {
     metrics,

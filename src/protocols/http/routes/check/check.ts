@@ -8,7 +8,7 @@ import type {
   RejectedBatch,
   RuleCheckResult,
 } from '../../../../runtime/checks/checks.ts'
-import type { RunningNode } from '../../../../runtime/node-api.ts'
+import type { Status } from '../../../../runtime/status/status.ts'
 import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
 import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
@@ -30,7 +30,7 @@ import {
 } from './check-schema.ts'
 
 export interface CheckRouteOptions {
-  readonly node: Pick<RunningNode, 'book' | 'cluster' | 'inspect'>
+  readonly status: Pick<Status, 'book' | 'cluster' | 'inspect'>
   readonly checks: Checks
   readonly headers: RateLimitHeaders
   readonly keyRefusals: Pick<KeyRefusals, 'find'> | undefined
@@ -46,7 +46,7 @@ export interface CheckRouteOptions {
  * headers.
  */
 export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions): void {
-  const { node, checks, headers } = options
+  const { status, checks, headers } = options
   addJsonParser(app)
 
   addRoute(app, 'POST', '/v1/check', {
@@ -84,7 +84,7 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
     result: RuleCheckResult,
   ): RuleCheckResult {
     if (body?.explain !== true || result.type === 'rejected') return result
-    return { ...result, explain: explain(node, toCheckInput(body), result) } as RuleCheckResult
+    return { ...result, explain: explain(status, toCheckInput(body), result) } as RuleCheckResult
   }
 
   /** Answers all keys or none, because the columns have no place for an error. */

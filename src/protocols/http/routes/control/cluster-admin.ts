@@ -32,7 +32,7 @@ const JoinedBody = Type.Object({ address: Type.String() })
 /** Commands of an operator to the cluster. */
 export function addClusterAdminRoutes(
   app: FastifyInstance,
-  { node, overview }: AdminServerDependencies,
+  { clusterAdmin, overview }: AdminServerDependencies,
 ): void {
   addJsonParser(app)
 
@@ -52,7 +52,7 @@ export function addClusterAdminRoutes(
     body: JoinBody,
     response: { 200: JoinedBody },
     handler: async ({ body }, reply) => {
-      const result = node.join(body.address)
+      const result = clusterAdmin.join(body.address)
       if (result.type === 'refused') return sendProblem(reply, problem(result.code, result.detail))
       return reply.send({ address: result.address })
     },

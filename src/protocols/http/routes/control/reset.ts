@@ -2,7 +2,6 @@ import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import { explain } from '../../../../insight/keys/explanation.ts'
 import type { RuleCheck } from '../../../../rules/evaluation/rule-answer.ts'
-import { Checks } from '../../../../runtime/checks/checks.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
@@ -29,9 +28,8 @@ const ResetAnswer = Type.Object({
 /** Resets a key to its full burst; for operators. */
 export function addResetRoute(
   app: FastifyInstance,
-  { node, metrics, keyInsight }: AdminServerDependencies,
+  { checks, status, keyInsight }: AdminServerDependencies,
 ): void {
-  const checks = new Checks(node, metrics)
   addJsonParser(app)
   addRoute(app, 'POST', '/v1/reset', {
     summary: 'Reset a key',
@@ -50,9 +48,9 @@ export function addResetRoute(
 
   /** Whether the key has anything that a reset returns. */
   async function isCounted(check: RuleCheck): Promise<boolean> {
-    const answer = await node.check(check)
+    const answer = await checks.peek(check)
     if (answer.type === 'rejected') return false
-    const isInUse = explain(node, check, answer).rules.some(({ limits }) =>
+    const isInUse = explain(status, check, answer).rules.some(({ limits }) =>
       limits.some(({ inUse }) => inUse > 0),
     )
     return isInUse || !answer.allowed

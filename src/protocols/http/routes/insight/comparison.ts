@@ -60,14 +60,14 @@ const ComparisonBody = Type.Unsafe<ComparisonList>(
 /** How often the whole cluster and another limiter decide equally. */
 export function addComparisonRoute(
   app: FastifyInstance,
-  { node, keyInsight }: AdminServerDependencies,
+  { status, keyInsight }: AdminServerDependencies,
 ): void {
   addRoute(app, 'GET', '/api/v1/comparison', {
     summary: 'Compare the decisions of all nodes with those of another limiter',
     querystring: ComparisonQuery,
     response: { 200: ComparisonBody },
     handler: async ({ query: { rule, limit = LISTED_KEYS } }, reply) => {
-      assertKnownRule(node.book, rule)
+      assertKnownRule(status.book, rule)
       return reply.send(await keyInsight.comparison.list({ rule, length: Number(limit) }))
     },
   })

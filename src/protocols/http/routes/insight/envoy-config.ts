@@ -1,21 +1,24 @@
 import type { FastifyInstance } from 'fastify'
 import { printable } from '../../../../base/terminal/printable.ts'
 import type { DescriptorDomains } from '../../../../rules/envoy/descriptor-tree.ts'
-import { renderLimits } from '../../../../rules/envoy/render-limits.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 
 /** The limits for gateways, where envoyproxy/ratelimit shows them. */
-export function addEnvoyConfigRoute(app: FastifyInstance, { node }: AdminServerDependencies): void {
+export function addEnvoyConfigRoute(
+  app: FastifyInstance,
+  { status }: AdminServerDependencies,
+): void {
   addRoute(app, 'GET', '/rlconfig', {
     summary: 'The limits of --rls-config, one a line',
-    handler: (_request, reply) => {
+    handler: async (_request, reply) => {
+      const { renderLimits } = await import('../../../../rules/envoy/render-limits.ts')
       // Only the files of a gateway have such limits.
-      const domains = node.book.definition.descriptorLimits as DescriptorDomains | undefined
+      const domains = status.book.definition.descriptorLimits as DescriptorDomains | undefined
       const lines = domains === undefined ? [] : renderLimits(domains)
       // As bytes, because the admin server escapes line breaks in texts.
       const bytes = Buffer.from(lines.map((line) => `${printable(line)}\n`).join(''))
-      reply.type('text/plain; charset=utf-8').send(bytes)
+      return reply.type('text/plain; charset=utf-8').send(bytes)
     },
   })
 }

@@ -14,16 +14,16 @@ const KeyQuery = strictObject({ rule, key: Type.String() })
 /** What a node knows about a key, its cluster and itself. */
 export function addInspectionRoutes(
   app: FastifyInstance,
-  { node, overview, keyInsight, keyAllotments }: AdminServerDependencies,
+  { status, overview, keyInsight, keyAllotments }: AdminServerDependencies,
 ): void {
   const inspect = async (reply: FastifyReply, ruleName: string, key: string) => {
-    const inspection = node.inspect(ruleName, key)
+    const inspection = status.inspect(ruleName, key)
     if ('type' in inspection) {
       return sendProblem(reply, problem(inspection.code, inspection.detail))
     }
     const { rule: name, tier, override, rollout } = inspection
     const source = override === undefined ? undefined : { key: override }
-    const change = node.book.changeOf({ rule: { name }, tier, override: source })
+    const change = status.book.changeOf({ rule: { name }, tier, override: source })
     const [refusals, parts] = await Promise.all([
       keyInsight.keyRefusals.find(name, key),
       keyAllotments?.find(inspection.hash),
@@ -50,7 +50,7 @@ export function addInspectionRoutes(
     summary: 'Show the members',
     querystring: NoQuery,
     handler: (_request, reply) => {
-      reply.send(node.cluster())
+      reply.send(status.cluster())
     },
   })
 

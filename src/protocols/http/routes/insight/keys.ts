@@ -150,14 +150,14 @@ const UsageBody = Type.Unsafe<UsageList>(
 /** Who is being limited in the whole cluster. */
 export function addKeyRoutes(
   app: FastifyInstance,
-  { node, keyInsight }: AdminServerDependencies,
+  { status, keyInsight }: AdminServerDependencies,
 ): void {
   addRoute(app, 'GET', '/api/v1/top', {
     summary: 'List the keys that are refused most, or use most, on all nodes',
     querystring: TopQuery,
     response: { 200: TopBody },
     handler: async ({ query: { rule, sort: order = 'refused', limit = LISTED_KEYS } }, reply) => {
-      assertKnownRule(node.book, rule)
+      assertKnownRule(status.book, rule)
       return reply.send(await keyInsight.top.list({ order, rule, length: Number(limit) }))
     },
   })
@@ -167,7 +167,7 @@ export function addKeyRoutes(
     querystring: UsageQuery,
     response: { 200: UsageBody },
     handler: async ({ query: { rule, key, since = SINCE } }, reply) => {
-      assertKnownRule(node.book, rule)
+      assertKnownRule(status.book, rule)
       return reply.send(await keyInsight.usage.find(rule, key, parseStoredTime(since)))
     },
   })
@@ -177,7 +177,7 @@ export function addKeyRoutes(
     querystring: PeaksQuery,
     response: { 200: PeaksBody },
     handler: async ({ query: { rule, per = 'minute', since = SINCE } }, reply) => {
-      assertKnownRule(node.book, rule)
+      assertKnownRule(status.book, rule)
       return reply.send(await keyInsight.peaks.find(rule, parseStoredTime(since), per))
     },
   })
@@ -187,7 +187,7 @@ export function addKeyRoutes(
     querystring: RefusalQuery,
     response: { 200: RefusalBody },
     handler: async ({ query: { rule, after } }, reply) => {
-      assertKnownRule(node.book, rule)
+      assertKnownRule(status.book, rule)
       const positions = after === undefined ? undefined : decodeCursor(after)
       if (after !== undefined && positions === undefined) {
         return sendProblem(reply, problem('invalid_request', WRONG_CURSOR))

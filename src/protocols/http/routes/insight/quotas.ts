@@ -42,15 +42,15 @@ const QuotaBody = Type.Unsafe<QuotaList>(
 /** The quotas of all Envoys, for operators. */
 export function addQuotasRoute(
   app: FastifyInstance,
-  { node, keyInsight }: AdminServerDependencies,
+  { status, quotas }: AdminServerDependencies,
 ): void {
   addRoute(app, 'GET', '/api/v1/quotas', {
     summary: 'List the quotas of Envoys and their use, on all nodes',
     querystring: QuotaQuery,
     response: { 200: QuotaBody },
     handler: async ({ query: { rule, key, limit = LISTED_KEYS } }, reply) => {
-      assertKnownRule(node.book, rule)
-      return reply.send(await keyInsight.quotas.list({ rule, key }, Number(limit)))
+      assertKnownRule(status.book, rule)
+      return reply.send(await quotas.list({ rule, key }, Number(limit)))
     },
   })
 }

@@ -199,7 +199,7 @@ describe('a batch', () => {
 test('a bug in a handler is a 500 without internal details, and is reported', async () => {
   const { data, node, internalErrors } = buildServers()
   const defect = new TypeError('secret detail')
-  node.check = () => {
+  node.driver.check = () => {
     throw defect
   }
   const reply = await postCheck(data, { rule: RULE, key: 'a' })

@@ -15,10 +15,11 @@ async function countsOf(
   const rules = { version: 1, rules: [{ name: 'r', limits: [{ rate: '100/h' }], ...rule }] }
   const { data, node } = buildServers({ rules, ...options })
   const keys: Record<string, number> = {}
-  const checkRequest = node.checkRequest.bind(node)
-  node.checkRequest = (facts, cost) => {
-    for (const { key } of node.book.resolve(facts, 0).matched) keys[key] = (keys[key] ?? 0) + 1
-    return checkRequest(facts, cost)
+  const check = node.checks.check.bind(node.checks)
+  node.checks.check = (input) => {
+    const matched = 'facts' in input ? node.book.resolve(input.facts, 0).matched : []
+    for (const { key } of matched) keys[key] = (keys[key] ?? 0) + 1
+    return check(input)
   }
   for (const headers of requests) {
     const reply = await data.inject({ url: '/v1/forward-auth', headers: { ...headers } })

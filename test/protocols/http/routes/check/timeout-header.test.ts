@@ -11,14 +11,14 @@ describe('the header Weir-Timeout-Ms', () => {
     ['many keys', { rule: RULE, keys: ['a', 'b'] }],
   ])('reaches the node with %s', async (_form, body) => {
     const { data, node } = buildServers()
-    const check = vi.spyOn(node.backend, 'check')
+    const check = vi.spyOn(node.driver, 'check')
     expect((await postCheck(data, body, { 'Weir-Timeout-Ms': '20' })).statusCode).toBe(200)
     expect(check).toHaveBeenCalledWith(expect.objectContaining({ timeoutMs: 20 }))
   })
 
   test('reaches the node with a reservation', async () => {
     const { data, node } = buildServers()
-    const reserve = vi.spyOn(node, 'reserve')
+    const reserve = vi.spyOn(node.checks, 'reserve')
     const headers = { 'Weir-Timeout-Ms': '20' }
     const reply = await postJson(data, '/v1/reserve', { rule: RULE, key: 'a' }, headers)
     expect(reply.statusCode).toBe(200)

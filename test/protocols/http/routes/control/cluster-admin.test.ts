@@ -38,7 +38,10 @@ describe('forgetting a member', () => {
         id: 'id-2',
       })
       expect(membership.possiblyAlive().size).toBe(1)
-      expect(doors.node.cluster().members.map(({ state }) => state)).toEqual(['active', 'left'])
+      expect(doors.node.status.cluster().members.map(({ state }) => state)).toEqual([
+        'active',
+        'left',
+      ])
     }
   })
 

@@ -68,7 +68,6 @@ test('a rollout over HTTP that is not possible is refused', async () => {
 
 test('rollouts are no limits, and explanations and metrics show them', async () => {
   const { admin, data, send, metrics, rollouts } = world()
-  metrics.rollouts.source = () => rollouts.figures
   const { id } = (await send('POST', '', CHANGE)).body.rollout
   const limits = (await admin.inject('/api/v1/rate-limits')).json()
   expect(limits).toMatchObject({ limits: [], total: 0 })

@@ -9,8 +9,9 @@ import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 import { incarnationAt } from '../../crdt/node-id.ts'
 import { Node } from '../../src/core/node/node.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
+import { Checks } from '../../src/runtime/checks/checks.ts'
 import { ReservationIds } from '../../src/runtime/checks/reservations.ts'
-import { Runtime } from '../../src/runtime/runtime.ts'
+import { Driver } from '../../src/runtime/driver.ts'
 import { createWallClock } from '../../src/runtime/timing/clock.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 import { MemoryNode } from '../support/memory-node.ts'
@@ -38,16 +39,15 @@ function withSilentPeer() {
   const node = new Node(options, seededRandom(1), nowMs)
   const metrics = createMetrics({ book: parseRulesValue(RULES) })
   const log = pino({ level: 'silent' })
-  const runtime = new Runtime({
-    node,
+  const driver = new Driver({
+    core: node,
     book: parseRulesValue(RULES),
     clock: createWallClock(),
     metrics,
     log,
     transport,
-    reservationIds: new ReservationIds(Buffer.from('secret')),
   })
-  runtime.start()
+  driver.start()
   listener?.onLinkUp(n2, PROTOCOL_VERSION)
   const members = [memberRecord(n2, 'active', { incarnation: incarnationAt(nowMs, 1) })]
   listener?.onFrame(n2, encodeMessage({ type: 'membership-sync', view: 1, members }))
@@ -55,18 +55,20 @@ function withSilentPeer() {
   let key = 0
   while (node.replica.membership.placement.owner(state?.hash(`${key}`).hi ?? 0) !== n2) key += 1
   const receive = (message: Message) => listener?.onFrame(n2, encodeMessage(message))
-  return { runtime, metrics, receive, request: { rule: 'demo', key: `${key}`, cost: 1 } }
+  return { driver, metrics, receive, request: { rule: 'demo', key: `${key}`, cost: 1 } }
 }
 
 test('a rule that only other nodes may have is not called unknown', () => {
-  const { runtime, receive } = withSilentPeer()
+  const { driver, metrics, receive } = withSilentPeer()
+  const reservationIds = new ReservationIds(Buffer.from('secret'))
+  const checks = new Checks({ driver, metrics, reservationIds })
   const check = { rule: 'new', key: 'a' }
-  expect(runtime.check(check)).toMatchObject({ code: 'unknown_rule' })
+  expect(checks.check(check)).toMatchObject({ code: 'unknown_rule' })
   receive({ type: 'settings', ...DESCRIPTION, rules: 'changed' })
-  expect(runtime.check(check)).toMatchObject({ code: 'rule_not_loaded' })
+  expect(checks.check(check)).toMatchObject({ code: 'rule_not_loaded' })
   receive({ type: 'settings', ...DESCRIPTION })
-  expect(runtime.check(check)).toMatchObject({ code: 'unknown_rule' })
-  runtime.stop()
+  expect(checks.check(check)).toMatchObject({ code: 'unknown_rule' })
+  driver.stop()
 })
 
 test('checks at once have the same time, in whole milliseconds', () => {
@@ -74,13 +76,15 @@ test('checks at once have the same time, in whole milliseconds', () => {
   node.nowMs = 10.5
   const later = () => {
     node.nowMs += 5
-    return node.timeMs()
+    return node.driver.timeMs()
   }
-  expect(node.atOnce(() => [later(), node.atOnce(later), later()])).toEqual([10, 10, 10])
+  expect(node.driver.atOnce(() => [later(), node.driver.atOnce(later), later()])).toEqual([
+    10, 10, 10,
+  ])
   const fail = () => {
     throw new Error('failed')
   }
-  expect(() => node.atOnce(fail)).toThrow('failed')
+  expect(() => node.driver.atOnce(fail)).toThrow('failed')
   expect(later()).toBe(30)
 })
 
@@ -89,42 +93,41 @@ test('a check ends the rest of a node, so that an overload is noticed soon', () 
   onTestFinished(() => void vi.useRealTimers())
   const book = parseRulesValue(RULES)
   const onTick = vi.fn()
-  const runtime = new Runtime({
+  const driver = new Driver({
     book,
-    onTick,
     metrics: createMetrics({ book }),
     log: pino({ level: 'silent' }),
-    node: new Node(nodeOptions(RULES, { joinsCluster: false }), seededRandom(1), Date.now()),
+    core: new Node(nodeOptions(RULES, { joinsCluster: false }), seededRandom(1), Date.now()),
     clock: { nowMs: () => Date.now() },
-    reservationIds: new ReservationIds(Buffer.from('secret')),
   })
-  runtime.start()
+  driver.onTick(onTick)
+  driver.start()
   for (let laterMs = 0; laterMs < REST_TICK_MS; laterMs += 50) {
     vi.advanceTimersByTime(2 * REST_AFTER_MS + laterMs)
     onTick.mockClear()
-    expect(runtime.check({ rule: 'demo', key: 'a', cost: 0 })).toMatchObject({ allowed: true })
+    expect(driver.check({ rule: 'demo', key: 'a', cost: 0 })).toMatchObject({ allowed: true })
     vi.advanceTimersByTime(IDLE_TICK_MS + 1)
     expect(onTick).toHaveBeenCalled()
   }
-  runtime.stop()
+  driver.stop()
 })
 
-describe('a runtime that stops', () => {
+describe('a driver that stops', () => {
   test('answers every check that still waits for a peer, and every later one', async () => {
-    const { runtime, request } = withSilentPeer()
-    const waiting = runtime.check(request)
+    const { driver, request } = withSilentPeer()
+    const waiting = driver.check(request)
     expect(waiting).toBeInstanceOf(Promise)
-    runtime.stop()
+    driver.stop()
     expect(await waiting).toMatchObject({ allowed: true, owner: 'n2', node: 'n1' })
-    expect(await runtime.check(request)).toMatchObject({ allowed: true })
+    expect(await driver.check(request)).toMatchObject({ allowed: true })
   })
 })
 
 describe('a check that a node decides for another', () => {
   test('is counted as a fallback', async () => {
-    const { runtime, metrics, request } = withSilentPeer()
-    expect(await runtime.check(request)).toMatchObject({ decidedBy: 'replica' })
-    runtime.stop()
+    const { driver, metrics, request } = withSilentPeer()
+    expect(await driver.check(request)).toMatchObject({ decidedBy: 'replica' })
+    driver.stop()
     expect(await metrics.exposition()).toContain(
       'rate_limiter_fallbacks_total{reason="owner_unreachable"} 1',
     )

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
-import { RuleEvaluator } from '../../../src/runtime/checks/rule-evaluator.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
 
 test('the observer sees checks and reservations of blocked and exempt keys', async () => {
@@ -31,15 +30,9 @@ test('the observer sees checks and reservations of blocked and exempt keys', asy
 })
 
 test('a defect reaches only the caller of the check, and does not end the process', async () => {
-  const fail = () => Promise.reject(new Error('a defect'))
-  const evaluator = new RuleEvaluator({
-    book: parseRulesValue([{ name: 'login', limits: [{ rate: '5/m' }] }]),
-    backend: { check: fail, adjust: fail },
-    validate: () => undefined,
-    nodeName: 'n1',
-    nowMs: () => 0,
-    observer: { observe: () => undefined },
-  })
+  const book = parseRulesValue([{ name: 'login', limits: [{ rate: '5/m' }] }])
+  const node = new MemoryNode(book, { observer: { observe: () => undefined } })
+  node.driver.check = () => Promise.reject(new Error('a defect'))
   // Vitest reports a rejection that nobody handles as an error of the run.
-  await expect(evaluator.check({ rule: 'login', key: 'ann' })).rejects.toThrow('a defect')
+  await expect(node.check({ rule: 'login', key: 'ann' })).rejects.toThrow('a defect')
 })

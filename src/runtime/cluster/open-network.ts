@@ -3,11 +3,40 @@ import { REGION_DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.
 import type { Libp2pTransport } from '../../../cluster/libp2p/transport.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
-import { CLUSTER_NAME } from './cluster-secret.ts'
-import type { JoinProblems } from './join-problems.ts'
+import { CLUSTER_NAME, readSecret } from './cluster-secret.ts'
+import { JoinProblems } from './join-problems.ts'
 import { createFaultLog } from './transport-fault-log.ts'
 
-export async function openTransport(
+/** How a node reaches the other nodes. */
+export interface Network {
+  /** Undefined for a single node without a cluster. */
+  readonly transport: Libp2pTransport | undefined
+  /** What all nodes of the cluster share: its secret, or its name if it has none. */
+  readonly clusterSecret: Uint8Array
+  readonly joinProblems: JoinProblems
+  close(): Promise<void> | undefined
+}
+
+/** Reads the secret, and opens the port for peers. No peer is dialled before the driver starts. */
+export async function openNetwork(
+  options: ClusterOptions | false | undefined,
+  log: Logger,
+): Promise<Network> {
+  const cluster = options || {}
+  const secret = await readSecret(cluster, log)
+  const joinProblems = new JoinProblems(log, cluster.seeds ?? [], secret !== undefined)
+  const transport = options
+    ? await openTransport(cluster, secret, { log, joinProblems })
+    : undefined
+  return {
+    transport,
+    clusterSecret: secret ?? Buffer.from(cluster.name ?? CLUSTER_NAME),
+    joinProblems,
+    close: () => transport?.stop(),
+  }
+}
+
+async function openTransport(
   cluster: ClusterOptions,
   secret: Uint8Array | undefined,
   { log, joinProblems }: { readonly log: Logger; readonly joinProblems: JoinProblems },

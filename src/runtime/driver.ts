@@ -1,0 +1,268 @@
+import type { Logger } from 'pino'
+import type { ClusterEvent } from '../../cluster/event.ts'
+import type { Action } from '../../cluster/message.ts'
+import type { LinkChange } from '../../cluster/replica.ts'
+import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
+import type { Transport } from '../../cluster/transport.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
+import type {
+  Adjustment,
+  Answer,
+  CheckRequest,
+  HashedCheckRequest,
+  Rejection,
+} from '../core/limiter/check.ts'
+import type { Node, PendingAnswer } from '../core/node/node.ts'
+import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
+import type { RuleBook } from '../rules/rule-book.ts'
+import type { Metrics } from '../telemetry/metrics/metrics.ts'
+import type { Tracing } from '../telemetry/tracing/tracing.ts'
+import { recordClusterEvent } from './cluster/cluster-event-log.ts'
+import type { ClusterQueries } from './cluster/cluster-queries.ts'
+import { maintainLinks } from './cluster/member-links.ts'
+import { PeerMessages } from './cluster/peer-messages.ts'
+import { changeRulesOfNode } from './overridden-keys.ts'
+import type { Clock } from './timing/clock.ts'
+import { ClockFollower } from './timing/clock-follower.ts'
+import { EventLoopLag } from './timing/event-loop-lag.ts'
+import { FlushScheduler } from './timing/flush-scheduler.ts'
+import { TickTimer } from './timing/tick-timer.ts'
+
+export interface DriverDependencies {
+  readonly core: Node
+  /** The rules. `core` must have their counters. */
+  readonly book: RuleBook
+  readonly clock: Clock
+  readonly metrics: Metrics
+  readonly log: Logger
+  /** Absent for a single node without a cluster. */
+  readonly transport?: Transport | undefined
+  /** Answers questions of other nodes. Default: none are answered. */
+  readonly queries?: ClusterQueries | undefined
+  /** Default: nothing is traced. */
+  readonly tracing?: Tracing | undefined
+}
+
+/** `lateMs`: how much later than planned the tick runs. */
+export type TickListener = (nowMs: number, lateMs: number) => void
+
+/**
+ * Gives the core time and sockets. It passes checks, frames and ticks to the state machine, and
+ * carries out the effects that it returns. `FlushScheduler` collects effects, so that all messages
+ * for one peer leave in one frame.
+ */
+export class Driver implements LimiterBackend {
+  readonly core: Node
+  #book: RuleBook
+  readonly #clock: Clock
+  /** The time while several checks are decided at once. */
+  #frozenMs: number | undefined
+  readonly #clockFollower: ClockFollower
+  readonly #metrics: Metrics
+  readonly #log: Logger
+  readonly #transport: Transport | undefined
+  readonly #tracing: Tracing | undefined
+  readonly #peerMessages: PeerMessages | undefined
+  readonly #tickListeners: TickListener[] = []
+  readonly #eventListeners: ((event: ClusterEvent) => void)[] = []
+  readonly #pendingAnswers = new InFlightTable<(answer: Answer) => void>()
+  readonly #eventLoopLag = new EventLoopLag()
+  readonly #flushScheduler = new FlushScheduler(() => this.#flushEffects())
+  readonly #tickTimer = new TickTimer((dueMs) => this.#tick(dueMs))
+  #phase: 'created' | 'started' | 'stopped' = 'created'
+  #evictedKeys = 0
+
+  constructor(dependencies: DriverDependencies) {
+    const { core, book, clock, metrics, log, transport, queries, tracing } = dependencies
+    this.core = core
+    this.#book = book
+    this.#clock = clock
+    this.#clockFollower = new ClockFollower(clock, core, log)
+    this.#metrics = metrics
+    this.#log = log
+    this.#transport = transport
+    this.#tracing = tracing
+    const { membership, peerMetadata } = core.replica
+    const self = membership.self.id
+    this.#peerMessages =
+      transport && new PeerMessages({ self, peerMetadata, metrics, log, queries, transport })
+  }
+
+  /** Calls the listener at each tick, before the core gets it. */
+  onTick(listener: TickListener): void {
+    this.#tickListeners.push(listener)
+  }
+
+  onClusterEvent(listener: (event: ClusterEvent) => void): void {
+    this.#eventListeners.push(listener)
+  }
+
+  /** Starts the ticks, and lets the transport look for other nodes. */
+  start(): void {
+    this.#phase = 'started'
+    this.#transport?.attach({
+      onFrame: (from, frame) => this.#onFrame(from, frame),
+      onOversizedFrame: (from) => this.#peerMessages?.onMalformedFrame(from, 'oversize'),
+      onLinkUp: (peer, protocolVersion) =>
+        this.#onLinkChange(peer, { type: 'link-up', protocolVersion }),
+      onLinkDown: (peer) => this.#onLinkChange(peer, { type: 'link-down' }),
+      onConnectionRefused: (peer) => this.#onLinkChange(peer, { type: 'connection-refused' }),
+    })
+    this.#tickTimer.start(this.timeMs())
+  }
+
+  /** Transfers all keys to other nodes. This node still answers checks, and forwards them. */
+  leave(): void {
+    this.core.leave(this.timeMs())
+    this.#flushEffects()
+  }
+
+  /** Decides all waiting checks here and stops. */
+  stop(): void {
+    this.#tickTimer.stop()
+    this.#phase = 'stopped'
+    this.#decidePending()
+  }
+
+  get name(): string {
+    return this.core.replica.membership.self.name
+  }
+
+  /** The rules in force. */
+  get book(): RuleBook {
+    return this.#book
+  }
+
+  /** Replaces the rules and keeps the counts; see `Node.changeRules`. */
+  changeRules(book: RuleBook): void {
+    changeRulesOfNode(this.core, this.#book, book, this.timeMs())
+    this.#book = book
+    this.#metrics.setRules(book)
+    this.core.replica.peerMetadata.setRulesVersion(book.version)
+    // Stored limits change the rules while the node is put together. Its first events have to wait
+    // until all listeners are there.
+    if (this.#phase !== 'created') this.flushSoon()
+  }
+
+  /** The time by which the node decides, in milliseconds since 1970. */
+  timeMs(): number {
+    return this.#frozenMs ?? Math.floor(this.#clock.nowMs())
+  }
+
+  /** Runs `ask` with the clock frozen: all its checks have the same time. `ask` is synchronous. */
+  atOnce<Result>(ask: () => Result): Result {
+    const outerMs = this.#frozenMs
+    this.#frozenMs = this.timeMs()
+    try {
+      return ask()
+    } finally {
+      this.#frozenMs = outerMs
+    }
+  }
+
+  /** The longest delay of a tick during the last ten to twenty seconds. */
+  get lagMs(): number {
+    return this.#eventLoopLag.maxMs
+  }
+
+  /** How far the time of this node is behind its wall clock. */
+  get clockErrorMs(): number {
+    return this.#clockFollower.errorMs
+  }
+
+  check(request: CheckRequest): Answer | Rejection | Promise<Answer> {
+    return this.#awaitAnswer(this.core.check(request, this.timeMs(), this.#tracing?.checkSpan))
+  }
+
+  adjust(action: Adjustment, request: CheckRequest): Answer | Rejection | Promise<Answer> {
+    const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
+    // Peers may need the new counts immediately, as after an admission.
+    this.flushSoon()
+    return answer
+  }
+
+  /** Checks or adjusts a key that is given by its hash. */
+  execute(action: Action, request: HashedCheckRequest): Answer | Rejection | Promise<Answer> {
+    const answer = this.#awaitAnswer(this.core.execute(action, request, this.timeMs()))
+    this.flushSoon()
+    return answer
+  }
+
+  /** Call it after a change of the core that other nodes should learn about. */
+  flushSoon(): void {
+    this.#flushScheduler.schedule()
+  }
+
+  #awaitAnswer(outcome: Answer | Rejection | PendingAnswer): Answer | Rejection | Promise<Answer> {
+    if (outcome.type !== 'pending') {
+      const timer = this.#tickTimer
+      if (timer.isAsleep && (timer.isResting || this.core.limiter.flushRequested)) this.#planTick()
+      return outcome
+    }
+    this.flushSoon()
+    const answer = new Promise<Answer>((resolve) => {
+      this.#pendingAnswers.add(outcome.id, resolve)
+    })
+    if (this.#phase === 'stopped') this.#decidePending()
+    return answer
+  }
+
+  #decidePending(): void {
+    this.core.decidePending(this.timeMs())
+    this.#flushEffects()
+  }
+
+  #onFrame(from: NodeId, frame: Uint8Array): void {
+    const message = this.#peerMessages?.decode(from, frame)
+    if (message === undefined) return
+    this.core.receive(from, message, this.timeMs())
+    this.flushSoon()
+  }
+
+  #onLinkChange(peer: NodeId, change: LinkChange): void {
+    this.core.receive(peer, change, this.timeMs())
+    this.flushSoon()
+  }
+
+  #tick(dueMs: number): void {
+    const jumpMs = this.#clockFollower.tick()
+    const nowMs = this.timeMs()
+    const lateMs = this.#tickTimer.lateMs(dueMs, nowMs - jumpMs)
+    this.#eventLoopLag.record(lateMs, nowMs)
+    this.#metrics.observeTick(lateMs / 1_000, nowMs)
+    for (const listener of this.#tickListeners) listener(nowMs, lateMs)
+    this.core.tick(nowMs)
+    this.#flushEffects()
+    this.#countEvictions()
+  }
+
+  /** Carries out all effects since the last flush. */
+  #flushEffects(): void {
+    const nowMs = this.timeMs()
+    const effects = this.core.drain(nowMs)
+    for (const outbound of effects.messages) this.#peerMessages?.send(outbound)
+    for (const event of effects.events) this.#onClusterEvent(event)
+    for (const { id, answer } of effects.answers) this.#pendingAnswers.take(id)?.(answer)
+    this.#flushScheduler.scheduleWithin(Math.max(1, Math.ceil(this.core.nextDeadlineMs - nowMs)))
+    if (this.#tickTimer.isAsleep) this.#planTick()
+  }
+
+  #planTick(): void {
+    const nowMs = this.timeMs()
+    this.#tickTimer.plan(this.core.replica.nextTickMs(nowMs), nowMs)
+  }
+
+  #onClusterEvent(event: ClusterEvent): void {
+    recordClusterEvent(event, this.#metrics, this.#log, this.#tracing)
+    for (const listener of this.#eventListeners) listener(event)
+    if (this.#transport) maintainLinks(this.#transport, this.core.replica.membership, event)
+    if (event.type === 'member_forgotten') this.#peerMessages?.forget(event.id)
+  }
+
+  #countEvictions(): void {
+    let evicted = 0
+    for (const { store } of this.core.limiter.rules) evicted += store.evicted
+    if (evicted > this.#evictedKeys) this.#metrics.countEvictedKeys(evicted - this.#evictedKeys)
+    this.#evictedKeys = evicted
+  }
+}

@@ -1,0 +1,58 @@
+import type { Logger } from 'pino'
+import type { Discovery, Transport } from '../../cluster/transport.ts'
+import type { Node } from '../core/node/node.ts'
+import type { RuleBook } from '../rules/rule-book.ts'
+import { registerGauges } from '../telemetry/metrics/gauges.ts'
+import type { Recorders } from '../telemetry/open-recorders.ts'
+import { ClusterAdmin } from './cluster/cluster-admin.ts'
+import { ClusterQueries } from './cluster/cluster-queries.ts'
+import { JoinProblems } from './cluster/join-problems.ts'
+import { Driver } from './driver.ts'
+import { createGaugeSource } from './status/gauge-source.ts'
+import { Status } from './status/status.ts'
+import type { Clock } from './timing/clock.ts'
+
+export interface RuntimeDependencies {
+  readonly core: Node
+  /** The rules. `core` must have their counters. */
+  readonly book: RuleBook
+  readonly clock: Clock
+  readonly log: Logger
+  readonly recorders: Omit<Recorders, 'close'>
+  /** Absent for a single node without a cluster. */
+  readonly transport?: Transport | undefined
+  /** Absent if the transport does not discover peers. */
+  readonly discovery?: Discovery | undefined
+  /** Why the node has found no other member. Default: no reasons are recorded. */
+  readonly joinProblems?: JoinProblems
+  /** Whether the node is ready only after it has found another member. */
+  readonly requiresJoin?: boolean | undefined
+}
+
+export interface Runtime {
+  readonly driver: Driver
+  readonly status: Status
+  readonly clusterAdmin: ClusterAdmin
+  readonly queries: ClusterQueries
+}
+
+/** Connects the core to the clock, the transport and the recorders. `driver.start` lets it run. */
+export function openRuntime(dependencies: RuntimeDependencies): Runtime {
+  const { core, book, clock, log, recorders, transport, discovery } = dependencies
+  const { joinProblems = new JoinProblems(log), requiresJoin = false } = dependencies
+  const { metrics, tracing, timeline } = recorders
+  const queries = new ClusterQueries(core.replica, transport)
+  const driver = new Driver({ core, book, clock, metrics, log, transport, queries, tracing })
+  driver.onClusterEvent((event) => timeline.onClusterEvent(event, driver.timeMs()))
+  driver.onTick((nowMs) => {
+    recorders.tick(nowMs)
+    joinProblems.tick(core.replica.membership, nowMs)
+  })
+  registerGauges(metrics.registry, createGaugeSource(driver))
+  return {
+    driver,
+    status: new Status({ driver, metrics, timeline, joinProblems, requiresJoin }),
+    clusterAdmin: new ClusterAdmin(driver, discovery, log),
+    queries,
+  }
+}

@@ -1,0 +1,29 @@
+import { clusterFingerprint } from '../cluster/cluster-secret.ts'
+import type { Driver } from '../driver.ts'
+import { loadCountsOfOverrides } from '../overridden-keys.ts'
+import { SnapshotFile } from './snapshot-file.ts'
+import { SnapshotStore, type SnapshotStoreDependencies } from './snapshot-store.ts'
+
+export interface SnapshotDependencies extends Omit<SnapshotStoreDependencies, 'limiter'> {
+  readonly driver: Driver
+  readonly clusterSecret: Uint8Array
+  /** Whether the node has seeds. Without them, no other node can have newer counts. */
+  readonly joinsCluster: boolean
+}
+
+/** Merges the snapshot of the node's last run, and starts to write new ones. Undefined without a path. */
+export async function openSnapshots(
+  path: string | undefined,
+  { driver, clock, metrics, log, clusterSecret, joinsCluster }: SnapshotDependencies,
+): Promise<SnapshotStore | undefined> {
+  if (path === undefined) return undefined
+  const file = new SnapshotFile(path)
+  await file.assertWritable('snapshots')
+  const { limiter } = driver.core
+  const fingerprint = clusterFingerprint(clusterSecret)
+  const store = new SnapshotStore({ limiter, clock, metrics, log }, { file, fingerprint })
+  const loading = { nowMs: () => driver.timeMs(), isFirstNode: !joinsCluster }
+  await loadCountsOfOverrides(limiter, driver.book, loading, () => store.load())
+  store.start()
+  return store
+}

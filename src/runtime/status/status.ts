@@ -1,0 +1,99 @@
+import type { Rejection } from '../../core/limiter/check.ts'
+import type { Rule } from '../../core/limiter/policy.ts'
+import type { RuleBook } from '../../rules/rule-book.ts'
+import type { Metrics } from '../../telemetry/metrics/metrics.ts'
+import type { Timeline } from '../../telemetry/timeline/timeline.ts'
+import { unknownRule } from '../checks/unknown-rule.ts'
+import type { JoinProblems } from '../cluster/join-problems.ts'
+import type { Driver } from '../driver.ts'
+import type { ClusterStatus, KeyInspection, NodeStatus, Readiness } from '../node-api.ts'
+import { clusterStatus } from './cluster-status.ts'
+import { inspectKeyOfRule } from './key-inspection.ts'
+import { nodeStatus } from './node-status.ts'
+
+export interface StatusDependencies {
+  readonly driver: Driver
+  readonly metrics: Pick<Metrics, 'checks'>
+  readonly timeline: Pick<Timeline, 'missing'>
+  readonly joinProblems: JoinProblems
+  /** Whether the node is ready only after it has found another member. */
+  readonly requiresJoin: boolean
+}
+
+/** What a node knows about itself, its rules and its cluster. It asks no other node. */
+export class Status {
+  readonly #dependencies: StatusDependencies
+  readonly #driver: Driver
+  #rulesError: string | null = null
+
+  constructor(dependencies: StatusDependencies) {
+    this.#dependencies = dependencies
+    this.#driver = dependencies.driver
+  }
+
+  get name(): string {
+    return this.#driver.name
+  }
+
+  get book(): RuleBook {
+    return this.#driver.book
+  }
+
+  /** See `RunningNode.rules`. */
+  get rules(): readonly Rule[] {
+    const states = [...this.#driver.core.limiter.rules]
+    return states.map((state) => state.rule).filter((rule) => rule.isInternal !== true)
+  }
+
+  rule(name: string): Rule | undefined {
+    return this.#driver.core.limiter.rule(name)?.rule
+  }
+
+  /** Records the result of a reload: why the rules cannot be used, or null. */
+  setRulesError(error: string | null): void {
+    this.#rulesError = error
+  }
+
+  readiness(): Readiness {
+    const { requiresJoin, joinProblems } = this.#dependencies
+    const { state } = this.#driver.core.replica.membership.self
+    if (state === 'left') return { ready: false, state: 'leaving' }
+    const isAlone = requiresJoin && !joinProblems.hasFoundMember
+    if (state === 'joining' || isAlone) return { ready: false, state: 'joining' }
+    return { ready: true, state: 'active' }
+  }
+
+  cluster(): ClusterStatus {
+    return clusterStatus(this.#driver.core.replica, this.#driver.timeMs())
+  }
+
+  node(): NodeStatus {
+    const { driver, metrics, timeline, joinProblems } = this.#dependencies
+    const own = {
+      ...this.readiness(),
+      rules: { version: driver.book.version, refused: this.#rulesError },
+      lagMs: driver.lagMs,
+      clockErrorMs: driver.clockErrorMs,
+      joinProblems: joinProblems.current,
+      overloaded: metrics.checks.recentAnswers.overloaded,
+      missing: timeline.missing,
+    }
+    return nodeStatus(driver.core, own, driver.timeMs())
+  }
+
+  /** See `RunningNode.inspect`. */
+  inspect(
+    rule: string,
+    key: string,
+    descriptor: (name: string) => string | undefined = () => undefined,
+  ): KeyInspection | Rejection {
+    const { core, book } = this.#driver
+    const inspection = inspectKeyOfRule(
+      core,
+      book,
+      { rule, key, descriptor },
+      this.#driver.timeMs(),
+    )
+    return inspection ?? unknownRule(rule, book, core.replica.peerMetadata.areRulesDiffering)
+  }
+}

@@ -1,0 +1,225 @@
+import Fastify from 'fastify'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createNode, type WeirNode } from '../../src/index.ts'
+import type { TopList } from '../../src/insight/keys/top/cluster-top-keys.ts'
+import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
+import { rateLimit } from '../../src/sdk/middleware/fastify.ts'
+import { metricOf } from '../support/metric-values.ts'
+import { SMALL_TABLES } from '../support/nodes.ts'
+import { RateLimitClient } from '../support/rate-limit-client.ts'
+import { RedisClient } from '../support/redis-client.ts'
+import { TraceCollector } from '../support/trace-collector.ts'
+
+// However a check arrives, operators see the same.
+
+type Result = 'allowed' | 'refused' | 'overloaded'
+type Ask = (key: string, headers?: { traceparent?: string }) => Promise<Result>
+
+const ANY_PORT = '127.0.0.1:0'
+const RULE = {
+  name: 'api',
+  match: { domain: 'shop' },
+  key: '{descriptor.user}',
+  limits: [{ rate: '2/m' }],
+  limits_from_request: true,
+}
+const RESULTS: Readonly<Record<number, Result>> = {
+  200: 'allowed',
+  204: 'allowed',
+  429: 'refused',
+  503: 'overloaded',
+}
+
+const ENTRANCES: Readonly<Record<string, (node: WeirNode) => Promise<Ask>>> = {
+  async HTTP(node) {
+    const url = await node.listen(ANY_PORT)
+    return async (key, headers = {}) => {
+      const { status } = await fetch(`${url}/v1/gate?rule=api&key=${key}`, { headers })
+      return RESULTS[status] as Result
+    }
+  },
+  async Envoy(node) {
+    const envoy = new RateLimitClient(await node.listenRls(ANY_PORT))
+    onTestFinished(() => envoy.close())
+    return async (value, headers) => {
+      const call = { domain: 'shop', descriptors: [{ entries: [{ key: 'user', value }] }] }
+      const { error, overallCode } = await envoy.call(call, 30_000, headers)
+      if (error === 'UNAVAILABLE') return 'overloaded'
+      return overallCode === 'OK' ? 'allowed' : 'refused'
+    }
+  },
+  async Redis(node) {
+    const client = await RedisClient.open(await node.listenRedis(ANY_PORT))
+    onTestFinished(() => void client.socket.destroy())
+    return async (key) => {
+      const reply = await client.send(`CL.THROTTLE ${key} 1 2 60`)
+      if (reply instanceof Error && reply.message.startsWith('BUSY')) return 'overloaded'
+      return (reply as number[])[0] === 0 ? 'allowed' : 'refused'
+    }
+  },
+  async 'the library'(node) {
+    return async (key, headers) => {
+      const answer = await node.check({ rule: 'api', key, ...headers })
+      if (answer.type === 'rejected') throw new Error(answer.detail)
+      if (answer.reason === 'overloaded') return 'overloaded'
+      return answer.allowed ? 'allowed' : 'refused'
+    }
+  },
+  async 'the middleware'(node) {
+    const app = Fastify()
+    onTestFinished(() => app.close())
+    await app.register(rateLimit, { node, rule: 'api', key: ({ headers }) => `${headers.user}` })
+    app.get('/', () => 'hello')
+    return async (user, headers) => {
+      const { statusCode } = await app.inject({ url: '/', headers: { user, ...headers } })
+      return RESULTS[statusCode] as Result
+    }
+  },
+}
+
+let collector: TraceCollector
+beforeEach(async () => {
+  collector = new TraceCollector()
+  vi.stubEnv('OTEL_EXPORTER_OTLP_ENDPOINT', await collector.listen())
+})
+afterEach(() => {
+  collector.close()
+  vi.unstubAllEnvs()
+  vi.restoreAllMocks()
+})
+
+/** A node whose time stands still, and whose ticks are always `lagMs` late. */
+async function startNode(rule: object = RULE, lagMs = 0): Promise<WeirNode> {
+  const { observeLag } = Shedding.prototype
+  const ticks = vi.spyOn(Shedding.prototype, 'observeLag')
+  ticks.mockImplementation(function (this: Shedding) {
+    observeLag.call(this, lagMs, ticks.mock.calls.length * 1_000)
+  })
+  const clock = { nowMs: () => 1_800_000_000_000 }
+  const node = await createNode({ ...SMALL_TABLES, rules: [rule], clock, tracing: true })
+  onTestFinished(() => node.close())
+  await vi.waitUntil(() => ticks.mock.calls.length >= 2, { timeout: 20_000 })
+  return node
+}
+
+async function metricsOf(node: WeirNode) {
+  const { body } = await node.admin.inject('/metrics')
+  return {
+    allowed: metricOf(body, 'rate_limiter_checks_total', 'result="allowed"'),
+    checks: metricOf(body, 'rate_limiter_checks_total'),
+    denials: metricOf(body, 'rate_limiter_denials_total'),
+    timed: metricOf(body, 'rate_limiter_latency_seconds_count'),
+    shed: metricOf(body, 'rate_limiter_shed_requests_total', 'priority="low"'),
+  }
+}
+
+/** What `weir top` shows, as `rule key count`. */
+async function topOf(node: WeirNode, sort: 'used' | 'refused'): Promise<string[]> {
+  const { rules } = (await node.admin.inject(`/api/v1/top?sort=${sort}`)).json<TopList>()
+  return rules.flatMap(({ rule, keys }) => keys.map(({ key, count }) => `${rule} ${key} ${count}`))
+}
+
+/** A node sends its last spans when it closes. */
+async function checkSpansOf(node: WeirNode, count: number) {
+  await node.close()
+  await vi.waitUntil(() => collector.named('check').length >= count, { timeout: 20_000 })
+  return collector.named('check')
+}
+
+const span = (decision: string, reason: string, remaining: number) => ({
+  'weir.rule': 'api',
+  'weir.decision': decision,
+  'weir.reason': reason,
+  'weir.decided_by': 'owner',
+  'weir.owner': 'weir',
+  'weir.node': 'weir',
+  'weir.consistency': 'exact',
+  'weir.overshoot_bound': 0,
+  'weir.remaining': remaining,
+})
+
+describe.each(Object.entries(ENTRANCES))('checks through %s', (name, open) => {
+  test('give the same metrics, top keys and spans', async () => {
+    vi.stubEnv('OTEL_TRACES_SAMPLER', 'parentbased_always_on')
+    const node = await startNode()
+    const ask = await open(node)
+    const results: Result[] = []
+    for (const key of ['ann', 'ann', 'ann', 'ann', 'ann', 'bob']) results.push(await ask(key))
+    expect(results).toEqual(['allowed', 'allowed', 'refused', 'refused', 'refused', 'allowed'])
+    expect(await metricsOf(node)).toEqual({ allowed: 3, checks: 6, denials: 3, timed: 6, shed: 0 })
+    expect(await topOf(node, 'used')).toEqual(['api ann 2', 'api bob 1'])
+    expect(await topOf(node, 'refused')).toEqual(['api ann 3'])
+    const refused = span('refused', 'over_limit', 0)
+    expect((await checkSpansOf(node, 6)).map(({ attributes }) => attributes)).toEqual([
+      span('allowed', 'under_limit', 1),
+      span('allowed', 'under_limit', 0),
+      refused,
+      refused,
+      refused,
+      span('allowed', 'under_limit', 1),
+    ])
+  })
+
+  // The protocol of Redis has no place for a trace.
+  if (name !== 'Redis') {
+    test('continue a sampled trace, and start none', async () => {
+      const traceId = '0af7651916cd43dd8448eb211c80319c'
+      const node = await startNode()
+      const ask = await open(node)
+      await ask('ann')
+      await ask('bob', { traceparent: `00-${traceId}-b7ad6b7169203331-00` })
+      await ask('eve', { traceparent: `00-${traceId}-b7ad6b7169203331-01` })
+      expect(await checkSpansOf(node, 1)).toMatchObject([{ traceId }])
+    })
+  }
+
+  test('are shed by an overloaded node if their rule has a low priority', async () => {
+    const node = await startNode({ ...RULE, priority: 'low' }, 200)
+    expect(await (await open(node))('ann')).toBe('overloaded')
+    expect(await metricsOf(node)).toMatchObject({ allowed: 0, denials: 0, shed: 1 })
+    expect(await topOf(node, 'refused')).toEqual([])
+  })
+})
+
+describe('a node in an overloaded program', () => {
+  const check = { rule: 'api', key: 'ann' }
+
+  test('decides checks without a priority as usual', async () => {
+    const node = await startNode(RULE, 10_000)
+    expect(node.check(check)).toMatchObject({ allowed: true, remaining: 1 })
+  })
+
+  test('refuses checks and reservations with a low priority, and takes nothing', async () => {
+    const node = await startNode(RULE, 200)
+    const refusal = { type: 'answer', allowed: false, reason: 'overloaded', retryAfterMs: 1_000 }
+    expect(node.check({ ...check, priority: 'low' })).toMatchObject(refusal)
+    const reserved = await node.reserve({ ...check, priority: 'low' })
+    expect(reserved).toEqual({
+      type: 'reserved',
+      answer: expect.objectContaining(refusal),
+      expiresInMs: 0,
+    })
+    expect(node.check(check)).toMatchObject({ remaining: 1 })
+  })
+
+  test('refuses nothing under a rule in shadow mode', async () => {
+    const node = await startNode({ ...RULE, mode: 'shadow', priority: 'low' }, 200)
+    expect(node.check(check)).toMatchObject({ allowed: true, shadowed: 'overloaded' })
+  })
+})
+
+test('reservations and adjustments of the library are counted, and a reservation is traced', async () => {
+  vi.stubEnv('OTEL_TRACES_SAMPLER', 'parentbased_always_on')
+  const node = await startNode()
+  const check = { rule: 'api', key: 'ann' }
+  const reserved = await node.reserve({ ...check, cost: 2 })
+  await node.settle('id' in reserved ? `${reserved.id}` : '', 1)
+  expect(node.adjust('refund', check)).toMatchObject({ remaining: 2 })
+  const { body } = await node.admin.inject('/metrics')
+  for (const action of ['reserve', 'settle', 'refund']) {
+    expect(metricOf(body, 'rate_limiter_adjustments_total', `"${action}"`), action).toBe(1)
+  }
+  expect(await checkSpansOf(node, 1)).toMatchObject([
+    { attributes: span('allowed', 'under_limit', 0) },
+  ])
+})
