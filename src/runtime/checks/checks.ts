@@ -362,7 +362,7 @@ export class Checks {
     if (result === undefined) return this.#counters.countUnlimited()
     if (!isCheck(item)) return 'none'
     if (result.type === 'rejected') return this.#record(item, result)
-    if (!result.allowed) return this.#record(item, isShadow ? applyShadowMode(result) : result)
+    if (!result.allowed) return this.#record(item, isShadow ? inShadowMode(result) : result)
     // The key has used nothing, so operators do not see it.
     const hasUsedNothing = isUndone && result.reason !== 'shadow'
     return hasUsedNothing ? this.#counters.countAnswer(result) : this.#record(item, result)
@@ -379,6 +379,13 @@ const LABELS: Readonly<Record<Adjustment, AdjustmentLabel>> = {
 
 function isCheck(item: CallItem): item is CheckInput {
   return item !== undefined && !('refunds' in item)
+}
+
+/** Turns a refusal into a shadow answer, and also the refusals of its single rules. */
+function inShadowMode(answer: RuleAnswer): RuleAnswer {
+  if (answer.allowed) return answer
+  const shadowed = applyShadowMode(answer)
+  return answer.each === undefined ? shadowed : { ...shadowed, each: answer.each.map(inShadowMode) }
 }
 
 /** What says the priority and the trace of a check. */

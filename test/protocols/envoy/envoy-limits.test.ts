@@ -6,10 +6,12 @@ import { RolloutEditor } from '../../../src/control/rollouts/rollout-editor.ts'
 import type { RateLimitRequest } from '../../../src/protocols/envoy/protocol.ts'
 import { readEnvoySettings } from '../../../src/protocols/envoy/settings.ts'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
 import type { WholeMode } from '../../../src/rules/rule-book.ts'
 import { createMetrics } from '../../../src/telemetry/metrics/metrics.ts'
 import { memoryLimits, memoryRollouts } from '../../support/memory-limits.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
+import { metricOf } from '../../support/metric-values.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
 const CONFIG = `
@@ -381,4 +383,14 @@ test('new limits can first apply to some values of a descriptor', async () => {
   rollouts.stop()
   expect([...counts.keys()].sort()).toEqual([2, 9])
   expect(counts.get(9)).toBeLessThan(100)
+})
+
+test('with SHADOW_MODE, the metrics count no denial, also under several rules', async () => {
+  const rule = { match: { domain: 'shop' }, key: '{descriptor.user}', limits: [{ rate: '1/d' }] }
+  const node = new MemoryNode(parseRulesValue(['a', 'b'].map((name) => ({ ...rule, name }))))
+  const limits = node.envoyLimits({ SHADOW_MODE: 'true' })
+  for (const _ of [1, 2]) await limits.shouldRateLimit(call('user=ann'))
+  const exposition = await node.metrics.exposition()
+  expect(metricOf(exposition, 'rate_limiter_denials_total')).toBe(0)
+  expect(metricOf(exposition, 'rate_limiter_checks_total', 'result="shadow"')).toBe(2)
 })
