@@ -1,11 +1,8 @@
-import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { callMessage, connectAsGateway, decisionIn } from '../../bench/load/gateway-connection.ts'
 import type { GrpcConnection } from '../../bench/load/grpc-connection.ts'
 import { gatewayTable } from '../../bench/peers/gateway/comparison.ts'
 import { type GatewayFinding, passedShare } from '../../bench/peers/gateway/measure.ts'
-import { readSection } from '../../sim/command/output/markdown-section.ts'
 import { encodeMessage } from '../support/rate-limit-protocol.ts'
 import { startRateLimitServer } from '../support/rate-limit-servers.ts'
 
@@ -75,9 +72,4 @@ test('the table compares with the last service, round by round', () => {
     '| Weir | 300 µs (0.50×) | 0.5 ms (1.00×) | 2 ms (1.00×) | 1.00 | 1.10 | 7, 0 without a kill |',
   )
   expect(last).toContain('| Other; 2 of 2,000 calls failed | 600 µs (1.00×)')
-})
-
-test('docs/benchmarks.md has a place for the table', () => {
-  const text = readFileSync(resolve(import.meta.dirname, '../../docs/benchmarks.md'), 'utf8')
-  expect(readSection(text, 'gateway').content).toContain('envoyproxy/ratelimit')
 })

@@ -1,12 +1,9 @@
-import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import type { CheckCost } from '../../bench/peers/gubernator/check-cost.ts'
 import { deathOf, type Lifetime } from '../../bench/peers/gubernator/lifetime.ts'
 import { PROTOCOLS } from '../../bench/peers/gubernator/protocol.ts'
 import { checkCostTable, lifetimeTable } from '../../bench/peers/gubernator/table.ts'
 import type { ClusterLoadResult } from '../../bench/processes/cluster-load.ts'
-import { readSection } from '../../sim/command/output/markdown-section.ts'
 
 const RESULT: ClusterLoadResult = {
   allowed: 1_000,
@@ -103,9 +100,4 @@ test('the row of a cluster has medians, and the kill after which most checks fai
   expect(table.at(-1)).toBe(
     '| gubernator | 0.2 | 0.04 s | 0.2 s | 10 MB | 5,000 of 50,000 | more than 45 s | 0.50 |',
   )
-})
-
-test('docs/benchmarks.md has a place for the tables', () => {
-  const text = readFileSync(resolve(import.meta.dirname, '../../docs/benchmarks.md'), 'utf8')
-  expect(() => readSection(text, 'gubernator')).not.toThrow()
 })

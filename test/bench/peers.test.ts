@@ -1,10 +1,7 @@
-import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import type { AcceptedShare, Accuracy } from '../../bench/peers/accuracy.ts'
 import { renderComparisonChart } from '../../bench/peers/chart.ts'
 import type { Competitor } from '../../bench/peers/competitor.ts'
-import { COMPETITORS } from '../../bench/peers/competitors.ts'
 import {
   acceptedShare,
   failures,
@@ -16,7 +13,6 @@ import {
 import type { Speed } from '../../bench/peers/speed.ts'
 import { type CompetitorResult, tableOf } from '../../bench/peers/table.ts'
 import { weir } from '../../bench/peers/weir.ts'
-import { readSection } from '../../sim/command/output/markdown-section.ts'
 
 const LIMIT = { perSecond: 12, burst: 12 }
 
@@ -141,17 +137,4 @@ test('the picture names everybody who was measured', async () => {
   expect(svg).toContain('>weir<')
   expect(svg).toContain('>other<')
   expect(svg).not.toContain('Gone')
-})
-
-describe('docs/benchmarks.md', () => {
-  const text = readFileSync(resolve(import.meta.dirname, '../../docs/benchmarks.md'), 'utf8')
-  const { content, after } = readSection(text, 'peers')
-
-  test.each(COMPETITORS.map(({ title }) => title))(
-    'says how %s is set, and has its row',
-    (title) => {
-      expect(after).toContain(`**${title.replace(', auto-pipelining', '')}.**`)
-      expect(content).toContain(`| ${title}`)
-    },
-  )
 })

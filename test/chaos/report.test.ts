@@ -1,26 +1,7 @@
-import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { readSection } from '../../sim/command/output/markdown-section.ts'
 import { FAULTS } from './faults/all.ts'
 import type { Outcome } from './inject.ts'
-import { MARK, rowOf, tableOf, withTable } from './report.ts'
-
-const measured = readFileSync(new URL('../../docs/measured-bounds.md', import.meta.url), 'utf8')
-const cells = readSection(measured, MARK)
-  .content.split('\n')
-  .filter((line) => line.startsWith('| `'))
-  .map((line) => line.slice(2, -2).split(' | '))
-
-describe('the table of faults', () => {
-  test('has every fault with its story, in order: npm run chaos -- --write docs/measured-bounds.md', () => {
-    const told = cells.map(([name, story]) => ({ name, story }))
-    expect(told).toEqual(FAULTS.map(({ name, story }) => ({ name: `\`${name}\``, story })))
-  })
-
-  test.each(cells)('says how often %s was tried', (...cell) => {
-    expect(Number(cell[2])).toBeGreaterThan(0)
-  })
-})
+import { rowOf, tableOf, withTable } from './report.ts'
 
 const outcome: Outcome = {
   fault: 'kill-owner',

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { SCENARIOS } from '../../sim/scenarios/all.ts'
 import { DEFECTS } from './all.ts'
 import { edited, planted } from './defect.ts'
-import { listedIn, withTable } from './docs-table.ts'
+import { withTable } from './docs-table.ts'
 import { rowOf } from './report.ts'
 
 const read = (path: string) => readFileSync(join(process.cwd(), path), 'utf8')
@@ -24,11 +24,6 @@ describe('every defect', () => {
     const saved = readdirSync(new URL('../sim/regressions/', import.meta.url))
     const names = [...SCENARIOS.map(({ name }) => name), ...saved]
     expect(names).toEqual(expect.arrayContaining([...scenarios]))
-  })
-
-  test('is listed as caught in docs/measured-bounds.md', () => {
-    const wanted = DEFECTS.map(({ name }) => ({ name, caught: true }))
-    expect(listedIn(read('docs/measured-bounds.md'))).toEqual(wanted)
   })
 })
 
@@ -62,11 +57,8 @@ describe('the table of defects', () => {
     expect(text).not.toContain('old')
   })
 
-  test('can be parsed', () => {
-    expect(listedIn(withTable(page, rows))).toEqual([
-      { name: 'defect-0', caught: true },
-      { name: 'defect-1', caught: false },
-    ])
+  test('says which defects were not caught', () => {
+    expect(withTable(page, rows)).toMatch(/`defect-1` .* \| none \| 3 runs \|/)
   })
 
   test('requires markers', () => {

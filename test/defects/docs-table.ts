@@ -1,11 +1,10 @@
-import { readSection, replaceSection } from '../../sim/command/output/markdown-section.ts'
+import { replaceSection } from '../../sim/command/output/markdown-section.ts'
 import type { Row } from './report.ts'
 
 // The table of docs/measured-bounds.md that shows which invariant detects each defect.
 
 const MARK = 'defects'
 const HEAD = ['| defect | what it breaks | invariant | found in |', '| --- | --- | ---: | --- |']
-const LINE = /^\| `([^`]+)` \| .* \| ([^|]+) \| [^|]+ \|$/
 
 /**
  * Replaces the table between its markers.
@@ -14,16 +13,6 @@ const LINE = /^\| `([^`]+)` \| .* \| ([^|]+) \| [^|]+ \|$/
  */
 export function withTable(text: string, rows: readonly Row[]): string {
   return replaceSection(text, MARK, [...HEAD, ...rows.map(lineOf)])
-}
-
-/** The defects in the table, and whether each one was caught. */
-export function listedIn(text: string): { readonly name: string; readonly caught: boolean }[] {
-  return readSection(text, MARK)
-    .content.split('\n')
-    .flatMap((line) => {
-      const [, name, by] = LINE.exec(line) ?? []
-      return name === undefined || by === undefined ? [] : [{ name, caught: by !== ESCAPED }]
-    })
 }
 
 const ESCAPED = 'none'

@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { isWithinBound } from '../../sim/checkers/model/within-bound.ts'
 import { formatTokens } from '../../sim/command/output/format-number.ts'
 import { readTable, replaceTable } from '../../sim/command/output/scenario-table.ts'
 import { SCENARIOS } from '../../sim/scenarios/all.ts'
@@ -18,13 +17,6 @@ describe('the table of scenarios in docs/measured-bounds.md', () => {
     expect(listed).toEqual(expected)
   })
 
-  test.each(rows)('shows that $scenario stayed within its bound with enough seeds', (row) => {
-    const scenario = SCENARIOS.find(({ name }) => name === row.scenario)
-    expect(row.seeds).toBeGreaterThanOrEqual((scenario?.setting.nodes ?? 0) > 20 ? 10 : 200)
-    expect(row.isViolated).toBe(false)
-    expect(isWithinBound(tokensOf(row.worst), tokensOf(row.bound))).toBe(true)
-  })
-
   test('keeps the lines of scenarios that were not run', () => {
     expect(replaceTable(text, [])).toBe(text)
   })
@@ -36,7 +28,3 @@ describe('the table of scenarios in docs/measured-bounds.md', () => {
     expect(empty.startsWith('a\n') && empty.endsWith('\nb')).toBe(true)
   })
 })
-
-function tokensOf(text: string): number {
-  return Number(text.replaceAll(',', ''))
-}

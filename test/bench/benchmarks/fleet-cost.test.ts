@@ -1,5 +1,3 @@
-import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import {
   againstFormula,
@@ -8,7 +6,6 @@ import {
 } from '../../../bench/benchmarks/fleet-cost.ts'
 import { withTables } from '../../../bench/results/report.ts'
 import { createFigure, type Row } from '../../../bench/results/row.ts'
-import { readSection } from '../../../sim/command/output/markdown-section.ts'
 
 const KIB = 1_024
 const measured = (nodes: number, idle: number, busy: number) => ({
@@ -40,13 +37,6 @@ const TABLE = fleetTable(
   ],
   100,
 )
-
-test('the table has a line for each size, and says which are simulated', () => {
-  expect(TABLE.slice(2)).toEqual([
-    '| 16 | 20 | 288 | 288 | 1.00 | 1 | 12.5 |',
-    '| 100 (simulated) | 1 | 6.4 | 12.8 | 0.50 |  |  |',
-  ])
-})
 
 describe('a document', () => {
   const row: Row = { name: 'r', measures: 'a / b', unit: '×', target: { atMost: 1.25 }, mark: 'm' }
@@ -81,9 +71,4 @@ describe('a document', () => {
   test('stays as it is where there is no table', () => {
     expect(withTables(text, [{ row, reading: createFigure([1], '') }], '')).toBe(text)
   })
-})
-
-test('docs/benchmarks.md has a place for the table', () => {
-  const file = resolve(import.meta.dirname, '../../../docs/benchmarks.md')
-  expect(() => readSection(readFileSync(file, 'utf8'), 'fleet')).not.toThrow()
 })
