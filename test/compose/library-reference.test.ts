@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { CLUSTER_OPTIONS } from '../../src/base/options/cluster-options.ts'
+import { NODE_OPTIONS } from '../../src/compose/node-options.ts'
 
 const textOf = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
 
@@ -15,11 +16,7 @@ function documentedOptions(header: string): string[] {
 }
 
 test('the reference lists every option of a node, and no other', () => {
-  const [, body = ''] =
-    /const NODE_OPTIONS.*? = \{(.*?)\n\}/s.exec(textOf('src/compose/node-options.ts')) ?? []
-  const options = [...body.matchAll(/^ {2}(\w+):/gm)].map(([, name = '']) => name)
-  expect(options.length).toBeGreaterThan(10)
-  expect(documentedOptions('option').sort()).toEqual(options.sort())
+  expect(documentedOptions('option').sort()).toEqual(Object.keys(NODE_OPTIONS).sort())
 })
 
 test('the reference lists every option of a cluster, and no other', () => {

@@ -5,7 +5,7 @@ import { Libp2pTransports, until } from '../support/libp2p-transports.ts'
 import { Recorder } from '../support/transport-recorder.ts'
 
 // Who does not have the cluster's key is not linked, not heard, and told nothing. Whole nodes:
-// test/e2e/outsiders.test.ts.
+// test/e2e/outsiders.nightly.test.ts.
 
 const transports = new Libp2pTransports()
 afterEach(() => transports.stopAll())

@@ -4,14 +4,20 @@ import { FASTIFY_OPTIONS, OTHER_LIBRARIES } from '../../../src/sdk/middleware/op
 
 const textOf = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 
-/** The names of the members of a type in a declaration file. */
+/** The names of the members of types in a declaration file. `heads` are the texts before them. */
 function members(path: string, heads: readonly RegExp[]): string[] {
-  const text = textOf(`node_modules/${path}`)
+  const text = textOf(`node_modules/${path}`).replace(/\/\*.*?\*\/|\/\/[^\n]*/gs, '')
   return heads.flatMap((head) => {
-    const [, body = ''] =
-      new RegExp(`${head.source} \\{\\n(.*?)\\n\\s*\\};?\\n\\n?`, 's').exec(text) ?? []
-    expect(body, `${head}`).not.toBe('')
-    return [...body.matchAll(/^(?:\t| {4})(\w+)\??: /gm)].map(([, name = '']) => name)
+    const [, rest = ''] = new RegExp(`${head.source}\\s*(\\{.*)`, 's').exec(text) ?? []
+    const names: string[] = []
+    let depth = 0
+    for (const [token, name] of rest.matchAll(/[{(]|[})]|(\w+)\??:/g)) {
+      if (name === undefined) depth += '{('.includes(token) ? 1 : -1
+      else if (depth === 1) names.push(name)
+      if (depth === 0) break
+    }
+    expect(names, `${head}`).not.toEqual([])
+    return names
   })
 }
 
