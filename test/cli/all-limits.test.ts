@@ -2,8 +2,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
-import { createNode, type WeirNode } from '../../src/index.ts'
+import type { WeirNode } from '../../src/index.ts'
 import { SMALL_TABLES } from '../support/nodes.ts'
+import { nodesToClose } from '../support/nodes-to-close.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
@@ -35,6 +36,7 @@ interface Row {
   readonly problem?: string
 }
 
+const nodes = nodesToClose()
 let node: WeirNode
 let admin: string
 let terminal: RecordedTerminal
@@ -42,11 +44,10 @@ let terminal: RecordedTerminal
 beforeEach(async () => {
   terminal = new RecordedTerminal()
   await start({})
-  return () => node.close()
 })
 
 async function start(options: object): Promise<void> {
-  node = await createNode({ ...SMALL_TABLES, name: 'solo', rules: RULES, ...options })
+  node = await nodes.create({ ...SMALL_TABLES, name: 'solo', rules: RULES, ...options })
   admin = await node.listenAdmin('127.0.0.1:0')
 }
 
@@ -164,7 +165,6 @@ test('a listed limit of the rules file can be sent back with other limits', asyn
 })
 
 test('if only hashes of keys are stored, these replace the keys of the rules file, too', async () => {
-  await node.close()
   const secretFile = join(folderOfTest().folder, 'secret.key')
   const secret = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`
   writeFileSync(secretFile, secret, { mode: 0o600 })

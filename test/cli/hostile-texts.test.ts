@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { processTerminal, type TerminalProcess } from '../../src/base/terminal/terminal.ts'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
+import { PatientClock } from '../support/patient-clock.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Keys, reasons and file names can come from anybody. They must not control the terminal, look like
@@ -39,12 +40,13 @@ const log = file('access.log', `10.0.0.1 - ${HOSTILE}\n`)
 const limits = file('limits.ndjson', { rule: HOSTILE, key: HOSTILE, limits: [{ rate: HOSTILE }] })
 const none = join(folder, HOSTILE)
 
+const clock = new PatientClock()
 let node: WeirNode
 let url: string
 let admin: string
 
 beforeAll(async () => {
-  node = await createNode({ name: 'solo', rules: RULES })
+  node = await createNode({ clock, name: 'solo', rules: RULES })
   url = await node.listen('127.0.0.1:0')
   admin = await node.listenAdmin('127.0.0.1:0')
   for (let time = 0; time < 5; time++) await node.check({ rule: 'api', key: HOSTILE })

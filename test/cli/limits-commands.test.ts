@@ -2,8 +2,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
-import { createNode, type WeirNode } from '../../src/index.ts'
+import type { WeirNode } from '../../src/index.ts'
 import { SMALL_TABLES } from '../support/nodes.ts'
+import { nodesToClose } from '../support/nodes-to-close.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { startScripted } from '../support/test-servers.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
@@ -19,15 +20,15 @@ const RULES = {
 }
 
 const { folder, write } = temporaryFolder()
+const nodes = nodesToClose()
 let node: WeirNode
 let admin: string
 let terminal: RecordedTerminal
 
 beforeEach(async () => {
-  node = await createNode({ ...SMALL_TABLES, name: 'solo', rules: RULES })
+  node = await nodes.create({ ...SMALL_TABLES, name: 'solo', rules: RULES })
   admin = await node.listenAdmin('127.0.0.1:0')
   terminal = new RecordedTerminal()
-  return () => node.close()
 })
 
 async function weir(...args: string[]): Promise<string> {
@@ -174,11 +175,10 @@ describe('a file with limits', () => {
     await weir('export')
     expect(terminal.file.trimEnd().split('\n')).toHaveLength(LINES)
 
-    const other = await createNode({ name: 'other', rules: RULES })
+    const other = await nodes.create({ name: 'other', rules: RULES })
     const otherAdmin = await other.listenAdmin('127.0.0.1:0')
     await run(['limits', 'import', csv, '--admin', otherAdmin], terminal)
     expect(await other.check({ rule: 'per-user', key: 'k7', cost: 0 })).toMatchObject({ limit: 50 })
-    await other.close()
     expect(readFileSync(csv, 'utf8')).toMatch(/^\ufeffrule,key,/)
   })
 
@@ -222,14 +222,13 @@ test('changes name the key that the user has typed, also if only its hash is sto
     mode: 0o600,
   })
   const cluster = { secretFile }
-  const hashing = await createNode({ name: 'hashing', rules: RULES, limitKeys: 'hash', cluster })
+  const hashing = await nodes.create({ name: 'hashing', rules: RULES, limitKeys: 'hash', cluster })
   admin = await hashing.listenAdmin('127.0.0.1:0')
   const key = ['--rule', 'per-user', '--key', 'a "b"']
   await weir('set', ...key, '--limits', '50/m')
   expect(await weir('rm', ...key)).toBe('ok\noverride of per-user for "a \\"b\\"" is removed')
   expect(await weir('undo', ...key)).toMatch('for "a \\"b\\"" is added: 50/m')
   expect(await weir('undo', ...key, '-o', 'json')).toMatch('a \\\\\\"b')
-  await hashing.close()
 })
 
 test('an import that ends early says what is stored, and how to undo it', async () => {

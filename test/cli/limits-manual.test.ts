@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
+import { PatientClock } from '../support/patient-clock.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
@@ -16,11 +17,12 @@ const RULES = {
 }
 
 const { write } = temporaryFolder()
+const clock = new PatientClock()
 let node: WeirNode
 let admin: string
 
 beforeAll(async () => {
-  node = await createNode({ name: 'solo', rules: RULES })
+  node = await createNode({ clock, name: 'solo', rules: RULES })
   admin = await node.listenAdmin('127.0.0.1:0')
 })
 afterAll(() => node.close())

@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from 'vitest'
-import { createNode, type WeirNode } from '../../src/index.ts'
+import type { WeirNode } from '../../src/index.ts'
+import { nodesToClose } from '../support/nodes-to-close.ts'
 import { outputOf } from './command-output.ts'
 
 // The commands for rollouts, against a real node.
@@ -12,13 +13,13 @@ const RULES = {
   ],
 }
 
+const nodes = nodesToClose()
 let node: WeirNode
 let admin: string
 
 beforeEach(async () => {
-  node = await createNode({ name: 'solo', rules: RULES })
+  node = await nodes.create({ name: 'solo', rules: RULES })
   admin = await node.listenAdmin('127.0.0.1:0')
-  return () => node.close()
 })
 
 async function weir(...args: string[]): Promise<string> {

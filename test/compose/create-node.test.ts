@@ -5,6 +5,7 @@ import { createNode, type NodeOptions, RulesError, type WeirNode } from '../../s
 import { request } from '../rules/request.ts'
 import { postCheck } from '../support/http-servers.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { within } from '../support/real-node.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 
@@ -297,7 +298,7 @@ describe('the listeners of a node', () => {
     await start(async (node) => {
       url = await node.listen('127.0.0.1:0')
     })
-    await within(10_000, async () => (await fetch(`${url}/readyz`)).ok)
+    await within(PATIENCE_MS, async () => (await fetch(`${url}/readyz`)).ok)
     expect(events).toContain('link_up')
   })
 

@@ -1,5 +1,7 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import { createNode, type WeirNode } from '../../src/index.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
+import { PatientClock } from '../support/patient-clock.ts'
+import { within } from '../support/real-node.ts'
 
 /** A recorded case: the expectations of the tests of a limiter, step by step. */
 export interface Case {
@@ -76,11 +78,8 @@ const KEYS_MAX = 1_000
 /** Twice the gossip interval of these clusters, and a network delay. */
 const SYNC_MS = 700
 const GOSSIP_INTERVAL_MS = 250
-/**
- * High enough that a slow owner on a busy machine does not look failed. Otherwise its fallback
- * would count again.
- */
-const FORWARD_TIMEOUT_MS = 2_000
+
+const runningClock = new PatientClock()
 
 /** The nodes of a case, used over HTTP, with a clock that the case controls. */
 export class World {
@@ -100,10 +99,7 @@ export class World {
   static async of({ rule, ...rest }: Case): Promise<World> {
     const acceptsLimits = rest.steps.some(({ override }) => override !== undefined)
     const testCase = { ...rest, rule: { ...rule, acceptsLimits } }
-    const size = Number(
-      testCase.requires?.find((requirement) => requirement.startsWith('cluster:'))?.split(':')[1] ??
-        1,
-    )
+    const size = nodesOf(testCase)
     const startMs = testCase.startAt === undefined ? START_MS : Date.parse(testCase.startAt)
     return size === 1 ? World.#singleNode(testCase, startMs) : World.#cluster(testCase, size)
   }
@@ -134,15 +130,12 @@ export class World {
   }
 
   async #waitUntilReady(): Promise<void> {
-    for (let tries = 0; tries < 200; tries++) {
-      const isReady = this.#nodes.every((node) => {
+    await within(PATIENCE_MS, async () => {
+      return this.#nodes.every((node) => {
         const active = node.cluster().members.filter(({ state }) => state === 'active')
         return node.readiness().ready && active.length === this.#nodes.length
       })
-      if (isReady) return
-      await delay(25)
-    }
-    throw new Error('the nodes did not form a cluster')
+    })
   }
 
   /** Starts another node without waiting until it has joined. */
@@ -166,7 +159,7 @@ export class World {
   }
 
   async sync(): Promise<void> {
-    if (this.#nodes.length > 1) await delay(SYNC_MS)
+    if (this.#nodes.length > 1) await runningClock.wait(SYNC_MS)
   }
 
   post(via: string | undefined, url: string, body: object): Promise<Got> {
@@ -194,6 +187,10 @@ export class World {
   }
 }
 
+export function nodesOf({ requires }: Case): number {
+  return Number(requires?.find((one) => one.startsWith('cluster:'))?.split(':')[1] ?? 1)
+}
+
 function startNode(
   name: string,
   rule: CaseRule,
@@ -204,10 +201,9 @@ function startNode(
     name,
     rules: rulesOf(rule),
     keysMax: KEYS_MAX,
-    clock: { nowMs: () => Date.now() + clock.offsetMs },
+    clock: { nowMs: () => runningClock.nowMs() + clock.offsetMs },
     cluster: {
       gossipIntervalMs: GOSSIP_INTERVAL_MS,
-      forwardTimeoutMs: FORWARD_TIMEOUT_MS,
       ...(seeds !== undefined && { seeds }),
     },
   })

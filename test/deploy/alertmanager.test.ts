@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { findProgram, freePorts } from '../../bench/harness/program.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { Program } from '../support/proxy-program.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { readRepositoryFile } from './read-file.ts'
@@ -36,6 +37,6 @@ test('Alertmanager gets the alerts of Prometheus', async ({ skip }) => {
       const arrived = (await answer.json()) as { labels: { alertname: string } }[]
       expect(arrived.map(({ labels }) => labels.alertname)).toContain('WeirNodeDown')
     },
-    { timeout: 30_000, interval: 250 },
+    { timeout: PATIENCE_MS, interval: 250 },
   )
-}, 60_000)
+})

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test, vi } from 'vitest'
 import { freePort } from '../../bench/harness/program.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { Program } from '../support/proxy-program.ts'
 import { readRepositoryFile } from './read-file.ts'
 
@@ -39,7 +40,7 @@ test('syslog-ng sends the log as docs/deploy.md says', async ({ skip }) => {
     folder,
   )
   try {
-    await vi.waitFor(() => expect(received.size).toBe(2), { timeout: 20_000, interval: 100 })
+    await vi.waitFor(() => expect(received.size).toBe(2), { timeout: PATIENCE_MS, interval: 100 })
   } finally {
     await program.stop()
     server.close()
@@ -48,4 +49,4 @@ test('syslog-ng sends the log as docs/deploy.md says', async ({ skip }) => {
   const { resourceLogs } = JSON.parse(received.get('/otlp/v1/logs') ?? '')
   const { body } = resourceLogs[0].scopeLogs[0].logRecords[0]
   expect(JSON.parse(body.stringValue)).toEqual(LINE)
-}, 30_000)
+})

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { parseRetryAfterMs } from '../../src/sdk/client/failure.ts'
 import { type Client, createClient } from '../../src/sdk/client/index.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { type RealNode, within } from '../support/real-node.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'
 
 const KEYS = Array.from({ length: 30 }, (_, number) => `user-${number}`)
-const LEARN_MS_MAX = 5_000
 
 const cluster = temporaryCluster(3)
 let client: Client
@@ -13,7 +13,7 @@ let client: Client
 beforeAll(() => {
   const url = cluster.nodes.map((node) => node.url)
   // Long enough for a busy machine. A node that does not respond costs half of it.
-  client = createClient({ url, onFailure: 'closed', deadlineMs: 2_000 })
+  client = createClient({ url, onFailure: 'closed', deadlineMs: 10_000 })
 })
 afterAll(() => client.close())
 
@@ -25,7 +25,7 @@ test('a client that knows all nodes asks the owner of each key', async () => {
   // The first answers tell the names of the nodes, the second ones the owners. On a busy machine, an
   // owner may be late once, and another node answers.
   let answers = await checkKeys()
-  await within(LEARN_MS_MAX, async () => {
+  await within(PATIENCE_MS, async () => {
     answers = await checkKeys()
     return answers.every((one) => one.failure === undefined && one.node === one.owner)
   })

@@ -7,7 +7,6 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { startWeir, WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { EXIT_CODES } from '../../src/base/terminal/exit-code.ts'
 import type { ServeAnnouncement } from '../../src/cli/server/serve-context.ts'
-import { DEMO_RULES } from '../../src/rules/demo-rules.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { listenLocally } from '../support/test-servers.ts'
 
@@ -15,8 +14,10 @@ import { listenLocally } from '../support/test-servers.ts'
 
 /** Compiled, but with its modules apart: what it loads can be told by name. */
 const apart = resolve(import.meta.dirname, '../../dist/src/cli/main.js')
+/** Nothing refills during a test. */
+const RULES = 'version: 1\nrules: [{ name: login, limits: [{ rate: 5/d }] }]\n'
 const { folder, write } = temporaryFolder()
-const rules = write('rules.yaml', DEMO_RULES)
+const rules = write('rules.yaml', RULES)
 
 const running = new Set<ChildProcess>()
 afterEach(() => {
@@ -49,6 +50,7 @@ function weirWithoutNetwork(...words: string[]) {
   return spawnSync(process.execPath, all, { encoding: 'utf8' })
 }
 
+const ANY_PORTS = ['--listen', '--admin', '--peer-listen'].flatMap((flag) => [flag, '127.0.0.1:0'])
 const alone = ['--rules', rules, '--peer-listen', 'none', '--admin', '127.0.0.1:0']
 
 interface Served extends ServeAnnouncement {
@@ -99,7 +101,7 @@ describe('the command loads no network library', () => {
   })
 
   it('but to serve: without it the command fails', () => {
-    const { status, stderr } = weirWithoutNetwork('serve', '--rules', rules)
+    const { status, stderr } = weirWithoutNetwork('serve', '--rules', rules, ...ANY_PORTS)
     expect(status).toBe(EXIT_CODES.failure)
     expect(stderr).toContain('network library')
   })
@@ -170,7 +172,7 @@ describe('weir serve', () => {
   })
 
   it('ends at once by a second signal', async () => {
-    const { child, log } = await serve(...alone, '--listen', '127.0.0.1:0')
+    const { child, log } = await serve(...alone, '--listen', '127.0.0.1:0', '--drain-ms', '600000')
     child.kill('SIGTERM')
     await expect.poll(() => log.some((line) => line.includes('"stopping"'))).toBe(true)
     // A repeat within a tenth of a second is taken for the same request, so this one is repeated.
@@ -182,21 +184,17 @@ describe('weir serve', () => {
   it('does not start with rules, a key or an address that cannot be used', async () => {
     const port = await listenLocally(createServer())
     const bad = write('bad.yaml', 'version: 1\nrules: [{ name: a, limits: [{ rate: 5/sec }] }]\n')
-    const workers = ['--rules', rules, '--workers', '2', '--peer-listen', '127.0.0.1:0']
-    const free = ['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0']
+    const workers = ['--rules', rules, '--workers', '2']
     for (const [words, told] of [
       [['--listen', `127.0.0.1:${port}`, ...alone], 'cannot start: --listen: listen EADDRINUSE'],
-      [
-        ['--rls', `127.0.0.1:${port}`, ...workers, ...free],
-        'cannot start: --rls: listen EADDRINUSE',
-      ],
-      [['--redis', '127.0.0.1:0', ...alone, ...free], '--redis: Redis clients: no rule accepts'],
-      [['--redis', '127.0.0.1:0', ...workers, ...free], '--redis: Redis clients: no rule accepts'],
+      [['--rls', `127.0.0.1:${port}`, ...workers], 'cannot start: --rls: listen EADDRINUSE'],
+      [['--redis', '127.0.0.1:0', ...alone], '--redis: Redis clients: no rule accepts'],
+      [['--redis', '127.0.0.1:0', ...workers], '--redis: Redis clients: no rule accepts'],
       [['--peer-listen', 'none', '--rules', bad], `${bad}:2:37 rate "5/sec"`],
       [['--rules', rules, '--secret-file', join(folder, 'none.key')], 'none.key'],
       [['--rules', rules, '--peer-listen', '0.0.0.0:0'], 'without a shared key'],
     ] as const) {
-      const { status, stderr } = weir('serve', ...words)
+      const { status, stderr } = weir('serve', ...ANY_PORTS, ...words)
       expect(stderr).toContain(told)
       expect(status).toBe(EXIT_CODES.configuration)
     }

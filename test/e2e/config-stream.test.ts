@@ -1,5 +1,6 @@
 import { afterAll, expect, test } from 'vitest'
 import { ConfigServer } from '../support/config-server.ts'
+import { PATIENT_FORWARDS } from '../support/late-owners.ts'
 import { RateLimitClient } from '../support/rate-limit-client.ts'
 import { RULES } from '../support/real-cluster.ts'
 import type { RealNode } from '../support/real-node.ts'
@@ -10,7 +11,7 @@ afterAll(() => server.close())
 
 const limitOf = (requests_per_unit: number) => ({
   domain: 'shop',
-  descriptors: [{ key: 'user', rate_limit: { unit: 'DAY', requests_per_unit } }],
+  descriptors: [{ key: 'user', rate_limit: { unit: 'YEAR', requests_per_unit } }],
 })
 
 /** Returns the answer to one call: `OK`, `OVER_LIMIT`, or the status of an error. */
@@ -26,7 +27,7 @@ async function call(node: RealNode, value: string): Promise<unknown> {
 test('a cluster enforces the limits of a gateway, also while the gateway is away', async () => {
   const port = await server.listen()
   const source = ['--rules', 'none', '--rls-config', `xds://127.0.0.1:${port}`]
-  const flags = [...source, '--rls', '127.0.0.1:0']
+  const flags = [...source, ...PATIENT_FORWARDS, '--rls', '127.0.0.1:0']
   server.serve(limitOf(6))
   const cluster = await clusterOfTest(3, RULES, flags)
   const [first, ...others] = cluster.nodes as [RealNode, RealNode, RealNode]
@@ -39,7 +40,7 @@ test('a cluster enforces the limits of a gateway, also while the gateway is away
   server.serve(limitOf(2))
   for (const node of cluster.nodes) {
     const limits = async () => (await fetch(`${node.admin}/rlconfig`)).text()
-    await expect.poll(limits, { timeout: 30_000 }).toContain('=2')
+    await expect.poll(limits).toContain('=2')
   }
   for (const node of others) expect(await call(node, 'bob')).toBe('OK')
   expect(await call(first, 'bob')).toBe('OVER_LIMIT')
@@ -52,5 +53,5 @@ test('a cluster enforces the limits of a gateway, also while the gateway is away
   for (let user = 0; user < 20; user++) expect(await call(first, `user ${user}`)).toBe('OK')
   expect(await call(first, 'ann')).toBe('OVER_LIMIT')
   await server.listen(port)
-  await expect.poll(() => call(late, 'ann'), { timeout: 30_000 }).toBe('OVER_LIMIT')
+  await expect.poll(() => call(late, 'ann')).toBe('OVER_LIMIT')
 })

@@ -1,10 +1,10 @@
 import express from 'express'
-import { expect, onTestFinished, test } from 'vitest'
-import { createClient } from '../../src/sdk/client/index.ts'
+import { expect, test } from 'vitest'
 import { rateLimit as limitExpress } from '../../src/sdk/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../src/sdk/middleware/fastify.ts'
 import type { Source } from '../../src/sdk/middleware/limiter-adapter.ts'
 import { createFastify } from '../sdk/middleware/apps.ts'
+import { PATIENT_FORWARDS } from '../support/late-owners.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'
 import { openClient, serveHttp } from '../support/test-servers.ts'
 
@@ -16,7 +16,7 @@ rules:
 const USERS = 10
 const REQUESTS = 5
 
-const cluster = temporaryCluster(3, RULES)
+const cluster = temporaryCluster(3, RULES, PATIENT_FORWARDS)
 
 const key = ({ headers }: { headers: NodeJS.Dict<unknown> }) => `${headers['x-user']}`
 const OPTIONS = { rule: 'login', key, count: 'failed' } as const
@@ -41,7 +41,7 @@ async function startExpress(source: Source): Promise<string> {
  * machine an owner may be late, and its tokens come back later.
  */
 function watchedClient(url: string | string[], lateKeys: Set<string>): Source {
-  const client = openClient(url, { deadlineMs: 10_000 })
+  const client = openClient(url)
   const keys = new Map<string | undefined, string>()
   const note = (user: string, answer: { failure?: unknown; decidedBy?: string } | undefined) => {
     if (answer?.failure !== undefined || answer?.decidedBy === 'replica') lateKeys.add(user)
@@ -85,8 +85,7 @@ test.each([
 })
 
 test('a client is not refused from memory after a refund, even if both were requested at once', async () => {
-  const client = createClient({ url: cluster.nodes[0]?.url ?? '', onFailure: 'open' })
-  onTestFinished(() => client.close())
+  const client = openClient(cluster.nodes[0]?.url ?? '')
   const deciders: (string | undefined)[] = []
   for (let user = 0; user < 30; user++) {
     const check = { rule: 'login', key: `refunded ${user}` }

@@ -12,7 +12,7 @@ test('the commands that weir dev prints have the printed answers, also for rules
   const rules = write(
     'rules.yaml',
     `version: 1
-tiers: { free: { limits: [{ rate: 30/m, burst: 3 }, { rate: 100/d }] } }
+tiers: { free: { limits: [{ rate: 30/h, burst: 3 }, { rate: 100/d }] } }
 rules:
   - name: api
     match: { method: POST, path: /v1/** }

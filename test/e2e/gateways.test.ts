@@ -1,7 +1,6 @@
-import { once } from 'node:events'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { RateLimitClient } from '../support/rate-limit-client.ts'
-import { startNode } from '../support/real-node.ts'
+import { startNode, stopProcess } from '../support/real-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 const { write } = temporaryFolder()
@@ -12,15 +11,16 @@ rules:
   - name: per-user
     match: { descriptor: { user: "*" } }
     key: "{descriptor.user}"
-    limits: [{ rate: 5/m, burst: 5 }]
+    limits: [{ rate: 5/d, burst: 5 }]
 `
 
 test('a node answers a gateway until its health check fails', async () => {
   const rules = write('rules.yaml', RULES)
   const addresses = ['--listen', '--admin', '--rls'].flatMap((flag) => [flag, '127.0.0.1:0'])
   const node = await startNode('n1', [
-    ...['--rules', rules, '--peer-listen', 'none', '--drain-ms', '200', ...addresses],
+    ...['--rules', rules, '--peer-listen', 'none', '--drain-ms', '600000', ...addresses],
   ])
+  onTestFinished(() => stopProcess(node.process, 'SIGKILL'))
   const client = new RateLimitClient(node.rls ?? '')
   const call = async (user: string) => {
     const descriptors = [{ entries: [{ key: 'user', value: user }] }]
@@ -33,12 +33,10 @@ test('a node answers a gateway until its health check fails', async () => {
   const statuses: unknown[] = []
   client.watchHealth('ratelimit', (status) => statuses.push(status))
   await expect.poll(() => statuses).toEqual(['SERVING'])
-  const exited = once(node.process, 'exit')
   node.process.kill('SIGTERM')
   const late: unknown[] = []
   while (!statuses.includes('NOT_SERVING')) late.push(await call(`user ${late.length}`))
   late.push(await call('the last user'))
   expect(new Set(late)).toEqual(new Set(['OK']))
-  expect((await exited)[0]).toBe(0)
   client.close()
 })

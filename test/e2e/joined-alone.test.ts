@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { browserOfTest, openPage } from '../support/browser.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import { type RealNode, within } from '../support/real-node.ts'
 
@@ -15,7 +16,7 @@ beforeAll(async () => {
   await cluster.prepare()
   // No node answers multicast questions of this cluster, and no error shows it.
   node = await cluster.launch('n1', ['mdns'], ['--cluster-name', `alone-${process.pid}`])
-  await within(20_000, async () => (await fetch(`${node.url}/readyz`)).ok)
+  await within(PATIENCE_MS, async () => (await fetch(`${node.url}/readyz`)).ok)
 })
 afterAll(() => cluster.stop())
 

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { changeLimit, limitsOf } from '../support/limit-changes.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { endNode, endNodes, type RealNode, within } from '../support/real-node.ts'
 import { emptyCluster } from '../support/test-clusters.ts'
 
@@ -21,7 +22,9 @@ test('a change on one node applies on all, also after all have restarted', async
   expect(missing).toEqual([])
   expect(await limitsOf(nodes, 'acme')).toEqual([500, 500, 500])
   await changeLimit(n2, 'POST', '?wait=all', { rule: 'slow', limits: [{ rate: '70/m' }] })
-  await within(5_000, async () => (await limitsOf(nodes, 'other')).every((limit) => limit === 70))
+  await within(PATIENCE_MS, async () =>
+    (await limitsOf(nodes, 'other')).every((limit) => limit === 70),
+  )
 
   await endNodes(nodes, 'SIGKILL')
   const again = await cluster.launchWithData(names)
@@ -74,7 +77,7 @@ async function importUntilKilled(node: RealNode, lines: readonly string[]): Prom
     upload.write(`${lines.slice(at, at + 500).join('\n')}\n`)
     await delay(10)
   }
-  await within(30_000, async () => acknowledged >= lines.length / 3)
+  await within(PATIENCE_MS, async () => acknowledged >= lines.length / 3)
   await endNode(node, 'SIGKILL')
   return acknowledged
 }

@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync }
 import nodeModule from 'node:module'
 import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { repository } from '../support/repository-copy.ts'
 import { folderOfTest, temporaryFolder } from '../support/temporary-folder.ts'
 
@@ -162,7 +163,7 @@ describe('the examples of the pages on the client, the middleware and the librar
 
   test('runs the first one against a node', () => {
     const socket = `unix:${join(project, 'weir.sock')}`
-    const rules = [{ name: 'per-user', limits: [{ rate: '100/m', burst: 3 }] }]
+    const rules = [{ name: 'per-user', limits: [{ rate: '100/d', burst: 3 }] }]
     write(
       'run.ts',
       `import { createNode } from 'weir'
@@ -171,7 +172,10 @@ describe('the examples of the pages on the client, the middleware and the librar
        await import('./example.js')
        await node.close()`,
     )
-    const example = examples[0]?.replace('unix:/run/weir.sock', socket) ?? ''
+    const example = (examples[0] ?? '').replace(
+      "'unix:/run/weir.sock'",
+      `'${socket}', deadlineMs: ${PATIENCE_MS}`,
+    )
     write('example.ts', example)
     expect(compiled('run.ts').stdout).toBe('')
     const { status, stdout, stderr } = node(['run.js'])

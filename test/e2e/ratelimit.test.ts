@@ -7,6 +7,7 @@ import { WEIR_COMMAND, withoutOptions } from '../../bench/harness/weir-process.t
 import { freePorts } from '../chaos/free-ports.ts'
 import { Authority } from '../support/certificates.ts'
 import { ConfigServer } from '../support/config-server.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { RateLimitClient } from '../support/rate-limit-client.ts'
 import { within } from '../support/real-node.ts'
 
@@ -15,7 +16,7 @@ import { within } from '../support/real-node.ts'
 const LIMITS = {
   name: 'default/eg/http',
   domain: 'shop',
-  descriptors: [{ key: 'user', rate_limit: { unit: 'HOUR', requests_per_unit: 4 } }],
+  descriptors: [{ key: 'user', rate_limit: { unit: 'YEAR', requests_per_unit: 4 } }],
 }
 
 const authority = new Authority()
@@ -74,6 +75,7 @@ async function startReplica(
     DEBUG_PORT: `${debug}`,
     WEIR_SEEDS: peers.map((port) => `127.0.0.1:${port}`).join(),
     WEIR_PEER_LISTEN: `127.0.0.1:${own}`,
+    WEIR_FORWARD_TIMEOUT_MS: '2000',
     WEIR_DRAIN_MS: '0',
   }
   const node = spawn(process.execPath, [WEIR_COMMAND, '/bin/ratelimit'], {
@@ -104,7 +106,7 @@ test('two replicas share the limits, with the secret that Envoy Gateway gives to
     peers.map((port) => startReplica(`localhost:${limits}`, peers, port)),
   )
   for (const { http } of replicas) {
-    await within(100_000, async () => {
+    await within(PATIENCE_MS, async () => {
       const response = await fetch(`${http}/healthcheck`).catch(() => undefined)
       return response?.status === 200 && (await response.text()) === 'OK'
     })

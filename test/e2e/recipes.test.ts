@@ -3,10 +3,15 @@ import { mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { parse } from 'yaml'
 import { freePort, isListening } from '../../bench/harness/program.ts'
+import { createNode, type WeirNode } from '../../src/index.ts'
 import { sendJson } from '../support/json-requests.ts'
+import { SMALL_TABLES } from '../support/nodes.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
+import { PatientClock } from '../support/patient-clock.ts'
 import { Program } from '../support/proxy-program.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import { reachedMembers } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'
 import { repository } from '../support/repository-copy.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
@@ -23,21 +28,12 @@ function blocks(text: string, language: string): string {
   return found.map(([, code]) => code).join('\n')
 }
 
-/** Instead of `weir/client`: asks the sidecar of its server, again if that has too much to do. */
+/** Instead of `weir/client`: asks the sidecar of its server, and waits for it on a busy machine. */
 const CLIENT = `
-import { setTimeout as delay } from 'node:timers/promises'
 import { createClient as create } from 'weir/client'
 
 export function createClient(options) {
-  const client = create({ ...options, url: process.argv[3], deadlineMs: 20_000 })
-  const patient = (method) => async (...words) => {
-    for (;;) {
-      const answer = await client[method](...words)
-      if (answer?.failure === undefined) return answer
-      await delay(100)
-    }
-  }
-  return { check: patient('check'), reserve: patient('reserve'), settle: patient('settle') }
+  return create({ ...options, url: process.argv[3], deadlineMs: ${PATIENCE_MS} })
 }`
 
 /** Starts the job of the recipes. */
@@ -72,32 +68,39 @@ beforeAll(() => {
   }
 })
 
-const START_MS_MAX = 60_000
-
 type Headers = Record<string, string>
 
 /** Two servers, each with the application of the recipes and a sidecar. */
 class Servers {
-  readonly #cluster = new RealCluster()
+  readonly #sidecars: WeirNode[] = []
   readonly #applications: Program[] = []
   readonly #urls: string[] = []
   #turn = 0
 
   async start(framework: string): Promise<void> {
-    await this.#cluster.startNodes(2, blocks(express, 'yaml'), ['--forward-timeout-ms', '1000'])
-    for (const sidecar of this.#cluster.nodes) {
+    // In this process, because an owner that is late would change what the tests count.
+    const options = {
+      ...SMALL_TABLES,
+      rules: parse(blocks(express, 'yaml')),
+      clock: new PatientClock(),
+    }
+    const first = await createNode({ ...options, name: 'n1', cluster: {} })
+    const cluster = { seeds: first.peerAddresses }
+    this.#sidecars.push(first, await createNode({ ...options, name: 'n2', cluster }))
+    for (const sidecar of this.#sidecars) {
+      await within(PATIENCE_MS, async () => reachedMembers(sidecar.cluster()) === 2)
       const port = await freePort()
-      const words = [`${framework}.js`, `${port}`, sidecar.url]
+      const words = [`${framework}.js`, `${port}`, await sidecar.listen('127.0.0.1:0')]
       const application = new Program(process.execPath, words, project)
       this.#applications.push(application)
-      await within(START_MS_MAX, () => isListening(port))
+      await within(PATIENCE_MS, () => isListening(port))
       this.#urls.push(`http://127.0.0.1:${port}`)
     }
   }
 
   async stop(): Promise<void> {
     for (const application of this.#applications) await application.stop()
-    await this.#cluster.stop()
+    await Promise.all(this.#sidecars.map((sidecar) => sidecar.close()))
   }
 
   async get(path: string, headers: Headers): Promise<number> {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Answer } from '../../src/core/limiter/check.ts'
 import { fetchJson } from '../support/json-requests.ts'
+import { PATIENT_FORWARDS, repeatIfLate } from '../support/late-owners.ts'
 import { keyOwnedBy } from '../support/real-cluster.ts'
 import { endNode, type RealNode } from '../support/real-node.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'
@@ -13,7 +14,7 @@ rules:
   - { name: tokens, limits: [{ rate: 1000/d }] }
 `
 
-const cluster = temporaryCluster(3, RULES)
+const cluster = temporaryCluster(3, RULES, PATIENT_FORWARDS)
 
 const post = fetchJson<Answer & { readonly reservation: string }>
 
@@ -46,36 +47,46 @@ async function admittedAfterReset(key: string, resetting: RealNode): Promise<num
 
 test('a reset of a blocked key returns its whole limit, whichever node owns the key', async () => {
   for (const owner of cluster.nodes) {
-    const admitted = cluster.nodes.map(async (resetting) => {
-      const key = await keyOwnedBy(owner, 'login', `blocked-${resetting.name}`)
-      return admittedAfterReset(key, resetting)
+    await repeatIfLate(cluster.nodes, async (attempt) => {
+      const admitted = cluster.nodes.map(async (resetting) => {
+        const key = await keyOwnedBy(owner, 'login', `blocked-${resetting.name}-${attempt}`)
+        return admittedAfterReset(key, resetting)
+      })
+      // On a busy machine, other nodes decide a few checks, because the owner does not answer in time.
+      for (const count of await Promise.all(admitted)) {
+        expect(Math.abs(count - LIMIT)).toBeLessThanOrEqual(0.1 * LIMIT)
+      }
     })
-    // On a busy machine, other nodes decide a few checks, because the owner does not answer in time.
-    for (const count of await Promise.all(admitted)) {
-      expect(Math.abs(count - LIMIT)).toBeLessThanOrEqual(0.1 * LIMIT)
-    }
   }
 })
 
 test('a settlement describes the key by the limits that it has now, at every node', async () => {
   for (const node of cluster.nodes) {
-    const check = { rule: 'tokens', key: `lowered-${node.name}` }
-    const { reservation } = await post(`${node.url}/v1/reserve`, check)
-    const limits = [{ rate: '4/d' }]
-    await post(`${node.admin}/api/v1/rate-limits?wait=all`, { ...check, limits })
-    for (const { url } of cluster.nodes) {
-      const settled = await post(`${url}/v1/settle`, { reservation, cost: 1 })
-      expect(settled).toMatchObject({ limit: 4, remaining: 3 })
-    }
-    const state = await post(`${node.url}/v1/check`, { ...check, cost: 0 })
-    expect(state).toMatchObject({ limit: 4, remaining: 3 })
+    await repeatIfLate(cluster.nodes, async (attempt) => {
+      const check = { rule: 'tokens', key: `lowered-${node.name}-${attempt}` }
+      const { reservation } = await post(`${node.url}/v1/reserve`, check)
+      const limits = [{ rate: '4/d' }]
+      await post(`${node.admin}/api/v1/rate-limits?wait=all`, { ...check, limits })
+      for (const { url } of cluster.nodes) {
+        const settled = await post(`${url}/v1/settle`, { reservation, cost: 1 })
+        expect(settled).toMatchObject({ limit: 4, remaining: 3 })
+      }
+      const state = await post(`${node.url}/v1/check`, { ...check, cost: 0 })
+      expect(state).toMatchObject({ limit: 4, remaining: 3 })
+    })
   }
 })
 
-/** Returns whether a settlement has returned tokens that a reset had returned before. */
-async function returnsTwice(key: string, changeOwner: () => Promise<void>): Promise<boolean> {
+/**
+ * Returns whether a settlement has returned tokens that a reset had returned before. `first` gets the
+ * requests before the owner changes.
+ */
+async function returnsTwice(
+  key: string,
+  first: RealNode,
+  changeOwner: () => Promise<void>,
+): Promise<boolean> {
   const check = { rule: 'jobs', key, cost: 4 }
-  const first = cluster.live[0] as RealNode
   const { reservation } = await post(`${first.url}/v1/reserve`, check)
   await post(`${first.admin}/v1/reset`, { rule: 'jobs', key })
   expect(await post(`${first.url}/v1/check`, check)).toMatchObject({ allowed: true })
@@ -87,15 +98,17 @@ async function returnsTwice(key: string, changeOwner: () => Promise<void>): Prom
 
 test('a settlement returns no tokens that a reset has returned', async () => {
   for (const owner of cluster.nodes) {
-    const key = await keyOwnedBy(owner, 'jobs', 'reset')
-    expect(await returnsTwice(key, async () => undefined)).toBe(false)
+    await repeatIfLate(cluster.nodes, async (attempt) => {
+      const key = await keyOwnedBy(owner, 'jobs', `reset-${attempt}`)
+      expect(await returnsTwice(key, cluster.named('n1'), async () => undefined)).toBe(false)
+    })
   }
 })
 
 test.each(['SIGTERM', 'SIGKILL'] as const)('also if the owner ends by %s', async (signal) => {
   const owner = cluster.live.at(-1) as RealNode
   const key = await keyOwnedBy(owner, 'jobs', signal)
-  const isReturned = await returnsTwice(key, async () => {
+  const isReturned = await returnsTwice(key, owner, async () => {
     await cluster.nextGossipOf(owner, 'tokens')
     await endNode(owner, signal)
     await cluster.settled(cluster.live.length)

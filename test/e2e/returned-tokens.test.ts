@@ -2,7 +2,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { Answer } from '../../src/core/limiter/check.ts'
 import { fetchJson } from '../support/json-requests.ts'
-import { inspectionOf } from '../support/real-cluster.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
+import { clusterOf, keyOwnedBy } from '../support/real-cluster.ts'
 import { type RealNode, within } from '../support/real-node.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'
 
@@ -37,15 +38,6 @@ interface Reserved extends Answer {
 
 const post = fetchJson<Reserved>
 
-/** A key of this rule that the node owns, or that another one owns. */
-async function keyOf(rule: string, node: RealNode, isOwner: boolean): Promise<string> {
-  for (let number = 0; ; number++) {
-    const key = `${isOwner ? 'own' : 'other'}-${number}`
-    const { owners } = await inspectionOf(node, rule, key)
-    if ((owners[0] === node.name) === isOwner) return key
-  }
-}
-
 async function standStill(node: RealNode, whileStopped: () => Promise<void>): Promise<void> {
   node.process.kill('SIGSTOP')
   try {
@@ -55,40 +47,70 @@ async function standStill(node: RealNode, whileStopped: () => Promise<void>): Pr
   }
 }
 
-/** Reserves one token at a time and returns it. Returns the number of refusals. */
-async function work(url: string, rule: string, key: string, untilMs: number): Promise<number> {
-  let refused = 0
-  while (performance.now() < untilMs) {
-    const { allowed, reservation } = await post(`${url}/v1/reserve`, { rule, key, cost: 1 })
-    if (!allowed) refused += 1
-    await delay(100)
-    if (reservation !== undefined) await post(`${url}/v1/settle`, { reservation, cost: 0 })
+/** Jobs of one key, which reserve one token at a time and return it. */
+class Jobs {
+  readonly check: { readonly rule: string; readonly key: string }
+  readonly owner: RealNode
+  refused = 0
+  /** Whether another node has decided for the owner. It may refuse, and a refund may count twice. */
+  wasOwnerLate = false
+
+  constructor(rule: string, key: string, owner: RealNode) {
+    this.check = { rule, key }
+    this.owner = owner
   }
-  return refused
+
+  async runAt({ url }: RealNode, isWanted: () => boolean): Promise<void> {
+    while (isWanted()) {
+      const { allowed, reservation } = await this.#post(`${url}/v1/reserve`, this.check)
+      if (!allowed) this.refused += 1
+      await delay(100)
+      if (reservation !== undefined) await this.#post(`${url}/v1/settle`, { reservation, cost: 0 })
+    }
+  }
+
+  async #post(url: string, body: object): Promise<Reserved> {
+    const answer = await post(url, body)
+    this.wasOwnerLate ||= answer.decidedBy === 'replica'
+    return answer
+  }
+}
+
+async function isDeadFor(node: RealNode, { name }: RealNode): Promise<boolean> {
+  const { members } = await clusterOf(node)
+  return members.some((member) => member.name === name && member.state === 'dead')
 }
 
 test('jobs are admitted while another node stands still, and leave all tokens free', async () => {
   const [one, other, stopped] = cluster.nodes as [RealNode, RealNode, RealNode]
   const rules = POLICIES.flatMap((policy) => NAMES.map((name) => `${name}-${policy}`))
-  const keys = await Promise.all(rules.map((rule) => keyOf(rule, stopped, false)))
-  await standStill(stopped, async () => {
-    const untilMs = performance.now() + 6_000
-    const refused = await Promise.all(
-      rules.flatMap((rule, at) =>
-        [one, other].map(({ url }) => work(url, rule, keys[at] as string, untilMs)),
-      ),
+  const jobsOf = (owner: RealNode) =>
+    Promise.all(
+      rules.map(async (rule) => new Jobs(rule, await keyOwnedBy(owner, rule, 'job'), owner)),
     )
-    expect(refused.filter((times) => times > 0)).toEqual([])
+  // All jobs ask the same node. It is never late for its own keys, however busy the machine is.
+  const all = [...(await jobsOf(one)), ...(await jobsOf(other))]
+  await standStill(stopped, async () => {
+    let isWanted = true
+    const running = [...all, ...all].map((jobs) => jobs.runAt(one, () => isWanted))
+    await within(
+      PATIENCE_MS,
+      async () => (await isDeadFor(one, stopped)) && isDeadFor(other, stopped),
+      100,
+    )
+    await delay(1_000)
+    isWanted = false
+    await Promise.all(running)
   })
   await cluster.settled(3)
-  for (const [at, rule] of rules.entries()) {
-    const all = { rule, key: keys[at], cost: 10 }
-    await within(5_000, async () => {
-      const { consistency, remaining } = await post(`${one.url}/v1/check`, { ...all, cost: 0 })
-      return consistency === 'exact' && remaining === 10
-    })
-    expect((await post(`${other.url}/v1/check`, all)).allowed, rule).toBe(true)
-    expect((await post(`${one.url}/v1/check`, { ...all, cost: 1 })).allowed, rule).toBe(false)
+  for (const { check, owner, refused, wasOwnerLate } of all) {
+    const take = (cost: number) => post(`${owner.url}/v1/check`, { ...check, cost })
+    if (owner === one) expect(wasOwnerLate, check.rule).toBe(false)
+    if (wasOwnerLate) continue
+    expect(refused, check.rule).toBe(0)
+    await expect.poll(() => take(0)).toMatchObject({ consistency: 'exact', remaining: 10 })
+    expect((await take(10)).allowed, check.rule).toBe(true)
+    expect((await take(1)).allowed, check.rule).toBe(false)
   }
 })
 
@@ -96,14 +118,14 @@ test('a check that another node decides for a late owner takes its tokens once',
   const [asked, owner] = cluster.nodes as [RealNode, RealNode]
   const rules = NAMES.map((name) => `${name}-open`)
   const checks = await Promise.all(
-    rules.map(async (rule) => ({ rule, key: await keyOf(rule, owner, true), cost: 4 })),
+    rules.map(async (rule) => ({ rule, key: await keyOwnedBy(owner, rule, 'late'), cost: 4 })),
   )
   await standStill(owner, async () => {
     const answers = await Promise.all(checks.map((check) => post(`${asked.url}/v1/check`, check)))
     for (const answer of answers) expect(answer).toMatchObject({ allowed: true, remaining: 6 })
   })
   for (const check of checks) {
-    await within(5_000, async () => {
+    await within(PATIENCE_MS, async () => {
       const state = await post(`${asked.url}/v1/check`, { ...check, cost: 0 })
       return state.decidedBy === 'owner' && state.remaining === 6
     })

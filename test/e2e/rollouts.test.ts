@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { positionOf } from '../../src/control/rollouts/trial/trial-reviewer.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { clusterOf } from '../support/real-cluster.ts'
 import { endNode, type RealNode, within } from '../support/real-node.ts'
 import { checkAll, KEYS, rolloutOn, startRollout } from '../support/rollouts.ts'
@@ -21,7 +22,7 @@ const cluster = temporaryCluster(3, RULES)
 async function checkUntilEnd(id: string): Promise<ReadonlySet<string>> {
   const refused = new Set<string>()
   await within(
-    60_000,
+    PATIENCE_MS,
     async () => {
       const live = cluster.live
       for (const node of live) {
@@ -48,7 +49,7 @@ test('a limit that is ten times too low affects only its share of the keys, and 
   expect(refused.size).toBeGreaterThan(0)
   // The keys are selected at random: 50, with a standard deviation of 6.7.
   expect(refused.size).toBeLessThan(0.2 * KEYS.length)
-  await within(5_000, async () => {
+  await within(PATIENCE_MS, async () => {
     const all = await Promise.all([first, second, third].map((node) => checkAll(node, 0)))
     return all.every(({ limit }) => limit.every((one) => one === 100))
   })
@@ -70,7 +71,7 @@ test('a harmless limit applies to all keys, also if the deciding node is killed'
   const seconds = (Date.parse(ends) - Date.parse(started)) / 1_000
   console.log(`${state} after ${seconds} s without ${name}: ${why}`, { canaries, others })
   expect(state).toBe('promoted')
-  await within(5_000, async () => {
+  await within(PATIENCE_MS, async () => {
     const all = await Promise.all(live.map((node) => checkAll(node, 0)))
     return all.every(({ limit }) => limit.every((one) => one === 1_000))
   })

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { writePreSharedKey } from '../../src/cli/commands/keygen.ts'
+import { PATIENT_FORWARDS } from '../support/late-owners.ts'
 import { admittedBy } from '../support/node-requests.ts'
 import { endNodes, type RealNode } from '../support/real-node.ts'
 import { emptyCluster } from '../support/test-clusters.ts'
@@ -37,13 +38,13 @@ describe('what a slow limit has given is still given', () => {
   test('but for what came after the last snapshot, when all nodes are killed at once', async () => {
     const cluster = await emptyCluster()
     const sinceMs = Date.now()
-    const before = await cluster.launchWithData(['n1', 'n2', 'n3'])
+    const before = await cluster.launchWithData(['n1', 'n2', 'n3'], PATIENT_FORWARDS)
     expect(await ask(before, 50)).toBe(50)
     await cluster.nextSnapshots()
     const unseen = await ask(before, 6)
     expect(unseen).toBe(6)
     await endNodes(before, 'SIGKILL')
-    const after = await cluster.launchWithData(['n1', 'n2', 'n3'])
+    const after = await cluster.launchWithData(['n1', 'n2', 'n3'], PATIENT_FORWARDS)
     const allowed = 50 + unseen + (await ask(after, 100))
     expect(allowed).toBeLessThanOrEqual(BURST + PER_SECOND * secondsSince(sinceMs) + unseen + 1)
   })

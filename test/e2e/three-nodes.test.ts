@@ -1,167 +1,130 @@
-import { beforeAll, describe, expect, test } from 'vitest'
-import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/resource-limits.ts'
-import { sendJson } from '../support/json-requests.ts'
-import { admitted, askedSeconds, load, type Seen, spanSeconds } from '../support/load.ts'
-import { admittedBy } from '../support/node-requests.ts'
-import { clusterOf, inspectionOf } from '../support/real-cluster.ts'
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
+import type { Answer } from '../../src/core/limiter/check.ts'
+import { PATIENT_FORWARDS, repeatIfLate } from '../support/late-owners.ts'
+import { admittedBy, checkAt } from '../support/node-requests.ts'
+import { RateLimitClient } from '../support/rate-limit-client.ts'
+import { clusterOf, inspectionOf, keyOwnedBy } from '../support/real-cluster.ts'
 import { endNode, type RealNode } from '../support/real-node.ts'
+import { RedisClient } from '../support/redis-client.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'
+import { openClient } from '../support/test-servers.ts'
 
-// Three real processes under real load. What clients saw is the only evidence.
+// Three real processes, with limits that do not refill during a test. `three-nodes.nightly.test.ts`
+// measures rates and times under full load.
 
-const RATE = 100
-const BURST = 100
-const DURATION_MS = 3_000
-/**
- * How late a client may learn that a connection is lost: the forward timeout, and its own share of
- * a busy machine.
- */
-const FAILED_MS_MAX = FORWARD_TIMEOUT_MS_MAX + 500
+const LIMIT = 30
+const RULES = `version: 1
+rules:
+  - name: api
+    match: { descriptor: { user: "*" } }
+    key: "{descriptor.user}"
+    limits: [{ rate: ${LIMIT}/30d }]
+  - { name: redis, limits: [{ rate: 1/d }], limits_from_request: true }
+`
+const LISTENERS = ['--rls', '127.0.0.1:0', '--redis', '127.0.0.1:0']
 
-const hot = { rule: 'demo', durationMs: DURATION_MS, workers: 5, connections: 20 }
+const cluster = temporaryCluster(3, RULES, [...LISTENERS, ...PATIENT_FORWARDS])
 
-const cluster = temporaryCluster(3)
-let keys = 0
-
-beforeAll(async () => {
-  // Let every process compile its hot path first: a cold start is not what is measured.
-  await load({ ...hot, urls: urls(), key: freshKey(), durationMs: 1_500 })
-})
-
-function urls(): string[] {
-  return cluster.nodes.map((node) => node.url)
-}
-
-async function ownerOf(key: string): Promise<RealNode> {
-  const { owners } = await inspectionOf(cluster.nodes[0] as RealNode, 'demo', key)
-  return cluster.named(owners[0] as string)
-}
-
-function freshKey(): string {
-  keys += 1
-  return `hot-${keys}`
-}
-
-describe('three nodes, one key at 100/s with burst 100, a hundred clients on all nodes', () => {
-  test('admit what one bucket would, no more and no less', async () => {
-    const log = await load({ ...hot, urls: urls(), key: freshKey() })
-    const seconds = spanSeconds(log)
-    const accepted = admitted(log)
-    report('healthy', log)
-    expect(log.every((seen) => seen.status === 200)).toBe(true)
-    expect(accepted).toBeLessThanOrEqual(BURST + RATE * seconds + 1)
-    expect(accepted).toBeGreaterThanOrEqual(0.98 * (BURST + RATE * askedSeconds(log)))
+/** Clients at each node check a key until they are refused. Returns all answers. */
+async function useUp(nodes: readonly RealNode[], key: string): Promise<Answer[]> {
+  const answers: Answer[] = []
+  const clients = [...nodes, ...nodes, ...nodes].map(async (node) => {
+    for (let isAllowed = true; isAllowed && answers.length < 10 * LIMIT; ) {
+      const answer = await checkAt(node, { rule: 'api', key })
+      answers.push(answer)
+      isAllowed = answer.allowed
+    }
   })
-})
+  await Promise.all(clients)
+  return answers
+}
+
+const admitted = (answers: readonly Answer[]) => answers.filter(({ allowed }) => allowed).length
 
 describe('three nodes', () => {
-  test('hold equal replicas on all nodes within 1.5 s of the last check', async () => {
-    const key = freshKey()
-    await admittedBy(cluster.nodes, 'slow', key, 30)
-    const lastMs = performance.now()
-    const counts = async (node: RealNode) =>
-      (await inspectionOf(node, 'slow', key)).limits.flatMap((limit) => limit.counts)
-    const total = (held: Awaited<ReturnType<typeof counts>>) =>
-      held.reduce((sum, { tokens }) => sum + tokens, 0)
-    let held = await Promise.all(cluster.nodes.map(counts))
-    while (!held.every((one) => total(one) === 30) && performance.now() - lastMs < 1_500) {
-      await new Promise((resume) => setTimeout(resume, 20))
-      held = await Promise.all(cluster.nodes.map(counts))
-    }
-    expect(performance.now() - lastMs).toBeLessThan(1_500)
-    expect(total(held[0] as (typeof held)[number])).toBe(30)
-    expect(held[1]).toEqual(held[0])
-    expect(held[2]).toEqual(held[0])
+  test('admit what one bucket would, no more and no less', async () => {
+    await repeatIfLate(cluster.nodes, async (attempt) => {
+      expect(admitted(await useUp(cluster.nodes, `hot-${attempt}`))).toBe(LIMIT)
+    })
   })
 
-  test('agree on the owner of every one of 10,000 keys, and own about the same number each', async () => {
-    const owned = await Promise.all(cluster.nodes.map((node) => ownersOf(node, 10_000)))
-    expect(owned[1]).toEqual(owned[0])
-    expect(owned[2]).toEqual(owned[0])
-    const shares = new Map<string, number>()
-    for (const owner of owned[0] as string[]) shares.set(owner, (shares.get(owner) ?? 0) + 1)
-    expect([...shares.keys()].sort()).toEqual(['n1', 'n2', 'n3'])
-    for (const share of shares.values())
-      expect(Math.abs(share / (10_000 / 3) - 1)).toBeLessThan(0.15)
+  test('count one limit for the client, the command and Envoy', async () => {
+    const [n1, n2, n3] = cluster.nodes as [RealNode, RealNode, RealNode]
+    const envoy = new RateLimitClient(n2.rls ?? '')
+    onTestFinished(() => envoy.close())
+    await repeatIfLate(cluster.nodes, async (attempt) => {
+      const key = `shared-${attempt}`
+      expect(await openClient(n1.url).check({ rule: 'api', key })).toMatchObject({ remaining: 29 })
+      const descriptors = [{ entries: [{ key: 'user', value: key }] }]
+      expect(await envoy.call({ domain: 'shop', descriptors })).toMatchObject({
+        statuses: [{ limitRemaining: 28 }],
+      })
+      const words = ['check', '--url', n3.url, '--rule', 'api', '--key', key, '-o', 'json']
+      const { stdout } = await promisify(execFile)(process.execPath, [WEIR_COMMAND, ...words])
+      expect(JSON.parse(stdout)).toMatchObject({ remaining: 27 })
+    })
+  })
+
+  test('count one limit for Redis clients', async () => {
+    await repeatIfLate(cluster.nodes, async (attempt) => {
+      const remaining: unknown[] = []
+      for (const node of cluster.nodes) {
+        const client = await RedisClient.open(node.redis ?? '')
+        const reply = await client.send(`CL.THROTTLE ann-${attempt} 9 1 86400`)
+        client.socket.destroy()
+        remaining.push((reply as number[])[2])
+      }
+      expect(remaining).toEqual([9, 8, 7])
+    })
+  })
+
+  test('hold equal replicas after the last check', async () => {
+    const [owner] = cluster.nodes as [RealNode]
+    const key = await keyOwnedBy(owner, 'api', 'copied')
+    expect(await admittedBy([owner], 'api', key, 20)).toBe(20)
+    const countsAt = async (node: RealNode) =>
+      (await inspectionOf(node, 'api', key)).limits.flatMap(({ counts }) => counts)
+    const counts = await countsAt(owner)
+    expect(counts.reduce((sum, { tokens }) => sum + tokens, 0)).toBe(20)
+    await expect
+      .poll(() => Promise.all(cluster.nodes.map(countsAt)))
+      .toEqual([counts, counts, counts])
   })
 })
 
-describe('a node that goes', () => {
-  test('by SIGKILL, owning the key, half-way: every check is answered, within the bound of a crash', async () => {
-    const key = freshKey()
-    const owner = await ownerOf(key)
-    const loading = load({ ...hot, urls: urls(), key })
-    await new Promise((resume) => setTimeout(resume, DURATION_MS / 2))
-    const killedMs = performance.timeOrigin + performance.now()
-    owner.process.kill('SIGKILL')
-    const log = await loading
-    report('owner killed', log)
-    expect(admitted(log)).toBeLessThanOrEqual(BURST + RATE * spanSeconds(log) + BURST + 1)
-    // Connections to the killed process fail; whatever was asked of a live node is answered.
-    const failed = log.filter((seen) => seen.status !== 200)
-    expect(failed.every((seen) => seen.status === 0)).toBe(true)
-    for (const seen of failed) {
-      expect(seen.doneMs).toBeGreaterThanOrEqual(killedMs - 50)
-      expect(seen.doneMs - Math.max(seen.sentMs, killedMs)).toBeLessThan(FAILED_MS_MAX)
-    }
-    const survivors = log.filter((seen) => seen.status === 200 && seen.sentMs > killedMs)
-    expect(survivors.length).toBeGreaterThan(100)
-    await cluster.settled(2)
+describe('when the owner of a key', () => {
+  test('stops, no check is lost, no token is given twice, and it exits with 0', async () => {
+    const others = cluster.live
+    await repeatIfLate(others, async (attempt) => {
+      const owner = await cluster.launch(`leaving-${attempt}`, others[0]?.peer)
+      await cluster.settled(others.length + 1)
+      const key = await keyOwnedBy(owner, 'api', 'handed-over')
+      const before = await admittedBy([owner], 'api', key, 10)
+      const [code, answers] = await Promise.all([endNode(owner, 'SIGTERM'), useUp(others, key)])
+      expect(code).toBe(0)
+      const after = await useUp(others, key)
+      expect(before + admitted(answers) + admitted(after)).toBe(LIMIT)
+      const { members } = await clusterOf(others[0] as RealNode)
+      expect(members.find(({ name }) => name === owner.name)?.state).toBe('left')
+    })
   })
 
-  test('by SIGTERM under load: no answer is lost, and it exits with 0 within 20 s', async () => {
-    const replacement = await cluster.launch('n4', (cluster.live[0] as RealNode).peer)
+  test('is killed, every check is answered, and the next owner has its counts', async () => {
     await cluster.settled(3)
-    const live = cluster.live
-    const loading = load({
-      ...hot,
-      durationMs: 4_000,
-      urls: live.map(({ url }) => url),
-      key: freshKey(),
-    })
-    await new Promise((resume) => setTimeout(resume, 1_000))
-    const askedMs = performance.now()
-    expect(await endNode(replacement, 'SIGTERM')).toBe(0)
-    expect(performance.now() - askedMs).toBeLessThan(20_000)
-    const log = await loading
-    report('stopped under load', log)
-    // A refused connection, or a 503 from a closing server, means: retry elsewhere. Nothing else is
-    // lost.
-    const lost = log.filter((seen) => ![0, 200, 503].includes(seen.status))
-    expect(lost).toEqual([])
-    expect(log.filter((seen) => seen.status === 200).length).toBeGreaterThan(100)
-    expect(admitted(log)).toBeLessThanOrEqual(BURST + RATE * spanSeconds(log) + 1)
-    const [left] = (await clusterOf(live[0] as RealNode)).members.filter(
-      ({ name }) => name === 'n4',
-    )
-    expect(left?.state).toBe('left')
+    const [owner, ...others] = cluster.live as [RealNode, RealNode, RealNode]
+    const key = await keyOwnedBy(owner, 'api', 'orphan')
+    expect(await admittedBy([owner], 'api', key, LIMIT)).toBe(LIMIT)
+    for (const node of others) {
+      const level = async () => (await inspectionOf(node, 'api', key)).limits[0]?.level
+      await expect.poll(level).toBeGreaterThan(LIMIT - 1)
+    }
+    owner.process.kill('SIGKILL')
+    const refused = expect.objectContaining({ allowed: false, reason: expect.any(String) })
+    expect(await useUp(others, key)).toEqual(Array(6).fill(refused))
+    await cluster.settled(2)
+    expect(await useUp(others, key)).toEqual(Array(6).fill(refused))
   })
 })
-
-/** Owners of keys 0 … count-1 as one node names them, asked without taking anything. */
-async function ownersOf({ url }: RealNode, count: number): Promise<string[]> {
-  const owners: string[] = []
-  for (let from = 0; from < count; from += 1_000) {
-    const checks = Array.from({ length: 1_000 }, (_, index) => {
-      return { rule: 'demo', key: `key-${from + index}`, cost: 0 }
-    })
-    const answer = await sendJson(`${url}/v1/check`, { checks })
-    const { answers } = (await answer.json()) as { answers: { owner: string }[] }
-    owners.push(...answers.map(({ owner }) => owner))
-  }
-  return owners
-}
-
-/** The figures behind the verdict, for whoever reads the log. */
-function report(name: string, log: readonly Seen[]): void {
-  const seconds = spanSeconds(log)
-  const by = new Map<string, number>()
-  for (const { decidedBy, status } of log) {
-    const word = status === 200 ? decidedBy : `status ${status}`
-    by.set(word, (by.get(word) ?? 0) + 1)
-  }
-  console.info(
-    `${name}: admitted ${admitted(log)} of ${log.length} in ${seconds.toFixed(2)} s, ideal ${(BURST + RATE * seconds).toFixed(0)};`,
-    [...by].map(([word, count]) => `${word} ${count}`).join(', '),
-  )
-}

@@ -5,6 +5,7 @@ import type {
   ComparisonList,
 } from '../../src/insight/keys/comparison/cluster-comparison.ts'
 import { fetchJson } from '../support/json-requests.ts'
+import { PATIENT_FORWARDS } from '../support/late-owners.ts'
 import type { RealNode } from '../support/real-node.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'
 
@@ -22,7 +23,7 @@ overrides:
 `
 
 // If an owner is late on a busy machine, another node must not decide with fewer counts.
-const cluster = temporaryCluster(3, RULES, ['--forward-timeout-ms', '1000'])
+const cluster = temporaryCluster(3, RULES, PATIENT_FORWARDS)
 
 /** The limiter that the application has. */
 const present = new RateLimiterMemory({ points: LIMIT, duration: 3_600 })

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { RealCluster } from '../support/real-cluster.ts'
-import { HttpKeyClient, type Reply } from './key-client.ts'
+import type { Reply } from './key-client.ts'
 import { MemoryKeyClient } from './memory-client.ts'
 import { playRandomSequences } from './random-sequences.ts'
 import { startNodes } from './real-nodes.ts'
@@ -29,15 +29,15 @@ test('a node answers as the documentation says, at any time of a year', async ()
 })
 
 /** Takes one token too few for a cost of 3. */
-class WrongClient extends HttpKeyClient {
-  override ask(action: string, fields: { readonly cost?: number }, node: number): Promise<Reply> {
-    return super.ask(action, fields.cost === 3 ? { ...fields, cost: 2 } : fields, node)
+class WrongClient extends MemoryKeyClient {
+  override ask(action: string, fields: { readonly cost?: number }): Promise<Reply> {
+    return super.ask(action, fields.cost === 3 ? { ...fields, cost: 2 } : fields)
   }
 }
 
 test('a wrong answer is found, and reported with the steps that it needs', async () => {
-  const newClient = (rule: string, key: string) => new WrongClient(cluster.nodes, rule, `x${key}`)
-  const run = { nodes: cluster.nodes, firstSeed: 1, sequences: 30, parallel: 30, newClient }
+  const newClient = (...key: [string, string, number]) => new WrongClient(...key)
+  const run = { nodes: cluster.nodes, firstSeed: 1, sequences: 30, parallel: 1, newClient }
   const { failures } = await playRandomSequences(run)
   const [, step, wrong, ...more] =
     failures.find((text) => text.includes('check 3'))?.split('\n') ?? []

@@ -1,4 +1,7 @@
+import { connect } from 'node:net'
 import { join } from 'node:path'
+import { text as readText } from 'node:stream/consumers'
+import { promisify } from 'node:util'
 import { pino } from 'pino'
 import { describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
@@ -10,6 +13,7 @@ import {
 } from '../../src/protocols/server/resource-limits.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { within } from '../support/real-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
@@ -136,22 +140,27 @@ describe('what opens the admin door', () => {
   test('delays clients that guess it, a limited number at a time, and never one that knows it', async () => {
     const node = await guardedNode()
     const url = `${await node.listenAdmin('127.0.0.1:0')}/api/v1/cluster`
+    const sockets = Array.from({ length: 3 * INVALID_TOKENS_PENDING_MAX }, () => {
+      return connect(Number(new URL(url).port), '127.0.0.1')
+    })
+    const { server } = node.admin
+    await expect.poll(promisify(server.getConnections.bind(server))).toBe(sockets.length)
+    // The node reads all guesses in one turn, so none is answered before the last one arrives.
     const startMs = performance.now()
-    const guess = async () => {
-      const reply = await fetch(url, { headers: { authorization: `Bearer ${OTHER}` } })
-      return { status: reply.status, afterMs: performance.now() - startMs }
-    }
-    const guesses = Promise.allSettled(
-      Array.from({ length: 3 * INVALID_TOKENS_PENDING_MAX }, guess),
-    )
+    const fields = `Host: 127.0.0.1\r\nConnection: close\r\nAuthorization: Bearer ${OTHER}`
+    const guesses = sockets.map(async (socket) => {
+      socket.write(`GET /api/v1/cluster HTTP/1.1\r\n${fields}\r\n\r\n`)
+      const reply = await readText(socket).catch(() => '')
+      return { reply, afterMs: performance.now() - startMs }
+    })
     const known = await fetch(url, { headers: { authorization: `Bearer ${TOKEN}` } })
     expect(known.status).toBe(200)
-    const answered = (await guesses).filter((guessed) => guessed.status === 'fulfilled')
-    expect(answered.length).toBeGreaterThan(0)
-    expect(answered.length).toBeLessThan(3 * INVALID_TOKENS_PENDING_MAX)
-    for (const { value } of answered) {
-      expect(value.status).toBe(401)
-      expect(value.afterMs).toBeGreaterThanOrEqual(INVALID_TOKEN_DELAY_MS)
+    const answered = (await Promise.all(guesses)).filter(({ reply }) => reply !== '')
+    expect(answered).toHaveLength(INVALID_TOKENS_PENDING_MAX)
+    for (const { reply, afterMs } of answered) {
+      expect(reply).toMatch(/^HTTP\/1\.1 401 /)
+      // Timers count whole milliseconds.
+      expect(afterMs).toBeGreaterThanOrEqual(INVALID_TOKEN_DELAY_MS - 1)
     }
   })
 })
@@ -285,7 +294,7 @@ describe('a file of tokens', () => {
     const node = await guardedNode()
     tokenFile(OTHER)
     const headers = { authorization: `Bearer ${OTHER}` }
-    await within(10_000, async () => {
+    await within(PATIENCE_MS, async () => {
       const reply = await node.admin.inject({ url: '/api/v1/cluster', headers })
       return reply.statusCode === 200
     })

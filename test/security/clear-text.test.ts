@@ -15,6 +15,7 @@ import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { Authority } from '../support/certificates.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { within } from '../support/real-node.ts'
 import { openClient } from '../support/test-servers.ts'
 
@@ -142,7 +143,7 @@ describe.skipIf(openssl !== true)(`a certificate that changes${why}`, () => {
     }
     const before = await ask()
     authority.issue('node', 'second')
-    await within(10_000, async () => (await subjectOf(url)) === 'second')
+    await within(PATIENCE_MS, async () => (await subjectOf(url)) === 'second')
     expect(await ask()).toBe(before)
     expect(before.getPeerCertificate().subject.CN).toBe('first')
     agent.destroy()

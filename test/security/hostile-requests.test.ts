@@ -3,6 +3,7 @@ import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import { BATCH_BODY_BYTES_MAX, BODY_BYTES_MAX } from '../../src/protocols/server/resource-limits.ts'
+import { PatientClock } from '../support/patient-clock.ts'
 
 // A request that makes no sense is answered with a problem, and takes nothing from anybody.
 
@@ -17,10 +18,11 @@ rules:
     limits: [{ rate: 60/m, burst: 60 }]
 `
 
+const clock = new PatientClock()
 let node: WeirNode
 let url: string
 beforeAll(async () => {
-  node = await createNode({ rules: RULES, keysMax: 1_000 })
+  node = await createNode({ clock, rules: RULES, keysMax: 1_000 })
   url = await node.listen('127.0.0.1:0')
   for (let taken = 0; taken < 20; taken++) await node.check({ rule: 'slow', key: KEY })
 })

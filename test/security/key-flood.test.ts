@@ -8,6 +8,7 @@ import { attackedCluster, deliver } from '../support/attacked-cluster.ts'
 import { postCheck } from '../support/http-servers.ts'
 import { metricOf } from '../support/metric-values.ts'
 import { n1, n2 } from '../support/nodes.ts'
+import { PatientClock } from '../support/patient-clock.ts'
 
 // New keys without end take no more memory than was set aside, and do not free who is being
 // refused.
@@ -20,7 +21,7 @@ const GROWTH_BYTES_MAX = 32 * 1024 ** 2
 describe('a flood of new keys', () => {
   it('over HTTP stays within the ceiling, and refuses whom it refused before', async () => {
     const rules = [{ name: 'slow', limits: [{ rate: { count: 5, periodMs: 600_000 }, burst: 5 }] }]
-    const node = await createNode({ rules, keysMax: KEYS_MAX })
+    const node = await createNode({ clock: new PatientClock(), rules, keysMax: KEYS_MAX })
     const checks = (from: number) =>
       Array.from({ length: KEYS_MAX }, (_, index) => ({ rule: 'slow', key: `k${from + index}` }))
     const watched = { rule: 'slow', key: 'watched' }

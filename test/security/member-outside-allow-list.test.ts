@@ -8,6 +8,7 @@ import { orderedIdentities } from '../support/hostile-peer.ts'
 import { Libp2pTransports, until } from '../support/libp2p-transports.ts'
 import { n2 } from '../support/nodes.ts'
 import { nodesToClose } from '../support/nodes-to-close.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { within } from '../support/real-node.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { Recorder } from '../support/transport-recorder.ts'
@@ -81,13 +82,13 @@ describe('a node with a list of peers', () => {
     const { view } = victim.cluster()
     expect(before).toHaveLength(1)
     const stranger = await start('stranger', { seeds })
-    await within(10_000, async () => stranger.readiness().ready)
+    await within(PATIENCE_MS, async () => stranger.readiness().ready)
     await stranger.check({ rule: 'demo', key: 'a', cost: 20 })
     const friend = await start('allowed', { identityFile, seeds })
-    await within(10_000, async () => victim.cluster().members.some(({ linked }) => linked))
+    await within(PATIENCE_MS, async () => victim.cluster().members.some(({ linked }) => linked))
     expect(victim.cluster().members.map(({ name }) => name)).toEqual(['allowed', 'victim'])
     await friend.close()
-    await within(10_000, async () =>
+    await within(PATIENCE_MS, async () =>
       victim.cluster().members.every(({ state, self }) => self || state !== 'active'),
     )
     expect(victim.cluster().view).toBe(view)

@@ -169,8 +169,7 @@ test('a real node sheds while its event loop is held up, and its admin door does
   expect((await fetch(`${admin}/api/v1/cluster`)).status).toBe(200)
   expect((await fetch(`${data}/readyz`)).status).toBe(200)
   held = false
-  for (let tries = 0; tries < 100 && statuses.at(-1) !== 204; tries++) statuses.push(await gate())
-  expect(statuses.at(-1)).toBe(204)
+  await expect.poll(gate).toBe(204)
   expect(await (await fetch(`${admin}/metrics`)).text()).toMatch(
     /^rate_limiter_shed_total\{reason="lag"\} [1-9]/m,
   )

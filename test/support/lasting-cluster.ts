@@ -7,6 +7,7 @@ import {
 } from '../chaos/environment.ts'
 import type { FaultProxy } from '../chaos/fault-proxy.ts'
 import { linesOf } from '../chaos/log-lines.ts'
+import { PATIENCE_MS } from './patience.ts'
 import { clusterOf, RealCluster } from './real-cluster.ts'
 import { endNode, endNodes, type RealNode, within } from './real-node.ts'
 
@@ -101,14 +102,14 @@ export class LastingCluster extends RealCluster {
   async logged(event: string, since: ReadonlyMap<RealNode, number>): Promise<void> {
     const { live } = this
     const hasLogged = (node: RealNode) => linesOf(event, [node], since).length > 0
-    await within(60_000, async () => live.every(hasLogged))
+    await within(PATIENCE_MS, async () => live.every(hasLogged))
   }
 
   /** Nothing passes between the first node and the others, which have noticed that. */
   async cutOffFirst(): Promise<void> {
     const others = this.names.slice(1)
     this.proxy.separate(['n1'], others)
-    await within(15_000, async () => {
+    await within(PATIENCE_MS, async () => {
       const seen = await Promise.all(others.map((other) => clusterOf(this.named(other))))
       return seen.every(({ members }) => members.some(({ state }) => state === 'suspect'))
     })

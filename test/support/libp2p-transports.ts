@@ -4,12 +4,13 @@ import type { Libp2pFault } from '../../cluster/libp2p/fault.ts'
 import { createIdentity } from '../../cluster/libp2p/security/identity.ts'
 import type { Libp2pTransportOptions } from '../../cluster/libp2p/transport.ts'
 import { createLibp2pTransport, type Libp2pTransport } from '../../cluster/libp2p/transport.ts'
+import { PATIENCE_MS } from './patience.ts'
 
 /** Polls, because real sockets do not report when they are done. */
 export async function until(
   what: string,
   condition: () => boolean,
-  patienceMs = 8_000,
+  patienceMs = PATIENCE_MS,
 ): Promise<void> {
   const deadlineMs = Date.now() + patienceMs
   do {

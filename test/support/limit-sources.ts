@@ -7,6 +7,7 @@ import type { NodeStatus } from '../../src/runtime/node-api.ts'
 import { fetchJson, sendJson } from './json-requests.ts'
 import type { LastingCluster } from './lasting-cluster.ts'
 import { changeLimit } from './limit-changes.ts'
+import { PATIENCE_MS } from './patience.ts'
 import { type RealNode, within } from './real-node.ts'
 import { startRollout } from './rollouts.ts'
 
@@ -113,7 +114,7 @@ export class ChangingLimits {
    * owner only knows its share of the limit.
    */
   look(rule: ChangingRule, key: string): Promise<Answer> {
-    return within(10_000, async () => {
+    return within(PATIENCE_MS, async () => {
       const answer = await this.takeAt(this.#nextNode, rule, key, 0)
       return answer.decidedBy === 'owner' && answer
     })
@@ -168,7 +169,7 @@ export class ChangingLimits {
 
   /** Limits for patterns give a node new rules, shortly after it has stored them. */
   async #haveSameRules(): Promise<void> {
-    await within(10_000, async () => {
+    await within(PATIENCE_MS, async () => {
       const versions = this.#cluster.live.map(async ({ admin }) => {
         return (await fetchJson<NodeStatus>(`${admin}/api/v1/status`)).rules.version
       })
@@ -199,7 +200,7 @@ export class ChangingLimits {
     for (const customer of this.#keys) {
       const keys = await this.#rolloutKeys(rule, customer)
       const checks = keys.map((key) => ({ rule: name, key, cost: 0 }))
-      await within(10_000, async () => {
+      await within(PATIENCE_MS, async () => {
         const selected = await Promise.all(
           this.#cluster.live.map(async (node) => {
             const { answers } = await this.#post<{ readonly answers: Answer[] }>(node, { checks })
@@ -228,7 +229,7 @@ export class ChangingLimits {
 
   /** Asks a node, as soon as it is not overloaded. */
   async #post<T>({ url }: RealNode, body: object): Promise<T> {
-    const response = await within(30_000, async () => {
+    const response = await within(PATIENCE_MS, async () => {
       const reply = await sendJson(`${url}/v1/check`, body)
       return reply.status !== 503 && reply
     })

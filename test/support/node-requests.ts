@@ -1,5 +1,5 @@
 import type { Answer } from '../../src/core/limiter/check.ts'
-import { fetchJson } from './json-requests.ts'
+import { fetchJson, unlessShed } from './json-requests.ts'
 
 interface Listener {
   readonly url: string
@@ -19,7 +19,7 @@ export async function admittedBy(
   let admitted = 0
   for (let asked = 0; asked < times; asked++) {
     const { url } = nodes[asked % nodes.length] as Listener
-    const { status } = await fetch(`${url}/v1/gate?rule=${rule}&key=${key}`)
+    const { status } = await unlessShed(() => fetch(`${url}/v1/gate?rule=${rule}&key=${key}`))
     if (status === 204) admitted += 1
   }
   return admitted

@@ -1,5 +1,6 @@
 import { afterAll, afterEach } from 'vitest'
 import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
+import { PatientClock } from './patient-clock.ts'
 
 /**
  * Keeps the nodes that the tests of a file open. They begin to close when their test ends, and the
@@ -7,6 +8,7 @@ import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
  * before any `afterAll` that was there first.
  */
 export function nodesToClose() {
+  const clock = new PatientClock()
   const nodes: WeirNode[] = []
   const closing: Promise<void>[] = []
   afterEach(() => {
@@ -17,5 +19,9 @@ export function nodesToClose() {
     nodes.push(node)
     return node
   }
-  return { push, create: async (options: NodeOptions) => push(await createNode(options)) }
+  /** Without another `clock`, all nodes have the same `PatientClock`. */
+  async function create(options: NodeOptions): Promise<WeirNode> {
+    return push(await createNode({ clock, ...options }))
+  }
+  return { push, create }
 }

@@ -5,6 +5,7 @@ import { writePreSharedKey } from '../../src/cli/commands/keygen.ts'
 import type { ClusterStatus, KeyInspection } from '../../src/runtime/node-api.ts'
 import { fetchJson } from './json-requests.ts'
 import { readMetric } from './metric-values.ts'
+import { PATIENCE_MS } from './patience.ts'
 import { endNodes, isAlive, type RealNode, startNode, within } from './real-node.ts'
 
 /** Fast, as everywhere; and slow, so that its counts are still there when nodes are compared. */
@@ -98,7 +99,7 @@ export class RealCluster {
 
   /** Resolves when every live node sees exactly so many active, linked members. */
   async settled(count: number): Promise<void> {
-    await within(20_000, async () => {
+    await within(PATIENCE_MS, async () => {
       const seen = await Promise.all(this.live.map(clusterOf))
       return seen.every((status) => reachedMembers(status) === count)
     })
@@ -107,15 +108,15 @@ export class RealCluster {
   /** Waits until the other nodes have all present counts of a node. `rule` has a slow limit. */
   async nextGossipOf(node: RealNode, rule: string): Promise<void> {
     const key = await keyOwnedBy(node, rule, `gossip-${node.name}-${performance.now()}`)
-    await fetch(`${node.url}/v1/gate?rule=${rule}&key=${key}`)
-    await within(10_000, () => allHaveCounts(this.live, rule, key))
+    await fetchJson(`${node.url}/v1/check`, { rule, key })
+    await within(PATIENCE_MS, () => allHaveCounts(this.live, rule, key))
   }
 
   /** Waits until each node has written what it knows by now. */
   async nextSnapshots(): Promise<void> {
     const nowSeconds = Date.now() / 1_000
     const metric = 'rate_limiter_snapshot_timestamp_seconds'
-    await within(40_000, async () => {
+    await within(PATIENCE_MS, async () => {
       const times = await Promise.all(this.live.map(({ url }) => readMetric(url, metric)))
       return times.every((seconds) => seconds > nowSeconds)
     })

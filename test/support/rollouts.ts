@@ -1,5 +1,6 @@
 import type { RolloutView } from '../../src/control/rollouts/rollout-view.ts'
 import { fetchJson } from './json-requests.ts'
+import { PATIENCE_MS } from './patience.ts'
 import { type RealNode, within } from './real-node.ts'
 
 // Rollouts of the rule `per-user` on real nodes.
@@ -25,7 +26,7 @@ interface Answers {
 /** Checks the keys at the node, as soon as it is not overloaded. */
 export function checkAll({ url }: RealNode, cost = 1, keys = KEYS): Promise<Answers> {
   const body = { rule: 'per-user', keys, cost }
-  return within(30_000, async () => {
+  return within(PATIENCE_MS, async () => {
     return (await fetchJson<{ answers?: Answers }>(`${url}/v1/check`, body)).answers
   })
 }

@@ -6,6 +6,7 @@ import { closeServer } from '../../src/protocols/http/draining.ts'
 import { listen } from '../../src/protocols/server/listen-address.ts'
 import { type Client, type ClientOptions, createClient } from '../../src/sdk/client/index.ts'
 import { buildServers } from './http-servers.ts'
+import { PATIENCE_MS } from './patience.ts'
 import { type Script, ScriptedServer } from './scripted-server.ts'
 
 // Servers and clients that close when the running test ends, the last one first.
@@ -47,7 +48,7 @@ export function openClient(
   url: ClientOptions['url'],
   options: Partial<ClientOptions> = {},
 ): Client {
-  const client = createClient({ url, onFailure: 'open', deadlineMs: 5_000, ...options })
+  const client = createClient({ url, onFailure: 'open', deadlineMs: PATIENCE_MS, ...options })
   onTestFinished(() => client.close())
   return client
 }

@@ -1,11 +1,16 @@
 import { expect, test, vi } from 'vitest'
 import { createNode } from '../../../src/index.ts'
 import { createClient } from '../../../src/sdk/client/index.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 
 test('a misspelt field of a check causes one warning, and the check still works', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   const node = await createNode({ rules: [{ name: 'r', limits: [{ rate: '5/h' }] }] })
-  const client = createClient({ url: await node.listen('127.0.0.1:0'), onFailure: 'closed' })
+  const client = createClient({
+    url: await node.listen('127.0.0.1:0'),
+    onFailure: 'closed',
+    deadlineMs: PATIENCE_MS,
+  })
   const check = {
     rule: 'r',
     key: 'a',

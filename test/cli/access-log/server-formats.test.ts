@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { toRequestFacts } from '../../../src/cli/access-log/logged-request.ts'
 import { LogParser } from '../../../src/cli/access-log/parse-line.ts'
+import { processorMs } from '../../support/processor-time.ts'
 
 // The documented default formats of servers, proxies and clouds. All lines describe this request:
 const REQUEST = {
@@ -194,11 +195,12 @@ test('a log of Rails has the request and its client, but no status', () => {
 
 test.each(['a', '1', '1:', '.', '[', '[10/Mar/2026:', '[2026-03-10T', '1111111111.1', '1.1.1.1 '])(
   'reads a long line of %j without delay',
-  (part) => {
-    const startedAt = performance.now()
-    for (const start of ['', '"', `${COMMON} "`]) {
-      new LogParser().parse(start + part.repeat(100_000 / part.length))
-    }
-    expect(performance.now() - startedAt).toBeLessThan(1_000)
+  async (part) => {
+    const ms = await processorMs(() => {
+      for (const start of ['', '"', `${COMMON} "`]) {
+        new LogParser().parse(start + part.repeat(100_000 / part.length))
+      }
+    })
+    expect(ms).toBeLessThan(1_000)
   },
 )

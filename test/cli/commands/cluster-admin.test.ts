@@ -1,18 +1,21 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
+import { freePorts } from '../../chaos/free-ports.ts'
 import { until } from '../../support/libp2p-transports.ts'
+import { PatientClock } from '../../support/patient-clock.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 // Two separate clusters, each of one real node.
 
 const RULES = [{ name: 'demo', limits: [{ rate: '100/s' }] }]
+const clock = new PatientClock()
 let nodes: readonly WeirNode[]
 let admins: readonly string[]
 
 beforeAll(async () => {
   nodes = await Promise.all(
-    ['east', 'west'].map((name) => createNode({ name, rules: RULES, cluster: {} })),
+    ['east', 'west'].map((name) => createNode({ clock, name, rules: RULES, cluster: {} })),
   )
   admins = await Promise.all(nodes.map((node) => node.listenAdmin('127.0.0.1:0')))
 })
@@ -64,9 +67,10 @@ describe('weir cluster forget', () => {
     const { exit, errors } = await weir('forget', 'north', '-o', 'json')
     expect(exit).toBe('rejected')
     expect(errors).toContain('no member is called "north" (known: west)')
-    expect(await weir('join', '127.0.0.1:9', '-o', 'json')).toMatchObject({
+    const address = `127.0.0.1:${(await freePorts(1))[0]}`
+    expect(await weir('join', address, '-o', 'json')).toMatchObject({
       exit: 'ok',
-      printed: ['{"address":"127.0.0.1:9"}'],
+      printed: [JSON.stringify({ address })],
     })
   })
 })

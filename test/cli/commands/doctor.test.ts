@@ -2,8 +2,12 @@ import { afterAll, beforeAll, describe, expect, it, test } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
 import { runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
+import { freePorts } from '../../chaos/free-ports.ts'
 import { until } from '../../support/libp2p-transports.ts'
+import { PatientClock } from '../../support/patient-clock.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
+
+const clock = new PatientClock()
 
 describe('weir doctor', () => {
   const rulesOf = (rate: string) => [{ name: 'demo', limits: [{ rate }] }]
@@ -12,9 +16,9 @@ describe('weir doctor', () => {
   let admin: string
 
   beforeAll(async () => {
-    first = await createNode({ name: 'n1', rules: rulesOf('100/s'), cluster: {} })
+    first = await createNode({ clock, name: 'n1', rules: rulesOf('100/s'), cluster: {} })
     const cluster = { seeds: first.peerAddresses }
-    second = await createNode({ name: 'n2', rules: rulesOf('100/s'), cluster })
+    second = await createNode({ clock, name: 'n2', rules: rulesOf('100/s'), cluster })
     admin = await first.listenAdmin('127.0.0.1:0')
   })
   afterAll(async () => {
@@ -73,7 +77,8 @@ describe('weir doctor', () => {
 
   it('returns the exit code unreachable if no node answers', async () => {
     const terminal = new RecordedTerminal()
-    const args = ['doctor', '--admin', 'http://127.0.0.1:9', '-o', 'json']
+    const [port] = await freePorts(1)
+    const args = ['doctor', '--admin', `http://127.0.0.1:${port}`, '-o', 'json']
     expect(await run(args, terminal)).toBe('unreachable')
     expect(JSON.parse(terminal.printed[0] ?? '')).toMatchObject([
       { check: 'reachable', result: 'fail', mend: expect.stringContaining('--admin') },
@@ -82,10 +87,12 @@ describe('weir doctor', () => {
 })
 
 test('weir doctor --ready only asks whether the node accepts requests', async () => {
+  const [port] = await freePorts(1)
   // It knows no other node, which fails without --ready.
   const node = await createNode({
+    clock,
     rules: [{ name: 'demo', limits: [{ rate: '100/s' }] }],
-    cluster: { seeds: ['127.0.0.1:9'] },
+    cluster: { seeds: [`127.0.0.1:${port}`] },
   })
   try {
     const admin = await node.listenAdmin('127.0.0.1:0')

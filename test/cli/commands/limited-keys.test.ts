@@ -2,7 +2,8 @@ import { beforeEach, expect, test } from 'vitest'
 import { followRefusals } from '../../../src/cli/commands/tail.ts'
 import { showTopKeys } from '../../../src/cli/commands/top.ts'
 import { run } from '../../../src/cli/program.ts'
-import { createNode, type WeirNode } from '../../../src/index.ts'
+import type { WeirNode } from '../../../src/index.ts'
+import { nodesToClose } from '../../support/nodes-to-close.ts'
 import { outputOf } from '../command-output.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
@@ -11,13 +12,13 @@ const RULES = [
   { name: 'trial', mode: 'shadow', limits: [{ rate: '1/m' }] },
 ]
 
+const nodes = nodesToClose()
 let node: WeirNode
 let admin: string
 
 beforeEach(async () => {
-  node = await createNode({ name: 'solo', rules: { version: 1, rules: RULES } })
+  node = await nodes.create({ name: 'solo', rules: { version: 1, rules: RULES } })
   admin = await node.listenAdmin('127.0.0.1:0')
-  return () => node.close()
 })
 
 const weir = (...args: string[]) => outputOf(...args, '--admin', admin)

@@ -3,6 +3,7 @@ import { closeSync, constants, existsSync, openSync, readFileSync, readSync } fr
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { LogDestination } from '../../../src/cli/server/log-destination.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { within } from '../../support/real-node.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
@@ -35,7 +36,7 @@ test('lines wait while the reader of a pipe is slow, and keep their order', asyn
   const buffer = Buffer.alloc(65_536)
   let read = ''
   const all = lines.join('')
-  await within(5_000, async () => {
+  await within(PATIENCE_MS, async () => {
     try {
       read += buffer.toString('utf8', 0, readSync(fd, buffer))
     } catch {

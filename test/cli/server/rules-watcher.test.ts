@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs'
 import pino from 'pino'
 import { beforeEach, expect, test, vi } from 'vitest'
 import { versionsOf, watchRules } from '../../../src/cli/server/rules-watcher.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
 let file: string
@@ -16,7 +17,7 @@ test('an unexpected error of a changed file is logged', async () => {
   watchRules(node, await versionsOf([file]), pino({}, { write: (line) => lines.push(line) }))
   writeFileSync(file, 'version: 1\nrules: []')
   const logged = { event: 'rules_refused', file, err: { message: 'a mistake in the program' } }
-  await vi.waitFor(() => expect(JSON.parse(lines[0] ?? '{}')).toMatchObject(logged), 5_000)
+  await vi.waitFor(() => expect(JSON.parse(lines[0] ?? '{}')).toMatchObject(logged), PATIENCE_MS)
 })
 
 test('a change while the node starts is read', async () => {
@@ -24,5 +25,5 @@ test('a change while the node starts is read', async () => {
   const versions = await versionsOf([file])
   writeFileSync(file, 'version: 1\nrules: []')
   watchRules({ reload }, versions, pino({ level: 'silent' }))
-  await vi.waitFor(() => expect(reload).toHaveBeenCalledOnce(), 5_000)
+  await vi.waitFor(() => expect(reload).toHaveBeenCalledOnce(), PATIENCE_MS)
 })

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { lowerPriority } from '../../../src/cli/server/start-priority.ts'
 
 const LOW = constants.priority.PRIORITY_BELOW_NORMAL
@@ -17,7 +17,7 @@ test('a process that starts has a lower priority if it can get its own back', ()
 test('it gets its own priority back after some time, even if it has not joined', async () => {
   const usual = getPriority()
   lowerPriority(10)
-  await vi.waitUntil(() => getPriority() === usual)
+  await expect.poll(() => getPriority()).toBe(usual)
 })
 
 test('all threads of a process that starts have a lower priority', ({ skip }) => {

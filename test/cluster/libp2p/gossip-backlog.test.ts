@@ -35,8 +35,11 @@ test('a peer that stops sending gets no gossip until it sends again', async () =
   sender.broadcast(Uint8Array.of(2))
   peer.send(sender.self, Uint8Array.of(0))
   await until('the peer has sent again', () => heardBySender.frames.length === 2)
-  sender.broadcast(Uint8Array.of(3))
-  await until('gossip arrives again', () => hasHeard(3))
+  await until('gossip arrives again', () => {
+    peer.send(sender.self, Uint8Array.of(0))
+    sender.broadcast(Uint8Array.of(3))
+    return hasHeard(3)
+  })
   expect(hasHeard(2)).toBe(false)
 })
 
@@ -48,7 +51,7 @@ test('a node that was stalled sends gossip, although it has not heard its peers'
   await until('gossip arrives', () => hasHeard(2))
 })
 
-test('a node does other work between the frames of a backlog', { timeout: 20_000 }, async () => {
+test('a node does other work between the frames of a backlog', async () => {
   const sender = await transports.start('sender')
   new Recorder(sender)
   const receiver = await transports.start('receiver', { seeds: sender.addresses })

@@ -51,7 +51,7 @@ const wantedIds = (received: readonly RPC[]) =>
   received.flatMap(({ control }) => control?.iwant ?? []).flatMap(({ messageIDs }) => messageIDs)
 
 describe('a linked peer', () => {
-  test('is connected anew after gossipsub has dropped it', { timeout: 20_000 }, async () => {
+  test('is connected anew after gossipsub has dropped it', async () => {
     const [low, high] = await orderedIdentities()
     const dropping = await transports.start('dropping', { privateKey: high })
     const recorder = new Recorder(dropping)
@@ -61,7 +61,7 @@ describe('a linked peer', () => {
     await connection.newStream(FRAMES)
     await until('it is linked', () => recorder.isLinked(nodeIdOf(low)) && streamsOutbound.size > 0)
     streamsOutbound.get(nodeIdOf(high))?.push(new Uint8Array(GOSSIP_RPC_BYTES_MAX + 1))
-    await until('its connection is closed', () => connection.status === 'closed', 15_000)
+    await until('its connection is closed', () => connection.status === 'closed')
     expect(recorder.isLinked(nodeIdOf(low))).toBe(false)
   })
 })

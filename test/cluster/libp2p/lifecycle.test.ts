@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from 'vitest'
 import { createLibp2pTransport } from '../../../cluster/libp2p/transport.ts'
 import { Libp2pTransports, until } from '../../support/libp2p-transports.ts'
 import { NameServer } from '../../support/name-server.ts'
+import { waitedMs } from '../../support/patient-clock.ts'
 import { Recorder } from '../../support/transport-recorder.ts'
 
 const transports = new Libp2pTransports()
@@ -20,7 +21,7 @@ function handles(): string {
 }
 
 describe('many nodes behind one IP address', () => {
-  test('can all connect, send and receive', { timeout: 60_000 }, async () => {
+  test('can all connect, send and receive', async () => {
     // With active scoring, a peer that shares its address with 14 others would be ignored.
     const names = Array.from({ length: 16 }, (_, number) => `leaf-${number}`)
     const hub = await transports.start('hub')
@@ -33,18 +34,14 @@ describe('many nodes behind one IP address', () => {
     }
     expect(names.flatMap((name) => transports.faults(name))).toEqual([])
     let turns = 0
-    await until(
-      'the hub has heard all, and all have heard the hub',
-      () => {
-        turns += 1
-        // Not much faster than nodes gossip; otherwise the test would only measure the load.
-        if (turns % 40 === 1) {
-          for (const { guarded } of [recorder, ...leaves]) guarded.broadcast(Uint8Array.of(turns))
-        }
-        return recorder.authors.size === 16 && leaves.every(({ authors }) => authors.has(hub.self))
-      },
-      30_000,
-    )
+    await until('the hub has heard all, and all have heard the hub', () => {
+      turns += 1
+      // Not much faster than nodes gossip; otherwise the test would only measure the load.
+      if (turns % 40 === 1) {
+        for (const { guarded } of [recorder, ...leaves]) guarded.broadcast(Uint8Array.of(turns))
+      }
+      return recorder.authors.size === 16 && leaves.every(({ authors }) => authors.has(hub.self))
+    })
   })
 })
 
@@ -61,12 +58,11 @@ describe('stopping', () => {
     const b = await transports.start('b', { gossipIntervalMs, seeds })
     new Recorder(b)
     await until('they are linked', () => recorder.isLinked(b.self))
-    const startedMs = performance.now()
-    await transports.stop('b')
-    expect(performance.now() - startedMs).toBeLessThan(1_000)
+    expect(await waitedMs(() => transports.stop('b'))).toBeLessThan(1_000)
     await until('a has noticed', () => !recorder.isLinked(b.self))
     await transports.stop('a')
-    await until('the event loop is empty', () => handles() === '', 1_500)
+    const emptied = () => until('the event loop is empty', () => handles() === '')
+    expect(await waitedMs(emptied)).toBeLessThan(1_500)
   })
 
   test('sends queued frames first', async () => {

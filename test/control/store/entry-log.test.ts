@@ -217,9 +217,7 @@ describe('on a disk that cannot be written, the log of limits', () => {
     for (const write of writesOf(1, 2, 3)) versions.merge(write)
     await expect(log.append(writesOf(1))).rejects.toThrow('ENOSPC')
     await log.append(writesOf(2))
-    await vi.waitFor(() => {
-      expect(events.map(({ event }) => event)).toContain('limits_not_compacted')
-    })
+    await expect.poll(() => events.map(({ event }) => event)).toContain('limits_not_compacted')
     datasync.mockRestore()
     vi.spyOn(performance, 'now').mockReturnValue(performance.now() + COMPACTION_RETRY_MS)
     await log.append(writesOf(3))

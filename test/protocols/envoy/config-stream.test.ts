@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { ServerCredentials } from '@grpc/grpc-js'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
-import { createNode, type NodeOptions } from '../../../src/index.ts'
+import type { NodeOptions } from '../../../src/index.ts'
 import { decodeConfig } from '../../../src/protocols/envoy/config-stream/config-message.ts'
 import { parseConfigServerUrl } from '../../../src/protocols/envoy/config-stream/config-server.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
@@ -13,6 +13,7 @@ import {
   ConfigServer,
   encodeConfig,
 } from '../../support/config-server.ts'
+import { nodesToClose } from '../../support/nodes-to-close.ts'
 import { RateLimitClient } from '../../support/rate-limit-client.ts'
 
 const limitOf = (requests_per_unit: number, domain = 'shop') => ({
@@ -24,6 +25,8 @@ const limitOf = (requests_per_unit: number, domain = 'shop') => ({
 const isAcceptance = ({ version_info }: ConfigRequest) => version_info !== ''
 const isRefusal = ({ error_detail }: ConfigRequest) => Boolean(error_detail)
 
+const nodes = nodesToClose()
+
 async function startServer(): Promise<{ server: ConfigServer; url: string }> {
   const server = new ConfigServer()
   onTestFinished(() => server.close())
@@ -33,12 +36,9 @@ async function startServer(): Promise<{ server: ConfigServer; url: string }> {
 }
 
 async function startNode(options: Omit<NodeOptions, 'rules'>) {
-  const node = await createNode({ rules: [], ...options })
+  const node = await nodes.create({ rules: [], ...options })
   const client = new RateLimitClient(await node.listenRls('127.0.0.1:0'))
-  onTestFinished(async () => {
-    client.close()
-    await node.close()
-  })
+  onTestFinished(() => client.close())
   const limit = async (domain = 'shop') => {
     const descriptors = [{ entries: [{ key: 'user', value: 'ann' }] }]
     const { error, statuses } = await client.call({ domain, descriptors })
@@ -129,7 +129,7 @@ test('refused limits change nothing, and are refused once a second', async () =>
   expect([await limit(), await limit('bank')]).toEqual([5, undefined])
   expect(lines.filter((line) => line.includes('rules_refused'))).toHaveLength(1)
   server.serve(limitOf(7))
-  await expect.poll(() => limit(), { timeout: 5_000 }).toBe(7)
+  await expect.poll(() => limit()).toBe(7)
 })
 
 test('a node starts although its first limits are refused', async () => {
@@ -139,7 +139,7 @@ test('a node starts although its first limits are refused', async () => {
   expect(await limit()).toBe('UNKNOWN')
   await server.request(isRefusal)
   server.serve(limitOf(5))
-  await expect.poll(() => limit(), { timeout: 5_000 }).toBe(5)
+  await expect.poll(() => limit()).toBe(5)
 })
 
 test.each([
@@ -177,8 +177,8 @@ test('limits stay when the stream breaks, and a new server sends its own', async
   successor.serve(limitOf(7))
   // The system may free the port a moment later.
   const port = Number(new URL(url).port)
-  await expect.poll(() => successor.listen(port).catch(String), { timeout: 10_000 }).toBe(port)
-  await expect.poll(() => limit(), { timeout: 10_000 }).toBe(7)
+  await expect.poll(() => successor.listen(port).catch(String)).toBe(port)
+  await expect.poll(() => limit()).toBe(7)
 })
 
 test('a node without its server is healthy, and its calls are errors', async () => {

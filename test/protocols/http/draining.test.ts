@@ -7,6 +7,7 @@ import { afterEach, describe, expect, test } from 'vitest'
 import { closeServer } from '../../../src/protocols/http/draining.ts'
 import { listen } from '../../../src/protocols/server/listen-address.ts'
 import { buildServers } from '../../support/http-servers.ts'
+import { waitedMs } from '../../support/patient-clock.ts'
 
 /** Much longer than a close without requests in flight, and much shorter than one that hangs. */
 const DEADLINE_MS = 2_000
@@ -26,12 +27,6 @@ async function fetchKept(url: string): Promise<IncomingMessage> {
   const [reply] = (await once(request, 'response')) as [IncomingMessage]
   await text(reply)
   return reply
-}
-
-async function elapsedMs(work: () => Promise<unknown>): Promise<number> {
-  const startMs = performance.now()
-  await work()
-  return performance.now() - startMs
 }
 
 describe('a server in service', () => {
@@ -61,7 +56,7 @@ describe('a closing server', () => {
   test('does not wait for idle connections', async () => {
     const { data, gate } = await openDoor()
     await Promise.all(['a', 'b', 'c'].map((key) => fetchKept(gate(key))))
-    expect(await elapsedMs(() => closeServer(data, 10 * DEADLINE_MS))).toBeLessThan(DEADLINE_MS)
+    expect(await waitedMs(() => closeServer(data, 10 * DEADLINE_MS))).toBeLessThan(DEADLINE_MS)
   })
 
   test('answers requests in flight, and then closes their connections', async () => {
@@ -69,7 +64,7 @@ describe('a closing server', () => {
     node.remote.add('far')
     const inFlight = fetchKept(gate('far'))
     await expect.poll(() => node.waiting).toBe(1)
-    const took = elapsedMs(() => closeServer(data, 10 * DEADLINE_MS))
+    const took = waitedMs(() => closeServer(data, 10 * DEADLINE_MS))
     await turn()
     node.deliver()
     expect((await inFlight).statusCode).toBe(204)
@@ -120,7 +115,7 @@ describe('a closing server', () => {
     node.remote.add('far')
     const lost = expect(fetchKept(gate('far'))).rejects.toThrow('socket hang up')
     await expect.poll(() => node.waiting).toBe(1)
-    expect(await elapsedMs(() => closeServer(data, 50))).toBeLessThan(DEADLINE_MS)
+    expect(await waitedMs(() => closeServer(data, 50))).toBeLessThan(DEADLINE_MS)
     await lost
     node.deliver()
   })

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { CommandParser } from '../../../src/protocols/redis/protocol/command-parser.ts'
 import { encodeCommand } from '../../../src/protocols/redis/protocol/inline-command.ts'
 import { COMMAND_BYTES_MAX, WORDS_MAX } from '../../../src/protocols/redis/resource-limits.ts'
+import { processorMs } from '../../support/processor-time.ts'
 
 /** Reads everything that is complete: the words of each command, and the error that ends them. */
 function readAll(parser: CommandParser): (readonly string[] | string)[] {
@@ -88,10 +89,11 @@ test.each([
   expect(read(bytes)).toEqual([error])
 })
 
-test('refuses a long line of quotes at once', () => {
-  const startMs = performance.now()
-  expect(read(`"${'\\"'.repeat(COMMAND_BYTES_MAX / 2 - 1)}\n`)).toEqual(['a quote is not closed'])
-  expect(performance.now() - startMs).toBeLessThan(100)
+test('refuses a long line of quotes at once', async () => {
+  const ms = await processorMs(() => {
+    expect(read(`"${'\\"'.repeat(COMMAND_BYTES_MAX / 2 - 1)}\n`)).toEqual(['a quote is not closed'])
+  })
+  expect(ms).toBeLessThan(100)
 })
 
 describe('the words of a command', () => {

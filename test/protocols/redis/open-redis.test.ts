@@ -87,14 +87,13 @@ test('counts checks like those over HTTP', async () => {
 })
 
 test('two nodes count one limit, and answer a pipeline in its order', async () => {
-  // On a busy machine, an owner may need longer than by default.
-  const cluster = { listen: ['127.0.0.1:0'], forwardTimeoutMs: 2_000 }
+  const cluster = { listen: ['127.0.0.1:0'] }
   const first = await nodes.create({ rules: [api], name: 'n1', cluster })
   const seeds = first.peerAddresses
   const second = await nodes.create({ rules: [api], name: 'n2', cluster: { ...cluster, seeds } })
   for (const node of [first, second]) {
     const isComplete = () => node.cluster().members.filter(({ state }) => state === 'active').length
-    await expect.poll(isComplete, { timeout: 15_000 }).toBe(2)
+    await expect.poll(isComplete).toBe(2)
   }
   const keys = Array.from({ length: 50 }, (_, at) => `key-${at}`)
   const commands = keys.map((key, at) => `CL.THROTTLE ${key} 99 1 60 ${at + 1}`)

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { CALENDAR_UNITS } from '../../../src/rules/values/calendar-unit.ts'
 import { UNIT_MS } from '../../../src/rules/values/duration.ts'
 import { parseRate, renderRate } from '../../../src/rules/values/rate.ts'
+import { processorMs } from '../../support/processor-time.ts'
 
 function errorIn(text: string): string {
   const parsed = parseRate(text)
@@ -143,8 +144,9 @@ it('another notation has an error with the same rate in a valid form, however it
   )
 })
 
-it('a very long rate has an error soon', () => {
-  const startMs = performance.now()
-  expect(errorIn(`1${' '.repeat(200_000)}`)).toContain('is not valid')
-  expect(performance.now() - startMs).toBeLessThan(1_000)
+it('a very long rate has an error soon', async () => {
+  const ms = await processorMs(() => {
+    expect(errorIn(`1${' '.repeat(200_000)}`)).toContain('is not valid')
+  })
+  expect(ms).toBeLessThan(1_000)
 })

@@ -25,7 +25,7 @@ let us: RegionalNode
 beforeAll(async () => {
   const nodes = await startNodes(RULES, [{ region: 'eu' }, { region: 'us' }])
   ;[eu, us] = nodes as [RegionalNode, RegionalNode]
-}, 30_000)
+})
 afterAll(() => closeNodes([eu, us]))
 
 async function ask(address: string, rule: string, key: string, cost?: number): Promise<Answer> {

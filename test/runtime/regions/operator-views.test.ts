@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { allotmentText } from '../../../src/insight/allotments/allotment-of-key.ts'
 import type { Overview } from '../../../src/insight/overview/cluster-overview.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { clusterOf, inspectionOf } from '../../support/real-cluster.ts'
 import { within } from '../../support/real-node.ts'
 import { closeNodes, post, type RegionalNode, startNodes, weir } from './regional-nodes.ts'
@@ -22,7 +23,7 @@ beforeAll(async () => {
   const options = [{ region: 'eu', capacity: 2 }, { region: 'us' }, { region: 'us' }]
   nodes = await startNodes(RULES, options)
   ;[n1, n2, n3] = nodes as [RegionalNode, RegionalNode, RegionalNode]
-}, 30_000)
+})
 afterAll(() => closeNodes(nodes))
 
 function keyOf(owner: string, rule: string): string {
@@ -91,7 +92,7 @@ test('every node shows who holds the parts of a key', async () => {
   const key = keyOf('n1', 'leased')
   const parts = /parts: (?=.*n1 for eu [1-9][\d.]* %)(?=.*n[23] for us [1-9][\d.]* %)/
   await within(
-    25_000,
+    PATIENCE_MS,
     async () => {
       for (const node of nodes) await check(node, 'leased', key)
       return parts.test(await explain(n3, 'leased', key))
@@ -106,7 +107,7 @@ test('every node shows who holds the parts of a key', async () => {
   const metrics = await metricsOf(n1)
   expect(metrics).toMatch(/^rate_limiter_held_parts 1$/m)
   expect(metrics).toMatch(/^rate_limiter_divided_keys 1$/m)
-}, 30_000)
+})
 
 test('the part of a proxy says so', () => {
   const part = { region: 'us', node: 'n2', percent: 12.5, proxy: 3 }

@@ -3,6 +3,8 @@ import { run } from '../../../src/cli/program.ts'
 import type { NodeOptions } from '../../../src/compose/node-options.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
+import { PatientClock } from '../../support/patient-clock.ts'
 import { within } from '../../support/real-node.ts'
 
 export interface RegionalNode {
@@ -16,15 +18,16 @@ export async function startNodes(
   rules: NodeOptions['rules'],
   options: readonly ClusterOptions[],
 ): Promise<RegionalNode[]> {
+  const clock = new PatientClock()
   const nodes: RegionalNode[] = []
   for (const [at, own] of options.entries()) {
     const seeds = nodes[0]?.node.peerAddresses ?? []
     const cluster = { listen: ['127.0.0.1:0'], seeds, ...own }
-    const node = await createNode({ name: `n${at + 1}`, rules, cluster })
+    const node = await createNode({ name: `n${at + 1}`, rules, clock, cluster })
     const [url, admin] = [await node.listen('127.0.0.1:0'), await node.listenAdmin('127.0.0.1:0')]
     nodes.push({ node, url, admin })
   }
-  await within(15_000, async () => {
+  await within(PATIENCE_MS, async () => {
     return nodes.every(({ node }) => {
       const { members, view } = node.status()
       const agreeing = members.filter((one) => one.state === 'active' && one.view === view)

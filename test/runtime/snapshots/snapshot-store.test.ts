@@ -10,7 +10,10 @@ import { SnapshotFile } from '../../../src/runtime/snapshots/snapshot-file.ts'
 import { SnapshotStore } from '../../../src/runtime/snapshots/snapshot-store.ts'
 import { createMetrics, type Metrics } from '../../../src/telemetry/metrics/metrics.ts'
 import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
+import { waitedMs } from '../../support/patient-clock.ts'
 import { policyOf, ruleOf } from '../../support/policies.ts'
+import { within } from '../../support/real-node.ts'
 
 // A limiter, a real file, and everything that can be wrong with the latter.
 
@@ -58,11 +61,7 @@ async function metricOf({ metrics }: Life, series: string): Promise<number> {
 }
 
 async function until(holds: () => Promise<boolean> | boolean): Promise<void> {
-  const endMs = performance.now() + 10_000
-  while (!(await holds())) {
-    if (performance.now() > endMs) throw new Error('it did not come true within 10 s')
-    await new Promise((resume) => setTimeout(resume, 5))
-  }
+  await within(PATIENCE_MS, async () => holds(), 5)
 }
 
 /** A node that has admitted something, and has ended in order. */
@@ -227,15 +226,12 @@ describe('a disk', () => {
     const life = begin({ everyMs: 10 })
     life.snapshots.start()
     const skipped = () => metricOf(life, 'rate_limiter_snapshots_total{result="skipped"}')
-    let longestMs = 0
     let decided = 0
+    // Nobody reads yet, so a decision that waited for the write would never end.
     await until(async () => {
-      const sinceMs = performance.now()
       check(life.limiter, 1, NOW_MS, `k${decided++ % 100}`)
-      longestMs = Math.max(longestMs, performance.now() - sinceMs)
       return (await skipped()) > 5
     })
-    expect(longestMs).toBeLessThan(1_000)
     const reader = await open(`${path}.tmp`, 'r')
     const drained = (async () => {
       const piece = Buffer.alloc(65_536)
@@ -250,9 +246,7 @@ describe('a disk', () => {
   test('that hangs at the end delays it by no more than it may', async () => {
     execFileSync('mkfifo', [`${path}.tmp`])
     const life = begin()
-    const sinceMs = performance.now()
-    await life.snapshots.close()
-    expect(performance.now() - sinceMs).toBeLessThan(15_000)
+    expect(await waitedMs(() => life.snapshots.close())).toBeLessThan(15_000)
     expect(life.log).toEqual([expect.objectContaining({ event: 'snapshot_failed' })])
     const reader = await open(`${path}.tmp`, 'r')
     await reader.close()

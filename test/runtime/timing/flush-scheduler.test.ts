@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { FlushScheduler } from '../../../src/runtime/timing/flush-scheduler.ts'
 
 /** Lets the event loop go round once, after what is planned for this round already. */
@@ -33,8 +33,10 @@ test('several events are followed by what the next rounds bring, until one bring
 test('a turn ends soon, whatever goes on', async () => {
   let ended = 0
   const turn = new FlushScheduler(() => ended++)
-  const startMs = performance.now()
-  while (ended === 0 && performance.now() - startMs < 1_000) {
+  const clock = vi.spyOn(performance, 'now')
+  onTestFinished(() => clock.mockRestore())
+  for (let nowMs = 0; ended === 0 && nowMs < 1_000; nowMs++) {
+    clock.mockReturnValue(nowMs)
     turn.schedule()
     turn.schedule()
     await round()

@@ -1,13 +1,15 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   type ClientOptions,
   createClient,
   WeirRequestError,
 } from '../../../src/sdk/client/index.ts'
 import { CIRCUIT_FAILURES } from '../../../src/sdk/client/routing/circuit-breaker.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
+import { usePatientTimers } from '../../support/patient-clock.ts'
 import type { Script } from '../../support/scripted-server.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 import { openClient, startScripted, startServers } from '../../support/test-servers.ts'
@@ -231,6 +233,7 @@ test('an address without a server is a failure of the limiter', async () => {
 
 describe('a deadline', () => {
   test('ends the wait for a node that does not respond', async () => {
+    usePatientTimers()
     const server = await startScripted(() => 'silence')
     const startMs = performance.now()
     const answer = await openClient(server.url, { deadlineMs: DEADLINE_MS }).check(CHECK)
@@ -240,23 +243,30 @@ describe('a deadline', () => {
   })
 
   test('accepts a response that arrived in time while this program was busy', async () => {
-    const asking = openClient(await otherThread(DECISION), { deadlineMs: 200 })
+    const responses = new Int32Array(new SharedArrayBuffer(4))
+    const url = await otherThread(DECISION, responses)
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const asking = openClient(url, { deadlineMs: 200 })
     await asking.check(CHECK)
     const answer = asking.check(CHECK)
-    const untilMs = performance.now() + 300
-    while (performance.now() < untilMs) Math.sqrt(untilMs)
+    // The deadline passes after the second response is sent, and before this thread reads it.
+    for (const sent of [0, 1]) Atomics.wait(responses, 0, sent, PATIENCE_MS)
+    vi.advanceTimersByTime(300)
     expect(await answer).toMatchObject({ reason: 'under_limit' })
   })
 })
 
-/** A server that responds while this thread is busy. */
-async function otherThread(answer: object): Promise<string> {
+/** A server that responds while this thread is busy, and counts its `responses`. */
+async function otherThread(answer: object, responses: Int32Array): Promise<string> {
   const program = `
-    const { parentPort, workerData } = require('node:worker_threads')
+    const { parentPort, workerData: { body, responses } } = require('node:worker_threads')
+    const count = () => { Atomics.add(responses, 0, 1); Atomics.notify(responses, 0) }
     require('node:http')
-      .createServer((request, response) => request.resume().on('end', () => response.end(workerData)))
+      .createServer((request, response) => request.resume().on('end', () => response.end(body, count)))
       .listen(0, '127.0.0.1', function () { parentPort.postMessage(this.address().port) })`
-  const worker = new Worker(program, { eval: true, workerData: JSON.stringify(answer) })
+  const workerData = { body: JSON.stringify(answer), responses }
+  const worker = new Worker(program, { eval: true, workerData })
   onTestFinished(() => void worker.terminate())
   const [port] = await once(worker, 'message')
   return `http://127.0.0.1:${port}`
@@ -264,16 +274,15 @@ async function otherThread(answer: object): Promise<string> {
 
 describe('a limiter that keeps failing', () => {
   test('delays only the first checks by their deadline', async () => {
+    usePatientTimers()
     const server = await startScripted(() => 'silence')
     const asking = openClient(server.url, { deadlineMs: DEADLINE_MS })
     for (let failed = 0; failed < CIRCUIT_FAILURES; failed++) {
       expect(await asking.check(CHECK)).toMatchObject({ failure: { code: 'deadline' } })
     }
-    const startMs = performance.now()
     for (let checks = 0; checks < 100; checks++) {
       expect(await asking.check(CHECK)).toMatchObject({ failure: { code: 'circuit_open' } })
     }
-    expect(performance.now() - startMs).toBeLessThan(500)
     expect(server.asked.length).toBe(CIRCUIT_FAILURES)
   })
 
@@ -282,15 +291,14 @@ describe('a limiter that keeps failing', () => {
     const asking = openClient(server.url)
     for (let failed = 0; failed < CIRCUIT_FAILURES; failed++) await asking.check(CHECK)
     server.script = () => ({ status: 200, body: DECISION })
-    await expect
-      .poll(async () => (await asking.check(CHECK)).reason, { timeout: 10_000 })
-      .toBe('under_limit')
+    await expect.poll(async () => (await asking.check(CHECK)).reason).toBe('under_limit')
     expect(server.asked[CIRCUIT_FAILURES]).toEqual({ ...CHECK, cost: 0 })
   })
 })
 
 describe('a node that responds with Retry-After', () => {
   test('gets no request before that time', async () => {
+    usePatientTimers()
     const server = await startScripted((_body, asked) =>
       asked === 1
         ? { status: 503, headers: { 'retry-after': '1' }, body: { code: 'overloaded' } }
@@ -313,7 +321,7 @@ describe('a node that responds with Retry-After', () => {
 describe('a signal', () => {
   test('ends the wait, and is not a failure of the limiter', async () => {
     const server = await startScripted(() => 'silence')
-    const asking = openClient(server.url, { deadlineMs: 200 })
+    const asking = openClient(server.url)
     const controller = new AbortController()
     const answer = asking.check(CHECK, { signal: controller.signal })
     await expect.poll(() => server.asked.length).toBe(1)

@@ -1,8 +1,9 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import type { Client } from '../../../src/sdk/client/index.ts'
 import { CIRCUIT_FAILURES } from '../../../src/sdk/client/routing/circuit-breaker.ts'
+import { usePatientTimers } from '../../support/patient-clock.ts'
 import type { Script } from '../../support/scripted-server.ts'
 import { openClient, serveHttp, startScripted, startServers } from '../../support/test-servers.ts'
 import { CHECK, DEADLINE_MS, DECISION } from './sample-check.ts'
@@ -11,6 +12,8 @@ import { CHECK, DEADLINE_MS, DECISION } from './sample-check.ts'
 const NO_SERVER = `unix:${join(tmpdir(), 'weir-test-no-such-folder', 'weir.sock')}`
 const decide: Script = () => ({ status: 200, body: DECISION })
 const drain: Script = () => ({ status: 503, body: { code: 'draining', detail: 'Leaving.' } })
+
+beforeEach(usePatientTimers)
 
 describe('if a node fails, the next one answers', () => {
   test.each<[string, Script]>([

@@ -19,9 +19,7 @@ test('checks that were given up do not delay the next ones', async () => {
   const burst = await Promise.all(Array.from({ length: 2_000 }, () => asking.check(CHECK)))
   expect(burst.every(({ failure }) => failure !== undefined)).toBe(true)
   hangs = false
-  await expect
-    .poll(async () => (await asking.check(CHECK)).reason, { timeout: 10_000 })
-    .toBe('under_limit')
+  await expect.poll(async () => (await asking.check(CHECK)).reason).toBe('under_limit')
   // Each of them would need a connection of its own.
   expect(connections).toBeLessThan(500)
 })

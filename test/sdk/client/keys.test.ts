@@ -70,9 +70,7 @@ describe('many keys of one rule', () => {
     for (let failed = 0; failed < CIRCUIT_FAILURES; failed++) await asking.checkKeys(KEYS)
     const answers = { allowed: [true, true, true], reason: ['a', 'b', 'c'] }
     server.script = () => ({ status: 200, body: { ...DECISION, answers } })
-    await expect
-      .poll(async () => (await asking.checkKeys(KEYS)).reason, { timeout: 10_000 })
-      .toEqual(answers.reason)
+    await expect.poll(async () => (await asking.checkKeys(KEYS)).reason).toEqual(answers.reason)
     expect(server.asked[CIRCUIT_FAILURES]).toEqual({ ...CHECK, cost: 0 })
   })
 })

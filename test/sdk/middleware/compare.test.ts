@@ -7,6 +7,7 @@ import { rateLimit as compareFastify } from '../../../src/sdk/middleware/fastify
 import type { Source } from '../../../src/sdk/middleware/limiter-adapter.ts'
 import { buildServers } from '../../support/http-servers.ts'
 import { makeLate } from '../../support/late-nodes.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { within } from '../../support/real-node.ts'
 import { openClient, serveHttp, startServers } from '../../support/test-servers.ts'
 import { createFastify, hello, serveFastify } from './apps.ts'
@@ -67,7 +68,7 @@ test.each([
       const response = await fetch(app)
       statuses.push(response.status)
       expect(response.headers.get('ratelimit-policy')).toBeNull()
-      await within(5_000, async () => {
+      await within(PATIENCE_MS, async () => {
         const { body } = await admin.inject('/api/v1/comparison')
         rules = JSON.parse(body).rules
         return (rules[0] as { checks?: number } | undefined)?.checks === asked
@@ -98,7 +99,7 @@ test.each<[string, RequestInit, (request: express.Request) => string, string]>([
     const { rules } = (await admin.inject('/api/v1/comparison')).json()
     return rules[0]?.keys[0]?.key
   }
-  await within(5_000, async () => (await differing()) !== undefined)
+  await within(PATIENCE_MS, async () => (await differing()) !== undefined)
   expect(await differing()).toBe(expected)
 })
 
@@ -109,7 +110,7 @@ test('a warning says that the node of a client does not compare', async () => {
   const options = { client, rule: 'api', key: () => 'ann', priority: 'low', compare: 429 } as const
   expect((await fetch(await startExpress(options))).status).toBe(200)
   const texts: string[] = []
-  await within(5_000, async () => texts.push(...(await warnings.read())) > 0)
+  await within(PATIENCE_MS, async () => texts.push(...(await warnings.read())) > 0)
   expect(texts).toEqual([expect.stringMatching(/^A request was not compared\..*unavailable/)])
 })
 

@@ -72,7 +72,7 @@ async function embedded(): Promise<Source> {
 
 async function sidecar(): Promise<Source> {
   const { url } = await startServers({ rules: RULES })
-  const client = openClient(url, { onFailure: 'closed', deadlineMs: 10_000 })
+  const client = openClient(url, { onFailure: 'closed' })
   const settle: typeof client.settle = async (...settlement) => {
     await delay(SETTLE_MS)
     return client.settle(...settlement)
@@ -86,7 +86,7 @@ async function sidecar(): Promise<Source> {
   }
 }
 
-/** Time in which tokens would come back, or a warning would be emitted. */
+/** Time in which tokens would come back. */
 const SETTLED_MS = 50
 const FAILED = { 'x-status': '401' }
 
@@ -188,6 +188,5 @@ test.each([
   const answer = await buildServers({ rules: RULES }).node.check({ rule: 'login', key: 'a' })
   const url = await startExpress(create(answer) as never, { count: 'failed' })
   expect(await statuses(url, 1, {})).toEqual([200])
-  await delay(SETTLED_MS)
-  expect(await warnings.read()).toEqual(['A request keeps its tokens. Error: broken'])
+  await expect.poll(warnings.read).toEqual(['A request keeps its tokens. Error: broken'])
 })

@@ -1,8 +1,10 @@
-import { expect, onTestFinished, test } from 'vitest'
-import { createNode, type WeirNode } from '../../../src/index.ts'
+import { expect, test } from 'vitest'
+import type { WeirNode } from '../../../src/index.ts'
 import { rateLimit } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as plugin } from '../../../src/sdk/middleware/fastify.ts'
 import { SMALL_TABLES } from '../../support/nodes.ts'
+import { nodesToClose } from '../../support/nodes-to-close.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { within } from '../../support/real-node.ts'
 import { openClient, serveHttp } from '../../support/test-servers.ts'
 import { createFastify, serveFastify } from './apps.ts'
@@ -15,10 +17,10 @@ const RULES = [
   { name: 'shop', limits: [{ rate: '30/h' }], adapt: { down_to: '50%', when: { errors: '5%' } } },
 ]
 
-async function startNode(): Promise<WeirNode> {
-  const node = await createNode({ ...SMALL_TABLES, rules: { version: 1, rules: RULES } })
-  onTestFinished(() => node.close())
-  return node
+const nodes = nodesToClose()
+
+function startNode(): Promise<WeirNode> {
+  return nodes.create({ ...SMALL_TABLES, rules: { version: 1, rules: RULES } })
 }
 
 async function startClient(node: WeirNode) {
@@ -94,7 +96,7 @@ test.for([
   const request = await serve(framework, { ...limiter, rule: 'shop' }, 500)
   await times(60, request)
   const metrics = async () => (await node.admin.inject('/metrics')).body
-  await within(10_000, async () =>
+  await within(PATIENCE_MS, async () =>
     /adaptive_ratio\{rule="shop",mode="applied"\} 0\./.test(await metrics()),
   )
   const answer = await node.check({ rule: 'shop', key: 'bob' })

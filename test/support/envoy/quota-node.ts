@@ -4,22 +4,10 @@ import { createNode, type NodeOptions } from '../../../src/index.ts'
 import type { BucketAction, BucketId } from '../../../src/protocols/envoy/quota-protocol.ts'
 import { outputOf } from '../../cli/command-output.ts'
 import { SMALL_TABLES } from '../nodes.ts'
+import { PatientClock } from '../patient-clock.ts'
 import { QuotaClient, type ReportedUsage } from './quota-client.ts'
 
-export const SOON = { interval: 5, timeout: 10_000 }
-
-/** A clock that runs, and that tests put forward instead of waiting. */
-export class SkippingClock {
-  #skippedMs = 0
-
-  nowMs(): number {
-    return performance.timeOrigin + performance.now() + this.#skippedMs
-  }
-
-  skip(ms: number): void {
-    this.#skippedMs += ms
-  }
-}
+export const SOON = { interval: 5 }
 
 /** A bucket id from `name=value` texts. */
 export function bucketWith(...texts: readonly string[]): BucketId {
@@ -31,7 +19,7 @@ export function bucketWith(...texts: readonly string[]): BucketId {
 
 /** A node in this process that grants shares at once. The caller closes `node`. */
 export async function startQuotaNode(options: NodeOptions) {
-  const clock = new SkippingClock()
+  const clock = new PatientClock()
   const node = await createNode({ ...SMALL_TABLES, name: 'solo', clock, ...options })
   const any = '127.0.0.1:0'
   const [rls, url, admin] = [

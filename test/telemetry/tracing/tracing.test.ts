@@ -5,6 +5,8 @@ import { createNode, type WeirNode } from '../../../src/index.ts'
 import { isTracingConfigured, readCollector } from '../../../src/telemetry/tracing/collector.ts'
 import { openTracing } from '../../../src/telemetry/tracing/open-tracing.ts'
 import { SMALL_TABLES } from '../../support/nodes.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
+import { PatientClock } from '../../support/patient-clock.ts'
 import { RateLimitClient } from '../../support/rate-limit-client.ts'
 import { within } from '../../support/real-node.ts'
 import { TraceCollector } from '../../support/trace-collector.ts'
@@ -38,6 +40,8 @@ afterEach(async () => {
   vi.unstubAllEnvs()
 })
 
+const clock = new PatientClock()
+
 async function startNode(
   name: string,
   seeds?: readonly string[],
@@ -45,6 +49,7 @@ async function startNode(
 ): Promise<WeirNode> {
   const cluster = seeds === undefined ? false : { seeds, gossipIntervalMs: 100 }
   const node = await createNode({
+    clock,
     ...SMALL_TABLES,
     name,
     rules: RULES,
@@ -109,7 +114,7 @@ describe('a traced check', () => {
       const { members } = node.cluster()
       return members.length === 2 && members.every(({ state }) => state === 'active')
     }
-    await within(15_000, async () => hasJoined(first) && hasJoined(second))
+    await within(PATIENCE_MS, async () => hasJoined(first) && hasJoined(second))
     const keys = Array.from({ length: 20 }, (_, index) => `key-${index}`)
     const answers = await Promise.all(keys.map((key) => check(second, key, SAMPLED)))
     expect(answers.some(({ owner }) => owner === 'n1')).toBe(true)

@@ -23,5 +23,5 @@ async function findOwners(): Promise<string[]> {
 
 test('the nodes of a warm-up forward checks to each other', async () => {
   // On a busy machine, they may not find each other within the time for a warm-up.
-  await expect.poll(findOwners, { timeout: 20_000 }).toEqual(['a', 'b'])
+  await expect.poll(findOwners).toEqual(['a', 'b'])
 })

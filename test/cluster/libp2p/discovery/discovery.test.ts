@@ -172,7 +172,7 @@ describe('a service', () => {
     const nameServers = [`127.0.0.1:${silent.address().port}`, names.address]
     const seeds = ['srv:_weir._tcp.weir.test']
     const second = await start('seeker', { seeds, nameServers })
-    await until('it is found', () => areLinked(first, second), 25_000)
+    await until('it is found', () => areLinked(first, second))
     silent.close()
   })
 })
@@ -231,13 +231,13 @@ describe('multicast discovery', () => {
     const stranger = await start('stranger', { seeds: ['mdns'], topic: 'weir/other' })
     const silent = await start('silent')
     const second = await start('second', { seeds: ['mdns'] })
-    await until('they are linked', () => areLinked(first, second), 25_000)
+    await until('they are linked', () => areLinked(first, second))
     expect(stranger.recorder.linkEvents).toEqual([])
     expect(silent.recorder.linkEvents).toEqual([])
     for (const name of ['first', 'second', 'stranger']) {
       expect(transports.faults(name), name).toEqual([])
     }
-  }, 30_000)
+  })
 })
 
 describe('a seed', () => {

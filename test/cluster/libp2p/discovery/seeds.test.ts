@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
 import { DIAL_DELAY_MS } from '../../../../cluster/libp2p/resource-limits.ts'
 import { Libp2pTransports, until } from '../../../support/libp2p-transports.ts'
+import { waitedMs } from '../../../support/patient-clock.ts'
 import { Recorder } from '../../../support/transport-recorder.ts'
 
 const transports = new Libp2pTransports()
@@ -75,7 +76,8 @@ describe('seeds', () => {
     const { port } = silent.address() as { port: number }
     const a = await transports.start('a', { seeds: [`127.0.0.1:${port}`] })
     new Recorder(a)
-    await until('it has failed', () => transports.faults('a').length > 0, 2_500)
+    const failed = () => until('it has failed', () => transports.faults('a').length > 0)
+    expect(await waitedMs(failed)).toBeLessThan(2_500)
     expect(transports.faults('a')[0]).toMatchObject({ type: 'dial-failed' })
     silent.close()
   })

@@ -112,7 +112,7 @@ describe('a direct socket', () => {
     expect(await unclaimed).toBe('nobody')
   })
 
-  test('is not opened by a token with another key', { timeout: 10_000 }, async () => {
+  test('is not opened by a token with another key', async () => {
     const b = await start()
     let sent = Buffer.alloc(0)
     const stream = {
@@ -181,9 +181,7 @@ describe('a shared port', () => {
     await expect(expected).rejects.toThrow('enough')
   })
 
-  test('closes silent sockets, and does not wait forever for an expected one', {
-    timeout: 10_000,
-  }, async () => {
+  test('closes silent sockets, and does not wait forever for an expected one', async () => {
     const b = await start()
     const controller = new AbortController()
     const expected = b.port.acceptSocket(randomBytes(TOKEN_BYTES), controller.signal)

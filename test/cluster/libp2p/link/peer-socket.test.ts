@@ -83,8 +83,8 @@ describe('the other end of a peer socket', () => {
     const received: number[] = []
     const peerSocket = new PeerSocket(far)
     void peerSocket.run((frame) => received.push(frame[0] as number))
-    peerSocket.pause(100)
     const pausedMs = performance.now()
+    peerSocket.pause(100)
     near.write(encodeFrame(Uint8Array.of(5)))
     await until('it has come', () => received.length === 1)
     expect(performance.now() - pausedMs).toBeGreaterThan(95)

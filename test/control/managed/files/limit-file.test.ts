@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { type FileItem, readLimitFile } from '../../../../src/control/managed/files/limit-file.ts'
 import { COLUMNS, renderRow } from '../../../../src/control/managed/files/limit-row.ts'
 import type { LimitEntry } from '../../../../src/control/managed/limit-entry.ts'
+import { processorMs } from '../../../support/processor-time.ts'
 
 /** Reads a file that arrives in pieces of this length. */
 async function readGroups(content: string | Buffer, pieceLength: number) {
@@ -195,10 +196,11 @@ describe('a line', () => {
   })
 
   test('with a quote that is not closed takes no longer than others', async () => {
-    const startMs = performance.now()
-    const items = await read(`rule,key,rate\nr,"a,1/s${'\n'.repeat(60_000)}`, 65_536)
-    expect(items).toEqual([{ line: 2, error: 'a quote is not closed: add it' }])
-    expect(performance.now() - startMs).toBeLessThan(2_000)
+    const ms = await processorMs(async () => {
+      const items = await read(`rule,key,rate\nr,"a,1/s${'\n'.repeat(60_000)}`, 65_536)
+      expect(items).toEqual([{ line: 2, error: 'a quote is not closed: add it' }])
+    })
+    expect(ms).toBeLessThan(2_000)
   })
 
   test('has its number also below cells with several lines', async () => {

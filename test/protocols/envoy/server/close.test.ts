@@ -10,6 +10,7 @@ import {
 } from '../../../../src/protocols/server/auth/certificate.ts'
 import { Authority } from '../../../support/certificates.ts'
 import { HeldConnection } from '../../../support/held-connection.ts'
+import { waitedMs } from '../../../support/patient-clock.ts'
 import { RateLimitClient, SHOULD_RATE_LIMIT } from '../../../support/rate-limit-client.ts'
 import { encodeMessage } from '../../../support/rate-limit-protocol.ts'
 import { startRateLimitServer } from '../../../support/rate-limit-servers.ts'
@@ -85,10 +86,8 @@ test('a closing server does not wait for clients without a call', async () => {
   client.watchHealth('', (status) => statuses.push(status))
   await expect.poll(() => statuses).toEqual(['SERVING'])
 
-  const startMs = performance.now()
   draining.active = true
-  await server.close()
-  expect(performance.now() - startMs).toBeLessThan(GOAWAY_NOTICE_MS + 2_000)
+  expect(await waitedMs(() => server.close())).toBeLessThan(GOAWAY_NOTICE_MS + 2_000)
   await expect.poll(() => statuses).toEqual(['SERVING', 'NOT_SERVING', 'end'])
   client.close()
 })

@@ -48,7 +48,7 @@ afterEach(() => {
   void started.server.close()
 })
 
-const poll = <Value>(read: () => Value) => expect.poll(read, { timeout: 10_000, interval: 10 })
+const poll = <Value>(read: () => Value) => expect.poll(read)
 
 function openClient(url = started.url): QuotaClient {
   const client = new QuotaClient(url)

@@ -58,7 +58,7 @@ describe('ShouldRateLimit', () => {
 
   test('answers a thousand calls at a time on one connection', async () => {
     const calls = Array.from({ length: 1_000 }, () => client.call({ domain: 'slow' }))
-    await expect.poll(() => started.service.waiting, { timeout: 10_000 }).toBe(1_000)
+    await expect.poll(() => started.service.waiting).toBe(1_000)
     started.service.release()
     for (const answer of await Promise.all(calls)) expect(answer).toEqual({ overallCode: 'OK' })
   })

@@ -50,7 +50,7 @@ async function rejectedConnection({ before = GREEDY, rejected = GREEDY } = {}) {
     }
     socket.on('data', read)
     socket.write(`GET ${path} HTTP/1.1\r\nhost: a\r\n${headers}\r\n\r\n`.repeat(count))
-    await expect.poll(() => statuses().length, { interval: 5, timeout: 10_000 }).toBe(count)
+    await expect.poll(() => statuses().length, { interval: 5 }).toBe(count)
     socket.off('data', read)
     return { statuses: [...new Set(statuses())], perTurn: Math.max(...turns) }
   }

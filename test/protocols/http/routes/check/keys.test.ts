@@ -8,6 +8,7 @@ import {
   FIELD_ERRORS_MAX,
 } from '../../../../../src/protocols/server/resource-limits.ts'
 import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { PatientClock } from '../../../../support/patient-clock.ts'
 
 /** All kinds of answers, with different answers for some keys of the same rule. */
 const RULES = {
@@ -105,7 +106,10 @@ describe('many keys of one rule', () => {
 
   test('have a delay if the rule shapes traffic', async () => {
     const limits = [{ rate: '10/s', burst: 3, algorithm: 'leaky-bucket' }]
-    const node = await createNode({ rules: { rules: [{ name: 'work', limits }] } })
+    const node = await createNode({
+      clock: new PatientClock(),
+      rules: { rules: [{ name: 'work', limits }] },
+    })
     const keys = ['a', 'a', 'b', 'a', 'a']
     const { answers } = (await postCheck(node.app, { rule: 'work', keys })).json()
     await node.close()

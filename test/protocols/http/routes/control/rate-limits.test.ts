@@ -5,6 +5,7 @@ import { buildAdminServer } from '../../../../../src/protocols/http/admin-server
 import { closeServer } from '../../../../../src/protocols/http/draining.ts'
 import { listen } from '../../../../../src/protocols/server/listen-address.ts'
 import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { PATIENCE_MS } from '../../../../support/patience.ts'
 import { within } from '../../../../support/real-node.ts'
 
 const RULES = [
@@ -217,7 +218,7 @@ test('an import whose client goes away keeps the lines that have arrived', async
   const upload = request(`${url}${PATH}/import`, { method: 'POST' }).on('error', () => undefined)
   upload.write(`${JSON.stringify(ACME)}\n{"rule":`)
   const total = async () => (await admin.inject(PATH)).json().total
-  await within(5_000, async () => (await total()) === 1)
+  await within(PATIENCE_MS, async () => (await total()) === 1)
   upload.destroy()
   await closeServer(admin)
   expect(internalErrors).toEqual([])
