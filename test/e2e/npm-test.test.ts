@@ -5,7 +5,15 @@ import { readSource, SMALLEST_SOURCES } from '../support/smallest-sources.ts'
 
 // `npm test` itself: whatever goes wrong shows in its last line and in its exit code.
 
-const tests = { 'test/vitest.config.ts': readSource('test/vitest.config.ts') }
+const CONFIGURATION = [
+  'vitest.config',
+  'support/compiled-sources',
+  'support/fixed-seed',
+  'support/patience',
+]
+const tests = Object.fromEntries(
+  CONFIGURATION.map((name) => [`test/${name}.ts`, readSource(`test/${name}.ts`)]),
+)
 
 let tree: PlantedTree | undefined
 afterEach(() => tree?.remove())
@@ -13,10 +21,11 @@ afterEach(() => tree?.remove())
 function npmTest(
   sources: Sources,
   flags: readonly string[] = [],
+  args: readonly string[] = [],
 ): { status: number | null; lines: string[] } {
   tree = new PlantedTree({ ...SMALLEST_SOURCES, ...tests, ...sources })
   const env = Object.entries(process.env).filter(([name]) => !/^(VITEST|TEST|NODE_ENV)/.test(name))
-  const { status, stdout } = spawnSync(process.execPath, [...flags, 'scripts/test.mjs'], {
+  const { status, stdout } = spawnSync(process.execPath, [...flags, 'scripts/test.mjs', ...args], {
     cwd: tree.root,
     encoding: 'utf8',
     env: Object.fromEntries(env),
@@ -77,4 +86,29 @@ test('no tests at all is not a success', () => {
   expect(lines).toContain('failed: no test was found')
   expect(lines.at(-1)).toBe('0 passed, 1 failed')
   expect(status).toBe(1)
+})
+
+test.each([
+  [[], ['plain', 'sampled']],
+  [
+    ['--mode', 'slow'],
+    ['long.slow', 'sampled'],
+  ],
+  [
+    ['--mode', 'nightly'],
+    ['long.slow', 'plain', 'sampled', 'timed.nightly'],
+  ],
+  [['test/part'], ['long.slow', 'plain', 'sampled']],
+])('the arguments %j run %j', (args, expected) => {
+  const skipped = "import { test } from 'vitest'\n\ntest('is listed', ({ skip }) => skip())"
+  const sources = {
+    'test/support/quick-sample.ts': readSource('test/support/quick-sample.ts'),
+    'test/part/plain.test.ts': skipped,
+    'test/part/sampled.test.ts': `import '../support/quick-sample.ts'\n${skipped}`,
+    'test/part/long.slow.test.ts': skipped,
+    'test/part/timed.nightly.test.ts': skipped,
+  }
+  const { lines } = npmTest(sources, [], args)
+  const run = lines.flatMap((line) => /^skipped: test\/part\/(.*)\.test\.ts/.exec(line)?.[1] ?? [])
+  expect(run.sort()).toEqual(expected)
 })

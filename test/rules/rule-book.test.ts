@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { blockCounterName } from '../../src/rules/counter-name.ts'
 import type { Matched } from '../../src/rules/find-limits.ts'
 import { parseRules } from '../../src/rules/load.ts'
+import { sampledRuns } from '../support/quick-sample.ts'
 import { request } from './request.ts'
 
 const NOON = Date.parse('2026-11-21T12:00:00Z')
@@ -276,7 +277,7 @@ describe('any request', () => {
           if (counter !== undefined) expect(counters).toContain(counter)
         }
       }),
-      { numRuns: 2_000 },
+      { numRuns: sampledRuns(2_000) },
     )
   })
 })

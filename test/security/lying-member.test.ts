@@ -11,6 +11,7 @@ import type { Node } from '../../src/core/node/node.ts'
 import { attackedCluster, deliver, stateOf } from '../support/attacked-cluster.ts'
 import { anyMessage } from '../support/messages.ts'
 import { n1, n2, n3 } from '../support/nodes.ts'
+import { sampledRuns } from '../support/quick-sample.ts'
 import type { VirtualCluster } from '../support/virtual-cluster.ts'
 
 // A member that has the key can say what it likes of itself, within what a limit admits, and
@@ -85,7 +86,7 @@ describe('a frame of a peer that lies', () => {
       deliver(victim, n2, message, made.nowMs)
       expect(countsOf(victim, made.nowMs, [n1, n3])).toEqual(before)
     })
-    fc.assert(property, { numRuns: 300 })
+    fc.assert(property, { numRuns: sampledRuns(300) })
   })
 
   it('never changes what this life of a node has admitted itself, whatever it relays', () => {
@@ -105,7 +106,7 @@ describe('a frame of a peer that lies', () => {
       deliver(victim, n2, message, made.nowMs)
       expect(countsOf(victim, made.nowMs, [n1])).toEqual(before)
     })
-    fc.assert(property, { numRuns: 300 })
+    fc.assert(property, { numRuns: sampledRuns(300) })
   })
 
   it('of any kind and content neither throws nor stops the node from answering', () => {
@@ -118,7 +119,7 @@ describe('a frame of a peer that lies', () => {
       const answer = victim.check({ rule: 'demo', key, cost: 0 }, made.nowMs)
       expect(['answer', 'pending']).toContain(answer.type)
     })
-    fc.assert(property, { numRuns: 80 })
+    fc.assert(property, { numRuns: sampledRuns(80) })
   })
 
   it('with a late or made-up answer settles nothing', () => {

@@ -5,6 +5,7 @@ import { parseLargeJson } from '../../../src/base/documents/large-json.ts'
 import { parseLargeYaml } from '../../../src/base/documents/large-yaml.ts'
 import { parseYaml, YAML_NESTING_MAX } from '../../../src/base/documents/yaml-document.ts'
 import type { YamlDocument } from '../../../src/base/documents/yaml-value.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 // Large files are read by another parser. Small ones show that both give the same.
 
@@ -48,7 +49,7 @@ test('a document has the same values and positions', () => {
       fc.pre(!UNPRINTABLE.test(text))
       expectSame(parseLargeYaml(text, YAML_NESTING_MAX), text)
     }),
-    { numRuns: 1_000 },
+    { numRuns: sampledRuns(1_000) },
   )
 })
 
@@ -59,7 +60,7 @@ test('JSON has the same values and positions as in YAML', () => {
       fc.pre(!UNPRINTABLE.test(text))
       expectSame(parseLargeJson(text, YAML_NESTING_MAX), text)
     }),
-    { numRuns: 1_000 },
+    { numRuns: sampledRuns(1_000) },
   )
 })
 

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { stringify } from 'yaml'
 import { readInParts } from '../../../src/base/documents/long-lists.ts'
 import { LARGE_BYTES_MIN, parseYaml } from '../../../src/base/documents/yaml-document.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 // Large files are read in parts. Small ones show that the result is the same.
 
@@ -50,7 +51,7 @@ test('a document in parts has the same values and positions', () => {
         }
       },
     ),
-    { numRuns: 100 },
+    { numRuns: sampledRuns(100) },
   )
 })
 

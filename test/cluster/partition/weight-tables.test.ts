@@ -11,6 +11,7 @@ import {
 } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/nodes.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 const GOSSIP_MS = 500
 const START_MS = 1_700_000_000_000
@@ -156,7 +157,7 @@ describe('the weights of the sides of a partition', () => {
         )
           moved += 1
       }),
-      { numRuns: 300 },
+      { numRuns: sampledRuns(300) },
     )
     // The property would be trivial for tables that are never agreed on.
     expect(moved).toBeGreaterThan(100)

@@ -14,6 +14,7 @@ import {
   policyOf,
   SLIDING,
 } from '../../support/policies.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 const FOR_MS = 100
 const ROUNDING = 1e-6
@@ -181,7 +182,7 @@ describe.each(LEASABLE)('leases of a %s', (_, policy) => {
         expect(meter.levelAt(nowMs)).toBeLessThanOrEqual(policy.burst + ROUNDING)
       }
     })
-    fc.assert(property, { numRuns: 400 })
+    fc.assert(property, { numRuns: sampledRuns(400) })
   })
 
   test('do not make `retryAfterMs` too short', () => {
@@ -198,6 +199,6 @@ describe.each(LEASABLE)('leases of a %s', (_, policy) => {
       if (decision.type === 'allowed') return
       expect(check(limiter, cost, nowMs + decision.retryAfterMs).type).toBe('allowed')
     })
-    fc.assert(property, { numRuns: 400 })
+    fc.assert(property, { numRuns: sampledRuns(400) })
   })
 })

@@ -5,6 +5,7 @@ import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import type { Algorithm } from '../../../src/core/limiter/policy.ts'
 import { adjust, limiterOf, NOW_MS, sendCounts, stateOf } from '../../support/limiters.ts'
 import { BUCKET_AND_WINDOWS, CONCURRENCY, LEAKY, limitBy, ruleOf } from '../../support/policies.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 // A job takes a token and gives it back when it is done.
 
@@ -122,7 +123,7 @@ describe.each(ALGORITHMS)('jobs, %j', (algorithm) => {
           expect(inUse).toBeLessThanOrEqual(BURST)
         }
       }),
-      { numRuns: 300 },
+      { numRuns: sampledRuns(300) },
     )
   })
 })

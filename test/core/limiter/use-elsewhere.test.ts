@@ -20,6 +20,7 @@ import {
   policyOf,
   SLIDING,
 } from '../../support/policies.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 import { stateFor, take } from './own-limits.ts'
 
 // A limit counts everything that a key has used, whatever limits applied at that time.
@@ -192,7 +193,7 @@ test('no change of limits gives tokens back, or invents use', () => {
       if (isAllowed) log.push({ atMs: nowMs, cost })
     }
   })
-  fc.assert(property, { numRuns: 1_000 })
+  fc.assert(property, { numRuns: sampledRuns(1_000) })
 })
 
 test('a penalty counts once, also soon after the node has started', () => {

@@ -15,6 +15,7 @@ import {
   twoLimiters,
 } from '../../support/limiters.ts'
 import { BUCKET, BUCKET_AND_WINDOWS, limitBy, ruleOf } from '../../support/policies.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
 
 const perSecond = (algorithm: Algorithm, count = 1_000) => limitBy(algorithm, count, 1_000)
@@ -124,7 +125,7 @@ test.for(BUCKET_AND_WINDOWS.slice(0, 3))(
         sendCounts(limiter, peer, atMs)
       }
     })
-    fc.assert(property, { numRuns: 50 })
+    fc.assert(property, { numRuns: sampledRuns(50) })
   },
 )
 

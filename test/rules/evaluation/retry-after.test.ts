@@ -6,6 +6,7 @@ import { DenyActions } from '../../../src/rules/evaluation/deny-actions.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 const LIMITS = [
   { rate: '6/m', burst: 6 },
@@ -51,7 +52,7 @@ test('every refusal has the exact time after which the same check is allowed', (
       const retryAt = (afterMs: number) => play(fields, [...checks, { cost, afterMs }]).allowed
       expect([retryAt(retryAfterMs - 1), retryAt(retryAfterMs)]).toEqual([false, true])
     }),
-    { numRuns: 300 },
+    { numRuns: sampledRuns(300) },
   )
 })
 

@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { KEY_BYTES_MAX } from '../../../src/core/limiter/check.ts'
 import { expandKey, parseKeyTemplate } from '../../../src/rules/matching/key-template.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 import { request } from '../request.ts'
 
 function template(text: string) {
@@ -145,7 +146,7 @@ describe('two requests', () => {
         const same = textsOf(left) === textsOf(right)
         expect(keyOfTuple(text, left) === keyOfTuple(text, right)).toBe(same)
       }),
-      { numRuns: 5_000 },
+      { numRuns: sampledRuns(5_000) },
     )
   })
 
@@ -154,7 +155,7 @@ describe('two requests', () => {
       fc.property(templates, templates, tuples, tuples, (first, other, left, right) => {
         expect(keyOfTuple(first, left)).not.toBe(keyOfTuple(other, right, true))
       }),
-      { numRuns: 2_000 },
+      { numRuns: sampledRuns(2_000) },
     )
   })
 
@@ -167,7 +168,7 @@ describe('two requests', () => {
         expect(Buffer.byteLength(key)).toBeLessThanOrEqual(KEY_BYTES_MAX)
         expect(Buffer.from(key).toString()).toBe(key)
       }),
-      { numRuns: 2_000 },
+      { numRuns: sampledRuns(2_000) },
     )
   })
 })
@@ -246,7 +247,7 @@ describe('any text', () => {
         if (typeof parsed === 'string') expect(parsed).not.toMatch(/undefined|\[object/)
         else expect(() => expandKey(parsed, 'a', request({}))).not.toThrow()
       }),
-      { numRuns: 2_000 },
+      { numRuns: sampledRuns(2_000) },
     )
   })
 })

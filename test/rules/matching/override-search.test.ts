@@ -4,6 +4,7 @@ import { containsNetwork, parseNetwork } from '../../../src/rules/matching/ip-ne
 import { NetworkTable } from '../../../src/rules/matching/network-table.ts'
 import { literalText, matchesText } from '../../../src/rules/matching/wildcard.ts'
 import { PatternTable } from '../../../src/rules/override-table.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 // Both tables are compared with a search through a sorted list.
 
@@ -37,7 +38,7 @@ test('the smallest network of an address is found', () => {
         })
       expect(new NetworkTable(items).find(inner, accepts)).toBe(expected?.value)
     }),
-    { numRuns: 2_000 },
+    { numRuns: sampledRuns(2_000) },
   )
 })
 
@@ -54,6 +55,6 @@ test('the matching pattern with the most text is found', () => {
         .find(([one, index]) => accepts(index) && matchesText(one, wanted))
       expect(new PatternTable(items).find(wanted, accepts)).toBe(expected?.[1])
     }),
-    { numRuns: 2_000 },
+    { numRuns: sampledRuns(2_000) },
   )
 })
