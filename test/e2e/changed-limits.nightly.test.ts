@@ -20,7 +20,7 @@ import {
 import { onNewNodes } from '../support/lasting-cluster.ts'
 import { LIMIT_SOURCES, MARKER } from '../support/limit-sources.ts'
 
-// The long variants of `changed-limits.test.ts`: every source with every algorithm, new owners,
+// The long variants of `changed-limits.slow.test.ts`: every source with every algorithm, new owners,
 // killed clusters, and network splits.
 
 const KEYS = TEMPORARY_USES.map(({ key }) => key)
