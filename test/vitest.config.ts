@@ -63,6 +63,8 @@ export default defineConfig(({ mode }) => {
   const excluded = excludedIn(mode)
   // `npm test` has compiled everything.
   const plugins = process.env.DIST_IS_FRESH === undefined ? [] : [compiledSources]
+  // Projects do not inherit the mode.
+  const env = { TEST_SUITE: mode }
   const patient = {
     testTimeout: 3 * PATIENCE_MS,
     hookTimeout: 5 * PATIENCE_MS,
@@ -107,7 +109,7 @@ export default defineConfig(({ mode }) => {
   return {
     test: {
       sequence: { sequencer: LongFilesFirst },
-      projects: projects.map((test) => ({ plugins, test })),
+      projects: projects.map((test) => ({ plugins, test: { ...test, env } })),
     },
   }
 })

@@ -1,7 +1,7 @@
 // `npm test` runs a sample of many similar cases. A test file that imports this module is also a part
 // of `npm run test:slow`, which runs all of them.
 
-const ONE_OF = process.env.MODE === 'quick' ? 10 : 1
+const ONE_OF = process.env.TEST_SUITE === 'quick' ? 10 : 1
 
 /** The number of runs of a property. */
 export function sampledRuns(all: number): number {
