@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
@@ -249,6 +250,8 @@ describe('a deadline', () => {
     onTestFinished(() => void vi.useRealTimers())
     const asking = openClient(url, { deadlineMs: 200 })
     await asking.check(CHECK)
+    // Real timers run in this phase of the event loop, before sockets are read.
+    await delay(0)
     const answer = asking.check(CHECK)
     // The deadline passes after the second response is sent, and before this thread reads it.
     for (const sent of [0, 1]) Atomics.wait(responses, 0, sent, PATIENCE_MS)
@@ -320,12 +323,14 @@ describe('a node that responds with Retry-After', () => {
 
 describe('a signal', () => {
   test('ends the wait, and is not a failure of the limiter', async () => {
-    const server = await startScripted(() => 'silence')
-    const asking = openClient(server.url)
+    usePatientTimers()
     const controller = new AbortController()
+    const server = await startScripted(() => {
+      controller.abort(new Error('the user left'))
+      return 'silence'
+    })
+    const asking = openClient(server.url, { deadlineMs: DEADLINE_MS })
     const answer = asking.check(CHECK, { signal: controller.signal })
-    await expect.poll(() => server.asked.length).toBe(1)
-    controller.abort(new Error('the user left'))
     await expect(answer).rejects.toThrow('the user left')
   })
 
