@@ -15,15 +15,19 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 15
+    timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
         node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The upgrade tests build the previous release from the history.
+          fetch-depth: 0
       - uses: actions/setup-node@v4
         with:
           node-version: ${{ matrix.node }}
           cache: npm
       - run: npm test
+      - run: npm run test:slow
