@@ -23,6 +23,8 @@ async function runTests(args) {
   const { parseCLI, startVitest } = await import('vitest/node')
   const { filter, options } = parseCLI(['vitest', 'run', '--config=test/vitest.config.ts', ...args])
   if (filter.length === 0) options.mode ??= 'quick'
+  // Otherwise a test whose expected file is missing would write it, and pass.
+  options.update ??= 'none'
   const vitest = await startVitest('test', filter, options)
   const tally = { passed: 0, failed: 0, skipped: [] }
   for (const file of vitest.state.getTestModules()) {
