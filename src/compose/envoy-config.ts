@@ -23,8 +23,8 @@ export function readNodeSettings(options: NodeOptions): EnvoySettings {
 }
 
 /**
- * Returns where a node reads the limits for gateways, with what a server has sent. Undefined: there
- * are none.
+ * Returns where a node reads the limits for Envoy. If a server sends them, the result includes what
+ * it has sent first. Undefined without the option `rlsConfig`.
  *
  * @throws Error that names the unusable file
  */

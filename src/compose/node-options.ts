@@ -41,10 +41,9 @@ export interface NodeOptions extends EnvoyOptions {
    */
   readonly clientAddressHeader?: string
   /**
-   * A template such as `{header.x-tenant}`, which gives the tenant of each request, call of a
-   * gateway and Redis command. An overloaded node first rejects tenants that use more than their
-   * share of its time.
-   * Default: tenants are not distinguished.
+   * A template such as `{header.x-tenant}`, which gives the tenant of each HTTP request, call of
+   * Envoy and Redis command. An overloaded node first rejects tenants that use more than their
+   * share of its time. Default: tenants are not distinguished.
    */
   readonly tenantKey?: string
   /**
@@ -176,7 +175,7 @@ function assertTenantKey(template: string): void {
 }
 
 /**
- * Without a secret, everybody could find short keys by trying.
+ * Hashes of keys need a secret. Without one, a short key could be found by hashing candidates.
  *
  * @throws Error if hashes are wanted and there is no secret, or the word is unknown
  */

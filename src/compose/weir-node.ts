@@ -72,7 +72,8 @@ export function toWeirNode(components: WeirNodeComponents): WeirNode {
   const { checks, runtime, control, listeners, credentials, peerAddresses, close } = components
   const { driver, status, clusterAdmin } = runtime
   const fieldWarnings = new FieldWarnings('node.check', CHECK_FIELDS, CHECK_WORDS)
-  // Programs treat a rejection as their own error. So overload is a refusal here, like a full table.
+  // Programs treat a rejection as an error in their own call. So the library reports overload as a
+  // denied check, as it does for a full table.
   const refuse = (input: CheckInput) => overloadedAnswer(status.name, status.book, input)
   const check = (input: CheckInput) => {
     const result = checks.check(input)

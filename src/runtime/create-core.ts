@@ -18,7 +18,7 @@ import type { RuleBook } from '../rules/rule-book.ts'
 import { calendarNamed, calendarNames } from '../rules/values/calendar.ts'
 import { describeNode } from './cluster/node-description.ts'
 
-interface CoreNodeParts {
+interface CoreNodeOptions {
   readonly name: string
   readonly book: RuleBook
   readonly transport: (Transport & Pick<Libp2pTransport, 'addresses'>) | undefined
@@ -28,8 +28,8 @@ interface CoreNodeParts {
 }
 
 /** Creates the state machine of a node, with a new incarnation. */
-export function createCoreNode(parts: CoreNodeParts, nowMs: number): Node {
-  const { name, book, transport, cluster, hashKey, keysMax } = parts
+export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
+  const { name, book, transport, cluster, hashKey, keysMax } = options
   const { gossipIntervalMs = GOSSIP_INTERVAL_MS, fanout = FANOUT } = cluster
   return new Node(
     {

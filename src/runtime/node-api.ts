@@ -70,7 +70,7 @@ export interface ListeningNode extends RunningNode {
   /** Adds a listener for checks at `host:port` or `unix:/path`, and returns its URL. */
   listen(address: string): Promise<string>
   listenAdmin(address: string): Promise<string>
-  /** Adds a listener for gateways that use Envoy's rate limit protocol. Address and URL as above. */
+  /** Adds a listener for Envoy's rate limit protocol. Address and URL as above. */
   listenRls(address: string): Promise<string>
   /** Adds a listener for Redis clients, which check keys with `CL.THROTTLE`. Address as above. */
   listenRedis(address: string): Promise<string>
@@ -214,7 +214,7 @@ export interface RolloutOfKey {
   readonly canary: boolean
 }
 
-/** The part of a key's limits that this node's side of a network split may admit. */
+/** The share of a key's limits that this node's side of a network split may admit. */
 export interface PartitionInspection {
   readonly policy: OnPartition
   /** How the members are weighted. */

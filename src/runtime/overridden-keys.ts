@@ -6,10 +6,10 @@ import type { Matched } from '../rules/find-limits.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 
 /**
- * A key with an override is counted with the other keys of its rule. Rules in local mode count each
- * override as a rule of its own instead, and so does release 0.1.0. The key keeps its tokens in use when
- * this changes. Keys that match a network or pattern start with a full burst again: nodes store only
- * hashes of keys, so they cannot find them.
+ * A key with an override that moves from one counter to another. Usually the counter of the rule
+ * counts such a key. In local mode, and in snapshots of release 0.1.0, each override has its own
+ * counter instead. The key keeps its tokens in use when it moves. Keys that match a network or
+ * pattern start with a full burst again: nodes store only hashes of keys, so they cannot find them.
  */
 interface MovingKey {
   readonly key: string
@@ -39,8 +39,10 @@ export function changeRulesOfNode(
 }
 
 /**
- * Calls `load`, which merges a snapshot, perhaps one of release 0.1.0. `isFirstNode`: no other node can
- * have later counts of buckets, so this node moves their tokens.
+ * Calls `load`, which merges a snapshot. Release 0.1.0 stored each override under its own counter,
+ * so these counters exist during the load, and their keys then move to the present counters.
+ * `isFirstNode`: no other node can have newer counts, so this node moves the tokens of buckets, as
+ * an owner does.
  */
 export async function loadCountsOfOverrides(
   limiter: Limiter,
@@ -69,7 +71,7 @@ function moveKey({ key, before, after }: MovingKey, isOwner: boolean, nowMs: num
   if (before !== after) after.inheritKey(before, key, isOwner, nowMs)
 }
 
-/** The keys whose override another core rule counts in `book`. */
+/** The keys with an override that have a different counter in `book` than in `previous`. */
 function keysWithOtherRule(
   previous: RuleBook,
   book: RuleBook,

@@ -24,7 +24,8 @@ export function countHits(
     if (reason === 'override' || reason === 'no_rule') continue
     const isAdmitted = allowed && reason !== 'shadow'
     const used = limit - remaining
-    // A node can also refuse for other reasons than the count.
+    // If the node has refused although the hits would fit, for example during a split, the window
+    // counts as full, so that the hits appear as over the limit.
     const before = isAdmitted ? used - hits : Math.max(used, used + hits > limit ? 0 : limit)
     const isShadow = counted.mode === 'shadow'
     metrics.countHits(domain, configured.path, { hits, limit, before, isShadow })
@@ -36,8 +37,9 @@ function isAdmission({ allowed, reason }: RuleAnswer): boolean {
 }
 
 /**
- * Hits above the limit count in full: a gateway reports the cost of a request after it has answered
- * it, and asks without hits before the next one, which is then refused.
+ * Counts the hits of descriptors that were over their limit. Envoy can report the cost of a request
+ * after it has answered the request, so that cost must count even if it exceeds the limit. Envoy
+ * asks without hits before the next request, which is then refused.
  */
 export function chargeExcess(
   backend: LimiterBackend,
@@ -49,7 +51,8 @@ export function chargeExcess(
     const decision = decisions[index]
     if (decision?.type !== 'answer' || hits === 0 || !countsExcess) continue
     for (const one of decision.each ?? [decision]) {
-      // A refusal from memory follows one that has exceeded the window.
+      // A cached refusal repeats an earlier one, whose hits have already filled the window. For a
+      // configured limit, counting more would change nothing.
       const isKnown = check !== undefined && one.decidedBy === 'cache'
       if (isOverLimit(one) && !isKnown) adjust(backend, 'penalise', one, check?.key ?? '', hits)
     }

@@ -15,7 +15,10 @@ import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { RATE_NUMBER_MAX } from '../../rules/values/rate.ts'
 import type { Descriptor, RateLimitError, RequestedLimit } from './protocol.ts'
 
-/** What a descriptor needs for its answer. All have the same properties, so that V8 knows them. */
+/**
+ * What is needed to answer one descriptor. Every object has all properties, even undefined ones, so
+ * that V8 gives them one shape and reads them fast.
+ */
 export interface DescriptorCheck {
   /** Undefined if no limit applies, or if the rules of a rules file select the descriptor. */
   readonly check: ConfiguredCheck | undefined
@@ -25,13 +28,16 @@ export interface DescriptorCheck {
   /** Whether the hits are given back. */
   readonly isRefund: boolean
   /**
-   * Whether hits above the limit count. In a rules file only if the descriptor says how many: then
-   * they may be the cost of a request that is already answered.
+   * Whether hits above the limit are counted, too. Under a rules file they are counted only if the
+   * descriptor states its hits, because these may be the cost of a request that is already
+   * answered.
    */
   readonly countsExcess: boolean
   /** The limit that is configured, or in the call. */
   readonly counted: CountedLimit | undefined
-  /** What the configuration says besides, also for the other descriptors of the call. */
+  /**
+   * The other settings of the limit, such as its path and the limits of the call that it replaces.
+   */
   readonly limit: DescriptorLimit
   readonly isUnlimited: boolean
 }
@@ -185,7 +191,10 @@ function findLimit(
   return { limit, key, isShared }
 }
 
-/** The key in a rule for several sequences of keys, as `prepareRequested` creates it. */
+/**
+ * The key for a counter that several sequences of descriptor keys share. It contains the names of
+ * the entries besides their values, in the same form as the keys of `prepareRequested`.
+ */
 function keyWithNames(
   context: readonly string[],
   first: DescriptorLevel,

@@ -44,7 +44,7 @@ import { createResponse, isExceeded } from './response.ts'
 import { type EnvoySettings, isServingEnvoy } from './settings.ts'
 
 const SECOND_MS = 1_000
-/** Lets the gateway continue at once, instead of when its deadline has passed. */
+/** Lets Envoy continue at once, instead of when its deadline has passed. */
 const OVERLOADED: RateLimitError = {
   error: 'UNAVAILABLE',
   message: 'this node receives more requests than it can answer in time',
@@ -73,7 +73,10 @@ export class EnvoyLimits implements RateLimitService {
   readonly #shedding: RequestShedding
   readonly #settings: EnvoySettings
   #book: RuleBook | undefined
-  /** Every call is an error. A server can send that there are no limits. */
+  /**
+   * While this is true, every call is an error. It is false if a server has sent an empty
+   * configuration: that is valid, and means that nothing is limited.
+   */
   #hasNoLimits = true
   /** The mode of the node for all rules. */
   #mode: 'enforce' | 'shadow' | 'off' = 'enforce'
@@ -109,7 +112,10 @@ export class EnvoyLimits implements RateLimitService {
     return response ?? OVERLOADED
   }
 
-  /** Whether the node has no time for the call. If it has, the call counts for its tenant. */
+  /**
+   * Whether the call is rejected because of overload. Otherwise its estimated time is charged to
+   * its tenant.
+   */
   #rejects(request: RateLimitRequest, priority: Priority): boolean {
     const shedding = this.#shedding
     const tenant = shedding.tenants?.identify(tenantFactsOf(request))
@@ -122,7 +128,7 @@ export class EnvoyLimits implements RateLimitService {
     this.#book = book
     const isEmptied = this.#settings.areLimitsSent && book.definition.descriptorLimits !== undefined
     this.#hasNoLimits = book.definitions.length === 0 && !isEmptied
-    // No file sets the mode of this rule.
+    // No file can set the mode of this built-in rule, so its mode is that of the node.
     const rule = book.definitions.find(({ name }) => name === REQUEST_LIMITS_RULE)
     this.#mode = rule?.mode ?? 'enforce'
   }
@@ -218,7 +224,10 @@ export class EnvoyLimits implements RateLimitService {
   }
 }
 
-/** A gateway passes on headers and the client's address as entries. The first of a name counts. */
+/**
+ * Envoy passes headers and the client's address as entries of descriptors. If several entries have
+ * the same name, the first counts.
+ */
 function tenantFactsOf({ descriptors }: RateLimitRequest): RequestFacts {
   const value = (name: string) => {
     for (const { entries } of descriptors) {

@@ -46,7 +46,10 @@ function codeOf(mode: CountedLimit['mode'], areAllQuotas: boolean): LimitStatus[
   return mode === 'quota' || areAllQuotas ? 'OVER_QUOTA' : 'OVER_LIMIT'
 }
 
-/** The limit that an answer describes. It is not the configured one if the key has another now. */
+/**
+ * The limit that an answer describes. It differs from the configured one if the key has other
+ * limits now, for example by an override.
+ */
 function limitOf(
   rules: Pick<Status, 'rule'>,
   { allowed, rule, limit, matched, limitIndex, resetMs, retryAfterMs }: RuleAnswer,
@@ -69,7 +72,7 @@ function limitOf(
   }
   const { rate, algorithm } = policy
   const isAligned = algorithm?.type === 'fixed-window' && algorithm.opens === 'aligned'
-  // Gateways tell clients to wait so long after a refusal.
+  // After a refusal, Envoy gives this time to its client as the time to wait.
   const waitMs = allowed ? resetMs : retryAfterMs
   return {
     currentLimit: isConfigured(policy, counted)

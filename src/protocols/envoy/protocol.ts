@@ -78,11 +78,11 @@ export interface RateLimitError {
   readonly message: string
 }
 
-/** Answers the calls of a gateway. */
+/** Answers the calls of Envoy. */
 export interface RateLimitService {
   /**
-   * `timeoutMs`: how long the gateway waits for this answer. Absent: it did not say. `priority`:
-   * whether the call is answered while the node is overloaded. Default: `normal`.
+   * `timeoutMs`: how long Envoy waits for this answer. Absent: it did not say. `priority`: whether
+   * the call is answered while the node is overloaded. Default: `normal`.
    */
   shouldRateLimit(
     request: RateLimitRequest,

@@ -2,7 +2,7 @@ import type { DescriptorEntry } from './protocol.ts'
 
 /**
  * The messages of `envoy.service.rate_limit_quota.v3.RateLimitQuotaService`, as far as Weir uses
- * them. A gateway reports its usage on a stream, and enforces the limits that it is assigned.
+ * them. An Envoy reports its usage on a stream, and enforces the limits that it is assigned.
  */
 
 /** The name of a bucket. In a report, it has at least one entry, and they are sorted by key. */
@@ -35,8 +35,8 @@ export interface TokenBucket {
 }
 
 /**
- * `abandon`: the gateway forgets the bucket until its next request. `assign`: it enforces `limit`
- * for `forSeconds`, rounded down, after it has read the action.
+ * `abandon`: Envoy forgets the bucket until its next request. `assign`: it enforces `limit` for
+ * `forSeconds`, rounded down, after it has read the action.
  */
 export type BucketAction =
   | { readonly type: 'abandon'; readonly bucket: BucketId }
@@ -47,13 +47,13 @@ export type BucketAction =
       readonly limit: TokenBucket | 'allow' | 'deny'
     }
 
-/** The stream of one gateway. */
+/** The stream of one Envoy. */
 export interface QuotaStream {
   /** `host:port` of the client, with an IPv6 host in brackets. `local` on a Unix socket. */
   readonly address: string
   /**
-   * Sends the actions in their order. The gateway confirms nothing. Does nothing after the stream
-   * has closed, and never calls `onClose` before it returns.
+   * Sends the actions in their order. Envoy confirms nothing. Does nothing after the stream has
+   * closed, and never calls `onClose` before it returns.
    */
   send(actions: readonly BucketAction[]): void
 }
@@ -61,11 +61,11 @@ export interface QuotaStream {
 /** Receives the events of one stream. If `onReport` throws, the stream ends. */
 export interface QuotaSession {
   onReport(report: UsageReport): void
-  /** Called once when the stream closes, for any reason. The gateway keeps its assignments. */
+  /** Called once when the stream closes, for any reason. Envoy keeps its assignments. */
   onClose(): void
 }
 
-/** Assigns limits to gateways. */
+/** Assigns limits to Envoys. */
 export interface QuotaService {
   /** Called for each new stream, before its first report. */
   open(stream: QuotaStream): QuotaSession

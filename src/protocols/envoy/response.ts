@@ -63,7 +63,10 @@ export function isExceeded(
   })
 }
 
-/** Gateways see an exceeded quota like any other limit. Only the overall code decides. */
+/**
+ * The protocol has no code for an exceeded quota, so its descriptor gets `OVER_LIMIT`. Envoy
+ * refuses a request only by the overall code.
+ */
 function toDescriptorStatus(status: LimitStatus): DescriptorStatus {
   return status.code === 'OVER_QUOTA' ? { ...status, code: 'OVER_LIMIT' } : status
 }

@@ -63,8 +63,9 @@ export function readEnvoySettings(
 }
 
 /**
- * Whether a node wants calls. Without limits, every call would be an error. But a node that waits for
- * the limits of a server must not be restarted.
+ * Whether the health checks of Envoy pass. They fail without limits, because every call would be an
+ * error. But by default they pass while the node waits for a server to send the limits, so that it
+ * is not restarted.
  */
 export function isServingEnvoy(
   status: Pick<Status, 'book' | 'readiness'>,

@@ -20,7 +20,7 @@ export interface AdminServerDependencies extends HttpServerDependencies {
     KeyInsight,
     'top' | 'refusals' | 'usage' | 'peaks' | 'keyRefusals' | 'search' | 'comparison'
   >
-  /** Absent: inspections do not say who holds parts of a key. */
+  /** Absent: inspections do not say who holds allotments of a key. */
   readonly keyAllotments?: Pick<KeyAllotments, 'find'>
   readonly adaptiveLimits: AdaptiveLimits
   readonly overview: ClusterOverview

@@ -98,7 +98,10 @@ const FOREIGN_ORIGIN = problem(
   'A web page of another server may have sent this request: send it from a program, or with "Content-Type: application/json".',
 )
 
-/** Before a page sends these to another server, its browser asks that server, which never agrees. */
+/**
+ * Methods and media types that are safe from any origin. A browser sends them to another server
+ * only after a CORS preflight, which this server never approves.
+ */
 const PERMITTED_METHODS = ['PUT', 'DELETE']
 const PERMITTED_TYPES = /^(?:application\/(?:json|x-ndjson)|text\/csv)\s*(?:;|$)/i
 
@@ -128,9 +131,9 @@ const REDIRECTED_NAME = problem(
 )
 
 /**
- * Refuses requests of browsers to names on the internet. Their owner can redirect such a name to this
- * machine, after his page has been loaded. The page then counts as the node's own page, and could read
- * and change everything if no token is required.
+ * Prevents DNS rebinding: refuses requests of browsers whose host is not an address or `localhost`.
+ * The owner of a domain can point it to this machine after a page of that domain has loaded. The
+ * page then counts as the node's own, and could read and change everything if no token is required.
  */
 function refuseRedirectedNames(app: FastifyInstance): void {
   app.addHook('onRequest', async ({ headers }, reply) => {
@@ -140,9 +143,9 @@ function refuseRedirectedNames(app: FastifyInstance): void {
 }
 
 /**
- * Without TLS, browsers send no `Sec-Fetch` headers to such a name, and no origin when a page reads.
- * But they always send their languages. Programs do not, except for `fetch` of Node, which also sends
- * a mode. A page cannot set the mode.
+ * Without TLS, browsers send `Sec-Fetch` headers only to local names, and they send no `Origin`
+ * when a page reads from its own server. But they always send `Accept-Language`. Programs do not,
+ * except for Node's `fetch`, which also sends `Sec-Fetch-Mode`. A page cannot set that header.
  */
 function isFromBrowser(headers: IncomingHttpHeaders): boolean {
   const { origin, 'sec-fetch-site': site, 'sec-fetch-mode': mode } = headers

@@ -8,12 +8,16 @@ import {
 import { ReadyQuery } from './routes/health-schema.ts'
 import { VALIDATOR_OPTIONS } from './validator-options.ts'
 
-// The bundle contains the compiled validators in place of this file (`scripts/bundle-validators.mjs`).
-// To compile them takes half of the time for the first answer of a node.
+// The bundle contains the compiled validators in place of this file
+// (`scripts/bundle-validators.mjs`). Compiling them at run time would take half of the time of a
+// node's first answer.
 
 export const OPTIONS = VALIDATOR_OPTIONS
 
-/** What a new node is asked first. The parts of a check request have their names in Fastify. */
+/**
+ * The schemas of the requests that a new node gets first. `body` and `headers` are those of `POST
+ * /v1/check`, under the names that Fastify uses in `httpPart`.
+ */
 export const SCHEMAS = {
   body: AnyCheckBody,
   headers: CheckHeaders,

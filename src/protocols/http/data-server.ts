@@ -39,7 +39,7 @@ export function buildDataServer(
   dependencies: HttpServerDependencies & {
     /** Absent: explanations do not say how often a key was refused. */
     readonly keyInsight?: Pick<KeyInsight, 'keyRefusals'>
-    /** Absent: explanations do not say who holds parts of a key. */
+    /** Absent: explanations do not say who holds allotments of a key. */
     readonly keyAllotments?: Pick<KeyAllotments, 'find'>
     readonly adaptiveLimits?: Pick<AdaptiveLimits, 'report'>
   },

@@ -199,10 +199,11 @@ const buildEagerValidator = AjvCompiler()
 const buildEagerSerializer = SerializerSelector()
 
 /**
- * They compile the schemas of a route when it is used for the first time. Most routes are for
- * operators, who may never use them, and all schemas together take a third of a node's start.
+ * Compilers that wait until a route is used for the first time. Most routes are for operators, who
+ * may never use them, and compiling all schemas takes a third of a node's start.
  *
- * Schemas must be constants: one that is created for each server would stay in the cache for each.
+ * Schemas must be constants. The cache keeps each schema object, so a schema that is created for
+ * each server would leak.
  */
 const LAZY_COMPILERS: {
   readonly buildValidator: ValidatorFactory

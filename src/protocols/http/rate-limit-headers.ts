@@ -48,8 +48,8 @@ export function retryAfterSeconds({ retryAfterMs }: Pick<Answer, 'retryAfterMs'>
 }
 
 /**
- * The fields of an answer that the headers need. Answers of a sidecar or of a core rule have fewer
- * fields than a `RuleAnswer`.
+ * The fields of an answer that the headers need. Answers of a sidecar, and those that the core
+ * gives for a counter, have fewer fields than a `RuleAnswer`.
  */
 type HeaderInput = Pick<
   RuleAnswer,
@@ -296,7 +296,8 @@ export function secondsUntilMore(
 ): number {
   const type = algorithm?.type ?? 'token-bucket'
   if (type !== 'token-bucket' && type !== 'leaky-bucket') return Math.ceil(resetMs / MS_PER_SECOND)
-  // With a share of the limit, a check needs more than its cost.
+  // During a split only the share `weight` of the limit applies. With a weight of 0.5, one more
+  // available token needs a refill of two.
   const tokenMs = rate.periodMs / rate.count
   const nextLevel = Math.min(burst, (remaining + 1) / weight)
   const untilNextMs = resetMs - (burst - nextLevel) * tokenMs

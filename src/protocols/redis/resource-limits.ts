@@ -33,7 +33,7 @@ export const IDLE_CHECK_INTERVAL_MS = 1_000
  * connections, those are closed that have been idle for this time.
  */
 export const IDLE_MS_MIN = 60_000
-/** Finds clients that are gone without a word. The default of Redis. */
+/** Detects clients that are gone without closing their connection. The default of Redis. */
 export const TCP_KEEP_ALIVE_MS = 300_000
 /** Connections above the maximum that get an error before they are closed. */
 export const REFUSED_CONNECTIONS_MAX = 64

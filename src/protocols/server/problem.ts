@@ -80,8 +80,8 @@ export interface Problem {
 }
 
 /**
- * `detail` says what is wrong, where, and how to fix it. Many programs print it, so that it must not
- * control a terminal. `extra` are fields that only this problem has.
+ * `detail` says what is wrong, where, and how to fix it. Many programs print it, so it must not
+ * contain characters that control a terminal. `extra` are fields that only this problem has.
  */
 export function problem(code: ProblemCode, detail: string, extra?: object): Problem {
   const { status, problemType, title }: ProblemDefinition = PROBLEMS[code]

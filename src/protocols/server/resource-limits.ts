@@ -85,8 +85,9 @@ export const TENANT_TIME_SPARED = 0.1
 /** Bytes of a body that take as long as a request without a body. */
 export const BODY_BYTES_PER_REQUEST = 256
 /**
- * Time of a Redis command, and of each descriptor in the call of a gateway. That of a request
- * without a body, and of the call itself, is 1. A command takes 0.05 in a long pipeline, 0.3 alone.
+ * Time of a Redis command, and of each descriptor in a call of Envoy. The unit is the time of an
+ * HTTP request without a body; the call itself also takes 1. A command takes 0.05 in a long
+ * pipeline, and 0.3 alone.
  */
 export const TENANT_CHECK_TIME = 0.1
 /**

@@ -25,7 +25,10 @@ export async function readSecret(
   return secret
 }
 
-/** Replicas can share the private key of their certificate. Undefined if the file has none. */
+/**
+ * Derives the secret from a PEM private key, so that nodes that share a certificate need no other
+ * secret. Undefined if the file has no private key.
+ */
 async function secretOfPrivateKey(file: string): Promise<Uint8Array | undefined> {
   const text = await readFile(file, 'latin1').catch(() => '')
   if (!text.includes('PRIVATE KEY-----')) return undefined
@@ -34,7 +37,10 @@ async function secretOfPrivateKey(file: string): Promise<Uint8Array | undefined>
   return Buffer.from(`/key/swarm/psk/1.0.0/\n/base16/\n${secret}\n`)
 }
 
-/** All characters of the file determine where keys are placed, so it must be used as it is. */
+/**
+ * Says how the line ends of a secret file differ from the usual ones. They cannot be corrected
+ * silently, because every character of the file affects where keys are placed.
+ */
 function differenceFromUsual(text: string): string | undefined {
   if (text.includes('\r')) return 'has the line ends of Windows'
   if (!text.endsWith('\n')) return 'has no line end after the key'

@@ -63,8 +63,8 @@ const NO_SEEDS: JoinProblem = {
 }
 
 /**
- * Knows whether a node is alone that should not be. It then enforces the full limits, which looks
- * healthy from outside. So the log repeats the reasons.
+ * Detects that a node is alone although it should be in a cluster. Such a node enforces the full
+ * limits and looks healthy from outside, so this class logs the reasons repeatedly.
  */
 export class JoinProblems {
   readonly #log: Logger
@@ -77,7 +77,10 @@ export class JoinProblems {
   #nowMs = 0
   #nextReportMs: number | undefined
 
-  /** `hasSecret`: nodes on other machines can join, so there should be some. */
+  /**
+   * `hasSecret`: the node has a cluster secret. That suggests a cluster of several machines, so
+   * being alone is a problem even without seeds.
+   */
   constructor(log: Logger, seeds: readonly string[] = [], hasSecret = false) {
     this.#log = log
     this.#seeds = seeds
@@ -107,7 +110,8 @@ export class JoinProblems {
     const explained = explainFault(fault)
     if (explained === undefined) return
     const earlier = this.#problems.get(explained.address)
-    // On a busy machine some handshakes fail by their timeout, which says nothing about the cause.
+    // On a busy machine some handshakes time out, which says nothing about the cause. Such a fault
+    // does not replace an earlier, more precise explanation.
     const isVague = earlier?.event !== undefined && explained.event === undefined
     if (earlier === undefined && this.#problems.size >= PROBLEMS_MAX) return
     const problem = isVague ? earlier : explained

@@ -15,8 +15,8 @@ import type { JoinProblem } from '../cluster/join-problems.ts'
 import type { MemberReport, MemberStatus, NodeStatus, Readiness } from '../node-api.ts'
 import { clusterStatus } from './cluster-status.ts'
 
-/** The part of the status that `Runtime` knows and `Node` does not. */
-export interface RuntimeStatus extends Readiness {
+/** The fields of the status that the core does not know. `Status` collects them. */
+export interface EdgeStatus extends Readiness {
   readonly rules: NodeStatus['rules']
   readonly lagMs: number
   readonly clockErrorMs: number
@@ -27,7 +27,7 @@ export interface RuntimeStatus extends Readiness {
 
 export function nodeStatus(
   { replica, limiter }: Node,
-  runtime: RuntimeStatus,
+  edge: EdgeStatus,
   nowMs: number,
 ): NodeStatus {
   const { node, id, view, members } = clusterStatus(replica, nowMs)
@@ -35,12 +35,12 @@ export function nodeStatus(
   return {
     node,
     id,
-    ready: runtime.ready,
-    state: runtime.state,
-    rules: runtime.rules,
+    ready: edge.ready,
+    state: edge.state,
+    rules: edge.rules,
     keys: fullestTable(limiter),
-    lagMs: runtime.lagMs,
-    clockErrorMs: runtime.clockErrorMs,
+    lagMs: edge.lagMs,
+    clockErrorMs: edge.clockErrorMs,
     partition: partitionStatus(replica, nowMs),
     view,
     settings: settingsOf(replica.peerMetadata.own),
@@ -48,9 +48,9 @@ export function nodeStatus(
     incompatiblePeers: replica.peerMetadata.incompatiblePeers().map((peer) => {
       return { id: peer, release: replica.peerMetadata.release(peer) ?? null }
     }),
-    joinProblems: runtime.joinProblems,
-    overloaded: runtime.overloaded,
-    missing: runtime.missing,
+    joinProblems: edge.joinProblems,
+    overloaded: edge.overloaded,
+    missing: edge.missing,
     ...(leasedRules.length > 0 && { leasedRules }),
     managedLimits: {
       count: replica.entries.versions.table.size,

@@ -3,12 +3,13 @@ import type { Limiter } from '../../core/limiter/limiter.ts'
 import type { KeyStore } from '../../core/limiter/store/key-store.ts'
 import { ACTING } from '../../core/limiter/store/key-table.ts'
 
-/** Rows of each rule that are visited. */
+/** Maximum number of table rows that are sampled for each rule. */
 const SAMPLE_ROWS = 1_000
 
 /**
- * The highest share of a limit that is in use, by rule, for a sample of the keys that this node decides.
- * It includes what other nodes have admitted. Above 1, that was more than the limit, or a key has debts.
+ * The highest share of a limit that is in use, by rule, for a sample of the keys that this node
+ * decides. It includes what other nodes have admitted. A ratio above 1 means that more than the
+ * limit was admitted, or that a key is in debt.
  */
 export function usedRatios({ rules }: Limiter, nowMs: number): ReadonlyMap<string, number> {
   const ratios = new Map<string, number>()

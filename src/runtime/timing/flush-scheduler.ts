@@ -31,10 +31,10 @@ export class FlushScheduler {
     setImmediate(this.#onEventLoopRound)
   }
 
-  /** Flushes after this time at the latest. Infinite: no flush is due any more. */
+  /** Flushes after `ms` at the latest. An infinite time cancels the timer. */
   scheduleWithin(ms: number): void {
     const dueMs = ms === NEVER ? NEVER : performance.now() + ms
-    // A timer that fires for nothing costs as much as a check.
+    // Cancels a timer that is no longer needed: letting it fire costs as much as a check.
     const isNeeded = dueMs === NEVER ? this.#timerMs !== NEVER : dueMs < this.#timerMs
     if (!isNeeded) return
     clearTimeout(this.#timer)
@@ -44,7 +44,8 @@ export class FlushScheduler {
 
   readonly #onTimer = () => {
     this.#timerMs = NEVER
-    // After a stall, timers run before the sockets are read. This reads waiting answers first.
+    // After a stall, timers run before the sockets are read. `setImmediate` lets the node read the
+    // answers that have arrived before it flushes.
     setImmediate(this.#flush)
   }
 

@@ -6,9 +6,15 @@ export class TickTimer {
   #timer: NodeJS.Timeout | undefined
   #dueMs = Number.POSITIVE_INFINITY
   #isLate = false
-  /** Whether no tick is planned as soon as for a node with work. */
+  /**
+   * True if no tick is planned within `TICK_MS` (10 ms), the interval of a node with work. New work
+   * must then plan an earlier tick.
+   */
   isAsleep = true
-  /** Whether the next tick is planned later than for a node with checks. */
+  /**
+   * True if no tick is planned within `IDLE_TICK_MS` (100 ms) either. This happens only after a
+   * long time without checks, so the next check must plan an earlier tick.
+   */
   isResting = false
   #isRunning = false
 
@@ -28,8 +34,9 @@ export class TickTimer {
   }
 
   /**
-   * Plans the next tick for `nextMs`, unless an earlier one is planned. A node whose ticks are late has
-   * much to do. Then there is one every `TICK_MS`, because they show how late it is.
+   * Plans the next tick for `nextMs`, unless an earlier one is planned. If the last tick was late,
+   * the node is busy. It then ticks every `TICK_MS` regardless of `nextMs`, because the ticks
+   * measure the lag of the event loop.
    */
   plan(nextMs: number, nowMs: number): void {
     const soonMs = nowMs + TICK_MS
@@ -66,7 +73,8 @@ export class TickTimer {
       try {
         this.#tick(dueMs)
       } finally {
-        // A program that continues after an error still needs the node.
+        // If the tick has thrown, it has not planned the next one. The program may catch the error
+        // and continue, so the ticks must continue, too.
         if (this.#dueMs === Number.POSITIVE_INFINITY) this.#startTimer(TICK_MS)
       }
     })

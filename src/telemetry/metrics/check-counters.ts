@@ -35,13 +35,13 @@ export type DenialReason = Exclude<AnswerReason, 'under_limit' | 'override' | 'n
 /** Why an answer may admit more than the limit. */
 export type Inexactness = Exclude<Consistency, 'exact'>
 
-/** An overshoot is possible for so long after the last inexact answer. */
+/** How long the overshoot bound stays visible after the last inexact answer. */
 const OVERSHOOT_SHOWN_MS = 60_000
 
 /** Adjustments of keys, by the names of their HTTP routes. */
 export type AdjustmentLabel = 'refund' | 'penalty' | 'reserve' | 'settle' | 'reset'
 
-/** The rules of a file and their core rules; a `RuleBook` is one. */
+/** The rules of a file, and the counters under which the core counts them. A `RuleBook` fits. */
 export interface CountedRules {
   readonly definitions: readonly { readonly name: string }[]
   readonly coreRules: readonly Rule[]
@@ -87,7 +87,10 @@ export class RuleCounters {
   #overshootBound = 0
   #overshootAtMs = Number.NEGATIVE_INFINITY
 
-  /** The highest bound of the inexact answers since the last minute without any. */
+  /**
+   * The highest overshoot bound of recent inexact answers. It returns to 0 after a minute without
+   * an inexact answer.
+   */
   get overshootBound(): number {
     return performance.now() - this.#overshootAtMs > OVERSHOOT_SHOWN_MS ? 0 : this.#overshootBound
   }
@@ -110,7 +113,7 @@ export class RuleCounters {
 /** Counts checks by rule and strategy since the start. A check costs a lookup and an increment. */
 export class CheckCounters {
   readonly #rules = new Map<string, RuleCounters>()
-  /** For each core rule, the counters of each of its limits. */
+  /** By the name of a counter of the core, such as `rule@tier`: the statistics of each limit. */
   readonly #byLimit = new Map<string, readonly StrategyCounters[]>()
   /** Requests that match no rule, and checks of rules that do not exist. */
   noRuleChecks = 0
@@ -212,7 +215,10 @@ export class CheckCounters {
     present.overshootBound = Math.max(present.overshootBound, overshootBound)
   }
 
-  /** A fallback decides after a wait for the owner, or for the next node of the ring. */
+  /**
+   * Counts whether a check had to wait for another region. The answer of a fallback counts like
+   * that of the owner, because the check has waited for the owner first.
+   */
   #countRegions(answer: RuleAnswer, isRemote: (name: string) => boolean): void {
     for (const { rule, decidedBy, owner } of answer.each ?? [answer]) {
       const counters = this.#rules.get(rule)

@@ -2,12 +2,12 @@ import type { Counter } from 'prom-client'
 import type { Observations } from './histogram.ts'
 import type { MetricRegistry } from './metric-registry.ts'
 
-/** Hits of one limit of a gateway, in one window. */
+/** The hits that one call of Envoy adds to one limit. */
 export interface EnvoyHits {
   readonly hits: number
-  /** Of the limit and its window. */
+  /** The number of hits that the limit allows in one window. */
   readonly limit: number
-  /** Hits in the window before these. */
+  /** The hits in the window before this call. */
   readonly before: number
   /** Whether the limit never refuses. */
   readonly isShadow: boolean
@@ -21,7 +21,7 @@ interface Series {
   readonly counts: Counts
 }
 
-/** A configuration has fewer limits. Hits of others are not counted here. */
+/** Far more than a real configuration has limits. Hits of further limits are not counted. */
 const SERIES_MAX = 10_000
 const NEAR_LIMIT_RATIO = Math.fround(0.8)
 /** In seconds: the default of Prometheus. */
@@ -86,7 +86,7 @@ export class EnvoyMetrics {
     this.#calls.observe(seconds)
   }
 
-  /** An error needs no time. */
+  /** Counts a failed call. It is recorded with a duration of 0. */
   countError(): void {
     this.#calls.observe(0)
     this.#errors.inc({ err_type: 'service_error' })
@@ -97,7 +97,10 @@ export class EnvoyMetrics {
   }
 }
 
-/** Hits that reach the limit are near it, and only those above it are over it. */
+/**
+ * Divides the hits among the metrics. With a limit of 10, hits 9 and 10 of a window are near the
+ * limit (above 80 %), and hit 11 is the first that is over it.
+ */
 function addHits(counts: Counts, { hits, limit, before, isShadow }: EnvoyHits): void {
   const after = before + hits
   const over = Math.max(0, after - Math.max(before, limit))
@@ -111,7 +114,10 @@ function addHits(counts: Counts, { hits, limit, before, isShadow }: EnvoyHits): 
 
 const ADDRESS = /\d{1,3}\.\d{1,3}\.\d{1,3}\.\d{1,3}/g
 
-/** That program joins the names with dots, and takes the first three parts as labels. */
+/**
+ * Builds the labels as envoyproxy/ratelimit does: it joins the names with dots, splits the result
+ * at the dots, and takes the first three pieces.
+ */
 function labelsOf(domain: string, path: readonly string[]): Readonly<Record<string, string>> {
   const name = [domain, ...path].join('.').replace(/[:|]/g, '_')
   const plain = name.replace(ADDRESS, (address) => address.replaceAll('.', '_'))

@@ -8,10 +8,13 @@ interface QuotaFigures {
   readonly allowed: number
 }
 
-/** In seconds. A share moves when the assignment of its former gateway has ended. */
+/**
+ * In seconds. An Envoy gets a higher share only after the assignment of the Envoy that had this
+ * share has ended, which takes some seconds.
+ */
 const FOLLOW_BUCKETS = [1, 2, 4, 6, 8, 10, 15, 30]
 
-/** What gateways enforce by themselves, with Envoy's quota protocol. */
+/** Metrics of the quotas that Envoys enforce by themselves, with Envoy's quota protocol. */
 export class QuotaMetrics {
   readonly #requests: Counter
   readonly #dropped: Counter

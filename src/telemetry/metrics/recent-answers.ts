@@ -17,7 +17,7 @@ export interface AnswersPerSecond {
   readonly overshootBound: readonly number[]
 }
 
-/** The same of one second, and the requests that were refused because of overload. */
+/** The figures of one second, plus the requests that were refused because of overload. */
 type AnswersOfSecond = Record<Exclude<keyof AnswersPerSecond, 'lastSecond'> | 'overloaded', number>
 
 function noAnswers(): AnswersOfSecond {
@@ -26,7 +26,7 @@ function noAnswers(): AnswersOfSecond {
 
 /** The answers of the last minutes by second. */
 export class RecentAnswers {
-  /** Those of this second until now. */
+  /** The figures of the current, incomplete second. */
   present = noAnswers()
   readonly #past = Array.from({ length: RECENT_SECONDS_MAX - 1 }, noAnswers)
   #second = 0

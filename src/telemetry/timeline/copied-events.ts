@@ -18,10 +18,13 @@ export interface CopiedEvent extends DescribedEvent {
 export const EVENTS_KEPT_MS = 30 * 86_400_000
 /** A node keeps this many events of refused keys, and this many others. */
 const COPIES_MAX = 1_000
-/** A node can die before it records an end. So after this time, an equal event is a new one. */
+/**
+ * Two equal events of a lasting condition, such as an overload, count as one within this time.
+ * Later they count as two, because a node may have died before it recorded the end of the first.
+ */
 const REPETITION_MS = 10 * 60_000
 const TEXT_LENGTH_MAX = 2_000
-/** The rest of a message to another node. */
+/** Bytes of a message to another node that are reserved for everything except the events. */
 const FRAME_BYTES = 100
 
 export function copyOf(event: TimelineEvent): CopiedEvent {
@@ -48,8 +51,9 @@ export function withoutUnknownFields({ time, type, text, subject }: CopiedEvent)
 }
 
 /**
- * The latest events of the last 30 days, the earliest first. Several nodes see a failure at about the
- * same time. Only the first says something new.
+ * Returns the latest events of the last 30 days, the earliest first, without repetitions. For
+ * example, several nodes record the same failure at about the same time; only the first record is
+ * kept.
  */
 export function mergeCopies(events: readonly CopiedEvent[], nowMs: number): readonly CopiedEvent[] {
   const known = new Set<string>()

@@ -3,9 +3,9 @@ export interface TimelineEvent {
   /** In UTC. */
   readonly time: string
   readonly type: EventType
-  /** A node, or what is limited. Empty if there is only one. */
+  /** The node, rule or key that the event is about. Empty for events of the whole cluster. */
   readonly name: string
-  /** Only of a member of the cluster: its id. */
+  /** The id of the member, if the event is about its state in the cluster. */
   readonly id?: string
   readonly detail?: string
 }
@@ -37,7 +37,10 @@ const TEXTS = {
 export type EventType = keyof typeof TEXTS
 export const EVENT_TYPES = Object.keys(TEXTS) as readonly EventType[]
 
-/** What lasts for some time: it is an event if it lasts at least so long, and ends after a pause. */
+/**
+ * Conditions that last for some time. A condition becomes an event after it has lasted for
+ * `atLeastMs`, and ends when it has not been observed for `pauseMs`.
+ */
 export const LASTING = {
   split: { atLeastMs: 3_000, pauseMs: 5_000 },
   overload: { atLeastMs: 5_000, pauseMs: 60_000 },
@@ -54,7 +57,10 @@ export function describe({ type, name, detail = '' }: TimelineEvent): string {
   return TEXTS[type](name, detail)
 }
 
-/** Of two events with the same subject, the later one replaces the other's state. */
+/**
+ * What an event is about: a member, or a type and a name. The last event of a subject is its
+ * current state. For example, `overload` and `overload_ended` of one node have the same subject.
+ */
 export function subjectOf({ type, name, id }: Omit<TimelineEvent, 'time'>): string {
   return id ?? `${type.replace(/_ended$/, '')} ${name}`
 }

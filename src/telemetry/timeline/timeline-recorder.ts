@@ -36,7 +36,8 @@ export class TimelineRecorder {
     const { timeline } = recorder
     await recorder.#file?.load(nowMs)
     const { id, name } = options.replica.membership.self
-    // It would have left in order.
+    // A clean stop records `left`. If the stored state is still `running`, the last run has
+    // crashed.
     if (timeline.isRunning(id)) timeline.add({ type: 'failed', id, name }, nowMs)
     timeline.add({ type: 'release', name, detail: currentRelease() }, nowMs)
     timeline.add({ type: 'rules', name: '', detail: options.rulesVersion }, nowMs)

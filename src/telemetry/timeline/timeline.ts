@@ -27,9 +27,12 @@ interface Lasting {
   lastMs: number
 }
 
-/** Refused keys must not drive out what else has happened. */
+/**
+ * Maximum number of events of each type. The limit is per type, so that many refused keys cannot
+ * displace other events.
+ */
 const TYPE_EVENTS_MAX = 1_000
-/** Keys that are being refused at the same time. */
+/** While this many conditions are being tracked, further refused keys are not tracked. */
 const REFUSED_MAX = 200
 const MISSING_MAX = 100
 
@@ -65,7 +68,10 @@ export class Timeline {
     if (this.#copies.some((event, index) => event !== former[index])) this.revision += 1
   }
 
-  /** Adds the events of an earlier run. What lasted then ends now, unless it goes on. */
+  /**
+   * Adds the events of an earlier run. A condition that was open then counts as observed now, so it
+   * ends after its pause unless it is observed again.
+   */
   restore(events: readonly TimelineEvent[], nowMs: number): void {
     for (const event of events) this.#append(event)
     for (const [subject, { type, name, time }] of this.#states) {
@@ -83,7 +89,7 @@ export class Timeline {
     for (const listener of this.#listeners) listener(added.type)
   }
 
-  /** Ends what `add` has begun. */
+  /** Records the end of a condition that `add` has recorded. Does nothing if it is not open. */
   end(type: 'rules_refused', name: string, atMs: number): void {
     const isPresent = this.#states.get(subjectOf({ type, name }))?.type === type
     if (isPresent) this.add({ type: `${type}_ended`, name }, atMs)
@@ -99,11 +105,14 @@ export class Timeline {
     const hasFailed = this.#states.get(id)?.type === 'failed'
     if (state === 'active') this.add({ type: 'running', id, name }, nowMs)
     else if (state === 'dead') this.add({ type: 'failed', id, name }, nowMs)
-    // A dead member cannot leave by itself.
+    // A dead member cannot leave by itself, so `left` after `failed` means that it was forgotten.
     else if (state === 'left') this.add({ type: hasFailed ? 'forgotten' : 'left', id, name }, nowMs)
   }
 
-  /** Call it as long as something lasts, more often than its pause. The event has the first `detail`. */
+  /**
+   * Notes that a condition holds now. Call it repeatedly, at intervals shorter than the `pauseMs`
+   * of the type. The event gets the `detail` of the call that creates it.
+   */
   observe(type: LastingType, name: string, nowMs: number, detail?: string): void {
     const subject = subjectOf({ type, name })
     const lasting = this.#lasting.get(subject) ?? { type, name, sinceMs: nowMs, lastMs: nowMs }
@@ -116,12 +125,14 @@ export class Timeline {
     }
   }
 
-  /** When something began that still lasts, also in an earlier run. */
+  /** When a condition began, possibly in an earlier run. Undefined if it does not hold now. */
   lastsSinceMs(type: LastingType, name: string): number | undefined {
     return this.#lasting.get(subjectOf({ type, name }))?.sinceMs
   }
 
-  /** Ends what was not observed lately. Call it about once a second. */
+  /**
+   * Ends the conditions that were not observed for their `pauseMs`. Call it about once a second.
+   */
   endPassed(nowMs: number): void {
     for (const [subject, { type, name, lastMs }] of this.#lasting) {
       if (nowMs - lastMs <= LASTING[type].pauseMs) continue
@@ -139,13 +150,18 @@ export class Timeline {
     return this.#absent(({ type }) => type === 'failed')
   }
 
-  /** The names of members that have stopped or failed since then, with what they have counted. */
+  /**
+   * The names of members that have stopped or failed since `sinceMs` and have not returned. Reports
+   * of the cluster lack what they have counted.
+   */
   goneSince(sinceMs: number): readonly string[] {
     const gone = this.#absent(({ type, time }) => type !== 'running' && Date.parse(time) >= sinceMs)
     return gone.map(({ name }) => name)
   }
 
-  /** The members whose last event is selected. */
+  /**
+   * The members whose last event passes `isSelected`, unless a node of that name has started since.
+   */
   #absent(isSelected: (event: TimelineEvent) => boolean): readonly MissingMember[] {
     const states = [...this.#states.values()]
     // Without a `dataDir`, a node has a new id at each start.
@@ -170,7 +186,7 @@ export class Timeline {
   #append(event: TimelineEvent): void {
     const subject = subjectOf(event)
     this.#events.push(event)
-    // In the order of their last events.
+    // Deleting first keeps the map ordered by the last event of each subject.
     this.#states.delete(subject)
     this.#states.set(subject, event)
     this.revision += 1

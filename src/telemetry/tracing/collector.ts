@@ -10,7 +10,7 @@ export interface Collector {
 
 export type Protocol = 'http/json' | 'http/protobuf'
 
-/** Where the standard variables have the address of the collector. The first one counts. */
+/** The standard variables for the address of the collector, in the order of precedence. */
 const ENDPOINTS = ['OTEL_EXPORTER_OTLP_TRACES_ENDPOINT', 'OTEL_EXPORTER_OTLP_ENDPOINT']
 const PROTOCOLS = ['OTEL_EXPORTER_OTLP_TRACES_PROTOCOL', 'OTEL_EXPORTER_OTLP_PROTOCOL']
 const DEFAULT_ENDPOINT = 'http://localhost:4318'
@@ -49,7 +49,9 @@ function findVariable(environment: Environment, names: readonly string[]) {
     .find(({ value }) => value !== '')
 }
 
-/** Port 0 is no address: requests would go to port 80. */
+/**
+ * Undefined if the text is no HTTP URL. Port 0 is refused, because requests would go to port 80.
+ */
 function parseUrl(text: string): URL | undefined {
   if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) return undefined
   const url = new URL(text)

@@ -12,7 +12,7 @@ export interface TracingOptions {
 
 /** A request that may contain checks. */
 export interface TracedRequest {
-  /** Such as `POST /v1/check`. Has no part that clients choose. */
+  /** Such as `POST /v1/check`. It contains no text that clients choose. */
   readonly name: string
   readonly attributes: Readonly<Record<string, string>>
   /** Reads a header by its name in lower case. */

@@ -78,7 +78,10 @@ function readDescriptor(reader: Reader, end: number): DescriptorShape {
   return inner.length === 0 ? descriptor : { ...descriptor, descriptors: inner }
 }
 
-/** The message has no difference between 0 and a missing number, and an unlimited one has none. */
+/**
+ * Protobuf does not distinguish 0 from a missing number, so a missing `requests_per_unit` is 0. An
+ * unlimited limit is returned without unit and number, as in a file.
+ */
 function readRateLimit(reader: Reader, end: number): RateLimitShape {
   let unit = 0
   let requestsPerUnit = 0

@@ -1,7 +1,7 @@
 /** The options of a node that concern Envoy. `rls` is short for its rate limit service. */
 export interface EnvoyOptions {
   /**
-   * File or folder with limits for gateways that use Envoy's rate limit protocol, in the format of
+   * File or folder with limits for Envoy's rate limit protocol, in the format of
    * envoyproxy/ratelimit. Or the server that sends them: `xds://host:port`, `xdss://` with TLS.
    */
   readonly rlsConfig?: string

@@ -81,7 +81,7 @@ function readResponse(reader: Reader, end: number): DiscoveryResponse {
     else if (tag === RESPONSE.nonce) nonce = readTextField(reader)
     else skipField(reader, tag)
   }
-  // Servers send them in random order, but nodes compare their rules.
+  // Servers send resources in random order. Sorting gives all nodes the same version of the rules.
   resources.sort((one, other) => Buffer.compare(one.value, other.value))
   return { version, nonce, type, resources }
 }

@@ -47,8 +47,8 @@ export async function followConfigs(
 }
 
 /**
- * Answers each configuration with its nonce, and the last version that was accepted. Returns never:
- * a stream ends with an error.
+ * Answers each configuration with its nonce, and the last version that was accepted. It never
+ * returns normally: it throws when the stream ends.
  */
 async function exchangeMessages(
   server: ConfigServer,
@@ -57,9 +57,13 @@ async function exchangeMessages(
 ): Promise<void> {
   const { nodeId } = server
   const stream = await openGrpcStream(server, METHOD, signal)
-  // Not that of the last stream: a server that was restarted counts anew, and would send nothing.
+  // Each stream starts without a version. A restarted server numbers its versions from the start,
+  // and would send nothing if its version happened to equal that of the last stream.
   let version = ''
-  /** It comes again and again, until the server has another one. */
+  /**
+   * The last refused configuration. The server repeats it until it has another one, and it is not
+   * loaded again.
+   */
   let refused: { readonly response: DiscoveryResponse; readonly error: string } | undefined
   stream.send(encodeDiscoveryRequest({ nodeId, version, nonce: '' }))
   for await (const message of stream.messages) {

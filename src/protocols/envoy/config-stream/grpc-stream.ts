@@ -8,8 +8,8 @@ import type { ConfigServer } from './config-server.ts'
 
 const CONNECT_TIMEOUT_MS = 10_000
 /**
- * After this silence, the system asks whether the server still exists. Servers in Go close
- * connections with frequent pings of HTTP/2.
+ * After this silence, TCP keep-alive checks that the server still exists. HTTP/2 pings are not
+ * used, because gRPC servers in Go close connections that ping often.
  */
 const KEEP_ALIVE_MS = 30_000
 

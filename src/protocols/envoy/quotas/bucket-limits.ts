@@ -56,10 +56,16 @@ function matchConfigured(
   return matched === undefined ? [] : [matched]
 }
 
-/** With wildcards in keys, every order of the entries may lead deeper into a configuration. */
+/**
+ * Bounds the search for the order of the entries. With wildcards every order may match some levels
+ * of a configuration, and 10 entries have more than 3 million orders.
+ */
 const SEARCH_STEPS_MAX = 1_000
 
-/** The first order of the entries that ends at a limit. */
+/**
+ * A bucket id has no order, but a configuration has one. Returns the first order of the entries
+ * that leads to a limit.
+ */
 function inConfiguredOrder(
   level: DescriptorLevel,
   entries: BucketId,

@@ -26,10 +26,10 @@ export interface QuotaDependencies {
   readonly isShadow: boolean
 }
 
-/** A bucket of a gateway that has limits. */
+/** A bucket of an Envoy to which limits apply. */
 export interface LimitedBucket {
   readonly id: BucketId
-  /** In the order of the parts of `bucket`. */
+  /** In the order of `bucket.allotments`. */
   readonly keys: readonly CountedKey[]
   readonly bucket: EnvoyBucket
   reportedMs: number
@@ -38,20 +38,29 @@ export interface LimitedBucket {
   denied: number
 }
 
-/** A bucket of a gateway whose requests are all allowed, or all denied. */
+/** A bucket of an Envoy whose requests are all allowed, or all denied. */
 interface BlanketBucket {
   readonly usedMs: number
-  /** Its domain and names, if no limit applies. The values may be secret. */
+  /**
+   * If no limit applies: the domain and the names of the entries. Their values are left out,
+   * because they may be secret.
+   */
   readonly unlimited: string | undefined
 }
 
-/** Without limits, a bucket is assigned again with each report. */
+/** How long the assignment of a `BlanketBucket` is valid. Each report renews it. */
 const BLANKET_SECONDS = 30
-/** Faster limits have forgotten most requests when these are reported. */
+/**
+ * Reported requests are counted only if a limit takes at least this long to refill its burst. A
+ * faster limit has refilled most of their tokens by the time the report arrives.
+ */
 const COUNTED_REFILL_MS_MIN = 30_000
 const SECOND_MS = 1_000
 
-/** The stream of one gateway: finds the limits of its buckets, and assigns it parts of them. */
+/**
+ * The stream of one Envoy. It finds the limits of each bucket, holds an allotment of them, and
+ * assigns it to the Envoy.
+ */
 export class StreamQuotas implements QuotaSession, QuotaStreamView {
   readonly address: string
   readonly limited = new Map<string, LimitedBucket>()
@@ -146,7 +155,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
     return { type: 'abandon', bucket }
   }
 
-  /** There is no room for the bucket. The gateway reports it again with its next request. */
+  /** Drops a bucket for which there is no room. Envoy reports it again with its next request. */
   #drop(bucket: BucketId): BucketAction {
     this.#dependencies.metrics.countDropped()
     return { type: 'abandon', bucket }
@@ -171,7 +180,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
   #open(name: string, id: BucketId, keys: readonly CountedKey[], nowMs: number) {
     this.#close(name)
     const { core, metrics } = this.#dependencies
-    const parts = keys.flatMap((counted) => {
+    const allotments = keys.flatMap((counted) => {
       const state = this.#stateOf(counted)
       if (state === undefined) return []
       const onGrant = (followedMs: number | undefined) => {
@@ -183,11 +192,11 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
         key: state.hash(counted.key),
         proxy: core.allotments.nextEnvoyNumber(),
       }
-      const part = new EnvoyAllotment(place, onGrant, nowMs)
-      return core.allotments.hold(part) ? [part] : []
+      const allotment = new EnvoyAllotment(place, onGrant, nowMs)
+      return core.allotments.hold(allotment) ? [allotment] : []
     })
-    const bucket = new EnvoyBucket(parts, nowMs)
-    if (parts.length < keys.length) return void bucket.close()
+    const bucket = new EnvoyBucket(allotments, nowMs)
+    if (allotments.length < keys.length) return void bucket.close()
     const limited = { id, keys, bucket, reportedMs: nowMs, allowed: 0, denied: 0 }
     this.limited.set(name, limited)
     return limited
@@ -201,7 +210,10 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
     this.#granted.delete(limited)
   }
 
-  /** Slow limits count the requests, for all other checks and for the next bucket of the key. */
+  /**
+   * Records a usage report. Under slow limits the allowed requests also take tokens of the key, so
+   * that other checks and later buckets of the key see them.
+   */
   #record(limited: LimitedBucket, usage: BucketUsage, elapsedMs: number, nowMs: number): void {
     const { driver, metrics } = this.#dependencies
     const { allowed, denied } = usage
@@ -220,7 +232,10 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
     }
   }
 
-  /** Grants arrive in frames of many. */
+  /**
+   * One frame brings the grants of many buckets. Waiting for a microtask sends their assignments
+   * together.
+   */
   #assignSoon(name: string): void {
     const limited = this.limited.get(name)
     if (limited === undefined || this.#granted.add(limited).size > 1) return
@@ -233,7 +248,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
   #assign(buckets: Iterable<LimitedBucket>): void {
     const { core, driver } = this.#dependencies
     const nowMs = driver.timeMs()
-    const percentOf = (part: EnvoyAllotment) => core.modifiers.percentOf(part)
+    const percentOf = (allotment: EnvoyAllotment) => core.modifiers.percentOf(allotment)
     const actions: BucketAction[] = []
     for (const { id, bucket } of buckets) {
       const assignment = bucket.takeAssignment(percentOf, nowMs)

@@ -117,7 +117,10 @@ class QuotaCall implements PartReader {
     this.#guard(() => this.#session?.onClose())
   }
 
-  /** Closes the stream at once. The status cannot pass actions that the client has not read. */
+  /**
+   * Closes the stream at once. If actions are still unsent, it resets the stream, because the
+   * status would have to wait behind them.
+   */
   end(error: GrpcError | undefined): void {
     if (this.#stream.unsentBytes > 0) this.#stream.reset('CANCEL')
     else endMessages(this.#stream, error)

@@ -42,10 +42,7 @@ const HTTP1_OPTIONS = {
   maxHeaderSize: HEADER_BYTES_MAX,
 }
 
-/**
- * Answers gateways that use Envoy's rate limit protocol: gRPC, and a few HTTP/1 requests at the same
- * port.
- */
+/** Answers Envoy's rate limit protocol: gRPC, and a few HTTP/1 requests at the same port. */
 export class RateLimitServer {
   readonly server: Server
   readonly #dependencies: RateLimitServerDependencies

@@ -1,4 +1,7 @@
-/** Limits of the listener for gateways, with units. `src/protocols/server/resource-limits.ts` has those of connections. */
+/**
+ * Limits of the listener for Envoy, with units. `src/protocols/server/resource-limits.ts` has those
+ * of connections.
+ */
 
 /** Bytes of a message: the default of gRPC. A call with a few descriptors needs some hundred. */
 export const MESSAGE_BYTES_MAX = 4 * 1024 * 1024
@@ -12,8 +15,8 @@ export const INCOMPLETE_BYTES_MAX = 64 * 1024 * 1024
 export const MESSAGE_TIMEOUT_MS = 10_000
 
 /**
- * Calls in flight on one connection. A gateway has one connection for each of its threads. With too
- * few streams, calls wait in the gateway until their deadline has passed.
+ * Calls in flight on one connection. Envoy has one connection for each of its threads. With too few
+ * streams, calls wait in Envoy until their deadline has passed.
  */
 export const CONCURRENT_STREAMS_MAX = 4_096
 /** How often connections are pinged. One that has not answered the previous ping is closed. */

@@ -61,8 +61,8 @@ export function toProblem(error: FastifyError): Problem {
 }
 
 /**
- * Other errors concern the connection, or TLS before it is established: the client could not read a
- * response.
+ * The codes of errors in HTTP itself, which get a response. All other errors concern the connection
+ * or the TLS handshake, so the client could not read a response.
  */
 const HTTP_ERROR = /^(HPE|ERR_HTTP)_/
 

@@ -37,7 +37,7 @@ const serializerCompiler = () => (body: unknown) => JSON.stringify(body)
  * - `/livez`: the process responds, so its event loop runs.
  * - `/readyz`: whether this node wants requests. Failures of other nodes and partitions never
  *   change it.
- * - `/healthcheck`: the same for gateways, as envoyproxy/ratelimit answers it.
+ * - `/healthcheck`: the same for Envoy, as envoyproxy/ratelimit answers it.
  * - `/metrics`: the metrics of this process.
  */
 export function addHealthRoutes(app: FastifyInstance, options: HealthRouteOptions): void {

@@ -5,7 +5,7 @@ import { WORDS_MAX } from '../resource-limits.ts'
 /** For commands with any number of words after their name. */
 export const ANY_WORDS = WORDS_MAX - 1
 
-/** What a connection has told about its client. */
+/** What a client has said about itself on this connection. */
 export interface ClientState {
   readonly id: number
   version: ProtocolVersion

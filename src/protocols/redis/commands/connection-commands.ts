@@ -23,7 +23,10 @@ const REDIS_VERSION = '7.2.0'
 
 const SYNTAX_ERROR = error('ERR syntax error')
 
-/** Nothing is saved in the way of Redis. */
+/**
+ * The parameters for `CONFIG GET`. They say that the node has no Redis snapshots and no append-only
+ * file.
+ */
 const PARAMETERS = [
   ['save', ''],
   ['appendonly', 'no'],

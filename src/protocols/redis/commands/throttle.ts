@@ -62,14 +62,16 @@ export class Throttle {
   }
 
   /**
-   * The tenant of a client, if the node has tenants. Its name, with one character for each byte,
-   * stands for every header.
+   * The tenant of a client, if the node has tenants. Redis has no headers, so every header in the
+   * template has the name of the connection as its value.
    */
   tenantOf(name: string, address: string | undefined): TenantHash | undefined {
     return this.#shedding.tenants?.identify(tenantFacts(() => name || undefined, address))
   }
 
-  /** Whether the node has no time for one more check. Counts it as refused, or for its tenant. */
+  /**
+   * Whether the check is rejected because of overload. Otherwise its time is charged to its tenant.
+   */
   isShed(tenant: TenantHash | undefined): boolean {
     return this.#shedding.rejectsOrCharges('normal', tenant, TENANT_CHECK_TIME)
   }
@@ -107,7 +109,10 @@ function replyToExcess(state: RuleAnswer | Rejection): string {
   return fiveIntegers(1, state.limit, state.remaining, -1, toSeconds(state.resetMs))
 }
 
-/** Without the place in the limits, which these clients do not see. */
+/**
+ * The error for a rejected check. It omits a prefix such as `limits[0].rate: `, because Redis
+ * clients send plain numbers and do not know these fields.
+ */
 function refusal({ detail }: Rejection): string {
   return error(`ERR ${detail.replace(PLACE, '')}`)
 }

@@ -33,7 +33,7 @@ export function array(replies: readonly string[]): string {
   return arrayHeader(replies.length) + replies.join('')
 }
 
-/** So many replies follow, which are then one array. */
+/** Starts an array: the next `length` replies are its elements. */
 export function arrayHeader(length: number): string {
   return `*${length}\r\n`
 }

@@ -144,7 +144,7 @@ export class RedisConnection {
     if (!isBusy && this.#hasCommands) this.#context.turns.add(this)
   }
 
-  /** Replies that are there wait for those of earlier commands. */
+  /** Keeps the order of replies: a complete reply waits for those of earlier commands. */
   #send(reply: string | Promise<string>, commands: number): void {
     if (typeof reply === 'string' && this.#waiting === undefined) {
       this.#output += reply
@@ -227,7 +227,7 @@ function fillIn(
 export class ConnectionQueue {
   #connections = new Set<RedisConnection>()
 
-  /** A connection has one turn, however often it is added before. */
+  /** Adding a connection several times before its turn gives it only one turn. */
   add(connection: RedisConnection): void {
     if (this.#connections.size === 0) setImmediate(() => this.#run())
     this.#connections.add(connection)

@@ -36,7 +36,7 @@ export function createClientAddressReader({
       const text = name === 'forwarded' ? forParameter(element) : element.trim()
       if (text === '') continue
       const previous = canonicalAddress(text)
-      // The proxy does not say who its client is, so the client is all that the proxy forwards.
+      // If a proxy hides its client, all its clients share the address of the proxy.
       if (previous === undefined) return HIDDEN.test(text) ? address : undefined
       address = previous
     }

@@ -13,7 +13,7 @@ import type { TenantHash } from './tenant-usage.ts'
 const RETRY_AFTER_MS = OVERLOADED_RETRY_AFTER_S * 1_000
 
 interface Connection {
-  /** The only tenant that has used it. Undefined if there were several. */
+  /** The only tenant that has used this connection. Undefined if there were several. */
   tenant: TenantHash | undefined
   /** Requests before this time are early, unless their priority is above the rejected one. */
   retryAtMs: number
@@ -36,12 +36,13 @@ export interface EarlyRetryHandlers {
 
 /**
  * Queues the requests of connections that ignore `Retry-After`, and handles a few in each turn of
- * the event loop. So turns stay short for all other clients.
+ * the event loop, so that turns stay short for all other clients.
  *
- * A rejection cannot be cheap enough for that: most of its time is for the socket and the parser.
- * A fixed delay would not end for a busy client, and would release its requests all at once.
+ * Rejecting these requests at once would not help, because most of the time of a rejection goes to
+ * the socket and the parser. A fixed delay would not help either: it would never end for a busy
+ * client, and would release its requests all at once.
  *
- * Connections with several tenants are never queued: the others would wait, too.
+ * Connections with several tenants are never queued, because the other tenants would wait, too.
  */
 export class EarlyRetries {
   readonly #connections = new WeakMap<Socket, Connection>()
@@ -96,7 +97,8 @@ export class EarlyRetries {
     if (hasBacklog) setImmediate(this.#runTurn)
     for (const { request, response, tenant, connection, arrivedMs } of due) {
       if (request.socket.destroyed) continue
-      // Without the queue, the backlog would overload the node again.
+      // While there is a backlog, the next requests of this connection are queued, too. Otherwise
+      // they would overload the node again.
       if (hasBacklog) connection.retryAtMs = nowMs + RETRY_AFTER_MS
       if (nowMs - arrivedMs >= EARLY_RETRY_WAIT_MS_MAX) this.#handlers.reject(request, response)
       else this.#handlers.handle(request, response, tenant)

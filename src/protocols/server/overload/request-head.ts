@@ -7,12 +7,15 @@ export function priorityOf({ headers }: IncomingMessage): Priority {
   return parsePriority(headers[PRIORITY_HEADER] as string | undefined)
 }
 
-/** The estimated time of a request, without a chunked body. That of one without a body is 1. */
+/**
+ * Estimates the time of a request from its `Content-Length`. The unit is the time of a request
+ * without a body. A chunked body is not included.
+ */
 export function timeOfRequest({ headers }: IncomingMessage): number {
   return 1 + timeOfBody(Number(headers['content-length'] ?? 0))
 }
 
-/** Longer bodies are refused. */
+/** The estimated time of a body. It has a maximum, because longer bodies are refused. */
 export function timeOfBody(bytes: number): number {
   return Math.min(bytes, BATCH_BODY_BYTES_MAX) / BODY_BYTES_PER_REQUEST
 }

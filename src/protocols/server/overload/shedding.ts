@@ -30,7 +30,7 @@ const EXEMPT_PATHS = /^\/(livez|readyz|metrics)(\?|$)/
 const OVERLOADED_PROBLEM = problem('overloaded', OVERLOADED_REJECTION.detail)
 const OVERLOADED_BODY = JSON.stringify(OVERLOADED_PROBLEM)
 
-/** What listeners need to know of it. */
+/** The members of `Shedding` that the Envoy and Redis servers use. */
 export type RequestShedding = Pick<Shedding, 'rejectsOrCharges' | 'tenants'>
 
 interface ShedServer {
@@ -179,9 +179,10 @@ function replaceHandler(server: Server, from: RequestListener, to: RequestListen
  * more requests arrive than are answered. The first turn in time ends the shedding. For
  * `OVERLOAD_RELAPSE_MS` after that, the first late turn starts it again.
  *
- * Low priorities are rejected sooner, and so are tenants that use more than their share. The next
- * level has to wait while it helps to reject the ones before: until a complete turn without them was
- * not shorter than the one before. It does not wait for levels that hardly any request has.
+ * The levels start one after another: first tenants that use more than their share, then the
+ * others, each from low to high priority. A level starts only if rejecting the earlier levels no
+ * longer helps, that is, if a complete turn without their requests was not shorter than the turn
+ * before. It does not wait for a level that has hardly any requests.
  */
 export class SheddingLevels {
   readonly #aboveShare: Readonly<Record<Priority, SheddingLevel>> = {
@@ -205,7 +206,10 @@ export class SheddingLevels {
     return this.#aboveShare.low.active
   }
 
-  /** Call it if tenants are known. Then the first overload already waits for those above their share. */
+  /**
+   * Call it if the node distinguishes tenants. The first overload then rejects the tenants above
+   * their share before the others, although nothing is known yet about how many requests they send.
+   */
   expectTenants(): void {
     this.#aboveShare.normal.hasRequests = true
   }
@@ -249,7 +253,7 @@ class SheddingLevel {
   #laggingSinceMs: number | undefined
   #activeAtMs = Number.NEGATIVE_INFINITY
 
-  /** `hasRequests`: as long as nothing is known about the requests. */
+  /** `hasRequests`: the assumption that holds until requests of this level have been counted. */
   constructor(lagMaxMs: number, intervalMs: number, hasRequests: boolean) {
     this.#lagMaxMs = lagMaxMs
     this.#intervalMs = intervalMs

@@ -27,7 +27,10 @@ const WEIGHT_MAX = 2 ** 64
 export class TenantUsage {
   readonly #tables = [new UsageTable(), new UsageTable()] as const
   readonly #hasher: KeyHasher
-  /** New usage is multiplied with it, instead of dividing all older usage at each tick. */
+  /**
+   * The factor for new usage. It grows with time, which makes older usage count less without
+   * dividing every slot at each tick.
+   */
   #weight = 1
   #nowMs: number | undefined
 
@@ -39,7 +42,7 @@ export class TenantUsage {
     return this.#hasher.hash(tenant)
   }
 
-  /** Adds the time of an answered request. That of a request without a body is 1. */
+  /** Adds the time of an answered request. The unit is the time of a request without a body. */
   add({ hi, lo }: TenantHash, time: number): void {
     const [first, second] = this.#tables
     first.add(hi, time * this.#weight)
@@ -69,7 +72,10 @@ export class TenantUsage {
 class UsageTable {
   readonly #slots = new Float64Array(TENANT_SLOTS)
   #share = Number.POSITIVE_INFINITY
-  /** The highest usage of all tenants lately, without weight. */
+  /**
+   * The highest total usage of all tenants lately, divided by the weight. It estimates how much the
+   * node can answer.
+   */
   #capacity = 0
   #updatedMs = 0
 
@@ -101,7 +107,10 @@ class UsageTable {
   }
 }
 
-/** The highest usage at which all usages, cut to it, fit into the time. */
+/**
+ * The highest cap at which the capped usages fit into `time`. For example, usages of 1, 5 and 10
+ * fit into 9 with a cap of 4.
+ */
 function maxMinShare(ascending: Float64Array, time: number): number {
   let left = time
   for (let index = 0; index < ascending.length; index++) {

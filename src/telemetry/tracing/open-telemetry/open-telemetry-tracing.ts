@@ -30,8 +30,8 @@ import type { CheckResult, TracedRequest, Tracing, TracingOptions } from '../tra
 import { createSpanSender } from './span-sender.ts'
 
 /**
- * Continues the traces of callers, and starts none: a node answers far more requests than anybody
- * wants to read, and often gets its variables from a platform that sets them for all programs.
+ * Continues the traces of callers, and starts none. A node answers too many requests to trace them
+ * all, and often gets its variables from a platform that sets them for all programs.
  */
 const CONTINUING = new ParentBasedSampler({ root: new AlwaysOffSampler() })
 
@@ -269,7 +269,7 @@ function verdictAttributes(verdict: Verdict): Attributes {
   }
 }
 
-/** Larger differences are a jump of the wall clock. */
+/** If `SpanClock` differs from the wall clock by more than this, it jumps to the wall clock. */
 const TOLERANCE_MS = 10
 
 /**

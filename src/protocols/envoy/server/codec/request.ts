@@ -49,7 +49,10 @@ const TOO_MANY: GrpcError = {
   message: `a call has at most ${DESCRIPTORS_MAX} descriptors, each with at most ${DESCRIPTOR_ENTRIES_MAX} entries`,
 }
 
-/** Decodes a `RateLimitRequest`. After one item too many, the others of a list are skipped. */
+/**
+ * Decodes a `RateLimitRequest`. A list is read up to one item more than its maximum, which is
+ * enough to refuse the request; the rest is skipped.
+ */
 export function decodeRequest(bytes: Uint8Array): RateLimitRequest | GrpcError {
   const request = decode(bytes, readRequest)
   if (request === undefined) return MALFORMED

@@ -73,7 +73,10 @@ export function writeStruct(writer: Writer, struct: MetadataFields): void {
   }
 }
 
-/** A value without any field is no value, so defaults are written here. */
+/**
+ * Also writes 0, false and the empty text. Protobuf usually omits such defaults, but here the field
+ * that is present gives the type of the value.
+ */
 function writeValue(writer: Writer, value: MetadataValue): void {
   if (typeof value === 'number') writer.uint32(VALUE.number).double(value)
   else if (typeof value === 'string') writer.uint32(VALUE.text).string(value)

@@ -97,7 +97,7 @@ export class FrameParser {
       })
       at = begin + length
     }
-    // A copy, because a part would keep all bytes in memory.
+    // A copy, because a subarray would keep the whole chunk in memory.
     this.#rest = Buffer.from(bytes.subarray(at))
   }
 

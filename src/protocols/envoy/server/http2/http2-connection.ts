@@ -217,7 +217,7 @@ export class Http2Connection {
   #onContinuation({ streamId, flags, content }: Frame): void {
     const block = this.#headerBlock
     if (block?.streamId !== streamId) throw new ProtocolError('PROTOCOL_ERROR')
-    // An empty frame would make the block last for ever.
+    // A client could send empty frames for ever without reaching the limit of the block's size.
     if (content.length === 0 && (flags & END_HEADERS) === 0)
       throw new ProtocolError('ENHANCE_YOUR_CALM')
     if (block.bytes.length + content.length > HEADER_BYTES_MAX)
@@ -280,7 +280,7 @@ export class Http2Connection {
     if (!stream.isDelivered) stream.body.add(data)
     else stream.receivePart(data, content.length)
     if ((flags & END_STREAM) !== 0) this.#onEnd(stream)
-    // The rest would not change the answer.
+    // The body is too long, so the request is refused without waiting for the rest.
     else if (stream.body.length > BODY_BYTES_MAX) this.#deliver(stream)
   }
 
@@ -385,7 +385,10 @@ export class Http2Connection {
     this.#host.send(encodeFrame('WINDOW_UPDATE', 0, 0, uint32(bytes)))
   }
 
-  /** Frames of a stream come after its headers, which are ignored while the connection closes. */
+  /**
+   * Throws if a frame belongs to a stream that was never opened. While the connection closes, the
+   * headers of new streams are ignored, so their further frames are no error.
+   */
   #assertOpened(streamId: number): void {
     const isOpened = streamId <= this.#lastStreamId || this.#isClosing
     if (streamId === 0 || !isOpened) throw new ProtocolError('PROTOCOL_ERROR')

@@ -12,7 +12,8 @@ export function sendRejection(
   { type, code, detail }: Rejection | Unsettled,
 ): FastifyReply {
   if (code === 'overloaded') reply.header('retry-after', OVERLOADED_RETRY_AFTER_S)
-  // The rule of the check has lowered its priority. Other checks of the client are still answered.
+  // A check is rejected this late only if its rule has lowered its priority. The header tells the
+  // client that checks of other rules are still answered.
   if (type === 'rejected' && code === 'overloaded') reply.header(PRIORITY_HEADER, 'low')
   return sendProblem(reply, problem(code, detail))
 }

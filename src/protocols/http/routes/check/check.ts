@@ -72,7 +72,8 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
       }
       const result = await atEndOfTurn(checks.check(toCheckInput(body, context)))
       const explained = withExplanation(body, result)
-      // A question that takes no tokens. Checks do not wait for other nodes because of it.
+      // The reports come from other nodes. Only a check without cost, which is a mere question,
+      // waits for them; a real check must not be delayed.
       if (body.explain && body.cost === 0) await addReports(explained, options)
       sendAnswer(reply, explained)
     },
@@ -104,7 +105,7 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
   }
 }
 
-/** Adds to each explained rule how often it has refused the key, and who holds parts of it. */
+/** Adds to each explained rule how often it has refused the key, and who holds its allotments. */
 async function addReports(
   explained: RuleCheckResult & { explain?: Explanation },
   { keyRefusals, keyAllotments }: CheckRouteOptions,
@@ -113,11 +114,11 @@ async function addReports(
   await Promise.all(
     rules.map(async (one) => {
       if (one.key === undefined) return
-      const [refusals, parts] = await Promise.all([
+      const [refusals, allotments] = await Promise.all([
         keyRefusals?.find(one.rule, one.key),
         keyAllotments?.find(one.hash),
       ])
-      Object.assign(one, { refusals, parts })
+      Object.assign(one, { refusals, parts: allotments })
     }),
   )
 }

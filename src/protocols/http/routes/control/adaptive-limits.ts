@@ -50,7 +50,7 @@ export function addReportRoute(
 
 const PATH = '/api/v1/adaptive-limits'
 const HOLD = '1h'
-/** Answers show only the time of day at which an order ends. */
+/** An order lasts a day at most, because answers show its end as a time of day without a date. */
 const HOLD_MS_MAX = UNIT_MS.d
 
 const OrderBody = strictObject({

@@ -18,7 +18,10 @@ import type { EditQuery } from './limit-schema.ts'
 /** How long a change waits for all members, if the request wants it. */
 const WAIT_FOR_ALL_MS = 5_000
 
-/** The options of a change from its request. A named token cannot use another author. */
+/**
+ * Reads the options of a change. If the token has a name, that is the author, whatever the query
+ * says.
+ */
 export function editOptions(request: FastifyRequest<{ Querystring: EditQuery }>): EditOptions {
   const { author = '', reason, dry_run: dryRun, wait } = request.query
   return {
@@ -45,7 +48,7 @@ export async function sendEdited(
   if (isNew && limit !== undefined) {
     reply.header('location', `/api/v1/rate-limits/${limit.id}`).code(201)
   }
-  // Valid on this node, but it would be lost together with it.
+  // 202: the change applies, but no other node has it yet, so it would be lost with this node.
   if (!isReplicated) reply.code(202)
   return reply.send({ ...limit, changes, missing, replicated: isReplicated })
 }

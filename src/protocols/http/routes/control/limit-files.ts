@@ -41,7 +41,8 @@ export function addLimitFileRoutes(
   { limits }: AdminServerDependencies,
 ): void {
   app.removeAllContentTypeParsers()
-  // The content says more than its media type, which differs between programs.
+  // Accepts every media type, because programs label the same file differently. The format is
+  // recognised from the content.
   app.addContentTypeParser('*', (_request, payload, parsed) => parsed(null, payload))
 
   addRoute(app, 'GET', '/api/v1/rate-limits/export', {
@@ -75,7 +76,8 @@ async function sendEvents(
   reply: FastifyReply,
   events: AsyncGenerator<ImportEvent, void>,
 ): Promise<FastifyReply> {
-  // The status is known when the first lines are read.
+  // Reads the first event before the response starts, so that an unusable file gets an error
+  // status.
   const first = await events.next().catch(refuseFile)
   return reply.type(NDJSON).send(Readable.from(renderEvents(first, events)))
 }
@@ -120,7 +122,10 @@ function render(event: ImportEvent): string {
   return `${JSON.stringify('line' in event ? renderLine(event) : event)}\n`
 }
 
-/** Programs for the first release expect errors in each line about a line. */
+/**
+ * Clients written for release 0.1.0 expect `errors` in every event about a line, so warnings have
+ * an empty list.
+ */
 function renderLine(event: InvalidLine | WarnedLine): object {
   if ('warnings' in event) return { line: event.line, errors: [], warnings: event.warnings }
   return { line: event.line, errors: event.errors.map(toFieldError) }

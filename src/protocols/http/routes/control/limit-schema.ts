@@ -13,7 +13,10 @@ export const IdParams = strictObject({
   id: Type.String({ description: `the id, ${ENTRY_ID_LENGTH} characters` }),
 })
 
-/** The same validation as for a rules file follows, so that all errors come together. */
+/**
+ * This schema is loose on purpose. The body is then validated like a rules file, which reports all
+ * errors together.
+ */
 export const LimitBody = Type.Unsafe<object>({
   type: 'object',
   description: 'a part of a rules file: the limits of a key, a rule or a tier, or a complete rule',
@@ -144,7 +147,7 @@ export const ListBody = Type.Unsafe<LimitPage & { readonly persistent: boolean }
   }),
 )
 
-/** Who has a change. */
+/** The fields of a response that say which members have received a change. */
 export const REPLICATION = {
   replicated: Type.Optional(
     Type.Boolean({ description: 'whether one more member has the change, if there are others' }),

@@ -139,7 +139,8 @@ function sendLimit(request: FastifyRequest, reply: FastifyReply, limit: LimitVie
   const status = failedPrecondition(request, version)
   if (status === 412)
     return sendProblem(reply, problem('limit_changed', `the version is ${version}`))
-  // The reason why limits have no effect can change without their version.
+  // Never cached: the reason why limits have no effect can change while their version stays the
+  // same.
   if (withoutEffect !== undefined) return reply.header('cache-control', 'no-store').send(limit)
   return status === 304 ? reply.code(status).send() : reply.send(limit)
 }

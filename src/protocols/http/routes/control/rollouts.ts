@@ -131,7 +131,7 @@ async function sendEdited(
   const { rollout, changes, acknowledgement } = result
   if (rollout === undefined || acknowledgement === undefined) return reply.send({ changes })
   const { missing, isReplicated } = acknowledgement
-  // Valid on this node, but it would be lost together with it.
+  // 202: the change applies, but no other node has it yet, so it would be lost with this node.
   if (!isReplicated) reply.code(202)
   return reply.send({ rollout, changes, missing, replicated: isReplicated })
 }

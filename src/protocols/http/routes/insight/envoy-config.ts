@@ -4,7 +4,7 @@ import type { DescriptorDomains } from '../../../../rules/envoy/descriptor-tree.
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 
-/** The limits for gateways, where envoyproxy/ratelimit shows them. */
+/** Shows the limits for Envoy, at the path that envoyproxy/ratelimit uses. */
 export function addEnvoyConfigRoute(
   app: FastifyInstance,
   { status }: AdminServerDependencies,
@@ -13,7 +13,7 @@ export function addEnvoyConfigRoute(
     summary: 'The limits of --rls-config, one a line',
     handler: async (_request, reply) => {
       const { renderLimits } = await import('../../../../rules/envoy/render-limits.ts')
-      // Only the files of a gateway have such limits.
+      // Only files in the format of envoyproxy/ratelimit have such limits.
       const domains = status.book.definition.descriptorLimits as DescriptorDomains | undefined
       const lines = domains === undefined ? [] : renderLimits(domains)
       // As bytes, because the admin server escapes line breaks in texts.

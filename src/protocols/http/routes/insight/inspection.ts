@@ -24,12 +24,18 @@ export function addInspectionRoutes(
     const { rule: name, tier, override, rollout } = inspection
     const source = override === undefined ? undefined : { key: override }
     const change = status.book.changeOf({ rule: { name }, tier, override: source })
-    const [refusals, parts] = await Promise.all([
+    const [refusals, allotments] = await Promise.all([
       keyInsight.keyRefusals.find(name, key),
       keyAllotments?.find(inspection.hash),
     ])
-    // The change is not about the new limits, which the rollout describes.
-    return reply.send({ ...inspection, ...(!rollout?.canary && { change }), refusals, parts })
+    // `change` describes the former limits. It is left out if the key already has those of a
+    // rollout.
+    return reply.send({
+      ...inspection,
+      ...(!rollout?.canary && { change }),
+      refusals,
+      parts: allotments,
+    })
   }
 
   addRoute(app, 'GET', '/api/v1/debug', {

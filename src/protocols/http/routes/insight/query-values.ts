@@ -5,7 +5,7 @@ import { optionalText } from '../shared-schemas.ts'
 
 const DAY_MS = 86_400_000
 
-/** How far back stored usage or events matter. */
+/** The schema of a query parameter that says how far back to read stored usage or events. */
 export function storedTime(byDefault: string) {
   return optionalText(`the last 1 m to 30 d, such as 90m or 7d; default ${byDefault}`)
 }
