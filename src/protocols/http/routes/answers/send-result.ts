@@ -12,8 +12,8 @@ export function sendRejection(
   { type, code, detail }: Rejection | Unsettled,
 ): FastifyReply {
   if (code === 'overloaded') reply.header('retry-after', OVERLOADED_RETRY_AFTER_S)
-  // A check is rejected this late only if its rule has lowered its priority. The header tells the
-  // client that checks of other rules are still answered.
+  // The request was accepted, but its check was rejected, usually because its rule has a lower
+  // priority. The header tells the client that its other checks may still be answered.
   if (type === 'rejected' && code === 'overloaded') reply.header(PRIORITY_HEADER, 'low')
   return sendProblem(reply, problem(code, detail))
 }
