@@ -13,8 +13,6 @@ rules:
   - name: login
     limits: [{ rate: 1/h }]
 `
-/** The functions wait for 250 ms, and a node on a busy machine may need longer. */
-const RETRIES = 3
 
 /**
  * Calls the function that `docs/other-languages.md` has for each language, with a real node and
@@ -37,7 +35,7 @@ export function testPageFunctions(languages: readonly Language[], isInstalling: 
     })
     afterAll(() => page.stop())
 
-    test.for(Object.entries(CASES))('%s', { retry: RETRIES }, async ([, run], { skip }) => {
+    test.for(Object.entries(CASES))('%s', async ([, run], { skip }) => {
       if (found !== true) return skip(found)
       await run({ language, page, live, stopped })
     })
@@ -121,8 +119,8 @@ const CASES: Readonly<Record<string, (stand: Stand) => Promise<void>>> = {
   },
 }
 
-/** The answers to two requests of a key that may pass once an hour. */
-const ONCE = ['0', '3600']
+/** The answers to two requests of a key that may pass once an hour. Some seconds may pass between. */
+const ONCE = ['0', expect.stringMatching(/^(3600|35\d\d)$/)]
 
 async function askTwice(
   page: PageFunction,

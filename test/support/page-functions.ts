@@ -190,6 +190,13 @@ export interface Question {
   readonly fallback: number
 }
 
+/** The functions wait for 250 ms, and a node on a busy machine may need longer. */
+function withLongTimeout(code: string): string {
+  const longer = code.replace(/\b0\.25\b/, '2.5').replace(/\b250\b/, '2500')
+  if (longer === code) throw new Error('the function does not wait for 250 ms, as the page says')
+  return longer
+}
+
 /** The function of the page in a running program, which can be called many times. */
 export class PageFunction {
   readonly #language: Language
@@ -219,7 +226,7 @@ export class PageFunction {
       (text, address, index) => text.replace(address, nodes[index] ?? ''),
       example,
     )
-    for (const [path, text] of Object.entries(files(code, ownExample))) {
+    for (const [path, text] of Object.entries(files(withLongTimeout(code), ownExample))) {
       mkdirSync(join(this.#folder, path, '..'), { recursive: true })
       writeFileSync(join(this.#folder, path), text)
     }

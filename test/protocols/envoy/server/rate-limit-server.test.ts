@@ -50,10 +50,10 @@ describe('ShouldRateLimit', () => {
   })
 
   test('passes on how long the client waits', async () => {
-    await client.call({ domain: 'shop', descriptors: [ANN] }, 2_000)
+    await client.call({ domain: 'shop', descriptors: [ANN] }, 60_000)
     const { timeoutMs } = started.service.requests.at(-1) ?? {}
-    expect(timeoutMs).toBeGreaterThan(1_000)
-    expect(timeoutMs).toBeLessThanOrEqual(2_000)
+    expect(timeoutMs).toBeGreaterThan(30_000)
+    expect(timeoutMs).toBeLessThanOrEqual(60_000)
   })
 
   test('answers a thousand calls at a time on one connection', async () => {
