@@ -22,7 +22,7 @@ const legal: Sources = {
   'src/runtime/driver.ts': `import { send } from '../../cluster/libp2p/transport.ts'
     import type { Node } from '../core/node/node.ts'
     export const start = (node: Node) => setTimeout(() => send(node), Date.now())`,
-  'src/protocols/http/data-server.ts': "export { start } from '../../runtime/runtime.ts'",
+  'src/protocols/http/data-server.ts': "export { start } from '../../runtime/driver.ts'",
   'src/cli/commands/sim.ts': "export { seed } from '../../../sim/command/program.ts'",
   'sim/engine/simulation.ts': "export type { Node } from '../../src/core/node/node.ts'",
   'sim/report/page.ts': "export { writeFile } from 'node:fs/promises'",
@@ -30,7 +30,7 @@ const legal: Sources = {
     export const seed: Node = Number(process.argv[2])`,
   'bench/load/workload.ts': "export { start } from '../../src/runtime/driver.ts'",
   'test/support/fixtures.ts': 'export const seed = 1',
-  'ui/main.ts': `import type { start } from '../src/runtime/runtime.ts'
+  'ui/main.ts': `import type { start } from '../src/runtime/driver.ts'
     export const show = (result: ReturnType<typeof start>) => document.body.append(String(result))`,
   'src/edge-1.ts': 'export const edge = 1',
   'src/edge-2.ts': 'export const edge = 2',

@@ -160,7 +160,7 @@ describe('the weights of the sides of a partition', () => {
       { numRuns: sampledRuns(300) },
     )
     // The property would be trivial for tables that are never agreed on.
-    expect(moved).toBeGreaterThan(100)
+    expect(moved).toBeGreaterThan(sampledRuns(100))
   })
 
   test('follow the demand when all members have the same table, with at least a fifth of an equal share each', () => {

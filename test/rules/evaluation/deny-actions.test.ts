@@ -113,7 +113,7 @@ describe('a block starts only by what the owner knows now', () => {
         const isRefusal = asked.rule === 'login' && !answer.allowed
         return isRefusal ? deliver(answer) : answer
       },
-      adjust: backend.adjust,
+      adjust: backend.adjust.bind(backend),
     }
     const remote = new DenyActions(remoteBackend, book.consequences, counter)
     check(5)

@@ -67,7 +67,7 @@ test('a rollout over HTTP that is not possible is refused', async () => {
 })
 
 test('rollouts are no limits, and explanations and metrics show them', async () => {
-  const { admin, data, send, metrics, rollouts } = world()
+  const { admin, data, send, metrics } = world()
   const { id } = (await send('POST', '', CHANGE)).body.rollout
   const limits = (await admin.inject('/api/v1/rate-limits')).json()
   expect(limits).toMatchObject({ limits: [], total: 0 })
