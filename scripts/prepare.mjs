@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
-import { constants, setPriority } from 'node:os'
+import { constants } from 'node:os'
 import { basename, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -64,12 +64,6 @@ export function tool(script, ...args) {
   return run(process.execPath, [resolve(root, 'node_modules', script), ...args])
 }
 
-/** The same at the lowest priority: it uses the time that others leave. */
-export function backgroundTool(script, ...args) {
-  const command = [resolve(root, 'node_modules', script), ...args]
-  return run(process.execPath, command, constants.priority.PRIORITY_LOW)
-}
-
 /**
  * Says what happens now, does it, and says how long it took. `work` resolves to the exit code and the
  * output of a child process; the output is shown only if the step failed.
@@ -86,12 +80,9 @@ export async function step(name, work) {
 }
 
 /** Runs a program to its end. Signals to this process are passed on, so nothing is left behind. */
-function run(command, args, priority = constants.priority.PRIORITY_NORMAL) {
+function run(command, args) {
   return new Promise((settle) => {
     const child = spawn(command, args, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'] })
-    if (priority !== constants.priority.PRIORITY_NORMAL && child.pid !== undefined) {
-      setPriority(child.pid, priority)
-    }
     let output = ''
     for (const stream of [child.stdout, child.stderr]) {
       stream.setEncoding('utf8').on('data', (text) => {

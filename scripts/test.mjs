@@ -2,7 +2,7 @@
 // Arguments after `--` go to vitest. `npm test -- test/crdt` runs the quick and the slow tests of one
 // folder, and `--mode` selects one of the suites in `test/vitest.config.ts`.
 
-import { backgroundTool, bundle, compile, declare, install, StepFailed, step } from './prepare.mjs'
+import { bundle, compile, declare, install, StepFailed, step, tool } from './prepare.mjs'
 
 /** What failed besides single tests: a step, or an error that no test caught. */
 const failures = []
@@ -60,7 +60,7 @@ const prepared = await attempt(async () => {
 let tally = { passed: 0, failed: 0, skipped: [] }
 if (prepared) {
   // Tests often wait. The lint runs meanwhile, and reports after them.
-  const linted = backgroundTool('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.')
+  const linted = tool('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.')
   // `test/e2e/fresh-build.ts` need not build again.
   process.env.DIST_IS_FRESH = 'true'
   tally = await runTests(process.argv.slice(2))
