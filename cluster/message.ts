@@ -129,6 +129,11 @@ export interface ForwardedCheck extends KeyRef {
   /** For `undo`: how long ago the tokens were taken. Default: just now. */
   readonly ageMs?: number | undefined
   /**
+   * For `undo`: it settles a reservation, and does not take back a refused check. Release 0.3.0
+   * ignores this field, and treats both alike.
+   */
+  readonly isSettlement?: true | undefined
+  /**
    * How often the check has been forwarded already. At the hop limit, the node that it has reached
    * decides it. A received check with 0 hops is addressed to the holder in the sender's region,
    * which never forwards it.

@@ -154,7 +154,7 @@ export class Forwarder {
     this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
     this.nextHedgeMs = Math.min(this.nextHedgeMs, hedgeMs)
     const hops = hopsAtTarget(check)
-    const { rule, hashHi, hashLo, action, cost, ageMs, modifiers } = check
+    const { rule, hashHi, hashLo, action, cost, ageMs, isSettlement, modifiers } = check
     const requestedLeaseTokens = hops === 1 ? check.requestedLeaseTokens : undefined
     this.#batches.addCheck(
       target,
@@ -166,6 +166,7 @@ export class Forwarder {
         action,
         cost,
         ageMs,
+        isSettlement,
         hops,
         requestedLeaseTokens,
         trace,

@@ -76,7 +76,7 @@ export class RequestRouter {
     const { self } = this.#membership
     for (const forwarded of checks) {
       const { id, action, rule, hashHi, hashLo, cost, ageMs, hops } = forwarded
-      const { requestedLeaseTokens, trace, modifiers } = forwarded
+      const { isSettlement, requestedLeaseTokens, trace, modifiers } = forwarded
       const check: InFlightCheck = {
         rule,
         hashHi,
@@ -85,6 +85,7 @@ export class RequestRouter {
         action,
         cost,
         ageMs,
+        isSettlement,
         hops,
         requestedLeaseTokens,
         trace,

@@ -64,6 +64,7 @@ export function decodeCheck(item: FrameReader, rules: readonly string[]): Forwar
     hops: item.uint(HOPS_MAX),
     action: ACTIONS[item.uint(ACTIONS.length - 1)] as ForwardedCheck['action'],
     ageMs: undefined,
+    isSettlement: undefined,
     requestedLeaseTokens: undefined,
     trace: undefined,
     modifiers: undefined,
@@ -109,7 +110,16 @@ export function encodeModifiers(checks: readonly ForwardedCheck[]): number[] {
   return flat
 }
 
-/** Adds the requested leases, the traces and the modifiers to the checks. */
+/** The indexes of the checks that settle a reservation. */
+export function encodeSettlements(checks: readonly ForwardedCheck[]): number[] {
+  const flat: number[] = []
+  checks.forEach(({ isSettlement }, at) => {
+    if (isSettlement) flat.push(at)
+  })
+  return flat
+}
+
+/** Adds the requested leases, the traces, the modifiers and the marks of settlements to the checks. */
 export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[]): ForwardedCheck[] {
   const requests = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeLeaseRequest))
   for (const { at, tokens } of requests ?? []) {
@@ -120,6 +130,8 @@ export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[])
   const allModifiers = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeModifiers))
   for (const { at, modifiers } of allModifiers ?? [])
     checks[at] = { ...itemAt(checks, at), modifiers }
+  const settlements = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeIndex))
+  for (const at of settlements ?? []) checks[at] = { ...itemAt(checks, at), isSettlement: true }
   return checks
 }
 
@@ -151,6 +163,10 @@ export function decodeLeases(
     decisions[at] = { ...itemAt(decisions, at), lease }
   }
   return decisions
+}
+
+function decodeIndex(item: FrameReader): number {
+  return item.uint(FRAME_CHECKS_MAX - 1)
 }
 
 function decodeLeaseRequest(item: FrameReader) {

@@ -33,6 +33,7 @@ import {
   encodeLeaseRequests,
   encodeLeases,
   encodeModifiers,
+  encodeSettlements,
   encodeTraces,
 } from './check-codec.ts'
 import {
@@ -239,6 +240,8 @@ function encodeForward(
   const leaseRequests = encodeLeaseRequests(checks)
   const traces = encodeTraces(checks)
   const modifiers = encodeModifiers(checks)
+  const settlements = encodeSettlements(checks)
+  if (settlements.length > 0) return [...head, leaseRequests, traces, modifiers, settlements]
   if (modifiers.length > 0) return [...head, leaseRequests, traces, modifiers]
   if (traces.length > 0) return [...head, leaseRequests, traces]
   return withOptionalField(head, leaseRequests)

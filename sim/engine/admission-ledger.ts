@@ -20,6 +20,8 @@ export interface Admission {
   readonly cost: number
   /** Default: a check was admitted. A claim takes nothing; see `Observer.onClaim`. */
   readonly action?: Action | 'claim' | undefined
+  /** For a refund: it takes back a check, so all limits get their tokens, also beside permits. */
+  readonly isUndo?: boolean | undefined
   /** The key's own limits, by which the node has decided. Default: those of the rule. */
   readonly limits?: readonly LimitPolicy[] | undefined
   /** For tokens that were leased, or admitted out of a lease. */
@@ -156,8 +158,9 @@ export class AdmissionLedger {
     const rule = ruleOfLimitsName(limitsName)
     const limits = this.#individualLimits.named(limitsName)
     // A node undoes a check of its own that two nodes have decided.
-    const action = check.action === 'undo' ? 'refund' : check.action
-    return { atMs, node, rule, key: keyHashHex(hashHi, hashLo), cost, action, limits }
+    const isUndo = check.action === 'undo'
+    const action = isUndo ? 'refund' : check.action
+    return { atMs, node, rule, key: keyHashHex(hashHi, hashLo), cost, action, isUndo, limits }
   }
 
   /** The node may have made refunds for the peer, and can no longer answer. */

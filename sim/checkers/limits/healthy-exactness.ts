@@ -5,7 +5,14 @@ import { leasedRulesOf } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
 import { START_MS } from '../../engine/simulation.ts'
-import { isSliding, type Meter, meterOf, ROUNDING, slicedMeterOf } from '../model/meter.ts'
+import {
+  appliesTo,
+  isSliding,
+  type Meter,
+  meterOf,
+  ROUNDING,
+  slicedMeterOf,
+} from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import { SteadyPeriod } from '../model/steady-period.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
@@ -129,9 +136,11 @@ class SliceMeters {
     for (const meter of this.#metersOf(key)) meter?.admit(Math.floor(atMs), cost)
   }
 
-  adjust(key: ReferenceKey, { action, atMs, cost }: Admission): void {
+  adjust(key: ReferenceKey, { action, isUndo, atMs, cost }: Admission): void {
     if (action === 'refund' && this.#leaseRules.has(key.rule)) return
-    for (const meter of this.#metersOf(key)) {
+    const change = action === 'refund' ? 'refund' : 'penalty'
+    for (const [index, meter] of this.#metersOf(key).entries()) {
+      if (!isUndo && !appliesTo(change, key.policies[index] as LimitPolicy, key.policies)) continue
       if (action === 'refund') meter?.refund(Math.floor(atMs), cost)
       else meter?.penalise(Math.floor(atMs), cost)
     }

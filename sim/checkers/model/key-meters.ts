@@ -7,7 +7,16 @@ import { neededMs } from '../../../src/core/limiter/store/use-elsewhere.ts'
 import { limitsOfKey } from '../../../src/core/limiter/tables/key-limits.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import { sharedTableName } from '../../../src/core/limiter/tables/shared-table.ts'
-import { isDraining, type Meter, meterOf, opensOnFirstHit } from './meter.ts'
+import {
+  appliesTo,
+  type Change,
+  hasBothKinds,
+  isDraining,
+  isPermits,
+  type Meter,
+  meterOf,
+  opensOnFirstHit,
+} from './meter.ts'
 
 /** Tokens that a key has taken. */
 interface Use {
@@ -15,6 +24,8 @@ interface Use {
   readonly atMs: number
   /** Without those that were refunded. */
   cost: number
+  /** The same for limits of permits. It differs if the key has had both kinds of limits. */
+  permits: number
   /** The limits that applied then. Nodes know of the use until their slices expire. */
   readonly limits: readonly Limit[]
 }
@@ -83,19 +94,24 @@ export class KeyMeters {
     })
   }
 
-  use(type: Use['type'] | 'refund', atMs: number, cost: number): void {
-    if (type === 'refund') this.#refund(cost)
-    else {
-      this.#uses.push({ type, atMs, cost, limits: this.#counted })
+  use(type: Change, atMs: number, cost: number): void {
+    const hasBoth = hasBothKinds(this.policies)
+    if (type === 'refund' || type === 'undo') {
+      this.#refund('permits', cost)
+      if (type === 'undo' || !hasBoth) this.#refund('cost', cost)
+    } else {
+      const permits = type === 'penalty' && hasBoth ? 0 : cost
+      this.#uses.push({ type, atMs, cost, permits, limits: this.#counted })
       this.#usedMs = atMs
     }
     for (const [index, meter] of this.meters.entries()) {
       // Limits with equal windows can have continued the same meter.
       if (this.meters.indexOf(meter) < index) continue
       if (this.#isWindowUnknown(meter, this.policies[index] as LimitPolicy, atMs)) continue
+      if (!appliesTo(type, this.policies[index] as LimitPolicy, this.policies)) continue
       // Nodes open and close windows on whole milliseconds.
       const ms = isDraining(this.policies[index] as LimitPolicy) ? atMs : Math.floor(atMs)
-      if (type === 'refund') meter.refund(ms, cost)
+      if (type === 'refund' || type === 'undo') meter.refund(ms, cost)
       else if (type === 'penalty') meter.penalise(ms, cost)
       else meter.admit(ms, cost)
     }
@@ -105,15 +121,14 @@ export class KeyMeters {
    * Which tokens a refund returns matters only for limits that the key gets later. The model
    * returns the newest ones, so the remaining ones are the first to become free.
    */
-  #refund(cost: number): void {
+  #refund(kind: 'cost' | 'permits', cost: number): void {
     let left = cost
-    while (left > 0) {
-      const newest = this.#uses.at(-1)
-      if (newest === undefined) return
-      const back = Math.min(left, newest.cost)
-      newest.cost -= back
+    for (let at = this.#uses.length - 1; at >= 0 && left > 0; at--) {
+      const use = this.#uses[at] as Use
+      const back = Math.min(left, use[kind])
+      use[kind] -= back
       left -= back
-      if (newest.cost === 0) this.#uses.pop()
+      if (use.cost + use.permits === 0) this.#uses.splice(at, 1)
     }
   }
 
@@ -149,7 +164,10 @@ function isKept({ limits, atMs }: Use, nowMs: number): boolean {
 /** A meter with the use of a time when other limits may have applied. */
 function meterWith(policy: LimitPolicy, uses: readonly Use[]): Meter {
   const meter = meterOf(policy)
-  for (const { type, atMs, cost } of uses) {
+  for (const use of uses) {
+    const { type, atMs } = use
+    const cost = isPermits(policy) ? use.permits : use.cost
+    if (cost === 0) continue
     const room = Math.max(0, policy.burst - meter.levelAt(atMs))
     const fitting = Math.min(cost, room)
     if (type === 'penalty') meter.penalise(atMs, fitting)

@@ -75,6 +75,30 @@ export function isSliding({ algorithm }: LimitPolicy): boolean {
   return algorithm?.type === 'sliding-window' || algorithm?.type === 'concurrency'
 }
 
+export function isPermits({ algorithm }: LimitPolicy): boolean {
+  return algorithm?.type === 'concurrency'
+}
+
+/** A change of a key. An `undo` takes back a check. */
+export type Change = 'admitted' | 'penalty' | 'refund' | 'undo'
+
+/**
+ * Whether a change applies to `policy`, one of `policies`. Beside other limits, only permits are
+ * refunded, and no penalty takes them.
+ */
+export function appliesTo(
+  change: Change,
+  policy: LimitPolicy,
+  policies: readonly LimitPolicy[],
+): boolean {
+  if (change === 'admitted' || change === 'undo' || !hasBothKinds(policies)) return true
+  return isPermits(policy) === (change === 'refund')
+}
+
+export function hasBothKinds(policies: readonly LimitPolicy[]): boolean {
+  return policies.some(isPermits) && !policies.every(isPermits)
+}
+
 export function opensOnFirstHit({ algorithm }: LimitPolicy): boolean {
   return algorithm?.type === 'fixed-window' && algorithm.opens === 'first-hit'
 }

@@ -9,6 +9,7 @@ export interface TimedCost {
   readonly cost: number
   /** Default: a check. Penalties do not count as admissions, and refunds lower the meter. */
   readonly action?: Admission['action']
+  readonly isUndo?: Admission['isUndo']
   /** For a claim: the key's own limits from now on. Default: those of the rule. */
   readonly limits?: readonly LimitPolicy[] | undefined
 }
@@ -33,13 +34,14 @@ export function overshootsOf(
   const inOrder = [...entries].sort((a, b) => a.atMs - b.atMs)
   const key = new KeyMeters(rule)
   const overshoots = rule.limits.map(() => 0)
-  for (const { atMs, cost, action = 'check', limits } of inOrder) {
+  for (const { atMs, cost, action = 'check', isUndo, limits } of inOrder) {
     if (action === 'claim') {
       if (limits !== key.limits) key.change(limits, Math.floor(atMs))
       continue
     }
     if (action !== 'check') {
-      key.use(action === 'refund' ? 'refund' : 'penalty', atMs, cost)
+      const refund = isUndo ? 'undo' : 'refund'
+      key.use(action === 'refund' ? refund : 'penalty', atMs, cost)
       continue
     }
     key.use('admitted', atMs, cost)

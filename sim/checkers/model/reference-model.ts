@@ -102,7 +102,7 @@ export class ReferenceKey extends KeyMeters {
     const actor = this.actor(self) ?? this.#addActor(self)
     if (entry.action === 'refund') {
       if (this.#hasLeases || this.#hasPenaltiesInUse(wholeMs)) this.inexactRefundMs = atMs
-      this.use('refund', wholeMs, cost)
+      this.use(entry.isUndo ? 'undo' : 'refund', wholeMs, cost)
       this.#refunds.push({ atMs, cost })
       actor.refundedTokens += cost
       return

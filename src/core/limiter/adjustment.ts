@@ -8,6 +8,7 @@ import { DRAIN_AGE_MS, drain } from './drain.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
 import { penalise } from './penalty.ts'
+import { countsPermits, returnsOnlyPermits } from './permits.ts'
 import {
   creditAll,
   creditEndedWindow,
@@ -34,17 +35,25 @@ export function adjust(
   cost: number,
   nowMs: number,
   ageMs = 0,
+  isSettlement = false,
 ): Decision {
   if (action === 'penalise') return penalise(store, key, cost, nowMs)
   const row = store.table.find(key.hi, key.lo)
   if (row === NO_ROW) return unusedKeyDecision(store.limits)
   decideFromNowOn(store, row, nowMs)
   if (action === 'reset') reset(store, row, others, nowMs)
-  else if (cost > 0)
-    refund(store, row, others, cost, nowMs, action === 'undo' ? nowMs - ageMs : undefined)
-  else if (ageMs >= DRAIN_AGE_MS) drain(store, row, ageMs - DRAIN_AGE_MS, nowMs)
+  else if (cost > 0) {
+    const takenMs = action === 'undo' ? nowMs - ageMs : undefined
+    const isForPermits = returnsOnlyPermits(store.limits, action, isSettlement)
+    refund(store, row, others, cost, nowMs, takenMs, isForPermits ? countsPermits : anyLimit)
+  } else if (ageMs >= DRAIN_AGE_MS) drain(store, row, ageMs - DRAIN_AGE_MS, nowMs)
   return currentDecision(store, row, nowMs)
 }
+
+/** Selects the limits that get tokens back. */
+type LimitFilter = (limit: Limit) => boolean
+
+const anyLimit: LimitFilter = () => true
 
 /**
  * Gives tokens back, at most those in use, so that never more than the burst is available. If the
@@ -57,20 +66,23 @@ function refund(
   others: readonly TableRow[],
   cost: number,
   nowMs: number,
-  takenMs?: number,
+  takenMs: number | undefined,
+  isRefunded: LimitFilter,
 ): void {
   const before = store.limits.map((_, index): UnitsInUse => {
     const counted = countedUnits(store, row, index, nowMs)
     return { level: store.level(row, index, nowMs), counted }
   })
-  const isInUse = store.limits.map((_, index) => {
+  const isInUse = store.limits.map((limit, index) => {
+    if (!isRefunded(limit)) return false
     return takenMs === undefined || mayBeInUse(store, row, index, takenMs, nowMs)
   })
   const elsewhere =
     others.length > 0
-      ? returnElsewhere(store, row, others, isInUse, cost, nowMs, takenMs)
+      ? returnElsewhere(store, row, others, isInUse, cost, nowMs, takenMs, isRefunded)
       : NOTHING_ELSEWHERE
   const credited = store.limits.map((limit, index) => {
+    if (!isRefunded(limit)) return 0
     if (!isInUse[index]) {
       const left = cost - elsewhere.credited
       return creditEndedWindow(store, row, index, left, nowMs, takenMs as number)
@@ -89,9 +101,13 @@ function refund(
     return creditTokens(store, row, index, due, nowMs, takenMs) + uncounted
   })
   if (others.length > 0) {
-    creditOthers(store, others, cost - elsewhere.credited - Math.max(...credited), nowMs, takenMs)
+    // The rest may be in use by former limits. A permit is not credited to limits without permits.
+    const left = cost - elsewhere.credited - Math.max(...credited)
+    const alike = others.filter((other) => other.store.limits.some(isRefunded))
+    creditOthers(store, alike, left, nowMs, takenMs, isRefunded)
     const owed = before.map(({ level }, index) => {
-      return level - cost * (store.limits[index] as Limit).tokenUnits
+      const limit = store.limits[index] as Limit
+      return isRefunded(limit) ? level - cost * limit.tokenUnits : level
     })
     updateElsewhere(store, row, others, owed, nowMs)
   }
@@ -135,6 +151,7 @@ function returnElsewhere(
   cost: number,
   nowMs: number,
   takenMs: number | undefined,
+  isRefunded: LimitFilter,
 ): ReturnedElsewhere {
   const due = store.limits.map((limit, index) => {
     if (isHistory(limit) || !isInUse[index]) return 0
@@ -147,7 +164,15 @@ function returnElsewhere(
   const inUse = () => due.map((_, index) => tokensInUse(store, row, index, others, nowMs).elsewhere)
   const before = inUse()
   const sinceMs = Math.min(...startsMs)
-  const credited = creditOthers(store, others, Math.max(...due), nowMs, takenMs, sinceMs)
+  const credited = creditOthers(
+    store,
+    others,
+    Math.max(...due),
+    nowMs,
+    takenMs,
+    isRefunded,
+    sinceMs,
+  )
   const now = inUse()
   const returned = due.map((tokens, index) => {
     return Math.max(tokens, (before[index] as number) - (now[index] as number))
@@ -179,20 +204,23 @@ function excessElsewhere(
  * limit.
  */
 function creditOthers(
-  { limits }: KeyStore,
+  present: KeyStore,
   others: readonly TableRow[],
   tokens: number,
   nowMs: number,
   takenMs: number | undefined,
+  isRefunded: LimitFilter,
   sinceMs = 0,
 ): number {
   if (tokens <= 0) return 0
+  const limits = present.limits.filter(isRefunded)
   const left = limits.map(() => tokens)
   const isNewestFirst = !limits.some((limit) => isWindow(limit) && !isHistory(limit))
   for (const { store, row } of inOrder(others, isNewestFirst, nowMs)) {
     const rings = limits.map((limit) => ringFor(limit, store.limits))
-    const credited = store.limits.map((_, index) => {
+    const credited = store.limits.map((limit, index) => {
       const due = left.filter((_, at) => rings[at] === index)
+      if (due.length === 0 && !isRefunded(limit)) return 0
       const most = Math.max(...(due.length > 0 ? due : left))
       return creditTokens(store, row, index, most, nowMs, takenMs, isNewestFirst, sinceMs)
     })

@@ -19,6 +19,8 @@ export interface CheckRequest {
   readonly cost: number
   /** For `undo`: how long ago the tokens were taken. Default: just now. */
   readonly ageMs?: number | undefined
+  /** For `undo`: the work was done, so only permits return, as by a refund. See `permits.ts`. */
+  readonly isSettlement?: true | undefined
   /** The limits of this key. Default: those of the rule. */
   readonly limits?: readonly LimitPolicy[] | undefined
   /** How long the caller waits for the answer to a check, in milliseconds. Default: no limit. */
@@ -55,6 +57,8 @@ export interface HashedCheckRequest {
   readonly cost: number
   /** For `undo`: how long ago the tokens were taken. Default: just now. */
   readonly ageMs?: number | undefined
+  /** For `undo`: the work was done, so only permits return, as by a refund. See `permits.ts`. */
+  readonly isSettlement?: true | undefined
 }
 
 /**

@@ -3,6 +3,7 @@ import { currentDecision, overloadedDecision } from './admission.ts'
 import type { Decision } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
+import { countsPermits, hasPermitsAndTokens } from './permits.ts'
 import { OWN_ACTORS, SELF } from './store/actor-table.ts'
 import { creditedTokens } from './store/credit.ts'
 import type { KeyStore } from './store/key-store.ts'
@@ -18,7 +19,10 @@ export function penalise(store: KeyStore, key: KeyHash, cost: number, nowMs: num
   if (row === NO_ROW) return overloadedDecision()
   decideFromNowOn(store, row, nowMs)
   const weight = store.partitionMultiplier(row)
-  for (const [index, { tokenUnits, debtUnitsMax }] of store.limits.entries()) {
+  const sparesPermits = hasPermitsAndTokens(store.limits)
+  for (const [index, limit] of store.limits.entries()) {
+    if (sparesPermits && countsPermits(limit)) continue
+    const { tokenUnits, debtUnitsMax } = limit
     const level = store.level(row, index, nowMs)
     const owed = Math.min(level + Math.ceil(weight * cost * tokenUnits), debtUnitsMax)
     const tokens = { cost, owed: Math.min(cost, Math.ceil((owed - level) / tokenUnits)) }

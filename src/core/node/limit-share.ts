@@ -87,7 +87,7 @@ export function adjustWithShare(
   state: RuleState,
   action: Adjustment,
   key: KeyHash,
-  request: Pick<CheckRequest, 'cost' | 'ageMs'>,
+  request: Pick<CheckRequest, 'cost' | 'ageMs' | 'isSettlement'>,
   share: LimitShare,
   nowMs: number,
   modifiers?: Modifiers,

@@ -260,7 +260,7 @@ export class Node {
   ): Answer | PendingAnswer {
     const { placement } = state.isPerRegion ? this.#replica.regions : this.#replica.membership
     const owner = placement.owner(key.hi) ?? this.#self.id
-    const { cost, ageMs, needsOwner } = request
+    const { cost, ageMs, isSettlement, needsOwner } = request
     const modifiers = action === 'check' ? this.modifiers.ofRequest(state, request) : undefined
     const check = {
       action,
@@ -269,6 +269,7 @@ export class Node {
       cost,
       owner,
       ageMs,
+      isSettlement,
       askedMs: nowMs,
       deadline,
       trace,

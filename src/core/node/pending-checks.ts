@@ -7,6 +7,7 @@ import type { RemoteCheck } from './remote-decision-cache.ts'
 /** A check after its rule was looked up and its key was hashed. */
 export interface CountedCheck extends RemoteCheck {
   readonly ageMs: number | undefined
+  readonly isSettlement: true | undefined
   readonly askedMs: number
   /** Undefined if the client has no timeout. */
   readonly deadline: Deadline | undefined
@@ -18,7 +19,7 @@ export interface CountedCheck extends RemoteCheck {
 /** No spread: copying an object and adding properties takes V8 some microseconds. */
 export function toInFlightCheck(
   id: number,
-  { state, key, action, cost, ageMs, trace, modifiers, deadline }: CountedCheck,
+  { state, key, action, cost, ageMs, isSettlement, trace, modifiers, deadline }: CountedCheck,
   leaseTokens: number | undefined,
   triedNodes: readonly NodeId[],
   inRegion: InFlightCheck['inRegion'],
@@ -31,6 +32,7 @@ export function toInFlightCheck(
     action,
     cost,
     ageMs,
+    isSettlement,
     hops: 0,
     requestedLeaseTokens: leaseTokens,
     trace,

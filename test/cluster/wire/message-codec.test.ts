@@ -298,6 +298,15 @@ describe('a field of a message', () => {
     const leaseWithoutCheck = packed([1, ...FORWARD_FIELDS, [1, 20]])
     expect(decodeChecked(leaseWithoutCheck)).toEqual({ type: 'malformed', reason: 'shape' })
   })
+
+  it('for settlements comes last, so that release 0.3.0 reads an ordinary undo', () => {
+    const undo = { ...CHECK, action: 'undo', ageMs: 7 } as const
+    const message = forwardOf([undo, { ...undo, isSettlement: true }])
+    const plain = unpackr.unpack(encodeMessage(forwardOf([undo, undo])))
+    expect(unpackr.unpack(encodeMessage(message))).toEqual([...plain, [], [], [], [1]])
+    expect(decodeChecked(encodeMessage(message))).toEqual({ type: 'message', message })
+    expect(decodeChecked(packed([...plain, [], [], [], [2]])).type).toBe('malformed')
+  })
 })
 
 it('a field may have the name of an object property as its value', () => {

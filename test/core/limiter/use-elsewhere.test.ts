@@ -12,14 +12,7 @@ import {
   sendRepair,
   twoLimiters,
 } from '../../support/limiters.ts'
-import {
-  ALIGNED,
-  CONCURRENCY,
-  FIRST_HIT,
-  limitBy,
-  policyOf,
-  SLIDING,
-} from '../../support/policies.ts'
+import { ALIGNED, FIRST_HIT, limitBy, policyOf, SLIDING } from '../../support/policies.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 import { stateFor, take } from './own-limits.ts'
 
@@ -317,11 +310,11 @@ test('a debt stays when the limits of the key are set again', () => {
 })
 
 test('a debt in a window stays when one of the limits of the rule is set', () => {
-  const permits = limitBy(CONCURRENCY, 3, 2 * SECOND_MS)
-  const limiter = limiterOf([ruleOf(limitBy(FIRST_HIT, 3, DAY_MS), permits)])
+  const window = limitBy(SLIDING, 3, 2 * SECOND_MS)
+  const limiter = limiterOf([ruleOf(limitBy(FIRST_HIT, 3, DAY_MS), window)])
   take(limiter, undefined, 3, NOW_MS)
   adjust(limiter, 'penalise', 1, NOW_MS + 98)
-  expect(take(limiter, [permits], 0, NOW_MS + 165)).toBeLessThan(0)
+  expect(take(limiter, [window], 0, NOW_MS + 165)).toBeLessThan(0)
 })
 
 test.each([

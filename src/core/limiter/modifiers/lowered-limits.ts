@@ -2,6 +2,7 @@ import type { Adjustment, CheckRequest } from '../check.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { type Limit, limitOf } from '../limit.ts'
+import { returnsOnlyPermits } from '../permits.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { countedUnits } from '../store/limit-change.ts'
 import type { RuleState } from '../tables/rule-state.ts'
@@ -67,12 +68,13 @@ export function adjustLowered(
   state: RuleState,
   action: Adjustment,
   key: KeyHash,
-  { cost, ageMs }: Pick<CheckRequest, 'cost' | 'ageMs'>,
+  { cost, ageMs, isSettlement }: Pick<CheckRequest, 'cost' | 'ageMs' | 'isSettlement'>,
   percent: number,
   nowMs: number,
 ): Decision {
-  const adjust = () => state.adjust(action, key, cost, nowMs, ageMs)
+  const adjust = () => state.adjust(action, key, cost, nowMs, ageMs, isSettlement)
   if (percent >= 100 || action === 'reset' || cost === 0) return adjust()
+  if (returnsOnlyPermits(state.store.limits, action, isSettlement)) return adjust()
   const isRefund = action !== 'penalise'
   const aside: number[] = []
   if (isRefund) {

@@ -7,6 +7,7 @@ import {
 import { newestSlice } from '../../../../crdt/window-fold.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
+import { readableBy } from '../permits.ts'
 import { ELSEWHERE, SELF } from './actor-table.ts'
 import { netCountHere } from './credit.ts'
 import type { KeyStore } from './key-store.ts'
@@ -174,7 +175,7 @@ export function ringFor(limit: Limit, limits: readonly Limit[]): number {
     const lengthMs = sliceLengthMs(one)
     return isWindow(one) === isWindow(limit) ? lengthMs : lengthMs * 8
   }
-  const order = limits.map((_, index) => index)
+  const order = readableBy(limit, limits).map((readable) => limits.indexOf(readable))
   order.sort((at, other) => {
     const [a, b] = [limits[at] as Limit, limits[other] as Limit]
     const isShort = Math.min(rememberedMs(a), rememberedMs(b)) < neededMs(limit)

@@ -1,6 +1,7 @@
 import { BLOCK_LIMITS_MAX } from '../../../../crdt/counts.ts'
 import { historyOf, isHistory } from '../algorithms/history.ts'
 import { createLimit, type Limit, SLICES_PER_REFILL } from '../limit.ts'
+import { readableBy } from '../permits.ts'
 import type { LimitPolicy } from '../policy.ts'
 import { neededMs, rememberedMs, sliceLengthMs } from '../store/use-elsewhere.ts'
 import { unknownLimit } from './shared-table.ts'
@@ -47,14 +48,14 @@ export function limitsWithHistories(
 /** Whether any limit remembers use as long as `other` needs it, in short enough slices. */
 export function knowUseFor(limits: readonly Limit[], other: Limit): boolean {
   const sliceMsMax = Math.max(sliceLengthMs(other), neededMs(other) / SHARED_SLICES_PER_REFILL_MIN)
-  return limits.some((limit) => {
+  return readableBy(other, limits).some((limit) => {
     return rememberedMs(limit) >= neededMs(other) && sliceLengthMs(limit) <= sliceMsMax
   })
 }
 
 /** Whether all of these limits forget use that still matters for `other`. */
 export function forgetTooSoon(limits: readonly Limit[], other: Limit): boolean {
-  return limits.every((limit) => rememberedMs(limit) < neededMs(other))
+  return readableBy(other, limits).every((limit) => rememberedMs(limit) < neededMs(other))
 }
 
 /** The limit for which use matters for the longest time. */

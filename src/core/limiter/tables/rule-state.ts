@@ -207,12 +207,19 @@ export class RuleState {
    * has got other limits since then, the `undo` does not bring back the former ones. Its answer is
    * ignored.
    */
-  adjust(action: Adjustment, key: KeyHash, cost: number, nowMs: number, ageMs?: number): Decision {
+  adjust(
+    action: Adjustment,
+    key: KeyHash,
+    cost: number,
+    nowMs: number,
+    ageMs?: number,
+    isSettlement?: boolean,
+  ): Decision {
     const isLate = action === 'undo' && ageMs === undefined && !this.isDeciding(key)
     const store = (isLate ? this.tables?.storeOf(key) : undefined) ?? this.claim(key, nowMs)
     const others = this.tables?.otherRows(store, key) ?? []
     if (this.isLocalMode) this.#trackUnacknowledged(key, action === 'penalise' ? cost : 0, 1, nowMs)
-    return adjust(store, others, action, key, cost, nowMs, ageMs)
+    return adjust(store, others, action, key, cost, nowMs, ageMs, isSettlement)
   }
 
   /**

@@ -1,0 +1,45 @@
+import { isHistory } from './algorithms/history.ts'
+import type { Limit } from './algorithms/limit-algorithm.ts'
+import type { Adjustment } from './check.ts'
+
+/**
+ * A job holds a permit of a `concurrency` limit while it runs, and uses up the tokens of other
+ * limits. If a key has both kinds, each adjustment must say which of them it changes:
+ *
+ * | adjustment                     | permits  | tokens of other limits |
+ * | ------------------------------ | -------- | ---------------------- |
+ * | refund, undo of a settlement   | returned | stay                   |
+ * | penalty                        | stay     | taken                  |
+ * | undo of a refused check, reset | returned | returned               |
+ *
+ * Each limit has counts of its own, so replicas derive the same levels.
+ */
+
+export function countsPermits({ policy }: Limit): boolean {
+  return policy.algorithm?.type === 'concurrency'
+}
+
+/** Whether there are limits of both kinds. A history is no limit: it only records. */
+export function hasPermitsAndTokens(limits: readonly Limit[]): boolean {
+  return (
+    limits.some((limit) => countsPermits(limit) && !isHistory(limit)) &&
+    limits.some((limit) => !countsPermits(limit) && !isHistory(limit))
+  )
+}
+
+export function returnsOnlyPermits(
+  limits: readonly Limit[],
+  action: Adjustment,
+  isSettlement = false,
+): boolean {
+  return (action === 'refund' || (action === 'undo' && isSettlement)) && hasPermitsAndTokens(limits)
+}
+
+/**
+ * Those of `limits` whose counts say what `reader` has to count. Returned permits are missing in
+ * the counts of one kind and present in those of the other, so a limit reads only its own kind.
+ */
+export function readableBy(reader: Limit, limits: readonly Limit[]): readonly Limit[] {
+  if (!hasPermitsAndTokens(limits)) return limits
+  return limits.filter((limit) => countsPermits(limit) === countsPermits(reader))
+}
