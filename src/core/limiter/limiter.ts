@@ -10,7 +10,7 @@ import type { LevelsBlock } from '../../../crdt/levels.ts'
 import type { Actor } from '../../../crdt/node-id.ts'
 import type { Rejection } from './check.ts'
 import { unknownRuleRejection } from './check-validation.ts'
-import { SLOTS_RULE } from './modifiers/slots.ts'
+import { derivedKeys, SLOTS_RULE } from './modifiers/slot-record.ts'
 import type { LimitPolicy, Rule } from './policy.ts'
 import { ActorTable } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
@@ -292,7 +292,11 @@ export class Limiter {
     for (const key of keys) {
       const store = this.rule(key.rule)?.store
       if (store !== undefined) writer.addRecentRows(store, key, by)
-      if (slots !== undefined) writer.addRecentRows(slots, key, by)
+      if (slots === undefined || slots.table.find(key.hashHi, key.hashLo) === NO_ROW) continue
+      writer.addRecentRows(slots, key, by)
+      for (const { hi, lo } of derivedKeys({ hi: key.hashHi, lo: key.hashLo })) {
+        writer.addRecentRows(slots, { rule: key.rule, hashHi: hi, hashLo: lo }, by)
+      }
     }
     return writer.finish()[0] ?? NO_COUNTS
   }

@@ -1,5 +1,5 @@
 import type { KeyHash } from './key-hash.ts'
-import { SLOTS_RULE } from './modifiers/slots.ts'
+import { SLOTS_RULE } from './modifiers/slot-record.ts'
 import type { Rule } from './policy.ts'
 
 /**

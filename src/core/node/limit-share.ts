@@ -15,6 +15,7 @@ import type { KeyHash } from '../limiter/key-hash.ts'
 import type { LocalModePeers } from '../limiter/local-mode.ts'
 import { adjustLowered } from '../limiter/modifiers/lowered-limits.ts'
 import { decideWithModifiers, type Modifiers } from '../limiter/modifiers/modifiers.ts'
+import { endSlots } from '../limiter/modifiers/slots.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 
 /** The part of a rule's limits that this node may admit for a key. */
@@ -92,6 +93,7 @@ export function adjustWithShare(
   nowMs: number,
   modifiers?: Modifiers,
 ): Decision {
+  if (action === 'reset' && modifiers?.slots !== undefined) endSlots(modifiers.slots, key, nowMs)
   const decision = adjustLowered(state, action, key, request, modifiers?.percent ?? 100, nowMs)
   const isLost = decision.type === 'refused' && decision.reason === 'overloaded'
   // A check with cost 0 would give the key the limits of this adjustment.

@@ -1,8 +1,11 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Answer } from '../../../src/core/limiter/check.ts'
+import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { withInternalRules } from '../../../src/core/limiter/settlement.ts'
+import { OWN_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'
+import type { KeyStore } from '../../../src/core/limiter/store/key-store.ts'
+import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
 import { VirtualCluster } from '../../support/virtual-cluster.ts'
 
 const PER_20_MS: LimitPolicy = { rate: { count: 50, periodMs: 1_000 }, burst: 1 }
@@ -147,4 +150,158 @@ test.for([
 test.for([-1, 0.5, 60_001, Number.NaN])('a wait of %d ms is rejected', (maxWaitMs) => {
   const { cluster, owner } = clusterWith(PER_20_MS)
   expect(() => cluster.check(owner, { key: 'ann', maxWaitMs })).toThrow(/maxWaitMs .* 0 to 60000/)
+})
+
+const perSecond = (count: number, burst = count): LimitPolicy => {
+  return { rate: { count, periodMs: 1_000 }, burst }
+}
+
+/** A key with 50 slots at 1/s. `asked` is the only node, or one that does not own the key. */
+function queueOf50(nodes: number, limit = perSecond(1), percent = 100) {
+  const rulesWith = (one: LimitPolicy) => withInternalRules([{ name: 'demo', limits: [one] }])
+  const cluster = new VirtualCluster({ nodes, rules: rulesWith(limit) })
+  cluster.settle()
+  const [owner, asked] = [cluster.ids[0] as NodeId, cluster.ids.at(-1) as NodeId]
+  const key = cluster.keyOwnedBy(owner)
+  const check = (more: Partial<CheckRequest> = {}) => cluster.check(asked, { key, ...more })
+  const queue = {
+    cluster,
+    owner,
+    check,
+    /** Returns the delay of the last slot. */
+    reserve(slots: number, limits?: readonly LimitPolicy[]) {
+      const answers = Array.from({ length: slots }, () => check({ maxWaitMs: 60_000, limits }))
+      return answers.at(-1)?.delayMs ?? 0
+    },
+    reload(next: LimitPolicy) {
+      for (const id of cluster.ids) cluster.node(id).changeRules(rulesWith(next), cluster.nowMs)
+    },
+    adapt(next: number) {
+      const adaptations = new Map([['demo', { percent: next }]])
+      for (const id of cluster.ids) cluster.node(id).modifiers.adapt(adaptations)
+    },
+    reset: (limits?: readonly LimitPolicy[]) => cluster.adjust(asked, 'reset', { key, limits }),
+    /** Takes two seconds. */
+    endOwner(how: 'dies' | 'leaves') {
+      cluster.advance(500)
+      if (how === 'leaves') cluster.node(owner).leave(cluster.nowMs)
+      cluster.advance(100)
+      cluster.kill(owner)
+      cluster.advance(1_400)
+    },
+  }
+  queue.adapt(percent)
+  queue.reserve(Math.floor((limit.burst * percent) / 100) + 50)
+  return queue
+}
+
+type Queue = ReturnType<typeof queueOf50>
+
+/** What ends the queue, and the limits that checks contain afterwards. */
+const ENDS: readonly (readonly [string, (queue: Queue) => unknown, LimitPolicy[]?])[] = [
+  ['the rate of the rule is raised', (queue) => queue.reload(perSecond(1_000))],
+  ['the burst of the rule is raised', (queue) => queue.reload(perSecond(1, 100))],
+  ['the key gets higher limits', () => undefined, [perSecond(1_000)]],
+  ['the key is reset', (queue) => queue.reset()],
+  ['the key is reset under other limits', (queue) => queue.reset([perSecond(1, 2)])],
+]
+
+describe.for(ENDS)('when %s', ([, end, limits]) => {
+  test.for([1, 3])('checks are admitted at once and later, with %i nodes', (nodes) => {
+    const queue = queueOf50(nodes)
+    queue.cluster.advance(2_000)
+    end(queue)
+    expect(queue.check({ limits }).allowed).toBe(true)
+    queue.cluster.advance(5_000)
+    expect(queue.check({ limits }).allowed).toBe(true)
+  })
+
+  test.for(['dies', 'leaves'] as const)('checks are admitted after the owner %s', (how) => {
+    const queue = queueOf50(3)
+    end(queue)
+    queue.endOwner(how)
+    queue.cluster.advance(4_000)
+    expect(queue.check({ limits }).allowed).toBe(true)
+  })
+
+  test('checks are admitted by an owner that has just taken over', () => {
+    const queue = queueOf50(3)
+    queue.endOwner('dies')
+    end(queue)
+    expect(queue.check({ limits }).allowed).toBe(true)
+  })
+})
+
+test.for([1, 3])('the end of an adaptation ends the queue, with %i nodes', (nodes) => {
+  const queue = queueOf50(nodes, perSecond(100), 1)
+  queue.adapt(100)
+  expect(queue.check().allowed).toBe(true)
+})
+
+test.for(['dies', 'leaves'] as const)('an adaptation ends after the owner %s', (how) => {
+  const queue = queueOf50(3, perSecond(100), 1)
+  queue.endOwner(how)
+  queue.adapt(100)
+  expect(queue.check().allowed).toBe(true)
+})
+
+test('slots from before an adaptation still wait after it', () => {
+  const queue = queueOf50(1)
+  queue.adapt(20)
+  expect(queue.reserve(1)).toBe(51_000)
+  queue.adapt(100)
+  expect(queue.reserve(1) / 1_000).toBeCloseTo(52, 1)
+})
+
+test('at twice the rate, the slots take half the time, also for the next owner', () => {
+  const queue = queueOf50(3)
+  queue.reload(perSecond(2, 1))
+  expect(queue.reserve(10) / 1_000).toBeCloseTo(30, 0)
+  queue.endOwner('dies')
+  expect(queue.reserve(1) / 1_000).toBeCloseTo(28.5, 0)
+})
+
+test.for([0, 115_000])('the next owner knows the slots since a reset at %i ms', (afterMs) => {
+  const queue = queueOf50(3)
+  // The second time, the slots are recorded in one slice, and the reset in the next.
+  const sliceMs = 120_000
+  if (afterMs > 0) {
+    queue.cluster.advance((afterMs - (queue.cluster.nowMs % sliceMs) + sliceMs) % sliceMs)
+    queue.reserve(30)
+    queue.cluster.advance(6_000)
+  }
+  queue.reset()
+  queue.reserve(11)
+  queue.endOwner('dies')
+  expect(queue.reserve(1) / 1_000).toBeCloseTo(9, 0)
+})
+
+test.for([
+  ['fast', { rate: { count: 1, periodMs: 2_000 }, burst: 1 }],
+  ['slow', { rate: { count: 1, periodMs: 4_000 }, burst: 10 }],
+] as const)('a lower limit with a %s bucket waits for all slots', ([, lower]) => {
+  for (const nodes of [1, 3]) {
+    const queue = queueOf50(nodes, perSecond(1, 10))
+    queue.reload(lower)
+    expect(queue.check().retryAfterMs).toBeGreaterThan(50_000)
+  }
+})
+
+test('a question with higher limits does not end the queue', () => {
+  const queue = queueOf50(1)
+  expect(queue.check({ cost: 0, limits: [perSecond(1_000)] }).remaining).toBeGreaterThan(900)
+  expect(queue.reserve(1)).toBe(51_000)
+})
+
+test('the slots of release 0.3.0, of which only the time is known, last until a reset', () => {
+  const { cluster, owner } = clusterWith(perSecond(1))
+  const { limiter } = cluster.node(owner)
+  const { hi, lo } = (limiter.rule('demo') as RuleState).hash('ann')
+  const slots = limiter.slots as KeyStore
+  const actor = OWN_ACTORS[3] as number
+  const row = slots.ensureKey(hi, lo, actor, cluster.nowMs)
+  slots.raiseCount(row, 0, Math.floor(cluster.nowMs / 120_000), (cluster.nowMs % 120_000) + 50_000)
+  expect(cluster.check(owner, { key: 'ann' }).retryAfterMs).toBe(51_000)
+  cluster.adjust(owner, 'reset', { key: 'ann' })
+  expect(cluster.check(owner, { key: 'ann' }).allowed).toBe(true)
 })

@@ -7,7 +7,7 @@ import { NO_ROW, PARTITION_MULTIPLIED } from '../store/key-table.ts'
 import { decideFromNowOn } from '../store/limit-change.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import { loweredStore } from './lowered-limits.ts'
-import { addMissingSlots, reserveSlot, tooLate, UNSURE_RETRY_MS } from './slots.ts'
+import { applySlots, reserveSlot, tooLate, UNSURE_RETRY_MS } from './slots.ts'
 
 /**
  * What changes the decision of a check besides its cost and its limits: an adaptive limit that is
@@ -51,7 +51,10 @@ export function decideWithModifiers(
       full.clearPartitionMultiplier(row, nowMs)
     }
   }
-  if (slots !== undefined) addMissingSlots(full, slots, key, isFromCounts, nowMs)
+  if (slots !== undefined) {
+    const limit = loweredStore(full, percent, false).limits[0] as Limit
+    applySlots(full, slots, key, { limit, isFromCounts, isQuestion: cost === 0 }, nowMs)
+  }
   const store = loweredStore(full, percent, isLowPriority)
   if (maxWaitMs === undefined || cost === 0) return decide(store, key, cost, partitionLimit, nowMs)
   const turn = state.isShaping ? decide(store, key, 0, partitionLimit, nowMs) : undefined

@@ -1,14 +1,14 @@
-import { COUNT_MAX, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { MAX_WAIT_MS } from '../check.ts'
 import type { Allowed, Decision, Refused } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
 import { penalise } from '../penalty.ts'
-import type { Rule } from '../policy.ts'
-import { OWN_ACTORS, SELF } from '../store/actor-table.ts'
+import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
 import { decideFromNowOn } from '../store/limit-change.ts'
+import { ownRow } from './rising-values.ts'
+import { type Pace, rounded, SlotRecord } from './slot-record.ts'
 
 /**
  * A check that may wait takes tokens that the bucket has not refilled yet. Its slot is the time at
@@ -16,37 +16,15 @@ import { decideFromNowOn } from '../store/limit-change.ts'
  * ms.
  *
  * The level is then above the burst, often for longer than counts are kept. A new owner could not
- * derive it from the counts, so the time of a key's last slot is replicated, too.
+ * derive it from the counts, so the slots are replicated, too: see `slot-record.ts`.
+ *
+ * Under the same or a lower limit, the bucket has no room until the last slot. Under a higher one,
+ * only the tokens of the slots count: 50 slots at 1/s take 25 s at 2/s, and fit into the burst of
+ * 1000/s.
  */
 
 /** When to ask again for a slot that no node can reserve at the moment. */
 export const UNSURE_RETRY_MS = 100
-
-/** So long that the time of a slot is kept for longer than a check can wait. */
-const SLICE_MS = 120_000
-
-/**
- * An internal rule that replicates the time of each key's last slot. It limits nothing: its "count"
- * is that time, in milliseconds since the start of the slice. Counts merge by their maximum, so the
- * latest slot wins.
- */
-export const SLOTS_RULE: Rule = {
-  name: '~slots',
-  limits: [
-    {
-      rate: { count: COUNT_MAX, periodMs: SLICE_MS },
-      burst: COUNT_MAX,
-      algorithm: { type: 'fixed-window', opens: 'aligned' },
-    },
-  ],
-  isInternal: true,
-}
-
-/**
- * The actor under which a node repeats slots that other nodes have reserved. `SELF` has only the
- * slots that this node's own bucket contains, which `addMissingSlots` relies on.
- */
-const REPEATER = OWN_ACTORS[1] as number
 
 /**
  * A bucket is fast if it refills within this time. Its counts may expire while checks still wait.
@@ -54,48 +32,80 @@ const REPEATER = OWN_ACTORS[1] as number
  */
 const FAST_REFILL_MS_MAX = MAX_WAIT_MS / 2
 
-/** The time of the last slot of a key, by all actors or by one. 0 if there is none. */
-function lastSlotMs(slots: KeyStore, { hi, lo }: KeyHash, nowMs: number, actor?: number): number {
-  const counters = slots.counters[0] as SlicedCounters
-  const current = sliceAt(counters.slicing, nowMs)
-  let lastMs = 0
-  for (let row = slots.table.find(hi, lo); row !== NO_ROW; row = slots.table.next(row)) {
-    if (actor !== undefined && slots.table.actor(row) !== actor) continue
-    // Includes the next slice, because the clock of the writer may be ahead.
-    for (let slice = current - 1; slice <= current + 1; slice++) {
-      const count = counters.count(row, slice)
-      if (count > 0) lastMs = Math.max(lastMs, slice * SLICE_MS + count)
-    }
-  }
-  return lastMs
+export interface SlotUpdate {
+  /** The present limit. It may be a lowered one. */
+  readonly limit: Limit
+  /** The level has just been derived from the counts, so even this node's own slots may be missing. */
+  readonly isFromCounts: boolean
+  /** A check with cost 0. The next check may have the former limit again, so the record keeps it. */
+  readonly isQuestion: boolean
 }
 
 /**
- * Adds slots that the bucket does not contain, for example those of a former owner. It raises the
- * level so that the next token is refilled only after the last slot. A slot is added only once,
- * because later refunds may shorten the queue.
- *
- * `isFromCounts`: the level has just been derived from the counts, so in a fast bucket even this
- * node's own slots may be missing.
+ * Makes the bucket agree with the record: adds slots that it does not contain, for example those of
+ * a former owner, and removes what a higher limit or a reset elsewhere has ended. Each change is
+ * applied only once, because later refunds may shorten the queue.
  */
-export function addMissingSlots(
+export function applySlots(
   store: KeyStore,
   slots: KeyStore,
   key: KeyHash,
-  isFromCounts: boolean,
+  { limit, isFromCounts, isQuestion }: SlotUpdate,
   nowMs: number,
 ): void {
-  const lastMs = lastSlotMs(slots, key, nowMs)
-  const isNew = lastMs > lastSlotMs(slots, key, nowMs, SELF)
-  const { capacityUnits, drainPerMs } = store.limits[0] as Limit
-  const isFast = capacityUnits / drainPerMs <= FAST_REFILL_MS_MAX
-  if (!(isFast ? isNew || isFromCounts : isNew && lastMs > nowMs)) return
-  const level = capacityUnits + (lastMs - nowMs) * drainPerMs
-  const row = level > 0 ? store.ensureKey(key.hi, key.lo, SELF, nowMs) : NO_ROW
+  const record = new SlotRecord(slots, key, nowMs)
+  const { lastMs, ownLastMs } = record
+  const present = paceOf(limit)
+  const granted = record.pace ?? present
+  const isHigher = present.intervalMs < granted.intervalMs || present.burst > granted.burst
+  const isRaised = isHigher && record.canShorten
+  const mayLackSlots = isFromCounts || lastMs !== ownLastMs
+  if (!mayLackSlots && !isRaised) return
+  const unitsMax = unitsUntil(limit, Math.max(lastMs, ownLastMs), nowMs)
+  const row = unitsMax > 0 ? store.ensureKey(key.hi, key.lo, SELF, nowMs) : NO_ROW
   if (row === NO_ROW) return
   decideFromNowOn(store, row, nowMs)
-  if (level > store.level(row, 0, nowMs)) store.setLevel(row, 0, level, nowMs)
-  writeSlot(slots, key, SELF, lastMs, nowMs)
+
+  const tokens = Math.max(0, granted.burst + (lastMs - nowMs) / granted.intervalMs)
+  const byTokens = Math.round(tokens * limit.tokenUnits * store.partitionMultiplier(row))
+  const byTime = unitsUntil(limit, lastMs, nowMs)
+  const units = isRaised ? Math.min(byTokens, byTime) : byTime
+  const level = store.level(row, 0, nowMs)
+  if (level < units && mayLackSlots) store.setLevel(row, 0, units, nowMs)
+  else if (units < unitsMax && !isFromCounts) {
+    // What the level has above `unitsMax` is not from slots, but from a penalty, for example.
+    const left = Math.max(
+      units + Math.max(0, level - unitsMax),
+      store.replicatedLevel(row, 0, nowMs),
+    )
+    store.setLevel(row, 0, Math.min(level, left), nowMs)
+  }
+  if (!isRaised || isQuestion) record.write(lastMs, granted)
+  else record.write(Math.min(lastMs, slotAt(limit, units, nowMs)), present)
+}
+
+/** Called for a reset: no slot that was granted until now keeps a check waiting. */
+export function endSlots(slots: KeyStore, key: KeyHash, nowMs: number): void {
+  const record = new SlotRecord(slots, key, nowMs)
+  if (record.lastMs > 0) record.write(0)
+}
+
+/** The level of a bucket whose last slot is at `slotMs`. 0 if its counts say enough. */
+function unitsUntil({ capacityUnits, drainPerMs }: Limit, slotMs: number, nowMs: number): number {
+  const isFast = capacityUnits / drainPerMs <= FAST_REFILL_MS_MAX
+  return isFast || slotMs > nowMs ? Math.max(0, capacityUnits + (slotMs - nowMs) * drainPerMs) : 0
+}
+
+/** The time of the last slot in a bucket with this level. */
+function slotAt({ capacityUnits, drainPerMs }: Limit, level: number, nowMs: number): number {
+  return nowMs + Math.floor((level - capacityUnits) / drainPerMs)
+}
+
+function paceOf({ tokenUnits, drainPerMs, capacityUnits }: Limit): Pace {
+  return {
+    intervalMs: rounded(tokenUnits / drainPerMs),
+    burst: rounded(capacityUnits / tokenUnits),
+  }
 }
 
 /**
@@ -110,43 +120,28 @@ export function reserveSlot(
   nowMs: number,
 ): Decision {
   if (ownRow(slots, key, SELF, nowMs) === NO_ROW) return refusal
-  const { capacityUnits, drainPerMs, tokenUnits } = store.limits[0] as Limit
+  const limit = store.limits[0] as Limit
   const row = store.table.find(key.hi, key.lo)
-  const units = store.partitionMultiplier(row) * cost * tokenUnits
+  const units = store.partitionMultiplier(row) * cost * limit.tokenUnits
   const level = store.level(row, 0, nowMs) + units
   penalise(store, key, cost, nowMs)
   store.setLevel(row, 0, level, nowMs)
-  writeSlot(slots, key, SELF, nowMs + Math.floor((level - capacityUnits) / drainPerMs), nowMs)
+  const record = new SlotRecord(slots, key, nowMs)
+  const pace = paceWith(record, cost, paceOf(limit), nowMs)
+  record.write(Math.max(record.lastMs, slotAt(limit, level, nowMs)), pace)
   const resetMs = store.timeToFreeMs(row, 0, level, nowMs)
   return { type: 'allowed', limit: 0, remaining: 0, resetMs, delayMs: refusal.retryAfterMs }
 }
 
 /**
- * Called at the node whose client got a slot. It gossips the time of the slot as well, because the
- * owner may die before it has done so.
+ * The pace of a queue with `cost` more tokens. If slots of a higher limit still wait, the interval
+ * is the average, so that the record still says how many tokens wait.
  */
-export function repeatLastSlot(slots: KeyStore, key: KeyHash, nowMs: number): void {
-  const lastMs = lastSlotMs(slots, key, nowMs)
-  if (lastMs > nowMs) writeSlot(slots, key, REPEATER, lastMs, nowMs)
-}
-
-function writeSlot(
-  slots: KeyStore,
-  key: KeyHash,
-  actor: number,
-  slotMs: number,
-  nowMs: number,
-): void {
-  const row = ownRow(slots, key, actor, nowMs)
-  if (row === NO_ROW) return
-  const slice = Math.floor(nowMs / SLICE_MS)
-  const isLater = slots.raiseCount(row, 0, slice, slotMs - slice * SLICE_MS) > 0
-  if (isLater) slots.markDirty(slots.table.find(key.hi, key.lo))
-}
-
-function ownRow(slots: KeyStore, { hi, lo }: KeyHash, actor: number, nowMs: number): number {
-  const key = slots.ensureKey(hi, lo, actor, nowMs)
-  return key === NO_ROW ? NO_ROW : slots.ensureActorRow(key, actor, nowMs)
+function paceWith({ lastMs, pace }: SlotRecord, cost: number, present: Pace, nowMs: number): Pace {
+  const waitMs = lastMs - nowMs
+  if (pace === undefined || waitMs <= 0) return present
+  const intervalMs = (waitMs + cost * present.intervalMs) / (waitMs / pace.intervalMs + cost)
+  return { intervalMs, burst: Math.max(pace.burst, present.burst) }
 }
 
 /** The refusal of a check whose turn in a leaky bucket comes later than it may wait. */
