@@ -8,7 +8,8 @@ import { Openings } from '../../src/protocols/server/openings.ts'
 import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
 import { Checks } from '../../src/runtime/checks/checks.ts'
-import { ReservationIds } from '../../src/runtime/checks/reservations.ts'
+import { ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
+import { ClusterQueries } from '../../src/runtime/cluster/cluster-queries.ts'
 import { JoinProblems } from '../../src/runtime/cluster/join-problems.ts'
 import { createCoreNode } from '../../src/runtime/create-core.ts'
 import { Driver, type DriverDependencies } from '../../src/runtime/driver.ts'
@@ -101,6 +102,7 @@ serveJobs(async ({ port, limit, autoPipelining }: RedisRouteJob): Promise<string
     {
       checks: new Checks({
         driver,
+        queries: new ClusterQueries(core.replica, undefined),
         metrics,
         reservationIds: new ReservationIds(new Uint8Array(32)),
       }),

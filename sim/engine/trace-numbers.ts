@@ -55,6 +55,7 @@ const ANSWER_NUMBERS: Readonly<Record<Reason | RejectionCode, number>> = {
   limits_not_accepted: 410,
   invalid_limits: 411,
   invalid_wait: 412,
+  invalid_steps: 413,
 }
 
 const FAULT_NUMBERS: Readonly<Record<FaultAction['type'], number>> = {

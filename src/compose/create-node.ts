@@ -8,7 +8,7 @@ import { openProtocols } from '../protocols/open-protocols.ts'
 import { Credentials } from '../protocols/server/auth/credentials.ts'
 import { Shedding } from '../protocols/server/overload/shedding.ts'
 import { Checks } from '../runtime/checks/checks.ts'
-import { ReservationIds } from '../runtime/checks/reservations.ts'
+import { ReservationIds } from '../runtime/checks/reservation-ids.ts'
 import { deriveHashKey } from '../runtime/cluster/cluster-secret.ts'
 import { LoneNodeWarning } from '../runtime/cluster/lone-node.ts'
 import { openNetwork } from '../runtime/cluster/open-network.ts'
@@ -101,6 +101,7 @@ async function composeNode(
   const shedding = new Shedding(metrics.rejectedRequests, options.tenantKey)
   const checks = new Checks({
     driver,
+    queries: runtime.queries,
     reservationIds: new ReservationIds(clusterSecret),
     metrics,
     tracing,
@@ -115,6 +116,7 @@ async function composeNode(
 
   const close = async () => {
     listeners.drain()
+    checks.endWaiting()
     driver.leave()
     await listeners.close()
     driver.stop()

@@ -13,7 +13,7 @@ import type {
   Rejection,
 } from '../core/limiter/check.ts'
 import type { Node, PendingAnswer } from '../core/node/node.ts'
-import type { LimiterBackend } from '../rules/evaluation/multi-rule-check.ts'
+import type { LimiterBackend } from '../rules/evaluation/backend.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../telemetry/tracing/tracing.ts'

@@ -16,7 +16,7 @@ import { decodeMessage, encodeMessage } from '../../cluster/wire/message-codec.t
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { createRuleHasher, hashHex } from '../../src/core/limiter/key-hash.ts'
-import { type Reservation, ReservationIds } from '../../src/runtime/checks/reservations.ts'
+import { type Reservation, ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
 import { limiterOf, NOW_MS, stateOf } from '../support/limiters.ts'
 import { policyOf, ruleOf } from '../support/policies.ts'
 
@@ -72,7 +72,7 @@ export { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../cluster/wire/pr
 export type { Counts, DigestBlock } from '../../crdt/counts.ts'
 export type { NodeId } from '../../crdt/node-id.ts'
 export { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
-export type { Reservation } from '../../src/runtime/checks/reservations.ts'
+export type { Reservation } from '../../src/runtime/checks/reservation-ids.ts'
 
 /** The frame of a message in hexadecimal digits, for peers with this protocol version. */
 export function frameOf(message: Message, version: number, sender?: NodeId): string {

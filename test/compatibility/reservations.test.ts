@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { type Reservation, readReservation } from './frozen.ts'
+import type { Reservation } from '../../src/runtime/checks/reservation-ids.ts'
+import { readReservation } from './frozen.ts'
 import { RELEASES, releasesSince, samplesOf } from './samples.ts'
 import { SECOND_MS } from './scenario.ts'
 

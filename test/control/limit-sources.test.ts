@@ -227,7 +227,7 @@ describe.each(Object.entries(PROTOCOLS))('%s, with the limit of', (_, protocol) 
       const topKeys = new TopKeys(() => 0)
       const node = await start(source, protocol, {
         observe: (answer, { key = '' }, cost = 1) =>
-          topKeys.add(answer.matched?.key ?? key, cost, answer),
+          topKeys.add(answer.matched?.key ?? key, Number(cost), answer),
       })
       const { question } = await questionFor(source, protocol, node)
       await protocol.ask(node, question, 3)

@@ -10,7 +10,8 @@ import { incarnationAt } from '../../crdt/node-id.ts'
 import { Node } from '../../src/core/node/node.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
 import { Checks } from '../../src/runtime/checks/checks.ts'
-import { ReservationIds } from '../../src/runtime/checks/reservations.ts'
+import { ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
+import { ClusterQueries } from '../../src/runtime/cluster/cluster-queries.ts'
 import { Driver } from '../../src/runtime/driver.ts'
 import { createWallClock } from '../../src/runtime/timing/clock.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
@@ -61,7 +62,12 @@ function withSilentPeer() {
 test('a rule that only other nodes may have is not called unknown', () => {
   const { driver, metrics, receive } = withSilentPeer()
   const reservationIds = new ReservationIds(Buffer.from('secret'))
-  const checks = new Checks({ driver, metrics, reservationIds })
+  const checks = new Checks({
+    driver,
+    queries: new ClusterQueries(driver.core.replica, undefined),
+    metrics,
+    reservationIds,
+  })
   const check = { rule: 'new', key: 'a' }
   expect(checks.check(check)).toMatchObject({ code: 'unknown_rule' })
   receive({ type: 'settings', ...DESCRIPTION, rules: 'changed' })

@@ -12,7 +12,7 @@ import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import type { CheckObserver } from '../../src/rules/evaluation/check-observer.ts'
 import type { RuleBook } from '../../src/rules/rule-book.ts'
 import { Checks } from '../../src/runtime/checks/checks.ts'
-import { ReservationIds } from '../../src/runtime/checks/reservations.ts'
+import { ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
 import type { ClusterAdmin } from '../../src/runtime/cluster/cluster-admin.ts'
 import type { ClusterQueries } from '../../src/runtime/cluster/cluster-queries.ts'
 import type { Driver } from '../../src/runtime/driver.ts'
@@ -91,6 +91,7 @@ export class MemoryNode {
     this.shedding = new Shedding(metrics.rejectedRequests, dependencies.tenantKey)
     this.checks = new Checks({
       driver,
+      queries,
       reservationIds: new ReservationIds(new Uint8Array(32)),
       metrics,
       shedding: this.shedding,

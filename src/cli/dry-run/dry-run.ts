@@ -1,7 +1,6 @@
 import type { Node, PendingAnswer } from '../../core/node/node.ts'
 import { BLOCKED } from '../../rules/definition.ts'
-import type { RuleCheckResult } from '../../rules/evaluation/multi-rule-check.ts'
-import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
+import type { RuleCheck, RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
 import type { Matched } from '../../rules/find-limits.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { renderLimits } from '../../rules/render-limit.ts'
@@ -69,7 +68,7 @@ export class DryRun {
    */
   checkRequest(facts: RequestFacts, nowMs: number): DryRunResult {
     this.#advance(nowMs)
-    return toDryRunResult(this.#checks.checkRequest(facts, undefined))
+    return toDryRunResult(this.#checks.check({ facts }))
   }
 
   /** Checks a rule and key. Returns undefined if the rule does not exist. */

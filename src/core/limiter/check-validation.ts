@@ -13,14 +13,19 @@ import {
  * is valid.
  */
 export function validateCheck(request: CheckRequest, costMax: number): Rejection | undefined {
-  const { maxWaitMs } = request
-  if (maxWaitMs !== undefined && !isWholeNumber(maxWaitMs, MAX_WAIT_MS)) {
-    const detail = `maxWaitMs ${costText(maxWaitMs)} must be a whole number from 0 to ${MAX_WAIT_MS}`
-    return createRejection('invalid_wait', detail)
+  if (request.maxWaitMs !== undefined) {
+    const rejection = validateWait(request.maxWaitMs)
+    if (rejection !== undefined) return rejection
   }
   return isWholeNumber(request.cost, costMax)
     ? validateKey(request)
     : costRejection(request, costMax)
+}
+
+export function validateWait(maxWaitMs: number | undefined): Rejection | undefined {
+  if (maxWaitMs === undefined || isWholeNumber(maxWaitMs, MAX_WAIT_MS)) return undefined
+  const detail = `maxWaitMs ${costText(maxWaitMs)} must be a whole number from 0 to ${MAX_WAIT_MS}`
+  return createRejection('invalid_wait', detail)
 }
 
 /**

@@ -133,6 +133,7 @@ export type RejectionCode =
   | 'invalid_cost'
   | 'invalid_key'
   | 'invalid_wait'
+  | 'invalid_steps'
   | 'limits_not_accepted'
   | 'invalid_limits'
   | 'too_many_limits'

@@ -90,7 +90,7 @@ type ExplainableNode = Pick<RunningNode, 'book' | 'cluster' | 'inspect'>
 /** `asked`: the key of a check that named its rule, or the facts of a request without a rule. */
 export function explain(
   node: ExplainableNode,
-  asked: { readonly key: string } | { readonly facts: RequestFacts },
+  asked: { readonly key: string } | { readonly facts: RequestFacts } | { readonly all: unknown },
   answer: RuleAnswer,
 ): Explanation {
   const each = answer.each ?? (answer.reason === 'no_rule' && answer.rule === '' ? [] : [answer])

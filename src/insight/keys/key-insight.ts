@@ -1,6 +1,10 @@
 import type { Logger } from 'pino'
 import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
-import type { CheckObserver, ObservedCheck } from '../../rules/evaluation/check-observer.ts'
+import type {
+  CheckObserver,
+  ObservedCheck,
+  ObservedCosts,
+} from '../../rules/evaluation/check-observer.ts'
 import { OTHER_DECISIONS, type RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
@@ -107,17 +111,20 @@ export class KeyInsight implements CheckObserver {
     this.search = new KeySearch({ ...ofRefusals, showsKeys })
   }
 
-  observe(answer: RuleAnswer, check: ObservedCheck, cost: number | undefined): void {
+  observe(answer: RuleAnswer, check: ObservedCheck, costs: ObservedCosts): void {
     const { compare: other } = check
     // A program without types can pass any value. Without this, each would count as a refusal.
     if (other !== undefined && OTHER_DECISIONS.includes(other)) {
       this.nodeComparison.add(answer.matched?.key ?? check.key ?? '', answer, other)
     }
-    if (answer.each === undefined) this.#count(answer, check, cost)
-    for (const one of answer.each ?? []) {
+    if (answer.each === undefined) {
+      this.#count(answer, check, typeof costs === 'object' ? costs[0] : costs)
+      return
+    }
+    for (const [at, one] of answer.each.entries()) {
       // If another rule has refused the request, this one has given its tokens back.
       const isUndone = one.allowed && one.reason !== 'shadow' && !answer.allowed
-      if (!isUndone) this.#count(one, check, cost)
+      if (!isUndone) this.#count(one, check, typeof costs === 'object' ? costs[at] : costs)
     }
   }
 

@@ -1,10 +1,9 @@
 import type { Rejection } from '../../core/limiter/check.ts'
 import type { MetadataValue } from '../../rules/envoy/descriptor-tree.ts'
-import type { LimiterBackend } from '../../rules/evaluation/multi-rule-check.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
+import type { CallVerdict } from '../../runtime/checks/checks.ts'
 import type { EnvoyMetrics } from '../../telemetry/metrics/envoy-metrics.ts'
 import type { DescriptorCheck } from './descriptor-check.ts'
-import type { LimitStatus } from './response.ts'
 
 /** The answer of the node. Undefined if no limit applies. */
 export type DescriptorDecision = RuleAnswer | Rejection | undefined
@@ -14,7 +13,7 @@ export function countHits(
   metrics: EnvoyMetrics,
   domain: string,
   checks: readonly DescriptorCheck[],
-  decisions: readonly DescriptorDecision[],
+  { results: decisions, isUndone }: CallVerdict,
 ): void {
   for (let index = 0; index < checks.length; index++) {
     const { counted, limit: configured, hits, isRefund } = checks[index] as DescriptorCheck
@@ -26,79 +25,12 @@ export function countHits(
     const used = limit - remaining
     // If the node has refused although the hits would fit, for example during a split, the window
     // counts as full, so that the hits appear as over the limit.
-    const before = isAdmitted ? used - hits : Math.max(used, used + hits > limit ? 0 : limit)
+    const before = isAdmitted
+      ? used - (isUndone ? 0 : hits)
+      : Math.max(used, used + hits > limit ? 0 : limit)
     const isShadow = counted.mode === 'shadow'
     metrics.countHits(domain, configured.path, { hits, limit, before, isShadow })
   }
-}
-
-function isAdmission({ allowed, reason }: RuleAnswer): boolean {
-  return allowed && reason !== 'shadow'
-}
-
-/**
- * Counts the hits of descriptors that were over their limit. Envoy can report the cost of a request
- * after it has answered the request, so that cost must count even if it exceeds the limit. Envoy
- * asks without hits before the next request, which is then refused.
- */
-export function chargeExcess(
-  backend: LimiterBackend,
-  checks: readonly DescriptorCheck[],
-  decisions: readonly DescriptorDecision[],
-): void {
-  for (let index = 0; index < checks.length; index++) {
-    const { check, hits, countsExcess } = checks[index] as DescriptorCheck
-    const decision = decisions[index]
-    if (decision?.type !== 'answer' || hits === 0 || !countsExcess) continue
-    for (const one of decision.each ?? [decision]) {
-      // A cached refusal repeats an earlier one, whose hits have already filled the window. For a
-      // configured limit, counting more would change nothing.
-      const isKnown = check !== undefined && one.decidedBy === 'cache'
-      if (isOverLimit(one) && !isKnown) adjust(backend, 'penalise', one, check?.key ?? '', hits)
-    }
-  }
-}
-
-function isOverLimit({ reason, shadowed }: RuleAnswer): boolean {
-  return (shadowed ?? reason) === 'over_limit'
-}
-
-/** Gives back what a refused call has taken. Returns the statuses as they are then. */
-export function undoAdmissions(
-  backend: LimiterBackend,
-  checks: readonly DescriptorCheck[],
-  decisions: readonly DescriptorDecision[],
-  statuses: readonly LimitStatus[],
-  ageMs: number,
-): LimitStatus[] {
-  return statuses.map((status, index) => {
-    const { check, hits, isRefund } = checks[index] as DescriptorCheck
-    const decision = decisions[index]
-    if (decision?.type !== 'answer' || hits === 0 || isRefund) return status
-    if (!isAdmission(decision)) return status
-    const key = check?.key ?? ''
-    for (const one of decision.each ?? [decision]) {
-      if (one.reason === 'under_limit') adjust(backend, 'undo', one, key, hits, ageMs)
-    }
-    const isCounted = status.currentLimit !== undefined
-    return isCounted ? { ...status, limitRemaining: status.limitRemaining + hits } : status
-  })
-}
-
-/** Does not wait for the result: the adjustment is sent before any later check. */
-function adjust(
-  backend: LimiterBackend,
-  action: 'undo' | 'penalise',
-  { rule, matched }: RuleAnswer,
-  key: string,
-  cost: number,
-  ageMs?: number,
-): void {
-  // A plain rule counts under its own name.
-  const { counter, ...counted } = matched ?? { counter: rule, key, limits: undefined }
-  if (counter === undefined) return
-  const { limits } = counted
-  void backend.adjust(action, { rule: counter, key: counted.key, cost, limits, ageMs })
 }
 
 /** Describes the least reliable decision. Undefined if all are exact, unless `isWanted`. */

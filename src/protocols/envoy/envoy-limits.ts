@@ -1,3 +1,4 @@
+import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import {
   type DescriptorLevel,
   type DescriptorUnit,
@@ -11,20 +12,14 @@ import { factsFromDescriptors, type RequestFacts } from '../../rules/matching/re
 import type { Priority } from '../../rules/priority.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import { renderRate } from '../../rules/values/rate.ts'
-import type { CallItem, CallOutcome, Checks } from '../../runtime/checks/checks.ts'
+import type { CallItem, CallVerdict, Checks } from '../../runtime/checks/checks.ts'
 import type { Driver } from '../../runtime/driver.ts'
 import type { Status } from '../../runtime/status/status.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { RequestShedding } from '../server/overload/shedding.ts'
 import { tenantFacts } from '../server/overload/tenant-key.ts'
 import { TENANT_CHECK_TIME } from '../server/resource-limits.ts'
-import {
-  chargeExcess,
-  countHits,
-  type DescriptorDecision,
-  describeDecisions,
-  undoAdmissions,
-} from './decisions.ts'
+import { countHits, describeDecisions } from './decisions.ts'
 import {
   type DescriptorCheck,
   findLimitError,
@@ -105,11 +100,20 @@ export class EnvoyLimits implements RateLimitService {
       this.#metrics.countError()
       return checks
     }
-    const items = checks.map((check) => this.#toItem(check, timeoutMs, priority))
-    const response = this.#checks.checkCall(items, (decisions, elapsedMs) =>
-      this.#conclude(request, checks, decisions, elapsedMs),
+    const startMs = performance.now()
+    const settings = this.#settings
+    const isShadow = settings.SHADOW_MODE || this.#mode === 'shadow'
+    const isAllOrNothing =
+      !isShadow && (settings.STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT ?? checks.some(isOfRulesFile))
+    const isRefused = (refused: readonly boolean[]) =>
+      isExceeded(checks, refused, settings.QUOTA_MODE)
+    const verdict = this.#checks.checkCall(
+      checks.map((check) => this.#toItem(check, timeoutMs, priority)),
+      { undoesAll: isAllOrNothing ? isRefused : undefined, isShadow },
     )
-    return response ?? OVERLOADED
+    if (verdict === undefined) return OVERLOADED
+    const respond = (one: CallVerdict) => this.#respond(request, checks, one, isShadow, startMs)
+    return verdict instanceof Promise ? verdict.then(respond) : respond(verdict)
   }
 
   /**
@@ -175,18 +179,22 @@ export class EnvoyLimits implements RateLimitService {
   }
 
   #toItem(
-    { check, facts, hits, isRefund }: DescriptorCheck,
+    { check, facts, hits, isRefund, countsExcess }: DescriptorCheck,
     timeoutMs: number | undefined,
     priority: Priority,
   ): CallItem {
     if (facts !== undefined) {
       if (isRefund) return { refunds: this.#refundsOf(facts, hits) }
-      return { facts: Object.assign(facts, { timeoutMs, priority }), cost: hits }
+      return {
+        check: { facts: Object.assign(facts, { timeoutMs, priority }), cost: hits },
+        countsExcess: countsExcess ? 'always' : undefined,
+      }
     }
     if (check === undefined) return undefined
     if (isRefund) return { refunds: [check] }
-    const { rule, key, cost, configured } = check
-    return { rule, key, cost, configured, timeoutMs, priority }
+    const { rule, key, configured } = check
+    const cost = Math.min(hits, COUNT_MAX)
+    return { check: { rule, key, cost, configured, timeoutMs, priority }, countsExcess: 'once' }
   }
 
   /** One refund for each rule that counts the descriptor. */
@@ -196,31 +204,25 @@ export class EnvoyLimits implements RateLimitService {
     return matched.map(({ rule, key }) => ({ rule: rule.name, key, cost: hits, descriptor }))
   }
 
-  #conclude(
+  #respond(
     request: RateLimitRequest,
     checks: readonly DescriptorCheck[],
-    decisions: readonly DescriptorDecision[],
-    elapsedMs: number,
-  ): CallOutcome<RateLimitResponse | RateLimitError> {
+    verdict: CallVerdict,
+    isShadow: boolean,
+    startMs: number,
+  ): RateLimitResponse {
     const settings = this.#settings
+    const { results } = verdict
     const nowMs = this.#driver.timeMs()
     const statuses = checks.map((check, index) =>
-      describeLimit(this.#status, check, decisions[index], settings.QUOTA_MODE, nowMs),
+      describeLimit(this.#status, check, results[index], settings.QUOTA_MODE, nowMs),
     )
-    const isShadow = settings.SHADOW_MODE || this.#mode === 'shadow'
-    const isRefused = !isShadow && isExceeded(checks, statuses, settings.QUOTA_MODE)
-    countHits(this.#metrics, request.domain, checks, decisions)
-    this.#metrics.countCall(elapsedMs / SECOND_MS)
-    chargeExcess(this.#driver, checks, decisions)
-    const isUndone =
-      isRefused && (settings.STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT ?? checks.some(isOfRulesFile))
-    const answered = isUndone
-      ? undoAdmissions(this.#driver, checks, decisions, statuses, Math.round(elapsedMs))
-      : statuses
-    const isDescribed = settings.RESPONSE_DYNAMIC_METADATA === 'decision'
-    const decision = describeDecisions(decisions, isDescribed)
-    const call = { request, checks, statuses: answered }
-    return { reply: createResponse(settings, call, isRefused, decision), isShadow, isUndone }
+    const refused = statuses.map(({ code }) => code !== 'OK')
+    const isRefused = !isShadow && isExceeded(checks, refused, settings.QUOTA_MODE)
+    countHits(this.#metrics, request.domain, checks, verdict)
+    this.#metrics.countCall((performance.now() - startMs) / SECOND_MS)
+    const decision = describeDecisions(results, settings.RESPONSE_DYNAMIC_METADATA === 'decision')
+    return createResponse(settings, { request, checks, statuses }, isRefused, decision)
   }
 }
 

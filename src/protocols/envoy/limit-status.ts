@@ -5,6 +5,7 @@ import {
   DESCRIPTOR_UNITS,
   periodMsOf,
 } from '../../rules/envoy/descriptor-tree.ts'
+import { enforcedAnswer } from '../../rules/evaluation/combined-answer.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { Status } from '../../runtime/status/status.ts'
 import type { DescriptorDecision } from './decisions.ts'
@@ -27,11 +28,13 @@ export function describeLimit(
 ): LimitStatus {
   if (decision === undefined) return isUnlimited ? UNLIMITED : UNMATCHED
   if (decision.type === 'rejected') return REJECTED
-  const { allowed, reason, remaining } = decision
+  // A rule in shadow mode does not change the status that other rules give.
+  const answer = decision.each === undefined ? decision : enforcedAnswer(decision.each)
+  const { allowed, reason, remaining } = answer
   const isOver = !allowed || reason === 'shadow'
   const mode = counted?.mode ?? (reason === 'shadow' ? 'shadow' : 'enforce')
   const code = isOver ? codeOf(mode, areAllQuotas) : 'OK'
-  const limit = limitOf(rules, decision, counted, nowMs)
+  const limit = limitOf(rules, answer, counted, nowMs)
   if (limit === undefined) {
     return reason === 'override' || reason === 'under_limit' ? UNLIMITED : { ...UNMATCHED, code }
   }

@@ -52,15 +52,17 @@ export function createResponse(
  */
 export function isExceeded(
   checks: readonly DescriptorCheck[],
-  statuses: readonly LimitStatus[],
+  refused: readonly boolean[],
   areAllQuotas: boolean,
 ): boolean {
-  if (statuses.some(({ code }) => code === 'OVER_LIMIT')) return true
-  if (!statuses.some(({ code }) => code === 'OVER_QUOTA')) return false
-  return checks.every(({ counted, isUnlimited }, index) => {
-    const isQuota = !isUnlimited && (areAllQuotas || counted?.mode === 'quota')
-    return !isQuota || statuses[index]?.code === 'OVER_QUOTA'
-  })
+  if (!refused.includes(true)) return false
+  const isQuota = ({ counted, isUnlimited }: DescriptorCheck) => {
+    return !isUnlimited && (areAllQuotas || counted?.mode === 'quota')
+  }
+  return (
+    checks.some((check, at) => refused[at] && !isQuota(check)) ||
+    checks.every((check, at) => refused[at] || !isQuota(check))
+  )
 }
 
 /**

@@ -17,6 +17,7 @@ export const PROBLEMS = {
   unknown_rule: { status: 400 },
   invalid_cost: { status: 400 },
   invalid_wait: { status: 400 },
+  invalid_steps: { status: 400 },
   invalid_key: { status: 400 },
   key_missing: { status: 400 },
   limits_not_accepted: { status: 400 },

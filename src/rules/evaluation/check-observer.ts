@@ -7,11 +7,14 @@ export interface ObservedCheck {
   readonly compare?: OtherDecision | undefined
 }
 
+/** The cost under all rules, or one for each answer in `each`. Undefined: that of the rule. */
+export type ObservedCosts = number | undefined | readonly (number | undefined)[]
+
 /** Sees every answer together with the text of its key, which the answer may not have. */
 export interface CheckObserver {
   /**
    * Called for each check, so it must be very fast. Without a `cost`, the check has that of its
    * rule.
    */
-  observe(answer: RuleAnswer, check: ObservedCheck, cost: number | undefined): void
+  observe(answer: RuleAnswer, check: ObservedCheck, cost: ObservedCosts): void
 }

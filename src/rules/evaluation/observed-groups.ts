@@ -1,4 +1,4 @@
-import type { RuleCheckResult } from './multi-rule-check.ts'
+import type { RuleCheckResult } from './rule-answer.ts'
 
 /**
  * Calls `decide`, and reports each answer to the group of its key in a rollout: the canaries or the

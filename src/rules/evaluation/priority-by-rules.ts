@@ -2,8 +2,20 @@ import type { RequestFacts } from '../matching/request-facts.ts'
 import { PRIORITIES, type Priority } from '../priority.ts'
 import type { RuleBook } from '../rule-book.ts'
 
-/** A check that names its rule, or the facts of a request. */
-export type RuledCheck = { readonly rule: string } | { readonly facts: RequestFacts }
+/** A check that names its rules, or the facts of a request. */
+export type RuledCheck =
+  | { readonly rule: string }
+  | { readonly all: readonly { readonly rule: string }[] }
+  | { readonly facts: RequestFacts }
+
+/** The names of the rules that apply to a check. */
+export function ruleNamesOf(book: RuleBook, check: RuledCheck): string[] {
+  // The time only determines which limits apply, and not which rules.
+  if ('facts' in check) return book.resolve(check.facts, 0).matched.map(({ rule }) => rule.name)
+  if (!('all' in check)) return [check.rule]
+  // A program without types can pass any value.
+  return Array.isArray(check.all) ? check.all.map((step) => step?.rule) : []
+}
 
 /** The rules of a book that limit the priority of their checks. */
 const prioritiesOfBooks = new WeakMap<RuleBook, ReadonlyMap<string, Priority>>()
@@ -15,10 +27,7 @@ const prioritiesOfBooks = new WeakMap<RuleBook, ReadonlyMap<string, Priority>>()
 export function priorityByRules(book: RuleBook, check: RuledCheck): Priority {
   const priorities = prioritiesOf(book)
   if (priorities.size === 0) return 'high'
-  if ('rule' in check) return priorities.get(check.rule) ?? 'high'
-  // The time only determines which limits apply, and not which rules.
-  const { matched } = book.resolve(check.facts, 0)
-  const ofRules = matched.map(({ rule }) => priorities.get(rule.name))
+  const ofRules = ruleNamesOf(book, check).map((name) => priorities.get(name))
   return PRIORITIES.find((priority) => ofRules.includes(priority)) ?? 'high'
 }
 

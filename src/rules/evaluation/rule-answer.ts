@@ -1,4 +1,4 @@
-import type { Answer, CheckRequest, Reason } from '../../core/limiter/check.ts'
+import type { Answer, CheckRequest, Reason, Rejection } from '../../core/limiter/check.ts'
 import type { LimitSet } from '../definition.ts'
 import type { Matched } from '../find-limits.ts'
 import type { LimitsInput } from '../limits-input.ts'
@@ -29,7 +29,10 @@ export interface RuleAnswer extends Omit<Answer, 'reason'> {
   readonly shadowed?: AnswerReason
   /** The variable that has no value in the request, such as `header.x-api-key`. */
   readonly missing?: string
-  /** The answer of each rule, in the order of the rules file. Absent if only one rule matches. */
+  /**
+   * The answer of each rule, in the order of the rules file or of `all`. Absent if the check names one
+   * rule, or only one rule matches.
+   */
   readonly each?: readonly RuleAnswer[]
 }
 
@@ -41,6 +44,8 @@ export interface ConfiguredCheck extends RuleCheck {
    */
   readonly configured?: LimitSet | null | undefined
 }
+
+export type RuleCheckResult = RuleAnswer | Rejection
 
 /** What another limiter decided about a request, to compare it with the decision of Weir. */
 export const OTHER_DECISIONS = ['allowed', 'denied'] as const
@@ -61,4 +66,22 @@ export interface RuleCheck extends Omit<CheckRequest, 'cost' | 'ageMs' | 'limits
   readonly traceparent?: string | undefined
   /** What another limiter decided. Weir counts how often both decide equally. */
   readonly compare?: OtherDecision | undefined
+  /**
+   * If true, the node holds the check until it is allowed, or cannot be allowed within `maxWaitMs`. Held
+   * checks pass in order. Default: the answer comes at once.
+   */
+  readonly wait?: boolean | undefined
+  /** Ends the wait of a held check. It is then refused, and frees its place. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** One rule of a check that has several, with its own key and cost. */
+export type CheckStep = Pick<RuleCheck, 'rule' | 'key' | 'cost' | 'descriptor' | 'limits'>
+
+/** The maximum number of rules in `all`. */
+export const STEPS_MAX = 8
+
+/** A check of several named rules. It takes the tokens of all of them, or of none. */
+export interface JointCheck extends Omit<RuleCheck, keyof CheckStep> {
+  readonly all: readonly CheckStep[]
 }

@@ -31,8 +31,12 @@ export interface RequestFacts {
   readonly limits?: LimitsInput | undefined
   /** See `CheckRequest.timeoutMs`. */
   readonly timeoutMs?: number | undefined
-  /** See `CheckRequest.maxWaitMs`. It has no effect if several rules match. */
+  /** See `CheckRequest.maxWaitMs`. */
   readonly maxWaitMs?: number | undefined
+  /** See `RuleCheck.wait`. */
+  readonly wait?: boolean | undefined
+  /** See `RuleCheck.signal`. */
+  readonly signal?: AbortSignal | undefined
   /** See `CheckRequest.priority`. */
   readonly priority?: Priority | undefined
   /** See `RuleCheck.traceparent`. */

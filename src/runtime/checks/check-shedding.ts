@@ -1,6 +1,6 @@
 import type { Rejection } from '../../core/limiter/check.ts'
-import { applyShadowMode } from '../../rules/evaluation/multi-rule-check.ts'
-import type { RuledCheck } from '../../rules/evaluation/priority-by-rules.ts'
+import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
+import { type RuledCheck, ruleNamesOf } from '../../rules/evaluation/priority-by-rules.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { Priority } from '../../rules/priority.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
@@ -28,11 +28,8 @@ export const OVERLOADED_REJECTION: Rejection = {
  * is enforced. `node`: the name of this node.
  */
 export function overloadedAnswer(node: string, book: RuleBook, check: RuledCheck): RuleAnswer {
-  // The time only determines which limits apply, and not which rules.
-  const rules =
-    'facts' in check
-      ? book.resolve(check.facts, 0).matched.map(({ rule }) => rule)
-      : book.definitions.filter(({ name }) => name === check.rule)
+  const names = ruleNamesOf(book, check)
+  const rules = book.definitions.filter(({ name }) => names.includes(name))
   const enforced = rules.find(({ mode }) => mode === 'enforce')
   const waitMs = OVERLOADED_RETRY_AFTER_S * 1_000
   const refusal = Object.assign(

@@ -1,8 +1,17 @@
 import type { Adjustment, Rejection } from '../../core/limiter/check.ts'
-import type { CheckObserver } from '../../rules/evaluation/check-observer.ts'
-import { applyShadowMode, type RuleCheckResult } from '../../rules/evaluation/multi-rule-check.ts'
+import { validateWait } from '../../core/limiter/check-validation.ts'
+import type { CheckObserver, ObservedCosts } from '../../rules/evaluation/check-observer.ts'
+import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
+import type { CheckGroup, Verdict, VerdictOptions } from '../../rules/evaluation/evaluator.ts'
+import { reportToGroups } from '../../rules/evaluation/observed-groups.ts'
 import { priorityByRules } from '../../rules/evaluation/priority-by-rules.ts'
-import type { ConfiguredCheck, RuleAnswer, RuleCheck } from '../../rules/evaluation/rule-answer.ts'
+import type {
+  ConfiguredCheck,
+  JointCheck,
+  RuleAnswer,
+  RuleCheck,
+  RuleCheckResult,
+} from '../../rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import type {
@@ -14,25 +23,31 @@ import type {
 } from '../../telemetry/metrics/check-counters.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { CheckResult, Tracing } from '../../telemetry/tracing/tracing.ts'
+import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import type { Driver } from '../driver.ts'
 import { type CheckShedding, OVERLOADED_REJECTION } from './check-shedding.ts'
-import { createHashedBackend } from './hashed-backend.ts'
 import { KeyResets } from './key-resets.ts'
+import type { ReservationIds } from './reservation-ids.ts'
 import {
-  type ReservationIds,
   Reservations,
+  type Reserve,
   type Reserved,
   type Settled,
   type Unsettled,
+  type UsedTokens,
 } from './reservations.ts'
-import { RuleEvaluator } from './rule-evaluator.ts'
+import { type CheckInput, onlyResult, RuleEvaluator } from './rule-evaluator.ts'
 import { withSlotRetries } from './slot-retries.ts'
+import { WaitingRoom } from './waiting/waiting-room.ts'
 
-export type { RuleCheckResult } from '../../rules/evaluation/multi-rule-check.ts'
+export type { RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
+export type { CheckInput } from './rule-evaluator.ts'
 
 export interface ChecksDependencies {
   readonly driver: Driver
   readonly reservationIds: ReservationIds
+  /** For the order of held checks between nodes. */
+  readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly metrics: Pick<Metrics, 'checks'>
   /** Default: nothing is traced. */
   readonly tracing?: Tracing | undefined
@@ -41,14 +56,6 @@ export interface ChecksDependencies {
   /** Sees each answer with the text of its key, for operators. */
   readonly observer?: CheckObserver | undefined
 }
-
-/**
- * Either a check that names its rule and key, or the facts of a request, from which the rules
- * choose.
- */
-export type CheckInput =
-  | ConfiguredCheck
-  | { readonly facts: RequestFacts; readonly cost?: number | undefined }
 
 /** None of the checks was decided, because some are invalid. */
 export interface RejectedBatch {
@@ -67,17 +74,22 @@ export interface IndexedRejection {
  * One item of a call: a check, or refunds of which the first gives the result. Undefined if no limit
  * applies to the item.
  */
-export type CallItem = CheckInput | { readonly refunds: readonly ConfiguredCheck[] } | undefined
+export type CallItem =
+  | ({ readonly check: CheckInput } & Pick<CheckGroup, 'countsExcess'>)
+  | { readonly refunds: readonly ConfiguredCheck[] }
+  | undefined
 
-/** Undefined if no limit applies to the item. */
-export type CallItemResult = RuleCheckResult | undefined
-
-/** What a protocol makes of the results of a call. */
-export interface CallOutcome<Reply> {
-  readonly reply: Reply
-  /** Whether the call passes although checks were refused. */
+export interface CallOptions {
+  /** See `VerdictOptions`. It gets one value for each item. */
+  readonly undoesAll: VerdictOptions['undoesAll']
+  /** Whether the call passes even if checks are refused. */
   readonly isShadow: boolean
-  /** Whether the call has given back the tokens of its admitted checks. */
+}
+
+export interface CallVerdict {
+  /** One for each item. Undefined if no limit applies to it. */
+  readonly results: readonly (RuleCheckResult | undefined)[]
+  /** Whether the checks that were allowed have given their tokens back. */
   readonly isUndone: boolean
 }
 
@@ -86,8 +98,9 @@ export interface CallOutcome<Reply> {
  * each check takes the same steps:
  *
  * 1. An overloaded node rejects it if its priority is too low.
- * 2. `RuleEvaluator` decides it, within a span if it is traced.
- * 3. Its result is counted in the metrics and shown to the observer.
+ * 2. `RuleEvaluator` decides it, within a span if it is traced. If it asks to wait, `WaitingRoom` holds
+ *    it and has it decided again.
+ * 3. Its last result is counted in the metrics and shown to the observer.
  *
  * A check that this node decides itself never passes through a promise. There is a promise only for
  * a check that waits for another node, or for a batch that contains such a check.
@@ -100,34 +113,32 @@ export class Checks {
   readonly #observer: CheckObserver | undefined
   readonly #resets: KeyResets
   readonly #reservations: Reservations
+  readonly #waitingRoom: WaitingRoom
   #lastEvaluator: RuleEvaluator
 
-  constructor({
-    driver,
-    reservationIds,
-    metrics,
-    tracing,
-    shedding,
-    observer,
-  }: ChecksDependencies) {
+  constructor(dependencies: ChecksDependencies) {
+    const { driver, reservationIds, queries, metrics, tracing, shedding, observer } = dependencies
     this.#driver = driver
     this.#counters = metrics.checks
     this.#tracing = tracing
     this.#shedding = shedding
     this.#observer = observer
-    const hashedBackend = createHashedBackend(driver)
-    this.#resets = new KeyResets(hashedBackend)
-    this.#reservations = new Reservations(reservationIds, hashedBackend, this.#resets)
+    this.#resets = new KeyResets(driver)
+    this.#reservations = new Reservations(reservationIds, driver, this.#resets)
+    this.#waitingRoom = new WaitingRoom(driver, queries)
     this.#lastEvaluator = this.#createEvaluator(driver.book)
   }
 
   check(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
     const startMs = performance.now()
     const result = this.#shedOrDecide(input)
-    if (result instanceof Promise) {
-      return result.then((answer) => this.#finish('forwarded', startMs, input, answer))
-    }
-    return this.#finish('local', startMs, input, result)
+    if (!(result instanceof Promise)) return this.#finish('local', startMs, input, result)
+    return result.then((answer) => {
+      if (!isHeld(input)) return this.#finish('forwarded', startMs, input, answer)
+      // The time that it has waited is not the latency of the node.
+      this.#record(input, answer)
+      return answer
+    })
   }
 
   /** Decides independent checks. Returns the results in the order of the inputs. */
@@ -156,77 +167,83 @@ export class Checks {
   }
 
   /**
-   * Decides the items of a call that gets one reply, as Envoy makes them. `conclude` makes the reply
-   * from their results. Returns undefined if the node is too busy for one of them: then none is
-   * decided.
+   * Decides the items of a call that gets one reply, as Envoy makes them. Returns undefined if the node
+   * is too busy for one of them: then none is decided.
    */
-  checkCall<Reply>(
+  checkCall(
     items: readonly CallItem[],
-    conclude: (results: readonly CallItemResult[], elapsedMs: number) => CallOutcome<Reply>,
-  ): Reply | Promise<Reply> | undefined {
-    if (items.some((item) => isCheck(item) && this.#isShed(item))) return undefined
+    { undoesAll, isShadow }: CallOptions,
+  ): CallVerdict | Promise<CallVerdict> | undefined {
+    if (items.some((item) => isCheck(item) && this.#isShed(item.check))) return undefined
     const startMs = performance.now()
-    const finish = (path: DecisionPath, results: readonly CallItemResult[]) => {
-      const elapsedMs = performance.now() - startMs
-      const outcome = conclude(results, elapsedMs)
-      const strategies = items.map((item, at) => this.#recordItem(item, results[at], outcome))
-      this.#counters.observeLatency(commonStrategy(strategies), path, elapsedMs / 1_000)
-      return outcome.reply
+    const finish = (path: DecisionPath, verdict: CallVerdict) => {
+      const seconds = secondsSince(startMs)
+      const strategies = items.map((item, at) => {
+        const result = verdict.results[at]
+        if (result === undefined) return this.#counters.countUnlimited()
+        if (!isCheck(item)) return 'none'
+        if (this.#driver.book.hasCanaries) reportToGroups(result, startMs)
+        return this.#recordItem(item.check, result, isShadow, verdict.isUndone)
+      })
+      this.#counters.observeLatency(commonStrategy(strategies), path, seconds)
+      return verdict
     }
-    return this.#driver.atOnce(() => {
-      const results = items.map((item) => this.#traced(() => this.#runItem(item), undefined))
-      return results.some((result) => result instanceof Promise)
-        ? Promise.all(results).then((all) => finish('forwarded', all))
-        : finish('local', results as CallItemResult[])
-    })
+    const verdict = this.#driver.atOnce(() =>
+      this.#traceCall(items, () => this.#decideCall(items, undoesAll)),
+    )
+    return verdict instanceof Promise
+      ? verdict.then((one) => finish('forwarded', one))
+      : finish('local', verdict)
   }
 
   /** See `RunningNode.adjust`. */
   adjust(action: Adjustment, check: ConfiguredCheck): RuleCheckResult | Promise<RuleAnswer> {
-    const count = <Result extends RuleCheckResult>(result: Result) => {
+    const count = (result: RuleCheckResult) => {
       if (result.type === 'answer') this.#counters.countAdjustment(LABELS[action], result.rule)
       return result
     }
     const result = this.#evaluator.adjust(action, check)
-    return result instanceof Promise ? result.then(count) : count(result)
+    // An adjustment is rejected at once or not at all.
+    return result instanceof Promise ? (result.then(count) as Promise<RuleAnswer>) : count(result)
   }
 
   /**
    * See `RunningNode.reserve`. It counts as a check, too. Its latency is not recorded, because it
    * always passes through a promise.
    */
-  async reserve(check: RuleCheck, forMs?: number): Promise<Reserved<RuleAnswer> | Rejection> {
+  async reserve(
+    check: RuleCheck | JointCheck,
+    forMs?: number,
+  ): Promise<Reserved<RuleAnswer> | Rejection> {
     if (this.#isShed(check)) return OVERLOADED_REJECTION
-    const reserve = () =>
-      this.#evaluator.reserve(check, (request, backend, source) =>
-        this.#reservations.reserve(request, forMs, backend, source),
-      )
     const result = await this.#traced<never, Reserved<RuleAnswer> | Rejection>(
-      reserve,
+      () => this.#reserve(check, forMs),
       check.traceparent,
     )
     this.#record(check, result.type === 'reserved' ? result.answer : result)
-    if ('id' in result) this.#counters.countAdjustment('reserve', result.answer.rule)
+    if ('id' in result) this.#countAdjustments('reserve', result.answer)
     return result
   }
 
-  async settle(id: string, cost: number): Promise<Settled<RuleAnswer> | Unsettled | Rejection> {
-    const outcome = await this.#reservations.settle(id, cost, (reservation, limits) =>
-      this.#evaluator.presentLimits(reservation, limits),
-    )
-    if (outcome.type !== 'settled') return outcome
-    const settled = await this.#evaluator.describeSettled(outcome)
-    if (!settled.again) this.#counters.countAdjustment('settle', settled.answer.rule)
-    return settled
+  /** See `RunningNode.settle`. */
+  async settle(id: string, used: UsedTokens): Promise<Settled<RuleAnswer> | Unsettled | Rejection> {
+    const result = await this.#reservations.settle(id, used, () => this.#evaluator)
+    if (result.type === 'settled' && !result.again) this.#countAdjustments('settle', result.answer)
+    return result
+  }
+
+  /** Refuses all held checks, and holds no more. Call it when the node begins to close. */
+  endWaiting(): void {
+    this.#waitingRoom.close()
   }
 
   /** The state of a key, for the node's own use. It takes no tokens, and does not count as a check. */
-  peek(check: RuleCheck): RuleCheckResult | Promise<RuleAnswer> {
+  peek(check: RuleCheck): RuleCheckResult | Promise<RuleCheckResult> {
     return this.#evaluator.check({ ...check, cost: 0 })
   }
 
   /** Returns the rejection that `check` would return now. Decides and counts nothing. */
-  validate(check: RuleCheck): Rejection | undefined {
+  validate(check: RuleCheck | JointCheck): Rejection | undefined {
     return this.#evaluator.validate(check)
   }
 
@@ -296,14 +313,116 @@ export class Checks {
   }
 
   #decide(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
-    return 'facts' in input
-      ? this.#evaluator.checkRequest(input.facts, input.cost)
-      : this.#evaluator.check(input)
+    if (!isHeld(input)) return this.#evaluator.check(input)
+    const decide = (group: CheckGroup, options: VerdictOptions) => {
+      return this.#evaluator.verdicts.decide([group], options)
+    }
+    const rejection = this.#validateHeld(input)
+    return (
+      rejection ??
+      this.#hold(input, decide).then((held) => ('code' in held ? held : onlyResult(held)))
+    )
   }
 
-  #runItem(item: CallItem): CallItemResult | Promise<RuleCheckResult> {
-    if (isCheck(item)) return this.#decide(item)
-    return item?.refunds.map((refund) => this.adjust('refund', refund))[0]
+  async #reserve(
+    check: RuleCheck | JointCheck,
+    forMs: number | undefined,
+  ): Promise<Reserved<RuleAnswer> | Rejection> {
+    const steps = 'all' in check ? check.all : [check]
+    let reserve: Reserve | undefined
+    const decide = (group: CheckGroup, options?: VerdictOptions) => {
+      reserve = this.#reservations.begin(group, (at) => steps[at]?.limits !== undefined)
+      return this.#evaluator.verdicts.decide([group], options)
+    }
+    const decideOnce = async () => {
+      const startMs = performance.now()
+      const group = this.#evaluator.prepare(check)
+      if ('code' in group) return group
+      const verdict = await decide(group)
+      reportToGroups(onlyResult(verdict), startMs)
+      return verdict
+    }
+    const verdict = await (isHeld(check)
+      ? (this.#validateHeld(check) ?? this.#hold(check, decide))
+      : decideOnce())
+    return 'code' in verdict ? verdict : (reserve as Reserve)(verdict, forMs)
+  }
+
+  /** An invalid check gets no place in a queue. */
+  #validateHeld(input: CheckInput): Rejection | undefined {
+    return validateWait(subjectOf(input).maxWaitMs) ?? this.#evaluator.validate(input)
+  }
+
+  async #hold(
+    input: CheckInput,
+    decide: (group: CheckGroup, options: VerdictOptions) => Verdict | Promise<Verdict>,
+  ): Promise<Verdict | Rejection> {
+    const { maxWaitMs = 0, signal, timeoutMs, priority } = subjectOf(input)
+    const held = await this.#waitingRoom.hold({
+      maxWaitMs,
+      signal,
+      prepare: (delayMs) =>
+        this.#evaluator.prepare(input, { timeoutMs, priority, maxWaitMs: delayMs }),
+      decide,
+    })
+    // The time that it has waited says nothing about the new limits of a rollout.
+    if (!('code' in held)) reportToGroups(onlyResult(held), performance.now())
+    return held
+  }
+
+  /** Refunds are sent first, so the checks of the same call find their tokens. */
+  #decideCall(
+    items: readonly CallItem[],
+    undoesAll: CallOptions['undoesAll'],
+  ): CallVerdict | Promise<CallVerdict> {
+    const evaluator = this.#evaluator
+    const groups: CheckGroup[] = []
+    // For each item, the index of its group, or its result if it needs no verdict.
+    const outcomes = items.map((item) => {
+      if (!isCheck(item)) return item?.refunds.map((refund) => this.adjust('refund', refund))[0]
+      const group = evaluator.prepare(item.check)
+      if ('code' in group) return group
+      return groups.push({ checks: group.checks, countsExcess: item.countsExcess }) - 1
+    })
+    const byItem = (refused: readonly boolean[]) => {
+      return outcomes.map((one) =>
+        typeof one === 'number' ? refused[one] === true : isRejection(one),
+      )
+    }
+    const verdict = evaluator.verdicts.decide(groups, {
+      undoesAll: undoesAll && ((refused) => undoesAll(byItem(refused))),
+    })
+    const combine = (
+      { results, isUndone }: Verdict,
+      known: readonly Awaited<(typeof outcomes)[number]>[],
+    ) => {
+      return {
+        results: known.map((one) => (typeof one === 'number' ? results[one] : one)),
+        isUndone,
+      }
+    }
+    if (verdict instanceof Promise || outcomes.some((one) => one instanceof Promise)) {
+      return Promise.all([verdict, Promise.all(outcomes)]).then((both) => combine(...both))
+    }
+    return combine(verdict, outcomes as Awaited<(typeof outcomes)[number]>[])
+  }
+
+  /** Each item gets a span. They are decided together, so their forwards belong to the first span. */
+  #traceCall(
+    items: readonly CallItem[],
+    decide: () => CallVerdict | Promise<CallVerdict>,
+  ): CallVerdict | Promise<CallVerdict> {
+    if (this.#tracing === undefined) return decide()
+    let verdict: CallVerdict | Promise<CallVerdict> | undefined
+    for (const at of items.keys()) {
+      void this.#traced(() => {
+        verdict ??= decide()
+        return verdict instanceof Promise
+          ? verdict.then(({ results }) => results[at])
+          : verdict.results[at]
+      }, undefined)
+    }
+    return verdict ?? decide()
   }
 
   #traced<Now extends CheckResult, Later extends CheckResult>(
@@ -340,32 +459,40 @@ export class Checks {
 
   /** Counts one check and shows it to the observer. Returns the strategy that decided it. */
   #record(input: CheckInput, result: RuleCheckResult): Strategy {
+    const subject = subjectOf(input)
     if (result.type === 'answer') {
-      this.#observer?.observe(result, subjectOf(input), input.cost ?? this.#costOfRule(result))
+      // A caller that has given up gets no refusal.
+      if (!result.allowed && subject.signal?.aborted) return 'none'
+      this.#observer?.observe(result, subject, this.#costsOf(input, result))
       return this.#counters.countAnswer(result)
     }
     // The shedding has counted it, like requests that are rejected unread.
     if (result.code === 'overloaded') return 'none'
-    return this.#counters.countRejection('facts' in input ? '' : input.rule)
+    return this.#counters.countRejection('rule' in input ? input.rule : '')
   }
 
-  /** Undefined if the answer itself names its rules, and so their costs. */
-  #costOfRule({ matched, each, rule }: RuleAnswer): number | undefined {
-    return (matched ?? each) === undefined ? this.#driver.book.simpleCost(rule) : undefined
+  /** See `CheckObserver`. */
+  #costsOf(input: CheckInput, { matched, each, rule }: RuleAnswer): ObservedCosts {
+    if ('all' in input) return input.all.map(({ cost }) => cost)
+    if (input.cost !== undefined || (matched ?? each) !== undefined) return input.cost
+    return this.#driver.book.simpleCost(rule)
   }
 
   #recordItem(
-    item: CallItem,
-    result: CallItemResult,
-    { isShadow, isUndone }: CallOutcome<unknown>,
+    check: CheckInput,
+    result: RuleCheckResult,
+    isShadow: boolean,
+    isUndone: boolean,
   ): Strategy {
-    if (result === undefined) return this.#counters.countUnlimited()
-    if (!isCheck(item)) return 'none'
-    if (result.type === 'rejected') return this.#record(item, result)
-    if (!result.allowed) return this.#record(item, isShadow ? inShadowMode(result) : result)
+    if (result.type === 'rejected') return this.#record(check, result)
+    if (!result.allowed) return this.#record(check, isShadow ? inShadowMode(result) : result)
     // The key has used nothing, so operators do not see it.
     const hasUsedNothing = isUndone && result.reason !== 'shadow'
-    return hasUsedNothing ? this.#counters.countAnswer(result) : this.#record(item, result)
+    return hasUsedNothing ? this.#counters.countAnswer(result) : this.#record(check, result)
+  }
+
+  #countAdjustments(label: AdjustmentLabel, answer: RuleAnswer): void {
+    for (const { rule } of answer.each ?? [answer]) this.#counters.countAdjustment(label, rule)
   }
 }
 
@@ -377,8 +504,17 @@ const LABELS: Readonly<Record<Adjustment, AdjustmentLabel>> = {
   reset: 'reset',
 }
 
-function isCheck(item: CallItem): item is CheckInput {
-  return item !== undefined && !('refunds' in item)
+function isCheck(item: CallItem): item is Extract<CallItem, { check: CheckInput }> {
+  return item !== undefined && 'check' in item
+}
+
+function isRejection(result: RuleCheckResult | Promise<unknown> | undefined): boolean {
+  return !(result instanceof Promise) && result?.type === 'rejected'
+}
+
+function isHeld(input: CheckInput): boolean {
+  const { wait, maxWaitMs } = subjectOf(input)
+  return wait === true && maxWaitMs !== undefined && maxWaitMs !== 0
 }
 
 /** Turns a refusal into a shadow answer, and also the refusals of its single rules. */
@@ -389,7 +525,7 @@ function inShadowMode(answer: RuleAnswer): RuleAnswer {
 }
 
 /** What says the priority and the trace of a check. */
-function subjectOf(input: CheckInput): ConfiguredCheck | RequestFacts {
+function subjectOf(input: CheckInput): ConfiguredCheck | JointCheck | RequestFacts {
   return 'facts' in input ? input.facts : input
 }
 

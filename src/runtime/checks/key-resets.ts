@@ -1,26 +1,27 @@
 import type { Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
 import { RESET_RULE } from '../../core/limiter/settlement.ts'
+import type { BackendResult } from '../../rules/evaluation/backend.ts'
 import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
-import type { HashedLimiterBackend } from './hashed-backend.ts'
+import type { Driver } from '../driver.ts'
 
 type CountedKey = Pick<CheckRequest, 'rule' | 'key'>
 
 /** Counts resets at the owner of each key, by `RESET_RULE`. */
 export class KeyResets implements ResetCounter {
-  readonly #backend: Pick<HashedLimiterBackend, 'hash' | 'execute'>
+  readonly #driver: Driver
 
-  constructor(backend: Pick<HashedLimiterBackend, 'hash' | 'execute'>) {
-    this.#backend = backend
+  constructor(driver: Driver) {
+    this.#driver = driver
   }
 
   add({ rule, key }: CountedKey): void {
-    const hash = this.#backend.hash(rule, key)
+    const hash = this.#driver.core.limiter.rule(rule)?.hash(key)
     if (hash !== undefined) void this.#check(hash, 1)
   }
 
   count({ rule, key }: CountedKey): number | Promise<number> {
-    const hash = this.#backend.hash(rule, key)
+    const hash = this.#driver.core.limiter.rule(rule)?.hash(key)
     return hash === undefined ? 0 : this.countOf(hash)
   }
 
@@ -29,8 +30,8 @@ export class KeyResets implements ResetCounter {
     return state instanceof Promise ? state.then(resetsIn) : resetsIn(state)
   }
 
-  #check(key: KeyHash, cost: number): ReturnType<HashedLimiterBackend['execute']> {
-    return this.#backend.execute('check', { rule: RESET_RULE.name, key, cost })
+  #check(key: KeyHash, cost: number): BackendResult {
+    return this.#driver.execute('check', { rule: RESET_RULE.name, key, cost })
   }
 }
 

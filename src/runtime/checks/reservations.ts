@@ -1,52 +1,22 @@
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import type { Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
-import type { KeyHash } from '../../core/limiter/key-hash.ts'
+import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
+import type { Answer, Rejection } from '../../core/limiter/check.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
 import {
   RESERVATION_MS_MAX,
   SETTLEMENT_RULE,
   settlementKey,
 } from '../../core/limiter/settlement.ts'
-import { limitsName } from '../../core/limiter/tables/limits-name.ts'
-import type { LimiterBackend } from '../../rules/evaluation/multi-rule-check.ts'
-import type { HashedLimiterBackend } from './hashed-backend.ts'
+import { limitsName, ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
+import { ruleNameOf } from '../../rules/counter-name.ts'
+import type { BackendResult, CounterResult } from '../../rules/evaluation/backend.ts'
+import { combineRules, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
+import type { CheckGroup, PreparedCheck, Verdict } from '../../rules/evaluation/evaluator.ts'
+import type { RuleAnswer, RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
+import type { CountedCheck } from '../../rules/evaluation/steps.ts'
+import type { Driver } from '../driver.ts'
 import type { KeyResets } from './key-resets.ts'
-
-/**
- * Tokens that a client takes before it knows how many it needs. Later it settles the reservation
- * once, at any node, with the number of tokens it has used.
- *
- * Nodes store no reservations. The id contains all data, signed with a secret of the cluster. Each
- * settlement is counted as one token of a separate key, which has the same owner as the reserved
- * key. So a second one is detected.
- */
-export interface Reservation {
-  /** The core rule that counts the tokens. */
-  readonly rule: string
-  readonly key: KeyHash
-  readonly cost: number
-  /** Time of the request, in milliseconds since 1970. The tokens were taken then or later. */
-  readonly askedMs: number
-  readonly expiresMs: number
-  /** Distinguishes reservations with otherwise equal fields. */
-  readonly nonce: number
-  /** Absent in ids of version 2. */
-  readonly source?: ReservationSource | undefined
-}
-
-/** How the limits of the reserved key were found, so that a settlement finds those it has then. */
-export interface LimitsSource {
-  /** The text of the key. */
-  readonly key: string
-  readonly tier: string | undefined
-  /** Whether the limits came with the request. */
-  readonly isFromRequest: boolean
-}
-
-export interface ReservationSource extends LimitsSource {
-  /** How often the key had been reset before; see `RESET_RULE`. */
-  readonly resets: number
-}
+import type { Reservation, ReservationIds, ReservedTokens } from './reservation-ids.ts'
+import { onlyResult, type RuleEvaluator } from './rule-evaluator.ts'
 
 export const RESERVATION_MS_DEFAULT = 60_000
 
@@ -75,121 +45,229 @@ export interface Settled<Said = Answer> {
   readonly answer: Said
 }
 
-export interface SettledReservation extends Settled {
-  readonly reservation: Reservation
-  /** The limits of the reservation, which may have changed since. */
-  readonly limits: Rule['limits'] | undefined
-}
+/** The tokens that were used: under all rules of a reservation, or by the name of the rule. */
+export type UsedTokens = number | Readonly<Record<string, number>>
 
-type CheckResult = Answer | Rejection
+/** Turns the verdict of a check into a reservation. `forMs`: see `RunningNode.reserve`. */
+export type Reserve = (
+  verdict: Verdict,
+  forMs: number | undefined,
+) => Promise<Reserved<RuleAnswer> | Rejection>
 
+/**
+ * Tokens that a client takes before it knows how many it needs. Later it settles the reservation
+ * once, at any node, with the number of tokens it has used. If it does not, they stay taken.
+ *
+ * Nodes store no reservations. The id contains all data, signed with a secret of the cluster. Each
+ * settlement is counted as one token of a separate key, which has the same owner as the first reserved
+ * key. So a second one is detected.
+ */
 export class Reservations {
   readonly #ids: ReservationIds
-  readonly #backend: HashedLimiterBackend
+  readonly #driver: Driver
   readonly #resets: KeyResets
 
-  constructor(ids: ReservationIds, backend: HashedLimiterBackend, resets: KeyResets) {
+  constructor(ids: ReservationIds, driver: Driver, resets: KeyResets) {
     this.#ids = ids
-    this.#backend = backend
+    this.#driver = driver
     this.#resets = resets
   }
 
   /**
-   * Takes tokens by a check. They can be settled within `forMs`; if not, they stay taken. Permits
-   * of a concurrency limit expire by themselves, so they can only be settled before: later, a
-   * permit of another client would be given back.
+   * Call it directly before the group is decided. It asks how often the keys were reset, in one frame
+   * with the check, so that no reset comes between them.
    */
-  async reserve(
-    request: CheckRequest,
-    forMs: number | undefined,
-    backend: Pick<LimiterBackend, 'check'>,
-    limitsSource: LimitsSource,
-  ): Promise<Reserved | Rejection> {
-    const askedMs = this.#backend.nowMs()
-    // In one frame with the check, so that no reset comes between them.
-    const resets = this.#resets.count(request)
-    const answer = await backend.check(request)
-    if (answer.type === 'rejected') return answer
-    const { cost, limits } = request
-    const rule = limits === undefined ? request.rule : limitsName(request.rule, limits)
-    const key = this.#backend.hash(rule, request.key)
-    if (!answer.allowed || key === undefined) return { type: 'reserved', answer, expiresInMs: 0 }
-    const permitMs = permitDurationMs(this.#backend.rule(rule))
-    const expiresInMs = Math.min(
-      forMs ?? permitMs ?? RESERVATION_MS_DEFAULT,
-      permitMs ?? RESERVATION_MS_MAX,
-    )
-    const id = this.#ids.encode({
-      rule,
-      key,
-      cost,
-      askedMs,
-      expiresMs: Math.max(askedMs, this.#backend.nowMs()) + expiresInMs,
-      source: { ...limitsSource, resets: await resets },
+  begin(group: CheckGroup, isFromRequest: (index: number) => boolean): Reserve {
+    const askedMs = this.#driver.timeMs()
+    const resets = group.checks.map((check) => {
+      return check.type === 'counted' ? this.#resets.count(check.request) : 0
     })
-    return { type: 'reserved', answer, id, expiresInMs }
+    return async (verdict, forMs) => {
+      const answer = onlyResult(verdict)
+      if (answer.type === 'rejected') return answer
+      const resetCounts = await Promise.all(resets)
+      const uncounted: string[] = []
+      const [first, ...more] = group.checks.flatMap((check, at) => {
+        // A rule in shadow mode may have refused.
+        const isTaken = verdict.rules.some((rule) => rule.check === check && !rule.isRefused)
+        const tokens =
+          check.type === 'counted' && answer.allowed && isTaken
+            ? this.#tokensOf(check, isFromRequest(at), resetCounts[at] ?? 0)
+            : undefined
+        if (tokens === undefined) uncounted.push(nameOf(check))
+        return tokens ?? []
+      })
+      // Without tokens, there is nothing to settle.
+      if (first === undefined) return { type: 'reserved', answer, expiresInMs: 0 }
+      const expiresInMs = this.#lifetimeMs([first, ...more], forMs)
+      const expiresMs = Math.max(askedMs, this.#driver.timeMs()) + expiresInMs
+      const id = this.#ids.encode({ tokens: [first, ...more], uncounted, askedMs, expiresMs })
+      return { type: 'reserved', answer, id, expiresInMs }
+    }
   }
 
   /**
-   * Settles a reservation with `cost`, the number of tokens that were used. Gives unused tokens
-   * back, or takes the missing ones even above the limit. A second call changes nothing.
-   * `findPresent` returns the core rule and the limits that the key has now. Undefined if the key is
-   * counted elsewhere now.
+   * Gives unused tokens back, or takes the missing ones even above the limit. A second call changes
+   * nothing. The answer is that of a check with cost 0, by the limits that the keys have now.
    */
   async settle(
     id: string,
-    cost: number,
-    findPresent: (
-      reservation: Reservation,
-      limits: Rule['limits'] | undefined,
-    ) => Pick<CheckRequest, 'rule' | 'limits'> | undefined,
-  ): Promise<SettledReservation | Unsettled | Rejection> {
+    used: UsedTokens,
+    evaluator: () => RuleEvaluator,
+  ): Promise<Settled<RuleAnswer> | Unsettled | Rejection> {
     const reservation = this.#ids.decode(id)
     if (reservation === undefined) return unsettled('invalid_reservation', INVALID_DETAIL)
-    const lateMs = this.#backend.nowMs() - reservation.expiresMs
+    const lateMs = this.#driver.timeMs() - reservation.expiresMs
     if (lateMs > 0) return unsettled('reservation_expired', expiredDetail(reservation, lateMs))
+    const all = [reservation, ...(reservation.more ?? [])]
+    const mistake = findCostMistake(used, all, reservation.uncounted ?? [])
+    if (mistake !== undefined) return { type: 'rejected', code: 'invalid_cost', detail: mistake }
+
     const settlement = { rule: SETTLEMENT_RULE.name, key: settlementKey(reservation), cost: 1 }
-    const resets = this.#resets.countOf(reservation.key)
-    const claim = await this.#backend.execute('check', settlement)
+    const resets = Promise.all(all.map(({ key }) => this.#resets.countOf(key)))
+    const claim = await this.#driver.execute('check', settlement)
     if (claim.type === 'rejected') return claim
     if (claim.reason === 'overloaded') return unsettled('overloaded', OVERLOADED_DETAIL)
-    const used = claim.allowed ? cost : reservation.cost
-    const { limits } = this.#backend.rule(reservation.rule) ?? {}
-    const present = findPresent(reservation, limits)
-    const counter =
-      present?.limits === undefined
-        ? present?.rule
-        : this.#backend.nameWith(present.rule, present.limits)
-    const answer = await this.#adjustToCost(
-      { ...reservation, rule: counter ?? reservation.rule },
-      used,
-      await resets,
+
+    const resetCounts = await resets
+    const results = await Promise.all(
+      all.map((tokens, at) => {
+        const cost = claim.allowed ? this.#usedOf(tokens, used) : tokens.cost
+        // A reset has already returned all tokens that were taken before it.
+        const isReset = (resetCounts[at] ?? 0) > (tokens.source?.resets ?? Number.POSITIVE_INFINITY)
+        const change = isReset ? Math.max(0, cost - tokens.cost) : cost - tokens.cost
+        return this.#correct(tokens, change, reservation.askedMs, evaluator())
+      }),
     )
-    if (answer.type === 'rejected') return answer
-    return { type: 'settled', again: !claim.allowed, answer, reservation, limits }
+    // A rule may have been removed since. The others are settled nevertheless.
+    const each = results.filter((result) => result.type === 'answer')
+    const [only] = each
+    if (only === undefined) return results[0] as Rejection
+    const answer = reservation.more === undefined ? only : combineRules(each)
+    return { type: 'settled', again: !claim.allowed, answer }
   }
 
-  /** A reset has already returned all tokens that were taken before it. */
-  #adjustToCost(
-    { rule, key, cost: reserved, askedMs, source }: Reservation,
-    used: number,
-    resets: number,
-  ): CheckResult | Promise<CheckResult> {
-    if (used > reserved) {
-      return this.#backend.execute('penalise', { rule, key, cost: used - reserved })
+  #tokensOf({ request, matched }: CountedCheck, hasOwnLimits: boolean, resets: number) {
+    const { core, book } = this.#driver
+    const { cost, limits } = request
+    const rule = limits === undefined ? request.rule : limitsName(request.rule, limits)
+    const key = core.limiter.rule(rule)?.hash(request.key)
+    const source = {
+      key: matched.key,
+      tier: matched.tier,
+      isFromRequest: hasOwnLimits && matched.override === undefined,
+      resets,
+      region: book.regionCounters.has(request.rule) ? this.#region : undefined,
     }
-    const isReset = source !== undefined && resets > source.resets
-    const ageMs = Math.max(0, this.#backend.nowMs() - askedMs)
-    const cost = isReset ? 0 : reserved - used
-    return this.#backend.execute('undo', { rule, key, cost, ageMs })
+    return key && { rule, key, cost, source }
+  }
+
+  /**
+   * Permits expire by themselves, so they can only be settled before: later, a permit of another client
+   * would be given back.
+   */
+  #lifetimeMs(all: readonly ReservedTokens[], forMs: number | undefined): number {
+    const durations = all.flatMap((tokens) => permitDurationsMs(this.#limitsOf(tokens)))
+    const limitMs = Math.min(RESERVATION_MS_MAX, ...durations)
+    return Math.min(forMs ?? (durations.length > 0 ? limitMs : RESERVATION_MS_DEFAULT), limitMs)
+  }
+
+  /** A rule that is not named has used its estimate, and returns its permits. */
+  #usedOf(tokens: ReservedTokens, used: UsedTokens): number {
+    if (typeof used === 'number') return used
+    const name = ruleNameOf(tokens.rule)
+    if (Object.hasOwn(used, name)) return used[name] as number
+    return permitDurationsMs(this.#limitsOf(tokens)).length > 0 ? 0 : tokens.cost
+  }
+
+  /** Takes `change` more tokens under one rule, or returns some if it is negative. */
+  async #correct(
+    tokens: ReservedTokens,
+    change: number,
+    askedMs: number,
+    evaluator: RuleEvaluator,
+  ): Promise<RuleCheckResult> {
+    const driver = this.#driver
+    const { rule: reserved, key, source } = tokens
+    const ofRequest = source?.isFromRequest ? this.#limitsOf(tokens) : undefined
+    const present =
+      source && evaluator.prepareKnown(ruleNameOf(reserved), source.key, ofRequest, source)
+    // The key may have other limits by now. If it has the same counter, it has kept its tokens.
+    const isSameCounter =
+      present?.type === 'counted' && present.request.rule === ruleOfLimitsName(reserved)
+    const rule = (isSameCounter ? this.#counterOf(present) : undefined) ?? reserved
+
+    const action = change > 0 ? 'penalise' : 'undo'
+    const cost = Math.abs(change)
+    const ageMs = change > 0 ? undefined : Math.max(0, driver.timeMs() - askedMs)
+    const correcting: BackendResult[] = [
+      driver.execute(action, { rule, key, cost, ageMs, isSettlement: true }),
+    ]
+    const inRegion = driver.book.regionCounters.get(ruleOfLimitsName(reserved))
+    if (inRegion !== undefined && source?.region === this.#region) {
+      correcting.push(driver.adjust(action, { rule: inRegion, key: source.key, cost, ageMs }))
+    }
+    const [state] = (await Promise.all(correcting)) as [CounterResult]
+    if (state.type === 'rejected') return state
+
+    if (present === undefined) return Object.assign(state, { rule: ruleNameOf(reserved) })
+    if (present.type === 'answered') return present.answer
+    if (isSameCounter && evaluator.verdicts.isSingleStep(present.request)) {
+      return toRuleAnswer(state, present.matched)
+    }
+    const described = onlyResult(await evaluator.verdicts.decide([{ checks: [present] }]))
+    return described.type === 'answer' ? described : toRuleAnswer(state, present.matched)
+  }
+
+  /** The name of the counter together with the limits of the key. */
+  #counterOf({ request: { rule, limits } }: CountedCheck): string | undefined {
+    const { limiter } = this.#driver.core
+    return limits === undefined ? rule : limiter.ruleWithLimits(rule, limits)?.rule.name
+  }
+
+  #limitsOf({ rule }: ReservedTokens): Rule['limits'] | undefined {
+    return this.#driver.core.limiter.rule(rule)?.rule.limits
+  }
+
+  get #region(): string {
+    return this.#driver.core.replica.regions.own ?? ''
   }
 }
 
-/** Time until permits of the rule expire. Undefined if it has no concurrency limit. */
-function permitDurationMs(rule: Rule | undefined): number | undefined {
-  const permits = rule?.limits.filter(({ algorithm }) => algorithm?.type === 'concurrency') ?? []
-  if (permits.length === 0) return undefined
-  return Math.min(RESERVATION_MS_MAX, ...permits.map(({ rate }) => rate.periodMs))
+function nameOf(check: PreparedCheck): string {
+  return check.type === 'counted' ? check.matched.rule.name : check.answer.rule
+}
+
+/** For each concurrency limit, the time until its permits expire. */
+function permitDurationsMs(limits: Rule['limits'] = []): number[] {
+  return limits.flatMap(({ algorithm, rate }) =>
+    algorithm?.type === 'concurrency' ? rate.periodMs : [],
+  )
+}
+
+/** What is wrong with the costs of a settlement. Undefined if they fit the reservation. */
+function findCostMistake(
+  used: UsedTokens,
+  all: readonly ReservedTokens[],
+  uncounted: readonly string[],
+): string | undefined {
+  const names = [...new Set([...all.map(({ rule }) => ruleNameOf(rule)), ...uncounted])]
+  const isCost = (cost: unknown) =>
+    Number.isInteger(cost) && (cost as number) >= 0 && (cost as number) <= COUNT_MAX
+  if (typeof used !== 'object' || used === null) {
+    if (!isCost(used))
+      return `cost ${JSON.stringify(used)} must be a whole number from 0 to ${COUNT_MAX}`
+    if (used === 0 || all.every(({ cost }) => cost === all[0]?.cost)) return undefined
+    return `the rules of this reservation (${names.join(', ')}) have different costs: give the costs by the name of the rule`
+  }
+  for (const [name, cost] of Object.entries(used)) {
+    const quoted = JSON.stringify(name)
+    if (!names.includes(name))
+      return `the reservation has no rule ${quoted}: name one of ${names.join(', ')}`
+    if (!isCost(cost))
+      return `the cost of rule ${quoted} must be a whole number from 0 to ${COUNT_MAX}`
+  }
+  return undefined
 }
 
 const INVALID_DETAIL = 'the id is not from this cluster: send it exactly as `reserve` returned it'
@@ -201,86 +279,4 @@ function expiredDetail({ cost }: Reservation, lateMs: number): string {
 
 function unsettled(code: SettlementCode, detail: string): Unsettled {
   return { type: 'unsettled', code, detail }
-}
-
-/**
- * Version 2 has no `ReservationSource`, and is only read. Releases up to 0.2.0 write it, and so does
- * 0.3.0 while its cluster has another release.
- */
-const ID_VERSION = 2
-const ID_VERSION_WITH_SOURCE = 3
-const SIGNATURE_BYTES = 12
-/**
- * Version, nonce, hash (high, low), cost, `askedMs`, and the time from then until it expires. A text
- * and the signature follow. The text is the name of the rule, or JSON with this name and the source.
- */
-const FIXED_BYTES = 1 + 4 + 4 + 4 + 4 + 6 + 4
-const TEXT_OFFSET = FIXED_BYTES
-
-/** Encodes reservations as ids of about 80 characters in base64url, and decodes them. */
-export class ReservationIds {
-  readonly #secret: Uint8Array
-
-  /** Nodes with equal secrets accept each other's ids. */
-  constructor(secret: Uint8Array) {
-    this.#secret = createHmac('sha256', secret).update('weir reservations').digest()
-  }
-
-  encode(reservation: Omit<Reservation, 'nonce'> & { readonly source: ReservationSource }): string {
-    const { rule, key, cost, askedMs, expiresMs, source } = reservation
-    const fixed = Buffer.alloc(FIXED_BYTES)
-    fixed.writeUInt8(ID_VERSION_WITH_SOURCE, 0)
-    randomBytes(4).copy(fixed, 1)
-    fixed.writeUInt32BE(key.hi, 5)
-    fixed.writeUInt32BE(key.lo, 9)
-    fixed.writeUInt32BE(cost, 13)
-    fixed.writeUIntBE(askedMs, 17, 6)
-    fixed.writeUInt32BE(expiresMs - askedMs, 23)
-    const text = JSON.stringify(toTuple(rule, source))
-    const signed = Buffer.concat([fixed, Buffer.from(text)])
-    return Buffer.concat([signed, this.#sign(signed)]).toString('base64url')
-  }
-
-  /** Undefined if the id is not from a node of this cluster. */
-  decode(id: string): Reservation | undefined {
-    const bytes = Buffer.from(id, 'base64url')
-    const end = bytes.length - SIGNATURE_BYTES
-    const version = bytes[0]
-    const isKnown = version === ID_VERSION || version === ID_VERSION_WITH_SOURCE
-    if (end <= TEXT_OFFSET || !isKnown || bytes.toString('base64url') !== id) return undefined
-    const signed = bytes.subarray(0, end)
-    if (!timingSafeEqual(this.#sign(signed), bytes.subarray(end))) return undefined
-    const askedMs = signed.readUIntBE(17, 6)
-    const text = signed.toString('utf8', TEXT_OFFSET)
-    return {
-      ...(version === ID_VERSION ? { rule: text } : fromTuple(JSON.parse(text))),
-      nonce: signed.readUInt32BE(1),
-      key: { hi: signed.readUInt32BE(5), lo: signed.readUInt32BE(9) },
-      cost: signed.readUInt32BE(13),
-      askedMs,
-      expiresMs: askedMs + signed.readUInt32BE(23),
-    }
-  }
-
-  #sign(signed: Uint8Array): Buffer {
-    return createHmac('sha256', this.#secret).update(signed).digest().subarray(0, SIGNATURE_BYTES)
-  }
-}
-
-type SourceTuple = [
-  rule: string,
-  key: string,
-  resets: number,
-  isFromRequest: 0 | 1,
-  tier?: string | undefined,
-]
-
-function toTuple(rule: string, source: ReservationSource): SourceTuple {
-  const { key, tier, isFromRequest, resets } = source
-  const tuple = [rule, key, resets, isFromRequest ? 1 : 0] as const
-  return tier === undefined ? [...tuple] : [...tuple, tier]
-}
-
-function fromTuple([rule, key, resets, isFromRequest, tier]: SourceTuple) {
-  return { rule, source: { key, tier, isFromRequest: isFromRequest === 1, resets } }
 }

@@ -1,36 +1,24 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import { validateAdjustment } from '../../core/limiter/check-validation.ts'
-import { ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
-import { ruleNameOf } from '../../rules/counter-name.ts'
 import type { LimitSet } from '../../rules/definition.ts'
-import { DenyActions, type ResetCounter } from '../../rules/evaluation/deny-actions.ts'
+import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
+import { applyShadowMode, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
+import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
+import { type CheckGroup, Evaluator, type PreparedCheck, type Verdict } from '../../rules/evaluation/evaluator.ts'
+import { observeGroups } from '../../rules/evaluation/observed-groups.ts'
 import {
-  applyShadowMode,
-  checkAllRules,
-  type LimiterBackend,
-  type PreparedCheck,
-  toRuleAnswer,
-} from '../../rules/evaluation/multi-rule-check.ts'
-import { observeGroups, reportToGroups } from '../../rules/evaluation/observed-groups.ts'
-import { RegionLimits } from '../../rules/evaluation/region-limits.ts'
-import type {
-  AnswerReason,
-  ConfiguredCheck,
-  RuleAnswer,
-  RuleCheck,
+  type AnswerReason,
+  type ConfiguredCheck,
+  type JointCheck,
+  type RuleAnswer,
+  type RuleCheck,
+  type RuleCheckResult,
+  STEPS_MAX,
 } from '../../rules/evaluation/rule-answer.ts'
-import type { Matched } from '../../rules/find-limits.ts'
+import type { KnownLimits, Matched } from '../../rules/find-limits.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { MissingKey, RuleBook } from '../../rules/rule-book.ts'
-import type {
-  LimitsSource,
-  Reservation,
-  ReservationSource,
-  Reserved,
-  Settled,
-  SettledReservation,
-} from './reservations.ts'
 import { unknownRule } from './unknown-rule.ts'
 
 export interface RuleEvaluatorDependencies {
@@ -42,9 +30,17 @@ export interface RuleEvaluatorDependencies {
   readonly areRulesDiffering?: () => boolean
   readonly nodeName: string
   readonly nowMs: () => number
-  /** See `DenyActions`. */
   readonly resets?: ResetCounter
 }
+
+/** A check names one rule or several, or has the facts of a request, from which the rules choose. */
+export type CheckInput =
+  | ConfiguredCheck
+  | JointCheck
+  | { readonly facts: RequestFacts; readonly cost?: number | undefined }
+
+/** What applies to all steps of a check. */
+type CheckOptions = Pick<CheckRequest, 'timeoutMs' | 'maxWaitMs' | 'priority'>
 
 const noDescriptor = (): undefined => undefined
 
@@ -55,14 +51,12 @@ const noDescriptor = (): undefined => undefined
 const BLOCKED_RETRY_MS = 3_600_000
 
 /**
- * Evaluates checks by the rules of the rules file. It finds the matching rules and their tier or
- * override, and passes a check of the core rule to the backend. Then it converts the result, and
- * applies shadow mode and deny actions.
+ * Evaluates checks by the rules of a book. It finds the rules of a check and the limits of its keys:
+ * those of a tier, an override or the rule itself. Then `Evaluator` gives the verdict.
  */
 export class RuleEvaluator {
   readonly book: RuleBook
-  /** For rules without tiers, overrides, shadow mode or deny actions. */
-  readonly #plainBackend: LimiterBackend
+  readonly verdicts: Evaluator
   readonly #backend: LimiterBackend
   readonly #validateRequest: RuleEvaluatorDependencies['validate']
   readonly #areRulesDiffering: () => boolean
@@ -71,191 +65,136 @@ export class RuleEvaluator {
 
   constructor(dependencies: RuleEvaluatorDependencies) {
     const { book, backend, validate, nodeName, nowMs } = dependencies
-    this.#areRulesDiffering = dependencies.areRulesDiffering ?? (() => false)
     this.book = book
-    this.#plainBackend = backend
-    const inRegions = new RegionLimits(backend, book.regionCounters, validate)
-    this.#backend = new DenyActions(inRegions, book.consequences, dependencies.resets)
-    this.#validateRequest = (request) => inRegions.validate(request)
+    this.verdicts = new Evaluator(dependencies)
+    this.#backend = backend
+    this.#validateRequest = validate
+    this.#areRulesDiffering = dependencies.areRulesDiffering ?? (() => false)
     this.#nodeName = nodeName
     this.#nowMs = nowMs
   }
 
-  /** See `RunningNode.check`. */
-  check(check: ConfiguredCheck): RuleAnswer | Rejection | Promise<RuleAnswer> {
-    const simpleCost = this.#simpleCost(check)
-    if (simpleCost !== undefined) {
-      const request = withDefaultCost(check, simpleCost)
-      return this.#refuseExcess(check, this.#plainBackend.check(request))
-    }
-    const decide = (request: CheckRequest) => this.#backend.check(request)
-    const result = this.book.hasCanaries
-      ? observeGroups(() => this.#runOne(check, decide))
-      : this.#runOne(check, decide)
-    return this.#refuseExcess(check, result)
-  }
-
-  /** Gateways get a refusal if they ask for more than a limit ever admits. */
-  #refuseExcess<Result extends RuleAnswer | Rejection | Promise<RuleAnswer>>(
-    { rule, key, configured }: ConfiguredCheck,
-    result: Result,
-  ): Result | RuleAnswer {
-    if (configured === undefined || result instanceof Promise) return result
-    if (result.type !== 'rejected' || result.code !== 'invalid_cost') return result
-    const matched = this.book.named(rule, key, noDescriptor, this.#nowMs(), undefined, {
-      configured,
-    })
-    const refusal = Object.assign(uncountedAnswer(this.#nodeName, rule, 'over_limit'), {
-      allowed: false,
-      limit: matched === undefined ? 0 : smallestBurst(matched),
-      remaining: 0,
-      matched,
-    })
-    return matched?.rule.mode === 'shadow' ? applyShadowMode(refusal) : refusal
+  /** Decides a check without holding it. */
+  check(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
+    const simple = this.#simpleRequest(input)
+    if (simple !== undefined) return this.#backend.check(simple)
+    const group = this.prepare(input)
+    if ('code' in group) return group
+    return this.book.hasCanaries ? observeGroups(() => this.#decide(group)) : this.#decide(group)
   }
 
   /** See `RunningNode.mistake`. */
-  validate(check: RuleCheck): Rejection | undefined {
-    const simpleCost = this.#simpleCost(check)
-    if (simpleCost !== undefined) return this.#validateRequest(withDefaultCost(check, simpleCost))
-    const prepared = this.#prepareNamed(check)
-    if (prepared.type !== 'counted') return prepared.type === 'rejected' ? prepared : undefined
-    const rejection = this.#validateRequest(prepared.request)
-    return rejection && (toRuleAnswer(rejection, prepared.matched) as Rejection)
+  validate(input: CheckInput): Rejection | undefined {
+    const simple = this.#simpleRequest(input)
+    if (simple !== undefined) return this.#validateRequest(simple)
+    const group = this.prepare(input)
+    return 'code' in group ? group : this.verdicts.validate(group)
   }
 
   /** See `RunningNode.adjust`. */
-  adjust(action: Adjustment, check: ConfiguredCheck): RuleAnswer | Rejection | Promise<RuleAnswer> {
-    return this.#runOne(check, (request) => this.#backend.adjust(action, request))
+  adjust(action: Adjustment, check: ConfiguredCheck): RuleCheckResult | Promise<RuleCheckResult> {
+    const prepared = this.#prepareNamed(check, check)
+    if (prepared.type === 'counted') return this.verdicts.adjust(action, prepared)
+    return prepared.type === 'answered' ? prepared.answer : prepared
   }
 
-  /** See `RunningNode.reserve`. An answer without counting needs no settlement, so it has no id. */
-  async reserve(
-    check: RuleCheck,
-    take: (
-      request: CheckRequest,
-      backend: LimiterBackend,
-      source: LimitsSource,
-    ) => Promise<Reserved | Rejection>,
-  ): Promise<Reserved<RuleAnswer> | Rejection> {
-    const prepared = this.#prepareNamed(check)
-    if (prepared.type === 'rejected') return prepared
-    if (prepared.type === 'answered') {
-      return { type: 'reserved', answer: prepared.answer, expiresInMs: 0 }
-    }
-    const startMs = performance.now()
-    const { key, tier, override } = prepared.matched
-    const isFromRequest = check.limits !== undefined && override === undefined
-    const source = { key, tier, isFromRequest }
-    const result = await take(prepared.request, this.#backend, source)
-    if (result.type === 'rejected') return toRuleAnswer(result, prepared.matched) as Rejection
-    const answer = toRuleAnswer(result.answer, prepared.matched) as RuleAnswer
-    return { ...result, answer: reportToGroups(answer, startMs) }
+  /** Finds the rules of a check, and the limits of its keys. `options`: in place of its own. */
+  prepare(input: CheckInput, options?: CheckOptions): CheckGroup | Rejection {
+    if ('facts' in input) return this.#prepareFacts(input.facts, input.cost, options ?? input.facts)
+    if ('all' in input) return this.#prepareJoint(input, options ?? input)
+    const prepared = this.#prepareNamed(input, options ?? input)
+    return prepared.type === 'rejected' ? prepared : { checks: [prepared] }
   }
 
-  /** The core rule and the limits that a reserved key has now. Undefined if it is counted elsewhere. */
-  presentLimits(
-    { rule, source }: Reservation,
+  /** Prepares a question about a key whose tier is known. Undefined if the rule does not exist. */
+  prepareKnown(
+    rule: string,
+    key: string,
     limits: LimitSet | undefined,
-  ): Pick<CheckRequest, 'rule' | 'limits'> | undefined {
-    const prepared = this.#prepareReserved(rule, source, limits)
-    const request = prepared?.type === 'counted' ? prepared.request : undefined
-    return request?.rule === ruleOfLimitsName(rule) ? request : undefined
+    known: KnownLimits,
+  ): PreparedCheck | undefined {
+    const matched = this.book.named(rule, key, noDescriptor, this.#nowMs(), limits, known)
+    return matched && this.#prepareMatched(matched, 0, {})
   }
 
-  #prepareReserved(rule: string, source: ReservationSource | undefined, limits?: LimitSet) {
-    const name = ruleNameOf(rule)
-    const ofRequest = source?.isFromRequest ? limits : undefined
-    const matched =
-      source && this.book.named(name, source.key, noDescriptor, this.#nowMs(), ofRequest, source)
-    return matched && this.#prepare(matched, 0, {})
+  /** Most checks name a rule that has nothing but its limits. Its counter answers them directly. */
+  #simpleRequest(input: CheckInput): CheckRequest | undefined {
+    if (!('rule' in input) || 'all' in input) return undefined
+    if (input.limits !== undefined || input.configured) return undefined
+    const cost = this.book.simpleCost(input.rule)
+    return cost === undefined ? undefined : withDefaultCost(input, cost)
   }
 
-  /** Describes the key like a check with cost 0, by the limits that it has now. */
-  async describeSettled({
-    again,
-    answer,
-    reservation: { rule, source },
-    limits,
-  }: SettledReservation): Promise<Settled<RuleAnswer>> {
-    const prepared = this.#prepareReserved(rule, source, limits)
-    if (prepared === undefined) {
-      return { type: 'settled', again, answer: Object.assign(answer, { rule: ruleNameOf(rule) }) }
+  #decide(group: CheckGroup): RuleCheckResult | Promise<RuleCheckResult> {
+    const only = group.checks.length === 1 && !group.listsRules ? group.checks[0] : undefined
+    if (only?.type === 'answered') return only.answer
+    if (only !== undefined && this.verdicts.isSingleStep(only.request)) {
+      const { matched, request } = only
+      const result = this.#backend.check(request)
+      const convert = (one: Answer | Rejection) => toRuleAnswer(one, matched, request.maxWaitMs)
+      return result instanceof Promise ? result.then(convert) : convert(result)
     }
-    if (prepared.type === 'answered') return { type: 'settled', again, answer: prepared.answer }
-    const { request, matched } = prepared
-    const isPresent = ruleOfLimitsName(rule) === request.rule
-    const mayBeBlocked = this.book.consequences.get(request.rule)?.block !== undefined
-    const state = isPresent && !mayBeBlocked ? answer : await this.#backend.check(request)
-    const described = toRuleAnswer(state.type === 'rejected' ? answer : state, matched)
-    return { type: 'settled', again, answer: described as RuleAnswer }
+    const verdict = this.verdicts.decide([group])
+    return verdict instanceof Promise ? verdict.then(onlyResult) : onlyResult(verdict)
   }
 
-  /** See `RunningNode.checkRequest`. */
-  checkRequest(
+  #prepareFacts(
     facts: RequestFacts,
     cost: number | undefined,
-  ): RuleAnswer | Rejection | Promise<RuleAnswer | Rejection> {
+    options: CheckOptions,
+  ): CheckGroup | Rejection {
     const limits = this.book.readLimits(undefined, facts.limits)
     if (isRejection(limits)) return limits
     const { matched, missing } = this.book.resolve(facts, this.#nowMs(), limits)
-    if (matched.length + missing.length === 0) {
-      return uncountedAnswer(this.#nodeName, '', 'no_rule')
-    }
-    // With several rules, a slot of one would be lost if another refuses.
-    const isOneRule = matched.length + missing.length === 1
-    const modifiers = isOneRule ? facts : { timeoutMs: facts.timeoutMs, priority: facts.priority }
     const checks = [
-      ...missing.map(
-        (one): PreparedCheck => ({ type: 'answered', answer: this.#missingKeyAnswer(one) }),
-      ),
-      ...matched.map((one) => this.#prepare(one, cost, modifiers)),
+      ...missing.map((one) => answered(this.#missingKeyAnswer(one))),
+      ...matched.map((one) => this.#prepareMatched(one, cost, options)),
     ]
-    return this.book.hasCanaries
-      ? observeGroups(() => checkAllRules(this.#backend, checks, this.#nowMs))
-      : checkAllRules(this.#backend, checks, this.#nowMs)
+    if (checks.length === 0) checks.push(answered(uncountedAnswer(this.#nodeName, '', 'no_rule')))
+    return { checks }
   }
 
-  #simpleCost({ rule, limits, configured }: ConfiguredCheck): number | undefined {
-    return limits === undefined && !configured ? this.book.simpleCost(rule) : undefined
+  #prepareJoint({ all }: JointCheck, options: CheckOptions): CheckGroup | Rejection {
+    // A program without types can pass any value.
+    const isList = Array.isArray(all) && all.every((step) => step instanceof Object)
+    if (!isList || all.length === 0 || all.length > STEPS_MAX) {
+      return invalidSteps(`all must be a list of 1 to ${STEPS_MAX} steps, each with rule and key`)
+    }
+    const checks: PreparedCheck[] = []
+    for (const [at, step] of all.entries()) {
+      const prepared = this.#prepareNamed(step, options)
+      if (prepared.type === 'rejected') return { ...prepared, detail: `all[${at}]: ${prepared.detail}` }
+      const twin = checks.findIndex((other) => isSameKey(matchedOf(other), matchedOf(prepared)))
+      if (twin >= 0) {
+        return invalidSteps(
+          `all[${at}] has the same rule and key as all[${twin}]: make them one step with the sum of their costs`,
+        )
+      }
+      checks.push(prepared)
+    }
+    return { checks, listsRules: true }
   }
 
-  #runOne(
-    check: ConfiguredCheck,
-    act: (request: CheckRequest) => Answer | Rejection | Promise<Answer>,
-  ): RuleAnswer | Rejection | Promise<RuleAnswer> {
-    const prepared = this.#prepareNamed(check)
-    if (prepared.type === 'rejected') return prepared
-    if (prepared.type === 'answered') return prepared.answer
-    const { matched, request } = prepared
-    const result = act(request)
-    if (!(result instanceof Promise)) return toRuleAnswer(result, matched, request)
-    // A promise always resolves to an answer: rejections are synchronous.
-    return result.then((answer) => toRuleAnswer(answer, matched, request) as RuleAnswer)
-  }
-
-  /** Prepares a check that names its rule and key. */
-  #prepareNamed(check: ConfiguredCheck): PreparedCheck | Rejection {
+  #prepareNamed(check: ConfiguredCheck, options: CheckOptions): PreparedCheck | Rejection {
     const { rule, key, cost, descriptor = noDescriptor, limits: requestLimits, configured } = check
     const limits = this.book.readLimits(rule, requestLimits)
     if (isRejection(limits)) return limits
     const known = configured === undefined ? undefined : { configured }
     const matched = this.book.named(rule, key, descriptor, this.#nowMs(), limits, known)
     if (matched === undefined) return unknownRule(rule, this.book, this.#areRulesDiffering())
-    const prepared = this.#prepare(matched, cost, check)
+    const prepared = this.#prepareMatched(matched, cost, options)
     if (prepared.type === 'counted') return prepared
     return validateAdjustment({ rule, key, cost: cost ?? matched.rule.cost }) ?? prepared
   }
 
-  #prepare(
+  #prepareMatched(
     matched: Matched,
     cost: number | undefined,
-    { timeoutMs, maxWaitMs, priority }: Pick<CheckRequest, 'timeoutMs' | 'maxWaitMs' | 'priority'>,
+    { timeoutMs, maxWaitMs, priority }: CheckOptions,
   ): PreparedCheck {
     const { counter, key, rule, limits, isBlocked } = matched
     if (counter === undefined) {
-      const answer = isBlocked ? this.#blockedAnswer(matched) : this.#unlimitedAnswer(matched)
-      return { type: 'answered', answer }
+      return answered(isBlocked ? this.#blockedAnswer(matched) : this.#unlimitedAnswer(matched))
     }
     const request = {
       rule: counter,
@@ -319,11 +258,6 @@ export function uncountedAnswer(node: string, rule: string, reason: AnswerReason
   }
 }
 
-function smallestBurst({ limits, rule }: Matched): number {
-  const policies = limits ?? rule.limits
-  return Array.isArray(policies) ? Math.min(...policies.map(({ burst }) => burst)) : 0
-}
-
 /** Does not copy a check that has a cost, because most checks come this way. */
 function withDefaultCost(check: RuleCheck, defaultCost: number): CheckRequest {
   const { rule, key, cost, timeoutMs, maxWaitMs, priority } = check
@@ -333,4 +267,25 @@ function withDefaultCost(check: RuleCheck, defaultCost: number): CheckRequest {
 
 function isRejection(limits: LimitSet | Rejection | undefined): limits is Rejection {
   return typeof limits === 'object' && 'code' in limits
+}
+
+/** The result of a verdict about one group. */
+export function onlyResult({ results }: Verdict): RuleCheckResult {
+  return results[0] as RuleCheckResult
+}
+
+function answered(answer: RuleAnswer): PreparedCheck {
+  return { type: 'answered', answer }
+}
+
+function matchedOf(check: PreparedCheck): Matched | undefined {
+  return check.type === 'counted' ? check.matched : check.answer.matched
+}
+
+function isSameKey(a: Matched | undefined, b: Matched | undefined): boolean {
+  return a?.rule.name === b?.rule.name && a?.key === b?.key
+}
+
+function invalidSteps(detail: string): Rejection {
+  return { type: 'rejected', code: 'invalid_steps', detail }
 }

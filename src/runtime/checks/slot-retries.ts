@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Answer, BackendCheck } from '../../core/limiter/check.ts'
 import { UNSURE_RETRY_MS } from '../../core/limiter/modifiers/slots.ts'
-import type { LimiterBackend } from '../../rules/evaluation/multi-rule-check.ts'
+import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
 
 const RETRIES_MAX = 10
 

@@ -94,9 +94,14 @@ test('a refused call can take nothing, also from limits that other nodes count',
 
 test('the age of returned hits is a whole number, as messages between nodes need it', async () => {
   const { limits, node } = await start(STOPPED)
+  for (let calls = 0; calls < 20; calls++) await limits.shouldRateLimit(call('user=eve'))
   const adjust = vi.spyOn(node.driver, 'adjust')
-  await limits.shouldRateLimit(call('user=ann', 'user=bob', 'user=blocked'))
-  expect(adjust.mock.calls.map(([, { ageMs }]) => Number.isInteger(ageMs))).toEqual([true, true])
+  await limits.shouldRateLimit(call('user=ann', 'user=bob', 'user=eve'))
+  expect(
+    adjust.mock.calls
+      .filter(([action]) => action === 'undo')
+      .map(([, { ageMs }]) => Number.isInteger(ageMs)),
+  ).toEqual([true, true])
 })
 
 test('descriptors are counted under the names of their rules', async () => {

@@ -2,9 +2,9 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
 import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
-import { DenyActions } from '../../../src/rules/evaluation/deny-actions.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
+import { CounterEvaluator } from '../../support/counter-evaluator.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
 
 let node: MemoryNode
@@ -106,7 +106,7 @@ describe('a block starts only by what the owner knows now', () => {
     const { driver: backend, book } = node
     let resets = 0
     const counter = { add: () => void resets++, count: () => resets }
-    const local = new DenyActions(backend, book.consequences, counter)
+    const local = new CounterEvaluator(backend, book.consequences, counter)
     const remoteBackend = {
       check: (asked: CheckRequest) => {
         const answer = backend.check(asked) as Answer
@@ -115,7 +115,7 @@ describe('a block starts only by what the owner knows now', () => {
       },
       adjust: backend.adjust.bind(backend),
     }
-    const remote = new DenyActions(remoteBackend, book.consequences, counter)
+    const remote = new CounterEvaluator(remoteBackend, book.consequences, counter)
     check(5)
     return { check, local, remote }
   }
@@ -173,7 +173,7 @@ describe('whether a key is blocked', () => {
     }
     const counting = { check: ({ rule }: CheckRequest) => (rule === '~block' ? block : passed) }
     const consequences = new Map([['login', { drains: false, block: '~block' }]])
-    const checks = new DenyActions({ ...counting, adjust: () => passed }, consequences)
+    const checks = new CounterEvaluator({ ...counting, adjust: () => passed }, consequences)
     return checks.check({ rule: 'login', key: 'alice', cost: 1 })
   }
 
@@ -238,7 +238,7 @@ test('a rule that drains creates no debt, however many checks are refused at onc
     if (may) left -= cost
     return may
   }
-  const checks = new DenyActions(
+  const checks = new CounterEvaluator(
     {
       check: ({ cost }) => remote(() => take(cost, cost <= left)),
       adjust: (_, { cost, ageMs = 0 }) =>

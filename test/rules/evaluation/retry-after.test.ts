@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Adjustment, Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
 import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
-import { DenyActions } from '../../../src/rules/evaluation/deny-actions.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
+import { CounterEvaluator } from '../../support/counter-evaluator.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 
@@ -78,7 +78,7 @@ test.each([
       return node.check({ rule, key, cost: remaining }) as Answer
     },
   }
-  const checks = new DenyActions(remote, new Map([['a', { drains: true, block: 'blocks' }]]))
+  const checks = new CounterEvaluator(remote, new Map([['a', { drains: true, block: 'blocks' }]]))
   await checks.check({ rule: 'a', key: 'k', cost: 2 })
   const refusal = { allowed: false, remaining: 0, retryAfterMs }
   expect(await checks.check({ rule: 'a', key: 'k', cost: 4 })).toMatchObject(refusal)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { parseRulesValue } from '../../../src/rules/load.ts'
-import { type Reservation, ReservationIds } from '../../../src/runtime/checks/reservations.ts'
+import { type Reservation, ReservationIds } from '../../../src/runtime/checks/reservation-ids.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
 
 const ids = new ReservationIds(new Uint8Array(32))

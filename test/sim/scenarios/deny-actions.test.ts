@@ -4,8 +4,8 @@ import { READY_MS } from '../../../sim/engine/experiment.ts'
 import type { ClientAction } from '../../../sim/engine/observer.ts'
 import { Simulation } from '../../../sim/engine/simulation.ts'
 import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
-import { DenyActions } from '../../../src/rules/evaluation/deny-actions.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
+import { CounterEvaluator } from '../../support/counter-evaluator.ts'
 
 /** Clients of each node of a simulated cluster, with the deny actions of the rules. */
 function startCluster(rule: object) {
@@ -28,10 +28,10 @@ function startCluster(rule: object) {
       adjust: (action: 'undo' | 'refund' | 'penalise' | 'reset', request: CheckRequest) =>
         send(node, request, { action }),
     }
-    return new DenyActions(backend, book.consequences)
+    return new CounterEvaluator(backend, book.consequences)
   })
   /** Lets virtual time pass until the answer arrives. */
-  const check = async (client: DenyActions, key: string, cost: number): Promise<Answer> => {
+  const check = async (client: CounterEvaluator, key: string, cost: number): Promise<Answer> => {
     let result: Answer | undefined
     void Promise.resolve(client.check({ rule: 'a', key, cost })).then((answer) => {
       result = answer as Answer

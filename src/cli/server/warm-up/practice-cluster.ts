@@ -5,7 +5,7 @@ import { PROTOCOL_VERSION } from '../../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { RuleBook } from '../../../rules/rule-book.ts'
 import { Checks } from '../../../runtime/checks/checks.ts'
-import { ReservationIds } from '../../../runtime/checks/reservations.ts'
+import { ReservationIds } from '../../../runtime/checks/reservation-ids.ts'
 import { createCoreNode } from '../../../runtime/create-core.ts'
 import { openRuntime, type Runtime } from '../../../runtime/open-runtime.ts'
 import { createWallClock } from '../../../runtime/timing/clock.ts'
@@ -79,10 +79,10 @@ function startNode(
     recorders: { metrics, timeline: new Timeline(), tracing: undefined, tick: () => undefined },
     transport,
   })
-  const { driver } = runtime
+  const { driver, queries } = runtime
   const reservationIds = new ReservationIds(new Uint8Array(32))
   driver.start()
-  return { ...runtime, metrics, checks: new Checks({ driver, reservationIds, metrics }) }
+  return { ...runtime, metrics, checks: new Checks({ driver, queries, reservationIds, metrics }) }
 }
 
 /** Connects two nodes of this process. */

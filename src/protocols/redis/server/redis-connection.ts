@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import type { RuleCheck } from '../../../rules/evaluation/rule-answer.ts'
-import type { Checks, RuleCheckResult } from '../../../runtime/checks/checks.ts'
+import type { RuleCheck, RuleCheckResult } from '../../../rules/evaluation/rule-answer.ts'
+import type { Checks } from '../../../runtime/checks/checks.ts'
 import type { Throttle } from '../commands/throttle.ts'
 import { CommandParser } from '../protocol/command-parser.ts'
 import { error } from '../protocol/reply.ts'

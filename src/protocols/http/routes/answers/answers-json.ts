@@ -1,5 +1,4 @@
-import type { RuleAnswer } from '../../../../rules/evaluation/rule-answer.ts'
-import type { RuleCheckResult } from '../../../../runtime/checks/checks.ts'
+import type { RuleAnswer, RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 
 export type Serialiser = (value: object) => string
 

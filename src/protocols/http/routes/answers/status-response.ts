@@ -1,6 +1,5 @@
 import type { FastifyReply } from 'fastify'
-import type { RuleAnswer } from '../../../../rules/evaluation/rule-answer.ts'
-import type { RuleCheckResult } from '../../../../runtime/checks/checks.ts'
+import type { RuleAnswer, RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 import { type Problem, problem } from '../../../server/problem.ts'
 import { atEndOfTurn } from '../../end-of-turn.ts'
 import { deniedCheckProblem } from '../../errors/denial-problem.ts'

@@ -318,6 +318,7 @@ export const RejectionBody = Type.Object({
       'invalid_cost',
       'invalid_key',
       'invalid_wait',
+      'invalid_steps',
       'limits_not_accepted',
       'invalid_limits',
       'too_many_limits',

@@ -2,12 +2,8 @@ import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { KeyAllotments } from '../../../../insight/allotments/key-allotments.ts'
 import { type Explanation, explain } from '../../../../insight/keys/explanation.ts'
 import type { KeyRefusals } from '../../../../insight/keys/refusals/key-refusals.ts'
-import type {
-  Checks,
-  IndexedRejection,
-  RejectedBatch,
-  RuleCheckResult,
-} from '../../../../runtime/checks/checks.ts'
+import type { RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
+import type { Checks, IndexedRejection, RejectedBatch } from '../../../../runtime/checks/checks.ts'
 import type { Status } from '../../../../runtime/status/status.ts'
 import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
 import { addRoute } from '../../add-route.ts'
@@ -157,6 +153,7 @@ function toFieldError({ index, rejection }: IndexedRejection): FieldError {
     case 'overloaded':
       return { in: 'body', pointer: '/rule', detail }
     case 'invalid_wait':
+    case 'invalid_steps':
     case 'invalid_cost':
       // The limits of this key may differ from the limits of the rule.
       return { in: 'body', pointer: '/cost', detail: `${detail} (for ${key})` }

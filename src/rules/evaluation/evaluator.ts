@@ -1,0 +1,298 @@
+import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
+import type { RuleBook } from '../rule-book.ts'
+import { allOf, type CounterResult, type Flow, type LimiterBackend, run } from './backend.ts'
+import { combineRules, toRuleAnswer } from './combined-answer.ts'
+import {
+  askAgain,
+  blockRequest,
+  findBlocks,
+  isAtFault,
+  punish,
+  type ResetCounter,
+} from './deny-actions.ts'
+import type { RuleAnswer, RuleCheckResult } from './rule-answer.ts'
+import { type CountedCheck, RuleSteps, refusalOf, Step, StepRunner } from './steps.ts'
+
+/** What one rule has to decide. Without counting, its answer is already known. */
+export type PreparedCheck = CountedCheck | { readonly type: 'answered'; readonly answer: RuleAnswer }
+
+/** Rules that admit a request together or not at all. A call of Envoy has one group for each descriptor. */
+export interface CheckGroup {
+  readonly checks: readonly PreparedCheck[]
+  /** Whether the answer has `each` even if there is only one rule. */
+  readonly listsRules?: boolean | undefined
+  /**
+   * Set if the tokens are already spent, so that all rules count them even if one refuses. With
+   * `once`, a refusal from the cache counts nothing: the refusal before it has exceeded the window.
+   */
+  readonly countsExcess?: 'always' | 'once' | undefined
+}
+
+export interface VerdictOptions {
+  /**
+   * Whether all groups give their tokens back, given which of them are refused. It must stay true when
+   * more groups are refused. Default: each group has its own verdict.
+   */
+  readonly undoesAll?: ((refused: readonly boolean[]) => boolean) | undefined
+  /** If true, nothing is taken, and the answer says whether there is room. */
+  readonly isProbe?: boolean | undefined
+  /** If true, a refusal neither blocks nor drains, because the check will be repeated. */
+  readonly isProvisional?: boolean | undefined
+  /** Steps that will probably refuse. They are asked first, so that the others take nothing. */
+  readonly isLikelyRefused?: ((step: CheckRequest) => boolean) | undefined
+}
+
+export interface Verdict {
+  /** One for each group. */
+  readonly results: readonly RuleCheckResult[]
+  /** Whether the groups that were allowed have given their tokens back; see `undoesAll`. */
+  readonly isUndone: boolean
+  /** The counted rules of all groups, with what each step has answered. */
+  readonly rules: readonly RuleSteps[]
+}
+
+export interface EvaluatorDependencies {
+  readonly book: Pick<RuleBook, 'consequences' | 'regionCounters'>
+  readonly backend: LimiterBackend
+  /** Returns the rejection that `backend.check` would return. */
+  readonly validate: (request: CheckRequest) => Rejection | undefined
+  readonly nowMs: () => number
+  /** Not needed if all answers are immediate. */
+  readonly resets?: ResetCounter | undefined
+}
+
+/** A group while it is decided. */
+interface Trial {
+  readonly group: CheckGroup
+  readonly rules: readonly RuleSteps[]
+  /** Why the group cannot be decided. Then it has no rules. */
+  readonly rejection: Rejection | undefined
+}
+
+/**
+ * Steps are asked in three rounds, and take tokens only while the check may still be allowed. So the
+ * later a step is asked, the more rarely it holds tokens for a check that is refused.
+ *
+ * - 0: limits per region, so that a region does not waste the tokens of all regions. Also the steps
+ *   that will probably refuse.
+ * - 1: ordinary steps.
+ * - 2: rules with `block` or `drain_on_deny`, which would punish a key for tokens that it does not keep.
+ */
+const ROUNDS = [0, 1, 2]
+
+/**
+ * Gives each check one verdict. A check is a list of steps, each with a counter, a key and a cost. It
+ * is allowed if all steps allow it, and otherwise it takes nothing. Only that verdict blocks or drains.
+ *
+ * The steps of a round take their tokens at the same time. If one refuses, the others give them back.
+ * Until then, for about the duration of one check, other requests may be refused because of these
+ * tokens. No request is admitted wrongly.
+ */
+export class Evaluator {
+  readonly #dependencies: EvaluatorDependencies
+
+  constructor(dependencies: EvaluatorDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  decide(groups: readonly CheckGroup[], options: VerdictOptions = {}): Verdict | Promise<Verdict> {
+    return run(this.#decide(groups, options))
+  }
+
+  /** Whether the counter of a check decides it alone, so that `decide` would add nothing. */
+  isSingleStep({ rule }: CheckRequest): boolean {
+    const { consequences, regionCounters } = this.#dependencies.book
+    return !consequences.has(rule) && !regionCounters.has(rule)
+  }
+
+  /** Returns the rejection that `decide` would give the group. */
+  validate(group: CheckGroup): Rejection | undefined {
+    return this.#begin(group).rejection
+  }
+
+  /**
+   * Adjusts the counter for all regions and that of this node's region, but no other region's. The
+   * answer is that of a check with cost 0, also while the key is blocked.
+   */
+  adjust(action: Adjustment, check: CountedCheck): RuleCheckResult | Promise<RuleCheckResult> {
+    return run(this.#adjust(action, this.#stepsOf(check, undefined)))
+  }
+
+  *#decide(groups: readonly CheckGroup[], options: VerdictOptions): Flow<Verdict> {
+    const { backend, nowMs, resets } = this.#dependencies
+    const runner = new StepRunner(backend, nowMs)
+    const trials = groups.map((group) => this.#begin(group))
+    const rules = trials.flatMap((trial) => trial.rules)
+    const undoesAll = () => options.undoesAll?.(trials.map(isRefused)) === true
+
+    if (rules.some(({ consequence }) => consequence?.block !== undefined)) {
+      yield* findBlocks(rules, runner)
+    }
+    for (const round of ROUNDS) {
+      const { taking, probing } = planRound(round, trials, options, undoesAll())
+      if (taking.length + probing.length === 0) continue
+      yield* runner.run(taking, probing)
+      for (const rule of rules) refuseLongDelays(rule)
+    }
+
+    const isUndone = undoesAll()
+    for (const trial of trials) settleTokens(trial, isUndone, runner)
+
+    for (const rule of options.isProvisional ? [] : rules.filter(isAtFault)) {
+      // The rule may have refused because other checks held its tokens until another rule refused them.
+      const refused = rule.steps.filter((step) => step.isRefused)
+      if (rules.length > 1 && !(yield* askAgain(refused, runner))) continue
+      const isCurrent = yield* punish(rule, runner, resets)
+      const holdsNothing = rules.every(({ steps }) => steps.every((step) => !step.holdsTokens))
+      if (isCurrent || !holdsNothing || groups[0]?.countsExcess) continue
+      // The key was reset after its refusal.
+      return yield* this.#decide(groups, { ...options, isProvisional: true })
+    }
+    return { results: trials.map(resultOf), isUndone, rules }
+  }
+
+  /** Finds and validates the steps of a group. It asks no counter. */
+  #begin(group: CheckGroup): Trial {
+    const { validate } = this.#dependencies
+    const { checks, countsExcess } = group
+    const counted = checks.filter((check) => check.type === 'counted')
+    const getsSlot = this.#canReserveSlot(counted)
+    const rules = counted.map((check) => {
+      return this.#stepsOf(check, getsSlot ? check.request.maxWaitMs : undefined)
+    })
+    for (const rule of rules) {
+      const { maxWaitMs } = rule.check.request
+      for (const step of rule.steps) {
+        const rejection = validate(getsSlot ? step.request : { ...step.request, maxWaitMs })
+        if (rejection === undefined) continue
+        // A rule in shadow mode must not reject the check of another rule.
+        const isTolerated = countsExcess !== undefined || (!rule.isEnforced && checks.length > 1)
+        step.exceedsBurst = isTolerated && isAboveBurst(rejection, step.request)
+        if (step.exceedsBurst) continue
+        const rejected = toRuleAnswer(rejection, rule.check.matched) as Rejection
+        return { group, rules: [], rejection: rejected }
+      }
+    }
+    return { group, rules, rejection: undefined }
+  }
+
+  /** A slot takes tokens of the future. It would be lost if a second step refused the check. */
+  #canReserveSlot(checks: readonly CountedCheck[]): boolean {
+    const enforced = checks.filter(({ matched }) => matched.rule.mode !== 'shadow')
+    const [only, second] = enforced.length > 0 ? enforced : checks
+    if (only?.request.maxWaitMs === undefined) return true
+    return second === undefined && !this.#dependencies.book.regionCounters.has(only.request.rule)
+  }
+
+  #stepsOf(check: CountedCheck, maxWaitMs: number | undefined): RuleSteps {
+    const { consequences, regionCounters } = this.#dependencies.book
+    const { rule, key, cost, limits, ageMs, timeoutMs, priority } = check.request
+    const consequence = consequences.get(rule)
+    // A cached refusal may be older than a reset, and must not start a block.
+    const needsOwner = consequence?.block !== undefined || !!check.request.maxWaitMs
+    const own = { rule, key, cost, limits, ageMs, timeoutMs, maxWaitMs, priority, needsOwner }
+    const steps = [new Step(own)]
+    const inRegion = regionCounters.get(rule)
+    if (inRegion !== undefined) steps.push(new Step({ rule: inRegion, key, cost, ageMs, timeoutMs }))
+    return new RuleSteps(check, steps, consequence)
+  }
+
+  *#adjust(action: Adjustment, rule: RuleSteps): Flow<RuleCheckResult> {
+    const { backend, nowMs, resets } = this.#dependencies
+    if (action === 'reset') resets?.add(rule.check.request)
+    const adjusting = rule.steps.map(({ request }) => backend.adjust(action, request))
+    const results = yield* allOf<CounterResult>(adjusting)
+    for (const [at, step] of rule.steps.entries()) step.result = results[at]
+    const block = rule.rejection === undefined ? blockRequest(rule) : undefined
+    // A reset ends the block last: until then no refusal can start another one.
+    if (block && action === 'reset') yield* allOf<CounterResult>([backend.adjust('reset', block)])
+    else if (block) yield* findBlocks([rule], new StepRunner(backend, nowMs))
+    return toRuleAnswer(rule.result, rule.check.matched)
+  }
+}
+
+/** Whether the group is known to be refused. Rules in shadow mode refuse nothing. */
+function isRefused({ group, rules, rejection }: Trial): boolean {
+  if (rejection !== undefined || rules.some((rule) => rule.isEnforced && rule.isRefused)) return true
+  return group.checks.some((check) => check.type === 'answered' && !check.answer.allowed)
+}
+
+function isAboveBurst({ code }: Rejection, { cost }: CheckRequest): boolean {
+  return code === 'invalid_cost' && Number.isSafeInteger(cost) && cost > 0
+}
+
+/**
+ * Selects the steps of a round. Those of a check that is already refused are still asked, without
+ * taking tokens, because they may have a longer waiting time.
+ */
+function planRound(
+  round: number,
+  trials: readonly Trial[],
+  { isProbe, isLikelyRefused }: VerdictOptions,
+  isUndone: boolean,
+): { readonly taking: Step[]; readonly probing: Step[] } {
+  const [taking, probing]: [Step[], Step[]] = [[], []]
+  for (const trial of trials) {
+    const isLost = isProbe === true || isUndone || isRefused(trial)
+    for (const rule of trial.rules) {
+      for (const [at, step] of rule.steps.entries()) {
+        const isEarly = at > 0 || isLikelyRefused?.(step.request) === true
+        const lateRound = rule.consequence === undefined ? 1 : 2
+        if (round !== (isEarly ? 0 : lateRound)) continue
+        if (isLost || rule.isRefused || step.exceedsBurst) probing.push(step)
+        else taking.push(step)
+      }
+    }
+  }
+  return { taking, probing }
+}
+
+/** A leaky bucket admits with a delay. That refuses a check which cannot wait so long. */
+function refuseLongDelays({ check, steps }: RuleSteps): void {
+  const { maxWaitMs, cost } = check.request
+  if (maxWaitMs === undefined || cost === 0) return
+  for (const step of steps) {
+    const excessMs = ((step.result as Answer | undefined)?.delayMs ?? 0) - maxWaitMs
+    if (excessMs <= 0) continue
+    const answer = step.result as Answer
+    const remaining = answer.remaining + (step.holdsTokens ? cost : 0)
+    step.result = refusalOf(answer, excessMs, { remaining })
+  }
+}
+
+/** Gives back or takes tokens, so that each step has what the verdict says. */
+function settleTokens(trial: Trial, isUndone: boolean, runner: StepRunner): void {
+  const { countsExcess } = trial.group
+  const isGroupRefused = isRefused(trial)
+  const keepsTokens = isGroupRefused ? countsExcess !== undefined : !isUndone
+  for (const rule of trial.rules) {
+    // A rule in shadow mode can refuse while its group is allowed.
+    const isTaken = keepsTokens && (countsExcess !== undefined || !rule.isRefused)
+    for (const step of rule.steps) {
+      if (!isTaken) runner.undo(step)
+      else if (!step.holdsTokens && isExcess(step, countsExcess)) runner.charge(step)
+    }
+  }
+}
+
+/** Whether the tokens of a step count although it has not taken them. */
+function isExcess({ request, result }: Step, countsExcess: CheckGroup['countsExcess']): boolean {
+  if (countsExcess === undefined || request.cost === 0 || result?.type !== 'answer') return false
+  if (countsExcess === 'once' && result.decidedBy === 'cache') return false
+  return result.allowed || result.reason === 'over_limit'
+}
+
+function resultOf({ group, rules, rejection }: Trial): RuleCheckResult {
+  if (rejection !== undefined) return rejection
+  const each: RuleAnswer[] = []
+  let next = 0
+  for (const check of group.checks) {
+    const result =
+      check.type === 'answered'
+        ? check.answer
+        : toRuleAnswer((rules[next++] as RuleSteps).result, check.matched, check.request.maxWaitMs)
+    if (result.type === 'rejected') return result
+    each.push(result)
+  }
+  return each.length === 1 && !group.listsRules ? (each[0] as RuleAnswer) : combineRules(each)
+}

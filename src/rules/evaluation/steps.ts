@@ -1,0 +1,166 @@
+import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
+import type { Answer, BackendCheck, CheckRequest, Rejection } from '../../core/limiter/check.ts'
+import type { Consequence } from '../definition.ts'
+import type { Matched } from '../find-limits.ts'
+import { allOf, type BackendResult, type CounterResult, type Flow, type LimiterBackend } from './backend.ts'
+import { strictest } from './combined-answer.ts'
+
+/** A rule that counts the key of a check. */
+export interface CountedCheck {
+  readonly type: 'counted'
+  readonly matched: Matched
+  readonly request: CheckRequest
+}
+
+/** What one counter is asked for one key, and what it has answered. */
+export class Step {
+  readonly request: BackendCheck
+  /** Undefined until the counter has answered. */
+  result: CounterResult | undefined
+  /** Whether the step has taken tokens and not given them back. */
+  holdsTokens = false
+  /** Whether the cost is above the burst, so that the counter can never admit it. */
+  exceedsBurst = false
+
+  constructor(request: BackendCheck) {
+    this.request = request
+  }
+
+  get isRefused(): boolean {
+    const { result } = this
+    return result !== undefined && (result.type === 'rejected' || !result.allowed)
+  }
+}
+
+/** The steps of one rule: its own counter, and then that of its limits per region if it has both. */
+export class RuleSteps {
+  readonly check: CountedCheck
+  readonly steps: readonly Step[]
+  readonly consequence: Consequence | undefined
+  /** The state of the block, while the key is blocked. */
+  block: Answer | undefined
+
+  constructor(check: CountedCheck, steps: readonly Step[], consequence: Consequence | undefined) {
+    this.check = check
+    this.steps = steps
+    this.consequence = consequence
+  }
+
+  /** False for a rule in shadow mode. */
+  get isEnforced(): boolean {
+    return this.check.matched.rule.mode !== 'shadow'
+  }
+
+  /** Whether the rule is known to refuse the check. */
+  get isRefused(): boolean {
+    return this.block !== undefined || this.steps.some((step) => step.isRefused)
+  }
+
+  get rejection(): Rejection | undefined {
+    for (const { result } of this.steps) if (result?.type === 'rejected') return result
+    return undefined
+  }
+
+  /** What the rule answers, when all steps have their results. A block adds to the waiting time. */
+  get result(): CounterResult {
+    const { rejection, block } = this
+    if (rejection !== undefined) return rejection
+    const answer = strictest(this.steps.map(({ result }) => result as Answer))
+    if (block === undefined) return answer
+    return refusalOf(answer, Math.max(answer.retryAfterMs, block.resetMs), {
+      remaining: 0,
+      resetMs: Math.max(answer.resetMs, block.resetMs),
+    })
+  }
+}
+
+/** Asks the counters for the steps of one check, within the time that its caller waits. */
+export class StepRunner {
+  readonly backend: LimiterBackend
+  readonly #nowMs: () => number
+  readonly #startMs: number
+
+  constructor(backend: LimiterBackend, nowMs: () => number) {
+    this.backend = backend
+    this.#nowMs = nowMs
+    this.#startMs = nowMs()
+  }
+
+  /** Asks one counter. An earlier question of the same check has used some of its `timeoutMs`. */
+  ask(request: BackendCheck, cost: number, maxWaitMs?: number): BackendResult {
+    const { rule, key, limits, priority, needsOwner } = request
+    const timeoutMs = request.timeoutMs && Math.max(1, request.timeoutMs - this.#ageMs)
+    return this.backend.check({ rule, key, cost, limits, timeoutMs, maxWaitMs, priority, needsOwner })
+  }
+
+  /**
+   * Asks all counters at the same time, because their keys may have different owners. The steps in
+   * `taking` take their tokens if they can. Those in `probing` only find out whether they could.
+   */
+  *run(taking: readonly Step[], probing: readonly Step[]): Flow<void> {
+    const results = yield* allOf<CounterResult>([
+      ...taking.map(({ request }) => this.ask(request, request.cost, request.maxWaitMs)),
+      ...probing.map(({ request }) => this.ask(request, 0)),
+    ])
+    for (const [at, step] of taking.entries()) {
+      step.result = results[at]
+      step.holdsTokens = !step.isRefused && step.request.cost > 0
+    }
+    for (const [at, step] of probing.entries()) step.result = results[taking.length + at]
+    const full = probing.filter(lacksRoom)
+    if (full.length > 0) yield* this.#findWaitingTimes(full)
+  }
+
+  /** Only the refusal of the real cost has the exact waiting time. */
+  *#findWaitingTimes(full: readonly Step[]): Flow<void> {
+    const results = yield* allOf<CounterResult>(
+      full.map(({ request, exceedsBurst, result }) => {
+        return exceedsBurst ? excessRefusal(result as Answer) : this.ask(request, request.cost)
+      }),
+    )
+    for (const [at, step] of full.entries()) {
+      step.result = results[at]
+      // Tokens have returned in the meantime.
+      step.holdsTokens = !step.isRefused
+      this.undo(step, 0)
+    }
+  }
+
+  /**
+   * Gives back what the step has taken. It does not wait for the result: the adjustment is sent before
+   * any later check.
+   */
+  undo(step: Step, ageMs = this.#ageMs): void {
+    if (!step.holdsTokens) return
+    step.holdsTokens = false
+    const { rule, key, cost, limits } = step.request
+    void this.backend.adjust('undo', { rule, key, cost, limits, ageMs })
+    const answer = step.result as Answer
+    const remaining = Math.min(answer.limit, answer.remaining + cost)
+    if (answer.allowed) step.result = Object.assign({}, answer, { remaining })
+  }
+
+  /** Takes the tokens of the step although its counter has no room. */
+  charge({ request: { rule, key, cost, limits } }: Step): void {
+    void this.backend.adjust('penalise', { rule, key, cost: Math.min(cost, COUNT_MAX), limits })
+  }
+
+  get #ageMs(): number {
+    return Math.max(0, this.#nowMs() - this.#startMs)
+  }
+}
+
+/** Whether the answer to cost 0 shows that the real cost would be refused. */
+function lacksRoom({ result, request: { cost } }: Step): boolean {
+  return cost > 0 && result?.type === 'answer' && (!result.allowed || result.remaining < cost)
+}
+
+function excessRefusal(state: Answer): Answer {
+  return refusalOf(state, Math.max(state.retryAfterMs, state.resetMs), { remaining: 0 })
+}
+
+/** Turns the state of a key into a refusal. */
+export function refusalOf(state: Answer, retryAfterMs: number, more?: Partial<Answer>): Answer {
+  const refusal = { allowed: false, reason: 'over_limit', retryAfterMs, delayMs: undefined } as const
+  return Object.assign({}, state, refusal, more)
+}

@@ -1,0 +1,162 @@
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
+import type { KeyHash } from '../../core/limiter/key-hash.ts'
+
+/** The tokens that a reservation has taken under one rule. */
+export interface ReservedTokens {
+  /** The counter that has the tokens. */
+  readonly rule: string
+  readonly key: KeyHash
+  readonly cost: number
+  /** Absent in ids of version 2. */
+  readonly source?: ReservationSource | undefined
+}
+
+/** What its id says about a reservation. Its own fields are those of its first rule. */
+export interface Reservation extends ReservedTokens {
+  /** Time of the request, in milliseconds since 1970. The tokens were taken then or later. */
+  readonly askedMs: number
+  readonly expiresMs: number
+  /** Distinguishes reservations with otherwise equal fields. */
+  readonly nonce: number
+  /** The tokens of its further rules. Absent if it names one rule. */
+  readonly more?: readonly ReservedTokens[]
+  /** The names of its rules that have taken nothing, for example because the key is unlimited. */
+  readonly uncounted?: readonly string[]
+}
+
+/** How the limits of the reserved key were found, so that a settlement finds those it has then. */
+export interface ReservationSource {
+  /** The text of the key. */
+  readonly key: string
+  readonly tier: string | undefined
+  /** Whether the limits came with the request. */
+  readonly isFromRequest: boolean
+  /** How often the key had been reset before; see `RESET_RULE`. */
+  readonly resets: number
+  /** The region whose limits have counted the tokens, too. Empty for the nodes without a region. */
+  readonly region?: string | undefined
+}
+
+type SourcedTokens = ReservedTokens & { readonly source: ReservationSource }
+
+export interface NewReservation extends Pick<Reservation, 'askedMs' | 'expiresMs'> {
+  readonly tokens: readonly [SourcedTokens, ...SourcedTokens[]]
+  readonly uncounted: readonly string[]
+}
+
+/**
+ * The text of an id depends on its version:
+ *
+ * - 2: the name of the counter. It is only read. Releases up to 0.2.0 write it, and so does 0.3.0 while
+ *   its cluster has another release.
+ * - 3: a `SourceTuple` as JSON.
+ * - 4: a `JointTuple` as JSON, for several rules. Release 0.3.0 refuses it.
+ */
+const VERSIONS = { counter: 2, source: 3, joint: 4 }
+const SIGNATURE_BYTES = 12
+/**
+ * Version, nonce, hash (high, low), cost, `askedMs`, and the time from then until it expires. The text
+ * and the signature follow.
+ */
+const FIXED_BYTES = 1 + 4 + 4 + 4 + 4 + 6 + 4
+
+/** Encodes reservations as ids in base64url, of about 80 characters for one rule, and decodes them. */
+export class ReservationIds {
+  readonly #secret: Uint8Array
+
+  /** Nodes with equal secrets accept each other's ids. */
+  constructor(secret: Uint8Array) {
+    this.#secret = createHmac('sha256', secret).update('weir reservations').digest()
+  }
+
+  encode({ tokens: [first, ...more], uncounted, askedMs, expiresMs }: NewReservation): string {
+    const isJoint = more.length + uncounted.length > 0
+    const fixed = Buffer.alloc(FIXED_BYTES)
+    fixed.writeUInt8(isJoint ? VERSIONS.joint : VERSIONS.source, 0)
+    randomBytes(4).copy(fixed, 1)
+    fixed.writeUInt32BE(first.key.hi, 5)
+    fixed.writeUInt32BE(first.key.lo, 9)
+    fixed.writeUInt32BE(first.cost, 13)
+    fixed.writeUIntBE(askedMs, 17, 6)
+    fixed.writeUInt32BE(expiresMs - askedMs, 23)
+    const joint: JointTuple = [
+      toTuple(first),
+      more.map((one) => [one.key.hi, one.key.lo, one.cost, toTuple(one)]),
+      uncounted,
+    ]
+    const signed = Buffer.concat([fixed, Buffer.from(JSON.stringify(isJoint ? joint : joint[0]))])
+    return Buffer.concat([signed, this.#sign(signed)]).toString('base64url')
+  }
+
+  /** Undefined if the id is not from a node of this cluster. */
+  decode(id: string): Reservation | undefined {
+    const bytes = Buffer.from(id, 'base64url')
+    const end = bytes.length - SIGNATURE_BYTES
+    const version = bytes[0] ?? 0
+    const isKnown = Object.values(VERSIONS).includes(version)
+    if (end <= FIXED_BYTES || !isKnown || bytes.toString('base64url') !== id) return undefined
+    const signed = bytes.subarray(0, end)
+    if (!timingSafeEqual(this.#sign(signed), bytes.subarray(end))) return undefined
+    const askedMs = signed.readUIntBE(17, 6)
+    return {
+      ...readText(version, signed.toString('utf8', FIXED_BYTES)),
+      nonce: signed.readUInt32BE(1),
+      key: { hi: signed.readUInt32BE(5), lo: signed.readUInt32BE(9) },
+      cost: signed.readUInt32BE(13),
+      askedMs,
+      expiresMs: askedMs + signed.readUInt32BE(23),
+    }
+  }
+
+  #sign(signed: Uint8Array): Buffer {
+    return createHmac('sha256', this.#secret).update(signed).digest().subarray(0, SIGNATURE_BYTES)
+  }
+}
+
+/** Release 0.3.0 ignores `region`, and reads a `tier` of null as none. */
+type SourceTuple = readonly [
+  rule: string,
+  key: string,
+  resets: number,
+  isFromRequest: 0 | 1,
+  tier?: string | null,
+  region?: string,
+]
+
+type JointTuple = readonly [
+  first: SourceTuple,
+  more: readonly (readonly [hi: number, lo: number, cost: number, source: SourceTuple])[],
+  uncounted: readonly string[],
+]
+
+function toTuple({ rule, source }: SourcedTokens): SourceTuple {
+  const { key, tier, isFromRequest, resets, region } = source
+  const tuple = [rule, key, resets, isFromRequest ? 1 : 0] as const
+  if (region !== undefined) return [...tuple, tier ?? null, region]
+  return tier === undefined ? tuple : [...tuple, tier]
+}
+
+function fromTuple([rule, key, resets, isFromRequest, tier, region]: SourceTuple) {
+  const source = {
+    key,
+    tier: tier ?? undefined,
+    isFromRequest: isFromRequest === 1,
+    resets,
+    region,
+  }
+  return { rule, source }
+}
+
+function readText(
+  version: number,
+  text: string,
+): Pick<Reservation, 'rule' | 'source' | 'more' | 'uncounted'> {
+  if (version === VERSIONS.counter) return { rule: text }
+  if (version === VERSIONS.source) return fromTuple(JSON.parse(text))
+  const [first, more, uncounted]: JointTuple = JSON.parse(text)
+  return {
+    ...fromTuple(first),
+    more: more.map(([hi, lo, cost, source]) => ({ key: { hi, lo }, cost, ...fromTuple(source) })),
+    uncounted,
+  }
+}

@@ -1,0 +1,360 @@
+import type { NodeId } from '../../../../crdt/node-id.ts'
+import type { Answer, CheckRequest, Rejection } from '../../../core/limiter/check.ts'
+import type { LimitPolicy } from '../../../core/limiter/policy.ts'
+import { combineRules, enforcedAnswer } from '../../../rules/evaluation/combined-answer.ts'
+import type { CheckGroup, Verdict, VerdictOptions } from '../../../rules/evaluation/evaluator.ts'
+import type { RuleAnswer } from '../../../rules/evaluation/rule-answer.ts'
+import type { ClusterQueries } from '../../cluster/cluster-queries.ts'
+import type { Driver } from '../../driver.ts'
+import { KeyQueue, type Place } from './key-queue.ts'
+import { OldestWaiters } from './oldest-waiters.ts'
+
+/** Further checks are refused instead of held. */
+export const KEY_WAITERS_MAX = 1_000
+export const WAITERS_MAX = 10_000
+
+/**
+ * A check lets the checks of other nodes go first only if they arrived more than this time before it. In
+ * a strict order, the nodes would need a round trip for each check.
+ */
+export const ORDER_TOLERANCE_MS = 100
+
+/**
+ * A check takes a slot of a token bucket this long before its time at the most. So it starts on time
+ * although timers are late, and a caller that gives up earlier has taken nothing.
+ */
+const SLOT_AHEAD_MS = 100
+/** How often the first check asks for a permit, or whether it is its turn among the nodes. */
+const QUICK_POLL_MS = 25
+/** How often it asks otherwise: a settlement, a reset or a new limit may end its wait early. */
+const SLOW_POLL_MS = 250
+/** While a check has to wait longer for one key, it does not keep others from using its other keys. */
+const PLACE_KEPT_MS_MAX = 1_000
+
+/** A check that can be decided again and again. */
+export interface HeldCheck {
+  readonly maxWaitMs: number
+  readonly signal: AbortSignal | undefined
+  /** Finds its steps by the rules in force. `maxWaitMs`: the longest delay that its answer may have. */
+  prepare(maxWaitMs: number): CheckGroup | Rejection
+  decide(group: CheckGroup, options: VerdictOptions): Verdict | Promise<Verdict>
+}
+
+/** A key of a counter, at which checks can wait. */
+interface WaitKey {
+  /** The same on all nodes. It has the hash of the key, so that its text stays on this node. */
+  readonly id: string
+  readonly owner: NodeId
+  readonly cost: number
+}
+
+interface Waiter {
+  readonly order: number
+  readonly sinceMs: number
+  readonly endMs: number
+  /** Its places by the id of their key. A place that was released is no longer in its queue. */
+  readonly places: Map<string, { readonly key: WaitKey; readonly place: Place }>
+  readonly alarm: Alarm
+}
+
+/**
+ * Holds checks until their limits have room, and lets them pass in the order of their arrival.
+ *
+ * A check has a place in the queue of each key that keeps it waiting. It is decided again when no earlier
+ * check has a place at any of its keys. All queues have the same order, so checks cannot wait for each
+ * other in a circle. A check holds no tokens while it waits.
+ */
+export class WaitingRoom {
+  readonly #driver: Driver
+  readonly #queues = new Map<string, KeyQueue>()
+  readonly #waiters = new Set<Waiter>()
+  readonly #otherNodes: OldestWaiters
+  #lastOrder = 0
+  #isClosed = false
+
+  constructor(driver: Driver, queries: Pick<ClusterQueries, 'ask' | 'answer'>) {
+    this.#driver = driver
+    this.#otherNodes = new OldestWaiters({
+      self: driver.core.replica.membership.self.id,
+      queries,
+      ownSinceMs: (id) => this.#queues.get(id)?.first?.sinceMs,
+      nowMs: () => driver.timeMs(),
+    })
+  }
+
+  /** Resolves when the check is allowed, or as soon as it is clear that it will not be in time. */
+  async hold(check: HeldCheck): Promise<Verdict | Rejection> {
+    const sinceMs = this.#driver.timeMs()
+    const endMs = sinceMs + check.maxWaitMs
+    const alarm = new Alarm()
+    const waiter: Waiter = { order: ++this.#lastOrder, sinceMs, endMs, places: new Map(), alarm }
+    this.#waiters.add(waiter)
+    check.signal?.addEventListener('abort', alarm.ring)
+    try {
+      return await this.#wait(check, waiter)
+    } finally {
+      check.signal?.removeEventListener('abort', alarm.ring)
+      this.#waiters.delete(waiter)
+      this.#keepPlaces(waiter, [])
+    }
+  }
+
+  /** Refuses all checks that wait, and holds no more. Their callers can ask another node. */
+  close(): void {
+    this.#isClosed = true
+    for (const { alarm } of this.#waiters) alarm.ring()
+  }
+
+  async #wait(check: HeldCheck, waiter: Waiter): Promise<Verdict | Rejection> {
+    for (;;) {
+      const group = check.prepare(Math.min(this.#leftMs(waiter), SLOT_AHEAD_MS))
+      if ('code' in group) return group
+      const keys = this.#keysOf(group)
+
+      // 1. Is an earlier check waiting for one of its keys?
+      const asking = keys.map((key) => this.#askOtherNodes(key, waiter))
+      const othersSinceMs = asking.some((one) => one instanceof Promise)
+        ? await this.#untilEnd(Promise.all(asking), waiter, check)
+        : (asking as (number | undefined)[])
+      if (check.signal?.aborted) return this.#refuse(check, waiter, false)
+      const taken = keys.filter((key, at) => {
+        const isOlderElsewhere =
+          (othersSinceMs?.[at] ?? Infinity) < waiter.sinceMs - ORDER_TOLERANCE_MS
+        return isOlderElsewhere || this.#isBehind(key, waiter)
+      })
+      if (taken.length > 0) {
+        const kept = keys.filter((key) => taken.includes(key) || waiter.places.has(key.id))
+        const hasPlaces = this.#keepPlaces(waiter, kept)
+        const isLate = this.#leftMs(waiter) === 0 || this.#turnMs(waiter) > waiter.endMs
+        if (!hasPlaces || isLate) return this.#refuse(check, waiter, hasPlaces)
+        await waiter.alarm.sleep(this.#turnPollMs(waiter, taken))
+        continue
+      }
+
+      // 2. It is its turn. Do its limits have room?
+      const isLikelyRefused = (step: CheckRequest) => waiter.places.has(this.#keyOf(step)?.id ?? '')
+      const deciding = check.decide(group, { isProvisional: true, isLikelyRefused })
+      const verdict = deciding instanceof Promise ? await deciding : deciding
+      const [result] = verdict.results
+      if (result?.type !== 'answer' || result.allowed) {
+        this.#pass(waiter, verdict)
+        return verdict
+      }
+
+      // 3. It waits for the keys that have refused it, if they can have room in time.
+      const waitMs = this.#queueRefused(waiter, keys, verdict)
+      if (waitMs === undefined) return this.#refuse(check, waiter, false)
+      if (waitMs > this.#leftMs(waiter)) return this.#refuse(check, waiter, true)
+      if (!check.signal?.aborted) await waiter.alarm.sleep(pollMs(waitMs))
+    }
+  }
+
+  /** The last verdict, which takes nothing. `isFinal`: whether a refusal may block or drain the key. */
+  async #refuse(check: HeldCheck, waiter: Waiter, isFinal: boolean): Promise<Verdict | Rejection> {
+    const turnInMs = Math.max(
+      QUICK_POLL_MS,
+      Math.ceil(this.#turnMs(waiter) - this.#driver.timeMs()),
+    )
+    this.#keepPlaces(waiter, [])
+    const group = check.prepare(0)
+    if ('code' in group) return group
+    const isProvisional = !isFinal || check.signal?.aborted === true || this.#isClosed
+    const verdict = await check.decide(group, { isProbe: true, isProvisional })
+    const results = verdict.results.map((result) => {
+      return result.type === 'answer' ? notInTurn(result, turnInMs) : result
+    })
+    return { ...verdict, results }
+  }
+
+  /**
+   * Gives the check a place at each key that has refused it. Returns how long it has to wait at least, or
+   * undefined if it gets no place.
+   */
+  #queueRefused(waiter: Waiter, keys: readonly WaitKey[], verdict: Verdict): number | undefined {
+    const refusals = verdict.rules.flatMap(({ isEnforced, steps }) => {
+      return steps.flatMap(({ request, result, isRefused }) => {
+        const key = isEnforced && isRefused ? this.#keyOf(request) : undefined
+        if (key === undefined || result?.type !== 'answer') return []
+        return { key, answer: result, limit: this.#limitOf(request, result) }
+      })
+    })
+    const [result] = verdict.results
+    const blocks = verdict.rules.flatMap(
+      ({ isEnforced, block }) => (isEnforced && block?.resetMs) || [],
+    )
+    // A missing key or a limit of 0 is no matter of time.
+    const isHopeless =
+      result?.type === 'answer' && ['key_missing', 'blocked'].includes(result.reason)
+    // A permit can return at any time, long before it expires.
+    const waits = refusals.map(({ answer, limit }) => {
+      return limit?.algorithm?.type === 'concurrency' ? QUICK_POLL_MS : answer.retryAfterMs
+    })
+    const waitMs = Math.max(1, ...waits, ...blocks)
+    const kept = keys.filter(({ id }) => {
+      const isRefused = refusals.some(({ key }) => key.id === id)
+      return isRefused || (waiter.places.has(id) && waitMs <= PLACE_KEPT_MS_MAX)
+    })
+    if (isHopeless || !this.#keepPlaces(waiter, kept)) return undefined
+    for (const { key, answer, limit } of refusals) {
+      const place = waiter.places.get(key.id)?.place
+      if (place && limit)
+        this.#queues.get(key.id)?.onRefused(place, answer, limit, this.#driver.timeMs())
+    }
+    return waitMs
+  }
+
+  /** The check is decided. Those behind it follow together if the tokens that are left are enough. */
+  #pass(waiter: Waiter, { rules }: Verdict): void {
+    const held = new Set(waiter.places.keys())
+    for (const [id, { place }] of waiter.places) this.#queues.get(id)?.remove(place)
+    for (const { request, result } of held.size === 0 ? [] : rules.flatMap(({ steps }) => steps)) {
+      const id = this.#keyOf(request)?.id ?? ''
+      if (held.has(id) && result?.type === 'answer') this.#queues.get(id)?.release(result.remaining)
+    }
+  }
+
+  /** Gives the check places at exactly these keys. False if it gets none, because too many wait. */
+  #keepPlaces(waiter: Waiter, keys: readonly WaitKey[]): boolean {
+    const { places, order, sinceMs, alarm } = waiter
+    for (const [id, { key, place }] of places) {
+      if (keys.some((kept) => kept.id === id)) continue
+      places.delete(id)
+      const queue = this.#queues.get(id)
+      const isBehind = (queue?.first?.order ?? order) < order
+      queue?.remove(place)
+      if (queue?.length === 0) this.#queues.delete(id)
+      if (!isBehind) void this.#otherNodes.exchange(id, key.owner)
+    }
+    const isNew = places.size === 0 && keys.length > 0
+    if (keys.length > 0 && this.#isClosed) return false
+    if (isNew && this.#waiters.size > WAITERS_MAX) return false
+    for (const key of keys) {
+      const queue = this.#queues.get(key.id) ?? new KeyQueue()
+      const known = places.get(key.id)?.place
+      if (known !== undefined && queue.has(known)) continue
+      if (known === undefined && queue.length >= KEY_WAITERS_MAX) return false
+      const place = known ?? { order, sinceMs, cost: key.cost, wake: alarm.ring }
+      places.set(key.id, { key, place })
+      this.#queues.set(key.id, queue)
+      queue.add(place)
+      if (queue.first === place) void this.#otherNodes.exchange(key.id, key.owner)
+    }
+    return true
+  }
+
+  /** Whether an earlier check of this node waits for the key. */
+  #isBehind({ id }: WaitKey, { order }: Waiter): boolean {
+    return (this.#queues.get(id)?.first?.order ?? order) < order
+  }
+
+  /** The earliest time at which the check can pass, as far as its queues know. */
+  #turnMs({ places }: Waiter): number {
+    const times = [...places].map(([id, { place }]) => this.#queues.get(id)?.earliestMs(place) ?? 0)
+    return Math.max(0, ...times)
+  }
+
+  /**
+   * A check of this node wakes the next one, but one of another node cannot. The first check of a queue
+   * also has to repeat to the owner that it still waits.
+   */
+  #turnPollMs(waiter: Waiter, taken: readonly WaitKey[]): number {
+    const leftMs = this.#leftMs(waiter)
+    if (!taken.some((key) => this.#isBehind(key, waiter))) return Math.min(QUICK_POLL_MS, leftMs)
+    const isFirst = [...waiter.places.values()].some(({ key }) => !this.#isBehind(key, waiter))
+    return isFirst ? Math.min(SLOW_POLL_MS, leftMs) : leftMs
+  }
+
+  #askOtherNodes(key: WaitKey, waiter: Waiter): ReturnType<OldestWaiters['exchange']> {
+    const isNeeded = !this.#isBehind(key, waiter)
+    return isNeeded ? this.#otherNodes.exchange(key.id, key.owner) : undefined
+  }
+
+  /** Does not wait for an owner after the end of the check's time. */
+  async #untilEnd<Value>(asking: Promise<Value>, waiter: Waiter, { signal }: HeldCheck) {
+    const alarm = new Alarm()
+    signal?.addEventListener('abort', alarm.ring)
+    const value = await Promise.race([
+      asking,
+      alarm.sleep(Math.max(QUICK_POLL_MS, this.#leftMs(waiter))),
+    ])
+    signal?.removeEventListener('abort', alarm.ring)
+    alarm.ring()
+    return value
+  }
+
+  #leftMs({ endMs }: Waiter): number {
+    return Math.max(0, endMs - this.#driver.timeMs())
+  }
+
+  /** Rules in shadow mode keep no check waiting. */
+  #keysOf({ checks }: CheckGroup): WaitKey[] {
+    return checks.flatMap((check) => {
+      if (check.type !== 'counted' || check.matched.rule.mode === 'shadow') return []
+      const { request } = check
+      const inRegion = this.#driver.book.regionCounters.get(request.rule)
+      const steps = inRegion === undefined ? [request] : [request, { ...request, rule: inRegion }]
+      return request.cost === 0 ? [] : steps.flatMap((step) => this.#keyOf(step) ?? [])
+    })
+  }
+
+  #keyOf({ rule, key, cost }: CheckRequest): WaitKey | undefined {
+    const { limiter, replica } = this.#driver.core
+    const state = limiter.rule(rule)
+    if (state === undefined) return undefined
+    const { hi, lo } = state.hash(key)
+    const { self } = replica.membership
+    const owner = (state.isPerRegion ? replica.regions : replica.membership).placement.owner(hi)
+    // An owner of release 0.3.0 would not answer. Then this node keeps only its own order.
+    const isSilent = owner === undefined || replica.peerMetadata.release(owner)?.startsWith('0.3.')
+    return { id: `${rule} ${hi} ${lo}`, owner: isSilent ? self.id : owner, cost }
+  }
+
+  /** The limit that the numbers of the answer describe. */
+  #limitOf({ rule, limits }: CheckRequest, { limitIndex }: Answer): LimitPolicy | undefined {
+    return (limits ?? this.#driver.core.limiter.rule(rule)?.rule.limits)?.[limitIndex]
+  }
+}
+
+/** The refusal of a check whose turn comes in `turnInMs`, even if its limits have room before. */
+function notInTurn(answer: RuleAnswer, turnInMs: number): RuleAnswer {
+  const { allowed, reason, retryAfterMs, each } = answer
+  if (reason === 'key_missing' || (!allowed && retryAfterMs >= turnInMs)) return answer
+  if (!allowed) return { ...answer, retryAfterMs: turnInMs }
+  const refusal = {
+    allowed: false,
+    reason: 'over_limit',
+    retryAfterMs: turnInMs,
+    delayMs: undefined,
+  } as const
+  if (each === undefined) return { ...answer, ...refusal }
+  const { rule, matched } = enforcedAnswer(each)
+  return combineRules(
+    each.map((one) =>
+      one.rule === rule && one.matched === matched ? { ...one, ...refusal } : one,
+    ),
+  )
+}
+
+/** When to ask again if the limits have room in `waitMs`: early enough for a slot, if they give one. */
+function pollMs(waitMs: number): number {
+  return Math.min(SLOW_POLL_MS, waitMs > SLOT_AHEAD_MS ? waitMs - SLOT_AHEAD_MS / 2 : waitMs)
+}
+
+/** Lets a check sleep until a time has passed, or until something concerns it. */
+class Alarm {
+  #wake: (() => void) | undefined
+
+  /** Ends the sleep. Without one, it does nothing: the check looks around before it sleeps again. */
+  readonly ring = (): void => this.#wake?.()
+
+  sleep(ms: number): Promise<undefined> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(this.ring, ms)
+      this.#wake = () => {
+        clearTimeout(timer)
+        this.#wake = undefined
+        resolve(undefined)
+      }
+    })
+  }
+}

@@ -1,0 +1,318 @@
+import { describe, expect, test, vi } from 'vitest'
+import { factsFromDescriptors } from '../../../src/rules/matching/request-facts.ts'
+import { MemoryCluster } from '../../support/memory-cluster.ts'
+
+const HOUR_MS = 3_600_000
+
+/** A rule that applies to the descriptor of its own name. */
+function rule(name: string, rates: readonly (string | object)[], more: object = {}) {
+  const limits = rates.map((rate) => (typeof rate === 'string' ? { rate } : rate))
+  return {
+    name,
+    match: { descriptor: { [name]: '*' } },
+    key: `{descriptor.${name}}`,
+    limits,
+    ...more,
+  }
+}
+
+function factsOf(keys: Readonly<Record<string, string>>, more: object = {}) {
+  return { facts: { ...factsFromDescriptors((name) => keys[name]), ...more } }
+}
+
+describe.each([
+  ['one node', 1],
+  ['keys of different owners', 3],
+])('with %s', (_, count) => {
+  /** Checks arrive at the first node. The second owns the key of `a`, the third that of `b`. */
+  async function start(...rules: object[]) {
+    const cluster = await MemoryCluster.start(count, rules)
+    const a = { rule: 'a', key: cluster.keyOf('a', 1) }
+    const b = { rule: 'b', key: rules.length > 1 ? cluster.keyOf('b', 2) : '' }
+    const { checks } = cluster.node()
+    const reserve = async (check: Parameters<typeof checks.reserve>[0]) => {
+      const result = await cluster.until(checks.reserve(check))
+      if (result.type === 'rejected') throw new Error(result.detail)
+      return result
+    }
+    return {
+      cluster,
+      checks,
+      a,
+      b,
+      reserve,
+      settle: (id: string | undefined, used: Parameters<typeof checks.settle>[1]) => {
+        return cluster.until(cluster.node(2).checks.settle(id ?? '', used))
+      },
+      stateOf: (step: typeof a) => cluster.check({ ...step, cost: 0 }),
+    }
+  }
+
+  describe('block and drain', () => {
+    test.each([
+      [{ block: '1d' }, {}],
+      [{ drain_on_deny: true }, {}],
+      [{ block: '1d' }, { block: '1s' }],
+      [{ drain_on_deny: true }, { drain_on_deny: true }],
+    ])(
+      '%j takes nothing if another rule with %j refuses many checks at once',
+      async (own, other) => {
+        const { cluster, a, b, stateOf } = await start(
+          rule('a', ['10/m', '1000/d'], own),
+          rule('b', ['1/d'], other),
+        )
+        await cluster.check(b)
+        const asked = Array.from({ length: 12 }, (_, at) => {
+          return cluster.node(at % 3).checks.check(factsOf({ a: a.key, b: b.key }))
+        })
+        for (const answer of await cluster.until(Promise.all(asked))) {
+          expect(answer).toMatchObject({ allowed: false, rule: 'b' })
+        }
+        await vi.advanceTimersByTimeAsync(20)
+        expect(await stateOf(a)).toMatchObject({ allowed: true, remaining: 10 })
+      },
+    )
+
+    test('a rule that is exceeded blocks its key, even if another rule refuses, too', async () => {
+      const { cluster, a, b, stateOf } = await start(
+        rule('a', ['1/m'], { block: '1d' }),
+        rule('b', ['1/h']),
+      )
+      await cluster.check({ all: [a, b] })
+      const refusal = await cluster.check({ all: [a, b] })
+      expect(refusal).toMatchObject({ allowed: false, rule: 'a' })
+      expect(refusal.retryAfterMs).toBeGreaterThan(23 * HOUR_MS)
+      expect((await stateOf(a)).retryAfterMs).toBeGreaterThan(23 * HOUR_MS)
+    })
+
+    test('a blocked key takes nothing from other rules, and waits for the longest of them', async () => {
+      const { cluster, a, b, stateOf } = await start(
+        rule('a', ['1/s'], { block: '1m' }),
+        rule('b', ['2/d']),
+      )
+      await cluster.check(a)
+      await cluster.check(a)
+      await cluster.check(b)
+      expect(await cluster.check({ all: [a, b] })).toMatchObject({ allowed: false, rule: 'a' })
+      expect(await stateOf(b)).toMatchObject({ remaining: 1 })
+      const refusal = await cluster.check({ all: [a, { ...b, cost: 2 }] })
+      expect(refusal.retryAfterMs).toBeGreaterThan(11 * HOUR_MS)
+    })
+
+    test.each([{ block: '1h' }, { drain_on_deny: true }])(
+      'a debt is only a debt, with %j',
+      async (more) => {
+        const limits = [{ rate: '10/s', burst: 5 }, '100/d']
+        const { cluster, checks, a, reserve, settle, stateOf } = await start(
+          rule('a', limits, more),
+        )
+        const { id } = await reserve({ ...a, cost: 3 })
+        expect(await settle(id, 6)).toMatchObject({ type: 'settled', answer: { remaining: 0 } })
+        await cluster.until(checks.adjust('penalise', { ...a, cost: 5 }))
+        await cluster.until(checks.adjust('refund', { ...a, cost: 1 }))
+        expect(await stateOf(a)).toMatchObject({ allowed: false })
+        await vi.advanceTimersByTimeAsync(2_000)
+        expect(await cluster.check({ ...a, cost: 5 })).toMatchObject({ allowed: true })
+      },
+    )
+
+    test('a check that can wait for its tokens is refused, but not blocked', async () => {
+      const { cluster, a } = await start(rule('a', ['1/2s', '5000/d'], { block: '10m' }))
+      await cluster.check(a)
+      const { retryAfterMs } = await cluster.check({ ...a, maxWaitMs: 10_000 })
+      expect(retryAfterMs).toBeLessThanOrEqual(2_000)
+      await vi.advanceTimersByTimeAsync(retryAfterMs)
+      expect(await cluster.check(a)).toMatchObject({ allowed: true })
+    })
+  })
+
+  describe('a leaky bucket and a second rule', () => {
+    const RULES = [
+      rule('a', [{ rate: '1/s', burst: 50, algorithm: 'leaky-bucket' }]),
+      rule('b', ['3/d']),
+    ]
+
+    test('have the longest delay and the fewest tokens', async () => {
+      const { cluster, a, b } = await start(...RULES)
+      await cluster.check({ ...a, cost: 19 })
+      const answer = await cluster.check(factsOf({ a: a.key, b: b.key }))
+      expect(answer).toMatchObject({ allowed: true, rule: 'b', remaining: 2 })
+      expect(answer.delayMs).toBeCloseTo(19_000, -2)
+    })
+
+    test('refuse a check that cannot wait so long, and take nothing', async () => {
+      const { cluster, a, b, stateOf } = await start(...RULES)
+      await cluster.check({ ...a, cost: 19 })
+      const answer = await cluster.check(factsOf({ a: a.key, b: b.key }, { maxWaitMs: 2_000 }))
+      expect(answer).toMatchObject({ allowed: false, rule: 'a', delayMs: undefined })
+      expect(answer.retryAfterMs).toBeCloseTo(17_000, -2)
+      expect(await stateOf(a)).toMatchObject({ remaining: 31 })
+      expect(await stateOf(b)).toMatchObject({ remaining: 3 })
+    })
+  })
+
+  describe('a rule in shadow mode', () => {
+    const RULES = [rule('a', ['1/s']), rule('b', ['1/d'], { mode: 'shadow', block: '1h' })]
+
+    test('leaves the numbers and the slot of another rule as they are', async () => {
+      const { cluster, a, b } = await start(...RULES)
+      await cluster.check({ all: [a, b] })
+      const answer = await cluster.check({ all: [a, b], maxWaitMs: 5_000 })
+      expect(answer).toMatchObject({ allowed: true, reason: 'shadow', rule: 'b', retryAfterMs: 0 })
+      expect(answer.delayMs).toBeCloseTo(1_000, -2)
+      expect(answer.resetMs).toBeLessThanOrEqual(2_000)
+    })
+
+    test('does not reject a check whose cost is above its burst', async () => {
+      const { cluster, a, b } = await start(...RULES)
+      const answer = await cluster.check({ all: [a, { ...b, cost: 5 }] })
+      expect(answer).toMatchObject({ allowed: true, reason: 'shadow', shadowed: 'over_limit' })
+    })
+  })
+
+  describe('hits that Envoy reports', () => {
+    const call = (hitsAddend: number, keys: Readonly<Record<string, string>>) => {
+      const entries = Object.entries(keys).map(([key, value]) => ({ key, value }))
+      return { domain: 'shop', hitsAddend: 0, descriptors: [{ entries, hitsAddend }] }
+    }
+
+    test('count in full above the burst, under all rules', async () => {
+      const { cluster, a, b, stateOf } = await start(rule('a', ['1000/d']), rule('b', ['5000/d']))
+      const { envoy } = cluster.node()
+      const keys = { a: a.key, b: b.key }
+      const over = { overallCode: 'OVER_LIMIT' }
+      expect(await cluster.until(envoy.shouldRateLimit(call(1_001, keys)))).toMatchObject(over)
+      expect(await cluster.until(envoy.shouldRateLimit(call(0, keys)))).toMatchObject(over)
+      expect(await stateOf(a)).toMatchObject({ allowed: false, remaining: 0 })
+      expect(await stateOf(b)).toMatchObject({ remaining: 3_999 })
+    })
+
+    test('block no key if another descriptor refuses many calls at once', async () => {
+      const { cluster, a, b, stateOf } = await start(
+        rule('a', ['10/m'], { block: '1d' }),
+        rule('b', ['1/d']),
+      )
+      await cluster.check(b)
+      const descriptors = [a, b].map(({ rule: key, key: value }) => ({ entries: [{ key, value }] }))
+      const asked = Array.from({ length: 12 }, (_, at) => {
+        return cluster
+          .node(at % 3)
+          .envoy.shouldRateLimit({ domain: 'shop', hitsAddend: 0, descriptors })
+      })
+      await cluster.until(Promise.all(asked))
+      expect(await stateOf(a)).toMatchObject({ allowed: true, remaining: 10 })
+    })
+  })
+
+  describe('a limit per region beside a global one', () => {
+    const inRegion = (rate: string) => ({ rate, per: 'region' })
+
+    test('has the longest waiting time of both', async () => {
+      const { cluster, a } = await start(rule('a', [inRegion('5/10s'), '5/d']))
+      await cluster.check({ ...a, cost: 5 })
+      expect((await cluster.check(a)).retryAfterMs).toBeCloseTo(4.8 * HOUR_MS, -3)
+    })
+
+    test('is settled, too, and the answer is the strictest of both', async () => {
+      const { a, reserve, settle, stateOf } = await start(rule('a', [inRegion('100/d'), '1000/d']))
+      const first = await reserve({ ...a, cost: 50 })
+      expect(await settle(first.id, 10)).toMatchObject({ answer: { limit: 100, remaining: 90 } })
+      const second = await reserve({ ...a, cost: 50 })
+      expect(await settle(second.id, 90)).toMatchObject({ answer: { limit: 100, remaining: 0 } })
+      expect(await stateOf(a)).toMatchObject({ remaining: 0 })
+    })
+  })
+
+  test('returning a permit does not return the token of another limit in its rule', async () => {
+    const permits = { algorithm: 'concurrency', count: 2, expires: '1m' }
+    const { a, reserve, settle } = await start(rule('a', [permits, '5/d']))
+    let jobs = 0
+    for (let tries = 0; tries < 50; tries++) {
+      const { id } = await reserve(a)
+      if (id === undefined) continue
+      jobs++
+      await settle(id, 0)
+    }
+    expect(jobs).toBe(5)
+  })
+
+  describe('several named rules', () => {
+    const RULES = [rule('a', ['5/d']), rule('b', ['1000/d'])]
+
+    test('take their own costs, or nothing', async () => {
+      const { cluster, a, b, stateOf } = await start(...RULES)
+      const all = [a, { ...b, cost: 600 }]
+      expect(await cluster.check({ all })).toMatchObject({
+        allowed: true,
+        rule: 'a',
+        each: [{ remaining: 4 }, { remaining: 400 }],
+      })
+      expect(await cluster.check({ all })).toMatchObject({
+        allowed: false,
+        rule: 'b',
+        each: [
+          { allowed: true, remaining: 4 },
+          { allowed: false, remaining: 400 },
+        ],
+      })
+      expect(await stateOf(a)).toMatchObject({ remaining: 4 })
+    })
+
+    test('are rejected with the place of an invalid step, and take nothing', async () => {
+      const { checks, a, b, stateOf } = await start(...RULES)
+      const cases = [
+        [[], 'invalid_steps', '1 to 8 steps'],
+        [Array(9).fill(a), 'invalid_steps', '1 to 8 steps'],
+        [[a, null], 'invalid_steps', 'each with rule and key'],
+        [[a, b, a], 'invalid_steps', 'all[2] has the same rule and key as all[0]'],
+        [[a, { ...b, rule: 'c' }], 'unknown_rule', 'all[1]: '],
+        [[a, { ...b, cost: 1_001 }], 'invalid_cost', 'rule "b"'],
+      ] as const
+      for (const [all, code, detail] of cases) {
+        expect(checks.check({ all: all as never })).toEqual({
+          type: 'rejected',
+          code,
+          detail: expect.stringContaining(detail),
+        })
+      }
+      expect(await stateOf(a)).toMatchObject({ remaining: 5 })
+    })
+
+    test('are settled once, with one id', async () => {
+      const { a, b, reserve, settle } = await start(...RULES)
+      const { id } = await reserve({ all: [a, { ...b, cost: 600 }] })
+      const answer = { each: [{ remaining: 4 }, { remaining: 900 }] }
+      expect(await settle(id, { b: 100 })).toMatchObject({ again: false, answer })
+      expect(await settle(id, 0)).toMatchObject({ again: true, answer })
+    })
+
+    test('are not settled with costs that do not fit them', async () => {
+      const { a, b, reserve, settle } = await start(...RULES)
+      const { id } = await reserve({ all: [a, { ...b, cost: 600 }] })
+      for (const used of [100, { c: 1 }, { b: -1 }, { b: 0.5 }]) {
+        expect(await settle(id, used)).toMatchObject({ type: 'rejected', code: 'invalid_cost' })
+      }
+      const answer = { each: [{ remaining: 5 }, { remaining: 1_000 }] }
+      expect(await settle(id, 0)).toMatchObject({ again: false, answer })
+    })
+
+    test('return their permits at the settlement, which has to come before they expire', async () => {
+      const permits = rule('a', [{ algorithm: 'concurrency', count: 1, expires: '10s' }])
+      const { a, b, reserve, settle } = await start(permits, rule('b', ['1000/d']))
+      const { id, expiresInMs } = await reserve({ all: [a, { ...b, cost: 600 }] })
+      expect(expiresInMs).toBe(10_000)
+      const answer = { each: [{ remaining: 1 }, { remaining: 300 }] }
+      expect(await settle(id, { b: 700 })).toMatchObject({ answer })
+    })
+  })
+})
+
+test('a settlement in another region returns nothing to the limit of that region', async () => {
+  const rules = [rule('a', [{ rate: '100/d', per: 'region' }, '1000/d'])]
+  const cluster = await MemoryCluster.start(2, rules, (name) => `region-of-${name}`)
+  const check = { rule: 'a', key: 'k', cost: 50 }
+  await cluster.check(check, 1)
+  const reserved = await cluster.until(cluster.node(0).checks.reserve(check))
+  const settled = cluster.node(1).checks.settle('id' in reserved ? `${reserved.id}` : '', 0)
+  expect(await cluster.until(settled)).toMatchObject({ answer: { limit: 100, remaining: 50 } })
+})

@@ -1,0 +1,230 @@
+import { describe, expect, test, vi } from 'vitest'
+import type { JointCheck, RuleCheck } from '../../../src/rules/evaluation/rule-answer.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
+import { KEY_WAITERS_MAX } from '../../../src/runtime/checks/waiting/waiting-room.ts'
+import { MemoryCluster } from '../../support/memory-cluster.ts'
+
+const rule = (name: string, rates: readonly (string | object)[], more: object = {}) => {
+  return {
+    name,
+    limits: rates.map((rate) => (typeof rate === 'string' ? { rate } : rate)),
+    ...more,
+  }
+}
+
+const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms)
+
+/** Starts a cluster in which the second node owns the key of `a`, and the third that of `b`. */
+async function start(count: number, ...rules: object[]) {
+  const cluster = await MemoryCluster.start(count, rules)
+  const startMs = Date.now()
+  /** When each job has ended its wait, in the order of these times. */
+  const ends: { name: string; allowed: boolean; atMs: number }[] = []
+  const job = async (name: string, check: RuleCheck | JointCheck, index = 0) => {
+    const held = { maxWaitMs: 10_000, wait: true, ...check }
+    const answer = await cluster.node(index).checks.check(held)
+    if (answer.type === 'rejected') throw new Error(answer.detail)
+    ends.push({ name, allowed: answer.allowed, atMs: Date.now() + (answer.delayMs ?? 0) - startMs })
+    return answer
+  }
+  return {
+    cluster,
+    a: { rule: 'a', key: cluster.keyOf('a', 1) },
+    b: { rule: 'b', key: rules.length > 1 ? cluster.keyOf('b', 2) : '' },
+    ends,
+    job,
+    /** The jobs that were allowed, each with its time in seconds, to a tenth. */
+    starts: () => {
+      const allowed = ends.filter((end) => end.allowed)
+      return allowed.map(({ name, atMs }) => `${name} ${Math.floor((atMs + 10) / 100) / 10}`)
+    },
+  }
+}
+
+describe.each([
+  ['one node', 1],
+  ['keys of different owners', 3],
+])('with %s, held checks', (_, count) => {
+  test.each([
+    ['a token bucket', ['1/2s']],
+    ['two limits', ['1/2s', '5000/d']],
+    ['a leaky bucket', [{ rate: '1/2s', burst: 9, algorithm: 'leaky-bucket' }]],
+    ['a window', [{ rate: '1/2s', algorithm: 'fixed-window', opens: 'first-hit' }]],
+  ])('pass in order under %s, and waiting blocks no key', async (_, limits) => {
+    const { cluster, a, job, starts } = await start(count, rule('a', limits, { block: '10m' }))
+    await cluster.until(Promise.all(['x', 'y', 'z'].map((name) => job(name, a))))
+    expect(starts()).toEqual(['x 0', 'y 2', 'z 4'])
+    expect(cluster.node().observed.map(({ allowed }) => allowed)).toEqual([true, true, true])
+  })
+
+  test('of a small cost do not overtake a large one, from any node', async () => {
+    const { cluster, a, job, ends } = await start(count, rule('a', ['100/s', '500000/d']))
+    await cluster.check({ ...a, cost: 100 })
+    const jobs = [job('large', { ...a, cost: 60 })]
+    for (let number = 0; number < 12; number++) {
+      await pass(150)
+      jobs.push(job(`small ${number}`, { ...a, cost: 20 }, number % 3))
+    }
+    await cluster.until(Promise.all(jobs))
+    const small = Array.from({ length: 12 }, (_, number) => `small ${number}`)
+    expect(ends.map(({ name }) => name)).toEqual(['large', ...small])
+    expect(ends.every(({ allowed }) => allowed)).toBe(true)
+    // 300 tokens at 100 a second: the order costs no tokens.
+    expect(ends.at(-1)?.atMs).toBeLessThan(3_100)
+  })
+
+  test('get a permit as soon as it returns, also as a reservation', async () => {
+    const permits = { algorithm: 'concurrency', count: 1, expires: '1m' }
+    const { cluster, a } = await start(count, rule('a', [permits]))
+    const { checks } = cluster.node()
+    const startMs = Date.now()
+    const work = async () => {
+      const reserved = await checks.reserve({ ...a, maxWaitMs: 10_000, wait: true })
+      if (!('id' in reserved)) return 'refused'
+      const atMs = Date.now() - startMs
+      await new Promise((resolve) => setTimeout(resolve, 500))
+      await checks.settle(`${reserved.id}`, 0)
+      return Math.floor(atMs / 100) / 10
+    }
+    expect(await cluster.until(Promise.all([work(), work(), work()]))).toEqual([0, 0.5, 1])
+  })
+
+  test('wait for all their rules, and hold no tokens meanwhile', async () => {
+    const { cluster, a, b, job, starts } = await start(
+      count,
+      rule('a', ['5/d']),
+      rule('b', ['100/s']),
+    )
+    const all = [a, { ...b, cost: 100 }]
+    const jobs = Promise.all(['x', 'y', 'z'].map((name) => job(name, { all })))
+    await pass(500)
+    expect(await cluster.check({ ...a, cost: 0 })).toMatchObject({ remaining: 4 })
+    await cluster.until(jobs)
+    expect(starts()).toEqual(['x 0', 'y 1', 'z 2'])
+  })
+
+  test('do not keep others from a key that has room', async () => {
+    const { cluster, a, b, job, starts } = await start(
+      count,
+      rule('a', ['1/5s']),
+      rule('b', ['100/s']),
+    )
+    await cluster.check(a)
+    const slow = job('ann', { all: [a, b] })
+    await pass(200)
+    await cluster.until(Promise.all([slow, job('bob', { all: [{ ...a, key: 'bob' }, b] })]))
+    expect(starts()).toEqual(['bob 0.2', 'ann 5'])
+  })
+
+  test('free their place when their caller gives up', async () => {
+    const { cluster, a, job, starts } = await start(count, rule('a', ['1/2s']))
+    const leaving = new AbortController()
+    const jobs = [job('x', a), job('y', { ...a, signal: leaving.signal }), job('z', a)]
+    await pass(500)
+    leaving.abort()
+    expect(await cluster.until(jobs[1])).toMatchObject({ allowed: false })
+    await cluster.until(Promise.all(jobs))
+    expect(starts()).toEqual(['x 0', 'z 2'])
+    expect(cluster.node().observed).toHaveLength(2)
+  })
+
+  test.each([
+    ['a token bucket', '1/s'],
+    ['a window', { rate: '1/s', algorithm: 'fixed-window', opens: 'first-hit' }],
+  ])('are refused at once if the queue of %s is too long for them', async (_, limit) => {
+    const { cluster, a, job, ends, starts } = await start(count, rule('a', [limit]))
+    const jobs: Promise<unknown>[] = []
+    for (const name of 'uvwxyz') {
+      jobs.push(job(name, { ...a, maxWaitMs: 2_500 }))
+      await pass(10)
+    }
+    const answers = await cluster.until(Promise.all(jobs))
+    expect(starts()).toEqual(['u 0', 'v 1', 'w 2'])
+    expect(ends.filter(({ allowed, atMs }) => !allowed && atMs < 100)).toHaveLength(3)
+    expect(answers[3]).toMatchObject({
+      reason: 'over_limit',
+      retryAfterMs: expect.closeTo(3_000, -3),
+    })
+  })
+
+  test('are refused when their time ends, once', async () => {
+    const permits = { algorithm: 'concurrency', count: 1, expires: '1m' }
+    const { cluster, a, job, ends } = await start(count, rule('a', [permits]))
+    await cluster.until(
+      Promise.all(['x', 'y', 'z'].map((name) => job(name, { ...a, maxWaitMs: 1_000 }))),
+    )
+    expect(ends.map(({ allowed }) => allowed)).toEqual([true, false, false])
+    expect(ends.at(-1)?.atMs).toBeCloseTo(1_000, -2)
+    expect(cluster.node().observed).toHaveLength(3)
+  })
+
+  test('block their key only if they are refused in the end', async () => {
+    const { cluster, a, job } = await start(count, rule('a', ['1/m'], { block: '10m' }))
+    await cluster.check(a)
+    const { retryAfterMs } = await cluster.until(job('x', a))
+    expect(retryAfterMs).toBeCloseTo(600_000, -3)
+  })
+
+  test('pass soon when their limit is raised', async () => {
+    const { cluster, a, job, ends } = await start(count, rule('a', ['1/s']))
+    const jobs = Promise.all(Array.from({ length: 9 }, () => job('x', a)))
+    await pass(100)
+    for (const { driver } of cluster.nodes)
+      driver.changeRules(parseRulesValue([rule('a', ['1000/s'])]))
+    await cluster.until(jobs)
+    expect(ends.filter(({ allowed, atMs }) => allowed && atMs < 500)).toHaveLength(9)
+  })
+
+  test('pass together when a window opens, and are refused above their maximum number', async () => {
+    const limit = { rate: '1500/2s', algorithm: 'fixed-window', opens: 'first-hit' }
+    const { cluster, a, job, ends } = await start(count, rule('a', [limit]))
+    await cluster.check({ ...a, cost: 1_500 })
+    await cluster.until(Promise.all(Array.from({ length: KEY_WAITERS_MAX + 5 }, () => job('x', a))))
+    expect(ends.filter(({ allowed, atMs }) => !allowed && atMs < 100)).toHaveLength(5)
+    expect(ends.filter(({ allowed, atMs }) => allowed && atMs < 2_100)).toHaveLength(
+      KEY_WAITERS_MAX,
+    )
+  })
+
+  test('are refused when their node closes, without a block', async () => {
+    const { cluster, a, job, ends } = await start(count, rule('a', ['1/2s'], { block: '10m' }))
+    const jobs = Promise.all(['x', 'y', 'z'].map((name) => job(name, a)))
+    await pass(100)
+    cluster.node().checks.endWaiting()
+    const answers = await cluster.until(jobs)
+    expect(ends.map(({ allowed }) => allowed)).toEqual([true, false, false])
+    expect(ends.at(-1)?.atMs).toBeLessThan(200)
+    for (const { retryAfterMs } of answers) expect(retryAfterMs).toBeLessThanOrEqual(4_000)
+  })
+
+  test('are rejected at once if they are invalid', async () => {
+    const { cluster, a } = await start(count, rule('a', ['1/s']))
+    const held = { ...a, wait: true, maxWaitMs: 1_000 }
+    const { checks } = cluster.node()
+    expect(checks.check({ ...held, maxWaitMs: 60_001 })).toMatchObject({ code: 'invalid_wait' })
+    expect(checks.check({ ...held, cost: 2 })).toMatchObject({ code: 'invalid_cost' })
+  })
+})
+
+test('a dead node keeps no place', async () => {
+  const { cluster, a, job, ends } = await start(3, rule('a', ['100/10s', '500000/d']))
+  await cluster.check({ ...a, cost: 100 })
+  void job('large', { ...a, cost: 90 }, 2)
+  await pass(500)
+  const small = job('small', { ...a, cost: 1 })
+  await pass(500)
+  expect(ends).toEqual([])
+  cluster.kill(2)
+  await cluster.until(small)
+  expect(ends.find(({ name }) => name === 'small')?.atMs).toBeLessThan(2_200)
+})
+
+test('held checks go on when the owner of their key dies', async () => {
+  const { cluster, a, job, ends } = await start(3, rule('a', ['1/s', '5000/d']))
+  const jobs = Promise.all([0, 2, 0, 2, 0, 2].map((index) => job('x', a, index)))
+  await pass(1_700)
+  cluster.kill(1)
+  await cluster.until(jobs)
+  expect(ends.map(({ allowed }) => allowed)).toEqual(Array(6).fill(true))
+  expect(ends.at(-1)?.atMs).toBeGreaterThan(4_000)
+})
