@@ -136,7 +136,7 @@ function listComponents() {
 /** What the changelog says of this version. */
 function notes() {
   const [, ...sections] = readFileSync(join(root, 'CHANGELOG.md'), 'utf8').split(/^## /m)
-  const section = sections.find((text) => text.includes(version)) ?? sections[0]
+  const section = sections.find((text) => text.startsWith(version)) ?? sections[0]
   return section.slice(section.indexOf('\n')).trim().concat('\n')
 }
 
