@@ -1,7 +1,10 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import swagger from '@fastify/swagger'
 import type { FastifyInstance } from 'fastify'
-import { AnswerBody, RejectionBody } from '../../src/protocols/http/routes/check/check-schema.ts'
+import {
+  JointAnswerBody,
+  RejectionBody,
+} from '../../src/protocols/http/routes/check/check-schema.ts'
 import { PROBLEM_MEDIA_TYPE, PROBLEMS } from '../../src/protocols/server/problem.ts'
 import { buildServers } from './http-servers.ts'
 
@@ -90,12 +93,12 @@ const ANSWERS: Readonly<Record<string, Json>> = {
         'application/json': {
           schema: {
             anyOf: [
-              AnswerBody,
+              JointAnswerBody,
               {
                 type: 'object',
                 required: ['answers'],
                 properties: {
-                  answers: { type: 'array', items: { anyOf: [AnswerBody, RejectionBody] } },
+                  answers: { type: 'array', items: { anyOf: [JointAnswerBody, RejectionBody] } },
                 },
               },
             ],

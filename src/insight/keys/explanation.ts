@@ -87,16 +87,23 @@ export interface NodeUsage {
 
 type ExplainableNode = Pick<RunningNode, 'book' | 'cluster' | 'inspect'>
 
-/** `asked`: the key of a check that named its rule, or the facts of a request without a rule. */
+interface NamedKey {
+  readonly key: string
+}
+
+/** `asked`: the key of a check that named its rule, those of its steps, or the facts of a request. */
 export function explain(
   node: ExplainableNode,
-  asked: { readonly key: string } | { readonly facts: RequestFacts } | { readonly all: unknown },
+  asked: NamedKey | { readonly all: readonly NamedKey[] } | { readonly facts: RequestFacts },
   answer: RuleAnswer,
 ): Explanation {
   const each = answer.each ?? (answer.reason === 'no_rule' && answer.rule === '' ? [] : [answer])
-  const key = 'key' in asked ? asked.key : undefined
+  const keyAt = (index: number) => {
+    if ('all' in asked) return asked.all[index]?.key
+    return 'key' in asked ? asked.key : undefined
+  }
   return {
-    rules: each.map((one) => ruleExplanation(node, one, one.matched?.key ?? key)),
+    rules: each.map((one, at) => ruleExplanation(node, one, one.matched?.key ?? keyAt(at))),
     unmatched: 'facts' in asked ? unmatchedRules(node, asked.facts) : [],
   }
 }

@@ -19,6 +19,7 @@ import { addAdjustmentRoutes } from './routes/check/adjustments.ts'
 import { addCheckRoute } from './routes/check/check.ts'
 import { addForwardAuthRoutes, respondToMalformedPath } from './routes/check/forward-auth.ts'
 import { addGateRoute } from './routes/check/gate.ts'
+import { HeldRequests } from './routes/check/held-requests.ts'
 import { addReservationRoutes } from './routes/check/reservations.ts'
 import { addReportRoute } from './routes/control/adaptive-limits.ts'
 
@@ -54,6 +55,7 @@ export function buildDataServer(
     header: options.clientAddressHeader?.toLowerCase(),
   })
   const proxyOptions = { checks, headers, clientAddress }
+  const heldRequests = new HeldRequests(status)
   const server = buildHttpServer(
     dependencies,
     (app) => {
@@ -62,13 +64,14 @@ export function buildDataServer(
         status,
         checks,
         headers,
+        heldRequests,
         keyRefusals: dependencies.keyInsight?.keyRefusals,
         keyAllotments: dependencies.keyAllotments,
       })
       addScope(app, addGateRoute, { checks, headers })
       addScope(app, addForwardAuthRoutes, proxyOptions)
       addScope(app, addAdjustmentRoutes, checks)
-      addScope(app, addReservationRoutes, { checks, headers })
+      addScope(app, addReservationRoutes, { checks, headers, heldRequests })
       if (adaptiveLimits !== undefined) addScope(app, addReportRoute, adaptiveLimits)
     },
     {

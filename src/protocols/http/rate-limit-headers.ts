@@ -136,7 +136,9 @@ export class RateLimitHeaders {
       const fields = this.#fieldsFor(ruleAnswer)
       return fields?.draft !== undefined || fields?.hasLegacyHeaders === true
     })
-    const own = visible.find(({ rule }) => rule === answer.rule)
+    // A joint check can have several keys of one rule.
+    const ofRule = visible.filter(({ rule }) => rule === answer.rule)
+    const own = ofRule.find((step) => hasSameNumbers(step, answer)) ?? ofRule[0]
     const [first, ...others] = visible
     if (first === undefined) return
     const least = others.reduce((a, b) => (b.remaining < a.remaining ? b : a), first)
@@ -145,7 +147,7 @@ export class RateLimitHeaders {
     const drafts = visible
       .map((ruleAnswer) => this.#fieldsFor(ruleAnswer))
       .filter((fields) => fields?.draft !== undefined)
-    headers['ratelimit-policy'] = drafts.map((fields) => fields?.policy).join(', ')
+    headers['ratelimit-policy'] = [...new Set(drafts.map((fields) => fields?.policy))].join(', ')
   }
 
   /** Undefined if nothing was counted, because a value for the key is missing. */
@@ -172,6 +174,10 @@ export class RateLimitHeaders {
     }
     return fields
   }
+}
+
+function hasSameNumbers(one: HeaderInput, other: HeaderInput): boolean {
+  return one.remaining === other.remaining && one.retryAfterMs === other.retryAfterMs
 }
 
 /** The header fields of the family `legacy`. */

@@ -34,6 +34,11 @@ export const HEADER_BYTES_MAX = 64 * 1024
 /** Connections of one server. The listener refuses more before any parsing. */
 export const CONNECTIONS_MAX = 10_000
 /**
+ * Requests of one server that wait for their turn. Further ones are answered at once. Each occupies a
+ * connection, and the settlements that they wait for need connections, too.
+ */
+export const HELD_REQUESTS_MAX = CONNECTIONS_MAX / 2
+/**
  * How long an idle connection is kept open. This is longer than the idle timeout of common proxies
  * (60 s), so that the proxy closes first and never sends a request into a closing connection.
  */

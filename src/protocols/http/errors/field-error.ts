@@ -85,6 +85,8 @@ function toFieldError(error: ErrorObject, requestPart: FieldError['in']): FieldE
       return at(instancePath, `must have at least ${params.limit} item`)
     case 'maxItems':
       return at(instancePath, `must have at most ${params.limit} items: send several requests`)
+    case 'not':
+      return at(instancePath, error.parentSchema?.description ?? 'is not allowed here')
     case 'pattern':
       return at(instancePath, `has the wrong format${expectedValueText(error)}`)
     default:

@@ -18,7 +18,7 @@ export function answersJson(
     if (list !== '') list += ','
     if (result.type === 'rejected') {
       list += json.rejected({ error: { code: result.code, detail: result.detail } })
-    } else if ('explain' in result) list += json.answer(result)
+    } else if ('explain' in result || 'steps' in result) list += json.answer(result)
     else {
       let frame = frames.get(result.owner)
       if (frame === undefined || !hasFrame(result, frame.answer)) {

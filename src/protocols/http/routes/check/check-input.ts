@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import type { RuleCheck } from '../../../../rules/evaluation/rule-answer.ts'
+import type { JointCheck, RuleAnswer, RuleCheck } from '../../../../rules/evaluation/rule-answer.ts'
 import {
   cookieReader,
   headerReader,
@@ -9,7 +9,13 @@ import {
 import type { RequestFacts } from '../../../../rules/matching/request-facts.ts'
 import { type Priority, priorityIn } from '../../../../rules/priority.ts'
 import type { CheckInput } from '../../../../runtime/checks/checks.ts'
-import { type CheckBody, type KeysBody, type RequestBody, TIMEOUT_HEADER } from './check-schema.ts'
+import {
+  type CheckBody,
+  type KeysBody,
+  type NamedBody,
+  type RequestBody,
+  TIMEOUT_HEADER,
+} from './check-schema.ts'
 
 /** Converts the body of a check to its input. */
 
@@ -18,32 +24,52 @@ export interface CheckContext {
   readonly timeoutMs?: number | undefined
   readonly traceparent?: string | undefined
   readonly priority?: Priority | undefined
+  /** Present if the check is held until its turn; see `HeldRequests`. */
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Reads header fields that `CheckHeaders` has validated. */
-export function checkContext(headers: IncomingHttpHeaders): CheckContext {
+export function checkContext(headers: IncomingHttpHeaders, signal?: AbortSignal): CheckContext {
   const timeout = headers[TIMEOUT_HEADER]
   return {
     timeoutMs: timeout === undefined ? undefined : Number(timeout),
     traceparent: traceparentOf(headers),
     priority: priorityIn(headers),
+    signal,
   }
 }
 
 /** The input of one check of `POST /v1/check`. */
-export function toCheckInput(body: CheckBody | RequestBody, context?: CheckContext): CheckInput {
-  return 'rule' in body
-    ? toRuleCheck(body, context)
+export function toCheckInput(body: NamedBody | RequestBody, context?: CheckContext): CheckInput {
+  return 'rule' in body || 'all' in body
+    ? toNamedCheck(body, context)
     : { facts: factsFromBody(body, context), cost: body.cost }
+}
+
+/** A check that names its rule, or the rules of its steps. */
+export function toNamedCheck(
+  body: NamedBody & Pick<RuleCheck, 'maxWaitMs'>,
+  context: CheckContext = {},
+): RuleCheck | JointCheck {
+  if (!('all' in body)) return toRuleCheck(body, context)
+  const { timeoutMs, traceparent, priority, signal } = context
+  const all = body.all.map((step) => toRuleCheck(step))
+  const wait = signal !== undefined
+  return { all, maxWaitMs: body.maxWaitMs, wait, signal, timeoutMs, traceparent, priority }
+}
+
+/** Gives the answer of a joint check its field `steps`. */
+export function withSteps(answer: RuleAnswer): RuleAnswer {
+  return answer.each === undefined ? answer : Object.assign(answer, { steps: answer.each })
 }
 
 /** A check that names its rule. */
 export function toRuleCheck(
   body: CheckBody & Pick<RuleCheck, 'compare' | 'maxWaitMs'>,
-  { timeoutMs, traceparent, priority }: CheckContext = {},
+  { timeoutMs, traceparent, priority, signal }: CheckContext = {},
 ): RuleCheck {
   const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = body
-  if ((descriptors ?? timeoutMs ?? traceparent ?? priority) === undefined) return body
+  if ((descriptors ?? timeoutMs ?? traceparent ?? priority ?? signal) === undefined) return body
   const descriptor = descriptors && ownPropertyReader(descriptors)
   return {
     rule,
@@ -55,6 +81,8 @@ export function toRuleCheck(
     traceparent,
     compare,
     maxWaitMs,
+    wait: signal !== undefined,
+    signal,
     priority,
   }
 }
@@ -69,7 +97,7 @@ export function toRuleChecks(body: KeysBody, context?: CheckContext): RuleCheck[
 
 function factsFromBody(
   body: RequestBody,
-  { timeoutMs, traceparent, priority }: CheckContext = {},
+  { timeoutMs, traceparent, priority, signal }: CheckContext = {},
 ): RequestFacts {
   const { descriptors, method, path, host, ip, headers = {}, domain, limits, compare } = body
   const header = headerReader(lowerCaseNames(headers))
@@ -83,6 +111,8 @@ function factsFromBody(
     limits,
     timeoutMs,
     maxWaitMs: body.maxWaitMs,
+    wait: signal !== undefined,
+    signal,
     priority,
     traceparent,
     compare,

@@ -1,4 +1,4 @@
-import { type Static, Type } from 'typebox'
+import { type Static, type TObject, type TProperties, Type } from 'typebox'
 import {
   type Adaptation,
   type Consistency,
@@ -14,6 +14,7 @@ import {
   type LimitsInput,
   OTHER_DECISIONS,
   type OtherDecision,
+  STEPS_MAX,
 } from '../../../../rules/evaluation/rule-answer.ts'
 import { PRIORITY_HEADER } from '../../../../rules/priority.ts'
 import { BATCH_CHECKS_MAX } from '../../../server/resource-limits.ts'
@@ -39,7 +40,7 @@ const Cost = Type.Integer({
   description:
     "tokens to take, a whole number from 0 (take none, only check) to the rule's smallest burst",
 })
-const MaxWait = Type.Integer({
+export const MaxWait = Type.Integer({
   minimum: 0,
   maximum: MAX_WAIT_MS,
   description: `how long the work may wait for its slot, a whole number of milliseconds from 0 to ${MAX_WAIT_MS}`,
@@ -67,8 +68,40 @@ export const CheckBody = strictObject({
 })
 export type CheckBody = Static<typeof CheckBody>
 
-const ExplainableCheckBody = strictObject({
-  ...CheckBody.properties,
+/** The node checks their number, so that an error in a batch takes only the place of one answer. */
+const Steps = Type.Array(CheckBody, {
+  description: `in place of rule and key: 1 to ${STEPS_MAX} steps with one verdict, such as [{"rule":"per-user","key":"42"},{"rule":"per-team","key":"7"}]`,
+})
+
+/** One rule and key, or the steps of a joint check. */
+export type NamedBody = CheckBody | { readonly all: readonly CheckBody[] }
+
+/** A property that cannot be used in this form of a body. `fix` is the text of the error. */
+export const excluded = (fix: string) => ({ not: {}, description: fix })
+
+/** A body with either the fields of `CheckBody` or `all`, and with the optional fields in `more`. */
+export function namedBody<More extends TProperties>(more: More) {
+  const stepFields = Object.keys(CheckBody.properties)
+  return Type.Unsafe<NamedBody & Static<TObject<More>>>({
+    type: 'object',
+    properties: { ...CheckBody.properties, ...more, all: Steps },
+    additionalProperties: false,
+    if: { type: 'object', required: ['all'] },
+    // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema.
+    then: {
+      type: 'object',
+      properties: {
+        ...Object.fromEntries(stepFields.map((name) => [name, BELONGS_IN_STEP])),
+        ...('compare' in more && { compare: excluded('needs a single rule: remove it or "all"') }),
+      },
+    },
+    else: { required: ['rule', 'key'] },
+  })
+}
+
+const BELONGS_IN_STEP = excluded('cannot be beside "all": move it into a step')
+
+const ExplainableCheckBody = namedBody({
   maxWaitMs: Type.Optional(MaxWait),
   explain: Type.Optional(Explain),
   compare: Type.Optional(Compare),
@@ -95,7 +128,11 @@ export type RequestBody = Static<typeof RequestBody>
 export type SingleCheck = ExplainableCheckBody | RequestBody
 
 const SingleBody = {
-  if: { type: 'object', required: ['descriptors'], properties: { rule: false, key: false } },
+  if: {
+    type: 'object',
+    required: ['descriptors'],
+    properties: { rule: false, key: false, all: false },
+  },
   // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema.
   then: RequestBody,
   else: ExplainableCheckBody,
@@ -147,6 +184,9 @@ export const AnyCheckBody = Type.Unsafe<AnyCheck>({
 /** The header that says how long the client waits. */
 export const TIMEOUT_HEADER = 'weir-timeout-ms'
 
+/** The header that asks the node to hold a check until its turn. Nodes of 0.3.0 ignore it. */
+export const WAIT_HEADER = 'weir-wait'
+
 export const CheckHeaders = Type.Object({
   [TIMEOUT_HEADER]: Type.Optional(
     Type.String({
@@ -157,6 +197,12 @@ export const CheckHeaders = Type.Object({
   ),
   [PRIORITY_HEADER]: optionalText(
     'how important the request is while the node is overloaded: low, normal (the default) or high',
+  ),
+  [WAIT_HEADER]: Type.Optional(
+    Type.String({
+      enum: ['true', 'false'],
+      description: 'true: the response comes when the check has its turn, within its maxWaitMs',
+    }),
   ),
 })
 
@@ -288,8 +334,8 @@ const ExplanationBody = Type.Object({
   ),
 })
 
-/** An answer as JSON: the fields of `Answer`, without those for internal use. */
-export const AnswerBody = Type.Object({
+/** The fields of `Answer`, without those for internal use. */
+const DecisionBody = Type.Object({
   allowed: Type.Boolean(),
   rule: Type.String(),
   limit: Type.Integer(),
@@ -305,7 +351,18 @@ export const AnswerBody = Type.Object({
   node: Type.String(),
   delayMs: Type.Optional(Type.Unsafe<number | undefined>({ type: 'integer' })),
   adapt: Type.Optional(AdaptBody),
+})
+
+/** An answer as JSON. */
+export const AnswerBody = Type.Object({
+  ...DecisionBody.properties,
   explain: Type.Optional(ExplanationBody),
+})
+
+/** The answer to a request that can have `all`. */
+export const JointAnswerBody = Type.Object({
+  ...AnswerBody.properties,
+  steps: Type.Optional(Type.Array(DecisionBody)),
 })
 
 /** Takes the place of the answer of an invalid check in a batch. */

@@ -15,73 +15,89 @@ import { sendProblem } from '../../errors/send-problem.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
 import { answersJson, columnsJson, type Serialiser } from '../answers/answers-json.ts'
 import { sendRejection } from '../answers/send-result.ts'
-import { type CheckContext, checkContext, toCheckInput, toRuleChecks } from './check-input.ts'
 import {
-  AnswerBody,
+  type CheckContext,
+  checkContext,
+  toCheckInput,
+  toRuleChecks,
+  withSteps,
+} from './check-input.ts'
+import {
   AnyCheckBody,
   CheckHeaders,
+  JointAnswerBody,
   type KeysBody,
   RejectionBody,
   type SingleCheck,
+  WAIT_HEADER,
 } from './check-schema.ts'
+import { asksToWait, type HeldRequests } from './held-requests.ts'
 
 export interface CheckRouteOptions {
   readonly status: Pick<Status, 'book' | 'cluster' | 'inspect'>
   readonly checks: Checks
   readonly headers: RateLimitHeaders
+  readonly heldRequests: HeldRequests
   readonly keyRefusals: Pick<KeyRefusals, 'find'> | undefined
   readonly keyAllotments: Pick<KeyAllotments, 'find'> | undefined
 }
 
 /**
- * `POST /v1/check`: one check, a batch `{"checks":[...]}`, or many keys of one rule
- * `{"rule":...,"keys":[...]}`.
+ * `POST /v1/check`: one check, which can have several steps `{"all":[...]}`; a batch
+ * `{"checks":[...]}`; or many keys of one rule `{"rule":...,"keys":[...]}`.
  *
  * A denied check is a 200, like an allowed one. Clients retry or throw on 429, and a denial must
  * not look like a failure of the limiter. Responses with several answers have no rate limit
  * headers.
  */
 export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions): void {
-  const { status, checks, headers } = options
+  const { status, checks, headers, heldRequests } = options
   addJsonParser(app)
 
   addRoute(app, 'POST', '/v1/check', {
-    summary: 'Check one key, the facts of a request, a batch of checks, or many keys of one rule',
+    summary:
+      'Check one key, several rules with one verdict, the facts of a request, a batch of checks, or many keys of one rule',
     headers: CheckHeaders,
     body: AnyCheckBody,
-    response: { 200: AnswerBody },
+    response: { 200: JointAnswerBody },
     validatorCompiler: ({ httpPart }) => validatorOf(httpPart as 'body' | 'headers'),
     handler: async ({ headers, body }, reply) => {
-      const context = checkContext(headers)
+      if (asksToWait(headers) && ('keys' in body || 'checks' in body)) {
+        sendProblem(reply, fieldErrorsProblem('invalid_request', [BATCH_CANNOT_WAIT], 1))
+        return
+      }
       if ('keys' in body) {
-        await sendKeyAnswers(reply, body, context)
+        await sendKeyAnswers(reply, body, checkContext(headers))
         return
       }
       if ('checks' in body) {
+        const context = checkContext(headers)
         const { checks: inputs } = body
         const results = await atEndOfTurn(
           checks.checkAll(inputs.map((input) => toCheckInput(input, context))),
         )
-        const explained = results.map((result, index) => withExplanation(inputs[index], result))
+        const explained = results.map((result, index) => withDetails(inputs[index], result))
         sendBatch(reply, explained)
         return
       }
-      const result = await atEndOfTurn(checks.check(toCheckInput(body, context)))
-      const explained = withExplanation(body, result)
+      const check = (signal?: AbortSignal) =>
+        checks.check(toCheckInput(body, checkContext(headers, signal)))
+      const waits = asksToWait(headers) && Boolean(body.maxWaitMs)
+      const result = await (waits ? heldRequests.hold(reply.raw, check) : atEndOfTurn(check()))
+      const explained = withDetails(body, result)
       // The reports come from other nodes. Only a check without cost, which is a mere question,
       // waits for them; a real check must not be delayed.
-      if (body.explain && body.cost === 0) await addReports(explained, options)
+      if (body.explain && hasNoCost(body)) await addReports(explained, options)
       sendAnswer(reply, explained)
     },
   })
 
-  /** Adds the explanation if the check asks for one. */
-  function withExplanation(
-    body: SingleCheck | undefined,
-    result: RuleCheckResult,
-  ): RuleCheckResult {
-    if (body?.explain !== true || result.type === 'rejected') return result
-    return { ...result, explain: explain(status, toCheckInput(body), result) } as RuleCheckResult
+  /** Adds the steps of a joint check, and the explanation if the check asks for one. */
+  function withDetails(body: SingleCheck | undefined, result: RuleCheckResult): RuleCheckResult {
+    if (body === undefined || result.type === 'rejected') return result
+    const answer = 'all' in body ? withSteps(result) : result
+    if (body.explain !== true) return answer
+    return { ...answer, explain: explain(status, toCheckInput(body), answer) } as RuleCheckResult
   }
 
   /** Answers all keys or none, because the columns have no place for an error. */
@@ -99,6 +115,18 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
     if (result.type === 'answer') reply.headers(headers.headersFor(result)).send(result)
     else sendRejection(reply, result)
   }
+}
+
+/** The first checks of a batch would have their turn, but get their answers only with the last. */
+const BATCH_CANNOT_WAIT: FieldError = {
+  in: 'header',
+  pointer: `/${WAIT_HEADER}`,
+  detail:
+    'a batch cannot wait: send each check in its own request, or use "all" for one verdict over several rules',
+}
+
+function hasNoCost(body: SingleCheck): boolean {
+  return 'all' in body ? body.all.every(({ cost }) => cost === 0) : body.cost === 0
 }
 
 /** Adds to each explained rule how often it has refused the key, and who holds its allotments. */
@@ -120,7 +148,7 @@ async function addReports(
 }
 
 // Constants, because a reply caches the serialiser of a schema by the identity of the schema.
-const ANSWER_SCHEMA = { ...AnswerBody }
+const ANSWER_SCHEMA = { ...JointAnswerBody }
 const REJECTED_SCHEMA = { ...RejectionBody }
 const JSON_MEDIA_TYPE = 'application/json; charset=utf-8'
 

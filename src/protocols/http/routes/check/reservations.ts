@@ -7,9 +7,10 @@ import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
 import { sendRejection } from '../answers/send-result.ts'
 import { strictObject } from '../shared-schemas.ts'
-import { checkContext, toRuleCheck } from './check-input.ts'
-import { AnswerBody, CheckBody, CheckHeaders } from './check-schema.ts'
+import { checkContext, toNamedCheck, withSteps } from './check-input.ts'
+import { CheckHeaders, excluded, JointAnswerBody, MaxWait, namedBody } from './check-schema.ts'
 import type { StatusRouteOptions } from './gate.ts'
+import { asksToWait, type HeldRequests } from './held-requests.ts'
 
 const Cost = Type.Integer({
   minimum: 0,
@@ -17,32 +18,47 @@ const Cost = Type.Integer({
   description: `tokens, a whole number from 0 to ${COST_MAX}`,
 })
 
-const ReserveBody = Type.Object(
-  {
-    ...CheckBody.properties,
-    forMs: Type.Optional(
-      Type.Integer({
-        minimum: 1,
-        maximum: RESERVATION_MS_MAX,
-        description: `milliseconds until the reservation expires, from 1 to ${RESERVATION_MS_MAX}; default: ${RESERVATION_MS_DEFAULT}, or how long permits are held`,
-      }),
-    ),
-  },
-  { additionalProperties: false, required: ['rule', 'key'] },
+const ReserveBody = namedBody({
+  forMs: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: RESERVATION_MS_MAX,
+      description: `milliseconds until the reservation expires, from 1 to ${RESERVATION_MS_MAX}; default: ${RESERVATION_MS_DEFAULT}, or how long permits are held`,
+    }),
+  ),
+  maxWaitMs: Type.Optional(MaxWait),
+})
+
+type Settlement = { readonly reservation: string } & (
+  | { readonly cost: number }
+  | { readonly costs: Readonly<Record<string, number>> }
 )
 
-const SettleBody = strictObject({
-  reservation: Type.String({ description: 'the reservation from the response of `/v1/reserve`' }),
-  cost: Cost,
+const SettleBody = Type.Unsafe<Settlement>({
+  ...strictObject({
+    reservation: Type.String({ description: 'the reservation from the response of `/v1/reserve`' }),
+    cost: Type.Optional(Cost),
+    costs: Type.Optional(
+      Type.Unsafe({
+        type: 'object',
+        additionalProperties: Cost,
+        description: 'in place of cost: tokens by the name of the rule, such as {"tokens":1200}',
+      }),
+    ),
+  }),
+  if: { type: 'object', required: ['costs'] },
+  // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema.
+  then: { type: 'object', properties: { cost: excluded('cannot be beside "costs": remove one') } },
+  else: { required: ['cost'] },
 })
 
 const ReservedBody = Type.Object({
-  ...AnswerBody.properties,
+  ...JointAnswerBody.properties,
   reservation: Type.Optional(Type.String()),
   expiresInMs: Type.Optional(Type.Integer()),
 })
 
-const SettledBody = Type.Object({ ...AnswerBody.properties, again: Type.Boolean() })
+const SettledBody = Type.Object({ ...JointAnswerBody.properties, again: Type.Boolean() })
 
 /**
  * For work whose cost is known only afterwards: `/v1/reserve` takes an estimated number of tokens,
@@ -50,7 +66,7 @@ const SettledBody = Type.Object({ ...AnswerBody.properties, again: Type.Boolean(
  */
 export function addReservationRoutes(
   app: FastifyInstance,
-  { checks, headers }: StatusRouteOptions,
+  { checks, headers, heldRequests }: StatusRouteOptions & { readonly heldRequests: HeldRequests },
 ): void {
   addJsonParser(app)
 
@@ -60,13 +76,16 @@ export function addReservationRoutes(
     body: ReserveBody,
     response: { 200: ReservedBody },
     handler: async ({ headers: requestHeaders, body: { forMs, ...request } }, reply) => {
-      const check = toRuleCheck(request, checkContext(requestHeaders))
-      const result = await checks.reserve(check, forMs)
+      const reserve = (signal?: AbortSignal) =>
+        checks.reserve(toNamedCheck(request, checkContext(requestHeaders, signal)), forMs)
+      const waits = asksToWait(requestHeaders) && Boolean(request.maxWaitMs)
+      const result = await (waits ? heldRequests.hold(reply.raw, reserve) : reserve())
       if (result.type === 'rejected') return sendRejection(reply, result)
-      reply.headers(headers.headersFor(result.answer))
-      if (result.id === undefined) return reply.send(result.answer)
+      const answer = withSteps(result.answer)
+      reply.headers(headers.headersFor(answer))
+      if (result.id === undefined) return reply.send(answer)
       const { id, expiresInMs } = result
-      return reply.send(Object.assign(result.answer, { reservation: id, expiresInMs }))
+      return reply.send(Object.assign(answer, { reservation: id, expiresInMs }))
     },
   })
 
@@ -74,10 +93,10 @@ export function addReservationRoutes(
     summary: 'Settle a reservation with its actual cost',
     body: SettleBody,
     response: { 200: SettledBody },
-    handler: async ({ body: { reservation, cost } }, reply) => {
-      const result = await checks.settle(reservation, cost)
+    handler: async ({ body }, reply) => {
+      const result = await checks.settle(body.reservation, 'cost' in body ? body.cost : body.costs)
       if (result.type !== 'settled') return sendRejection(reply, result)
-      return reply.send(Object.assign(result.answer, { again: result.again }))
+      return reply.send(Object.assign(withSteps(result.answer), { again: result.again }))
     },
   })
 }

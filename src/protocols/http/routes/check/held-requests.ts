@@ -1,0 +1,60 @@
+import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
+import type { RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
+import type { Reserved } from '../../../../runtime/checks/reservations.ts'
+import type { Status } from '../../../../runtime/status/status.ts'
+import { ProblemError, problem } from '../../../server/problem.ts'
+import { DRAINING_RETRY_AFTER_S, HELD_REQUESTS_MAX } from '../../../server/resource-limits.ts'
+import { WAIT_HEADER } from './check-schema.ts'
+
+export function asksToWait(headers: IncomingHttpHeaders): boolean {
+  return headers[WAIT_HEADER] === 'true'
+}
+
+type HeldResult = RuleCheckResult | Reserved<{ readonly allowed: boolean }>
+
+/**
+ * The requests of one server whose checks wait for their turn. The server's time limits do not cut
+ * them: these end when a request has arrived completely.
+ */
+export class HeldRequests {
+  readonly #status: Pick<Status, 'readiness'>
+  #count = 0
+
+  constructor(status: Pick<Status, 'readiness'>) {
+    this.#status = status
+  }
+
+  /**
+   * Calls `decide` with a signal that aborts when the connection closes. If too many requests are
+   * held, there is no signal, and `decide` must not wait.
+   *
+   * @throws ProblemError in place of a refusal if the node shuts down. The check might still get its
+   * turn at another node, and its caller could not tell that from a refusal.
+   */
+  async hold<Result extends HeldResult>(
+    response: ServerResponse,
+    decide: (signal?: AbortSignal) => Result | Promise<Result>,
+  ): Promise<Result> {
+    if (this.#count >= HELD_REQUESTS_MAX) return decide()
+    const closed = new AbortController()
+    const onClose = () => closed.abort()
+    if (response.destroyed) onClose()
+    response.once('close', onClose)
+    this.#count += 1
+    try {
+      const result = await decide(closed.signal)
+      if (!isRefusal(result) || this.#status.readiness().state !== 'leaving') return result
+      response.setHeader('retry-after', DRAINING_RETRY_AFTER_S)
+      const detail = 'This node is shutting down: let the check wait at another node.'
+      throw new ProblemError(problem('draining', detail))
+    } finally {
+      this.#count -= 1
+      response.off('close', onClose)
+    }
+  }
+}
+
+function isRefusal(result: HeldResult): boolean {
+  if (result.type === 'rejected') return false
+  return !(result.type === 'reserved' ? result.answer : result).allowed
+}
