@@ -3,11 +3,16 @@ export { KEYS_MAX } from './base/options/assert-node-options.ts'
 export type { ClusterOptions } from './base/options/cluster-options.ts'
 export { createNode } from './compose/create-node.ts'
 export type { NodeOptions } from './compose/node-options.ts'
-export type { WeirNode } from './compose/weir-node.ts'
+export type { JointNode, WeirNode } from './compose/weir-node.ts'
 export type { Reloaded } from './control/reload/rules-reloader.ts'
 export type { Adjustment, Rejection } from './core/limiter/check.ts'
 export type { LimitPolicy, Rate, Rule } from './core/limiter/policy.ts'
-export type { RuleAnswer, RuleCheck } from './rules/evaluation/rule-answer.ts'
+export type {
+  CheckStep,
+  JointCheck,
+  RuleAnswer,
+  RuleCheck,
+} from './rules/evaluation/rule-answer.ts'
 export type { RequestFacts } from './rules/matching/request-facts.ts'
 export type { RuleBook } from './rules/rule-book.ts'
 export { RulesError } from './rules/rules-error.ts'

@@ -19,7 +19,7 @@ import { createWallClock } from '../runtime/timing/clock.ts'
 import { openRecorders } from '../telemetry/open-recorders.ts'
 import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
-import { toWeirNode, type WeirNode } from './weir-node.ts'
+import { type JointNode, toWeirNode } from './weir-node.ts'
 
 const loneNodeWarning = new LoneNodeWarning()
 
@@ -29,7 +29,7 @@ const loneNodeWarning = new LoneNodeWarning()
  * @throws RulesError if the rules are invalid. Error if an option is unknown or missing, or if an
  * address, a key file or an identity cannot be used. Nothing is left running then.
  */
-export async function createNode(options: NodeOptions): Promise<WeirNode> {
+export async function createNode(options: NodeOptions): Promise<JointNode> {
   assertNodeOptions(options)
   const opened = new OpenComponents()
   const { node, start } = await composeNode(options, opened).catch(async (error) => {
@@ -51,7 +51,7 @@ export async function createNode(options: NodeOptions): Promise<WeirNode> {
 async function composeNode(
   options: NodeOptions,
   opened: OpenComponents,
-): Promise<{ node: WeirNode; start: () => void }> {
+): Promise<{ node: JointNode; start: () => void }> {
   const { name = 'weir', clock = createWallClock(), keysMax = KEYS_MAX, mode } = options
   const log = options.log ?? pino({ level: 'silent' })
   const cluster = options.cluster || {}

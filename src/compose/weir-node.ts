@@ -6,10 +6,15 @@ import type { Reloaded, RulesSource } from '../control/reload/rules-reloader.ts'
 import type { Rejection } from '../core/limiter/check.ts'
 import type { Listeners } from '../protocols/listeners.ts'
 import type { Credentials } from '../protocols/server/auth/credentials.ts'
-import { OTHER_DECISIONS, type RuleAnswer } from '../rules/evaluation/rule-answer.ts'
+import {
+  type JointCheck,
+  OTHER_DECISIONS,
+  type RuleAnswer,
+  type RuleCheck,
+} from '../rules/evaluation/rule-answer.ts'
 import { OVERLOADED_REJECTION, overloadedAnswer } from '../runtime/checks/check-shedding.ts'
 import type { CheckInput, Checks } from '../runtime/checks/checks.ts'
-import type { ListeningNode } from '../runtime/node-api.ts'
+import type { JointNodeCalls, ListeningNode } from '../runtime/node-api.ts'
 import type { Runtime } from '../runtime/open-runtime.ts'
 
 /** A node in this process. */
@@ -42,6 +47,9 @@ export interface WeirNode extends ListeningNode {
   close(): Promise<void>
 }
 
+/** What `createNode` returns: a `WeirNode` that also takes several rules in one check. */
+export type JointNode = WeirNode & JointNodeCalls
+
 export interface WeirNodeComponents {
   readonly checks: Checks
   readonly runtime: Runtime
@@ -54,6 +62,7 @@ export interface WeirNodeComponents {
 }
 
 const CHECK_FIELDS = [
+  'all',
   'rule',
   'key',
   'cost',
@@ -63,15 +72,22 @@ const CHECK_FIELDS = [
   'traceparent',
   'compare',
   'maxWaitMs',
+  'wait',
+  'signal',
   'priority',
 ]
 const CHECK_WORDS = new Map([['compare', OTHER_DECISIONS]])
 
 /** The library: what a program sees of the components of its node. */
-export function toWeirNode(components: WeirNodeComponents): WeirNode {
+export function toWeirNode(components: WeirNodeComponents): JointNode {
   const { checks, runtime, control, listeners, credentials, peerAddresses, close } = components
   const { driver, status, clusterAdmin } = runtime
   const fieldWarnings = new FieldWarnings('node.check', CHECK_FIELDS, CHECK_WORDS)
+  const examine = (request: RuleCheck | JointCheck) => {
+    fieldWarnings.examine(request)
+    if (!('all' in request && Array.isArray(request.all))) return
+    for (const step of request.all) fieldWarnings.examine(step ?? {})
+  }
   // Programs treat a rejection as an error in their own call. So the library reports overload as a
   // denied check, as it does for a full table.
   const refuse = (input: CheckInput) => overloadedAnswer(status.name, status.book, input)
@@ -93,18 +109,20 @@ export function toWeirNode(components: WeirNodeComponents): WeirNode {
     app: listeners.app,
     admin: listeners.admin,
     peerAddresses,
-    check(request) {
-      fieldWarnings.examine(request)
+    check(request: RuleCheck | JointCheck) {
+      examine(request)
       // A check that names its rule is rejected at once or not at all.
       return check(request) as RuleAnswer | Rejection | Promise<RuleAnswer>
     },
     checkRequest: (facts, cost) => check({ facts, cost }),
-    async reserve(request, forMs) {
+    async reserve(request: RuleCheck | JointCheck, forMs?: number) {
+      examine(request)
       const result = await checks.reserve(request, forMs)
       if (result !== OVERLOADED_REJECTION) return result
       return { type: 'reserved', answer: refuse(request), expiresInMs: 0 }
     },
-    settle: (id, cost) => checks.settle(id, cost),
+    settle: (id: string, cost: number | Readonly<Record<string, number>>) =>
+      checks.settle(id, cost),
     adjust: (action, request) => checks.adjust(action, request),
     mistake: (request) => checks.validate(request),
     atOnce: (ask) => driver.atOnce(ask),

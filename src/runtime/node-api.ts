@@ -1,7 +1,7 @@
 import type { MemberState, Settings } from '../../cluster/message.ts'
 import type { Adaptation, Adjustment, Rejection } from '../core/limiter/check.ts'
 import type { OnPartition, PartitionWeights, Rule } from '../core/limiter/policy.ts'
-import type { RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
+import type { JointCheck, RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../rules/matching/request-facts.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import type { MissingMember } from '../telemetry/timeline/timeline.ts'
@@ -63,6 +63,28 @@ export interface RunningNode {
     key: string,
     descriptor?: (name: string) => string | undefined,
   ): KeyInspection | Rejection
+}
+
+/**
+ * The methods of `RunningNode` for checks with several steps. It does not require them itself, because
+ * programs implement it.
+ */
+export interface JointNodeCalls {
+  /** All steps take their tokens, or none does. `each` of the answer has the answer of each step. */
+  check(request: RuleCheck | JointCheck): RuleAnswer | Rejection | Promise<RuleAnswer | Rejection>
+  /** One id settles all steps. */
+  reserve(
+    request: RuleCheck | JointCheck,
+    forMs?: number,
+  ): Promise<Reserved<RuleAnswer> | Rejection>
+  /**
+   * `cost` can name the rules of the steps. A step that is not named keeps its reserved cost, but its
+   * permits return. For several steps, a plain number must be 0 unless all reserved the same cost.
+   */
+  settle(
+    id: string,
+    cost: number | Readonly<Record<string, number>>,
+  ): Promise<Settled<RuleAnswer> | Unsettled | Rejection>
 }
 
 /** A running node with listeners for other programs. */

@@ -1,5 +1,5 @@
 import { afterAll, afterEach } from 'vitest'
-import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
+import { createNode, type JointNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
 import { PatientClock } from './patient-clock.ts'
 
 /**
@@ -15,12 +15,12 @@ export function nodesToClose() {
     closing.push(...nodes.splice(0).map((node) => node.close()))
   })
   afterAll(() => Promise.all(closing))
-  function push(node: WeirNode): WeirNode {
+  function push<Node extends WeirNode>(node: Node): Node {
     nodes.push(node)
     return node
   }
   /** Without another `clock`, all nodes have the same `PatientClock`. */
-  async function create(options: NodeOptions): Promise<WeirNode> {
+  async function create(options: NodeOptions): Promise<JointNode> {
     return push(await createNode({ clock, ...options }))
   }
   return { push, create }
