@@ -5,6 +5,8 @@ import { type FailureCode, LimiterFailure } from './failure.ts'
 /** The decision of a node, as in its response. */
 export interface Decided
   extends Omit<RuleAnswer, 'type' | 'limitIndex' | 'matched' | 'missing' | 'each'> {
+  /** Only for a check with `all`: the answer of each step, in their order. */
+  readonly steps?: readonly Decided[]
   readonly failure?: undefined
 }
 

@@ -32,9 +32,18 @@ export interface Check {
   readonly compare?: OtherDecision | undefined
   /**
    * How long the work may wait, 0 to 60,000. It then starts after `delayMs` of the answer. Only for
-   * `slot`, `check` and `checkAll`.
+   * `slot`, `check`, `checkAll` and `reserve`.
    */
   readonly maxWaitMs?: number | undefined
+}
+
+/** One rule of a joint check, with its own key and cost. */
+export type Step = Omit<Check, 'compare' | 'maxWaitMs'>
+
+/** Several rules with one verdict: all steps take their tokens, or none does. */
+export interface StepsCheck extends Pick<Check, 'maxWaitMs'> {
+  /** 1 to 8 steps. No two of them have the same rule and key. */
+  readonly all: readonly Step[]
 }
 
 /** The same check for many keys of one rule. */
@@ -47,7 +56,15 @@ export interface KeysCheck extends Omit<Check, 'key' | 'compare' | 'maxWaitMs'> 
 export interface ReserveCheck extends Omit<Check, 'compare' | 'maxWaitMs'> {
   /** Milliseconds in which you will settle it, 1 to 3,600,000. Default: 60,000. */
   readonly forMs?: number | undefined
+  /**
+   * How long the work may wait, 0 to 60,000. With it, `reserve` resolves when the work may start,
+   * like `slot`.
+   */
+  readonly maxWaitMs?: number | undefined
 }
+
+/** A joint check whose costs are estimates. One reservation settles all its steps. */
+export type ReserveStepsCheck = StepsCheck & Pick<ReserveCheck, 'forMs'>
 
 /** The actual cost of a reservation. */
 export interface Settlement {
@@ -57,8 +74,20 @@ export interface Settlement {
   readonly cost: number
 }
 
+/** The actual costs of a reservation with several steps. */
+export interface StepsSettlement extends Pick<Settlement, 'reservation'> {
+  /**
+   * Tokens that were used, by the name of the rule. A step that is not named keeps its reserved
+   * cost, but its permits return.
+   */
+  readonly costs: Readonly<Record<string, number>>
+}
+
 export interface CallOptions {
-  /** Ends the wait and throws the reason of the signal. The check may still be counted. */
+  /**
+   * Ends the wait and throws the reason of the signal. A check that waits for its turn frees its
+   * place. The check may still be counted.
+   */
   readonly signal?: AbortSignal
   /**
    * How important the call is while the node is overloaded. It rejects `low` ones first, and `high`
@@ -78,8 +107,9 @@ export interface Client {
   /** Decides one check. Answers within `deadlineMs`, with `onFailure` if no node responds. */
   check(check: Check, options?: CallOptions): Promise<ClientAnswer>
   /**
-   * Like `check`, but resolves when the work may start. It is denied at once if that is later than
-   * `maxWaitMs`, and then takes nothing.
+   * Like `check`, but resolves when the work may start. Calls wait in the order of their arrival. It
+   * is denied as soon as its turn cannot come within `maxWaitMs`, and then takes nothing. Answers
+   * within `maxWaitMs` plus `deadlineMs`.
    */
   slot(check: Check & { readonly maxWaitMs: number }, options?: CallOptions): Promise<ClientAnswer>
   /**
@@ -118,4 +148,24 @@ export interface Client {
    * be called twice.
    */
   close(): Promise<void>
+}
+
+/**
+ * What `createClient` returns: a `Client` that also takes several rules in one check. `Client` itself
+ * does not require this, because programs implement it.
+ */
+export type JointClient = Client & JointClientCalls
+
+interface JointClientCalls {
+  check(check: Check | StepsCheck, options?: CallOptions): Promise<ClientAnswer>
+  slot(
+    check: (Check | StepsCheck) & { readonly maxWaitMs: number },
+    options?: CallOptions,
+  ): Promise<ClientAnswer>
+  checkAll(checks: readonly (Check | StepsCheck)[], options?: CallOptions): Promise<BatchAnswer[]>
+  reserve(check: ReserveCheck | ReserveStepsCheck, options?: CallOptions): Promise<ReserveAnswer>
+  settle(
+    settlement: Settlement | StepsSettlement,
+    options?: CallOptions,
+  ): Promise<SettledReservation | FailedAdjustment | undefined>
 }

@@ -1,5 +1,5 @@
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
-import type { Client } from './client.ts'
+import type { JointClient } from './client.ts'
 import type { ClientTls } from './http/connector.ts'
 import { ENDPOINT_FORMAT, type Endpoint, parseEndpoint } from './http/endpoint.ts'
 import { HttpClient } from './http-client.ts'
@@ -43,7 +43,7 @@ const DEADLINE_MS_MAX = 60_000
  *
  * @throws Error for an invalid option.
  */
-export function createClient(options: ClientOptions): Client {
+export function createClient(options: ClientOptions): JointClient {
   assertOptions('createClient', options, CLIENT_OPTIONS)
   const { url, onFailure, deadlineMs = DEADLINE_MS_DEFAULT, tls } = options
   if (!Number.isInteger(deadlineMs) || deadlineMs < 1 || deadlineMs > DEADLINE_MS_MAX) {

@@ -16,14 +16,26 @@ import {
   type ReserveAnswer,
   type SettledReservation,
 } from './answer.ts'
-import type { CallOptions, Check, Client, KeysCheck, ReserveCheck, Settlement } from './client.ts'
+import type {
+  CallOptions,
+  Check,
+  JointClient,
+  KeysCheck,
+  ReserveCheck,
+  ReserveStepsCheck,
+  Settlement,
+  StepsCheck,
+  StepsSettlement,
+} from './client.ts'
 import { type FailureCode, LimiterFailure } from './failure.ts'
 import { fallbackKeys, type KeysAnswer, parseKeysAnswer } from './keys-answer.ts'
 import { PRIORITIES, type Priority } from './priority.ts'
+import { type CheckBody, firstStepOf, isJoint, probeBodyOf, toRequestBody } from './request-body.ts'
+import { NODE_TOO_OLD, WeirRequestError } from './request-error.ts'
 import { CIRCUIT_PROBE_MS } from './routing/circuit-breaker.ts'
-import { type NodeRequest, sendWithFailover } from './routing/failover.ts'
+import { type Hold, type NodeRequest, sendWithFailover } from './routing/failover.ts'
 import { Router } from './routing/router.ts'
-import type { Upstream } from './routing/upstream.ts'
+import { HELD_CALLS_MAX, type Upstream } from './routing/upstream.ts'
 import { waitForSlot } from './wait-for-slot.ts'
 
 export interface HttpClientOptions {
@@ -40,16 +52,22 @@ interface Call<Result> extends NodeRequest<Result> {
   fallback(failure: LimiterFailure): Result
 }
 
-/** A call about one key. */
+/** A call about one key, or about the keys of a joint check. */
 interface KeyCall<Fallback> extends Pick<Call<Fallback>, 'path' | 'isRepeatable' | 'fallback'> {
   /** The body of the request. */
-  readonly check: ReserveCheck
+  readonly check: CheckBody
+  /** Whether the node should hold the check for up to its `maxWaitMs`. */
+  readonly waits?: boolean
 }
 
 type ProbeRequest = Pick<NodeRequest<unknown>, 'path' | 'body'>
 
 const CHECK_PATH = '/v1/check'
+const RESERVE_PATH = '/v1/reserve'
+/** The longest `maxWaitMs` that nodes accept. */
+const MAX_WAIT_MS = 60_000
 const CHECK_FIELDS = [
+  'all',
   'rule',
   'key',
   'keys',
@@ -61,12 +79,13 @@ const CHECK_FIELDS = [
   'maxWaitMs',
 ]
 
-export class HttpClient implements Client {
+export class HttpClient implements JointClient {
   readonly #upstreams: readonly Upstream[]
   readonly #router: Router
   readonly #options: HttpClientOptions
   readonly #fieldWarnings = new FieldWarnings('client', CHECK_FIELDS)
   #running = 0
+  #held = 0
   #onIdle: (() => void) | undefined
   #closed: Promise<void> | undefined
 
@@ -76,43 +95,54 @@ export class HttpClient implements Client {
     this.#options = options
   }
 
-  async check(check: Check, options?: CallOptions): Promise<ClientAnswer> {
-    return this.#callForKey<FallbackAnswer>(
-      {
-        path: CHECK_PATH,
-        check: this.#toBody(check),
-        isRepeatable: true,
-        fallback: (failure) => this.#fallback(check.rule, failure),
-      },
-      options,
-    )
+  async check(check: Check | StepsCheck, options?: CallOptions): Promise<ClientAnswer> {
+    return this.#check(this.#toBody(check), false, options)
   }
 
-  async slot(check: Check, options?: CallOptions): Promise<ClientAnswer> {
+  async slot(check: Check | StepsCheck, options?: CallOptions): Promise<ClientAnswer> {
     if (check.maxWaitMs === undefined) {
       throw new Error('slot: missing "maxWaitMs": say how long the work may wait')
     }
+    const body = this.#toBody(check)
     const last = await waitForSlot({
       maxWaitMs: check.maxWaitMs,
-      ask: (maxWaitMs) => this.check({ ...check, maxWaitMs }, options),
+      ask: (maxWaitMs) => this.#check({ ...body, maxWaitMs }, true, options),
       answerOf: (answer) => answer,
       signal: options?.signal,
     })
     return last.failure === undefined && last.delayMs ? { ...last, delayMs: 0 } : last
   }
 
-  async checkAll(checks: readonly Check[], options?: CallOptions): Promise<BatchAnswer[]> {
+  #check(check: CheckBody, waits: boolean, options?: CallOptions): Promise<ClientAnswer> {
+    return this.#callForKey<FallbackAnswer>(
+      {
+        path: CHECK_PATH,
+        check,
+        waits,
+        isRepeatable: true,
+        fallback: (failure) => this.#fallback(firstStepOf(check).rule, failure),
+      },
+      options,
+    )
+  }
+
+  async checkAll(
+    checks: readonly (Check | StepsCheck)[],
+    options?: CallOptions,
+  ): Promise<BatchAnswer[]> {
     return this.#call<BatchAnswer[]>(
       {
         path: CHECK_PATH,
         body: JSON.stringify({ checks: checks.map((check) => this.#toBody(check)) }),
         isRepeatable: true,
+        newField: checks.some(isJoint) ? 'all' : undefined,
         parse: ({ body }) =>
           parseBatchAnswers(body, checks.length).map((answer, index) =>
-            this.#withFallback(answer, checks[index]?.rule ?? ''),
+            this.#withFallback(answer, firstStepOf(checks[index]).rule),
           ),
         probe: () => probeOf(checks[0]),
-        fallback: (failure) => checks.map(({ rule }) => this.#fallback(rule, failure)),
+        fallback: (failure) =>
+          checks.map((check) => this.#fallback(firstStepOf(check).rule, failure)),
       },
       options,
     )
@@ -134,32 +164,66 @@ export class HttpClient implements Client {
     )
   }
 
-  async reserve(check: ReserveCheck, options?: CallOptions): Promise<ReserveAnswer> {
+  async reserve(
+    check: ReserveCheck | ReserveStepsCheck,
+    options?: CallOptions,
+  ): Promise<ReserveAnswer> {
+    const body = { ...this.#toBody(check), forMs: check.forMs }
+    if (check.maxWaitMs === undefined) return this.#reserve(body, options)
+    let canNodesWait = true
+    const ask = async (maxWaitMs: number): Promise<ReserveAnswer> => {
+      try {
+        if (canNodesWait) return await this.#reserve({ ...body, maxWaitMs }, options)
+      } catch (error) {
+        const isTooOld = error instanceof WeirRequestError && error.code === NODE_TOO_OLD
+        if (!isTooOld || isJoint(check)) throw error
+        canNodesWait = false
+      }
+      return this.#reserve({ ...body, maxWaitMs: undefined }, options)
+    }
+    const last = await waitForSlot({
+      maxWaitMs: check.maxWaitMs,
+      ask,
+      answerOf: (answer) => answer,
+      signal: options?.signal,
+      abandon: ({ reservation }) => {
+        this.settle({ reservation, cost: 0 }).catch(() => undefined)
+      },
+    })
+    if (last.failure !== undefined || !last.delayMs) return last
+    const { expiresInMs, delayMs } = last
+    const rest = expiresInMs !== undefined && { expiresInMs: Math.max(0, expiresInMs - delayMs) }
+    return { ...last, delayMs: 0, ...rest }
+  }
+
+  #reserve(check: CheckBody, options?: CallOptions): Promise<ReserveAnswer> {
     return this.#callForKey<FallbackReservation>(
       {
-        path: '/v1/reserve',
-        check: { ...this.#toBody(check), forMs: check.forMs },
+        path: RESERVE_PATH,
+        check,
+        waits: true,
         isRepeatable: false,
-        fallback: (failure): FallbackAnswer => this.#fallback(check.rule, failure),
+        fallback: (failure): FallbackAnswer => this.#fallback(firstStepOf(check).rule, failure),
       },
       options,
     )
   }
 
   async settle(
-    settlement: Settlement,
+    settlement: Settlement | StepsSettlement,
     options?: CallOptions,
   ): Promise<SettledReservation | FailedAdjustment | undefined> {
-    const { reservation, cost } = settlement
+    const { reservation, cost, costs } = settlement as Settlement & Partial<StepsSettlement>
     if (reservation === undefined) {
       if ('reservation' in settlement) return undefined
       throw new Error('settle: missing "reservation": pass that of the answer to reserve')
     }
-    const request = { path: '/v1/settle', body: JSON.stringify({ reservation, cost }) }
+    const request = { path: '/v1/settle', body: JSON.stringify({ reservation, cost, costs }) }
     return this.#call<SettledReservation | FailedAdjustment>(
       {
         ...request,
         isRepeatable: true,
+        newField: costs && 'costs',
         parse: ({ body }) => parseDecision(body) as SettledReservation,
         // Only the first settlement has an effect.
         probe: () => request,
@@ -197,8 +261,11 @@ export class HttpClient implements Client {
     )
   }
 
-  #toBody(check: Check): Check {
+  #toBody(check: Check | StepsCheck): Check | StepsCheck {
     this.#fieldWarnings.examine(check)
+    if (isJoint(check) && Array.isArray(check.all)) {
+      for (const step of check.all) this.#fieldWarnings.examine(step)
+    }
     return toRequestBody(check)
   }
 
@@ -212,19 +279,24 @@ export class HttpClient implements Client {
    * takes this path. Copying the call with a spread or rest element would cost as much as all else.
    */
   #callForKey<Fallback>(
-    { path, check, isRepeatable, fallback }: KeyCall<Fallback>,
+    { path, check, waits, isRepeatable, fallback }: KeyCall<Fallback>,
     options?: CallOptions,
   ): Promise<NodeAnswer | Fallback> {
-    const slot = this.#router.slotOf(check.rule, check.key)
+    const { rule, key } = firstStepOf(check)
+    const slot = this.#router.slotOf(rule, key)
+    const hold = waits ? this.#holdOf(check, options?.signal) : undefined
     return this.#call<NodeAnswer | Fallback>(
       {
         path,
         body: JSON.stringify(check),
-        isRepeatable,
+        // A held call that loses its node has almost certainly not had its turn yet.
+        isRepeatable: isRepeatable || hold !== undefined,
+        hold,
+        newField: newFieldOf(path, check),
         slot,
         parse: ({ body, headers }, upstream) => {
           const answer = parseAnswer(body, headers)
-          this.#router.learn(slot, upstream, answer)
+          this.#router.learn(slot, upstream, answer.steps?.[0] ?? answer)
           return answer
         },
         probe: () => probeOf(check),
@@ -234,14 +306,24 @@ export class HttpClient implements Client {
     )
   }
 
+  /** Undefined if the node should answer at once. It then also rejects an invalid `maxWaitMs`. */
+  #holdOf(check: CheckBody, signal: AbortSignal | undefined): Hold | undefined {
+    const { maxWaitMs = 0 } = check
+    const mayWait = Number.isInteger(maxWaitMs) && maxWaitMs > 0 && maxWaitMs <= MAX_WAIT_MS
+    if (!mayWait || this.#held >= HELD_CALLS_MAX) return undefined
+    const bodyFor = (leftMs: number) =>
+      JSON.stringify({ ...check, maxWaitMs: Math.min(leftMs, maxWaitMs) })
+    return { maxWaitMs, bodyFor, signal }
+  }
+
   async #call<Result>(call: Call<Result>, options: CallOptions = {}): Promise<Result> {
     const { signal, priority } = options
     if (this.#closed !== undefined) throw new Error('The client is closed: create another one.')
     if (priority !== undefined && !PRIORITIES.includes(priority)) {
       throw new Error(`priority ${JSON.stringify(priority)}: use ${PRIORITIES.join(', ')}`)
     }
-    if (signal === undefined) return this.#run(call, priority)
-    signal.throwIfAborted()
+    signal?.throwIfAborted()
+    if (signal === undefined || call.hold !== undefined) return this.#run(call, priority)
     return abortable(this.#run(call, priority), signal)
   }
 
@@ -249,6 +331,8 @@ export class HttpClient implements Client {
     const candidates = this.#router.candidates(call.slot, priority, (upstream) => {
       void this.#probe(upstream, call.probe())
     })
+    const held = call.hold === undefined ? 0 : 1
+    this.#held += held
     this.#running += 1
     try {
       const { deadlineMs } = this.#options
@@ -257,6 +341,7 @@ export class HttpClient implements Client {
       if (error instanceof LimiterFailure) return call.fallback(error)
       throw error
     } finally {
+      this.#held -= held
       this.#onEnd()
     }
   }
@@ -295,7 +380,10 @@ export class HttpClient implements Client {
         this.#onIdle = resolve
       })
     }
-    for (const { httpPool } of this.#upstreams) httpPool.destroy()
+    for (const { httpPool, heldPool } of this.#upstreams) {
+      httpPool.destroy()
+      heldPool.destroy()
+    }
   }
 
   /** Replaces the rejection of a check that another node, or this one later, could answer. */
@@ -331,16 +419,15 @@ function toFailedAdjustment(failure: LimiterFailure): FailedAdjustment {
 
 const ADJUSTMENT = { isRepeatable: false, fallback: toFailedAdjustment }
 
-/** Copies only the known fields. Undefined fields are not sent. */
-function toRequestBody(check: Check): Check {
-  const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = check
-  return { rule, key, cost, descriptors, limits, compare, maxWaitMs }
+/** The field of a check that nodes of release 0.3.0 do not know at this path. */
+function newFieldOf(path: string, check: CheckBody): string | undefined {
+  if (path !== CHECK_PATH && path !== RESERVE_PATH) return undefined
+  if (isJoint(check)) return 'all'
+  return path === RESERVE_PATH && check.maxWaitMs !== undefined ? 'maxWaitMs' : undefined
 }
 
-/** The same check, without taking tokens. It is not compared. */
-function probeOf(check: Check | undefined): ProbeRequest {
-  const body = { ...(check && toRequestBody(check)), cost: 0, compare: undefined }
-  return { path: CHECK_PATH, body: JSON.stringify(body) }
+function probeOf(check: Check | StepsCheck | undefined): ProbeRequest {
+  return { path: CHECK_PATH, body: JSON.stringify(probeBodyOf(check)) }
 }
 
 /**

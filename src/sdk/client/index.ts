@@ -16,9 +16,14 @@ export type {
   CallOptions,
   Check,
   Client,
+  JointClient,
   KeysCheck,
   ReserveCheck,
+  ReserveStepsCheck,
   Settlement,
+  Step,
+  StepsCheck,
+  StepsSettlement,
 } from './client.ts'
 export { type ClientOptions, createClient } from './create-client.ts'
 export type { FailureCode } from './failure.ts'

@@ -14,26 +14,34 @@ interface SlotRequest<Result> {
   ask(maxWaitMs: number): Result | Promise<Result>
   answerOf(result: Result): TimedAnswer
   readonly signal?: AbortSignal | undefined
+  /** Gets a result that was allowed, if the signal is aborted before the work may start. */
+  abandon?(result: Result): void
 }
 
 /**
- * Resolves when the work may start, or with a refusal as soon as it cannot start in time. Limits that
- * reserve no slots are asked again when they have room.
+ * Resolves when the work may start, or with a refusal as soon as it cannot start in time.
+ *
+ * Usually the node holds the check until its turn, and only a short delay is left. A node answers at
+ * once if it runs release 0.3.0 or has too many waiters. It is asked again when the limit has room.
+ *
+ * @throws the reason of the signal.
  */
 export async function waitForSlot<Result>(request: SlotRequest<Result>): Promise<Result> {
   const { maxWaitMs, ask, answerOf, signal } = request
   const endMs = performance.now() + maxWaitMs
   for (let leftMs = maxWaitMs; ; leftMs = Math.max(0, Math.floor(endMs - performance.now()))) {
+    signal?.throwIfAborted()
     const result = await ask(leftMs)
     const { allowed, retryAfterMs, delayMs = 0, failure } = answerOf(result)
     const waitMs = allowed ? delayMs : retryAfterMs
     const isTooLate = !allowed && performance.now() + waitMs > endMs
-    if (waitMs === 0 || isTooLate || failure !== undefined) return result
-    // The wait is capped, because a reservation is sent without `maxWaitMs`, and a leaky bucket may
-    // then ask for any delay.
-    await delay(Math.min(waitMs, leftMs), undefined, { signal }).catch(() =>
-      signal?.throwIfAborted(),
-    )
-    if (allowed) return result
+    const isFinal = waitMs === 0 || isTooLate || failure !== undefined
+    // The wait is capped, because a node of 0.3.0 gets a reservation without `maxWaitMs`, and a leaky
+    // bucket may then ask for any delay.
+    if (!isFinal)
+      await delay(Math.min(waitMs, leftMs), undefined, { signal }).catch(() => undefined)
+    if (allowed && signal?.aborted) request.abandon?.(result)
+    signal?.throwIfAborted()
+    if (allowed || isFinal) return result
   }
 }

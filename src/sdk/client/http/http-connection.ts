@@ -10,6 +10,8 @@ export interface HttpRequest {
   readonly timeoutMs: number
   /** Undefined: normal. */
   readonly priority: Priority | undefined
+  /** Whether the node holds the check until its turn. `timeoutMs` is then for each attempt. */
+  readonly isHeld?: boolean
 }
 
 export interface ConnectionListener {
@@ -64,11 +66,12 @@ export class HttpConnection {
     return nowMs < this.#reusableUntilMs
   }
 
-  send({ path, body, timeoutMs, priority }: HttpRequest): void {
+  send({ path, body, timeoutMs, priority, isHeld }: HttpRequest): void {
     const priorityLine = priority === undefined ? '' : `${PRIORITY_HEADER}: ${priority}\r\n`
+    const waitLine = isHeld ? 'weir-wait: true\r\n' : ''
     this.#parser = new ResponseParser()
     this.#socket.write(
-      `POST ${path} HTTP/1.1\r\nhost: ${this.#authority}\r\ncontent-type: application/json\r\nweir-timeout-ms: ${timeoutMs}\r\n${priorityLine}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+      `POST ${path} HTTP/1.1\r\nhost: ${this.#authority}\r\ncontent-type: application/json\r\nweir-timeout-ms: ${timeoutMs}\r\n${priorityLine}${waitLine}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
     )
   }
 

@@ -6,14 +6,16 @@ import { type Outcome, toOutcome } from './outcome.ts'
 import type { HttpResponse } from './response-parser.ts'
 
 /**
- * Maximum number of connections to the node. Further requests wait for a free one, within their
- * deadline.
+ * The default for the maximum number of connections to the node. Further requests wait for a free
+ * one, within their deadline. No pool keeps more idle connections than this.
  */
 const CONNECTIONS_MAX = 64
 
 /** A request that has not ended. */
 export interface PendingRequest extends HttpRequest {
   readonly onEnd: (outcome: Outcome) => void
+  /** A field of the body that nodes of the previous release reject. */
+  readonly newField?: string | undefined
   /** Absent while it waits for a connection: then the node cannot have executed it. */
   connection?: HttpConnection
 }
@@ -22,6 +24,7 @@ export interface PendingRequest extends HttpRequest {
 export class HttpPool implements ConnectionListener {
   readonly #connector: Connector
   readonly #connectMs: number
+  readonly #connectionsMax: number
   readonly #opening = new Set<HttpConnection>()
   /** With their requests. */
   readonly #busy = new Map<HttpConnection, PendingRequest>()
@@ -29,7 +32,13 @@ export class HttpPool implements ConnectionListener {
   readonly #idle: HttpConnection[] = []
   readonly #waiting = new Set<PendingRequest>()
 
-  constructor(endpoint: Endpoint, connectMs: number, tls: ClientTls = {}) {
+  constructor(
+    endpoint: Endpoint,
+    connectMs: number,
+    tls: ClientTls = {},
+    connectionsMax = CONNECTIONS_MAX,
+  ) {
+    this.#connectionsMax = connectionsMax
     this.#connector = new Connector(endpoint, tls)
     this.#connectMs = connectMs
   }
@@ -72,7 +81,7 @@ export class HttpPool implements ConnectionListener {
       connection.destroy()
       this.#openConnections()
     }
-    request?.onEnd(toOutcome(response))
+    request?.onEnd(toOutcome(response, request.newField))
   }
 
   onError(connection: HttpConnection, error: Error): void {
@@ -93,11 +102,11 @@ export class HttpPool implements ConnectionListener {
 
   #onFree(connection: HttpConnection): void {
     const request = first(this.#waiting)
-    if (request === undefined) this.#idle.push(connection)
-    else {
+    if (request !== undefined) {
       this.#waiting.delete(request)
       this.#send(connection, request)
-    }
+    } else if (this.#idle.length < CONNECTIONS_MAX) this.#idle.push(connection)
+    else connection.destroy()
   }
 
   #send(connection: HttpConnection, request: PendingRequest): void {
@@ -117,7 +126,7 @@ export class HttpPool implements ConnectionListener {
   #openConnections(): void {
     while (
       this.#opening.size < this.#waiting.size &&
-      this.#opening.size + this.#busy.size + this.#idle.length < CONNECTIONS_MAX
+      this.#opening.size + this.#busy.size + this.#idle.length < this.#connectionsMax
     ) {
       this.#opening.add(new HttpConnection(this.#connector, this.#connectMs, this))
     }

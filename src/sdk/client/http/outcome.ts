@@ -1,7 +1,7 @@
 import { isObject, type ResponseHeaders } from '../answer.ts'
 import { LimiterFailure, parseRetryAfterMs } from '../failure.ts'
 import { PRIORITIES, PRIORITY_HEADER } from '../priority.ts'
-import { UNEXPECTED_ANSWER, WeirRequestError } from '../request-error.ts'
+import { NODE_TOO_OLD, UNEXPECTED_ANSWER, WeirRequestError } from '../request-error.ts'
 import type { HttpResponse } from './response-parser.ts'
 
 /** A response with status 2xx. */
@@ -22,7 +22,8 @@ export type Outcome = Reply | LimiterFailure | WeirRequestError
  */
 const TRANSIENT_STATUSES = new Set([408, 429])
 
-export function toOutcome({ status, headers, text }: HttpResponse): Outcome {
+/** `newField`: see `PendingRequest`. */
+export function toOutcome({ status, headers, text }: HttpResponse, newField?: string): Outcome {
   const body = parseJson(text)
   if (status >= 200 && status < 300) return { body, headers }
   const { code, detail } = isObject(body) ? body : {}
@@ -41,6 +42,10 @@ export function toOutcome({ status, headers, text }: HttpResponse): Outcome {
       rejectedPriority: PRIORITIES.find((priority) => priority === headers[PRIORITY_HEADER]),
     })
   }
+  if (newField !== undefined && isUnknownField(body, newField)) {
+    const advice = `The node does not know "${newField}", which needs release 0.4.0 or later: upgrade it. Nothing was counted.`
+    return new WeirRequestError(NODE_TOO_OLD, advice, status)
+  }
   const isTransient = TRANSIENT_STATUSES.has(status)
   if (status >= 400 && status < 500 && !isTransient) {
     return new WeirRequestError(
@@ -53,6 +58,15 @@ export function toOutcome({ status, headers, text }: HttpResponse): Outcome {
     code: status >= 400 ? 'server_error' : 'bad_answer',
     mayBeCounted: !isTransient,
   })
+}
+
+/** Whether the problem says that the node's schema lacks this field, also within a batch. */
+function isUnknownField(problem: unknown, field: string): boolean {
+  const errors = isObject(problem) && Array.isArray(problem.errors) ? problem.errors : []
+  return errors.some(
+    (error) =>
+      `${error?.pointer}`.endsWith(`/${field}`) && `${error.detail}`.startsWith('unknown property'),
+  )
 }
 
 function parseJson(text: string): unknown {

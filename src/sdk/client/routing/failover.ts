@@ -1,7 +1,8 @@
 import { LimiterFailure } from '../failure.ts'
-import type { PendingRequest } from '../http/http-pool.ts'
+import type { HttpPool, PendingRequest } from '../http/http-pool.ts'
 import type { Outcome, Reply } from '../http/outcome.ts'
 import type { Priority } from '../priority.ts'
+import { NODE_TOO_OLD, WeirRequestError } from '../request-error.ts'
 import type { Upstream } from './upstream.ts'
 
 /** A request that any node can answer. */
@@ -13,8 +14,20 @@ export interface NodeRequest<Result> {
    * another node is asked only if the first has certainly not executed it.
    */
   readonly isRepeatable: boolean
+  /** Present if the node holds the request until its turn. */
+  readonly hold?: Hold | undefined
+  /** A field of the body that nodes of the previous release reject. Then the next node is asked. */
+  readonly newField?: string | undefined
   /** @throws LimiterFailure if this is not the response of a node. */
   parse(reply: Reply, upstream: Upstream): Result
+}
+
+export interface Hold {
+  readonly maxWaitMs: number
+  /** The body for a node that is asked after another has failed, with the rest of `maxWaitMs`. */
+  bodyFor(maxWaitMs: number): string
+  /** Closes the connection, which frees the place at the node. */
+  readonly signal: AbortSignal | undefined
 }
 
 export interface SendOptions {
@@ -34,6 +47,9 @@ export interface Candidates {
  *
  * If a node fails, the next one is asked at once. A node that does not respond has half of the
  * remaining time before the next one is asked too; until the deadline its response still counts.
+ *
+ * A held request has `maxWaitMs` more time. Silence is normal for it, so it is at one node at a time:
+ * two nodes would both give it a turn.
  *
  * @throws LimiterFailure if no node responds; WeirRequestError for an error of the caller.
  */
@@ -72,6 +88,10 @@ class Failover<Result> {
   #latest: Upstream | undefined
   #timer: NodeJS.Timeout | undefined
   #finalRead: NodeJS.Immediate | undefined
+  #isFirstNode = true
+  /** The error of a node that does not know `newField`. */
+  #tooOld: WeirRequestError | undefined
+  readonly #onAbort: (() => void) | undefined
 
   constructor(
     request: NodeRequest<Result>,
@@ -83,8 +103,15 @@ class Failover<Result> {
     this.#candidates = candidates
     this.#deadlineMs = deadlineMs
     this.#priority = priority
-    this.#endMs = performance.now() + deadlineMs
+    this.#endMs = performance.now() + deadlineMs + (request.hold?.maxWaitMs ?? 0)
     this.#settle = settle
+    const signal = request.hold?.signal
+    if (signal === undefined) return
+    this.#onAbort = () => {
+      this.#stop()
+      settle.reject(signal.reason)
+    }
+    signal.addEventListener('abort', this.#onAbort)
   }
 
   /** `failure` of the node before is the result if there is no other one. */
@@ -96,19 +123,36 @@ class Failover<Result> {
       else this.#startTimer(1)
       return
     }
-    const timeoutMs = this.#startTimer(this.#candidates.isEmpty ? 1 : 0.5)
-    const { path, body } = this.#request
-    const onEnd = (outcome: Outcome) => this.#onEnd(upstream, outcome)
-    const request = { path, body, timeoutMs, priority: this.#priority, onEnd }
+    const { path, body, hold, newField } = this.#request
+    const isHeld = hold !== undefined
+    const timerMs = this.#startTimer(isHeld || this.#candidates.isEmpty ? 1 : 0.5)
+    const timeoutMs = Math.min(timerMs, this.#deadlineMs)
+    const request = {
+      path,
+      body: isHeld && !this.#isFirstNode ? hold.bodyFor(timerMs - timeoutMs) : body,
+      timeoutMs,
+      priority: this.#priority,
+      isHeld,
+      newField,
+      onEnd: (outcome: Outcome) => this.#onEnd(upstream, outcome),
+    }
+    this.#isFirstNode = false
     this.#pending.set(upstream, request)
-    upstream.httpPool.post(request)
+    this.#poolOf(upstream).post(request)
+  }
+
+  #poolOf(upstream: Upstream): HttpPool {
+    return this.#request.hold === undefined ? upstream.httpPool : upstream.heldPool
   }
 
   #onEnd(upstream: Upstream, outcome: Outcome): void {
     this.#pending.delete(upstream)
     const result = outcome instanceof Error ? outcome : this.#parse(outcome, upstream)
     upstream.recordResult(result)
-    if (!(result instanceof LimiterFailure)) {
+    if (result instanceof WeirRequestError && result.code === NODE_TOO_OLD) {
+      this.#tooOld = result
+      if (upstream === this.#latest || this.#pending.size === 0) this.askNext()
+    } else if (!(result instanceof LimiterFailure)) {
       this.#stop()
       if (result instanceof Error) this.#settle.reject(result)
       else this.#settle.resolve(result)
@@ -139,13 +183,16 @@ class Failover<Result> {
   }
 
   #onSilence(): void {
-    const failure = new LimiterFailure(`No response within ${this.#deadlineMs} ms.`, {
+    const { hold } = this.#request
+    const allowedMs = this.#deadlineMs + (hold?.maxWaitMs ?? 0)
+    const failure = new LimiterFailure(`No response within ${allowedMs} ms.`, {
       code: 'deadline',
       mayBeCounted: [...this.#pending.values()].some(({ connection }) => connection !== undefined),
     })
     this.#latest?.recordResult(failure)
     this.#latest = undefined
-    if (this.#endMs - performance.now() <= TIMER_PRECISION_MS) this.#reject(failure)
+    const isOver = hold !== undefined || this.#endMs - performance.now() <= TIMER_PRECISION_MS
+    if (isOver) this.#reject(failure)
     else if (this.#request.isRepeatable) this.askNext(failure)
     else if (failure.mayBeCounted) this.#startTimer(1)
     else {
@@ -156,12 +203,15 @@ class Failover<Result> {
 
   #reject(failure: LimiterFailure): void {
     this.#stop()
-    this.#settle.reject(failure)
+    // A missing upgrade must not look like a failure, which `onFailure` may let pass. But the error
+    // says that nothing was counted.
+    this.#settle.reject(failure.mayBeCounted ? failure : (this.#tooOld ?? failure))
   }
 
   #stop(): void {
     this.#stopTimer()
     this.#cancelPending()
+    if (this.#onAbort) this.#request.hold?.signal?.removeEventListener('abort', this.#onAbort)
   }
 
   #stopTimer(): void {
@@ -170,7 +220,7 @@ class Failover<Result> {
   }
 
   #cancelPending(): void {
-    for (const [{ httpPool }, request] of this.#pending) httpPool.cancel(request)
+    for (const [upstream, request] of this.#pending) this.#poolOf(upstream).cancel(request)
     this.#pending.clear()
   }
 }

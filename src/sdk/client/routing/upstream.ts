@@ -4,13 +4,22 @@ import type { Endpoint } from '../http/endpoint.ts'
 import { HttpPool } from '../http/http-pool.ts'
 import { LimiterCircuit } from './circuit-breaker.ts'
 
+/**
+ * Maximum number of calls of one client that nodes hold until their turn. Each needs a connection.
+ * Further calls get an answer at once and ask again, so they lose their place in the order.
+ */
+export const HELD_CALLS_MAX = 2_000
+
 /** An address at which nodes respond: the connections, and whether requests are sent there. */
 export class Upstream {
   readonly httpPool: HttpPool
+  /** For held calls. In the other pool they would block the settlements that they wait for. */
+  readonly heldPool: HttpPool
   readonly circuitBreaker = new LimiterCircuit()
 
   constructor(endpoint: Endpoint, connectMs: number, tls: ClientTls | undefined) {
     this.httpPool = new HttpPool(endpoint, connectMs, tls)
+    this.heldPool = new HttpPool(endpoint, connectMs, tls, HELD_CALLS_MAX)
   }
 
   /** Records how a request ended. An error of the caller is a response, too. */

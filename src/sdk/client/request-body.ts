@@ -1,0 +1,35 @@
+import type { Check, Step, StepsCheck } from './client.ts'
+
+/** The body of a request about one key, or about the keys of several steps. */
+export type CheckBody = (Check | StepsCheck) & { readonly forMs?: number | undefined }
+
+export function isJoint(check: Check | StepsCheck): check is StepsCheck {
+  return (check as Partial<StepsCheck>).all !== undefined
+}
+
+/**
+ * Copies only the known fields. Undefined fields are not sent. A check with both `rule` and `all`
+ * keeps both, so that the node reports the mistake.
+ */
+export function toRequestBody(check: Check | StepsCheck): Check | StepsCheck {
+  const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = check as Check
+  if (!isJoint(check)) return { rule, key, cost, descriptors, limits, compare, maxWaitMs }
+  const all = Array.isArray(check.all) ? check.all.map(toStepBody) : check.all
+  return { all, rule, key, cost, descriptors, limits, compare, maxWaitMs }
+}
+
+function toStepBody({ rule, key, cost, descriptors, limits }: Step): Step {
+  return { rule, key, cost, descriptors, limits }
+}
+
+const NO_STEP: Step = { rule: '', key: '' }
+
+/** The step that stands for a check: its owner is asked, and its rule is named in a fallback. */
+export function firstStepOf(check: Check | StepsCheck | undefined): Step {
+  return (check !== undefined && isJoint(check) ? check.all?.[0] : check) ?? NO_STEP
+}
+
+/** Asks for the state of the first key, and takes no tokens. */
+export function probeBodyOf(check: Check | StepsCheck | undefined): Step {
+  return { ...toStepBody(firstStepOf(check)), cost: 0 }
+}
