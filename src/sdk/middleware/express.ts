@@ -4,9 +4,16 @@ import { compareAfterResponse } from './compare-after-response.ts'
 import { callBeforeBody, hasUnreadBody } from './early-body.ts'
 import { EXPOSE_HEADERS, exposedHeaders } from './exposed-headers.ts'
 import type { ExpressRequest, ExpressResponse } from './express-types.ts'
-import { type Awaitable, type Count, type LimitOptions, whenKnown } from './limit-options.ts'
+import {
+  type Awaitable,
+  type Count,
+  type GuardOptions,
+  type JointLimitOptions,
+  type LimitOptions,
+  whenKnown,
+} from './limit-options.ts'
 import type { Source } from './limiter-adapter.ts'
-import { checkSource, LIMIT_OPTIONS, OptionError, validOptions } from './option-checks.ts'
+import { checkSourceAndRules, LIMIT_OPTIONS, OptionError, validOptions } from './option-checks.ts'
 import { publicError } from './public-error.ts'
 import {
   type Denial,
@@ -20,13 +27,13 @@ import { settleAfterResponse } from './settle-after-response.ts'
 import { Warnings } from './warnings.ts'
 
 export { WeirRequestError } from '../client/request-error.ts'
-export type { Count, LimitOptions } from './limit-options.ts'
+export type { Count, JointLimitOptions, LimitOptions, StepOptions } from './limit-options.ts'
 export type { LimitAnswer, Source } from './limiter-adapter.ts'
 export { answerOf, type Denial } from './rate-limit-guard.ts'
 export { clientNetworkKey } from './request-key.ts'
 
 export type RateLimitOptions<Request, Response> = Source &
-  (LimitOptions<Request> | Omit<LimitOptions<Request>, 'key'>) & {
+  (LimitOptions<Request> | Omit<LimitOptions<Request>, 'key'> | JointLimitOptions<Request>) & {
     /** Which requests count. Default: all. */
     readonly count?: Count<Request, Response>
     /**
@@ -58,10 +65,13 @@ export function rateLimit<
 ): RateLimit<Request, Response> & RateLimit<IncomingMessage, ServerResponse> {
   const warnings = new Warnings()
   const valid = validOptions('rateLimit', options ?? {}, LIMIT_OPTIONS, warnings)
-  checkSource('rateLimit', valid, warnings)
+  checkSourceAndRules('rateLimit', valid, warnings)
   const { count = 'all', onDenied, compare: deniedStatus } = valid
-  if (valid.rule === undefined) throw new OptionError('rateLimit: missing option "rule"')
-  const guard = new RateLimitGuard<Request>(valid, valid, warnings)
+  const limits: GuardOptions<Request> = valid
+  if ((limits.rule ?? limits.all) === undefined) {
+    throw new OptionError('rateLimit: missing option "rule"')
+  }
+  const guard = new RateLimitGuard<Request>(valid, limits, warnings)
 
   function limit(request: Request, response: Response, next: (error?: unknown) => void): void {
     if (deniedStatus !== undefined) {
@@ -70,7 +80,7 @@ export function rateLimit<
       return
     }
     const applyResult = (result: GuardResult) => {
-      if (response.headersSent) return
+      if (response.headersSent || 'isAbandoned' in result) return
       setHeaders(request, response, result.headers)
       if (!result.allowed) {
         runHandler(() => deny(request, response, result), next)
@@ -86,17 +96,20 @@ export function rateLimit<
     const fail = (error: unknown) => {
       if (!response.headersSent) next(publicError(error, warnings))
     }
-    runDecision(() => decide(request), applyResult, fail)
+    runDecision(() => decide(request, response), applyResult, fail)
   }
 
-  function decide(request: Request & { body?: unknown }): Awaitable<GuardResult> {
+  function decide(
+    request: Request & { body?: unknown },
+    response: Response,
+  ): Awaitable<GuardResult> {
     const isEarly = guard.callsApp && hasUnreadBody(request.headers, request.body)
-    if (!isEarly) return guard.decide(request)
+    if (!isEarly) return guard.decide(request, response)
     return whenKnown(
       callBeforeBody(request, () => guard.prepare(request)),
       ({ needsBody, result }) => {
         if (needsBody) warnings.once(UNREAD_BODY)
-        return guard.check(request, result())
+        return guard.check(request, result(), response)
       },
     )
   }

@@ -1,10 +1,15 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { Count, LimitOptions } from './limit-options.ts'
+import type { Count, LimitOptions, StepOptions } from './limit-options.ts'
 import type { Source } from './limiter-adapter.ts'
 import type { Denial } from './rate-limit-guard.ts'
 
 /** How requests are limited, and how denied requests are answered. */
 export interface RouteRateLimit extends LimitOptions<FastifyRequest> {
+  /**
+   * In place of `rule`: 1 to 8 rules with one verdict. A request takes its tokens under all of them,
+   * or none.
+   */
+  readonly all?: readonly StepOptions<FastifyRequest>[]
   /** Which requests count. Default: all. */
   readonly count?: Count<FastifyRequest, FastifyReply>
   /**
@@ -20,7 +25,7 @@ export interface RouteRateLimit extends LimitOptions<FastifyRequest> {
   readonly onDenied?: (request: FastifyRequest, reply: FastifyReply, denial: Denial) => unknown
 }
 
-/** Without `rule`, only routes that set one are limited. */
+/** Without `rule` and `all`, only routes that set one of them are limited. */
 export type RateLimitOptions = Source &
   (Omit<RouteRateLimit, 'rule'> | Omit<RouteRateLimit, 'rule' | 'key'>) & {
     readonly rule?: string

@@ -1,6 +1,6 @@
 import type { FastifyContextConfig, FastifyRequest } from 'fastify'
 import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
-import { checkSource, FASTIFY_OPTIONS, OptionError, validOptions } from './option-checks.ts'
+import { checkSourceAndRules, FASTIFY_OPTIONS, OptionError, validOptions } from './option-checks.ts'
 import { RateLimitGuard } from './rate-limit-guard.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -47,8 +47,11 @@ export class RouteGuards {
       if (typeof routeOptions !== 'object' || routeOptions === null) {
         throw new OptionError(`${owner}: must be an object with options, or false`)
       }
-      const all = { ...this.#options, ...routeOptions }
-      const options = validOptions(owner, all, FASTIFY_OPTIONS, this.#warnings)
+      // The `rule` of a route replaces the `all` of the plugin, and the other way round.
+      const { rule, all, ...shared } = this.#options
+      const hasOwnRules = (routeOptions.rule ?? routeOptions.all) !== undefined
+      const merged = { ...(hasOwnRules ? shared : this.#options), ...routeOptions }
+      const options = validOptions(owner, merged, FASTIFY_OPTIONS, this.#warnings)
       const guard = this.#createGuard(owner, options)
       if (guard === undefined) this.#warnings.once(`${owner}: not limited without "rule"`)
       this.#guardsByRoute.set(routeOptions, guard)
@@ -57,10 +60,10 @@ export class RouteGuards {
   }
 
   #createGuard(owner: string, options: RateLimitOptions): RouteGuard | undefined {
-    checkSource(owner, options, this.#warnings)
-    const { rule, hook = 'onRequest', count = 'all', onDenied, compare } = options
-    if (rule === undefined) return undefined
-    const guard = new RateLimitGuard(options, { ...options, rule }, this.#warnings)
+    checkSourceAndRules(owner, options, this.#warnings)
+    const { rule, all, hook = 'onRequest', count = 'all', onDenied, compare } = options
+    if (rule === undefined && all === undefined) return undefined
+    const guard = new RateLimitGuard(options, options, this.#warnings)
     return { guard, hook, count, onDenied, compare }
   }
 }

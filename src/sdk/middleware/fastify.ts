@@ -26,7 +26,7 @@ import { Warnings } from './warnings.ts'
 
 export { WeirRequestError } from '../client/request-error.ts'
 export type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
-export type { Count, LimitOptions } from './limit-options.ts'
+export type { Count, LimitOptions, StepOptions } from './limit-options.ts'
 export type { LimitAnswer, Source } from './limiter-adapter.ts'
 export { answerOf, type Denial } from './rate-limit-guard.ts'
 export { clientNetworkKey } from './request-key.ts'
@@ -78,7 +78,7 @@ function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings)
       }
       return (
         routeGuard &&
-        whenKnown(decideEarly(routeGuard, request), (result) => ({ routeGuard, result }))
+        whenKnown(decideEarly(routeGuard, request, reply), (result) => ({ routeGuard, result }))
       )
     }
     const apply = (decision: Awaited<ReturnType<typeof decide>>) => {
@@ -98,7 +98,7 @@ function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings)
     if (routeGuard === undefined) next()
     else {
       runDecision(
-        () => routeGuard.guard.decide(request),
+        () => routeGuard.guard.decide(request, reply.raw),
         (result) => applyResult(exchange, routeGuard, result),
         (error) => fail(exchange, error),
       )
@@ -116,16 +116,17 @@ function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings)
 function decideEarly(
   { guard, hook }: RouteGuard,
   request: FastifyRequest,
+  reply: FastifyReply,
 ): Awaitable<GuardResult | undefined> {
   if (hook === 'preHandler') return undefined
   // Fastify ignores the bodies of GET and HEAD requests.
   const readsBody = request.method !== 'GET' && request.method !== 'HEAD'
   if (!guard.callsApp || !readsBody || !hasUnreadBody(request.headers, request.body)) {
-    return guard.decide(request)
+    return guard.decide(request, reply.raw)
   }
   return whenKnown(
     callBeforeBody(request, () => guard.prepare(request)),
-    ({ needsBody, result }) => (needsBody ? undefined : guard.check(request, result())),
+    ({ needsBody, result }) => (needsBody ? undefined : guard.check(request, result(), reply.raw)),
   )
 }
 
@@ -143,7 +144,7 @@ function fail({ reply, next, warnings }: Exchange, error: unknown): void {
 
 function applyResult(exchange: Exchange, routeGuard: RouteGuard, result: GuardResult): void {
   const { request, reply, next, warnings } = exchange
-  if (reply.sent) return
+  if (reply.sent || 'isAbandoned' in result) return
   for (const [name, value] of Object.entries(result.headers)) {
     reply.header(name, mergeHeader(name, reply.getHeader(name), value))
   }

@@ -34,7 +34,7 @@ export interface LimitOptions<Request> {
   readonly priority?: Priority
   /**
    * How long a request above the limit may wait for its turn, 0 to 60,000. Default: it is denied at
-   * once.
+   * once. If its client disconnects meanwhile, it frees its place and is not handled.
    */
   readonly maxWaitMs?: number
   /** How many requests may wait at a time. Further ones do not wait. Default: 1,000. */
@@ -69,21 +69,39 @@ export interface LimitOptions<Request> {
   readonly headers?: HeaderFamily
 }
 
+/** One rule of the option `all`. What it does not set comes from the options beside `all`. */
+export type StepOptions<Request> = Pick<LimitOptions<Request>, 'rule'> &
+  Partial<Pick<LimitOptions<Request>, 'key' | 'cost' | 'descriptors' | 'limits'>>
+
+/** Options with several rules in place of one. */
+export interface JointLimitOptions<Request>
+  extends Partial<Omit<LimitOptions<Request>, 'rule' | 'compare'>> {
+  /** 1 to 8 rules with one verdict: a request takes its tokens under all of them, or none. */
+  readonly all: readonly StepOptions<Request>[]
+  readonly rule?: never
+  readonly compare?: never
+}
+
 type KeyLimits = LimitsInput | undefined | null
 type Descriptors = Readonly<Record<string, string>>
 
 /** The functions of an app can be asynchronous. */
 export type Awaitable<Value> = Value | Promise<Value>
 
-/** `LimitOptions` whose `key` is optional. */
-export type GuardOptions<Request> = Omit<LimitOptions<Request>, 'key'> &
-  Partial<Pick<LimitOptions<Request>, 'key'>>
+/** Options with `rule` or `all`, whose `key` is optional. */
+export type GuardOptions<Request> = Partial<LimitOptions<Request>> & {
+  readonly all?: readonly StepOptions<Request>[]
+}
+
+/** Tokens that a request has used: one number, or one for each named rule of the option `all`. */
+export type UsedTokens = number | Readonly<Record<string, number>>
 
 /**
  * Which requests count, decided when the response was sent:
  *
  * - `failed`: those with a status of 400 or more; `successful`: the others; `all`: the default.
- * - A function returns whether the request counts, or how many tokens it has used.
+ * - A function returns whether the request counts, or how many tokens it has used. With the option
+ *   `all` it can return the tokens by the name of the rule; the other rules keep what they took.
  *
  * Until then, the request holds its tokens. It keeps them if its client disconnects before.
  */
@@ -91,7 +109,7 @@ export type Count<Request, Response> =
   | 'all'
   | 'failed'
   | 'successful'
-  | ((request: Request, response: Response) => boolean | number)
+  | ((request: Request, response: Response) => boolean | UsedTokens)
 
 /** Calls `next` with a value, at once if it is not a promise. */
 export function whenKnown<Value, Result>(

@@ -9,12 +9,19 @@ import {
   retryAfterSeconds,
   serializeRateLimit,
 } from '../../protocols/http/rate-limit-headers.ts'
-import type { RuleAnswer, RuleCheck } from '../../rules/evaluation/rule-answer.ts'
-import type { RunningNode } from '../../runtime/node-api.ts'
+import type {
+  CheckStep,
+  JointCheck,
+  RuleAnswer,
+  RuleCheck,
+} from '../../rules/evaluation/rule-answer.ts'
+import type { JointNodeCalls, RunningNode } from '../../runtime/node-api.ts'
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
-import type { Check, Client } from '../client/client.ts'
+import type { Check, Client, JointClient, Step, StepsCheck } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
+import { isJoint } from '../client/request-body.ts'
 import { WeirRequestError } from '../client/request-error.ts'
+import type { UsedTokens } from './limit-options.ts'
 
 interface Reporting {
   report(report: LoadReport): unknown
@@ -24,8 +31,9 @@ interface Reporting {
 type LimiterNode = Pick<RunningNode, 'check' | 'book'> &
   Partial<Pick<RunningNode, 'reserve' | 'settle'> & Reporting>
 
-/** The part of a client that limits requests. */
-type LimiterClient = Pick<Client, 'check'> & Partial<Pick<Client, 'reserve' | 'settle'> & Reporting>
+/** The part of a client that limits requests. Without `slot`, waiting requests have no order. */
+type LimiterClient = Pick<Client, 'check'> &
+  Partial<Pick<Client, 'slot' | 'reserve' | 'settle'> & Reporting>
 
 /** What decides checks: a sidecar over HTTP, or a node in this process, from `createNode`. */
 export type Source =
@@ -43,17 +51,22 @@ export interface LimiterResult {
   /** The name of the limit that the numbers of the answer describe. */
   readonly policy: string
   /** Corrects the cost of a reservation, or throws. Absent if nothing was reserved. */
-  readonly settle?: ((cost: number) => Promise<unknown>) | undefined
+  readonly settle?: ((used: UsedTokens) => Promise<unknown>) | undefined
 }
 
-/**
- * Both methods throw a WeirRequestError for an invalid check, directly or through the promise.
- * `traceparent`: the header of the request. A node in this process continues its trace.
- */
+/** What the limiter needs to know about a request besides its check. */
+export interface RequestContext {
+  /** The header of the request. A node in this process continues its trace. */
+  readonly traceparent?: string | undefined
+  /** Present if the check waits for its turn, up to its `maxWaitMs`. Aborting it frees the place. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Both methods throw a WeirRequestError for an invalid check, directly or through the promise. */
 export interface LimiterAdapter {
-  check(check: Check, traceparent?: string): LimiterResult | Promise<LimiterResult>
+  check(check: Check | StepsCheck, context: RequestContext): LimiterResult | Promise<LimiterResult>
   /** Like `check`, for a cost that is corrected later. */
-  reserve(check: Check, traceparent?: string): Promise<LimiterResult>
+  reserve(check: Check | StepsCheck, context: RequestContext): Promise<LimiterResult>
 }
 
 export interface AdapterOptions {
@@ -69,19 +82,42 @@ export function createLimiterAdapter(
   source: Source,
   { headers: family, priority }: AdapterOptions,
 ): LimiterAdapter {
-  const { client, node } = source
-  if (client === undefined) return createNodeAdapter(node, family ?? 'draft-11', priority)
+  // The types of `Source` do not require joint checks, because programs implement them. Only the
+  // option `all` leads to such calls.
+  return source.client === undefined
+    ? createNodeAdapter(source.node as JointLimiterNode, family ?? 'draft-11', priority)
+    : createClientAdapter(source.client as JointLimiterClient, family, priority)
+}
+
+type JointLimiterClient = Pick<JointClient, 'check'> & Partial<JointClient>
+type JointLimiterNode = Pick<RunningNode, 'book'> &
+  Pick<JointNodeCalls, 'check'> &
+  Partial<JointNodeCalls>
+
+function createClientAdapter(
+  client: JointLimiterClient,
+  family: HeaderFamily | undefined,
+  priority: Priority | undefined,
+): LimiterAdapter {
   const callOptions = priority === undefined ? undefined : { priority }
   return {
-    check: async (check) => fromClientAnswer(await client.check(check, callOptions), family),
-    async reserve(check) {
+    async check(check, { signal }) {
+      const answer =
+        signal === undefined || client.slot === undefined
+          ? client.check(check, callOptions)
+          : client.slot({ ...check, maxWaitMs: check.maxWaitMs ?? 0 }, { ...callOptions, signal })
+      return fromClientAnswer(await answer, family)
+    },
+    async reserve(check, { signal }) {
       if (client.reserve === undefined) throw missingMethod('client')
       const { reservation, expiresInMs, ...answer } = await client.reserve(
         { ...check, forMs: RESERVATION_MS_MAX },
-        callOptions,
+        signal === undefined ? callOptions : { ...callOptions, signal },
       )
-      const settle = async (cost: number) => {
-        const settled = await client.settle?.({ reservation, cost })
+      const settle = async (used: UsedTokens) => {
+        const settled = await client.settle?.(
+          typeof used === 'number' ? { reservation, cost: used } : { reservation, costs: used },
+        )
         if (settled?.failure !== undefined) throw new Error(settled.failure.detail)
       }
       const result = fromClientAnswer(answer, family)
@@ -91,7 +127,7 @@ export function createLimiterAdapter(
 }
 
 function createNodeAdapter(
-  node: LimiterNode,
+  node: JointLimiterNode,
   family: HeaderFamily,
   priority: Priority | undefined,
 ): LimiterAdapter {
@@ -102,26 +138,24 @@ function createNodeAdapter(
       throw new WeirRequestError(result.code, result.detail, status)
     }
     return {
-      answer: result,
+      // Apps find the steps in the same field as with a client.
+      answer: result.each === undefined ? result : { ...result, steps: result.each },
       headers: headers.headersFor(result),
       policy: headers.policyNameFor(result),
     }
   }
   return {
-    check(check, traceparent) {
-      const result = node.check(toRuleCheck(check, priority, traceparent))
+    check(check, context) {
+      const result = node.check(toNodeCheck(check, priority, context))
       return result instanceof Promise ? result.then(toLimiterResult) : toLimiterResult(result)
     },
-    async reserve(check, traceparent) {
-      const result = await node.reserve?.(
-        toRuleCheck(check, priority, traceparent),
-        RESERVATION_MS_MAX,
-      )
+    async reserve(check, context) {
+      const result = await node.reserve?.(toNodeCheck(check, priority, context), RESERVATION_MS_MAX)
       if (result === undefined) throw missingMethod('node')
       if (result.type === 'rejected') return toLimiterResult(result)
       const { answer, id } = result
-      const settle = async (cost: number) => {
-        const settled = await node.settle?.(id ?? '', cost)
+      const settle = async (used: UsedTokens) => {
+        const settled = await node.settle?.(id ?? '', used)
         if (settled !== undefined && 'detail' in settled) throw new Error(settled.detail)
       }
       return { ...toLimiterResult(answer), settle: id === undefined ? undefined : settle }
@@ -130,16 +164,37 @@ function createNodeAdapter(
 }
 
 /** Converts a check for a node in this process. */
-function toRuleCheck(
-  check: Check,
+function toNodeCheck(
+  check: Check | StepsCheck,
   priority: Priority | undefined,
-  traceparent: string | undefined,
-): RuleCheck {
-  const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = check
-  if ((descriptors ?? priority ?? traceparent) === undefined) return check
+  { traceparent, signal }: RequestContext,
+): RuleCheck | JointCheck {
+  const { maxWaitMs } = check
+  const wait = signal !== undefined
+  if (isJoint(check)) {
+    return { all: check.all.map(toNodeStep), maxWaitMs, wait, signal, priority, traceparent }
+  }
+  if ((check.descriptors ?? priority ?? traceparent ?? signal) === undefined) return check
+  const { rule, key, cost, descriptor, limits } = toNodeStep(check)
+  const { compare } = check
+  return {
+    rule,
+    key,
+    cost,
+    descriptor,
+    limits,
+    compare,
+    maxWaitMs,
+    wait,
+    signal,
+    priority,
+    traceparent,
+  }
+}
+
+function toNodeStep({ rule, key, cost, descriptors, limits }: Step): CheckStep {
   const values = new Map(Object.entries(descriptors ?? {}))
-  const descriptor = (name: string) => values.get(name)
-  return { rule, key, cost, descriptor, limits, compare, maxWaitMs, priority, traceparent }
+  return { rule, key, cost, descriptor: (name) => values.get(name), limits }
 }
 
 function fromClientAnswer(

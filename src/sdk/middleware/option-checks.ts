@@ -1,5 +1,6 @@
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { MAX_WAIT_MS } from '../../core/limiter/check.ts'
+import { STEPS_MAX } from '../../rules/evaluation/rule-answer.ts'
 import { parseNetwork } from '../../rules/matching/ip-network.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -34,10 +35,8 @@ function hasMethod(name: string) {
   return (value: unknown) => isFunction((value as Record<string, unknown> | null)?.[name])
 }
 
-/** The options of both frameworks. */
-export const LIMIT_OPTIONS = {
-  client: { expected: 'a client from `createClient`', accepts: hasMethod('check') },
-  node: { expected: 'a node from `createNode`', accepts: hasMethod('check') },
+/** The options that each step of `all` can have, too. */
+const STEP_OPTIONS = {
   rule: {
     expected: 'the name of a rule',
     accepts: (value) => typeof value === 'string' && value !== '',
@@ -51,6 +50,21 @@ export const LIMIT_OPTIONS = {
   limits: {
     expected: 'a list such as [{ rate: "5000/m" }], "unlimited" or a function',
     accepts: (value) => isFunction(value) || Array.isArray(value) || value === 'unlimited',
+  },
+} as const satisfies Record<string, OptionCheck>
+
+/** The options of both frameworks. */
+export const LIMIT_OPTIONS = {
+  client: { expected: 'a client from `createClient`', accepts: hasMethod('check') },
+  node: { expected: 'a node from `createNode`', accepts: hasMethod('check') },
+  ...STEP_OPTIONS,
+  all: {
+    expected: `a list of 1 to ${STEPS_MAX} steps, such as [{ rule: "per-user", key }, { rule: "per-team", key }]`,
+    accepts: (value) =>
+      Array.isArray(value) &&
+      value.length >= 1 &&
+      value.length <= STEPS_MAX &&
+      value.every((step) => typeof step === 'object' && step !== null),
   },
   priority: oneOf('low', 'normal', 'high'),
   maxWaitMs: wholeNumber(MAX_WAIT_MS),
@@ -118,27 +132,55 @@ function adviceFor(name: string, known: readonly string[]): string {
   return advice === undefined ? suggestion(name, known) : `(${advice})`
 }
 
+interface SourceAndRules {
+  readonly client?: unknown
+  readonly node?: RuleSource | undefined
+  readonly rule?: string | undefined
+  readonly all?: readonly { readonly rule: string }[] | undefined
+  readonly compare?: number | undefined
+}
+
 /**
- * Warns if the node in this process does not have the rule. This is no error, because a reload of
- * the rules may add it.
+ * Warns if the node in this process does not have a rule. This is no error, because a reload of the
+ * rules may add it.
  *
- * @throws OptionError if neither a client nor a node is given.
+ * @throws OptionError if neither a client nor a node is given, or `all` is not valid.
  */
-export function checkSource(
+export function checkSourceAndRules(
   owner: string,
-  { client, node, rule }: { client?: unknown; node?: RuleSource | undefined; rule?: string },
+  options: SourceAndRules,
   warnings: Warnings,
 ): void {
+  const { client, node, all = [options] } = options
   if (client === undefined && node === undefined) {
     throw new OptionError(
       `${owner}: missing option "client" or "node": set a client from \`createClient\`, or a node from \`createNode\``,
     )
   }
-  if (client !== undefined || rule === undefined) return
+  checkSteps(owner, options, warnings)
+  if (client !== undefined) return
   const names = node?.book?.definitions.map(({ name }) => name) ?? []
-  if (names.includes(rule)) return
-  const text = `${owner}: the node has no rule "${rule}" ${suggestion(rule, names)}`
-  warnings.once(`${text}. Until it has one, these requests are answered with an error.`)
+  for (const { rule } of all) {
+    if (rule === undefined || names.includes(rule)) continue
+    const text = `${owner}: the node has no rule "${rule}" ${suggestion(rule, names)}`
+    warnings.once(`${text}. Until it has one, these requests are answered with an error.`)
+  }
+}
+
+function checkSteps(owner: string, { rule, all, compare }: SourceAndRules, warnings: Warnings) {
+  if (all === undefined) return
+  if (rule !== undefined) {
+    throw new OptionError(`${owner}: "rule" and "all" are both set: move the rule into "all"`)
+  }
+  if (compare !== undefined) {
+    throw new OptionError(`${owner}: "compare" needs a single rule: set "rule" instead of "all"`)
+  }
+  for (const [index, step] of all.entries()) {
+    const place = `${owner}: all[${index}]`
+    if (validOptions(place, step, STEP_OPTIONS, warnings).rule === undefined) {
+      throw new OptionError(`${place}: missing option "rule"`)
+    }
+  }
 }
 
 interface RuleSource {

@@ -1,22 +1,24 @@
-import type { IncomingHttpHeaders } from 'node:http'
+import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import { deniedCheckProblem } from '../../protocols/http/errors/denial-problem.ts'
 import { type Problem, problem } from '../../protocols/server/problem.ts'
 import type { OtherDecision } from '../../rules/evaluation/rule-answer.ts'
 import { containsNetwork, networkOf, parseNetwork } from '../../rules/matching/ip-network.ts'
 import type { FallbackAnswer } from '../client/answer.ts'
-import type { Check } from '../client/client.ts'
+import type { Check, Step, StepsCheck } from '../client/client.ts'
+import { isJoint } from '../client/request-body.ts'
 import { waitForSlot } from '../client/wait-for-slot.ts'
-import { type Awaitable, type GuardOptions, whenKnown } from './limit-options.ts'
+import { type Awaitable, type GuardOptions, type UsedTokens, whenKnown } from './limit-options.ts'
 import {
   createLimiterAdapter,
   type LimitAnswer,
   type LimiterAdapter,
   type LimiterResult,
+  type RequestContext,
   type Source,
 } from './limiter-adapter.ts'
 import { LoadReporter, type SentResponse } from './load-reporter.ts'
 import { type AddressedRequest, ProxyTrust } from './proxy-trust.ts'
-import { clientNetworkKey, isPreflightRequest, normalizeKey } from './request-key.ts'
+import { RequestSteps } from './request-steps.ts'
 import { Warnings } from './warnings.ts'
 
 /** A denied request and its response. */
@@ -41,10 +43,25 @@ interface AllowedRequest {
   readonly settle?: LimiterResult['settle']
 }
 
-export type GuardResult = AllowedRequest | Denial
+/** The response was closed while the request waited, so there is nothing to handle or to send. */
+interface AbandonedRequest {
+  readonly allowed: false
+  readonly isAbandoned: true
+}
+
+export type GuardResult = AllowedRequest | Denial | AbandonedRequest
+
+/** The check of a request, or its result if it needs none. */
+type Prepared = Check | StepsCheck | GuardResult
+
+/** A response of HTTP/2 has no `destroyed`, but its `stream` has. */
+type OpenResponse = Pick<ServerResponse, 'once' | 'off' | 'destroyed'> & {
+  readonly stream?: { readonly destroyed: boolean }
+}
 
 const WAITING_DEFAULT = 1_000
 const NOT_LIMITED: AllowedRequest = { allowed: true, headers: {} }
+const ABANDONED: AbandonedRequest = { allowed: false, isAbandoned: true }
 
 /** Decides whether requests are allowed, independent of the framework. */
 export class RateLimitGuard<Request extends object> {
@@ -56,7 +73,9 @@ export class RateLimitGuard<Request extends object> {
   readonly #allowList: AllowList
   readonly #warnings: Warnings
   readonly #proxyTrust: ProxyTrust
-  readonly #loadReporter: LoadReporter
+  readonly #steps: RequestSteps<Request>
+  /** By rule. */
+  readonly #loadReporters: ReadonlyMap<string, LoadReporter>
   /** Requests that wait for their turn, or may have to. */
   #waiting = 0
 
@@ -65,138 +84,150 @@ export class RateLimitGuard<Request extends object> {
     options: GuardOptions<Request> & { readonly count?: unknown },
     warnings = new Warnings(),
   ) {
-    const { key, cost, descriptors, limits, skip } = options
-    this.callsApp = [key, cost, descriptors, limits, skip].some(
-      (option) => typeof option === 'function',
-    )
     this.#options = options
     this.#limiter = createLimiterAdapter(source, options)
     this.#limiterState = LimiterState.of(source)
     this.#allowList = new AllowList(options.allowList ?? [])
     this.#warnings = warnings
     this.#proxyTrust = new ProxyTrust(warnings)
+    this.#steps = new RequestSteps(options, this.#proxyTrust)
+    this.callsApp = this.#steps.callsApp || options.skip !== undefined
     const limiter = source.client ?? source.node
-    this.#loadReporter = new LoadReporter(options.rule, (report) => limiter.report?.(report))
+    this.#loadReporters = new Map(
+      this.#steps.rules.map((rule) => [
+        rule,
+        new LoadReporter(rule, (report) => limiter.report?.(report)),
+      ]),
+    )
   }
 
   /** @throws WeirRequestError for an invalid rule or cost, directly or through the promise. */
-  decide(request: Request): Awaitable<GuardResult> {
-    return whenKnown(this.prepare(request), (prepared) => this.check(request, prepared))
+  decide(request: Request, response?: OpenResponse): Awaitable<GuardResult> {
+    return whenKnown(this.prepare(request), (prepared) => this.check(request, prepared, response))
   }
 
-  /**
-   * Calls the functions of the app. Returns the check of the request, or the result if it needs
-   * none.
-   */
-  prepare(request: Request): Awaitable<Check | GuardResult> {
-    const { skip, key = clientNetworkKey } = this.#options
+  /** Calls the functions of the app. */
+  prepare(request: Request): Awaitable<Prepared> {
+    const { skip, all } = this.#options
     if (this.#allowList.includes(request) && this.#proxyTrust.isClientAddress(request)) {
       return NOT_LIMITED
     }
     return whenKnown(skip?.(request), (isSkipped) => {
       if (isSkipped === true) return NOT_LIMITED
-      return whenKnown(key(request), (requestKey) => this.#toCheck(request, requestKey))
+      return whenKnown(this.#steps.of(request), (steps): Prepared => {
+        if ('missingFor' in steps) return missingKeyDenial(steps.missingFor)
+        if (steps[0] === undefined) return NOT_LIMITED
+        return all === undefined ? steps[0] : { all: steps }
+      })
     })
   }
 
-  /** Asks the limiter, if `prepare` returned a check. */
-  check(request: Request, prepared: Check | GuardResult): Awaitable<GuardResult> {
+  /** Asks the limiter, if `prepare` returned a check. A wait ends when `response` is closed. */
+  check(request: Request, prepared: Prepared, response?: OpenResponse): Awaitable<GuardResult> {
     if ('allowed' in prepared) return prepared
     const { maxWaitMs, maxWaiting = WAITING_DEFAULT } = this.#options
     const traceparent = traceparentOf(request)
-    const ask = () =>
-      maxWaitMs === undefined
-        ? this.#ask(prepared, traceparent)
-        : this.#wait(prepared, traceparent, this.#waiting < maxWaiting ? maxWaitMs : 0)
-    return whenKnown(whenKnown(this.#limiterState.settlements.ofKey(prepared), ask), (result) =>
-      this.#toGuardResult(request, prepared, result),
+    const ask = (): Awaitable<LimiterResult | undefined> => {
+      if (maxWaitMs === undefined) return this.#ask(prepared, { traceparent })
+      const check = { ...prepared, maxWaitMs: this.#waiting < maxWaiting ? maxWaitMs : 0 }
+      return this.#wait(check, response, traceparent)
+    }
+    const { settlements } = this.#limiterState
+    const settled = isJoint(prepared)
+      ? settlements.ofKeys(prepared.all)
+      : settlements.ofKey(prepared)
+    return whenKnown(whenKnown(settled, ask), (result) =>
+      result === undefined ? ABANDONED : this.#toGuardResult(request, prepared, result),
     )
   }
 
   /** Call it with each result that lets a request through. Only adaptive limits need the response. */
   measure({ answer }: AllowedRequest, response: SentResponse): void {
-    const isAdaptive = answer?.failure === undefined && answer?.adapt !== undefined
-    if (isAdaptive) this.#loadReporter.measure(response)
+    if (answer === undefined || answer.failure !== undefined) return
+    if (answer.steps === undefined && answer.adapt === undefined) return
+    for (const [rule, reporter] of this.#loadReporters) {
+      const isAdaptive = answer.steps?.some((step) => step.rule === rule && step.adapt) ?? true
+      if (isAdaptive) reporter.measure(response)
+    }
   }
 
-  #ask(
-    check: Check,
-    traceparent: string | undefined,
-    maxWaitMs?: number,
-  ): Awaitable<LimiterResult> {
+  #ask(check: Check | StepsCheck, context: RequestContext): Awaitable<LimiterResult> {
     const { count = 'all' } = this.#options
-    // With the option `count`, the check is a reservation, which cannot get a slot. `waitForSlot`
-    // repeats it when the limit has room.
-    if (count !== 'all') return this.#limiter.reserve(check, traceparent)
-    return this.#limiter.check(
-      maxWaitMs === undefined ? check : { ...check, maxWaitMs },
-      traceparent,
-    )
+    return count === 'all'
+      ? this.#limiter.check(check, context)
+      : this.#limiter.reserve(check, context)
   }
 
+  /** Undefined if the response is closed first. */
   async #wait(
-    check: Check,
+    check: (Check | StepsCheck) & { readonly maxWaitMs: number },
+    response: OpenResponse | undefined,
     traceparent: string | undefined,
-    maxWaitMs: number,
-  ): Promise<LimiterResult> {
-    const waiting = maxWaitMs > 0 ? 1 : 0
+  ): Promise<LimiterResult | undefined> {
+    if (response?.destroyed || response?.stream?.destroyed) return undefined
+    const closed = new AbortController()
+    const { signal } = closed
+    const onClose = () => closed.abort()
+    const waiting = check.maxWaitMs > 0 ? 1 : 0
     this.#waiting += waiting
+    response?.once('close', onClose)
     try {
-      const ask = (leftMs: number) => this.#ask(check, traceparent, leftMs)
-      return await waitForSlot({ maxWaitMs, ask, answerOf: ({ answer }) => answer })
+      return await waitForSlot({
+        maxWaitMs: check.maxWaitMs,
+        ask: (maxWaitMs) => this.#ask({ ...check, maxWaitMs }, { traceparent, signal }),
+        answerOf: ({ answer }) => answer,
+        signal,
+        abandon: ({ settle }) => settle && void this.#settle(check, settle, 0),
+      })
+    } catch (error) {
+      if (signal.aborted) return undefined
+      throw error
     } finally {
+      response?.off('close', onClose)
       this.#waiting -= waiting
     }
   }
 
   /** Says what another limiter decided, if `prepare` returned a check. */
-  async compare(prepared: Check | GuardResult, other: OtherDecision): Promise<void> {
+  async compare(prepared: Prepared, other: OtherDecision): Promise<void> {
     if ('allowed' in prepared) return
-    const { answer } = await this.#limiter.check({ ...prepared, compare: other })
+    const { answer } = await this.#limiter.check({ ...prepared, compare: other }, {})
     if (answer.failure === undefined) return
     const { code, detail } = answer.failure
     const text = `A request was not compared. The limiter fails (${code}): ${detail}`
     this.#limiterState.warnings.everyMinute(text, 'compare')
   }
 
-  #toCheck(request: Request, key: string | undefined | null): Awaitable<Check | GuardResult> {
-    const { rule, cost, descriptors, limits, onMissingKey } = this.#options
-    if (key === undefined || key === null) {
-      const isAllowed = onMissingKey === 'skip' || isPreflightRequest(request)
-      return isAllowed ? NOT_LIMITED : missingKeyDenial(rule)
-    }
-    const isAddress = this.#options.key === undefined || key === (request as AddressedRequest).ip
-    if (isAddress) this.#proxyTrust.isClientAddress(request)
-    return whenKnown(typeof cost === 'function' ? cost(request) : cost, (tokens) =>
-      whenKnown(descriptors?.(request), (values) =>
-        whenKnown(typeof limits === 'function' ? limits(request) : limits, (keyLimits) => ({
-          rule,
-          key: normalizeKey(key, request),
-          cost: tokens,
-          descriptors: values,
-          limits: keyLimits ?? undefined,
-        })),
-      ),
-    )
-  }
-
-  #toGuardResult(request: Request, check: Check, result: LimiterResult): GuardResult {
+  #toGuardResult(request: Request, check: Check | StepsCheck, result: LimiterResult): GuardResult {
     const { answer, headers, policy, settle: settleAnswer } = result
     answersByRequest.set(request, answer)
     if (answer.failure !== undefined) this.#reportFailure(request, answer)
-    const settle = settleAnswer && ((cost: number) => this.#settle(check, settleAnswer(cost)))
+    const settle = settleAnswer && ((used: UsedTokens) => this.#settle(check, settleAnswer, used))
     if (answer.allowed) return { allowed: true, headers, answer, settle }
     const body = denialProblem(answer, policy)
     return { allowed: false, status: body.status, headers, problem: body, answer }
   }
 
-  async #settle(check: Check, settlement: Promise<unknown>): Promise<void> {
-    this.#limiterState.settlements.add(check, settlement)
+  async #settle(
+    check: Check | StepsCheck,
+    settle: NonNullable<LimiterResult['settle']>,
+    used: UsedTokens,
+  ): Promise<void> {
+    const steps = isJoint(check) ? check.all : [check]
+    const settlement = settle(typeof used === 'number' ? used : this.#withoutSkipped(used, steps))
+    for (const step of steps) this.#limiterState.settlements.add(step, settlement)
     try {
       await settlement
     } catch (error) {
       this.#limiterState.warnings.everyMinute(`A request keeps its tokens. ${error}`, 'settle')
     }
+  }
+
+  /** Drops the rules for which the request had no key. Misspelt names stay, and cause a warning. */
+  #withoutSkipped(costs: Exclude<UsedTokens, number>, steps: readonly Step[]): UsedTokens {
+    const isSkipped = (rule: string) =>
+      this.#steps.rules.includes(rule) && !steps.some((step) => step.rule === rule)
+    return Object.fromEntries(Object.entries(costs).filter(([rule]) => !isSkipped(rule)))
   }
 
   #reportFailure(request: Request, answer: FallbackAnswer): void {
@@ -348,6 +379,12 @@ export class PendingSettlements {
   /** Undefined if there is nothing to wait for. The promise never rejects. */
   ofKey(counted: CountedKey): Promise<void> | undefined {
     return this.#byKey.size === 0 ? undefined : this.#byKey.get(idOf(counted))
+  }
+
+  /** Like `ofKey`, for all steps of a check. */
+  ofKeys(steps: readonly CountedKey[]): Promise<unknown> | undefined {
+    const pending = steps.flatMap((step) => this.ofKey(step) ?? [])
+    return pending.length === 0 ? undefined : Promise.all(pending)
   }
 }
 

@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http'
-import type { Count } from './limit-options.ts'
+import { inspect } from 'node:util'
+import type { Count, UsedTokens } from './limit-options.ts'
 import type { Warnings } from './warnings.ts'
 
 /** The first status of responses to failed requests. */
@@ -10,7 +11,7 @@ interface CountedRequest<Request, Response> {
   /** The response of the framework. */
   readonly response: Response
   readonly count: Count<Request, Response>
-  readonly settle: (cost: number) => Promise<unknown>
+  readonly settle: (used: UsedTokens) => Promise<unknown>
 }
 
 /** Returns the tokens of a request that does not count, when its response has been sent. */
@@ -35,7 +36,7 @@ async function usedTokens<Request, Response extends { readonly statusCode: numbe
   count: Count<Request, Response>,
   request: Request,
   response: Response,
-): Promise<number | undefined> {
+): Promise<UsedTokens | undefined> {
   if (typeof count !== 'function') {
     const isFailed = response.statusCode >= FAILED_STATUS_MIN
     return isFailed === (count === 'failed') ? undefined : 0
@@ -43,6 +44,14 @@ async function usedTokens<Request, Response extends { readonly statusCode: numbe
   // Without a type checker, the function may be asynchronous.
   const counted = await count(request, response)
   if (typeof counted === 'boolean') return counted ? undefined : 0
-  if (Number.isSafeInteger(counted) && counted >= 0) return counted
-  throw new TypeError(`\`count\` returned ${counted}: it must be true, false or a whole number`)
+  const isByRule = typeof counted === 'object' && counted !== null && !Array.isArray(counted)
+  if (isByRule ? Object.values(counted).every(isCost) : isCost(counted)) return counted
+  const text = isByRule ? inspect(counted) : counted
+  throw new TypeError(
+    `\`count\` returned ${text}: it must be true, false or a whole number, or such numbers by rule`,
+  )
+}
+
+function isCost(value: unknown): boolean {
+  return Number.isSafeInteger(value) && Number(value) >= 0
 }

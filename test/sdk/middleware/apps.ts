@@ -53,7 +53,7 @@ function expressApp(create: typeof express): StartApp {
     // Otherwise Express prints the errors that it answers with 500.
     app.set('env', 'test')
     app.set('trust proxy', trust.proxy)
-    for (const option of options) app.use(limitExpress(option))
+    for (const option of options) app.use(limitExpress(option as AppOptions & { rule: string }))
     return serveHttp(app.get('/', hello))
   }
 }

@@ -1,0 +1,80 @@
+import type { Step } from '../client/client.ts'
+import { type Awaitable, type StepOptions, whenKnown } from './limit-options.ts'
+import type { AddressedRequest, ProxyTrust } from './proxy-trust.ts'
+import { clientNetworkKey, isPreflightRequest, normalizeKey } from './request-key.ts'
+
+/** The options that say which rules apply. With `all`, the others are the defaults of its steps. */
+type RuleOptions<Request> = Omit<StepOptions<Request>, 'rule'> & {
+  readonly rule?: string | undefined
+  readonly all?: readonly StepOptions<Request>[] | undefined
+  readonly onMissingKey?: 'deny' | 'skip'
+}
+
+/** The request has no key for this rule, and must be denied. */
+export interface MissingKey {
+  readonly missingFor: string
+}
+
+/** Calls the functions of the app that give the key and cost of a request under each rule. */
+export class RequestSteps<Request extends object> {
+  /** The names of the rules, each once. */
+  readonly rules: readonly string[]
+  /** Whether `of` calls functions of the app. */
+  readonly callsApp: boolean
+  readonly #steps: readonly StepOptions<Request>[]
+  readonly #skipsMissingKey: boolean
+  readonly #proxyTrust: ProxyTrust
+
+  constructor(options: RuleOptions<Request>, proxyTrust: ProxyTrust) {
+    const { rule = '', all = [{ rule }] } = options
+    this.#steps = all.map((step) => ({
+      rule: step.rule,
+      key: step.key ?? options.key,
+      cost: step.cost ?? options.cost,
+      descriptors: step.descriptors ?? options.descriptors,
+      limits: step.limits ?? options.limits,
+    })) as StepOptions<Request>[]
+    this.rules = [...new Set(all.map((step) => step.rule))]
+    this.callsApp = this.#steps.flatMap(Object.values).some((value) => typeof value === 'function')
+    this.#skipsMissingKey = options.onMissingKey === 'skip'
+    this.#proxyTrust = proxyTrust
+  }
+
+  /** Leaves out the steps that have no key and do not need one. */
+  of(request: Request): Awaitable<Step[] | MissingKey> {
+    return this.#addFrom(0, request, [])
+  }
+
+  #addFrom(index: number, request: Request, steps: Step[]): Awaitable<Step[] | MissingKey> {
+    const options = this.#steps[index]
+    if (options === undefined) return steps
+    const { rule, key: keyOf = clientNetworkKey } = options
+    return whenKnown(keyOf(request), (key: string | undefined | null) => {
+      if (key === undefined || key === null) {
+        const isSkipped = this.#skipsMissingKey || isPreflightRequest(request)
+        return isSkipped ? this.#addFrom(index + 1, request, steps) : { missingFor: rule }
+      }
+      return whenKnown(this.#toStep(options, request, key), (step) => {
+        steps.push(step)
+        return this.#addFrom(index + 1, request, steps)
+      })
+    })
+  }
+
+  #toStep(options: StepOptions<Request>, request: Request, key: string): Awaitable<Step> {
+    const { rule, cost, descriptors, limits } = options
+    const isAddress = options.key === undefined || key === (request as AddressedRequest).ip
+    if (isAddress) this.#proxyTrust.isClientAddress(request)
+    return whenKnown(typeof cost === 'function' ? cost(request) : cost, (tokens) =>
+      whenKnown(descriptors?.(request), (values) =>
+        whenKnown(typeof limits === 'function' ? limits(request) : limits, (keyLimits) => ({
+          rule,
+          key: normalizeKey(key, request),
+          cost: tokens,
+          descriptors: values,
+          limits: keyLimits ?? undefined,
+        })),
+      ),
+    )
+  }
+}
