@@ -60,6 +60,7 @@ export const DIAGNOSTICS = {
   odd_character: 'warning',
   path_not_normal: 'warning',
   limit_redundant: 'warning',
+  drain_empties_long_limit: 'warning',
   regions_not_leased: 'warning',
   tier_unused: 'warning',
   override_expired: 'warning',

@@ -8,13 +8,14 @@ import {
   type OverrideDefinition,
   type RuleDefinition,
   type RulesDefinition,
+  type TierChoice,
 } from '../definition.ts'
 import type { KeyTemplate } from '../matching/key-template.ts'
 import { literalText, matchesText } from '../matching/wildcard.ts'
 import { renderLimit } from '../render-limit.ts'
 
 /**
- * Finds parts of valid rules that have no effect and are probably not intended. Reports only
+ * Finds parts of valid rules that have no effect or a harmful one, and are probably not intended. Reports only
  * certain cases, because after one wrong warning users ignore the next. A rule that is off causes
  * no warning, because that is deliberate.
  */
@@ -26,6 +27,9 @@ export function findWarnings(definition: RulesDefinition, nowMs: number): Unloca
       return isWholeList ? warnAboutRedundantLimits(['rules', `${index}`], limits) : []
     }),
     ...rules.flatMap((rule, index) => warnAboutOneOwner(['rules', `${index}`, 'regions'], rule)),
+    ...rules.flatMap((rule, index) =>
+      warnAboutDrain(['rules', `${index}`, 'drain_on_deny'], rule, definition),
+    ),
     ...tiers.flatMap(({ name, limits }) => warnAboutRedundantLimits(['tiers', name], limits)),
     ...overrides.flatMap(({ limits }, index) =>
       warnAboutRedundantLimits(['overrides', `${index}`], limits),
@@ -87,16 +91,50 @@ function warnAboutOneOwner(path: Path, rule: RuleDefinition): UnlocatedError[] {
   return [{ path, at: 'value', code: 'regions_not_leased', message }]
 }
 
+/** A limit with a smaller burst can refuse while a slower one has tokens left, which are then lost. */
+function warnAboutDrain(
+  path: Path,
+  rule: RuleDefinition,
+  definition: RulesDefinition,
+): UnlocatedError[] {
+  if (!rule.drainOnDeny || rule.mode === 'off') return []
+  for (const limits of limitSetsOf(rule, definition)) {
+    if (typeof limits === 'string') continue
+    for (const long of limits) {
+      const short = limits.find((one) => one.burst < long.burst && refillMs(one) < refillMs(long))
+      if (short === undefined) continue
+      const message = `a refusal by ${renderLimit(short)} also takes all tokens of ${renderLimit(long)}: move the long limit to a rule without drain_on_deny, or remove drain_on_deny`
+      return [{ path, at: 'value', code: 'drain_empties_long_limit', message }]
+    }
+  }
+  return []
+}
+
+/** The limits that keys of a rule can have by the file. */
+function limitSetsOf(
+  { name, limits }: RuleDefinition,
+  { tiers, overrides }: RulesDefinition,
+): readonly LimitSet[] {
+  const own = isTiered(limits) ? tiers.filter((tier) => mayChoose(limits, tier.name)) : [{ limits }]
+  return [...own, ...overrides.filter(({ rule }) => rule === name)].map((owner) => owner.limits)
+}
+
+/** The time until a limit that is used up has all its tokens again. */
+function refillMs({ rate, burst }: LimitPolicy): number {
+  return (burst * rate.periodMs) / rate.count
+}
+
 function warnAboutUnusedTiers({ rules, tiers }: RulesDefinition): UnlocatedError[] {
   const choices = rules.flatMap(({ limits }) => (isTiered(limits) ? [limits] : []))
   return tiers.flatMap(({ name }): UnlocatedError[] => {
-    const isNamed = choices.some(({ template, fallback }) => {
-      return fallback === name || matchesText(templatePattern(template), name)
-    })
-    if (isNamed) return []
+    if (choices.some((choice) => mayChoose(choice, name))) return []
     const message = `no rule uses tier ${quote(name)}: remove it, or choose it with the tier or tier_default of a rule`
     return [{ path: ['tiers', name], at: 'key', code: 'tier_unused', message }]
   })
+}
+
+function mayChoose({ template, fallback }: TierChoice, tier: string): boolean {
+  return fallback === tier || matchesText(templatePattern(template), tier)
 }
 
 /** A pattern that matches every possible text of the template, and more. */
