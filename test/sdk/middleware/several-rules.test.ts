@@ -82,7 +82,7 @@ describe.for([
 
   test('requests wait for a permit, and one whose client hangs up is not handled', async () => {
     const handled: unknown[] = []
-    let finishFirst = () => {}
+    let finishFirst = (): void => undefined
     const firstIsDone = new Promise<void>((resolve) => {
       finishFirst = resolve
     })
