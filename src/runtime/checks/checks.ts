@@ -358,11 +358,16 @@ export class Checks {
     decide: (group: CheckGroup, options: VerdictOptions) => Verdict | Promise<Verdict>,
   ): Promise<Verdict | Rejection> {
     const { maxWaitMs = 0, signal, timeoutMs, priority } = subjectOf(input)
+    const prepare = (delayMs: number) =>
+      this.#evaluator.prepare(input, { timeoutMs, priority, maxWaitMs: delayMs })
     const held = await this.#waitingRoom.hold({
       maxWaitMs,
       signal,
-      prepare: (delayMs) =>
-        this.#evaluator.prepare(input, { timeoutMs, priority, maxWaitMs: delayMs }),
+      prepare: (delayMs) => {
+        const group = prepare(delayMs)
+        // Rules in shadow mode never hold a check, so they judge it by its whole wait at once.
+        return 'code' in group || !isOnlyShadow(group) ? group : prepare(maxWaitMs)
+      },
       decide,
     })
     // The time that it has waited says nothing about the new limits of a rollout.
@@ -502,6 +507,10 @@ const LABELS: Readonly<Record<Adjustment, AdjustmentLabel>> = {
   undo: 'refund',
   penalise: 'penalty',
   reset: 'reset',
+}
+
+function isOnlyShadow({ checks }: CheckGroup): boolean {
+  return checks.every((check) => check.type !== 'counted' || check.matched.rule.mode === 'shadow')
 }
 
 function isCheck(item: CallItem): item is Extract<CallItem, { check: CheckInput }> {
