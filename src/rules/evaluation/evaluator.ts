@@ -14,7 +14,9 @@ import type { RuleAnswer, RuleCheckResult } from './rule-answer.ts'
 import { type CountedCheck, RuleSteps, refusalOf, Step, StepRunner } from './steps.ts'
 
 /** What one rule has to decide. Without counting, its answer is already known. */
-export type PreparedCheck = CountedCheck | { readonly type: 'answered'; readonly answer: RuleAnswer }
+export type PreparedCheck =
+  | CountedCheck
+  | { readonly type: 'answered'; readonly answer: RuleAnswer }
 
 /** Rules that admit a request together or not at all. A call of Envoy has one group for each descriptor. */
 export interface CheckGroup {
@@ -193,7 +195,8 @@ export class Evaluator {
     const own = { rule, key, cost, limits, ageMs, timeoutMs, maxWaitMs, priority, needsOwner }
     const steps = [new Step(own)]
     const inRegion = regionCounters.get(rule)
-    if (inRegion !== undefined) steps.push(new Step({ rule: inRegion, key, cost, ageMs, timeoutMs }))
+    if (inRegion !== undefined)
+      steps.push(new Step({ rule: inRegion, key, cost, ageMs, timeoutMs }))
     return new RuleSteps(check, steps, consequence)
   }
 
@@ -213,8 +216,14 @@ export class Evaluator {
 
 /** Whether the group is known to be refused. Rules in shadow mode refuse nothing. */
 function isRefused({ group, rules, rejection }: Trial): boolean {
-  if (rejection !== undefined || rules.some((rule) => rule.isEnforced && rule.isRefused)) return true
+  if (rejection !== undefined || rules.some((rule) => rule.isEnforced && rule.isRefused))
+    return true
   return group.checks.some((check) => check.type === 'answered' && !check.answer.allowed)
+}
+
+/** Tokens that are already spent do not return because another group is refused. */
+function isUndoneWithOthers({ group }: Trial, isUndone: boolean): boolean {
+  return isUndone && group.countsExcess !== 'always'
 }
 
 function isAboveBurst({ code }: Rejection, { cost }: CheckRequest): boolean {
@@ -233,7 +242,7 @@ function planRound(
 ): { readonly taking: Step[]; readonly probing: Step[] } {
   const [taking, probing]: [Step[], Step[]] = [[], []]
   for (const trial of trials) {
-    const isLost = isProbe === true || isUndone || isRefused(trial)
+    const isLost = isProbe === true || isUndoneWithOthers(trial, isUndone) || isRefused(trial)
     for (const rule of trial.rules) {
       for (const [at, step] of rule.steps.entries()) {
         const isEarly = at > 0 || isLikelyRefused?.(step.request) === true
@@ -263,8 +272,9 @@ function refuseLongDelays({ check, steps }: RuleSteps): void {
 /** Gives back or takes tokens, so that each step has what the verdict says. */
 function settleTokens(trial: Trial, isUndone: boolean, runner: StepRunner): void {
   const { countsExcess } = trial.group
-  const isGroupRefused = isRefused(trial)
-  const keepsTokens = isGroupRefused ? countsExcess !== undefined : !isUndone
+  const keepsTokens = isRefused(trial)
+    ? countsExcess !== undefined
+    : !isUndoneWithOthers(trial, isUndone)
   for (const rule of trial.rules) {
     // A rule in shadow mode can refuse while its group is allowed.
     const isTaken = keepsTokens && (countsExcess !== undefined || !rule.isRefused)

@@ -183,7 +183,8 @@ export class Checks {
         if (result === undefined) return this.#counters.countUnlimited()
         if (!isCheck(item)) return 'none'
         if (this.#driver.book.hasCanaries) reportToGroups(result, startMs)
-        return this.#recordItem(item.check, result, isShadow, verdict.isUndone)
+        const isUndone = verdict.isUndone && item.countsExcess !== 'always'
+        return this.#recordItem(item.check, result, isShadow, isUndone)
       })
       this.#counters.observeLatency(commonStrategy(strategies), path, seconds)
       return verdict

@@ -187,6 +187,17 @@ describe.each([
       expect(await stateOf(b)).toMatchObject({ remaining: 3_999 })
     })
 
+    test('count for a descriptor with room, although another one is over its limit', async () => {
+      const { cluster, a, b, stateOf } = await start(rule('a', ['1000/d']), rule('b', ['5000/d']))
+      const reports = [call(1_001, { a: a.key }), call(1_001, { b: b.key })]
+      const descriptors = reports.flatMap((one) => one.descriptors)
+      const response = cluster.node().envoy.shouldRateLimit({ ...call(0, {}), descriptors })
+      expect(await cluster.until(response)).toMatchObject({
+        statuses: [{ code: 'OVER_LIMIT' }, { code: 'OK', limitRemaining: 3_999 }],
+      })
+      expect(await stateOf(b)).toMatchObject({ remaining: 3_999 })
+    })
+
     test('block no key if another descriptor refuses many calls at once', async () => {
       const { cluster, a, b, stateOf } = await start(
         rule('a', ['10/m'], { block: '1d' }),
