@@ -2,7 +2,12 @@ import type { Adjustment, Rejection } from '../../core/limiter/check.ts'
 import { validateWait } from '../../core/limiter/check-validation.ts'
 import type { CheckObserver, ObservedCosts } from '../../rules/evaluation/check-observer.ts'
 import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
-import type { CheckGroup, Verdict, VerdictOptions } from '../../rules/evaluation/evaluator.ts'
+import type {
+  CheckGroup,
+  PreparedCheck,
+  Verdict,
+  VerdictOptions,
+} from '../../rules/evaluation/evaluator.ts'
 import { reportToGroups } from '../../rules/evaluation/observed-groups.ts'
 import { priorityByRules } from '../../rules/evaluation/priority-by-rules.ts'
 import type {
@@ -71,7 +76,7 @@ export interface IndexedRejection {
 }
 
 /**
- * One item of a call: a check, or refunds of which the first gives the result. Undefined if no limit
+ * One item of a call: a check, or refunds under all rules of a descriptor. Undefined if no limit
  * applies to the item.
  */
 export type CallItem =
@@ -385,32 +390,44 @@ export class Checks {
     const groups: CheckGroup[] = []
     // For each item, the index of its group, or its result if it needs no verdict.
     const outcomes = items.map((item) => {
-      if (!isCheck(item)) return item?.refunds.map((refund) => this.adjust('refund', refund))[0]
-      const group = evaluator.prepare(item.check)
-      if ('code' in group) return group
-      return groups.push({ checks: group.checks, countsExcess: item.countsExcess }) - 1
+      const group = isCheck(item)
+        ? evaluator.prepare(item.check)
+        : this.#refund(item?.refunds ?? [])
+      if (group === undefined || 'code' in group) return group
+      const countsExcess = isCheck(item) ? item.countsExcess : undefined
+      return groups.push({ checks: group.checks, countsExcess }) - 1
     })
     const byItem = (refused: readonly boolean[]) => {
       return outcomes.map((one) =>
-        typeof one === 'number' ? refused[one] === true : isRejection(one),
+        typeof one === 'number' ? refused[one] === true : one !== undefined,
       )
     }
     const verdict = evaluator.verdicts.decide(groups, {
       undoesAll: undoesAll && ((refused) => undoesAll(byItem(refused))),
     })
-    const combine = (
-      { results, isUndone }: Verdict,
-      known: readonly Awaited<(typeof outcomes)[number]>[],
-    ) => {
+    const combine = ({ results, isUndone }: Verdict) => {
       return {
-        results: known.map((one) => (typeof one === 'number' ? results[one] : one)),
+        results: outcomes.map((one) => (typeof one === 'number' ? results[one] : one)),
         isUndone,
       }
     }
-    if (verdict instanceof Promise || outcomes.some((one) => one instanceof Promise)) {
-      return Promise.all([verdict, Promise.all(outcomes)]).then((both) => combine(...both))
+    return verdict instanceof Promise ? verdict.then(combine) : combine(verdict)
+  }
+
+  /**
+   * Sends the refunds. Returns the check with cost 0 that answers for them. It is a part of the verdict,
+   * because a key that still owes tokens refuses the call.
+   */
+  #refund(refunds: readonly ConfiguredCheck[]): CheckGroup | Rejection | undefined {
+    const checks: PreparedCheck[] = []
+    for (const refund of refunds) {
+      const refunded = this.adjust('refund', refund)
+      if ('code' in refunded) return refunded
+      const question = this.#evaluator.prepare({ ...refund, cost: 0 })
+      if ('code' in question) return question
+      checks.push(...question.checks)
     }
-    return combine(verdict, outcomes as Awaited<(typeof outcomes)[number]>[])
+    return checks.length === 0 ? undefined : { checks }
   }
 
   /** Each item gets a span. They are decided together, so their forwards belong to the first span. */
@@ -516,10 +533,6 @@ function isOnlyShadow({ checks }: CheckGroup): boolean {
 
 function isCheck(item: CallItem): item is Extract<CallItem, { check: CheckInput }> {
   return item !== undefined && 'check' in item
-}
-
-function isRejection(result: RuleCheckResult | Promise<unknown> | undefined): boolean {
-  return !(result instanceof Promise) && result?.type === 'rejected'
 }
 
 function isHeld(input: CheckInput): boolean {

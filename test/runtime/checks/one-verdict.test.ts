@@ -198,6 +198,23 @@ describe.each([
       expect(await stateOf(b)).toMatchObject({ remaining: 3_999 })
     })
 
+    test('are refunded under all rules, and a key that still owes some refuses the whole call', async () => {
+      const rules = [rule('a', ['5000/d']), rule('b', ['1000/d']), rule('c', ['5/d'])]
+      const { cluster, a, b, stateOf } = await start(...rules)
+      const { envoy } = cluster.node()
+      const keys = { a: a.key, b: b.key }
+      await cluster.until(envoy.shouldRateLimit(call(1_500, keys)))
+      const refunds = call(100, keys).descriptors.map((one) => ({ ...one, isNegativeHits: true }))
+      const descriptors = [...refunds, { entries: [{ key: 'c', value: 'k' }] }]
+      expect(
+        await cluster.until(envoy.shouldRateLimit({ ...call(0, {}), descriptors })),
+      ).toMatchObject({
+        statuses: [{ code: 'OVER_LIMIT' }, { code: 'OK' }],
+      })
+      expect(await stateOf(a)).toMatchObject({ remaining: 3_600 })
+      expect(await stateOf({ rule: 'c', key: 'k' })).toMatchObject({ remaining: 5 })
+    })
+
     test('block no key if another descriptor refuses many calls at once', async () => {
       const { cluster, a, b, stateOf } = await start(
         rule('a', ['10/m'], { block: '1d' }),
