@@ -18,7 +18,7 @@ export class CounterEvaluator {
     consequences: ReadonlyMap<string, Consequence>,
     resets?: ResetCounter,
   ) {
-    const book = { consequences, regionCounters: new Map() }
+    const book = { consequences, coreRules: [], regionCounters: new Map() }
     this.#evaluator = new Evaluator({
       book,
       backend,

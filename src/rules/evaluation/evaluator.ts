@@ -2,6 +2,7 @@ import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/lim
 import type { RuleBook } from '../rule-book.ts'
 import { allOf, type CounterResult, type Flow, type LimiterBackend, run } from './backend.ts'
 import { combineRules, toRuleAnswer } from './combined-answer.ts'
+import { correctedCounters } from './corrected-counters.ts'
 import {
   askAgain,
   blockRequest,
@@ -54,7 +55,7 @@ export interface Verdict {
 }
 
 export interface EvaluatorDependencies {
-  readonly book: Pick<RuleBook, 'consequences' | 'regionCounters'>
+  readonly book: Pick<RuleBook, 'consequences' | 'coreRules' | 'regionCounters'>
   readonly backend: LimiterBackend
   /** Returns the rejection that `backend.check` would return. */
   readonly validate: (request: CheckRequest) => Rejection | undefined
@@ -203,7 +204,10 @@ export class Evaluator {
   *#adjust(action: Adjustment, rule: RuleSteps): Flow<RuleCheckResult> {
     const { backend, nowMs, resets } = this.#dependencies
     if (action === 'reset') resets?.add(rule.check.request)
-    const adjusting = rule.steps.map(({ request }) => backend.adjust(action, request))
+    const isChanged = this.#changedSteps(action, rule)
+    const adjusting = rule.steps.map(({ request }, at) => {
+      return backend.adjust(action, isChanged?.[at] === false ? { ...request, cost: 0 } : request)
+    })
     const results = yield* allOf<CounterResult>(adjusting)
     for (const [at, step] of rule.steps.entries()) step.result = results[at]
     const block = rule.rejection === undefined ? blockRequest(rule) : undefined
@@ -211,6 +215,15 @@ export class Evaluator {
     if (block && action === 'reset') yield* allOf<CounterResult>([backend.adjust('reset', block)])
     else if (block) yield* findBlocks([rule], new StepRunner(backend, nowMs))
     return toRuleAnswer(rule.result, rule.check.matched)
+  }
+
+  /** Undefined if the adjustment changes all steps. */
+  #changedSteps(action: Adjustment, { check, steps }: RuleSteps): readonly boolean[] | undefined {
+    if (steps.length === 1 || (action !== 'refund' && action !== 'penalise')) return undefined
+    const { rule, limits } = check.request
+    const ofCounter = () =>
+      this.#dependencies.book.coreRules.find(({ name }) => name === rule)?.limits
+    return correctedCounters(limits ?? ofCounter() ?? [], action === 'refund')
   }
 }
 

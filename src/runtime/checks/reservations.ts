@@ -10,6 +10,7 @@ import { limitsName, ruleOfLimitsName } from '../../core/limiter/tables/limits-n
 import { ruleNameOf } from '../../rules/counter-name.ts'
 import type { BackendResult, CounterResult } from '../../rules/evaluation/backend.ts'
 import { combineRules, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
+import { correctedCounters } from '../../rules/evaluation/corrected-counters.ts'
 import type { CheckGroup, PreparedCheck, Verdict } from '../../rules/evaluation/evaluator.ts'
 import type { RuleAnswer, RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
 import type { CountedCheck } from '../../rules/evaluation/steps.ts'
@@ -200,11 +201,15 @@ export class Reservations {
     const action = change > 0 ? 'penalise' : 'undo'
     const cost = Math.abs(change)
     const ageMs = change > 0 ? undefined : Math.max(0, driver.timeMs() - askedMs)
-    const correcting: BackendResult[] = [
-      driver.execute(action, { rule, key, cost, ageMs, isSettlement: true }),
-    ]
     const inRegion = driver.book.regionCounters.get(ruleOfLimitsName(reserved))
-    if (inRegion !== undefined && source?.region === this.#region) {
+    const [isChanged, isRegionChanged] =
+      inRegion === undefined
+        ? [true, false]
+        : correctedCounters(this.#limitsOf({ rule }) ?? [], change < 0)
+    const correcting: BackendResult[] = [
+      driver.execute(action, { rule, key, cost: isChanged ? cost : 0, ageMs, isSettlement: true }),
+    ]
+    if (inRegion !== undefined && isRegionChanged && source?.region === this.#region) {
       correcting.push(driver.adjust(action, { rule: inRegion, key: source.key, cost, ageMs }))
     }
     const [state] = (await Promise.all(correcting)) as [CounterResult]
@@ -225,7 +230,7 @@ export class Reservations {
     return limits === undefined ? rule : limiter.ruleWithLimits(rule, limits)?.rule.name
   }
 
-  #limitsOf({ rule }: ReservedTokens): Rule['limits'] | undefined {
+  #limitsOf({ rule }: Pick<ReservedTokens, 'rule'>): Rule['limits'] | undefined {
     return this.#driver.core.limiter.rule(rule)?.rule.limits
   }
 

@@ -235,6 +235,20 @@ describe.each([
   describe('a limit per region beside a global one', () => {
     const inRegion = (rate: string) => ({ rate, per: 'region' })
 
+    test('keeps its tokens when a permit returns, and a penalty takes no permit', async () => {
+      const permits = { algorithm: 'concurrency', count: 2, expires: '1m' }
+      const { cluster, checks, a, reserve, settle, stateOf } = await start(
+        rule('a', [permits, inRegion('6/d')]),
+      )
+      await settle((await reserve({ ...a, cost: 2 })).id, 0)
+      await cluster.check(a)
+      await cluster.until(checks.adjust('refund', a))
+      await cluster.until(checks.adjust('penalise', a))
+      expect(await stateOf(a)).toMatchObject({ remaining: 2 })
+      await cluster.until(checks.adjust('penalise', a))
+      expect(await stateOf(a)).toMatchObject({ limit: 6, remaining: 1 })
+    })
+
     test('has the longest waiting time of both', async () => {
       const { cluster, a } = await start(rule('a', [inRegion('5/10s'), '5/d']))
       await cluster.check({ ...a, cost: 5 })
