@@ -63,11 +63,7 @@ export function enforcedAnswer(each: readonly RuleAnswer[]): RuleAnswer {
 }
 
 /** Converts the result of a counter to that of the rule in the rules file. */
-export function toRuleAnswer(
-  result: CounterResult,
-  matched: Matched,
-  maxWaitMs?: number,
-): RuleCheckResult {
+export function toRuleAnswer(result: CounterResult, matched: Matched): RuleCheckResult {
   const { name, mode, regionLimits } = matched.rule
   if (result.type === 'rejected') {
     const counters = [matched.counter, ...(regionLimits ? [regionCounterName(name)] : [])]
@@ -85,8 +81,8 @@ export function toRuleAnswer(
   const answer: RuleAnswer = Object.assign(result, { rule: name, matched: counted })
   if (mode !== 'shadow') return answer
   if (!result.allowed) return applyShadowMode(answer)
-  // A rule in shadow mode must not delay the request, although its slot is reserved.
-  return maxWaitMs === undefined ? answer : { ...answer, delayMs: undefined }
+  // A rule in shadow mode must not delay the request, neither by a slot nor by a leaky bucket.
+  return answer.delayMs === undefined ? answer : { ...answer, delayMs: undefined }
 }
 
 /** Allows a request that a rule in shadow mode has refused. */

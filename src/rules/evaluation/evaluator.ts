@@ -313,7 +313,7 @@ function resultOf({ group, rules, rejection }: Trial): RuleCheckResult {
     const result =
       check.type === 'answered'
         ? check.answer
-        : toRuleAnswer((rules[next++] as RuleSteps).result, check.matched, check.request.maxWaitMs)
+        : toRuleAnswer((rules[next++] as RuleSteps).result, check.matched)
     if (result.type === 'rejected') return result
     each.push(result)
   }

@@ -5,7 +5,12 @@ import type { LimitSet } from '../../rules/definition.ts'
 import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
 import { applyShadowMode, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
 import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
-import { type CheckGroup, Evaluator, type PreparedCheck, type Verdict } from '../../rules/evaluation/evaluator.ts'
+import {
+  type CheckGroup,
+  Evaluator,
+  type PreparedCheck,
+  type Verdict,
+} from '../../rules/evaluation/evaluator.ts'
 import { observeGroups } from '../../rules/evaluation/observed-groups.ts'
 import {
   type AnswerReason,
@@ -131,7 +136,7 @@ export class RuleEvaluator {
     if (only !== undefined && this.verdicts.isSingleStep(only.request)) {
       const { matched, request } = only
       const result = this.#backend.check(request)
-      const convert = (one: Answer | Rejection) => toRuleAnswer(one, matched, request.maxWaitMs)
+      const convert = (one: Answer | Rejection) => toRuleAnswer(one, matched)
       return result instanceof Promise ? result.then(convert) : convert(result)
     }
     const verdict = this.verdicts.decide([group])
@@ -163,7 +168,8 @@ export class RuleEvaluator {
     const checks: PreparedCheck[] = []
     for (const [at, step] of all.entries()) {
       const prepared = this.#prepareNamed(step, options)
-      if (prepared.type === 'rejected') return { ...prepared, detail: `all[${at}]: ${prepared.detail}` }
+      if (prepared.type === 'rejected')
+        return { ...prepared, detail: `all[${at}]: ${prepared.detail}` }
       const twin = checks.findIndex((other) => isSameKey(matchedOf(other), matchedOf(prepared)))
       if (twin >= 0) {
         return invalidSteps(

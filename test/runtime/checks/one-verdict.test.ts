@@ -170,6 +170,13 @@ describe.each([
     })
   })
 
+  test('a leaky bucket in shadow mode delays nothing, also if it is the only rule', async () => {
+    const leaky = { algorithm: 'leaky-bucket', rate: '5/d' }
+    const { cluster, a } = await start(rule('a', [leaky], { mode: 'shadow' }))
+    await cluster.check(a)
+    expect((await cluster.check(a)).delayMs).toBeUndefined()
+  })
+
   describe('hits that Envoy reports', () => {
     const call = (hitsAddend: number, keys: Readonly<Record<string, string>>) => {
       const entries = Object.entries(keys).map(([key, value]) => ({ key, value }))
