@@ -126,6 +126,9 @@ export class Evaluator {
     const runner = new StepRunner(backend, nowMs)
     const trials = groups.map((group) => this.#begin(group))
     const rules = trials.flatMap((trial) => trial.rules)
+    const hasCost = rules.some(
+      ({ check, isEnforced }) => check.request.cost > 0 && (isEnforced || rules.length === 1),
+    )
     const undoesAll = () => options.undoesAll?.(trials.map(isRefused)) === true
 
     if (rules.some(({ consequence }) => consequence?.block !== undefined)) {
@@ -135,7 +138,7 @@ export class Evaluator {
       const { taking, probing } = planRound(round, trials, options, undoesAll())
       if (taking.length + probing.length === 0) continue
       yield* runner.run(taking, probing)
-      for (const rule of rules) refuseLongDelays(rule)
+      if (hasCost) for (const rule of rules) refuseLongDelays(rule)
     }
 
     const isUndone = undoesAll()
@@ -269,10 +272,13 @@ function planRound(
   return { taking, probing }
 }
 
-/** A leaky bucket admits with a delay. That refuses a check which cannot wait so long. */
+/**
+ * A leaky bucket admits with a delay. That refuses a check which cannot wait so long, also if only its
+ * other steps have a cost.
+ */
 function refuseLongDelays({ check, steps }: RuleSteps): void {
   const { maxWaitMs, cost } = check.request
-  if (maxWaitMs === undefined || cost === 0) return
+  if (maxWaitMs === undefined) return
   for (const step of steps) {
     const excessMs = ((step.result as Answer | undefined)?.delayMs ?? 0) - maxWaitMs
     if (excessMs <= 0) continue

@@ -177,6 +177,15 @@ describe.each([
     expect((await cluster.check(a)).delayMs).toBeUndefined()
   })
 
+  test('a step with cost 0 does not delay a check for longer than it may wait', async () => {
+    const leaky = { algorithm: 'leaky-bucket', rate: '5/d' }
+    const { cluster, a, b, stateOf } = await start(rule('a', [leaky]), rule('b', ['5/d']))
+    await cluster.check(a)
+    const all = [{ ...a, cost: 0 }, b]
+    expect(await cluster.check({ all, maxWaitMs: 1_000 })).toMatchObject({ allowed: false })
+    expect(await stateOf(b)).toMatchObject({ remaining: 5 })
+  })
+
   describe('hits that Envoy reports', () => {
     const call = (hitsAddend: number, keys: Readonly<Record<string, string>>) => {
       const entries = Object.entries(keys).map(([key, value]) => ({ key, value }))
