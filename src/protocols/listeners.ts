@@ -30,6 +30,7 @@ export class Listeners {
   readonly #credentials: Credentials
   readonly #listeningServers: FastifyInstance[] = []
   readonly #protocolServers: ProtocolServer[] = []
+  #isClosed = false
 
   constructor(
     dependencies: ProtocolDependencies,
@@ -106,16 +107,22 @@ export class Listeners {
 
   /** These servers are for clients, too, so workers share their addresses. */
   #listenWith(protocolServer: ProtocolServer, address: string): Promise<string> {
+    this.#assertOpen(address)
     this.#protocolServers.push(protocolServer)
     this.#credentials.addServer(protocolServer.server)
     return listen(protocolServer, address, this.#options.sharesDoors)
   }
 
   #listen(app: FastifyInstance, address: string, isShared = false): Promise<string> {
+    this.#assertOpen(address)
     // Registered before the first `await`, because two servers may be started at the same time.
     this.#listeningServers.push(app)
     this.#credentials.addServer(app.server)
     return listen(app, address, isShared)
+  }
+
+  #assertOpen(address: string): void {
+    if (this.#isClosed) throw new Error(`cannot listen at "${address}": the node is closed`)
   }
 
   #buildAdminServer(certificate: Certificate | undefined): FastifyInstance {
@@ -138,6 +145,7 @@ export class Listeners {
 
   /** Answers the requests in flight, and closes all servers. Call `drain` before. */
   async close(): Promise<void> {
+    this.#isClosed = true
     if (this.#listeningServers.length + this.#protocolServers.length > 0) await delay(DRAIN_MS)
     const servers = new Set([this.app, this.admin, ...this.#listeningServers])
     await Promise.all([

@@ -185,10 +185,11 @@ export class EnvoyLimits implements RateLimitService {
   ): CallItem {
     if (facts !== undefined) {
       if (isRefund) return { refunds: this.#refundsOf(facts, hits) }
-      return {
-        check: { facts: Object.assign(facts, { timeoutMs, priority }), cost: hits },
-        countsExcess: countsExcess ? 'always' : undefined,
-      }
+      const input = { facts: Object.assign(facts, { timeoutMs, priority }), cost: hits }
+      // No request could ever be admitted with hits above a burst, so they report a cost.
+      const isReport =
+        countsExcess || (hits > 1 && this.#checks.validate(input)?.code === 'invalid_cost')
+      return { check: input, countsExcess: isReport ? 'always' : undefined }
     }
     if (check === undefined) return undefined
     if (isRefund) return { refunds: [check] }
@@ -201,7 +202,10 @@ export class EnvoyLimits implements RateLimitService {
   #refundsOf(facts: RequestFacts, hits: number): RuleCheck[] {
     const { descriptor } = facts
     const { matched } = this.#driver.book.resolve(facts, this.#driver.timeMs())
-    return matched.map(({ rule, key }) => ({ rule: rule.name, key, cost: hits, descriptor }))
+    return matched.map(({ rule, key }) => {
+      const limits = rule.limitsFromRequest === undefined ? undefined : facts.limits
+      return { rule: rule.name, key, cost: hits, descriptor, limits }
+    })
   }
 
   #respond(

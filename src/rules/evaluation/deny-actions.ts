@@ -50,9 +50,9 @@ function isBlocked({ allowed, remaining, resetMs }: Answer): boolean {
  * Whether the key has asked for more than the rule allows. It has not if it only asks for its state,
  * if its limit is lowered, or if it can wait until there is room.
  */
-export function isAtFault(rule: RuleSteps): boolean {
+export function isAtFault(rule: RuleSteps, maxWaitMs: number | undefined): boolean {
   if (rule.consequence === undefined || rule.block !== undefined) return false
-  const { cost, maxWaitMs } = rule.check.request
+  const { cost } = rule.check.request
   const isExceeded = ({ result }: Step) => {
     if (result?.type !== 'answer' || result.reason !== 'over_limit') return false
     if ((result.adapt?.percent ?? 100) < 100) return false

@@ -41,6 +41,11 @@ export interface VerdictOptions {
   readonly isProbe?: boolean | undefined
   /** If true, a refusal neither blocks nor drains, because the check will be repeated. */
   readonly isProvisional?: boolean | undefined
+  /**
+   * How long the caller of a held check could wait. A rule that has room in this time punishes no key.
+   * Default: `maxWaitMs` of the steps.
+   */
+  readonly maxWaitMs?: number | undefined
   /** Steps that will probably refuse. They are asked first, so that the others take nothing. */
   readonly isLikelyRefused?: ((step: CheckRequest) => boolean) | undefined
 }
@@ -52,6 +57,8 @@ export interface Verdict {
   readonly isUndone: boolean
   /** The counted rules of all groups, with what each step has answered. */
   readonly rules: readonly RuleSteps[]
+  /** Gives back all that the check has taken. */
+  undo(): void
 }
 
 export interface EvaluatorDependencies {
@@ -134,17 +141,25 @@ export class Evaluator {
     if (rules.some(({ consequence }) => consequence?.block !== undefined)) {
       yield* findBlocks(rules, runner)
     }
+    // Only one rule can be the last. Checks that a second one refuses must not hold tokens of the first.
+    const punishing = rules.filter(({ consequence }) => consequence !== undefined)
+    if (punishing.length > 1)
+      yield* runner.run(
+        [],
+        punishing.flatMap(({ steps }) => steps),
+      )
     for (const round of ROUNDS) {
       const { taking, probing } = planRound(round, trials, options, undoesAll())
-      if (taking.length + probing.length === 0) continue
-      yield* runner.run(taking, probing)
+      if (taking.length + probing.length > 0) yield* runner.run(taking, probing)
       if (hasCost) for (const rule of rules) refuseLongDelays(rule)
     }
 
     const isUndone = undoesAll()
     for (const trial of trials) settleTokens(trial, isUndone, runner)
 
-    for (const rule of options.isProvisional ? [] : rules.filter(isAtFault)) {
+    const isPunished = (rule: RuleSteps) =>
+      isAtFault(rule, options.maxWaitMs ?? rule.check.request.maxWaitMs)
+    for (const rule of options.isProvisional ? [] : rules.filter(isPunished)) {
       // The rule may have refused because other checks held its tokens until another rule refused them.
       const refused = rule.steps.filter((step) => step.isRefused)
       if (rules.length > 1 && !(yield* askAgain(refused, runner))) continue
@@ -154,7 +169,10 @@ export class Evaluator {
       // The key was reset after its refusal.
       return yield* this.#decide(groups, { ...options, isProvisional: true })
     }
-    return { results: trials.map(resultOf), isUndone, rules }
+    const undo = () => {
+      for (const step of rules.flatMap(({ steps }) => steps)) runner.undo(step)
+    }
+    return { results: trials.map(resultOf), isUndone, rules, undo }
   }
 
   /** Finds and validates the steps of a group. It asks no counter. */
@@ -264,8 +282,8 @@ function planRound(
         const isEarly = at > 0 || isLikelyRefused?.(step.request) === true
         const lateRound = rule.consequence === undefined ? 1 : 2
         if (round !== (isEarly ? 0 : lateRound)) continue
-        if (isLost || rule.isRefused || step.exceedsBurst) probing.push(step)
-        else taking.push(step)
+        if (!isLost && !rule.isRefused && !step.exceedsBurst) taking.push(step)
+        else if (step.result === undefined) probing.push(step)
       }
     }
   }

@@ -1,18 +1,16 @@
 import type { RequestFacts } from '../matching/request-facts.ts'
 import { PRIORITIES, type Priority } from '../priority.ts'
 import type { RuleBook } from '../rule-book.ts'
+import { isJoint, type JointCheck } from './rule-answer.ts'
 
 /** A check that names its rules, or the facts of a request. */
-export type RuledCheck =
-  | { readonly rule: string }
-  | { readonly all: readonly { readonly rule: string }[] }
-  | { readonly facts: RequestFacts }
+export type RuledCheck = { readonly rule: string } | JointCheck | { readonly facts: RequestFacts }
 
 /** The names of the rules that apply to a check. */
 export function ruleNamesOf(book: RuleBook, check: RuledCheck): string[] {
   // The time only determines which limits apply, and not which rules.
   if ('facts' in check) return book.resolve(check.facts, 0).matched.map(({ rule }) => rule.name)
-  if (!('all' in check)) return [check.rule]
+  if (!isJoint(check)) return [check.rule]
   // A program without types can pass any value.
   return Array.isArray(check.all) ? check.all.map((step) => step?.rule) : []
 }

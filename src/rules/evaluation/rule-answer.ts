@@ -85,3 +85,8 @@ export const STEPS_MAX = 8
 export interface JointCheck extends Omit<RuleCheck, keyof CheckStep> {
   readonly all: readonly CheckStep[]
 }
+
+/** Programs may pass `all: undefined` with a check of one rule. */
+export function isJoint<Other extends object>(check: JointCheck | Other): check is JointCheck {
+  return (check as Partial<JointCheck>).all !== undefined
+}

@@ -10,12 +10,13 @@ import type {
 } from '../../rules/evaluation/evaluator.ts'
 import { reportToGroups } from '../../rules/evaluation/observed-groups.ts'
 import { priorityByRules } from '../../rules/evaluation/priority-by-rules.ts'
-import type {
-  ConfiguredCheck,
-  JointCheck,
-  RuleAnswer,
-  RuleCheck,
-  RuleCheckResult,
+import {
+  type ConfiguredCheck,
+  isJoint,
+  type JointCheck,
+  type RuleAnswer,
+  type RuleCheck,
+  type RuleCheckResult,
 } from '../../rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
@@ -129,7 +130,7 @@ export class Checks {
     this.#shedding = shedding
     this.#observer = observer
     this.#resets = new KeyResets(driver)
-    this.#reservations = new Reservations(reservationIds, driver, this.#resets)
+    this.#reservations = new Reservations(reservationIds, driver, this.#resets, queries)
     this.#waitingRoom = new WaitingRoom(driver, queries)
     this.#lastEvaluator = this.#createEvaluator(driver.book)
   }
@@ -249,7 +250,7 @@ export class Checks {
   }
 
   /** Returns the rejection that `check` would return now. Decides and counts nothing. */
-  validate(check: RuleCheck | JointCheck): Rejection | undefined {
+  validate(check: CheckInput): Rejection | undefined {
     return this.#evaluator.validate(check)
   }
 
@@ -334,10 +335,10 @@ export class Checks {
     check: RuleCheck | JointCheck,
     forMs: number | undefined,
   ): Promise<Reserved<RuleAnswer> | Rejection> {
-    const steps = 'all' in check ? check.all : [check]
+    const steps = isJoint(check) ? check.all : [check]
     let reserve: Reserve | undefined
     const decide = (group: CheckGroup, options?: VerdictOptions) => {
-      reserve = this.#reservations.begin(group, (at) => steps[at]?.limits !== undefined)
+      reserve = this.#reservations.begin(group, steps)
       return this.#evaluator.verdicts.decide([group], options)
     }
     const decideOnce = async () => {
@@ -496,7 +497,7 @@ export class Checks {
 
   /** See `CheckObserver`. */
   #costsOf(input: CheckInput, { matched, each, rule }: RuleAnswer): ObservedCosts {
-    if ('all' in input) return input.all.map(({ cost }) => cost)
+    if (isJoint(input)) return input.all.map(({ cost }) => cost)
     if (input.cost !== undefined || (matched ?? each) !== undefined) return input.cost
     return this.#driver.book.simpleCost(rule)
   }

@@ -20,9 +20,11 @@ export interface Reservation extends ReservedTokens {
   readonly nonce: number
   /** The tokens of its further rules. Absent if it names one rule. */
   readonly more?: readonly ReservedTokens[]
-  /** The names of its rules that have taken nothing, for example because the key is unlimited. */
-  readonly uncounted?: readonly string[]
+  /** Its rules that have taken nothing, for example because the key is unlimited. */
+  readonly uncounted?: readonly UncountedRule[]
 }
+
+export type UncountedRule = readonly [name: string, cost: number]
 
 /** How the limits of the reserved key were found, so that a settlement finds those it has then. */
 export interface ReservationSource {
@@ -33,15 +35,18 @@ export interface ReservationSource {
   readonly isFromRequest: boolean
   /** How often the key had been reset before; see `RESET_RULE`. */
   readonly resets: number
-  /** The region whose limits have counted the tokens, too. Empty for the nodes without a region. */
-  readonly region?: string | undefined
+  /** If the rule has limits per region: who has counted the tokens under them. */
+  readonly region?: RegionOfTokens | undefined
 }
+
+/** The name of a region, or empty for the nodes without one; and the hash that the key has in it. */
+export type RegionOfTokens = readonly [name: string, hi: number, lo: number]
 
 type SourcedTokens = ReservedTokens & { readonly source: ReservationSource }
 
 export interface NewReservation extends Pick<Reservation, 'askedMs' | 'expiresMs'> {
   readonly tokens: readonly [SourcedTokens, ...SourcedTokens[]]
-  readonly uncounted: readonly string[]
+  readonly uncounted: readonly UncountedRule[]
 }
 
 /**
@@ -120,13 +125,13 @@ type SourceTuple = readonly [
   resets: number,
   isFromRequest: 0 | 1,
   tier?: string | null,
-  region?: string,
+  region?: RegionOfTokens,
 ]
 
 type JointTuple = readonly [
   first: SourceTuple,
   more: readonly (readonly [hi: number, lo: number, cost: number, source: SourceTuple])[],
-  uncounted: readonly string[],
+  uncounted: readonly UncountedRule[],
 ]
 
 function toTuple({ rule, source }: SourcedTokens): SourceTuple {

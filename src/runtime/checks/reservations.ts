@@ -8,15 +8,22 @@ import {
 } from '../../core/limiter/settlement.ts'
 import { limitsName, ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
 import { ruleNameOf } from '../../rules/counter-name.ts'
-import type { BackendResult, CounterResult } from '../../rules/evaluation/backend.ts'
+import type { CounterResult } from '../../rules/evaluation/backend.ts'
 import { combineRules, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
 import { correctedCounters } from '../../rules/evaluation/corrected-counters.ts'
 import type { CheckGroup, PreparedCheck, Verdict } from '../../rules/evaluation/evaluator.ts'
-import type { RuleAnswer, RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
+import type { CheckStep, RuleAnswer, RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
 import type { CountedCheck } from '../../rules/evaluation/steps.ts'
+import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import type { Driver } from '../driver.ts'
 import type { KeyResets } from './key-resets.ts'
-import type { Reservation, ReservationIds, ReservedTokens } from './reservation-ids.ts'
+import { type Correction, RegionAdjustments } from './region-adjustments.ts'
+import type {
+  Reservation,
+  ReservationIds,
+  ReservedTokens,
+  UncountedRule,
+} from './reservation-ids.ts'
 import { onlyResult, type RuleEvaluator } from './rule-evaluator.ts'
 
 export const RESERVATION_MS_DEFAULT = 60_000
@@ -67,8 +74,15 @@ export class Reservations {
   readonly #ids: ReservationIds
   readonly #driver: Driver
   readonly #resets: KeyResets
+  readonly #regions: RegionAdjustments
 
-  constructor(ids: ReservationIds, driver: Driver, resets: KeyResets) {
+  constructor(
+    ids: ReservationIds,
+    driver: Driver,
+    resets: KeyResets,
+    queries: Pick<ClusterQueries, 'ask' | 'answer'>,
+  ) {
+    this.#regions = new RegionAdjustments(driver, queries)
     this.#ids = ids
     this.#driver = driver
     this.#resets = resets
@@ -78,7 +92,7 @@ export class Reservations {
    * Call it directly before the group is decided. It asks how often the keys were reset, in one frame
    * with the check, so that no reset comes between them.
    */
-  begin(group: CheckGroup, isFromRequest: (index: number) => boolean): Reserve {
+  begin(group: CheckGroup, steps: readonly CheckStep[]): Reserve {
     const askedMs = this.#driver.timeMs()
     const resets = group.checks.map((check) => {
       return check.type === 'counted' ? this.#resets.count(check.request) : 0
@@ -87,15 +101,15 @@ export class Reservations {
       const answer = onlyResult(verdict)
       if (answer.type === 'rejected') return answer
       const resetCounts = await Promise.all(resets)
-      const uncounted: string[] = []
+      const uncounted: UncountedRule[] = []
       const [first, ...more] = group.checks.flatMap((check, at) => {
         // A rule in shadow mode may have refused.
         const isTaken = verdict.rules.some((rule) => rule.check === check && !rule.isRefused)
         const tokens =
           check.type === 'counted' && answer.allowed && isTaken
-            ? this.#tokensOf(check, isFromRequest(at), resetCounts[at] ?? 0)
+            ? this.#tokensOf(check, steps[at]?.limits !== undefined, resetCounts[at] ?? 0)
             : undefined
-        if (tokens === undefined) uncounted.push(nameOf(check))
+        if (tokens === undefined) uncounted.push(uncountedRule(check, steps[at]?.cost))
         return tokens ?? []
       })
       // Without tokens, there is nothing to settle.
@@ -133,11 +147,17 @@ export class Reservations {
     const resetCounts = await resets
     const results = await Promise.all(
       all.map((tokens, at) => {
-        const cost = claim.allowed ? this.#usedOf(tokens, used) : tokens.cost
+        const ageMs = Math.max(0, this.#driver.timeMs() - reservation.askedMs)
         // A reset has already returned all tokens that were taken before it.
         const isReset = (resetCounts[at] ?? 0) > (tokens.source?.resets ?? Number.POSITIVE_INFINITY)
-        const change = isReset ? Math.max(0, cost - tokens.cost) : cost - tokens.cost
-        return this.#correct(tokens, change, reservation.askedMs, evaluator())
+        const hasExpired =
+          this.#isShadow(tokens) &&
+          permitDurationsMs(this.#limitsOf(tokens)).some((ms) => ms < ageMs)
+        const cost = this.#usedOf(tokens, used)
+        const returned =
+          claim.allowed && !isReset && !hasExpired ? this.#returnedOf(tokens, cost) : 0
+        const excess = claim.allowed ? Math.max(0, cost - tokens.cost) : 0
+        return this.#correct(tokens, { returned, excess, ageMs }, evaluator())
       }),
     )
     // A rule may have been removed since. The others are settled nevertheless.
@@ -152,23 +172,31 @@ export class Reservations {
     const { core, book } = this.#driver
     const { cost, limits } = request
     const rule = limits === undefined ? request.rule : limitsName(request.rule, limits)
-    const key = core.limiter.rule(rule)?.hash(request.key)
+    const state = core.limiter.rule(rule)
+    const key = state?.hash(request.key)
+    const regional = state?.isPerRegion
+      ? state
+      : core.limiter.rule(book.regionCounters.get(request.rule) ?? '')
+    const inRegion = regional?.hash(request.key)
     const source = {
       key: matched.key,
       tier: matched.tier,
       isFromRequest: hasOwnLimits && matched.override === undefined,
       resets,
-      region: book.regionCounters.has(request.rule) ? this.#region : undefined,
+      region: inRegion && ([this.#regions.ownRegion, inRegion.hi, inRegion.lo] as const),
     }
     return key && { rule, key, cost, source }
   }
 
   /**
    * Permits expire by themselves, so they can only be settled before: later, a permit of another client
-   * would be given back.
+   * would be given back. Permits in shadow mode do not shorten the time of other rules.
    */
   #lifetimeMs(all: readonly ReservedTokens[], forMs: number | undefined): number {
-    const durations = all.flatMap((tokens) => permitDurationsMs(this.#limitsOf(tokens)))
+    const enforced = all.filter((tokens) => !this.#isShadow(tokens))
+    const durations = (enforced.length > 0 ? enforced : all).flatMap((tokens) =>
+      permitDurationsMs(this.#limitsOf(tokens)),
+    )
     const limitMs = Math.min(RESERVATION_MS_MAX, ...durations)
     return Math.min(forMs ?? (durations.length > 0 ? limitMs : RESERVATION_MS_DEFAULT), limitMs)
   }
@@ -181,15 +209,25 @@ export class Reservations {
     return permitDurationsMs(this.#limitsOf(tokens)).length > 0 ? 0 : tokens.cost
   }
 
-  /** Takes `change` more tokens under one rule, or returns some if it is negative. */
+  /** Beside other limits, the work has used their tokens and all its permits return. */
+  #returnedOf(tokens: ReservedTokens, used: number): number {
+    const limits = this.#limitsOf(tokens) ?? []
+    const permits = permitDurationsMs(limits).length
+    const hasOthers = permits < limits.length || this.#regionCounterOf(tokens) !== undefined
+    return permits > 0 && hasOthers ? tokens.cost : Math.max(0, tokens.cost - used)
+  }
+
+  /** Gives back and takes tokens under one rule, and returns its new state. */
   async #correct(
     tokens: ReservedTokens,
-    change: number,
-    askedMs: number,
+    {
+      returned,
+      excess,
+      ageMs,
+    }: { readonly returned: number; readonly excess: number; readonly ageMs: number },
     evaluator: RuleEvaluator,
   ): Promise<RuleCheckResult> {
-    const driver = this.#driver
-    const { rule: reserved, key, source } = tokens
+    const { rule: reserved, source } = tokens
     const ofRequest = source?.isFromRequest ? this.#limitsOf(tokens) : undefined
     const present =
       source && evaluator.prepareKnown(ruleNameOf(reserved), source.key, ofRequest, source)
@@ -198,30 +236,64 @@ export class Reservations {
       present?.type === 'counted' && present.request.rule === ruleOfLimitsName(reserved)
     const rule = (isSameCounter ? this.#counterOf(present) : undefined) ?? reserved
 
-    const action = change > 0 ? 'penalise' : 'undo'
-    const cost = Math.abs(change)
-    const ageMs = change > 0 ? undefined : Math.max(0, driver.timeMs() - askedMs)
-    const inRegion = driver.book.regionCounters.get(ruleOfLimitsName(reserved))
-    const [isChanged, isRegionChanged] =
-      inRegion === undefined
-        ? [true, false]
-        : correctedCounters(this.#limitsOf({ rule }) ?? [], change < 0)
-    const correcting: BackendResult[] = [
-      driver.execute(action, { rule, key, cost: isChanged ? cost : 0, ageMs, isSettlement: true }),
-    ]
-    if (inRegion !== undefined && isRegionChanged && source?.region === this.#region) {
-      correcting.push(driver.adjust(action, { rule: inRegion, key: source.key, cost, ageMs }))
-    }
-    const [state] = (await Promise.all(correcting)) as [CounterResult]
+    const counted = { ...tokens, rule }
+    const returning = this.#adjust(counted, 'undo', returned, ageMs)
+    const state = await (excess > 0 ? this.#adjust(counted, 'penalise', excess, ageMs) : returning)
     if (state.type === 'rejected') return state
 
     if (present === undefined) return Object.assign(state, { rule: ruleNameOf(reserved) })
     if (present.type === 'answered') return present.answer
-    if (isSameCounter && evaluator.verdicts.isSingleStep(present.request)) {
+    if (
+      isSameCounter &&
+      source?.region === undefined &&
+      evaluator.verdicts.isSingleStep(present.request)
+    ) {
       return toRuleAnswer(state, present.matched)
     }
     const described = onlyResult(await evaluator.verdicts.decide([{ checks: [present] }]))
     return described.type === 'answer' ? described : toRuleAnswer(state, present.matched)
+  }
+
+  /** Adjusts the counter of the tokens, and that of their rule's limits per region. */
+  async #adjust(
+    tokens: ReservedTokens,
+    action: Correction['action'],
+    cost: number,
+    ageMs: number,
+  ): Promise<CounterResult> {
+    const { rule, key, source } = tokens
+    const regions = this.#regions
+    const own = { action, rule, key, cost, ageMs }
+    // Ids of release 0.3.0 do not say which region has counted their tokens.
+    if (source?.region === undefined) return regions.here(own)
+    const [region, hi, lo] = source.region
+    const inRegion = (correction: Correction) => {
+      if (region === regions.ownRegion) return regions.here(correction)
+      if (correction.cost > 0) void regions.elsewhere(region, correction)
+      return regions.here({ ...correction, cost: 0 })
+    }
+    const second = this.#regionCounterOf(tokens)
+    if (second === undefined) {
+      return this.#driver.core.limiter.rule(rule)?.isPerRegion ? inRegion(own) : regions.here(own)
+    }
+    const [isChanged, isRegionChanged] = correctedCounters(
+      this.#limitsOf(tokens) ?? [],
+      action === 'undo',
+    )
+    const [state] = await Promise.all([
+      regions.here(isChanged ? own : { ...own, cost: 0 }),
+      isRegionChanged && inRegion({ ...own, rule: second, key: { hi, lo } }),
+    ])
+    return state
+  }
+
+  #regionCounterOf({ rule }: ReservedTokens): string | undefined {
+    return this.#driver.book.regionCounters.get(ruleOfLimitsName(rule))
+  }
+
+  #isShadow({ rule }: ReservedTokens): boolean {
+    const name = ruleNameOf(rule)
+    return this.#driver.book.definitions.some((one) => one.name === name && one.mode === 'shadow')
   }
 
   /** The name of the counter together with the limits of the key. */
@@ -233,14 +305,11 @@ export class Reservations {
   #limitsOf({ rule }: Pick<ReservedTokens, 'rule'>): Rule['limits'] | undefined {
     return this.#driver.core.limiter.rule(rule)?.rule.limits
   }
-
-  get #region(): string {
-    return this.#driver.core.replica.regions.own ?? ''
-  }
 }
 
-function nameOf(check: PreparedCheck): string {
-  return check.type === 'counted' ? check.matched.rule.name : check.answer.rule
+function uncountedRule(check: PreparedCheck, cost: number | undefined): UncountedRule {
+  if (check.type === 'counted') return [check.matched.rule.name, check.request.cost]
+  return [check.answer.rule, cost ?? check.answer.matched?.rule.cost ?? 1]
 }
 
 /** For each concurrency limit, the time until its permits expire. */
@@ -254,15 +323,18 @@ function permitDurationsMs(limits: Rule['limits'] = []): number[] {
 function findCostMistake(
   used: UsedTokens,
   all: readonly ReservedTokens[],
-  uncounted: readonly string[],
+  uncounted: readonly UncountedRule[],
 ): string | undefined {
-  const names = [...new Set([...all.map(({ rule }) => ruleNameOf(rule)), ...uncounted])]
+  const names = [
+    ...new Set([...all.map(({ rule }) => ruleNameOf(rule)), ...uncounted.map(([name]) => name)]),
+  ]
   const isCost = (cost: unknown) =>
     Number.isInteger(cost) && (cost as number) >= 0 && (cost as number) <= COUNT_MAX
   if (typeof used !== 'object' || used === null) {
     if (!isCost(used))
       return `cost ${JSON.stringify(used)} must be a whole number from 0 to ${COUNT_MAX}`
-    if (used === 0 || all.every(({ cost }) => cost === all[0]?.cost)) return undefined
+    const costs = new Set([...all.map(({ cost }) => cost), ...uncounted.map(([, cost]) => cost)])
+    if (used === 0 || costs.size === 1) return undefined
     return `the rules of this reservation (${names.join(', ')}) have different costs: give the costs by the name of the rule`
   }
   for (const [name, cost] of Object.entries(used)) {

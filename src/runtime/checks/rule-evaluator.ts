@@ -15,6 +15,7 @@ import { observeGroups } from '../../rules/evaluation/observed-groups.ts'
 import {
   type AnswerReason,
   type ConfiguredCheck,
+  isJoint,
   type JointCheck,
   type RuleAnswer,
   type RuleCheck,
@@ -106,7 +107,7 @@ export class RuleEvaluator {
   /** Finds the rules of a check, and the limits of its keys. `options`: in place of its own. */
   prepare(input: CheckInput, options?: CheckOptions): CheckGroup | Rejection {
     if ('facts' in input) return this.#prepareFacts(input.facts, input.cost, options ?? input.facts)
-    if ('all' in input) return this.#prepareJoint(input, options ?? input)
+    if (isJoint(input)) return this.#prepareJoint(input, options ?? input)
     const prepared = this.#prepareNamed(input, options ?? input)
     return prepared.type === 'rejected' ? prepared : { checks: [prepared] }
   }
@@ -124,7 +125,7 @@ export class RuleEvaluator {
 
   /** Most checks name a rule that has nothing but its limits. Its counter answers them directly. */
   #simpleRequest(input: CheckInput): CheckRequest | undefined {
-    if (!('rule' in input) || 'all' in input) return undefined
+    if (!('rule' in input) || isJoint(input)) return undefined
     if (input.limits !== undefined || input.configured) return undefined
     const cost = this.book.simpleCost(input.rule)
     return cost === undefined ? undefined : withDefaultCost(input, cost)
@@ -156,7 +157,7 @@ export class RuleEvaluator {
       ...matched.map((one) => this.#prepareMatched(one, cost, options)),
     ]
     if (checks.length === 0) checks.push(answered(uncountedAnswer(this.#nodeName, '', 'no_rule')))
-    return { checks }
+    return { checks: this.#withValidShadows(checks) }
   }
 
   #prepareJoint({ all }: JointCheck, options: CheckOptions): CheckGroup | Rejection {
@@ -178,7 +179,24 @@ export class RuleEvaluator {
       }
       checks.push(prepared)
     }
-    return { checks, listsRules: true }
+    return { checks: this.#withValidShadows(checks), listsRules: true }
+  }
+
+  /**
+   * A rule in shadow mode must not reject the check of other rules. If its step is not valid, it only
+   * says that it would not have allowed the check. `Evaluator` does this for a cost above the burst.
+   */
+  #withValidShadows(checks: PreparedCheck[]): PreparedCheck[] {
+    if (checks.length === 1) return checks
+    return checks.map((check) => {
+      if (check.type !== 'counted' || check.matched.rule.mode !== 'shadow') return check
+      const { code } = this.#validateRequest(check.request) ?? {}
+      if (code !== 'invalid_key' && code !== 'too_many_limits') return check
+      const { matched } = check
+      const reason = code === 'invalid_key' ? 'key_missing' : 'overloaded'
+      const refusal = uncountedAnswer(this.#nodeName, matched.rule.name, reason)
+      return answered(applyShadowMode({ ...refusal, matched }))
+    })
   }
 
   #prepareNamed(check: ConfiguredCheck, options: CheckOptions): PreparedCheck | Rejection {

@@ -23,7 +23,10 @@ export async function openSnapshots(
   const fingerprint = clusterFingerprint(clusterSecret)
   const store = new SnapshotStore({ limiter, clock, metrics, log }, { file, fingerprint })
   const loading = { nowMs: () => driver.timeMs(), isFirstNode: !joinsCluster }
-  await loadCountsOfOverrides(limiter, driver.book, loading, () => store.load())
+  const { book } = driver
+  await loadCountsOfOverrides(limiter, book, loading, () => store.load())
+  // The load ends with the counters of `book`. A stored limit may have expired meanwhile.
+  if (driver.book !== book) driver.changeRules(driver.book)
   store.start()
   return store
 }

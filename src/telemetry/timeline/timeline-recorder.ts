@@ -22,6 +22,7 @@ export class TimelineRecorder {
   readonly #replica: TimelineRecorderOptions['replica']
   readonly #file: TimelineFile | undefined
   #recordedMs = 0
+  #openedRevision = 0
 
   constructor({ replica, path, onEvent, log }: TimelineRecorderOptions) {
     this.timeline = new Timeline()
@@ -41,6 +42,7 @@ export class TimelineRecorder {
     if (timeline.isRunning(id)) timeline.add({ type: 'failed', id, name }, nowMs)
     timeline.add({ type: 'release', name, detail: currentRelease() }, nowMs)
     timeline.add({ type: 'rules', name: '', detail: options.rulesVersion }, nowMs)
+    recorder.#openedRevision = timeline.revision
     return recorder
   }
 
@@ -54,7 +56,9 @@ export class TimelineRecorder {
     this.#file?.tick(nowMs)
   }
 
+  /** A node whose start has failed has recorded nothing, and leaves the file as it is. */
   close(): Promise<void> | undefined {
-    return this.#file?.save()
+    const hasRun = this.#recordedMs > 0 || this.timeline.revision !== this.#openedRevision
+    return hasRun ? this.#file?.save() : undefined
   }
 }

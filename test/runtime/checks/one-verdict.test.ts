@@ -73,6 +73,20 @@ describe.each([
       },
     )
 
+    test('a stream of checks that a second rule with a drain refuses blocks no key', async () => {
+      const { cluster, a, b, stateOf } = await start(
+        rule('a', ['5/d'], { block: '1d' }),
+        rule('b', ['1/d'], { drain_on_deny: true }),
+      )
+      await cluster.check(b)
+      for (let ms = 0; ms < 8; ms++) {
+        for (const at of [0, 1, 2, 0, 1, 2]) void cluster.node(at).checks.check({ all: [a, b] })
+        await vi.advanceTimersByTimeAsync(1)
+      }
+      await vi.advanceTimersByTimeAsync(50)
+      expect(await stateOf(a)).toMatchObject({ allowed: true, remaining: 5 })
+    })
+
     test('a rule that is exceeded blocks its key, even if another rule refuses, too', async () => {
       const { cluster, a, b, stateOf } = await start(
         rule('a', ['1/m'], { block: '1d' }),
@@ -163,6 +177,27 @@ describe.each([
       expect(answer.resetMs).toBeLessThanOrEqual(2_000)
     })
 
+    test('does not reject a check in which its key is empty', async () => {
+      const { cluster, a, b } = await start(...RULES)
+      const answer = await cluster.check({ all: [a, { ...b, key: '' }] })
+      expect(answer).toMatchObject({ allowed: true, reason: 'shadow', remaining: 0, limit: 1 })
+    })
+
+    test('does not make one cost fit a reservation with different costs', async () => {
+      const { a, b, reserve, settle } = await start(...RULES)
+      const { id } = await reserve({ all: [a, { ...b, cost: 800 }] })
+      expect(await settle(id, 300)).toMatchObject({ code: 'invalid_cost' })
+      expect(await settle(id, { b: 300 })).toMatchObject({ type: 'settled' })
+    })
+
+    test('does not shorten a reservation by its permits', async () => {
+      const permits = rule('b', [{ algorithm: 'concurrency', count: 1, expires: '5s' }], {
+        mode: 'shadow',
+      })
+      const { a, b, reserve } = await start(rule('a', ['1/s']), permits)
+      expect(await reserve({ all: [a, b] })).toMatchObject({ expiresInMs: 60_000 })
+    })
+
     test('does not reject a check whose cost is above its burst', async () => {
       const { cluster, a, b } = await start(...RULES)
       const answer = await cluster.check({ all: [a, { ...b, cost: 5 }] })
@@ -231,6 +266,15 @@ describe.each([
       expect(await stateOf({ rule: 'c', key: 'k' })).toMatchObject({ remaining: 5 })
     })
 
+    test('count above the burst if the whole call has them', async () => {
+      const { cluster, a, stateOf } = await start(rule('a', ['1000/d']))
+      const descriptors = [{ entries: [{ key: 'a', value: a.key }] }]
+      await cluster.until(
+        cluster.node().envoy.shouldRateLimit({ domain: 'shop', hitsAddend: 1_001, descriptors }),
+      )
+      expect(await stateOf(a)).toMatchObject({ allowed: false, remaining: 0 })
+    })
+
     test('block no key if another descriptor refuses many calls at once', async () => {
       const { cluster, a, b, stateOf } = await start(
         rule('a', ['10/m'], { block: '1d' }),
@@ -281,18 +325,21 @@ describe.each([
     })
   })
 
-  test('returning a permit does not return the token of another limit in its rule', async () => {
-    const permits = { algorithm: 'concurrency', count: 2, expires: '1m' }
-    const { a, reserve, settle } = await start(rule('a', [permits, '5/d']))
-    let jobs = 0
-    for (let tries = 0; tries < 50; tries++) {
-      const { id } = await reserve(a)
-      if (id === undefined) continue
-      jobs++
-      await settle(id, 0)
-    }
-    expect(jobs).toBe(5)
-  })
+  test.each([0, 1])(
+    'settling with %d returns the permit, and not the token of another limit',
+    async (used) => {
+      const permits = { algorithm: 'concurrency', count: 2, expires: '1m' }
+      const { a, reserve, settle } = await start(rule('a', [permits, '5/d']))
+      let jobs = 0
+      for (let tries = 0; tries < 50; tries++) {
+        const { id } = await reserve(a)
+        if (id === undefined) continue
+        jobs++
+        await settle(id, used)
+      }
+      expect(jobs).toBe(5)
+    },
+  )
 
   describe('several named rules', () => {
     const RULES = [rule('a', ['5/d']), rule('b', ['1000/d'])]
@@ -365,12 +412,16 @@ describe.each([
   })
 })
 
-test('a settlement in another region returns nothing to the limit of that region', async () => {
-  const rules = [rule('a', [{ rate: '100/d', per: 'region' }, '1000/d'])]
-  const cluster = await MemoryCluster.start(2, rules, (name) => `region-of-${name}`)
+test.each([
+  ['beside a global one', [{ rate: '100/d', per: 'region' }, '1000/d']],
+  ['alone', [{ rate: '100/d', per: 'region' }]],
+])('a limit per region %s is settled in the region of the reservation', async (_, limits) => {
+  const cluster = await MemoryCluster.start(2, [rule('a', limits)], (name) => `region-of-${name}`)
   const check = { rule: 'a', key: 'k', cost: 50 }
   await cluster.check(check, 1)
   const reserved = await cluster.until(cluster.node(0).checks.reserve(check))
-  const settled = cluster.node(1).checks.settle('id' in reserved ? `${reserved.id}` : '', 0)
+  const settled = cluster.node(1).checks.settle('id' in reserved ? `${reserved.id}` : '', 20)
   expect(await cluster.until(settled)).toMatchObject({ answer: { limit: 100, remaining: 50 } })
+  await vi.advanceTimersByTimeAsync(10)
+  expect(await cluster.check({ ...check, cost: 0 })).toMatchObject({ limit: 100, remaining: 80 })
 })

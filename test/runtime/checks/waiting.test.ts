@@ -197,6 +197,120 @@ describe.each([
     for (const { retryAfterMs } of answers) expect(retryAfterMs).toBeLessThanOrEqual(4_000)
   })
 
+  test.each([{ block: '10m' }, { drain_on_deny: true }])(
+    'are not thrown out by one check too many, with %j',
+    async (more) => {
+      const { cluster, a, job, starts } = await start(count, rule('a', ['1/2s', '5000/d'], more))
+      await cluster.until(
+        Promise.all([...'wxyz'].map((name) => job(name, { ...a, maxWaitMs: 5_000 }))),
+      )
+      expect(starts()).toEqual(['w 0', 'x 2', 'y 4'])
+    },
+  )
+
+  test('do not block under a rule that they could have waited for', async () => {
+    const { cluster, a, b, job } = await start(
+      count,
+      rule('a', ['1/2s'], { block: '10m' }),
+      rule('b', ['1/d']),
+    )
+    await cluster.check({ all: [a, b] })
+    expect(await cluster.until(job('x', { all: [a, b] }))).toMatchObject({
+      allowed: false,
+      rule: 'b',
+    })
+    expect(await cluster.check({ ...a, cost: 0 })).toMatchObject({ allowed: true })
+  })
+
+  test('of two rules do not starve between later checks of one rule', async () => {
+    const { cluster, a, b, job, ends } = await start(
+      count,
+      rule('a', ['1/4s']),
+      rule('b', ['1/4s']),
+    )
+    await cluster.check(a)
+    await pass(2_000)
+    await cluster.check(b)
+    const both = job('both', { all: [a, b], maxWaitMs: 30_000 })
+    const loop = async (step: RuleCheck) => {
+      while (!ends.some(({ name }) => name === 'both'))
+        await job(step.rule, { ...step, maxWaitMs: 30_000 })
+    }
+    await cluster.until(Promise.all([loop(a), loop(b)]))
+    expect(await both).toMatchObject({ allowed: true })
+  })
+
+  test('that arrive together keep their order', async () => {
+    const { cluster, a, job, starts } = await start(count, rule('a', ['100/10s', '5000/d']))
+    await cluster.check({ ...a, cost: 50 })
+    const jobs = [job('large', { ...a, cost: 60 }), job('small', { ...a, cost: 20 })]
+    await cluster.until(Promise.all(jobs))
+    expect(starts()).toEqual(['large 1', 'small 3'])
+  })
+
+  test("do not keep a team waiting behind one user's queue", async () => {
+    const { cluster, a, b, job, ends } = await start(
+      count,
+      rule('a', ['1/20s']),
+      rule('b', ['10/s', '9999/d']),
+    )
+    const as = (key: string, cost = 1) => ({
+      all: [
+        { ...a, key },
+        { ...b, cost },
+      ],
+      maxWaitMs: 60_000,
+    })
+    await cluster.check(as('ann', 10))
+    void job('ann', as('ann'))
+    void job('carl', as('carl', 5))
+    await pass(50)
+    void job('ann', as('ann'))
+    await pass(2_000)
+    await cluster.until(job('bob', as('bob')))
+    expect(ends.map(({ name }) => name)).toEqual(['carl', 'bob'])
+    cluster.node().checks.endWaiting()
+  })
+
+  test('are refused behind others if another of their rules can never have room in time', async () => {
+    const { cluster, a, b, job, ends } = await start(count, rule('a', ['1/5s']), rule('b', ['1/d']))
+    await cluster.check({ all: [a, b] })
+    await cluster.until(Promise.all([job('x', a), job('hopeless', { all: [a, b] })]))
+    expect(ends[0]).toEqual({ name: 'hopeless', allowed: false, atMs: expect.closeTo(50, -2) })
+  })
+
+  test('wait in order for the end of a block, and not beyond the end of their node', async () => {
+    const { cluster, a, job, ends } = await start(count, rule('a', ['2/s'], { block: '3s' }))
+    await cluster.check({ ...a, cost: 2 })
+    await cluster.check(a)
+    const jobs = Promise.all([...'wxyz'].map((name) => job(name, a)))
+    await pass(3_200)
+    cluster.node().checks.endWaiting()
+    await cluster.until(jobs)
+    expect(ends.map(({ name, allowed }) => `${name} ${allowed}`)).toEqual([
+      'w true',
+      'x true',
+      'y false',
+      'z false',
+    ])
+  })
+
+  test('take no permit for a caller that gives up while they are decided', async () => {
+    const permits = { algorithm: 'concurrency', count: 1, expires: '1m' }
+    const { cluster, a } = await start(count, rule('a', [permits]))
+    for (const afterMs of count === 1 ? [] : [1, 2, 3]) {
+      const leaving = new AbortController()
+      const held = { ...a, wait: true, maxWaitMs: 5_000, signal: leaving.signal }
+      const reserving = cluster.node().checks.reserve(held)
+      await pass(afterMs)
+      leaving.abort()
+      expect(await cluster.until(reserving)).toMatchObject({ answer: { allowed: false } })
+    }
+    const held = { ...a, wait: true, maxWaitMs: 5_000, signal: AbortSignal.abort() }
+    expect(await cluster.check(held)).toMatchObject({ allowed: false })
+    expect(await cluster.check(a)).toMatchObject({ allowed: true })
+  })
+
   test('are rejected at once if they are invalid', async () => {
     const { cluster, a } = await start(count, rule('a', ['1/s']))
     const held = { ...a, wait: true, maxWaitMs: 1_000 }

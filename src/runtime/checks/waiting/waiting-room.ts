@@ -28,7 +28,11 @@ const SLOT_AHEAD_MS = 100
 const QUICK_POLL_MS = 25
 /** How often it asks otherwise: a settlement, a reset or a new limit may end its wait early. */
 const SLOW_POLL_MS = 250
-/** While a check has to wait longer for one key, it does not keep others from using its other keys. */
+/**
+ * A check that waits for one key also keeps its place at others that have refused it, so that it does not
+ * wait for them in turns. But if it has to wait longer than this, it lets other checks use those keys. If one
+ * of them then becomes its longest wait, it keeps that place to the end.
+ */
 const PLACE_KEPT_MS_MAX = 1_000
 
 /** A check that can be decided again and again. */
@@ -54,7 +58,21 @@ interface Waiter {
   readonly endMs: number
   /** Its places by the id of their key. A place that was released is no longer in its queue. */
   readonly places: Map<string, { readonly key: WaitKey; readonly place: Place }>
+  /** The keys that have refused it, by id, and what has become of its place; see `PLACE_KEPT_MS_MAX`. */
+  readonly refusedBy: Map<string, 'kept' | 'given-up' | 'kept-to-the-end'>
   readonly alarm: Alarm
+}
+
+/** What a refusal means for a check that can wait. */
+interface Obstacles {
+  /** How long it has to wait at least. Infinite if waiting does not help. */
+  readonly waitMs: number
+  /** `limit`: the one that refuses. Undefined for a block. */
+  readonly refusals: readonly {
+    readonly id: string
+    readonly answer: Answer
+    readonly limit: LimitPolicy | undefined
+  }[]
 }
 
 /**
@@ -87,9 +105,17 @@ export class WaitingRoom {
     const sinceMs = this.#driver.timeMs()
     const endMs = sinceMs + check.maxWaitMs
     const alarm = new Alarm()
-    const waiter: Waiter = { order: ++this.#lastOrder, sinceMs, endMs, places: new Map(), alarm }
-    this.#waiters.add(waiter)
     check.signal?.addEventListener('abort', alarm.ring)
+    const order = ++this.#lastOrder
+    const waiter: Waiter = {
+      order,
+      sinceMs,
+      endMs,
+      places: new Map(),
+      refusedBy: new Map(),
+      alarm,
+    }
+    this.#waiters.add(waiter)
     try {
       return await this.#wait(check, waiter)
     } finally {
@@ -106,51 +132,77 @@ export class WaitingRoom {
   }
 
   async #wait(check: HeldCheck, waiter: Waiter): Promise<Verdict | Rejection> {
-    for (;;) {
+    for (let round = 0; !check.signal?.aborted && (round === 0 || !this.#isClosed); round++) {
       const group = check.prepare(Math.min(this.#leftMs(waiter), SLOT_AHEAD_MS))
       if ('code' in group) return group
       const keys = this.#keysOf(group)
+      // Later checks must not pass while a new one waits for the answer of another node.
+      const awaited = <Value>(value: Promise<Value>) => {
+        if (round === 0) this.#keepPlaces(waiter, keys)
+        return value
+      }
 
       // 1. Is an earlier check waiting for one of its keys?
-      const asking = keys.map((key) => this.#askOtherNodes(key, waiter))
-      const othersSinceMs = asking.some((one) => one instanceof Promise)
-        ? await this.#untilEnd(Promise.all(asking), waiter, check)
-        : (asking as (number | undefined)[])
-      if (check.signal?.aborted) return this.#refuse(check, waiter, false)
-      const taken = keys.filter((key, at) => {
+      const asking = this.#askOtherNodes(keys, waiter)
+      const othersSinceMs =
+        asking instanceof Promise ? await this.#untilEnd(awaited(asking), waiter, check) : asking
+      if (check.signal?.aborted) break
+      const behind = keys.filter((key, at) => {
         const isOlderElsewhere =
           (othersSinceMs?.[at] ?? Infinity) < waiter.sinceMs - ORDER_TOLERANCE_MS
         return isOlderElsewhere || this.#isBehind(key, waiter)
       })
-      if (taken.length > 0) {
-        const kept = keys.filter((key) => taken.includes(key) || waiter.places.has(key.id))
-        const hasPlaces = this.#keepPlaces(waiter, kept)
-        const isLate = this.#leftMs(waiter) === 0 || this.#turnMs(waiter) > waiter.endMs
-        if (!hasPlaces || isLate) return this.#refuse(check, waiter, hasPlaces)
-        await waiter.alarm.sleep(this.#turnPollMs(waiter, taken))
+      if (behind.length > 0) {
+        // Its queues know nothing about its other steps. So it asks them once, after a first short sleep.
+        const hasOtherSteps = group.checks.length > 1 || keys.length > 1
+        if (hasOtherSteps && round === 1) {
+          const probed = await check.decide(group, { isProbe: true, isProvisional: true })
+          if (this.#obstaclesOf(probed).waitMs > this.#leftMs(waiter)) break
+          continue
+        }
+        if (!this.#queueBehind(waiter, keys, behind)) break
+        const pollMs = this.#turnPollMs(waiter, behind)
+        await waiter.alarm.sleep(
+          hasOtherSteps && round === 0 ? Math.min(QUICK_POLL_MS, pollMs) : pollMs,
+        )
         continue
       }
 
       // 2. It is its turn. Do its limits have room?
-      const isLikelyRefused = (step: CheckRequest) => waiter.places.has(this.#keyOf(step)?.id ?? '')
+      const isLikelyRefused = (step: CheckRequest) =>
+        waiter.refusedBy.has(this.#keyOf(step)?.id ?? '')
       const deciding = check.decide(group, { isProvisional: true, isLikelyRefused })
-      const verdict = deciding instanceof Promise ? await deciding : deciding
+      const verdict = deciding instanceof Promise ? await awaited(deciding) : deciding
+      if (check.signal?.aborted) {
+        verdict.undo()
+        break
+      }
       const [result] = verdict.results
-      if (result?.type !== 'answer' || result.allowed) {
+      if (result?.type !== 'answer' || result.allowed || keys.length === 0) {
         this.#pass(waiter, verdict)
         return verdict
       }
 
       // 3. It waits for the keys that have refused it, if they can have room in time.
-      const waitMs = this.#queueRefused(waiter, keys, verdict)
-      if (waitMs === undefined) return this.#refuse(check, waiter, false)
-      if (waitMs > this.#leftMs(waiter)) return this.#refuse(check, waiter, true)
-      if (!check.signal?.aborted) await waiter.alarm.sleep(pollMs(waitMs))
+      const obstacles = this.#obstaclesOf(verdict)
+      if (obstacles.waitMs > check.maxWaitMs) return this.#refuse(check, waiter, true)
+      if (obstacles.waitMs > this.#leftMs(waiter) || !this.#queueRefused(waiter, keys, obstacles))
+        break
+      await waiter.alarm.sleep(roomPollMs(obstacles.waitMs))
     }
+    return this.#refuse(check, waiter, false)
   }
 
-  /** The last verdict, which takes nothing. `isFinal`: whether a refusal may block or drain the key. */
-  async #refuse(check: HeldCheck, waiter: Waiter, isFinal: boolean): Promise<Verdict | Rejection> {
+  /**
+   * The last verdict, which takes nothing. It blocks or drains a key only if the check `isHopeless`: its
+   * limits would have refused it without any queue. Otherwise one check too many would end the wait of all
+   * before it.
+   */
+  async #refuse(
+    check: HeldCheck,
+    waiter: Waiter,
+    isHopeless: boolean,
+  ): Promise<Verdict | Rejection> {
     const turnInMs = Math.max(
       QUICK_POLL_MS,
       Math.ceil(this.#turnMs(waiter) - this.#driver.timeMs()),
@@ -158,49 +210,75 @@ export class WaitingRoom {
     this.#keepPlaces(waiter, [])
     const group = check.prepare(0)
     if ('code' in group) return group
-    const isProvisional = !isFinal || check.signal?.aborted === true || this.#isClosed
-    const verdict = await check.decide(group, { isProbe: true, isProvisional })
+    const { maxWaitMs } = check
+    const verdict = await check.decide(group, {
+      isProbe: true,
+      isProvisional: !isHopeless,
+      maxWaitMs,
+    })
     const results = verdict.results.map((result) => {
       return result.type === 'answer' ? notInTurn(result, turnInMs) : result
     })
     return { ...verdict, results }
   }
 
-  /**
-   * Gives the check a place at each key that has refused it. Returns how long it has to wait at least, or
-   * undefined if it gets no place.
-   */
-  #queueRefused(waiter: Waiter, keys: readonly WaitKey[], verdict: Verdict): number | undefined {
-    const refusals = verdict.rules.flatMap(({ isEnforced, steps }) => {
-      return steps.flatMap(({ request, result, isRefused }) => {
-        const key = isEnforced && isRefused ? this.#keyOf(request) : undefined
-        if (key === undefined || result?.type !== 'answer') return []
-        return { key, answer: result, limit: this.#limitOf(request, result) }
+  #obstaclesOf({ results: [result], rules }: Verdict): Obstacles {
+    const refusals = rules.flatMap(({ isEnforced, steps, block, check }) => {
+      if (!isEnforced) return []
+      const idOf = (request: CheckRequest) => this.#keyOf(request)?.id ?? ''
+      const ofLimits = steps.flatMap(({ request, result: answer, isRefused }) => {
+        if (!isRefused || answer?.type !== 'answer') return []
+        return { id: idOf(request), answer, limit: this.#limitOf(request, answer) }
       })
+      if (block === undefined) return ofLimits
+      const answer = { ...block, retryAfterMs: block.resetMs }
+      return [...ofLimits, { id: idOf(check.request), answer, limit: undefined }]
     })
-    const [result] = verdict.results
-    const blocks = verdict.rules.flatMap(
-      ({ isEnforced, block }) => (isEnforced && block?.resetMs) || [],
-    )
-    // A missing key or a limit of 0 is no matter of time.
-    const isHopeless =
-      result?.type === 'answer' && ['key_missing', 'blocked'].includes(result.reason)
     // A permit can return at any time, long before it expires.
     const waits = refusals.map(({ answer, limit }) => {
       return limit?.algorithm?.type === 'concurrency' ? QUICK_POLL_MS : answer.retryAfterMs
     })
-    const waitMs = Math.max(1, ...waits, ...blocks)
-    const kept = keys.filter(({ id }) => {
-      const isRefused = refusals.some(({ key }) => key.id === id)
-      return isRefused || (waiter.places.has(id) && waitMs <= PLACE_KEPT_MS_MAX)
-    })
-    if (isHopeless || !this.#keepPlaces(waiter, kept)) return undefined
-    for (const { key, answer, limit } of refusals) {
-      const place = waiter.places.get(key.id)?.place
-      if (place && limit)
-        this.#queues.get(key.id)?.onRefused(place, answer, limit, this.#driver.timeMs())
+    for (const { allowed, reason, retryAfterMs } of result?.type === 'answer'
+      ? (result.each ?? [result])
+      : []) {
+      if (!allowed && reason === 'key_missing') waits.push(Infinity)
+      // A limit of 0 may expire.
+      if (!allowed && reason === 'blocked') waits.push(retryAfterMs)
     }
-    return waitMs
+    return { waitMs: Math.max(1, ...waits), refusals }
+  }
+
+  /** Gives the check a place behind earlier ones. False if it gets none, or its turn comes too late. */
+  #queueBehind(waiter: Waiter, keys: readonly WaitKey[], behind: readonly WaitKey[]): boolean {
+    const ids = behind.map(({ id }) => id)
+    const turnMs = this.#turnMs(waiter)
+    const waitMs = turnMs === 0 ? Infinity : turnMs - this.#driver.timeMs()
+    if (!this.#keepPlaces(waiter, placesToKeep(waiter, keys, ids, waitMs))) return false
+    return this.#leftMs(waiter) > 0 && this.#turnMs(waiter) <= waiter.endMs
+  }
+
+  /** Gives the check a place at each key that has refused it. False if it gets none. */
+  #queueRefused(
+    waiter: Waiter,
+    keys: readonly WaitKey[],
+    { waitMs, refusals }: Obstacles,
+  ): boolean {
+    const { refusedBy } = waiter
+    const longest = refusals
+      .filter(({ answer }) => answer.retryAfterMs >= waitMs)
+      .map(({ id }) => id)
+    for (const { id } of refusals) {
+      const isAgain = refusedBy.get(id) === 'given-up' && longest.includes(id)
+      if (isAgain || !refusedBy.has(id)) refusedBy.set(id, isAgain ? 'kept-to-the-end' : 'kept')
+    }
+    const needed = waitMs <= PLACE_KEPT_MS_MAX ? refusals.map(({ id }) => id) : longest
+    if (!this.#keepPlaces(waiter, placesToKeep(waiter, keys, needed, waitMs))) return false
+    for (const { id, answer, limit } of refusals) {
+      const place = waiter.places.get(id)?.place
+      if (place && limit)
+        this.#queues.get(id)?.onRefused(place, answer, limit, this.#driver.timeMs())
+    }
+    return true
   }
 
   /** The check is decided. Those behind it follow together if the tokens that are left are enough. */
@@ -226,7 +304,7 @@ export class WaitingRoom {
       if (!isBehind) void this.#otherNodes.exchange(id, key.owner)
     }
     const isNew = places.size === 0 && keys.length > 0
-    if (keys.length > 0 && this.#isClosed) return false
+    if (this.#isClosed) return false
     if (isNew && this.#waiters.size > WAITERS_MAX) return false
     for (const key of keys) {
       const queue = this.#queues.get(key.id) ?? new KeyQueue()
@@ -257,16 +335,20 @@ export class WaitingRoom {
    * A check of this node wakes the next one, but one of another node cannot. The first check of a queue
    * also has to repeat to the owner that it still waits.
    */
-  #turnPollMs(waiter: Waiter, taken: readonly WaitKey[]): number {
+  #turnPollMs(waiter: Waiter, behind: readonly WaitKey[]): number {
     const leftMs = this.#leftMs(waiter)
-    if (!taken.some((key) => this.#isBehind(key, waiter))) return Math.min(QUICK_POLL_MS, leftMs)
+    if (!behind.some((key) => this.#isBehind(key, waiter))) return Math.min(QUICK_POLL_MS, leftMs)
     const isFirst = [...waiter.places.values()].some(({ key }) => !this.#isBehind(key, waiter))
     return isFirst ? Math.min(SLOW_POLL_MS, leftMs) : leftMs
   }
 
-  #askOtherNodes(key: WaitKey, waiter: Waiter): ReturnType<OldestWaiters['exchange']> {
-    const isNeeded = !this.#isBehind(key, waiter)
-    return isNeeded ? this.#otherNodes.exchange(key.id, key.owner) : undefined
+  /** For each key, since when the oldest check of another node waits. */
+  #askOtherNodes(keys: readonly WaitKey[], waiter: Waiter) {
+    const asking = keys.map((key) => {
+      return this.#isBehind(key, waiter) ? undefined : this.#otherNodes.exchange(key.id, key.owner)
+    })
+    const isWaiting = asking.some((one) => one instanceof Promise)
+    return isWaiting ? Promise.all(asking) : (asking as (number | undefined)[])
   }
 
   /** Does not wait for an owner after the end of the check's time. */
@@ -315,6 +397,24 @@ export class WaitingRoom {
   }
 }
 
+/** The keys at which a check keeps a place while it waits for those with these ids; see `PLACE_KEPT_MS_MAX`. */
+function placesToKeep(
+  { places, refusedBy }: Waiter,
+  keys: readonly WaitKey[],
+  ids: readonly string[],
+  waitMs: number,
+): WaitKey[] {
+  return keys.filter(({ id }) => {
+    if (ids.includes(id)) return true
+    const state = refusedBy.get(id)
+    if (state === undefined) return false
+    if (state === 'kept-to-the-end') return true
+    if (waitMs <= PLACE_KEPT_MS_MAX) return places.has(id)
+    refusedBy.set(id, 'given-up')
+    return false
+  })
+}
+
 /** The refusal of a check whose turn comes in `turnInMs`, even if its limits have room before. */
 function notInTurn(answer: RuleAnswer, turnInMs: number): RuleAnswer {
   const { allowed, reason, retryAfterMs, each } = answer
@@ -336,7 +436,7 @@ function notInTurn(answer: RuleAnswer, turnInMs: number): RuleAnswer {
 }
 
 /** When to ask again if the limits have room in `waitMs`: early enough for a slot, if they give one. */
-function pollMs(waitMs: number): number {
+function roomPollMs(waitMs: number): number {
   return Math.min(SLOW_POLL_MS, waitMs > SLOT_AHEAD_MS ? waitMs - SLOT_AHEAD_MS / 2 : waitMs)
 }
 
