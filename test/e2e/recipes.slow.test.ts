@@ -1,68 +1,58 @@
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, symlinkSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { pathToFileURL } from 'node:url'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { parse } from 'yaml'
 import { freePort, isListening } from '../../bench/harness/program.ts'
 import { createNode, type WeirNode } from '../../src/index.ts'
 import { sendJson } from '../support/json-requests.ts'
 import { SMALL_TABLES } from '../support/nodes.ts'
+import { nodesToClose } from '../support/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { PatientClock } from '../support/patient-clock.ts'
 import { Program } from '../support/proxy-program.ts'
 import { reachedMembers } from '../support/real-cluster.ts'
 import { within } from '../support/real-node.ts'
-import { repository } from '../support/repository-copy.ts'
+import { blocks, compileRecipes, RECIPES } from '../support/recipes.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { ToyProvider } from '../support/toy-provider.ts'
 
 // Runs the code of docs/recipes.md on two servers, each with its sidecar. Requests alternate between
 // them, so each limit must be one for both.
 
-const page = readFileSync(join(repository, 'docs/recipes.md'), 'utf8')
-const [express = '', fastify = ''] = page.split('## The same with Fastify')
 const { folder: project, write } = temporaryFolder()
-
-function blocks(text: string, language: string): string {
-  const found = [...text.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, 'gms'))]
-  return found.map(([, code]) => code).join('\n')
-}
 
 /** Instead of `weir/client`: asks the sidecar of its server, and waits for it on a busy machine. */
 const CLIENT = `
 import { createClient as create } from 'weir/client'
 
 export function createClient(options) {
-  return create({ ...options, url: process.argv[3], deadlineMs: ${PATIENCE_MS} })
+  return create({ ...options, url: process.env.WEIR_URLS ?? process.argv[3], deadlineMs: ${PATIENCE_MS} })
 }`
 
 /** Starts the job of the recipes. */
 const SUMMARY = `app.get('/summary', async (request, response) => {
-  response.send(await summarise(apiKey(request), 'a long text'))
+  response.send(await summarise(apiKey(request), request.get('x-text') ?? 'a long text'))
 })
 `
 
+/** Lets a test be the language model: a prompt that is a URL is answered after a call to it. */
+const MODEL = `const answer = async (prompt) => {
+  const isFailed = prompt.startsWith('http:') && !(await fetch(prompt, { method: 'POST' })).ok
+  if (isFailed) throw new Error('The model has failed.')
+  return answerAtOnce(prompt)
+}
+const answerAtOnce = `
+
 beforeAll(() => {
-  mkdirSync(join(project, 'node_modules/@types'), { recursive: true })
-  symlinkSync(repository, join(project, 'node_modules/weir'), 'dir')
-  for (const name of ['express', 'fastify', '@types/node', '@types/express']) {
-    symlinkSync(join(repository, 'node_modules', name), join(project, 'node_modules', name), 'dir')
-  }
-  write('package.json', '{ "type": "module" }')
+  compileRecipes(project, ['Express', 'Fastify', 'Provider'])
   write('client.js', CLIENT)
-  write('Express.ts', blocks(express, 'ts'))
-  write('Fastify.ts', blocks(fastify, 'ts'))
-  const tsc = join(repository, 'node_modules/typescript/bin/tsc')
-  const flags = ['--strict', '--module', 'nodenext', '--target', 'es2022', '--types', 'node']
-  const files = ['Express.ts', 'Fastify.ts']
-  execFileSync(process.execPath, [tsc, ...flags, '--skipLibCheck', ...files], {
-    cwd: project,
-    encoding: 'utf8',
-  })
-  for (const name of ['Express.js', 'Fastify.js']) {
+  for (const name of ['Express.js', 'Fastify.js', 'Provider.js']) {
     const code = readFileSync(join(project, name), 'utf8')
       .replace("'weir/client'", "'./client.js'")
       .replace('3000', 'Number(process.argv[2])')
+      .replace('const answer = ', MODEL)
       .replace('app.listen(', `${name === 'Express.js' ? SUMMARY : ''}$&`)
     write(name, code)
   }
@@ -70,25 +60,27 @@ beforeAll(() => {
 
 type Headers = Record<string, string>
 
-/** Two servers, each with the application of the recipes and a sidecar. */
+/** Servers, each with the application of the recipes and a sidecar. */
 class Servers {
+  readonly clock = new PatientClock()
   readonly #sidecars: WeirNode[] = []
   readonly #applications: Program[] = []
   readonly #urls: string[] = []
   #turn = 0
 
-  async start(framework: string): Promise<void> {
+  async start(framework: string, count: 1 | 2 = 2): Promise<void> {
     // In this process, because an owner that is late would change what the tests count.
     const options = {
       ...SMALL_TABLES,
-      rules: parse(blocks(express, 'yaml')),
-      clock: new PatientClock(),
+      rules: parse(blocks(RECIPES.Express, 'yaml')),
+      clock: this.clock,
     }
     const first = await createNode({ ...options, name: 'n1', cluster: {} })
     const cluster = { seeds: first.peerAddresses }
-    this.#sidecars.push(first, await createNode({ ...options, name: 'n2', cluster }))
+    this.#sidecars.push(first)
+    if (count === 2) this.#sidecars.push(await createNode({ ...options, name: 'n2', cluster }))
     for (const sidecar of this.#sidecars) {
-      await within(PATIENCE_MS, async () => reachedMembers(sidecar.cluster()) === 2)
+      await within(PATIENCE_MS, async () => reachedMembers(sidecar.cluster()) === count)
       const port = await freePort()
       const words = [`${framework}.js`, `${port}`, await sidecar.listen('127.0.0.1:0')]
       const application = new Program(process.execPath, words, project)
@@ -114,6 +106,12 @@ class Servers {
   #nextUrl(): string {
     return this.#urls[this.#turn++ % this.#urls.length] as string
   }
+}
+
+async function providerOfTest(respond: ToyProvider['respond']): Promise<ToyProvider> {
+  const provider = await ToyProvider.start(respond)
+  onTestFinished(() => provider.close())
+  return provider
 }
 
 /** The number of requests that pass before the first is denied. */
@@ -192,10 +190,139 @@ describe.each(['Express', 'Fastify'])('the recipes with %s on two servers', (fra
     expect(await passed(chat)).toBe(61)
   })
 
+  test('errors of the language model take no tokens', async () => {
+    const model = await providerOfTest(() => ({ status: 500 }))
+    const chat = (prompt: string) => post('/chat', { prompt }, { 'x-api-key': 'key-3' })
+    // The other server may not have returned the tokens of the last request yet.
+    for (let sent = 0; sent < 4; sent++) await expect.poll(() => chat(model.url)).toBe(500)
+    await expect.poll(() => chat('hello')).toBe(200)
+  })
+
   test('a job reserves and settles tokens', async ({ skip }) => {
     skip(framework !== 'Express', 'only the first recipes show it')
     for (let sent = 0; sent < 5; sent++) {
       expect(await get('/summary', { 'x-api-key': 'job' })).toBe(200)
     }
+  })
+})
+
+describe('the job that summarises', () => {
+  const servers = new Servers()
+  const summarise = (customer: string, text: string) =>
+    servers.get('/summary', { 'x-api-key': customer, 'x-text': text })
+  // One node, because its peers would miss it when the clock is put forward.
+  beforeAll(() => servers.start('Express', 1))
+  afterAll(() => servers.stop())
+
+  test('takes no tokens for errors of the language model', async () => {
+    const model = await providerOfTest(() => ({ status: 500 }))
+    for (let sent = 0; sent < 4; sent++) expect(await summarise('ann', model.url)).toBe(500)
+    expect(model.callCount).toBe(4)
+    expect(await summarise('ann', 'a text')).toBe(200)
+  })
+
+  test.each([
+    ['returns the unused tokens after 62 s', 62_000, 4],
+    ['keeps its result if the reservation has expired', 3_601_000, 1],
+  ])('%s', async (customer, durationMs, jobs) => {
+    const model = await providerOfTest(() => {
+      servers.clock.skip(durationMs)
+      return { status: 200 }
+    })
+    for (let sent = 0; sent < jobs; sent++) expect(await summarise(customer, model.url)).toBe(200)
+  })
+})
+
+describe('workers that share the limits of a provider', () => {
+  const used = (tokens: number) => ({ status: 200, tokens })
+  const nodes = nodesToClose()
+  let imports = 0
+
+  /** A node, and a new instance of the recipe that asks it. */
+  async function start(respond: ToyProvider['respond']) {
+    let nowMs = Date.now()
+    const skip = (ms: number) => {
+      nowMs += ms
+    }
+    const clock = { nowMs: () => nowMs, skip }
+    const rules = parse(blocks(RECIPES.Provider, 'yaml'))
+    const node = await nodes.create({ ...SMALL_TABLES, rules, clock })
+    vi.stubEnv('WEIR_URLS', await node.listen('127.0.0.1:0'))
+    const file = `${pathToFileURL(join(project, 'Provider.js'))}?${imports++}`
+    const { callProvider } = await import(file).finally(() => vi.unstubAllEnvs())
+    const provider = await providerOfTest(respond)
+    const call = (estimate: number): Promise<unknown> =>
+      callProvider(estimate, () => fetch(provider.url, { method: 'POST' }))
+    const stateOf = (name: string) =>
+      node.check({ rule: `provider-${name}`, key: 'our-account', cost: 0 })
+    return { clock, provider, call, stateOf }
+  }
+
+  test('keep one request and the tokens that were used', async () => {
+    const { call, stateOf } = await start(() => used(1_200))
+    expect(await call(20_000)).toEqual({ usage: { total_tokens: 1_200 } })
+    expect(await stateOf('tokens')).toMatchObject({ remaining: 28_800 })
+    expect(await stateOf('requests')).toMatchObject({ remaining: 49 })
+  })
+
+  test('wait until the tokens are back', async () => {
+    const arrivals: number[] = []
+    const { clock, call } = await start(() => {
+      arrivals.push(clock.nowMs())
+      return used(30_000)
+    })
+    await call(30_000)
+    const waiting = call(10_000)
+    const startMs = clock.nowMs()
+    await within(PATIENCE_MS, async () => {
+      clock.skip(100)
+      return arrivals.length === 2
+    })
+    await waiting
+    expect((arrivals[1] as number) - startMs).toBeGreaterThanOrEqual(3_000)
+  })
+
+  test('get the result of a job of 62 s, and settle it', async () => {
+    const { clock, call } = await start(() => {
+      clock.skip(62_000)
+      return used(100)
+    })
+    const warn = vi.spyOn(console, 'warn')
+    onTestFinished(() => warn.mockRestore())
+    expect(await call(20_000)).toEqual({ usage: { total_tokens: 100 } })
+    expect(warn).not.toHaveBeenCalled()
+  })
+
+  test('lose no tokens by errors of the provider', async () => {
+    const { call, stateOf } = await start(() => ({ status: 500 }))
+    for (let sent = 0; sent < 3; sent++) await expect(call(30_000)).rejects.toThrow('500')
+    expect(await stateOf('tokens')).toMatchObject({ remaining: 30_000 })
+    expect(await stateOf('requests')).toMatchObject({ remaining: 47 })
+  })
+
+  test.each([
+    ['20', 21_000],
+    ['0.5', 2_000],
+    ['3600', 60_000],
+    ['Wed, 21 Oct 2026 07:28:00 GMT', 2_000],
+  ])('pause once if ten get Retry-After: %s', async (retryAfter, pauseMs) => {
+    const { clock, provider, call, stateOf } = await start(async () => {
+      if (provider.callCount > 10) return used(100)
+      await within(PATIENCE_MS, async () => provider.callCount >= 10)
+      return { status: 429, retryAfter }
+    })
+    const calls = Array.from({ length: 10 }, () => call(1_000))
+    await expect.poll(() => provider.callCount).toBe(10)
+    // Each worker settles after it has asked for the pause.
+    await expect.poll(() => stateOf('tokens')).toMatchObject({ remaining: 30_000 })
+    expect(await stateOf('pause')).toMatchObject({ allowed: false, retryAfterMs: pauseMs })
+
+    // A worker that has seen no 429 pauses, too.
+    calls.push(call(1_000))
+    clock.skip(pauseMs - 1)
+    await Promise.race([...calls, delay(300)])
+    expect(provider.callCount).toBe(10)
+    clock.skip(1)
+    expect(await Promise.all(calls)).toHaveLength(11)
   })
 })
