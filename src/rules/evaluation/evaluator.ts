@@ -194,7 +194,8 @@ export class Evaluator {
         step.exceedsBurst = isTolerated && isAboveBurst(rejection, step.request)
         if (step.exceedsBurst) continue
         const rejected = toRuleAnswer(rejection, rule.check.matched) as Rejection
-        return { group, rules: [], rejection: rejected }
+        const place = group.listsRules ? `all[${checks.indexOf(rule.check)}]: ` : ''
+        return { group, rules: [], rejection: { ...rejected, detail: place + rejected.detail } }
       }
     }
     return { group, rules, rejection: undefined }

@@ -485,8 +485,9 @@ export class Checks {
   #record(input: CheckInput, result: RuleCheckResult): Strategy {
     const subject = subjectOf(input)
     if (result.type === 'answer') {
-      // A caller that has given up gets no refusal.
-      if (!result.allowed && subject.signal?.aborted) return 'none'
+      // Its limits have not refused a check whose caller has given up, or whose node closes.
+      const hasLeft = subject.signal?.aborted || (this.#waitingRoom.isClosed && isHeld(input))
+      if (!result.allowed && hasLeft) return 'none'
       this.#observer?.observe(result, subject, this.#costsOf(input, result))
       return this.#counters.countAnswer(result)
     }
@@ -516,7 +517,11 @@ export class Checks {
   }
 
   #countAdjustments(label: AdjustmentLabel, answer: RuleAnswer): void {
-    for (const { rule } of answer.each ?? [answer]) this.#counters.countAdjustment(label, rule)
+    for (const { rule, matched, reason } of answer.each ?? [answer]) {
+      const isUncounted =
+        label === 'reserve' && (matched?.counter === undefined || reason === 'shadow')
+      if (!isUncounted) this.#counters.countAdjustment(label, rule)
+    }
   }
 }
 

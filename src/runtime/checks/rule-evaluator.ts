@@ -160,12 +160,10 @@ export class RuleEvaluator {
     return { checks: this.#withValidShadows(checks) }
   }
 
-  #prepareJoint({ all }: JointCheck, options: CheckOptions): CheckGroup | Rejection {
-    // A program without types can pass any value.
-    const isList = Array.isArray(all) && all.every((step) => step instanceof Object)
-    if (!isList || all.length === 0 || all.length > STEPS_MAX) {
-      return invalidSteps(`all must be a list of 1 to ${STEPS_MAX} steps, each with rule and key`)
-    }
+  #prepareJoint(check: JointCheck, options: CheckOptions): CheckGroup | Rejection {
+    const { all } = check
+    const mistake = findJointMistake(check)
+    if (mistake !== undefined) return invalidSteps(mistake)
     const checks: PreparedCheck[] = []
     for (const [at, step] of all.entries()) {
       const prepared = this.#prepareNamed(step, options)
@@ -201,6 +199,10 @@ export class RuleEvaluator {
 
   #prepareNamed(check: ConfiguredCheck, options: CheckOptions): PreparedCheck | Rejection {
     const { rule, key, cost, descriptor = noDescriptor, limits: requestLimits, configured } = check
+    // Overrides are found by the text of the key.
+    const wrongKey =
+      typeof key === 'string' ? undefined : validateAdjustment({ rule, key, cost: 0 })
+    if (wrongKey !== undefined) return wrongKey
     const limits = this.book.readLimits(rule, requestLimits)
     if (isRejection(limits)) return limits
     const known = configured === undefined ? undefined : { configured }
@@ -308,6 +310,34 @@ function matchedOf(check: PreparedCheck): Matched | undefined {
 
 function isSameKey(a: Matched | undefined, b: Matched | undefined): boolean {
   return a?.rule.name === b?.rule.name && a?.key === b?.key
+}
+
+const STEP_FIELDS = ['rule', 'key', 'cost', 'descriptor', 'limits']
+const CHECK_FIELDS = ['timeoutMs', 'maxWaitMs', 'wait', 'signal', 'priority']
+
+/** A program without types can pass any value. A misplaced field would silently have no effect. */
+function findJointMistake(check: JointCheck): string | undefined {
+  const { all } = check
+  const firstOf = (fields: readonly string[], value: object) => {
+    return fields.find((field) => Reflect.get(value, field) !== undefined)
+  }
+  if (!Array.isArray(all)) return 'all must be a list of steps, each with rule and key'
+  if (all.length === 0 || all.length > STEPS_MAX) {
+    return `all has ${all.length} steps: give it 1 to ${STEPS_MAX} steps`
+  }
+  const beside = firstOf(STEP_FIELDS, check)
+  if (beside !== undefined) return `${beside} has no effect beside all: move it into the steps`
+  for (const [at, step] of all.entries()) {
+    if (typeof step !== 'object' || step === null)
+      return `all[${at}] must be an object with rule and key`
+    const inside = firstOf(CHECK_FIELDS, step)
+    if (inside !== undefined)
+      return `all[${at}].${inside} applies to the whole check: move it beside all`
+    if (step.descriptor !== undefined && typeof step.descriptor !== 'function') {
+      return `all[${at}].descriptor must be a function, such as (name) => values[name]`
+    }
+  }
+  return undefined
 }
 
 function invalidSteps(detail: string): Rejection {

@@ -368,7 +368,15 @@ describe.each([
       const cases = [
         [[], 'invalid_steps', '1 to 8 steps'],
         [Array(9).fill(a), 'invalid_steps', '1 to 8 steps'],
-        [[a, null], 'invalid_steps', 'each with rule and key'],
+        [[a, null], 'invalid_steps', 'all[1] must be an object'],
+        [
+          [a, { ...b, maxWaitMs: 5 }],
+          'invalid_steps',
+          'all[1].maxWaitMs applies to the whole check',
+        ],
+        [[a, { ...b, descriptor: {} }], 'invalid_steps', 'all[1].descriptor must be a function'],
+        [[a, { ...b, key: 5 }], 'invalid_key', 'all[1]: the key must be a string'],
+        [[a, { ...b, key: '' }], 'invalid_key', 'all[1]: the key is empty'],
         [[a, b, a], 'invalid_steps', 'all[2] has the same rule and key as all[0]'],
         [[a, { ...b, rule: 'c' }], 'unknown_rule', 'all[1]: '],
         [[a, { ...b, cost: 1_001 }], 'invalid_cost', 'rule "b"'],
@@ -380,6 +388,7 @@ describe.each([
           detail: expect.stringContaining(detail),
         })
       }
+      expect(checks.check({ all: [a], cost: 5 })).toMatchObject({ code: 'invalid_steps' })
       expect(await stateOf(a)).toMatchObject({ remaining: 5 })
     })
 

@@ -194,6 +194,7 @@ describe.each([
     const answers = await cluster.until(jobs)
     expect(ends.map(({ allowed }) => allowed)).toEqual([true, false, false])
     expect(ends.at(-1)?.atMs).toBeLessThan(200)
+    expect(cluster.node().observed).toHaveLength(1)
     for (const { retryAfterMs } of answers) expect(retryAfterMs).toBeLessThanOrEqual(4_000)
   })
 

@@ -125,6 +125,10 @@ export class WaitingRoom {
     }
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
   /** Refuses all checks that wait, and holds no more. Their callers can ask another node. */
   close(): void {
     this.#isClosed = true
