@@ -273,16 +273,16 @@ describe('the client', () => {
     expect(await leftOf(...all)).toEqual([10, 100])
   })
 
-  test.each([[{ costs: { tokens: 25 } }, [9, 75]]])(
-    'goes on to the new node to reserve, and to settle with %j',
-    async (used, left) => {
-      const client = clientOf('old', 'new')
-      const all = await steps()
-      const { reservation } = await client.reserve({ all, maxWaitMs })
-      // Settlements go to each node in turn.
-      const settle = () => client.settle({ reservation, ...used })
-      expect([await settle(), await settle()]).toMatchObject([{ again: false }, { again: true }])
-      expect(await leftOf(...all)).toEqual(left)
-    },
-  )
+  test.each([
+    [{ costs: { tokens: 25 } }, [9, 75]],
+    [{ cost: 0 }, [10, 100]],
+  ])('goes on to the new node to reserve, and to settle with %j', async (used, left) => {
+    const client = clientOf('old', 'new')
+    const all = await steps()
+    const { reservation } = await client.reserve({ all, maxWaitMs })
+    // Settlements go to each node in turn.
+    const settle = () => client.settle({ reservation, ...used })
+    expect([await settle(), await settle()]).toMatchObject([{ again: false }, { again: true }])
+    expect(await leftOf(...all)).toEqual(left)
+  })
 })

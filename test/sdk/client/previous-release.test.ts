@@ -50,3 +50,14 @@ test('a reservation that waits is repeated without maxWaitMs until it is allowed
   expect(await openClient(old.url).reserve(waiting)).toMatchObject({ reason: 'under_limit' })
   expect(old.asked).toEqual([waiting, CHECK, CHECK])
 })
+
+test('a reservation that one node cannot read is settled at the next one', async () => {
+  const old = await startScripted(() => ({ status: 400, body: { code: 'invalid_reservation' } }))
+  const { url } = await startServers()
+  const { reservation } = await openClient(url).reserve({ all })
+  const client = openClient([old.url, url])
+  expect(await client.settle({ reservation, cost: 0 })).toMatchObject({ again: false })
+  expect(old.asked).toHaveLength(1)
+  const invalid = client.settle({ reservation: 'x', cost: 0 })
+  await expect(invalid).rejects.toMatchObject({ code: 'invalid_reservation' })
+})

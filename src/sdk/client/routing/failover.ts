@@ -73,6 +73,12 @@ interface Settle<Result> {
   reject(error: unknown): void
 }
 
+/**
+ * Errors after which a node of a later release may still execute the request. Release 0.3.0 cannot read
+ * a reservation of several rules, and calls it invalid.
+ */
+const CODES_OF_OLDER_NODES: ReadonlySet<string> = new Set([NODE_TOO_OLD, 'invalid_reservation'])
+
 /** A timer can fire this much too early. */
 const TIMER_PRECISION_MS = 1
 
@@ -89,7 +95,7 @@ class Failover<Result> {
   #timer: NodeJS.Timeout | undefined
   #finalRead: NodeJS.Immediate | undefined
   #isFirstNode = true
-  /** The error of a node that does not know `newField`. */
+  /** The error of a node that may be too old for the request. */
   #tooOld: WeirRequestError | undefined
   readonly #onAbort: (() => void) | undefined
 
@@ -149,7 +155,7 @@ class Failover<Result> {
     this.#pending.delete(upstream)
     const result = outcome instanceof Error ? outcome : this.#parse(outcome, upstream)
     upstream.recordResult(result)
-    if (result instanceof WeirRequestError && result.code === NODE_TOO_OLD) {
+    if (result instanceof WeirRequestError && CODES_OF_OLDER_NODES.has(result.code)) {
       this.#tooOld = result
       if (upstream === this.#latest || this.#pending.size === 0) this.askNext()
     } else if (!(result instanceof LimiterFailure)) {
