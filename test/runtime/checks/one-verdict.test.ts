@@ -221,6 +221,15 @@ describe.each([
     expect(await stateOf(b)).toMatchObject({ remaining: 5 })
   })
 
+  test('a check whose delay is too long also waits for the other limits of its rule', async () => {
+    const { cluster, a } = await start(
+      rule('a', [{ algorithm: 'leaky-bucket', rate: '2/8s' }, '2/d']),
+    )
+    await cluster.check({ ...a, cost: 2 })
+    const { retryAfterMs } = await cluster.check({ ...a, maxWaitMs: 0 })
+    expect(retryAfterMs).toBeCloseTo(12 * HOUR_MS, -3)
+  })
+
   describe('hits that Envoy reports', () => {
     const call = (hitsAddend: number, keys: Readonly<Record<string, string>>) => {
       const entries = Object.entries(keys).map(([key, value]) => ({ key, value }))

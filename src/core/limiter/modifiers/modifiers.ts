@@ -58,7 +58,13 @@ export function decideWithModifiers(
   const store = loweredStore(full, percent, isLowPriority)
   if (maxWaitMs === undefined || cost === 0) return decide(store, key, cost, partitionLimit, nowMs)
   const turn = state.isShaping ? decide(store, key, 0, partitionLimit, nowMs) : undefined
-  if (turn?.type === 'allowed' && turn.delayMs > maxWaitMs) return tooLate(turn, maxWaitMs)
+  if (turn?.type === 'allowed' && turn.delayMs > maxWaitMs) {
+    const late = tooLate(turn, maxWaitMs)
+    if (turn.remaining >= cost) return late
+    // Another limit may need longer until it has room.
+    const refusal = decide(store, key, cost, partitionLimit, nowMs)
+    return refusal.type === 'refused' && refusal.retryAfterMs < late.retryAfterMs ? late : refusal
+  }
   const decision = decide(store, key, cost, partitionLimit, nowMs)
   if (decision.type === 'allowed' || decision.reason === 'overloaded') return decision
   const mayWait = decision.retryAfterMs <= maxWaitMs && !(isLowPriority && percent < 100)
