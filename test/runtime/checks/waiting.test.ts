@@ -89,6 +89,17 @@ describe.each([
     expect(await cluster.until(Promise.all([work(), work(), work()]))).toEqual([0, 0.5, 1])
   })
 
+  test('wait for a permit although another limit of their rule has fewer tokens', async () => {
+    const permits = { algorithm: 'concurrency', count: 3, expires: '1m' }
+    const { cluster, a, job, starts } = await start(count, rule('a', [permits, '2/s']))
+    await cluster.check({ ...a, cost: 2 })
+    const waiting = job('second', { ...a, cost: 2 })
+    await pass(2_000)
+    await cluster.until(cluster.node().checks.adjust('refund', a))
+    await cluster.until(waiting)
+    expect(starts()).toEqual(['second 2'])
+  })
+
   test('wait for all their rules, and hold no tokens meanwhile', async () => {
     const { cluster, a, b, job, starts } = await start(
       count,

@@ -395,9 +395,19 @@ export class WaitingRoom {
     return { id: `${rule} ${hi} ${lo}`, owner: isSilent ? self.id : owner, cost }
   }
 
-  /** The limit that the numbers of the answer describe. */
-  #limitOf({ rule, limits }: CheckRequest, { limitIndex }: Answer): LimitPolicy | undefined {
-    return (limits ?? this.#driver.core.limiter.rule(rule)?.rule.limits)?.[limitIndex]
+  /**
+   * The limit that keeps the check waiting. The numbers of the answer describe the one with the fewest
+   * tokens, but its waiting time may be that of a permit, which expires a little after its period.
+   */
+  #limitOf(
+    { rule, limits }: CheckRequest,
+    { limitIndex, retryAfterMs }: Answer,
+  ): LimitPolicy | undefined {
+    const all = limits ?? this.#driver.core.limiter.rule(rule)?.rule.limits ?? []
+    const permits = all.find(({ algorithm, rate }) => {
+      return algorithm?.type === 'concurrency' && retryAfterMs <= 2 * rate.periodMs
+    })
+    return permits ?? all[limitIndex]
   }
 }
 
