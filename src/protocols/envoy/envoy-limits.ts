@@ -173,8 +173,11 @@ export class EnvoyLimits implements RateLimitService {
     const error = limit && findLimitError(limit)
     if (error !== undefined) return error
     const limits = limit && { limits: limitsOf(limit) }
-    const countsExcess = descriptor.hitsAddend !== undefined && !isRefund
     const facts = { ...factsOf(domain, descriptor), ...limits }
+    // No request could ever be admitted with hits above a burst, so they report a cost.
+    const isAboveBurst = () =>
+      hits > 1 && this.#checks.validate({ facts, cost: hits })?.code === 'invalid_cost'
+    const countsExcess = !isRefund && (descriptor.hitsAddend !== undefined || isAboveBurst())
     return { ...UNMATCHED, hits, isRefund, countsExcess, facts }
   }
 
@@ -186,10 +189,7 @@ export class EnvoyLimits implements RateLimitService {
     if (facts !== undefined) {
       if (isRefund) return { refunds: this.#refundsOf(facts, hits) }
       const input = { facts: Object.assign(facts, { timeoutMs, priority }), cost: hits }
-      // No request could ever be admitted with hits above a burst, so they report a cost.
-      const isReport =
-        countsExcess || (hits > 1 && this.#checks.validate(input)?.code === 'invalid_cost')
-      return { check: input, countsExcess: isReport ? 'always' : undefined }
+      return { check: input, countsExcess: countsExcess ? 'always' : undefined }
     }
     if (check === undefined) return undefined
     if (isRefund) return { refunds: [check] }

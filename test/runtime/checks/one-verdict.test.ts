@@ -284,6 +284,20 @@ describe.each([
       expect(await stateOf(a)).toMatchObject({ allowed: false, remaining: 0 })
     })
 
+    test('leave nothing in the status if they are those of the call and above a burst', async () => {
+      const { cluster, a, b } = await start(rule('a', ['4/d']), rule('b', ['6/h']))
+      await cluster.check({ ...b, cost: 2 })
+      const descriptors = call(0, { a: a.key, b: b.key }).descriptors.map(({ entries }) => ({
+        entries,
+      }))
+      const response = cluster
+        .node()
+        .envoy.shouldRateLimit({ domain: 'shop', hitsAddend: 5, descriptors })
+      expect(await cluster.until(response)).toMatchObject({
+        statuses: [{ code: 'OVER_LIMIT', limitRemaining: 0 }],
+      })
+    })
+
     test('block no key if another descriptor refuses many calls at once', async () => {
       const { cluster, a, b, stateOf } = await start(
         rule('a', ['10/m'], { block: '1d' }),
