@@ -143,11 +143,11 @@ export class Evaluator {
     }
     // Only one rule can be the last. Checks that a second one refuses must not hold tokens of the first.
     const punishing = rules.filter(({ consequence }) => consequence !== undefined)
-    if (punishing.length > 1)
-      yield* runner.run(
-        [],
-        punishing.flatMap(({ steps }) => steps),
-      )
+    // A step that may get a slot does not need room now.
+    const early = punishing.flatMap(({ steps }) =>
+      steps.filter(({ request }) => !request.maxWaitMs),
+    )
+    if (punishing.length > 1) yield* runner.run([], early)
     for (const round of ROUNDS) {
       const { taking, probing } = planRound(round, trials, options, undoesAll())
       if (taking.length + probing.length > 0) yield* runner.run(taking, probing)

@@ -230,6 +230,16 @@ describe.each([
     expect(retryAfterMs).toBeCloseTo(12 * HOUR_MS, -3)
   })
 
+  test('a rule in shadow mode that blocks does not take the slot of another rule away', async () => {
+    const block = { block: '1m' }
+    const { cluster, a, b } = await start(
+      rule('a', ['1/2s'], block),
+      rule('b', ['5/d'], { ...block, mode: 'shadow' }),
+    )
+    await cluster.check(a)
+    expect(await cluster.check({ all: [a, b], maxWaitMs: 5_000 })).toMatchObject({ allowed: true })
+  })
+
   describe('hits that Envoy reports', () => {
     const call = (hitsAddend: number, keys: Readonly<Record<string, string>>) => {
       const entries = Object.entries(keys).map(([key, value]) => ({ key, value }))
