@@ -1,11 +1,22 @@
 import { algorithmOf, ROUNDING } from './algorithms.ts'
 import { usesFor } from './changed-limits.ts'
-import { burstOf, type Limit, rateOf } from './limit.ts'
-import { exactly, type History, type Range, READINGS } from './usage-log.ts'
+import { areSameLimits, burstOf, isPermits, type Limit, rateOf } from './limit.ts'
+import {
+  appliedTo,
+  exactly,
+  type History,
+  least,
+  most,
+  type Range,
+  READINGS,
+  READINGS_WITHOUT_CHANGE,
+  type Use,
+} from './usage-log.ts'
 
 /** The fields of an answer that the model knows. */
 export interface Answer {
   readonly allowed: boolean
+  readonly rule: string
   readonly limit: number
   readonly remaining: number
   readonly retryAfterMs: number
@@ -29,10 +40,11 @@ export interface LimitState {
  */
 export function stateOf(limit: Limit, history: History, cost: number, atMs: Range): LimitState {
   const burst = burstOf(limit)
-  const { uses } = history
-  const levels = [atMs.min, atMs.max].flatMap((nowMs) => {
+  const uses = history.uses.flatMap((use) => asSeenBy(limit, use, history))
+  const readings = history.periods.length > 1 ? READINGS : READINGS_WITHOUT_CHANGE
+  const levels = [...new Set([atMs.min, atMs.max])].flatMap((nowMs) => {
     const timed = uses.map((use) => (use.atMs === atMs ? { ...use, atMs: exactly(nowMs) } : use))
-    return READINGS.flatMap((reading) => {
+    return readings.flatMap((reading) => {
       const counted = usesFor(limit, { ...history, uses: timed }, reading, nowMs)
       return algorithmOf(limit)(limit, counted, nowMs, reading)
     })
@@ -50,6 +62,21 @@ export function stateOf(limit: Limit, history: History, cost: number, atMs: Rang
   }
 }
 
+/**
+ * A use may change only some limits of its time. Later limits may see it or not. A refund may also
+ * return tokens that former limits have admitted, and all limits count those.
+ */
+function asSeenBy(limit: Limit, use: Use, { uses }: History): readonly Use[] {
+  if (use.only === undefined) return [use]
+  if (appliedTo(use, limit)) {
+    if (isPermits(limit) === (use.only === 'permits')) return [use]
+    const isFormer = ({ id, limits }: Use) => id < use.id && !areSameLimits(limits, use.limits)
+    if (use.tokens.min >= 0 || !uses.some(isFormer)) return []
+  }
+  const tokens = { min: Math.min(0, use.tokens.min), max: Math.max(0, use.tokens.max) }
+  return [{ ...use, tokens, tokensElsewhere: tokens }]
+}
+
 /** While an answer was late, a window may have ended, and another one begun, at any time. */
 function widen({ min, max }: Range, spanMs: number): Range {
   return {
@@ -64,39 +91,24 @@ export function isBlocked(limits: readonly Limit[]): boolean {
 }
 
 /**
- * Compares an answer with the states of the limits before and after it. `blockMs` is the rest of a
- * block after a refusal.
+ * Compares `remaining`, `limit` and `resetMs` with the states of the limits after the answer.
+ * `blockMs` is the rest of a block.
  */
-export function differencesOf(
+export function differencesOfNumbers(
   answer: Answer,
-  before: readonly LimitState[],
-  after: readonly LimitState[],
+  states: readonly LimitState[],
   blockMs: Range,
 ): readonly string[] {
-  const remaining = least(after.map((state) => state.remaining))
-  const retryAfterMs = most([blockMs, ...after.map((state) => state.retryAfterMs)])
-  const differences = [
-    ...differenceOf('remaining', answer.remaining, {
-      min: blockMs.max > 0 ? 0 : remaining.min,
-      max: blockMs.min > 0 ? 0 : remaining.max,
-    }),
-    ...differenceOf(
-      'retryAfterMs',
-      answer.retryAfterMs,
-      answer.allowed
-        ? { min: 0, max: 0 }
-        : { min: Math.max(1, retryAfterMs.min), max: retryAfterMs.max },
-    ),
-    ...differenceOfTightest(answer, after, remaining, blockMs),
+  const remaining = least(states.map((state) => state.remaining))
+  return [
+    ...differenceOf('remaining', answer.remaining, remainingOf(states, blockMs)),
+    ...differenceOfTightest(answer, states, remaining, blockMs),
   ]
-  const reason = answer.allowed ? 'under_limit' : 'over_limit'
-  if (answer.reason !== reason) differences.push(`reason: ${answer.reason}, expected ${reason}`)
-  const leaky = before.filter(({ limit }) => limit.algorithm === 'leaky-bucket')
-  if (answer.allowed && leaky.length > 0) {
-    const delayMs = most(leaky.map((state) => state.resetMs))
-    differences.push(...differenceOf('delayMs', answer.delayMs, delayMs))
-  }
-  return differences
+}
+
+export function remainingOf(states: readonly LimitState[], blockMs: Range): Range {
+  const { min, max } = least(states.map((state) => state.remaining))
+  return { min: blockMs.max > 0 ? 0 : min, max: blockMs.min > 0 ? 0 : max }
 }
 
 /** `limit` and `resetMs` describe the limit with the fewest tokens left, or one of several. */
@@ -120,25 +132,15 @@ function differenceOfTightest(
   return differences.some((difference) => difference.length === 0) ? [] : (differences[0] ?? [])
 }
 
-function differenceOf(name: string, actual: number | undefined, { min, max }: Range): string[] {
+export function differenceOf(
+  name: string,
+  actual: number | undefined,
+  { min, max }: Range,
+): string[] {
   if (actual !== undefined && actual >= min && actual <= max) return []
   return [`${name}: ${actual}, expected ${min === max ? min : `${min} to ${max}`}`]
 }
 
 function rangeOf(values: readonly number[]): Range {
   return { min: Math.min(...values), max: Math.max(...values) }
-}
-
-function least(ranges: readonly Range[]): Range {
-  return {
-    min: Math.min(...ranges.map((range) => range.min)),
-    max: Math.min(...ranges.map((range) => range.max)),
-  }
-}
-
-function most(ranges: readonly Range[]): Range {
-  return {
-    min: Math.max(...ranges.map((range) => range.min)),
-    max: Math.max(...ranges.map((range) => range.max)),
-  }
 }

@@ -1,192 +1,180 @@
-import {
-  type Answer,
-  differencesOf,
-  isBlocked,
-  type LimitState,
-  stateOf,
-} from './expected-answer.ts'
-import { burstOf, isSameLimit, type Limit } from './limit.ts'
-import { exactly, type History, type Period, type Range, type Use } from './usage-log.ts'
+import { CounterModel } from './counter-model.ts'
+import { isBlocked, type LimitState } from './expected-answer.ts'
+import { hasPermitsAndOthers, isLeaky, type Limit, smallestBurst } from './limit.ts'
+import { BLOCK_MS, type RuleDefinition } from './rules.ts'
+import { exactly, most, type Range } from './usage-log.ts'
 
-/** The limits of a rule, and what it does with refused keys. */
-export interface RuleParts {
-  readonly limits: readonly Limit[]
-  readonly blockMs: number
-  readonly isDrained: boolean
-}
-
-/** A check that was refused, and the time when it is allowed. */
-interface Promised {
+/** One step of a check: what it costs one key, under the limits and in the region of that request. */
+export interface KeyStep {
+  readonly key: KeyModel
   readonly limits: readonly Limit[]
   readonly cost: number
-  readonly atMs: number
+  readonly region: string
 }
 
-/** What the documentation says about one key, computed from a log of what the key was admitted. */
+/** What a key says about a step at one time. */
+export interface StepState extends KeyStep {
+  readonly atMs: Range
+  /** The limits for all regions together, and those of the region, as far as there are any. */
+  readonly counters: readonly (readonly LimitState[])[]
+  readonly states: readonly LimitState[]
+  /** Until all limits have room. */
+  readonly roomMs: Range
+  /** The rest of a block. */
+  readonly blockMs: Range
+  /** What its leaky buckets make the work wait. */
+  readonly delayMs: Range
+}
+
+/** The ids of the uses of a step, one for each of its counters. */
+export type UseIds = readonly number[]
+
+const ALL_REGIONS = '*'
+
+/** What the documentation says about one key of one rule. */
 export class KeyModel {
-  readonly #rule: RuleParts
-  #uses: Use[] = []
-  #lastId = 0
-  #periods: readonly Period[] = []
+  readonly rule: RuleDefinition
+  /**
+   * Whether no answer has shown what a rule in shadow mode has counted. Such a key is not compared
+   * any more.
+   */
+  isUnknown = false
+  readonly #counters = new Map<string, CounterModel>()
   /** When the block after a refusal ends. `min` is 0 if there may be none. */
-  #blockedUntilMs: Range = { min: 0, max: 0 }
-  #promised: Promised | undefined
+  #blockedUntilMs = exactly(0)
 
-  constructor(rule: RuleParts) {
-    this.#rule = rule
+  constructor(rule: RuleDefinition) {
+    this.rule = rule
   }
 
-  /**
-   * Compares an answer with the documentation, and logs what it admits. It was decided at some time
-   * within `atMs`. Returns what is wrong, in words.
-   */
-  check(limits: readonly Limit[], cost: number, atMs: Range, answer: Answer): readonly string[] {
-    if (isBlocked(limits)) {
-      const expected = { allowed: false, reason: 'blocked', remaining: 0, retryAfterMs: 3_600_000 }
-      return Object.entries(expected).flatMap(([name, value]) => {
-        const actual = answer[name as keyof Answer]
-        return actual === value ? [] : [`${name}: ${actual}, expected ${value}`]
-      })
-    }
-    this.#periods = this.#periodsWith(limits, atMs)
-    const stateNow = (limit: Limit) => stateOf(limit, this.#history, cost, atMs)
-    const before = limits.map(stateNow)
-    const isPromised = this.#isPromised(limits, cost, atMs)
-    const wrong = this.#wrongDecision(before, isPromised, atMs, answer)
-    if (wrong !== undefined) return [wrong]
-    if (answer.allowed) {
-      if (cost > 0) this.#addUse({ limits, tokens: exactly(cost), atMs, isForced: false })
-    } else {
-      this.#refuse(limits, before, cost, atMs)
-      this.#promised = { limits, cost, atMs: atMs.max + answer.retryAfterMs }
-    }
-    return differencesOf(answer, before, limits.map(stateNow), this.#blockMs(atMs))
+  get isShadow(): boolean {
+    return this.rule.mode === 'shadow'
   }
 
-  /** The key gets other limits, which may count earlier uses a slice late. */
-  change(limits: readonly Limit[], nowMs: number): void {
-    if (this.#uses.length > 0 && !isBlocked(limits))
-      this.#periods = this.#periodsWith(limits, exactly(nowMs))
-  }
-
-  /**
-   * Takes tokens even if there is no room, or returns some if `tokens` is negative. `reservedId` is
-   * the use that a settlement corrects.
-   */
-  correct(limits: readonly Limit[], tokens: number, atMs: Range, reservedId?: number): void {
-    if (isBlocked(limits)) {
-      // Nothing is taken from a blocked key, but tokens may be returned.
-      if (tokens < 0)
-        this.#addUse({ limits, tokens: { min: tokens, max: 0 }, atMs, isForced: false })
-      return
-    }
-    this.#periods = this.#periodsWith(limits, atMs)
-    if (tokens === 0) return
-    const corrected = reservedId === undefined ? {} : { reservedId }
-    const tokensElsewhere = this.#correctedElsewhere(limits, tokens, atMs)
-    const isForced = tokens > 0
-    this.#add({ limits, tokens: exactly(tokens), tokensElsewhere, atMs, isForced, ...corrected })
-  }
-
-  #correctedElsewhere(limits: readonly Limit[], tokens: number, atMs: Range): Range {
-    const states = limits.map((limit) => stateOf(limit, this.#history, 0, atMs))
-    if (tokens > 0) {
-      return { min: Math.min(tokens, ...states.map(({ remaining }) => remaining.min)), max: tokens }
-    }
-    const used = states.map(({ limit, remaining }) => burstOf(limit) - remaining.max)
-    return { min: tokens, max: -Math.min(-tokens, ...used) }
-  }
-
-  /** The id of the last use, which a reservation can settle later. */
-  get lastId(): number {
-    return this.#lastId
-  }
-
-  reset(limits: readonly Limit[]): void {
-    if (isBlocked(limits)) return
-    this.#uses = []
-    this.#blockedUntilMs = { min: 0, max: 0 }
-    this.#promised = undefined
-  }
-
-  #addUse(use: Omit<Use, 'id' | 'tokensElsewhere'>): void {
-    this.#add({ ...use, tokensElsewhere: use.tokens })
-  }
-
-  #add(use: Omit<Use, 'id'>): void {
-    this.#lastId += 1
-    this.#uses.push({ id: this.#lastId, ...use })
-    if (use.tokens.max > 0) this.#promised = undefined
-  }
-
-  #periodsWith(limits: readonly Limit[], fromMs: Range): readonly Period[] {
-    const last = this.#periods.at(-1)
-    if (last !== undefined && areSameLimits(last.limits, limits)) return this.#periods
-    return [...this.#periods, { limits, fromMs }]
-  }
-
-  get #history(): History {
-    return { uses: this.#uses, periods: this.#periods, ofRule: this.#rule.limits }
-  }
-
-  #blockMs(atMs: Range): Range {
-    return {
+  /** The step is decided at some time within `atMs`. */
+  stateOf(step: KeyStep, atMs: Range): StepState {
+    const counters = this.#countersOf(step).map(({ counter, limits }) => {
+      return counter.states(limits, step.cost, atMs)
+    })
+    const states = counters.flat()
+    const roomMs = most(states.map((state) => state.retryAfterMs))
+    const delayMs = most(states.filter(({ limit }) => isLeaky(limit)).map(({ resetMs }) => resetMs))
+    const blockMs = {
       min: Math.max(0, this.#blockedUntilMs.min - atMs.max),
       max: Math.max(0, this.#blockedUntilMs.max - atMs.min),
     }
+    return { ...step, atMs, counters, states, roomMs, blockMs, delayMs }
   }
 
-  /** Whether the last refusal has said that the check is allowed by now. */
-  #isPromised(limits: readonly Limit[], cost: number, atMs: Range): boolean {
-    const promised = this.#promised
-    if (promised === undefined || !areSameLimits(promised.limits, limits)) return false
-    return cost <= promised.cost && atMs.min >= promised.atMs
+  /** `isForced`: even if there is no room. */
+  take(step: KeyStep, atMs: Range, isForced = false): UseIds {
+    if (step.cost === 0) return []
+    return this.#countersOf(step).map(({ counter, limits }) => {
+      return counter.take(limits, exactly(step.cost), atMs, isForced)
+    })
   }
 
-  #wrongDecision(
-    before: readonly LimitState[],
-    isPromised: boolean,
-    atMs: Range,
-    answer: Answer,
-  ): string | undefined {
-    const block = this.#blockMs(atMs)
-    if (answer.allowed) {
-      if (block.min > 0) return `allowed: true, expected false: blocked for ${block.min} ms`
-      const refusing = before.find((state) => state.retryAfterMs.min > 0)
-      if (refusing === undefined) return undefined
-      return `allowed: true, expected false for ${refusing.retryAfterMs.min} ms`
+  /**
+   * Counts hits for which there may be no room. The documentation does not say if they hold permits
+   * beside other limits, like a check, or none, like a penalty.
+   */
+  charge(step: KeyStep, atMs: Range): void {
+    this.correct(step, step.cost, atMs)
+    if (!hasPermitsAndOthers(step.limits)) return
+    for (const { counter, limits } of this.#countersOf(step)) {
+      counter.take(limits, { min: 0, max: step.cost }, atMs, true, 'permits')
     }
-    if (isPromised) {
-      return 'allowed: false, expected true: the time that the last refusal has named is over'
-    }
-    if (block.max > 0 || before.some((state) => state.retryAfterMs.max > 0)) return undefined
-    return 'allowed: false, expected true'
   }
 
-  #refuse(
-    limits: readonly Limit[],
-    before: readonly LimitState[],
-    cost: number,
-    atMs: Range,
-  ): void {
-    const { blockMs, isDrained } = this.#rule
-    const block = this.#blockMs(atMs)
-    if (block.min > 0) return
-    const isCertain = block.max === 0 && cost > 0
-    if (isDrained) {
-      const remaining = before.map((state) => state.remaining)
-      const min = isCertain ? Math.min(...remaining.map((range) => range.min)) : 0
-      const tokens = { min, max: Math.max(...remaining.map((range) => range.max)) }
-      this.#addUse({ limits, tokens, atMs, isForced: false })
+  /** The step was refused, and its answer has said when it is allowed. */
+  promise(step: KeyStep, atMs: number): void {
+    for (const { counter, limits } of this.#countersOf(step))
+      counter.promise(limits, step.cost, atMs)
+  }
+
+  /**
+   * Applies `drain_on_deny` and `block`, because the limits of this key have refused a step, or may
+   * have. A refusal during a block has no consequence.
+   */
+  punish(state: StepState, isAtFault: boolean, isDrainCertain = true): void {
+    const { atMs, blockMs, cost } = state
+    if (cost === 0 || blockMs.min > 0) return
+    const isCertain = isAtFault && blockMs.max === 0
+    if (this.rule.drain_on_deny === true) {
+      for (const [at, { counter, limits }] of this.#countersOf(state).entries()) {
+        const states = state.counters[at] ?? []
+        // Of the limits of a region and those for all regions, only the kind that refuses is drained.
+        const roomMs = most(states.map((one) => one.retryAfterMs))
+        const isTooSmall = cost > smallestBurst(limits)
+        if (roomMs.max === 0 && !isTooSmall) continue
+        const isRefusing = roomMs.min > 0 || isTooSmall || state.counters.length === 1
+        const remaining = states.map((one) => one.remaining)
+        const min =
+          isCertain && isRefusing && isDrainCertain
+            ? Math.min(...remaining.map(({ min }) => min))
+            : 0
+        counter.take(
+          limits,
+          { min, max: Math.max(...remaining.map(({ max }) => max)) },
+          atMs,
+          false,
+        )
+      }
     }
-    if (blockMs > 0) {
-      const min = isCertain ? atMs.min + blockMs : this.#blockedUntilMs.min
-      this.#blockedUntilMs = { min, max: atMs.max + blockMs }
+    if (this.rule.block !== undefined) {
+      const min = isCertain ? atMs.min + BLOCK_MS : this.#blockedUntilMs.min
+      this.#blockedUntilMs = { min, max: atMs.max + BLOCK_MS }
     }
+  }
+
+  /**
+   * Takes tokens even if there is no room, or returns some if `tokens` is negative. Beside other
+   * limits, only permits return, and none are taken. `reserved` are the uses that a settlement corrects.
+   */
+  correct(step: KeyStep, tokens: number, atMs: Range, reserved: UseIds = []): void {
+    const only = hasPermitsAndOthers(step.limits) ? (tokens < 0 ? 'permits' : 'others') : undefined
+    for (const [at, { counter, limits }] of this.#countersOf(step).entries()) {
+      const reservedId = tokens < 0 ? reserved[at] : undefined
+      const corrected = reservedId === undefined ? {} : { reservedId }
+      counter.correct(limits, tokens, atMs, { only, ...corrected })
+    }
+  }
+
+  /** The key gets other limits. */
+  change(step: KeyStep, nowMs: number): void {
+    for (const { counter, limits } of this.#countersOf(step)) counter.change(limits, nowMs)
+  }
+
+  reset(step: KeyStep): void {
+    if (isBlocked(step.limits)) return
+    for (const { counter } of this.#countersOf(step)) counter.reset()
+    this.#blockedUntilMs = exactly(0)
+  }
+
+  #countersOf({ limits, region }: KeyStep) {
+    const parts = [
+      { name: ALL_REGIONS, limits: limits.filter(({ per }) => per === undefined) },
+      { name: region, limits: limits.filter(({ per }) => per !== undefined) },
+    ]
+    return parts
+      .filter((part) => part.limits.length > 0)
+      .map(({ name, limits }) => {
+        const counter = this.#counters.get(name) ?? new CounterModel(this.rule.limits)
+        this.#counters.set(name, counter)
+        return { counter, limits }
+      })
   }
 }
 
-function areSameLimits(some: readonly Limit[], others: readonly Limit[]): boolean {
-  if (some.length !== others.length) return false
-  return some.every((limit, index) => isSameLimit(limit, others[index] as Limit))
+export function statesOf(steps: readonly KeyStep[], atMs: Range): readonly StepState[] {
+  return steps.map((step) => step.key.stateOf(step, atMs))
+}
+
+/** Until the step is allowed. */
+export function retryAfterMsOf({ roomMs, blockMs }: StepState): Range {
+  return most([roomMs, blockMs])
+}
+
+export function enforced<Step extends KeyStep>(steps: readonly Step[]): readonly Step[] {
+  return steps.filter(({ key }) => !key.isShadow)
 }

@@ -1,94 +1,177 @@
+import type { ServerResponse } from 'node:http'
+import { setImmediate as afterOtherEvents } from 'node:timers/promises'
+
+import { vi } from 'vitest'
 import { type Random, seededRandom } from '../../cluster/random.ts'
 import { LimitEditor } from '../../src/control/managed/limit-editor.ts'
+import { buildDataServer } from '../../src/protocols/http/data-server.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
-import type { RuleBook } from '../../src/rules/rule-book.ts'
+import { buildServers } from '../support/http-servers.ts'
 import { memoryLimits } from '../support/memory-limits.ts'
 import { MemoryNode } from '../support/memory-node.ts'
-import type { KeyClient, Reply } from './key-client.ts'
+import {
+  type Client,
+  type EnvoyReply,
+  type EnvoyRequest,
+  KEEPING_NODE,
+  type Reply,
+  type Subject,
+} from './client.ts'
 import type { Limit } from './limit.ts'
-import { RULES } from './rules.ts'
-
-const BOOKS = new Map(
-  RULES.map((rule) => [rule.name, parseRulesValue({ version: 1, rules: [rule] })] as const),
-)
+import type { Nodes } from './random-sequences.ts'
+import type { RuleDefinition } from './rules.ts'
 
 const START_MS = 1_700_000_000_000
 const YEAR_MS = 365 * 24 * 3_600_000
 
-/** Between two requests, for half of the keys. The others ask at once. */
-const DELAY_MAX_MS = 600
+/** Between two requests, for half of the sequences. The others ask at once. */
+const GAP_MAX_MS = 600
 
-interface Fields {
-  readonly cost?: number
-  readonly limits?: readonly Limit[] | undefined
-  readonly reservation?: string
+/** While checks are held, time passes in such steps. */
+const STEP_MS = 10
+
+/** Turns of the event loop in which a request reaches the node, or an answer the client. */
+const TURNS = 4
+
+/** A server takes much longer to build than a sequence to play. So one serves the present node. */
+const { dependencies, node: firstNode } = buildServers()
+let present = firstNode
+let lastResponse: ServerResponse | undefined
+
+function ofPresentNode<Name extends 'checks' | 'status'>(name: Name): MemoryNode[Name] {
+  return new Proxy({} as MemoryNode[Name], {
+    get(_, property) {
+      const value = Reflect.get(present[name], property)
+      return typeof value === 'function' ? value.bind(present[name]) : value
+    },
+  })
 }
 
-/** Asks a node of its own in virtual time, so that pauses take no time. The seed determines the time. */
-export class MemoryKeyClient implements KeyClient {
-  readonly #node: MemoryNode
-  readonly #editor: LimitEditor
-  readonly #subject: { readonly rule: string; readonly key: string }
-  readonly #random: Random
-  readonly #delayMaxMs: number
-  #limitsId = ''
-  reply: Reply | undefined
+const server = buildDataServer(
+  { ...dependencies, checks: ofPresentNode('checks'), status: ofPresentNode('status') },
+  {},
+)
+await server
+  .addHook('onRequest', (_, reply, done) => {
+    lastResponse = reply.raw
+    done()
+  })
+  .ready()
 
-  constructor(rule: string, key: string, seed: number) {
-    this.#subject = { rule, key }
-    this.#node = new MemoryNode(BOOKS.get(rule) as RuleBook, { keysMax: 100 })
+/**
+ * Asks a node of its own in virtual time, so that pauses take no time. The seed determines the time.
+ * It replaces the timers of the process until it is closed, so only one can be open.
+ */
+export class MemoryClient implements Client {
+  readonly hasVirtualTime = true
+  readonly #node: MemoryNode
+  readonly #random: Random
+  readonly #gapMaxMs: number
+  #editor: LimitEditor | undefined
+  #limitsId = ''
+  #held = 0
+
+  constructor(rules: readonly RuleDefinition[], seed: number) {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+    const book = parseRulesValue({ version: 1, rules: [...new Set(rules)] })
+    this.#node = new MemoryNode(book, { keysMax: 100 })
     this.#node.nowMs = START_MS + ((seed * 7_919_317) % YEAR_MS)
     this.#random = seededRandom(seed)
-    this.#delayMaxMs = seed % 2 === 0 ? 1 : DELAY_MAX_MS
-    this.#editor = new LimitEditor(memoryLimits(this.#node))
+    this.#gapMaxMs = seed % 2 === 0 ? 0 : GAP_MAX_MS
+    present = this.#node
   }
 
   get nowMs(): number {
     return this.#node.nowMs
   }
 
+  regionOf(): string {
+    return ''
+  }
+
   async pause(ms: number): Promise<void> {
-    this.#node.nowMs += ms
+    const endMs = this.nowMs + ms
+    const held = this.#held
+    do {
+      const stepMs = Math.min(endMs - this.nowMs, held > 0 ? STEP_MS : ms)
+      this.#node.nowMs += stepMs
+      vi.advanceTimersByTime(stepMs)
+      for (let turn = 0; held > 0 && turn < TURNS; turn++) await afterOtherEvents()
+    } while (this.nowMs < endMs && this.#held === held)
   }
 
-  async ask(action: string, fields: object): Promise<Reply> {
-    this.#node.nowMs += this.#random.nextInt(this.#delayMaxMs)
-    const min = this.nowMs
-    this.#node.nowMs += 1
-    const answer = await this.#send(action, fields)
-    this.#node.nowMs += 1
-    this.reply = { ...answer, atMs: { min, max: this.nowMs } } as Reply
-    return this.reply
+  nextGapMs(): number {
+    return 2 + this.#random.nextInt(this.#gapMaxMs + 1)
   }
 
-  async #send(action: string, { cost = 1, reservation = '', ...fields }: Fields): Promise<object> {
-    const check = { ...this.#subject, ...fields, cost }
-    switch (action) {
-      case 'reserve': {
-        const result = await this.#node.reserve(check)
-        if (result.type !== 'reserved') return result
-        return { ...result.answer, reservation: result.id, expiresInMs: result.expiresInMs }
-      }
-      case 'settle': {
-        const result = await this.#node.settle(reservation, cost)
-        return result.type === 'settled' ? { ...result.answer, again: result.again } : result
-      }
-      case 'check':
-        return this.#node.check(check)
-      default:
-        return this.#node.adjust(action === 'penalty' ? 'penalise' : (action as 'refund'), check)
+  async ask(action: string, body: object): Promise<Reply> {
+    if (action !== 'reset') return this.#post(action, body, {})
+    return this.#timed(await this.#node.adjust('reset', body as Subject)) as Reply
+  }
+
+  async hold(
+    action: string,
+    body: object,
+    _: number,
+    signal: AbortSignal,
+  ): Promise<Reply | undefined> {
+    this.#held += 1
+    try {
+      const reply = this.#post(action, body, { 'weir-wait': 'true' })
+      await afterOtherEvents()
+      // Without a socket, this is how the server sees a closed connection.
+      const response = lastResponse
+      signal.addEventListener('abort', () => response?.destroy())
+      return await reply
+    } catch (error) {
+      if (signal.aborted) return undefined
+      throw error
+    } finally {
+      this.#held -= 1
     }
   }
 
-  async setLimits(limits: readonly Limit[] | undefined): Promise<boolean> {
+  async call(request: EnvoyRequest, node: number): Promise<EnvoyReply> {
+    const variables =
+      node === KEEPING_NODE ? { STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT: 'false' } : {}
+    return this.#timed(await this.#node.envoyLimits(variables).shouldRateLimit(request))
+  }
+
+  async awaitOwners(): Promise<void> {
+    // The node owns all keys.
+  }
+
+  async setLimits(subject: Subject, limits: readonly Limit[] | undefined): Promise<boolean> {
     const options = { author: '' }
+    this.#editor ??= new LimitEditor(memoryLimits(this.#node))
     if (limits === undefined) {
       await this.#editor.remove(this.#limitsId, options)
       return true
     }
-    const edited = await this.#editor.set({ ...this.#subject, limits }, options)
+    const edited = await this.#editor.set({ ...subject, limits }, options)
     if (edited.type === 'refused') throw new Error(edited.detail)
     this.#limitsId = edited.limit?.id ?? ''
     return true
   }
+
+  close(): void {
+    vi.useRealTimers()
+  }
+
+  async #post(action: string, payload: object, headers: Record<string, string>): Promise<Reply> {
+    const request = { method: 'POST', url: `/v1/${action}`, payload, headers } as const
+    const response = await server.inject(request)
+    return this.#timed(response.json()) as Reply
+  }
+
+  /** Times in answers are rounded. */
+  #timed(answer: object): EnvoyReply {
+    return { ...answer, atMs: { min: this.nowMs - 1, max: this.nowMs + 1 } }
+  }
+}
+
+/** One node, whose settings for Envoy depend on the number by which it is asked. */
+export const VIRTUAL_NODES: Nodes = {
+  count: KEEPING_NODE + 1,
+  newClient: (rules, seed) => new MemoryClient(rules, seed),
 }

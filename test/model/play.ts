@@ -1,28 +1,32 @@
+import { isInvalid, type Judgement, judgeCheck } from './check-model.ts'
+import { type Client, type EnvoyReply, KEEPING_NODE, type Reply } from './client.ts'
 import { describeReply, describeStep } from './descriptions.ts'
-import type { KeyClient, Reply } from './key-client.ts'
-import { KeyModel } from './key-model.ts'
-import { burstOf, type Limit } from './limit.ts'
-import { BLOCK_MS } from './rules.ts'
-import type { Sequence, Step } from './sequence.ts'
-import type { Range } from './usage-log.ts'
+import { type DescriptorSteps, judgeCall } from './envoy-model.ts'
+import { featuresOf } from './features.ts'
+import type { KeyStep } from './key-model.ts'
+import { Keys } from './keys.ts'
+import { judgeSettlement, type Reservation, reservationOf } from './reservation-model.ts'
+import type { Check, EnvoyCall, Part, Sequence, Settlement, Step } from './sequence.ts'
+import { exactly } from './usage-log.ts'
+import { type Waiter, WaitingModel } from './waiting-model.ts'
 
 export interface Result {
   /** What was done and answered, one line each. */
   readonly lines: readonly string[]
+  /** The number of steps that were played. */
+  readonly played: number
+  /** The features of each request whose answer was compared. */
+  readonly features: readonly (readonly string[])[]
   /** What is wrong with the last answer; empty if all are right. */
   readonly wrong: readonly string[]
   /** Whether a node was unreachable or late, so that answers need not be exact. */
   readonly isDegraded: boolean
 }
 
-interface Reservation {
-  readonly id: string
-  readonly cost: number
-  readonly useId: number | undefined
-  /** The limits in the request, if they applied. */
-  readonly sent: readonly Limit[] | undefined
-  readonly isSettled: boolean
-  readonly expiresMs: Range
+interface HeldCheck extends Waiter {
+  readonly check: Check
+  readonly caller: AbortController
+  reply?: Reply | undefined
 }
 
 /** Other nodes may repeat a refusal as it was, until they learn of a correction. */
@@ -31,149 +35,327 @@ const REMEMBERED_MS = 1_000
 /** Refusals that last longer are not waited for. */
 const RETRY_MAX_MS = 2_500
 
-/** Plays a sequence until an answer differs from the model. The client must have a new key. */
-export async function play(sequence: Sequence, client: KeyClient): Promise<Result> {
-  const play = new Play(sequence, client)
-  const lines: string[] = []
-  const startMs = client.nowMs
-  for (const step of sequence.steps) {
-    const wrong = await play.do(step)
-    const atMs = String(client.nowMs - startMs).padStart(6)
-    lines.push(`${atMs} ms  ${describeStep(step)}${describeReply(client.reply)}`)
-    const { consistency = 'exact', isLate = false } = client.reply ?? {}
-    const isDegraded = play.isDegraded || isLate || consistency !== 'exact'
-    if (isDegraded || wrong.length > 0) return { lines, wrong: isDegraded ? [] : wrong, isDegraded }
+/**
+ * Plays a sequence until an answer differs from the model. The names of its keys begin with
+ * `keyPrefix`, which must be new.
+ */
+export async function play(sequence: Sequence, client: Client, keyPrefix: string): Promise<Result> {
+  const play = new Play(sequence, client, keyPrefix)
+  let played = 0
+  try {
+    for (const step of sequence.steps) {
+      if (play.isOver) break
+      played += 1
+      await play.do(step)
+    }
+    await play.awaitHeldChecks()
+  } finally {
+    await play.close()
   }
-  return { lines, wrong: [], isDegraded: false }
+  const { lines, features, wrong, isDegraded } = play
+  return { lines, played, features, wrong: isDegraded ? [] : wrong, isDegraded }
 }
 
 class Play {
-  readonly client: KeyClient
-  /** Whether a node lacks a change of the limits. */
+  readonly lines: string[] = []
+  readonly features: (readonly string[])[] = []
+  readonly wrong: string[] = []
   isDegraded = false
-  readonly #model: KeyModel
-  readonly #ofRule: readonly Limit[]
-  #sent: readonly Limit[] | undefined
-  #set: readonly Limit[] | undefined
-  #refused: { readonly cost: number; readonly untilMs: number } | undefined
-  #reservation: Reservation | undefined
-  #correctedMs = 0
+  readonly #client: Client
+  readonly #keys: Keys
+  readonly #startMs: number
+  readonly #waiting = new WaitingModel()
+  #held: HeldCheck[] = []
+  #reservations: Reservation[] = []
+  #refused: { readonly check: Check; readonly untilMs: number } | undefined
+  #corrected = { atMs: 0, node: 0 }
 
-  constructor({ rule }: Sequence, client: KeyClient) {
-    this.client = client
-    this.#ofRule = rule.limits
-    this.#model = new KeyModel({
-      limits: rule.limits,
-      blockMs: rule.block === undefined ? 0 : BLOCK_MS,
-      isDrained: rule.drain_on_deny === true,
-    })
+  constructor({ rules }: Sequence, client: Client, keyPrefix: string) {
+    this.#client = client
+    this.#keys = new Keys(rules, keyPrefix)
+    this.#startMs = client.nowMs
   }
 
-  /** Returns what is wrong with the answer. */
-  async do(step: Step): Promise<readonly string[]> {
-    this.client.reply = undefined
+  get isOver(): boolean {
+    return this.isDegraded || this.wrong.length > 0
+  }
+
+  async do(step: Step): Promise<void> {
+    if ('node' in step) await this.#pause(this.#gapMs(step.node))
+    if (this.isOver) return
+    await this.#send(step)
+    // The request may have made room for a held check.
+    await this.#pause(0)
+  }
+
+  async awaitHeldChecks(): Promise<void> {
+    while (this.#held.length > 0 && !this.isOver) await this.#pause(RETRY_MAX_MS)
+  }
+
+  async close(): Promise<void> {
+    for (const { caller } of this.#held) caller.abort()
+    await this.#client.pause(0)
+    this.#client.close()
+  }
+
+  /** The answer to several steps does not show if one of them is a repeated refusal. */
+  #gapMs(node: number): number {
+    const client = this.#client
+    const mayRepeat =
+      !client.hasVirtualTime && this.#keys.count > 1 && node !== this.#corrected.node
+    return mayRepeat ? this.#corrected.atMs + REMEMBERED_MS - client.nowMs : client.nextGapMs()
+  }
+
+  async #send(step: Step): Promise<void> {
     switch (step.action) {
       case 'pause':
-        await this.client.pause(step.ms)
-        return []
+        this.#write(step)
+        return this.#pause(step.ms)
       case 'retry':
         return this.#retry(step.node)
       case 'check':
       case 'reserve':
-        return this.#check(step.action, step.cost, step.node)
+        return step.isHeld ? this.#hold(step) : this.#check(step)
+      case 'give up':
+        return this.#giveUp()
+      case 'envoy':
+        return this.#call(step)
       case 'refund':
       case 'penalty':
-        return this.#correct(step.action, step.cost, step.node)
+        return this.#correct(step)
       case 'settle':
-        return this.#settle(step.cost, step.node)
+        return this.#settle(step)
       case 'reset':
-        return this.#reset(step.node)
+        return this.#reset(step)
       case 'send':
-        this.#sent = step.limits
-        return []
+        this.#keys.sent = step.limits
+        return this.#write(step)
       case 'set':
-        this.isDegraded = !(await this.client.setLimits(step.limits, step.node))
-        this.#set = step.limits
-        this.#model.change(this.#limits, this.client.nowMs)
-        this.#correctedMs = this.client.nowMs
-        return []
+        return this.#set(step)
     }
   }
 
-  get #limits(): readonly Limit[] {
-    return this.#set ?? this.#sent ?? this.#ofRule
+  /** Judges the answers of held checks as they come. */
+  async #pause(ms: number): Promise<void> {
+    const client = this.#client
+    const endMs = client.nowMs + ms
+    do {
+      await client.pause(Math.max(0, endMs - client.nowMs))
+      if (this.#held.length > 0 && !this.isOver) this.#judgeHeldChecks()
+    } while (client.nowMs < endMs && !this.isOver)
   }
 
-  async #retry(node: number): Promise<readonly string[]> {
-    if (this.#refused === undefined) return []
-    const { cost, untilMs } = this.#refused
-    const waitMs = Math.max(0, untilMs - this.client.nowMs)
-    if (waitMs > RETRY_MAX_MS) return []
-    await this.client.pause(waitMs)
-    return this.#check('check', cost, node)
+  async #retry(node: number): Promise<void> {
+    if (this.#refused === undefined) return
+    const { check, untilMs } = this.#refused
+    const waitMs = Math.max(0, untilMs - this.#client.nowMs)
+    if (waitMs > RETRY_MAX_MS) return
+    await this.#pause(waitMs)
+    if (!this.isOver) await this.#check({ ...check, action: 'check', node })
   }
 
-  async #check(action: 'check' | 'reserve', cost: number, node: number) {
-    const reply = await this.client.ask(action, { cost, limits: this.#sent }, node)
-    const burst = Math.min(...this.#limits.map(burstOf))
-    if (cost > burst && burst > 0) {
-      return reply.code === 'invalid_cost' ? [] : [`code: ${reply.code}, expected invalid_cost`]
+  async #check(check: Check): Promise<void> {
+    const { action, parts, maxWaitMs, node } = check
+    const reply = await this.#client.ask(action, this.#keys.bodyOf(check), node)
+    const steps = this.#stepsOf(parts, node)
+    const waitMs = exactly(maxWaitMs ?? 0)
+    const patience =
+      maxWaitMs === undefined ? undefined : { maxWaitMs, delayMs: waitMs, slotMs: waitMs }
+    const judgement = this.#isRepeated(reply) ? { wrong: [] } : judgeCheck(steps, reply, patience)
+    this.#concludeCheck(check, steps, reply, judgement, [])
+    if (reply.allowed === false) {
+      this.#refused = { check, untilMs: reply.atMs.max + reply.retryAfterMs + 5 }
     }
-    const wrong = this.#compare(reply, cost, this.#limits)
-    if (!reply.allowed) {
-      this.#refused = { cost, untilMs: reply.atMs.max + reply.retryAfterMs + 5 }
-    }
-    if (reply.reservation !== undefined) {
-      const useId = cost === 0 ? undefined : this.#model.lastId
-      const { reservation: id, expiresInMs = 0, atMs } = reply
-      const expiresMs = { min: atMs.min + expiresInMs, max: atMs.max + expiresInMs }
-      const sent = this.#set === undefined ? this.#sent : undefined
-      this.#reservation = { id, cost, useId, sent, isSettled: false, expiresMs }
-    }
-    return wrong
+    await this.#awaitOwners(node)
   }
 
-  #compare(reply: Reply, cost: number, limits: readonly Limit[]): readonly string[] {
-    const mayRemember = reply.atMs.min - this.#correctedMs < REMEMBERED_MS
-    if (reply.decidedBy === 'cache' && mayRemember) return []
-    return this.#model.check(limits, cost, reply.atMs, reply)
+  /** Real nodes hold one check of a sequence at a time. */
+  async #hold(check: Check): Promise<void> {
+    const client = this.#client
+    const { action, parts, maxWaitMs = 0, node } = check
+    const caller = new AbortController()
+    const steps = this.#stepsOf(parts, node)
+    const held: HeldCheck = { check, steps, sentMs: client.nowMs, maxWaitMs, caller }
+    this.#write(check)
+    this.#held.push(held)
+    this.#waiting.add(held)
+    const answered = client
+      .hold(action, this.#keys.bodyOf(check), node, caller.signal)
+      .then((reply) => {
+        held.reply = reply
+      })
+    if (client.hasVirtualTime) return
+    await answered
+    await this.#awaitOwners(node)
   }
 
-  async #correct(action: 'refund' | 'penalty', cost: number, node: number) {
-    const reply = await this.client.ask(action, { cost, limits: this.#sent }, node)
-    const tokens = action === 'refund' ? -cost : cost
-    this.#correctedMs = reply.atMs.max
-    this.#model.correct(this.#limits, tokens, reply.atMs)
-    return this.#compare(reply, 0, this.#limits)
-  }
-
-  async #settle(cost: number, node: number): Promise<readonly string[]> {
-    if (this.#reservation === undefined) return []
-    const { id, cost: reserved, useId, sent, isSettled, expiresMs } = this.#reservation
-    const reply = await this.client.ask('settle', { cost, reservation: id }, node)
-    if (reply.code === 'reservation_expired') {
-      return reply.atMs.max >= expiresMs.min ? [] : ['code: reservation_expired, expected none']
+  #judgeHeldChecks(): void {
+    this.wrong.push(
+      ...(this.#client.hasVirtualTime ? this.#waiting.overdue(this.#client.nowMs) : []),
+    )
+    this.#waiting.dropPlaces(this.#client.nowMs)
+    const answered = this.#held.filter(({ reply }) => reply !== undefined)
+    this.#held = this.#held.filter(({ reply }) => reply === undefined)
+    // A check may be refused because of a younger one that was allowed at the same time.
+    const refused = answered.filter(({ reply }) => reply?.allowed !== true)
+    const allowed = answered.filter(({ reply }) => reply?.allowed === true)
+    for (const held of refused) this.#waiting.release(held)
+    for (const held of [...allowed, ...refused]) {
+      const { check, steps, sentMs } = held
+      const reply = held.reply as Reply
+      const events = [
+        ...(this.#waiting.isQueued(held) ? ['behind another check'] : []),
+        ...(reply.atMs.max - sentMs > 200
+          ? [reply.allowed ? 'allowed later' : 'refused later']
+          : []),
+      ]
+      const judgement = this.#waiting.judge(held, reply, answered.length > 1)
+      this.#concludeCheck(check, steps, reply, judgement, events)
     }
-    if (reply.atMs.min > expiresMs.max) return ['expected the error reservation_expired']
-    if ((reply.again === true) !== isSettled)
-      return [`again: ${reply.again}, expected ${isSettled}`]
-    const limits = this.#set ?? sent ?? this.#ofRule
-    if (!isSettled) {
-      const tokens = cost - reserved
-      this.#correctedMs = reply.atMs.max
-      this.#model.correct(limits, tokens, reply.atMs, tokens < 0 ? useId : undefined)
-      this.#reservation = { ...this.#reservation, isSettled: true }
-    }
-    return this.#compare(reply, 0, limits)
+    for (const held of answered) this.#waiting.remove(held)
   }
 
-  async #reset(node: number): Promise<readonly string[]> {
-    const reply = await this.client.ask('reset', {}, node)
-    const limits = this.#set ?? this.#ofRule
-    this.#model.reset(limits)
-    this.#correctedMs = reply.atMs.max
-    // The documentation does not say what a settlement returns after a reset.
-    this.#reservation = undefined
-    return this.#compare(reply, 0, limits)
+  async #giveUp(): Promise<void> {
+    const [held] = this.#held
+    if (held === undefined) return
+    held.caller.abort()
+    await this.#client.pause(0)
+    this.#held.shift()
+    this.#waiting.remove(held)
+    this.#waiting.note(this.#client.nowMs)
+    this.#write({ action: 'give up' })
+    this.features.push([this.#held.length > 0 ? 'given up before another check' : 'given up'])
+  }
+
+  #concludeCheck(
+    check: Check,
+    steps: readonly KeyStep[],
+    reply: Reply,
+    { wrong, taken }: Judgement,
+    events: readonly string[],
+  ): void {
+    if (reply.reservation !== undefined && taken !== undefined) {
+      this.#reservations.push(reservationOf(steps, taken, reply, this.#keys.sentIfApplied))
+    }
+    const lacksId =
+      check.action === 'reserve' &&
+      reply.reservation === undefined &&
+      reply.allowed &&
+      steps.some(({ key, cost }) => cost > 0 && !key.isShadow)
+    this.#conclude(
+      check,
+      steps,
+      reply,
+      lacksId ? [...wrong, 'expected a reservation'] : wrong,
+      events,
+    )
+  }
+
+  async #call(call: EnvoyCall): Promise<void> {
+    const { node } = call
+    const reply = await this.#client.call(this.#keys.requestOf(call), node)
+    const descriptors = call.descriptors.map(({ keys, hits, isRefund }): DescriptorSteps => {
+      const parts = keys.map((key) => ({ key, cost: hits ?? (call.hits || 1) }))
+      const steps = this.#stepsOf(parts, node)
+      const isReport = hits !== undefined || isInvalid(steps)
+      return { steps, kind: isRefund ? 'refund' : isReport ? 'report' : 'check' }
+    })
+    const wrong = judgeCall(descriptors, reply, node === KEEPING_NODE)
+    this.#conclude(
+      call,
+      descriptors.flatMap(({ steps }) => steps),
+      reply,
+      wrong,
+    )
+    await this.#awaitOwners(node)
+    this.#corrected = { atMs: this.#client.nowMs, node }
+  }
+
+  async #correct(step: Step & { readonly action: 'refund' | 'penalty' }): Promise<void> {
+    const { action, key, cost, node } = step
+    const reply = await this.#client.ask(action, this.#keys.namedBodyOf(step), node)
+    const steps = this.#stepsOf([{ key, cost: 0 }], node)
+    for (const one of steps) one.key.correct(one, action === 'refund' ? -cost : cost, reply.atMs)
+    this.#corrected = { atMs: reply.atMs.max, node }
+    this.#conclude(step, steps, reply, this.#judgeQuestion(steps, reply))
+  }
+
+  async #settle(step: Settlement): Promise<void> {
+    const reservation = this.#reservations.at(-1 - step.skipped)
+    if (reservation === undefined) return
+    const cost = this.#keys.costsOf(step, reservation.steps)
+    const body = typeof cost === 'number' ? { cost } : { costs: Object.fromEntries(cost) }
+    const reply = await this.#client.ask(
+      'settle',
+      { reservation: reservation.id, ...body },
+      step.node,
+    )
+    this.#corrected = { atMs: reply.atMs.max, node: step.node }
+    const limitsOf = ({ key }: KeyStep) => this.#keys.set ?? reservation.sent ?? key.rule.limits
+    const settled = judgeSettlement(reservation, cost, reply, limitsOf)
+    const wrong = 'wrong' in settled ? settled.wrong : this.#judgeQuestion(settled.steps, reply)
+    this.#conclude(step, reservation.steps, reply, wrong)
+  }
+
+  async #reset(step: Step & { readonly action: 'reset' }): Promise<void> {
+    const { key, node } = step
+    const reply = await this.#client.ask('reset', this.#keys.subjectOf(key), node)
+    const [sent] = this.#stepsOf([{ key, cost: 0 }], node) as [KeyStep]
+    const reset = { ...sent, limits: this.#keys.set ?? sent.key.rule.limits }
+    reset.key.reset(reset)
+    this.#corrected = { atMs: reply.atMs.max, node }
+    // The model does not know what a settlement returns after a reset.
+    this.#reservations = this.#reservations.filter(({ steps }) =>
+      steps.every((one) => one.key !== reset.key),
+    )
+    this.#conclude(step, [reset], reply, this.#judgeQuestion([reset], reply))
+  }
+
+  async #set(step: Step & { readonly action: 'set' }): Promise<void> {
+    const client = this.#client
+    this.isDegraded = !(await client.setLimits(this.#keys.subjectOf(0), step.limits, step.node))
+    this.#keys.set = step.limits
+    for (const one of this.#stepsOf([{ key: 0, cost: 0 }], step.node))
+      one.key.change(one, client.nowMs)
+    this.#corrected = { atMs: client.nowMs, node: step.node }
+    this.#write(step)
+  }
+
+  /** The answer to a correction is that of a check with cost 0. */
+  #judgeQuestion(steps: readonly KeyStep[], reply: Reply): readonly string[] {
+    return this.#isRepeated(reply) ? [] : judgeCheck(steps, reply).wrong
+  }
+
+  #isRepeated({ decidedBy, atMs }: Reply): boolean {
+    return decidedBy === 'cache' && atMs.min - this.#corrected.atMs < REMEMBERED_MS
+  }
+
+  #stepsOf(parts: readonly Part[], node: number): readonly KeyStep[] {
+    return parts.map((part) => this.#keys.stepOf(part, this.#client.regionOf(node)))
+  }
+
+  /** A node answers before the owners have got back the tokens of a refused check. */
+  async #awaitOwners(node: number): Promise<void> {
+    if (this.#keys.count > 1) await this.#client.awaitOwners(this.#keys.subjects, node)
+  }
+
+  #conclude(
+    step: Step,
+    steps: readonly KeyStep[],
+    reply: Reply | EnvoyReply,
+    wrong: readonly string[],
+    events: readonly string[] = [],
+  ): void {
+    const { consistency = 'exact', isLate = false } = reply
+    this.isDegraded ||= isLate || consistency !== 'exact'
+    if (!this.isDegraded) this.features.push([...featuresOf(step, steps, reply), ...events])
+    this.wrong.push(...wrong)
+    this.#waiting.note(this.#client.nowMs)
+    this.#write(step, describeReply(reply))
+  }
+
+  #write(step: Step, answer = ''): void {
+    const atMs = String(this.#client.nowMs - this.#startMs).padStart(6)
+    this.lines.push(`${atMs} ms  ${describeStep(step)}${answer}`)
   }
 }

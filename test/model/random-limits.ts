@@ -15,10 +15,10 @@ export function randomLimits(random: Random): readonly Limit[] {
   return Array.from({ length: count ?? 1 }, () => randomLimit(random))
 }
 
-function randomLimit(random: Random): Limit {
+export function randomLimit(random: Random, periods: readonly string[] = PERIODS): Limit {
   const count = 1 + random.nextInt(COUNT_MAX)
   const oneOf = (texts: readonly string[]) => texts[random.nextInt(texts.length)] as string
-  const rate = `${count}/${oneOf(PERIODS)}`
+  const rate = `${count}/${oneOf(periods)}`
   const burst = 1 + random.nextInt(COUNT_MAX)
   const choices: readonly Limit[] = [
     { rate },

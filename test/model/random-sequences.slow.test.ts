@@ -1,47 +1,60 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { RealCluster } from '../support/real-cluster.ts'
-import type { Reply } from './key-client.ts'
-import { MemoryKeyClient } from './memory-client.ts'
-import { playRandomSequences } from './random-sequences.ts'
-import { startNodes } from './real-nodes.ts'
+import type { Reply } from './client.ts'
+import { MemoryClient, VIRTUAL_NODES } from './memory-client.ts'
+import { type Nodes, playRandomSequences } from './random-sequences.ts'
+import { type RealNodes, startNodes } from './real-nodes.ts'
+import { oneKeySequence } from './sequence.ts'
+import { severalKeysSequence } from './several-keys-sequence.ts'
 
 // Always the same seeds. `random-sequences.nightly.test.ts` plays new ones.
 
-let cluster: RealCluster
+let nodes: RealNodes
 beforeAll(async () => {
-  cluster = await startNodes(1)
+  nodes = await startNodes(1)
 })
-afterAll(() => cluster.stop())
+afterAll(() => nodes.stop())
 
 test('a node answers as the documentation says', async () => {
-  const run = { nodes: cluster.nodes, firstSeed: 1, sequences: 60, parallel: 60 }
+  const runs = [oneKeySequence, severalKeysSequence].map((draw) => {
+    return playRandomSequences({ nodes, draw, firstSeed: 1, sequences: 40, parallel: 40 })
+  })
+  for (const { failures, degraded } of await Promise.all(runs)) {
+    expect(failures.join('\n\n')).toBe('')
+    expect(degraded).toBe(0)
+  }
+})
+
+test('a key with changing limits is answered as the documentation says, at any time of a year', async () => {
+  const run = { nodes: VIRTUAL_NODES, draw: oneKeySequence, firstSeed: 1, sequences: 100 }
   const { failures, degraded } = await playRandomSequences(run)
   expect(failures.join('\n\n')).toBe('')
   expect(degraded).toBe(0)
 })
 
-test('a node answers as the documentation says, at any time of a year', async () => {
-  const newClient = (...key: [string, string, number]) => new MemoryKeyClient(...key)
-  const run = { nodes: cluster.nodes, firstSeed: 1, sequences: 100, parallel: 1, newClient }
-  const { failures, degraded } = await playRandomSequences(run)
+test('checks with several steps have one verdict, with each pair of features', async () => {
+  const run = { nodes: VIRTUAL_NODES, draw: severalKeysSequence, firstSeed: 1, sequences: 250 }
+  const { failures, degraded, coverage } = await playRandomSequences(run)
   expect(failures.join('\n\n')).toBe('')
   expect(degraded).toBe(0)
+  expect(coverage.required(true, VIRTUAL_NODES.count).filter(([, count]) => count === 0)).toEqual(
+    [],
+  )
 })
 
 /** Takes one token too few for a cost of 3. */
-class WrongClient extends MemoryKeyClient {
-  override ask(action: string, fields: { readonly cost?: number }): Promise<Reply> {
-    return super.ask(action, fields.cost === 3 ? { ...fields, cost: 2 } : fields)
+class WrongClient extends MemoryClient {
+  override ask(action: string, body: { readonly cost?: number }): Promise<Reply> {
+    return super.ask(action, body.cost === 3 ? { ...body, cost: 2 } : body)
   }
 }
 
 test('a wrong answer is found, and reported with the steps that it needs', async () => {
-  const newClient = (...key: [string, string, number]) => new WrongClient(...key)
-  const run = { nodes: cluster.nodes, firstSeed: 1, sequences: 30, parallel: 1, newClient }
+  const nodes: Nodes = { count: 1, newClient: (rules, seed) => new WrongClient(rules, seed) }
+  const run = { nodes, draw: oneKeySequence, firstSeed: 1, sequences: 15 }
   const { failures } = await playRandomSequences(run)
   const [, step, wrong, ...more] =
-    failures.find((text) => text.includes('check 3'))?.split('\n') ?? []
-  expect(step).toMatch(/ms {2}check 3 at node 1: allowed/)
+    failures.find((text) => text.includes('check A 3'))?.split('\n') ?? []
+  expect(step).toMatch(/ms {2}check A 3 at node 1: allowed/)
   expect(wrong).toMatch(/wrong: (remaining|resetMs): \d+, expected/)
   expect(more.filter((line) => !line.includes('wrong:'))).toEqual([])
 })

@@ -3,35 +3,80 @@ import { burstOf, type Limit } from './limit.ts'
 import { randomKeyLimits } from './random-limits.ts'
 import { RULES, type RuleDefinition } from './rules.ts'
 
-/** One request for the key of a sequence, or a pause. `node` is the one that is asked. */
+/** The cost of a check for one key. `key` is an index into the rules of the sequence. */
+export interface Part {
+  readonly key: number
+  readonly cost: number
+}
+
+export interface Check {
+  readonly action: 'check' | 'reserve'
+  /** One rule by its name, several in `all`, or the facts of a request that these rules match. */
+  readonly form: 'named' | 'all' | 'facts'
+  readonly parts: readonly Part[]
+  readonly maxWaitMs?: number
+  /** Whether the node holds the check until it is allowed. */
+  readonly isHeld?: boolean
+  readonly node: number
+}
+
+export interface Descriptor {
+  readonly keys: readonly number[]
+  /** Its own `hits_addend`. */
+  readonly hits?: number
+  readonly isRefund?: boolean
+}
+
+export interface EnvoyCall {
+  readonly action: 'envoy'
+  readonly descriptors: readonly Descriptor[]
+  /** For descriptors without hits of their own. 0 means 1. */
+  readonly hits: number
+  readonly node: number
+}
+
+export interface Settlement {
+  readonly action: 'settle'
+  /** One for all steps, or those of some keys, which are sent under the names of their rules. */
+  readonly cost: number | readonly Part[]
+  /** How many later reservations are skipped. */
+  readonly skipped: number
+  readonly node: number
+}
+
+/** One request, or a pause. `node` is the one that is asked. */
 export type Step =
-  | { readonly action: 'check' | 'reserve'; readonly cost: number; readonly node: number }
-  | {
-      readonly action: 'refund' | 'penalty' | 'settle'
-      readonly cost: number
-      readonly node: number
-    }
-  | { readonly action: 'reset' | 'retry'; readonly node: number }
+  | Check
+  | EnvoyCall
+  | Settlement
+  | ({ readonly action: 'refund' | 'penalty'; readonly node: number } & Part)
+  | { readonly action: 'reset'; readonly key: number; readonly node: number }
+  /** Repeats the last refused check when its `retryAfterMs` is over. */
+  | { readonly action: 'retry'; readonly node: number }
   | { readonly action: 'pause'; readonly ms: number }
-  /** Without limits, those that were set are removed. */
+  /** The caller of the oldest held check gives up. */
+  | { readonly action: 'give up' }
+  /** Sets the limits of the first key. Without limits, those that were set are removed. */
   | { readonly action: 'set'; readonly limits?: readonly Limit[]; readonly node: number }
   /** The limits of all further requests. Without limits, they contain none. */
   | { readonly action: 'send'; readonly limits?: readonly Limit[] }
 
 export interface Sequence {
-  readonly rule: RuleDefinition
+  /** The rule of each key. Two keys may have the same one. */
+  readonly rules: readonly RuleDefinition[]
   readonly steps: readonly Step[]
 }
 
-const PAUSE_MAX_MS = 1_500
+export const PAUSE_MAX_MS = 1_500
 
 /**
  * Tokens that penalties and settlements may take, in bursts: peers reject counts far above a limit,
  * so a node does not count larger debts.
  */
-const FORCED_BURSTS = 2
+export const FORCED_BURSTS = 2
 
-export function randomSequence(random: Random, nodes: number): Sequence {
+/** Requests for one key, whose limits change. */
+export function oneKeySequence(random: Random, nodes: number): Sequence {
   const rule = RULES[random.nextInt(RULES.length)] as RuleDefinition
   const steps: Step[] = []
   let set: readonly Limit[] | undefined
@@ -53,22 +98,25 @@ export function randomSequence(random: Random, nodes: number): Sequence {
     if (random.nextInt(6) === 0) change()
     const burst = Math.max(1, Math.min(...(set ?? sent ?? rule.limits).map(burstOf)))
     const step = randomStep(random, burst, random.nextInt(nodes))
-    const more = step.action === 'penalty' || step.action === 'settle' ? step.cost : 0
+    const more = step.action === 'penalty' || step.action === 'settle' ? Number(step.cost) : 0
     if (forced + more > burst * FORCED_BURSTS) continue
     forced += more
     steps.push(step)
   }
-  return { rule, steps }
+  return { rules: [rule], steps }
 }
 
 function randomStep(random: Random, burst: number, node: number): Step {
   const chance = random.nextInt(100)
-  if (chance < 45) return { action: 'check', cost: random.nextInt(burst + 1), node }
+  const check = (action: Check['action']): Check => {
+    return { action, form: 'named', parts: [{ key: 0, cost: random.nextInt(burst + 1) }], node }
+  }
+  if (chance < 45) return check('check')
   if (chance < 65) return { action: 'pause', ms: random.nextInt(PAUSE_MAX_MS) }
   if (chance < 73) return { action: 'retry', node }
-  if (chance < 80) return { action: 'reserve', cost: random.nextInt(burst + 1), node }
-  if (chance < 87) return { action: 'settle', cost: random.nextInt(burst + 1), node }
-  if (chance < 93) return { action: 'refund', cost: 1 + random.nextInt(burst + 1), node }
-  if (chance < 97) return { action: 'penalty', cost: 1 + random.nextInt(burst), node }
-  return { action: 'reset', node }
+  if (chance < 80) return check('reserve')
+  if (chance < 87) return { action: 'settle', cost: random.nextInt(burst + 1), skipped: 0, node }
+  if (chance < 93) return { action: 'refund', key: 0, cost: 1 + random.nextInt(burst + 1), node }
+  if (chance < 97) return { action: 'penalty', key: 0, cost: 1 + random.nextInt(burst), node }
+  return { action: 'reset', key: 0, node }
 }

@@ -10,6 +10,21 @@ export function exactly(value: number): Range {
   return { min: value, max: value }
 }
 
+export function least(ranges: readonly Range[]): Range {
+  return {
+    min: Math.min(...ranges.map((range) => range.min)),
+    max: Math.min(...ranges.map((range) => range.max)),
+  }
+}
+
+/** 0 if there are no ranges. */
+export function most(ranges: readonly Range[]): Range {
+  return {
+    min: Math.max(0, ...ranges.map((range) => range.min)),
+    max: Math.max(0, ...ranges.map((range) => range.max)),
+  }
+}
+
 /** Something that changed the tokens of a key in use. */
 export interface Use {
   readonly id: number
@@ -24,6 +39,8 @@ export interface Use {
   readonly tokensElsewhere: Range
   /** Whether tokens were taken although there may have been no room. */
   readonly isForced: boolean
+  /** Which limits of that time it has changed, if they are permits and others. Default: all. */
+  readonly only?: 'permits' | 'others' | undefined
   /** The use that a settlement corrects. */
   readonly reservedId?: number
   /** The limits that applied at that time. */
@@ -71,6 +88,11 @@ export const READINGS: readonly Reading[] = ENDS.flatMap((time) =>
       ),
     ),
   ),
+)
+
+/** The readings that differ for a key whose limits have never changed. */
+export const READINGS_WITHOUT_CHANGE = READINGS.filter(
+  ({ isLate, memory }) => !isLate && memory === Number.POSITIVE_INFINITY,
 )
 
 export function appliedTo(use: Use, limit: Limit): boolean {
