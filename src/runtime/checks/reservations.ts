@@ -56,6 +56,16 @@ export interface Settled<Said = Answer> {
 /** The tokens that were used: under all rules of a reservation, or by the name of the rule. */
 export type UsedTokens = number | Readonly<Record<string, number>>
 
+/** What a settlement says about one rule. */
+interface Change {
+  readonly used: number
+  /** False if its unused tokens have returned before. */
+  readonly isReturned: boolean
+  /** The tokens to take besides the reserved ones. */
+  readonly excess: number
+  readonly ageMs: number
+}
+
 /** Turns the verdict of a check into a reservation. `forMs`: see `RunningNode.reserve`. */
 export type Reserve = (
   verdict: Verdict,
@@ -154,10 +164,9 @@ export class Reservations {
           this.#isShadow(tokens) &&
           permitDurationsMs(this.#limitsOf(tokens)).some((ms) => ms < ageMs)
         const cost = this.#usedOf(tokens, used)
-        const returned =
-          claim.allowed && !isReset && !hasExpired ? this.#returnedOf(tokens, cost) : 0
+        const isReturned = claim.allowed && !isReset && !hasExpired
         const excess = claim.allowed ? Math.max(0, cost - tokens.cost) : 0
-        return this.#correct(tokens, { returned, excess, ageMs }, evaluator())
+        return this.#correct(tokens, { used: cost, isReturned, excess, ageMs }, evaluator())
       }),
     )
     // A rule may have been removed since. The others are settled nevertheless.
@@ -220,11 +229,7 @@ export class Reservations {
   /** Gives back and takes tokens under one rule, and returns its new state. */
   async #correct(
     tokens: ReservedTokens,
-    {
-      returned,
-      excess,
-      ageMs,
-    }: { readonly returned: number; readonly excess: number; readonly ageMs: number },
+    { used, isReturned, excess, ageMs }: Change,
     evaluator: RuleEvaluator,
   ): Promise<RuleCheckResult> {
     const { rule: reserved, source } = tokens
@@ -237,6 +242,8 @@ export class Reservations {
     const rule = (isSameCounter ? this.#counterOf(present) : undefined) ?? reserved
 
     const counted = { ...tokens, rule }
+    // Its present limits determine whether only permits return.
+    const returned = isReturned ? this.#returnedOf(counted, used) : 0
     const returning = this.#adjust(counted, 'undo', returned, ageMs)
     const state = await (excess > 0 ? this.#adjust(counted, 'penalise', excess, ageMs) : returning)
     if (state.type === 'rejected') return state

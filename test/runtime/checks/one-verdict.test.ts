@@ -1,4 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
+import { parseRulesValue } from '../../../src/rules/load.ts'
 import { factsFromDescriptors } from '../../../src/rules/matching/request-facts.ts'
 import { MemoryCluster } from '../../support/memory-cluster.ts'
 
@@ -466,4 +467,17 @@ test.each([
   expect(await cluster.until(settled)).toMatchObject({ answer: { limit: 100, remaining: 50 } })
   await vi.advanceTimersByTimeAsync(10)
   expect(await cluster.check({ ...check, cost: 0 })).toMatchObject({ limit: 100, remaining: 80 })
+})
+
+test('a settlement returns no used tokens if the permits of its key were removed since', async () => {
+  const permits = { algorithm: 'concurrency', count: 3, expires: '1m' }
+  const rules = [rule('a', ['5/d'])]
+  const cluster = await MemoryCluster.start(1, rules)
+  const { checks, driver } = cluster.node()
+  const overrides = [{ rule: 'a', key: 'k', limits: [permits, { rate: '5/d' }] }]
+  driver.changeRules(parseRulesValue({ version: 1, rules, overrides }))
+  const reserved = await cluster.until(checks.reserve({ rule: 'a', key: 'k', cost: 2 }))
+  driver.changeRules(parseRulesValue({ version: 1, rules }))
+  const settled = checks.settle('id' in reserved ? `${reserved.id}` : '', 3)
+  expect(await cluster.until(settled)).toMatchObject({ answer: { remaining: 2 } })
 })
