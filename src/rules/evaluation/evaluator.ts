@@ -213,8 +213,11 @@ export class Evaluator {
     const { consequences, regionCounters } = this.#dependencies.book
     const { rule, key, cost, limits, ageMs, timeoutMs, priority } = check.request
     const consequence = consequences.get(rule)
-    // A cached refusal may be older than a reset, and must not start a block.
-    const needsOwner = consequence?.block !== undefined || !!check.request.maxWaitMs
+    // A cached refusal may be older than a reset, and must not start a block. If a check may wait,
+    // the refusal before it may have been its own, which has drained nothing.
+    const waitMs = check.request.maxWaitMs
+    const needsOwner =
+      consequence?.block !== undefined || !!waitMs || (consequence !== undefined && waitMs === 0)
     const own = { rule, key, cost, limits, ageMs, timeoutMs, maxWaitMs, priority, needsOwner }
     const steps = [new Step(own)]
     const inRegion = regionCounters.get(rule)

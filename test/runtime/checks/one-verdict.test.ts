@@ -241,6 +241,13 @@ describe.each([
     expect(await cluster.check({ all: [a, b], maxWaitMs: 5_000 })).toMatchObject({ allowed: true })
   })
 
+  test('a held check that cannot be allowed in time drains its key', async () => {
+    const { cluster, a, stateOf } = await start(rule('a', ['4/d'], { drain_on_deny: true }))
+    await cluster.check(a)
+    await cluster.check({ ...a, cost: 4, maxWaitMs: 5_000, wait: true })
+    expect(await stateOf(a)).toMatchObject({ remaining: 0 })
+  })
+
   describe('hits that Envoy reports', () => {
     const call = (hitsAddend: number, keys: Readonly<Record<string, string>>) => {
       const entries = Object.entries(keys).map(([key, value]) => ({ key, value }))
