@@ -292,8 +292,16 @@ class Play {
     )
     this.#corrected = { atMs: reply.atMs.max, node: step.node }
     const limitsOf = ({ key }: KeyStep) => this.#keys.set ?? reservation.sent ?? key.rule.limits
+    // It corrects the region of the reservation, but its answer is that of the node that is asked.
+    const region = this.#client.regionOf(step.node)
     const settled = judgeSettlement(reservation, cost, reply, limitsOf)
-    const wrong = 'wrong' in settled ? settled.wrong : this.#judgeQuestion(settled.steps, reply)
+    const wrong =
+      'wrong' in settled
+        ? settled.wrong
+        : this.#judgeQuestion(
+            settled.steps.map((one) => ({ ...one, region })),
+            reply,
+          )
     this.#conclude(step, reservation.steps, reply, wrong)
   }
 

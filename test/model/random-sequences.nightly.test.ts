@@ -40,7 +40,7 @@ test.each([
   { ...ONE_KEY, count: 1, sequences: 4_000, parallel: 150 },
   { ...ONE_KEY, count: 3, sequences: 600, parallel: 12 },
   { ...SEVERAL_KEYS, count: 1, sequences: 500, parallel: 60 },
-  { ...SEVERAL_KEYS, count: 3, sequences: 500, parallel: 20 },
+  { ...SEVERAL_KEYS, count: 3, sequences: 500, parallel: 16 },
 ])(
   'real nodes answer as the documentation says: $keys on $count',
   async ({ keys, count, ...run }) => {

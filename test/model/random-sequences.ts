@@ -1,4 +1,4 @@
-import { setImmediate as afterOtherEvents } from 'node:timers/promises'
+import { setImmediate as afterOtherEvents, setTimeout as delay } from 'node:timers/promises'
 import { type Random, seededRandom } from '../../cluster/random.ts'
 import type { Client } from './client.ts'
 import { describeRules } from './descriptions.ts'
@@ -35,6 +35,9 @@ export interface RunResult {
 /** Enough to see what is wrong. No further sequences begin then. */
 const FAILURES_MAX = 10
 
+/** After a late answer. If new sequences began at once, they would keep the nodes late. */
+const RECOVERY_MS = 3_000
+
 /** Gives each play its own keys, also in several runs on the same nodes. */
 let plays = 0
 
@@ -60,7 +63,10 @@ export async function playRandomSequences(run: RunOptions): Promise<RunResult> {
       // In virtual time nothing else may. Without this, no memory is freed.
       await afterOtherEvents()
       for (const features of result.features) coverage.add(features)
-      if (result.isDegraded) degraded += 1
+      if (result.isDegraded) {
+        degraded += 1
+        await delay(RECOVERY_MS)
+      }
       if (result.wrong.length === 0) continue
       const shortest = await shortestFailure({ sequence, result }, playOnce, parallel > 1)
       failures.push(describeFailure(current, shortest))
