@@ -101,7 +101,9 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
   })
 
   test('reads all of it', () => {
-    expect(log).toMatchObject(LOADED[release] ?? [])
+    // The rules of the samples have a drain beside a long limit, about which newer releases warn.
+    const warning = { event: 'rules_warning', code: 'drain_empties_long_limit' }
+    expect(log).toMatchObject([warning, ...(LOADED[release] ?? [])])
   })
 
   // A level never underestimates: tokens of a slice come back from the end of the slice on.

@@ -1,4 +1,10 @@
-import type { Adjustment, Answer, BackendCheck, CheckRequest, Rejection } from '../../core/limiter/check.ts'
+import type {
+  Adjustment,
+  Answer,
+  BackendCheck,
+  CheckRequest,
+  Rejection,
+} from '../../core/limiter/check.ts'
 
 export type CounterResult = Answer | Rejection
 export type BackendResult = CounterResult | Promise<Answer>

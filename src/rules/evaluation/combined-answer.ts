@@ -10,14 +10,18 @@ import type { RuleAnswer, RuleCheckResult } from './rule-answer.ts'
 /**
  * One answer for several steps. Its numbers are those of the refusal with the longest wait. If all
  * steps allow, they are those of the step with the fewest tokens, with the longest delay of all. It is
- * only as exact as the least exact step.
+ * only as exact as the least exact step. If all are equally exact, `decider` says who has decided;
+ * default: the step that gives the numbers.
  */
-export function strictest<One extends Answer | RuleAnswer>(answers: readonly One[]): One {
+export function strictest<One extends Answer | RuleAnswer>(
+  answers: readonly One[],
+  decider?: One,
+): One {
   const [first] = answers
   if (first === undefined) throw new RangeError('a check has no step')
   if (answers.length === 1) return first
   const chosen = answers.reduce((a, b) => (isStricter(b, a) ? b : a))
-  const leastExact = answers.reduce((a, b) => (isLessExact(b, a) ? b : a), chosen)
+  const leastExact = answers.reduce((a, b) => (isLessExact(b, a) ? b : a), decider ?? chosen)
   const { decidedBy, consistency, overshootBound, weight, owner } = leastExact
   const delays = answers.flatMap(({ delayMs }) => delayMs ?? [])
   const delayMs = chosen.allowed && delays.length > 0 ? Math.max(...delays) : undefined

@@ -2,7 +2,13 @@ import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import type { Answer, BackendCheck, CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import type { Consequence } from '../definition.ts'
 import type { Matched } from '../find-limits.ts'
-import { allOf, type BackendResult, type CounterResult, type Flow, type LimiterBackend } from './backend.ts'
+import {
+  allOf,
+  type BackendResult,
+  type CounterResult,
+  type Flow,
+  type LimiterBackend,
+} from './backend.ts'
 import { strictest } from './combined-answer.ts'
 
 /** A rule that counts the key of a check. */
@@ -65,7 +71,9 @@ export class RuleSteps {
   get result(): CounterResult {
     const { rejection, block } = this
     if (rejection !== undefined) return rejection
-    const answer = strictest(this.steps.map(({ result }) => result as Answer))
+    const answers = this.steps.map(({ result }) => result as Answer)
+    // The answer names the owner of the key, for which a check waits longer than for its region.
+    const answer = strictest(answers, answers[0])
     if (block === undefined) return answer
     return refusalOf(answer, Math.max(answer.retryAfterMs, block.resetMs), {
       remaining: 0,
@@ -90,7 +98,16 @@ export class StepRunner {
   ask(request: BackendCheck, cost: number, maxWaitMs?: number): BackendResult {
     const { rule, key, limits, priority, needsOwner } = request
     const timeoutMs = request.timeoutMs && Math.max(1, request.timeoutMs - this.#ageMs)
-    return this.backend.check({ rule, key, cost, limits, timeoutMs, maxWaitMs, priority, needsOwner })
+    return this.backend.check({
+      rule,
+      key,
+      cost,
+      limits,
+      timeoutMs,
+      maxWaitMs,
+      priority,
+      needsOwner,
+    })
   }
 
   /**
@@ -161,6 +178,11 @@ function excessRefusal(state: Answer): Answer {
 
 /** Turns the state of a key into a refusal. */
 export function refusalOf(state: Answer, retryAfterMs: number, more?: Partial<Answer>): Answer {
-  const refusal = { allowed: false, reason: 'over_limit', retryAfterMs, delayMs: undefined } as const
+  const refusal = {
+    allowed: false,
+    reason: 'over_limit',
+    retryAfterMs,
+    delayMs: undefined,
+  } as const
   return Object.assign({}, state, refusal, more)
 }

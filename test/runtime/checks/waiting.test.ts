@@ -41,10 +41,12 @@ async function start(count: number, ...rules: object[]) {
   }
 }
 
-describe.each([
+const CLUSTERS = [
   ['one node', 1],
   ['keys of different owners', 3],
-])('with %s, held checks', (_, count) => {
+] as const
+
+describe.each(CLUSTERS)('with %s, held checks', (_, count) => {
   test.each([
     ['a token bucket', ['1/2s']],
     ['two limits', ['1/2s', '5000/d']],
@@ -126,7 +128,9 @@ describe.each([
     await cluster.until(Promise.all([slow, job('bob', { all: [{ ...a, key: 'bob' }, b] })]))
     expect(starts()).toEqual(['bob 0.2', 'ann 5'])
   })
+})
 
+describe.each(CLUSTERS)('with %s, held checks that cannot pass at once', (_, count) => {
   test('free their place when their caller gives up', async () => {
     const { cluster, a, job, starts } = await start(count, rule('a', ['1/2s']))
     const leaving = new AbortController()
@@ -208,7 +212,9 @@ describe.each([
     expect(cluster.node().observed).toHaveLength(1)
     for (const { retryAfterMs } of answers) expect(retryAfterMs).toBeLessThanOrEqual(4_000)
   })
+})
 
+describe.each(CLUSTERS)('with %s, held checks in a shared queue', (_, count) => {
   test.each([{ block: '10m' }, { drain_on_deny: true }])(
     'are not thrown out by one check too many, with %j',
     async (more) => {
@@ -283,7 +289,9 @@ describe.each([
     expect(ends.map(({ name }) => name)).toEqual(['carl', 'bob'])
     cluster.node().checks.endWaiting()
   })
+})
 
+describe.each(CLUSTERS)('with %s, held checks that end early', (_, count) => {
   test('are refused behind others if another of their rules can never have room in time', async () => {
     const { cluster, a, b, job, ends } = await start(count, rule('a', ['1/5s']), rule('b', ['1/d']))
     await cluster.check({ all: [a, b] })
