@@ -6,6 +6,7 @@ import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import { rateLimit } from '../../src/sdk/middleware/fastify.ts'
 import { metricOf } from '../support/metric-values.ts'
 import { SMALL_TABLES } from '../support/nodes.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
 import { RateLimitClient } from '../support/rate-limit-client.ts'
 import { RedisClient } from '../support/redis-client.ts'
 import { TraceCollector } from '../support/trace-collector.ts'
@@ -88,17 +89,16 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-/** A node whose time stands still, and whose ticks are always `lagMs` late. */
+/** A node whose time stands still, and that always believes that its ticks are `lagMs` late. */
 async function startNode(rule: object = RULE, lagMs = 0): Promise<WeirNode> {
-  const { observeLag } = Shedding.prototype
-  const ticks = vi.spyOn(Shedding.prototype, 'observeLag')
-  ticks.mockImplementation(function (this: Shedding) {
-    observeLag.call(this, lagMs, ticks.mock.calls.length * 1_000)
-  })
+  const servers = vi.spyOn(Shedding.prototype, 'addServer')
   const clock = { nowMs: () => 1_800_000_000_000 }
   const node = await createNode({ ...SMALL_TABLES, rules: [rule], clock, tracing: true })
   onTestFinished(() => node.close())
-  await vi.waitUntil(() => ticks.mock.calls.length >= 2, { timeout: 20_000 })
+  const shedding = servers.mock.contexts[0] as Shedding
+  for (const atMs of [0, 1_000, 2_000]) shedding.observeLag(lagMs, atMs)
+  vi.spyOn(shedding, 'observeLag').mockReturnValue()
+  await vi.waitUntil(() => node.readiness().ready, { timeout: PATIENCE_MS })
   return node
 }
 
@@ -122,7 +122,7 @@ async function topOf(node: WeirNode, sort: 'used' | 'refused'): Promise<string[]
 /** A node sends its last spans when it closes. */
 async function checkSpansOf(node: WeirNode, count: number) {
   await node.close()
-  await vi.waitUntil(() => collector.named('check').length >= count, { timeout: 20_000 })
+  await vi.waitUntil(() => collector.named('check').length >= count, { timeout: PATIENCE_MS })
   return collector.named('check')
 }
 
