@@ -126,7 +126,7 @@ describe('a node that goes', () => {
   })
 })
 
-/** The figures behind the verdict, for whoever reads the log. */
+/** The figures behind the verdict, for the log. */
 function report(name: string, log: readonly Seen[]): void {
   const seconds = spanSeconds(log)
   const by = new Map<string, number>()
