@@ -133,10 +133,11 @@ const firstHitWindow: Algorithm = (limit, log, nowMs, reading) => {
       usage: usageAfter(use, limit, UNUSED, reading),
     }
     const possible = windows.flatMap((window) => {
-      const next = isReturned ? undefined : opened
-      if (window === undefined || use.atMs.min >= window.openedMs.max + periodMs) return [next]
+      // A drain that may have taken nothing may have opened no window.
+      const next = isReturned ? [undefined] : use.tokens.min === 0 ? [opened, undefined] : [opened]
+      if (window === undefined || use.atMs.min >= window.openedMs.max + periodMs) return next
       const continued = continueWindow(window, use, limit, reading)
-      return use.atMs.max < window.openedMs.min + periodMs ? continued : [...continued, next]
+      return use.atMs.max < window.openedMs.min + periodMs ? continued : [...continued, ...next]
     })
     windows = [...new Set(possible)]
   }

@@ -34,6 +34,9 @@ export interface Judgement {
   readonly taken?: readonly (UseIds | undefined)[]
 }
 
+/** The refusal of a held check may name so long a wait, even if its limits need less. */
+const HELD_RETRY_MS = 25
+
 const NO_WAIT = exactly(0)
 const ANY_WAIT = exactly(Number.POSITIVE_INFINITY)
 
@@ -142,7 +145,10 @@ class CheckModel {
     const { min, max } = most(after.map(retryAfterMsOf))
     // The same check is also refused as long as its delay is too long.
     const lateMs = Math.max(...after.map(({ delayMs }) => delayMs.max)) - this.#delayMaxMs.min
-    const retryAfterMs = { min: Math.max(1, min), max: Math.max(max, lateMs) }
+    const retryAfterMs = {
+      min: Math.max(1, min),
+      max: Math.max(max, lateMs, this.#patience?.isHeld ? HELD_RETRY_MS : 0),
+    }
     wrong.push(...differenceOf('retryAfterMs', reply.retryAfterMs, retryAfterMs))
     if (lateMs <= 0) wrong.push(...differencesOfRefusal(reply, after))
     if (this.#patience === undefined) {

@@ -19,7 +19,7 @@ export function severalKeysSequence(random: Random, nodes: number): Sequence {
   const draw = new Draw(random, nodes)
   const steps: Step[] = []
   const count = 5 + random.nextInt(10)
-  while (steps.length < count) steps.push(...draw.steps())
+  while (steps.length < count) steps.push(...draw.steps().map((step) => draw.countSlots(step)))
   const questions = draw.rules.map((_, key): Step => {
     return { action: 'check', form: 'named', parts: [{ key, cost: 0 }], node: draw.node() }
   })
@@ -66,6 +66,15 @@ class Draw {
     if (chance < 98)
       return this.#force([{ key, cost }]) ? [{ action: 'penalty', key, cost, node }] : []
     return [{ action: 'reset', key, node }]
+  }
+
+  /** A slot is a debt, too. */
+  countSlots(step: Step): Step {
+    if (!('parts' in step) || !step.maxWaitMs || step.isHeld) return step
+    for (const part of step.parts) {
+      if (isOneTokenBucket(this.rules[part.key]?.limits ?? [])) this.#owe(part)
+    }
+    return step
   }
 
   #check(action: Check['action']): Check {
@@ -175,12 +184,19 @@ class Draw {
 
   /** Whether the keys can owe these costs, too. Keys of one rule have one budget. */
   #force(parts: readonly Part[]): boolean {
-    const first = (key: number) => this.rules.indexOf(this.rules[key] as RuleDefinition)
-    if (parts.some(({ key, cost }) => cost > (this.#forcible[first(key)] ?? 0))) return false
-    for (const { key, cost } of parts) {
-      this.#forcible[first(key)] = (this.#forcible[first(key)] ?? 0) - cost
-    }
+    if (parts.some(({ key, cost }) => cost > (this.#forcible[this.#first(key)] ?? 0))) return false
+    for (const part of parts) this.#owe(part)
     return true
+  }
+
+  #owe({ key, cost }: Part): void {
+    const first = this.#first(key)
+    this.#forcible[first] = (this.#forcible[first] ?? 0) - cost
+  }
+
+  /** The first key with the same rule. */
+  #first(key: number): number {
+    return this.rules.indexOf(this.rules[key] as RuleDefinition)
   }
 
   #burst(key: number): number {
