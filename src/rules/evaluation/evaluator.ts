@@ -131,7 +131,7 @@ export class Evaluator {
   *#decide(groups: readonly CheckGroup[], options: VerdictOptions): Flow<Verdict> {
     const { backend, nowMs, resets } = this.#dependencies
     const runner = new StepRunner(backend, nowMs)
-    const trials = groups.map((group) => this.#begin(group))
+    const trials = groups.map((group) => this.#begin(group, groups.length > 1))
     const rules = trials.flatMap((trial) => trial.rules)
     const hasCost = rules.some(
       ({ check, isEnforced }) => check.request.cost > 0 && (isEnforced || rules.length === 1),
@@ -176,13 +176,17 @@ export class Evaluator {
   }
 
   /** Finds and validates the steps of a group. It asks no counter. */
-  #begin(group: CheckGroup): Trial {
+  #begin(group: CheckGroup, hasOtherGroups = false): Trial {
     const { validate } = this.#dependencies
     const { checks, countsExcess } = group
     const counted = checks.filter((check) => check.type === 'counted')
     const getsSlot = this.#canReserveSlot(counted)
     const rules = counted.map((check) => {
-      return this.#stepsOf(check, getsSlot ? check.request.maxWaitMs : undefined)
+      return this.#stepsOf(
+        check,
+        getsSlot ? check.request.maxWaitMs : undefined,
+        hasOtherGroups || counted.length > 1,
+      )
     })
     for (const rule of rules) {
       const { maxWaitMs } = rule.check.request
@@ -209,15 +213,15 @@ export class Evaluator {
     return second === undefined && !this.#dependencies.book.regionCounters.has(only.request.rule)
   }
 
-  #stepsOf(check: CountedCheck, maxWaitMs: number | undefined): RuleSteps {
+  #stepsOf(check: CountedCheck, maxWaitMs: number | undefined, hasOtherRules = false): RuleSteps {
     const { consequences, regionCounters } = this.#dependencies.book
     const { rule, key, cost, limits, ageMs, timeoutMs, priority } = check.request
     const consequence = consequences.get(rule)
-    // A cached refusal may be older than a reset, and must not start a block. If a check may wait,
-    // the refusal before it may have been its own, which has drained nothing.
+    // A cached refusal may be older than a reset, and must not start a block. If a check has other rules
+    // or may wait, the refusal before it may have been its own, which has drained nothing.
     const waitMs = check.request.maxWaitMs
-    const needsOwner =
-      consequence?.block !== undefined || !!waitMs || (consequence !== undefined && waitMs === 0)
+    const isAskedTwice = consequence !== undefined && (hasOtherRules || waitMs !== undefined)
+    const needsOwner = consequence?.block !== undefined || !!waitMs || isAskedTwice
     const own = { rule, key, cost, limits, ageMs, timeoutMs, maxWaitMs, priority, needsOwner }
     const steps = [new Step(own)]
     const inRegion = regionCounters.get(rule)

@@ -255,6 +255,17 @@ describe.each(CLUSTERS)('delays and consequences, with %s', (_, count) => {
     await cluster.check({ ...a, cost: 4, maxWaitMs: 5_000, wait: true })
     expect(await stateOf(a)).toMatchObject({ remaining: 0 })
   })
+
+  test('a rule that refuses a check of several rules drains its key', async () => {
+    const { cluster, a, b, stateOf } = await start(
+      count,
+      rule('a', ['4/d'], { drain_on_deny: true }),
+      rule('b', ['5/d']),
+    )
+    await cluster.check(a)
+    await cluster.check({ all: [{ ...a, cost: 4 }, b] })
+    expect(await stateOf(a)).toMatchObject({ remaining: 0 })
+  })
 })
 
 describe.each(CLUSTERS)('hits that Envoy reports, with %s', (_, count) => {
