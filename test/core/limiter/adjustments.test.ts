@@ -208,6 +208,19 @@ test.each([
   expect(decision).toMatchObject({ remaining })
 })
 
+test.each([
+  ['a moment before', 150],
+  ['a moment after', -150],
+])('a sliding window returns the token that was requested %s it was taken', (_, earlyMs) => {
+  const limiter = limiterOf([ruleOf(limitBy(SLIDING, 4, 2_000))])
+  const state = stateOf(limiter)
+  for (const atMs of [0, 700, 1_400]) check(limiter, 1, NOW_MS + atMs)
+  state.adjust('undo', state.hash('key'), 1, NOW_MS + 1_400, 700 + earlyMs)
+  // The first token has expired, and the last one is in use.
+  expect(check(limiter, 0, NOW_MS + 2_300)).toMatchObject({ remaining: 3 })
+  expect(check(limiter, 0, NOW_MS + 3_000)).toMatchObject({ remaining: 3 })
+})
+
 test('a reset is urgent, so that other nodes stop repeating refusals from before', () => {
   const limiter = limiterOf([ruleOf({ rate: { count: 10, periodMs: 60_000 }, burst: 10 })])
   check(limiter, 10, NOW_MS)

@@ -292,6 +292,16 @@ describe.each(CLUSTERS)('with %s, held checks in a shared queue', (_, count) => 
 })
 
 describe.each(CLUSTERS)('with %s, held checks that end early', (_, count) => {
+  test('name the rule whose queue has kept them waiting, although it has room', async () => {
+    const { cluster, a, b, job } = await start(count, rule('a', ['100/10s']), rule('b', ['2/d']))
+    await cluster.check({ ...a, cost: 60 })
+    const large = job('large', { ...a, cost: 100 })
+    await pass(300)
+    const answer = await cluster.until(job('small', { all: [a, b], maxWaitMs: 1_000 }))
+    expect(answer).toMatchObject({ allowed: false, rule: 'a' })
+    await cluster.until(large)
+  })
+
   test('are refused behind others if another of their rules can never have room in time', async () => {
     const { cluster, a, b, job, ends } = await start(count, rule('a', ['1/5s']), rule('b', ['1/d']))
     await cluster.check({ all: [a, b] })

@@ -91,9 +91,13 @@ function* slicesToCredit(
   const oldest = store.table.hasFlag(key, ACTING)
     ? limit.algorithm.oldestActiveSlice(limit, store, key, index, nowMs)
     : Math.max(oldestLive(limit, current), sliceAt(limit, sinceMs))
-  const first = takenMs === undefined ? oldest : Math.min(current, sliceAt(limit, takenMs))
-  for (let step = 0; step <= current - oldest; step++)
-    yield isNewestFirst ? current - step : nthSlice(first, oldest, step)
+  if (isNewestFirst || takenMs === undefined) {
+    for (let step = 0; step <= current - oldest; step++)
+      yield isNewestFirst ? current - step : oldest + step
+    return
+  }
+  const first = Math.max(oldest, Math.min(current, sliceAt(limit, takenMs)))
+  yield* slicesAround(first, sliceAt(limit, takenMs + DECISION_MAX_MS), oldest, current)
 }
 
 /**
@@ -118,11 +122,24 @@ export function creditEndedWindow(
 }
 
 /**
- * The given slice, then the older ones, then the newer ones: credits in older slices are the
- * stricter choice.
+ * Messages take time, so the owner has taken the tokens of a request shortly before or after the
+ * slice `first`, and in `latest` at the latest. The nearest slices come first. Those after `latest`
+ * come last, because credits in older slices are the stricter choice.
  */
-function nthSlice(first: number, oldest: number, step: number): number {
-  return step <= first - oldest ? first - step : oldest + step
+function* slicesAround(
+  first: number,
+  latest: number,
+  oldest: number,
+  current: number,
+): Iterable<number> {
+  if (first > current) return
+  yield first
+  let newer = first + 1
+  for (let older = first - 1; older >= oldest; older--) {
+    yield older
+    if (newer <= Math.min(latest, current)) yield newer++
+  }
+  while (newer <= current) yield newer++
 }
 
 /** The time of the oldest admission that the limit may still count. */

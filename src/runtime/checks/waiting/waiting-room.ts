@@ -211,9 +211,13 @@ export class WaitingRoom {
       QUICK_POLL_MS,
       Math.ceil(this.#turnMs(waiter) - this.#driver.timeMs()),
     )
+    const queuedAt = new Set(waiter.places.keys())
     this.#keepPlaces(waiter, [])
     const group = check.prepare(0)
     if ('code' in group) return group
+    const queued = group.checks.findIndex((one) => {
+      return this.#keysOf({ checks: [one] }).some(({ id }) => queuedAt.has(id))
+    })
     const { maxWaitMs } = check
     const verdict = await check.decide(group, {
       isProbe: true,
@@ -221,7 +225,7 @@ export class WaitingRoom {
       maxWaitMs,
     })
     const results = verdict.results.map((result) => {
-      return result.type === 'answer' ? notInTurn(result, turnInMs) : result
+      return result.type === 'answer' ? notInTurn(result, turnInMs, queued) : result
     })
     return { ...verdict, results }
   }
@@ -429,8 +433,11 @@ function placesToKeep(
   })
 }
 
-/** The refusal of a check whose turn comes in `turnInMs`, even if its limits have room before. */
-function notInTurn(answer: RuleAnswer, turnInMs: number): RuleAnswer {
+/**
+ * The refusal of a check whose turn comes in `turnInMs`, even if its limits have room before.
+ * `queued`: the index of the rule at which it has waited, or -1.
+ */
+function notInTurn(answer: RuleAnswer, turnInMs: number, queued: number): RuleAnswer {
   const { allowed, reason, retryAfterMs, each } = answer
   if (reason === 'key_missing' || (!allowed && retryAfterMs >= turnInMs)) return answer
   if (!allowed) return { ...answer, retryAfterMs: turnInMs }
@@ -441,7 +448,7 @@ function notInTurn(answer: RuleAnswer, turnInMs: number): RuleAnswer {
     delayMs: undefined,
   } as const
   if (each === undefined) return { ...answer, ...refusal }
-  const { rule, matched } = enforcedAnswer(each)
+  const { rule, matched } = each[queued] ?? enforcedAnswer(each)
   return combineRules(
     each.map((one) =>
       one.rule === rule && one.matched === matched ? { ...one, ...refusal } : one,
