@@ -132,7 +132,9 @@ export class Evaluator {
     const { backend, nowMs, resets } = this.#dependencies
     const runner = new StepRunner(backend, nowMs)
     const trials = groups.map((group) => this.#begin(group, groups.length > 1))
-    const rules = trials.flatMap((trial) => trial.rules)
+    // `flatMap` would take as long as a decision.
+    const rules: RuleSteps[] = []
+    for (const trial of trials) for (const rule of trial.rules) rules.push(rule)
     const hasCost = rules.some(
       ({ check, isEnforced }) => check.request.cost > 0 && (isEnforced || rules.length === 1),
     )
@@ -143,11 +145,11 @@ export class Evaluator {
     }
     // Only one rule can be the last. Checks that a second one refuses must not hold tokens of the first.
     const punishing = rules.filter(({ consequence }) => consequence !== undefined)
-    // A step that may get a slot does not need room now.
-    const early = punishing.flatMap(({ steps }) =>
-      steps.filter(({ request }) => !request.maxWaitMs),
-    )
-    if (punishing.length > 1) yield* runner.run([], early)
+    if (punishing.length > 1) {
+      // A step that may get a slot does not need room now.
+      const early = punishing.flatMap(({ steps }) => steps).filter((one) => !one.request.maxWaitMs)
+      yield* runner.run([], early)
+    }
     for (const round of ROUNDS) {
       const { taking, probing } = planRound(round, trials, options, undoesAll())
       if (taking.length + probing.length > 0) yield* runner.run(taking, probing)
@@ -282,12 +284,13 @@ function planRound(
   { isProbe, isLikelyRefused }: VerdictOptions,
   isUndone: boolean,
 ): { readonly taking: Step[]; readonly probing: Step[] } {
-  const [taking, probing]: [Step[], Step[]] = [[], []]
+  const taking: Step[] = []
+  const probing: Step[] = []
   for (const trial of trials) {
     const isLost = isProbe === true || isUndoneWithOthers(trial, isUndone) || isRefused(trial)
     for (const rule of trial.rules) {
-      for (const [at, step] of rule.steps.entries()) {
-        const isEarly = at > 0 || isLikelyRefused?.(step.request) === true
+      for (const step of rule.steps) {
+        const isEarly = step !== rule.steps[0] || isLikelyRefused?.(step.request) === true
         const lateRound = rule.consequence === undefined ? 1 : 2
         if (round !== (isEarly ? 0 : lateRound)) continue
         if (!isLost && !rule.isRefused && !step.exceedsBurst) taking.push(step)

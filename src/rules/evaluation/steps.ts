@@ -115,15 +115,15 @@ export class StepRunner {
    * `taking` take their tokens if they can. Those in `probing` only find out whether they could.
    */
   *run(taking: readonly Step[], probing: readonly Step[]): Flow<void> {
-    const results = yield* allOf<CounterResult>([
-      ...taking.map(({ request }) => this.ask(request, request.cost, request.maxWaitMs)),
-      ...probing.map(({ request }) => this.ask(request, 0)),
-    ])
-    for (const [at, step] of taking.entries()) {
-      step.result = results[at]
+    const asked = taking.map(({ request }) => this.ask(request, request.cost, request.maxWaitMs))
+    for (const { request } of probing) asked.push(this.ask(request, 0))
+    const results = yield* allOf<CounterResult>(asked)
+    let at = 0
+    for (const step of taking) {
+      step.result = results[at++]
       step.holdsTokens = !step.isRefused && step.request.cost > 0
     }
-    for (const [at, step] of probing.entries()) step.result = results[taking.length + at]
+    for (const step of probing) step.result = results[at++]
     const full = probing.filter(lacksRoom)
     if (full.length > 0) yield* this.#findWaitingTimes(full)
   }
