@@ -172,13 +172,14 @@ interface Taken {
 /** Also for `concurrency`, whose permits return after `expires`. */
 const slidingWindow: Algorithm = (limit, log, nowMs, reading) => {
   const { periodMs } = rateOf(limit)
-  const heldMs = periodMs + (reading.isStrict ? sliceMs(periodMs) : 0)
   const all: Taken[] = []
   for (const use of log) {
     const useMs = use.atMs[reading.time]
     const tokens = use.tokens[reading.tokens]
     if (tokens >= 0) {
-      all.push({ use, endMs: useMs + heldMs, tokens })
+      // A refused check may give these tokens back in place of its own, which are in the next slice.
+      const slices = reading.isStrict ? (takesTime(use) ? 2 : 1) : 0
+      all.push({ use, endMs: useMs + periodMs + slices * sliceMs(periodMs), tokens })
       continue
     }
     const held = all.filter((taken) => taken.endMs > useMs)
@@ -206,9 +207,18 @@ function returnable(
 ): readonly Taken[] {
   if (use.reservedId === undefined) return held
   const reserved = held.filter((taken) => taken.use.id === use.reservedId)
-  if (reading.isStrict) return reserved
+  if (reading.isStrict) {
+    // The age of a reservation counts from its request, so its tokens may seem to have expired.
+    const sinceMs = use.atMs.max - rateOf(limit).periodMs
+    return reserved.filter((taken) => !takesTime(taken.use) || taken.use.atMs.min >= sinceMs)
+  }
   const isOwn = reserved.every((taken) => appliedTo(taken.use, limit))
   return isOwn ? [...reserved, ...held] : held
+}
+
+/** False in virtual time. On real nodes, a request and its decision can lie in different slices. */
+function takesTime({ atMs }: Use): boolean {
+  return atMs.min < atMs.max
 }
 
 function returnTokens(tokens: number, held: readonly Taken[]): void {
