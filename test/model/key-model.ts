@@ -99,7 +99,10 @@ export class KeyModel {
   punish(state: StepState, isAtFault: boolean, isDrainCertain = true): void {
     const { atMs, blockMs, cost } = state
     if (cost === 0 || blockMs.min > 0) return
-    const isCertain = isAtFault && blockMs.max === 0
+    // A key is not punished if it has room again before the verdict.
+    const staysFull =
+      atMs.min === atMs.max || state.roomMs.min > 0 || cost > smallestBurst(state.limits)
+    const isCertain = isAtFault && staysFull && blockMs.max === 0
     if (this.rule.drain_on_deny === true) {
       for (const [at, { counter, limits }] of this.#countersOf(state).entries()) {
         const states = state.counters[at] ?? []
