@@ -44,7 +44,7 @@ export class Listeners {
     this.admin = this.#buildAdminServer(undefined)
   }
 
-  /** Each of these methods adds a server, and returns its URL when it listens. */
+  /** Each method adds a server, and returns its URL when it listens. */
   listen(address: string): Promise<string> {
     return this.#dependencies.openings.add(this.#listenData(address))
   }

@@ -124,7 +124,7 @@ interface Import {
   readonly kind: 'static' | 'dynamic' | 'type'
 }
 
-/** One complaint for each import of these shipped files that breaks a rule. */
+/** One complaint for each import in the given shipped files that breaks a rule. */
 export function wrongImports(files: readonly TreeFile[]): string[] {
   return files
     .filter(({ path }) => path.endsWith('.ts'))

@@ -95,8 +95,8 @@ const ROUNDS = [0, 1, 2]
  * is allowed if all steps allow it, and otherwise it takes nothing. Only that verdict blocks or drains.
  *
  * The steps of a round take their tokens at the same time. If one refuses, the others give them back.
- * Until then, for about the duration of one check, other requests may be refused because of these
- * tokens. No request is admitted wrongly.
+ * Until then, for about the duration of one check, the missing tokens may refuse other
+ * requests. No request is admitted wrongly.
  */
 export class Evaluator {
   readonly #dependencies: EvaluatorDependencies

@@ -6,7 +6,7 @@ import { continueWithDataOf } from './data-directory.ts'
 import { DEADLINE_MS } from './mixed-cluster.ts'
 import { PREVIOUS_RELEASE, RELEASES, releasedCommand, releaseMissing } from './released-build.ts'
 
-// Each of these releases takes a minute or two to build.
+// Each release takes a minute or two to build.
 
 test.for(RELEASES.filter((release) => release !== PREVIOUS_RELEASE))(
   'this build continues with the data of release %s',

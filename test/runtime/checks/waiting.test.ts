@@ -18,7 +18,7 @@ const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms)
 async function start(count: number, ...rules: object[]) {
   const cluster = await MemoryCluster.start(count, rules)
   const startMs = Date.now()
-  /** When each job has ended its wait, in the order of these times. */
+  /** When each job has ended its wait, earliest first. */
   const ends: { name: string; allowed: boolean; atMs: number }[] = []
   const job = async (name: string, check: RuleCheck | JointCheck, index = 0) => {
     const held = { maxWaitMs: 10_000, wait: true, ...check }

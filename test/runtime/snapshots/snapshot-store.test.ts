@@ -227,7 +227,7 @@ describe('a disk', () => {
     life.snapshots.start()
     const skipped = () => metricOf(life, 'rate_limiter_snapshots_total{result="skipped"}')
     let decided = 0
-    // Nobody reads yet, so a decision that waited for the write would never end.
+    // There is no reader yet, so a decision that waited for the write would never end.
     await until(async () => {
       check(life.limiter, 1, NOW_MS, `k${decided++ % 100}`)
       return (await skipped()) > 5

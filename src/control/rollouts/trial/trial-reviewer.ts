@@ -23,8 +23,8 @@ export const REVIEW_MS = 500
 /**
  * A node reports whenever its number of checks has doubled, because fewer new checks cannot change
  * the comparison much. It also reports up to `REPORTS` times at even intervals of the observation.
- * All nodes together make at most `CLUSTER_REPORTS_MAX` of these, because each takes space in the
- * history of changes.
+ * All nodes together make at most `CLUSTER_REPORTS_MAX` reports at intervals, because each takes
+ * space in the history of changes.
  */
 const REPORTS = 60
 const CLUSTER_REPORTS_MAX = 600

@@ -325,7 +325,7 @@ function tokensLeft(state: RuleState, key: KeyHash, share: LimitShare, nowMs: nu
   return state.rule.limits.map(({ burst }, at) => fraction * (burst - (used[at] as number)))
 }
 
-/** For each limit, the tokens of `left` that are in none of these allotments. */
+/** For each limit, the tokens of `left` that the given allotments do not hold. */
 function roomBeside(
   allotments: readonly GrantedAllotment[],
   { rule }: RuleState,

@@ -8,7 +8,7 @@ import { REPORTED_KEYS_MAX } from './top-keys.ts'
 export interface LimitImpact {
   /** The number of busiest keys that were examined. Keys with limits of their own are left out. */
   readonly keys: number
-  /** The number of these keys whose recent usage reaches the new limits. */
+  /** The number of examined keys whose recent usage reaches the new limits. */
   readonly refused: number
 }
 
