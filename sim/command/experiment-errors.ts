@@ -62,6 +62,17 @@ function findUnknownNames(experiment: Experiment): UnlocatedError[] {
     ...(experiment.entryChanges ?? []).flatMap(({ node }, index) => {
       return unknown(['entryChanges', `${index}`, 'node'], 'node', nodes, [node])
     }),
+    ...(['ruleChanges', 'percentChanges', 'resets'] as const).flatMap((list) => {
+      return (experiment[list] ?? []).flatMap(({ rule, node }, index) => {
+        const path = [list, `${index}`]
+        return [
+          ...unknown([...path, 'rule'], 'rule', rules, [
+            typeof rule === 'string' ? rule : rule.name,
+          ]),
+          ...unknown([...path, 'node'], 'node', nodes, node === undefined ? [] : [node]),
+        ]
+      })
+    }),
     ...experiment.workload.flatMap(({ rule, origins }, index) => {
       const path = ['workload', `${index}`]
       const named = typeof origins === 'string' ? [] : origins

@@ -1,4 +1,5 @@
 import { type TSchema, Type } from 'typebox'
+import { MAX_WAIT_MS } from '../../src/core/limiter/check.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { type Experiment, POLICIES } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
@@ -7,6 +8,7 @@ import type { NetworkOptions } from '../engine/network/network.ts'
 import type { Correction } from '../engine/workload/corrections.ts'
 import type { EntryChange } from '../engine/workload/entry-changes.ts'
 import type { LimitChange } from '../engine/workload/individual-limits.ts'
+import type { KeyReset, PercentChange, RuleChange } from '../engine/workload/operator-changes.ts'
 import type { ArrivalPattern, Flow } from '../engine/workload/workload.ts'
 
 /**
@@ -93,21 +95,19 @@ const limit = mapping('a limit with rate and burst', {
 
 const limits = list('a list of limits', limit, 1)
 
-const rules = list(
-  'a list of rules',
-  mapping('a rule with name and limits', {
-    name: text,
-    limits,
-    individualLimits: Optional(list('a list of lists of limits', limits)),
-    acceptsLimits: Optional(flag),
-    onPartition: Optional(words(...POLICIES)),
-    partitionWeights: Optional(words('nodes', 'demand')),
-    leases: Optional(flag),
-    regions: Optional(words('lease')),
-    local: Optional(flag),
-    isInternal: Optional(flag),
-  } satisfies FieldSchemas<Rule>),
-)
+const rule = mapping('a rule with name and limits', {
+  name: text,
+  limits,
+  individualLimits: Optional(list('a list of lists of limits', limits)),
+  acceptsLimits: Optional(flag),
+  onPartition: Optional(words(...POLICIES)),
+  partitionWeights: Optional(words('nodes', 'demand')),
+  leases: Optional(flag),
+  regions: Optional(words('lease')),
+  local: Optional(flag),
+  isInternal: Optional(flag),
+} satisfies FieldSchemas<Rule>)
+const rules = list('a list of rules', rule)
 
 const network = mapping('a mapping of network options', {
   delay: Optional(delay),
@@ -155,6 +155,7 @@ const correction = variants(
   {
     refund: { afterMs: range, whole: Optional(flag) },
     penalty: { cost: range },
+    drain: {},
     settle: { afterMs: range, lapsesMs: ms },
   } satisfies VariantSchemas<Correction, 'oneIn'>,
   { oneIn: positive },
@@ -179,6 +180,14 @@ const flow = mapping('a flow with rule, keys, times, arrivals and origins', {
   }),
   cost: Optional(mapping('a mapping with min and max', { min: positive, max: positive })),
   timeoutMs: Optional(ms),
+  maxWaitMs: Optional(
+    Type.Integer({
+      title: `a whole number from 0 to ${MAX_WAIT_MS}`,
+      minimum: 0,
+      maximum: MAX_WAIT_MS,
+    }),
+  ),
+  priority: Optional(words('low')),
   corrections: Optional(list('a list of corrections', correction)),
 } satisfies FieldSchemas<Flow>)
 
@@ -194,6 +203,28 @@ const limitChange = mapping('a change of limits with atMs, rule, key and limits'
     minItems: 1,
   }),
 } satisfies FieldSchemas<LimitChange>)
+
+const ruleChange = mapping('a change of a rule with atMs and rule', {
+  atMs: ms,
+  node: Optional(node),
+  rule,
+} satisfies FieldSchemas<RuleChange>)
+
+const percent = Type.Integer({ title: 'a whole number from 1 to 100', minimum: 1, maximum: 100 })
+
+const percentChange = mapping('a change of a percent with atMs, rule and percent', {
+  atMs: ms,
+  node: Optional(node),
+  rule: text,
+  percent,
+} satisfies FieldSchemas<PercentChange>)
+
+const reset = mapping('a reset with atMs, node, rule and key', {
+  atMs: ms,
+  node,
+  rule: text,
+  key: text,
+} satisfies FieldSchemas<KeyReset>)
 
 const entryChange = mapping('a change of an entry with atMs, node, entry and value', {
   atMs: ms,
@@ -239,6 +270,9 @@ export const ExperimentSchema = mapping(
     workload: list('a list of flows', flow),
     limitChanges: Optional(list('a list of changes of limits', limitChange)),
     entryChanges: Optional(list('a list of changes of entries', entryChange)),
+    ruleChanges: Optional(list('a list of changes of rules', ruleChange)),
+    percentChanges: Optional(list('a list of changes of percents', percentChange)),
+    resets: Optional(list('a list of resets', reset)),
     rollouts: Optional(list('a list of rollouts', rollout)),
     hasAutomaticLeases: Optional(flag),
     safetyMs: ms,

@@ -9,6 +9,7 @@ import { hashKeyOf, nodeName } from './seeded-values.ts'
 import type { SimulationOptions } from './simulation.ts'
 import type { EntryChange } from './workload/entry-changes.ts'
 import type { LimitChange } from './workload/individual-limits.ts'
+import type { KeyReset, PercentChange, RuleChange } from './workload/operator-changes.ts'
 import type { Flow } from './workload/workload.ts'
 
 /**
@@ -22,6 +23,12 @@ export interface Experiment extends Omit<SimulationOptions, 'recordsAnswers'> {
   readonly limitChanges?: readonly LimitChange[]
   /** What operators change at run time, in order of time. Default: nothing. */
   readonly entryChanges?: readonly EntryChange[]
+  /** Changes of the rules themselves, in order of time. Default: none. */
+  readonly ruleChanges?: readonly RuleChange[]
+  /** How much of adaptive limits applies, in order of time. Default: all. */
+  readonly percentChanges?: readonly PercentChange[]
+  /** Resets of keys, in order of time. Default: none. */
+  readonly resets?: readonly KeyReset[]
   /** Whether rules without `leases` get automatic ones, as in production. Default: no. */
   readonly hasAutomaticLeases?: boolean
   /**
@@ -41,7 +48,9 @@ export const READY_MS = 4_000
 export const RECOVERY_MS = 2 * GOSSIP_INTERVAL_MS + ANTI_ENTROPY_INTERVAL_MS
 
 /** The names of the rules whose keys may be leased. */
-export function leasedRulesOf({ rules, hasAutomaticLeases }: Experiment): Set<string> {
+export function leasedRulesOf(experiment: Experiment): Set<string> {
+  const { hasAutomaticLeases, ruleChanges = [] } = experiment
+  const rules = [...experiment.rules, ...ruleChanges.map(({ rule }) => rule)]
   return new Set(rules.filter(({ leases }) => leases ?? hasAutomaticLeases).map(({ name }) => name))
 }
 

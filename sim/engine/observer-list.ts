@@ -20,6 +20,8 @@ export class ObserverList implements Handlers {
   readonly onMalformedFrame: Handlers['onMalformedFrame'] = []
   readonly onSnapshotRead: Handlers['onSnapshotRead'] = []
   readonly onEvent: Handlers['onEvent'] = []
+  readonly onRuleChange: Handlers['onRuleChange'] = []
+  readonly onPercentChange: Handlers['onPercentChange'] = []
   readonly onFault: Handlers['onFault'] = []
   readonly onInterval: Handlers['onInterval'] = []
 

@@ -4,6 +4,7 @@ import type { OutboundMessage } from '../../cluster/outbox.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Answer, CheckRequest, Rejection } from '../../src/core/limiter/check.ts'
 import type { KeyHash } from '../../src/core/limiter/key-hash.ts'
+import type { Rule } from '../../src/core/limiter/policy.ts'
 import type { Admission } from './admission-ledger.ts'
 import type { Fault } from './faults/fault.ts'
 import type { SnapshotReadResult } from './host/snapshots.ts'
@@ -69,7 +70,7 @@ export interface Observer {
   onAdmission?(admission: Admission): void
   /** A node has counted tokens now that it leases to another one. */
   onLeaseGrant?(lease: Admission): void
-  /** A node has refunded tokens or charged a penalty now. */
+  /** A node has refunded tokens, charged a penalty, or drained or reset a key now. */
   onAdjustment?(deed: Admission): void
   /**
    * A node decides a key now by other limits than before, or in place of another node. Only for
@@ -85,6 +86,10 @@ export interface Observer {
   /** A node started and tried to restore the snapshot of an earlier process. */
   onSnapshotRead?(node: NodeId, outcome: SnapshotReadResult): void
   onEvent?(node: NodeId, event: ClusterEvent): void
+  /** A running node has changed this rule. */
+  onRuleChange?(node: NodeId, rule: Rule): void
+  /** A node applies another percent of the limits of a rule from now on. */
+  onPercentChange?(node: NodeId, rule: string, percent: number): void
   onFault?(fault: Fault): void
   /** Called every `OBSERVER_INTERVAL_MS`, between two events. */
   onInterval?(): void

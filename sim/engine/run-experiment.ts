@@ -60,7 +60,7 @@ export function runExperiment(
   const requests: ClientRequest[] = []
   world.addObserver({
     onRequest(check) {
-      if (check.correctedAnswer === undefined) requests.push(check)
+      if (check.correctedAnswer === undefined && check.action !== 'reset') requests.push(check)
     },
   })
   world.addObserver(coverage.observer)
@@ -69,6 +69,7 @@ export function runExperiment(
   startFaultsAndLoad(world, experiment)
   world.runUntil(READY_MS + experiment.safetyMs)
   world.recoverAll()
+  endChanges(world, experiment)
   const convergedMs = waitForConvergence(world)
   const keys = keyResultsOf(experiment, world, requests)
   const { traceHash } = world
@@ -94,6 +95,16 @@ export function startFaultsAndLoad(world: Simulation, experiment: Experiment): v
   for (const change of limitChanges) {
     world.scheduleAt(readyMs + change.atMs, () => world.individualLimits.change(change))
   }
+  for (const change of experiment.ruleChanges ?? []) {
+    world.scheduleAt(readyMs + change.atMs, () => world.changeRule(change))
+  }
+  for (const change of experiment.percentChanges ?? []) {
+    world.scheduleAt(readyMs + change.atMs, () => world.changePercent(change))
+  }
+  for (const { atMs, node, rule, key } of experiment.resets ?? []) {
+    const reset = () => world.sendRequest(node, { rule, key, cost: 0 }, { action: 'reset' })
+    world.scheduleAt(readyMs + atMs, reset)
+  }
   for (const { atMs, node, entry, value } of entryChanges) {
     world.scheduleAt(readyMs + atMs, () => {
       const change = { id: entryIdOf(entry), value }
@@ -110,6 +121,16 @@ export function startFaultsAndLoad(world: Simulation, experiment: Experiment): v
   experiment.workload.forEach((flow, index) => {
     generateLoad(world, flow, readyMs, world.randomStream(`workload ${index}`))
   })
+}
+
+/** All nodes get the last version of each rule, and apply its full limits. */
+function endChanges(world: Simulation, experiment: Experiment): void {
+  const { ruleChanges = [], percentChanges = [] } = experiment
+  const lastChanges = new Map(ruleChanges.map((change) => [change.rule.name, change]))
+  for (const { atMs, rule } of lastChanges.values()) world.changeRule({ atMs, rule })
+  for (const rule of new Set(percentChanges.map((change) => change.rule))) {
+    world.changePercent({ rule, percent: 100 })
+  }
 }
 
 const EMPTY_RESULT: KeyResult = {

@@ -34,6 +34,11 @@ import { hashKeyOf, nodeName, randomStream } from './seeded-values.ts'
 import { TraceHash } from './trace-hash.ts'
 import { NUMBERS } from './trace-numbers.ts'
 import { IndividualLimits } from './workload/individual-limits.ts'
+import {
+  type PercentChange,
+  type RuleChange,
+  withChangedRules,
+} from './workload/operator-changes.ts'
 
 export interface SimulationOptions {
   readonly seed: number
@@ -84,6 +89,9 @@ export class Simulation implements HostObserver, FaultTarget {
   readonly #disks = new Map<NodeId, Disk>()
   readonly #addresses = new Map<NodeId, readonly string[]>()
   readonly #decoder = new FrameDecoder()
+  /** By node: the rules that have changed in its file, and the percents that it applies. */
+  readonly #ruleChanges = new Map<NodeId, RuleChange[]>()
+  readonly #percents = new Map<NodeId, Map<string, number>>()
   readonly #startCounts = new Map<NodeId, number>()
   readonly #departedNodes = new Set<NodeId>()
   readonly #observers = new ObserverList()
@@ -191,6 +199,20 @@ export class Simulation implements HostObserver, FaultTarget {
     return check.id
   }
 
+  changeRule(change: RuleChange): void {
+    for (const id of change.node === undefined ? this.nodeIds : [change.node]) {
+      getOrCreate(this.#ruleChanges, id, () => []).push(change)
+      this.host(id).changeRule(change.rule)
+    }
+  }
+
+  changePercent({ node, rule, percent }: Omit<PercentChange, 'atMs'>): void {
+    for (const id of node === undefined ? this.nodeIds : [node]) {
+      getOrCreate(this.#percents, id, () => new Map()).set(rule, percent)
+      this.host(id).changePercent(rule, percent)
+    }
+  }
+
   /** Runs until a time, counted from the start of the simulation. */
   runUntil(untilMs: number): void {
     this.network.runUntil(START_MS + untilMs)
@@ -229,6 +251,14 @@ export class Simulation implements HostObserver, FaultTarget {
       this.ledger.onAnswer(decision, answer, decider)
     }
     for (const notify of this.#observers.onAnswer) notify(seen)
+  }
+
+  onRuleChange(node: NodeId, rule: Rule): void {
+    for (const notify of this.#observers.onRuleChange) notify(node, rule)
+  }
+
+  onPercentChange(node: NodeId, rule: string, percent: number): void {
+    for (const notify of this.#observers.onPercentChange) notify(node, rule, percent)
   }
 
   onMalformedFrame(node: NodeId, from: NodeId): void {
@@ -290,8 +320,9 @@ export class Simulation implements HostObserver, FaultTarget {
     })
   }
 
-  #startNode(id: NodeId, rules = this.#options.rules): void {
+  #startNode(id: NodeId, otherRules?: readonly Rule[]): void {
     const options = this.#options
+    const rules = otherRules ?? this.#rulesInFile(id)
     const life = this.startCount(id) + 1
     this.#startCounts.set(id, life)
     this.ledger.onNodeStart(id)
@@ -324,6 +355,7 @@ export class Simulation implements HostObserver, FaultTarget {
     const host = new Host({
       id,
       node,
+      rules,
       transport,
       random,
       scheduleAfter: (afterMs, callback) => this.network.scheduleAfter(afterMs, callback),
@@ -338,6 +370,11 @@ export class Simulation implements HostObserver, FaultTarget {
     for (const other of this.nodeIds)
       if (other !== id) transport.addPeer(other, this.#addressesOf(other))
     for (const notify of this.#observers.onNodeStart) notify(id, life)
+    for (const [rule, percent] of this.#percents.get(id) ?? []) host.changePercent(rule, percent)
+  }
+
+  #rulesInFile(id: NodeId): readonly Rule[] {
+    return withChangedRules(this.#options.rules, this.#ruleChanges.get(id))
   }
 
   #injectFault(fault: Fault): void {
@@ -397,7 +434,11 @@ export class Simulation implements HostObserver, FaultTarget {
 
   reload(id: NodeId): void {
     const host = this.host(id)
-    if (host.isAlive) host.node.changeRules(this.#options.rules, host.nowMs)
+    if (host.isAlive)
+      host.node.changeRules(
+        this.#ruleChanges.has(id) ? host.rules : this.#options.rules,
+        host.nowMs,
+      )
   }
 
   stepClock(id: NodeId, byMs: number): void {

@@ -38,7 +38,7 @@ export class DemandBound {
   /** Whether clients refund tokens of this key. */
   get hasRefunds(): boolean {
     return this.#flows.some(({ corrections = [] }) => {
-      return corrections.some(({ type }) => type !== 'penalty')
+      return corrections.some(({ type }) => type === 'refund' || type === 'settle')
     })
   }
 

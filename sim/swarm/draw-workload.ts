@@ -86,7 +86,7 @@ function drawCorrections(
 }
 
 function drawCorrection(
-  type: Correction['type'],
+  type: (typeof CORRECTION_TYPES)[number],
   checks: number,
   maxCost: number,
   random: Random,

@@ -34,8 +34,21 @@ export function shrink(
 }
 
 /** What operators change during a run. */
-const CHANGE_LISTS = ['limitChanges', 'entryChanges', 'rollouts'] as const
+const CHANGE_LISTS = [
+  'limitChanges',
+  'entryChanges',
+  'rollouts',
+  'ruleChanges',
+  'percentChanges',
+  'resets',
+] as const
 type ChangeList = (typeof CHANGE_LISTS)[number]
+
+type Change = NonNullable<Experiment[ChangeList]>[number]
+
+function changesOf(experiment: Experiment): Change[] {
+  return CHANGE_LISTS.flatMap((name): readonly Change[] => experiment[name] ?? [])
+}
 
 type ShrinkStep = (experiment: Experiment, fails: StillFails<Experiment>) => Experiment
 
@@ -56,12 +69,13 @@ const SHRINK_STEPS: readonly ShrinkStep[] = [
  * settles.
  */
 function fewerRules(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
-  const { workload, faults, limitChanges = [], rollouts = [] } = experiment
-  const users = [...workload, ...faults, ...limitChanges, ...rollouts]
+  const { workload, faults } = experiment
+  const users = [...workload, ...faults, ...changesOf(experiment)]
+  const used = users.flatMap((user) => ('rule' in user ? [user.rule] : []))
   const rules = experiment.rules.filter((rule) =>
     rule.isInternal === true
       ? workload.some((flow) => flow.corrections?.some(({ type }) => type === 'settle'))
-      : users.some((user) => 'rule' in user && user.rule === rule.name),
+      : used.some((one) => (typeof one === 'string' ? one : one.name) === rule.name),
   )
   const smaller = { ...experiment, rules }
   return rules.length < experiment.rules.length && fails(smaller) ? smaller : experiment
@@ -127,25 +141,22 @@ function truncateBefore(experiment: Experiment, cutMs: number): Experiment | und
 
 /** Edits all lists of changes in the same way. */
 function withChanges(
-  { limitChanges, entryChanges, rollouts }: Experiment,
-  edit: <Change extends { readonly atMs: number }>(changes: readonly Change[]) => Change[],
+  experiment: Experiment,
+  edit: (changes: readonly Change[]) => Change[],
 ): Pick<Experiment, ChangeList> {
-  return {
-    ...(limitChanges && { limitChanges: edit(limitChanges) }),
-    ...(entryChanges && { entryChanges: edit(entryChanges) }),
-    ...(rollouts && { rollouts: edit(rollouts) }),
-  }
+  const lists = CHANGE_LISTS.filter((name) => experiment[name] !== undefined)
+  return Object.fromEntries(lists.map((name) => [name, edit(experiment[name] ?? [])]))
 }
 
 /**
- * Removes unnecessary corrections, reduces the flow to one key and one token per check, and halves
+ * Removes unnecessary corrections, reduces the flow to one key and plain checks of one token, and halves
  * the checks as long as the run still fails.
  */
 function fewerChecks(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
   let smallest = experiment
   for (const [index] of experiment.workload.entries()) {
     smallest = fewerCorrections(smallest, index, fails)
-    for (const simpler of [withOneKey, withoutCost]) {
+    for (const simpler of [withOneKey, ...FLOW_OPTIONS.map(without)]) {
       const changed = withFlow(smallest, index, simpler)
       if (changed !== undefined && fails(changed)) smallest = changed
     }
@@ -190,8 +201,10 @@ function withOneKey(flow: Flow): Flow | undefined {
   return count === 1 ? undefined : { ...flow, keys: { name: `${name}-0`, count: 1 } }
 }
 
-function withoutCost({ cost, ...flow }: Flow): Flow | undefined {
-  return cost === undefined ? undefined : flow
+const FLOW_OPTIONS = ['cost', 'maxWaitMs', 'priority', 'timeoutMs'] as const
+
+function without(option: (typeof FLOW_OPTIONS)[number]): FlowChange {
+  return ({ [option]: value, ...flow }) => (value === undefined ? undefined : (flow as Flow))
 }
 
 function withHalfTheChecks(flow: Flow): Flow | undefined {
@@ -216,8 +229,9 @@ function withHalfTheChecks(flow: Flow): Flow | undefined {
 function fewerNodes(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
   let fewest = experiment
   while (fewest.nodes > 1) {
-    const { nodes, faults, workload, entryChanges } = fewest
-    if (JSON.stringify([faults, workload, entryChanges]).includes(`"${nodeName(nodes - 1)}"`)) break
+    const { nodes, faults, workload } = fewest
+    if (JSON.stringify([faults, workload, changesOf(fewest)]).includes(`"${nodeName(nodes - 1)}"`))
+      break
     const clockOffsetsMs = fewest.clockOffsetsMs?.slice(0, -1)
     const smaller = { ...fewest, nodes: nodes - 1, ...(clockOffsetsMs && { clockOffsetsMs }) }
     if (!fails(smaller)) break

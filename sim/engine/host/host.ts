@@ -9,12 +9,14 @@ import type { Transport } from '../../../cluster/transport.ts'
 import { MessageEncoder } from '../../../cluster/wire/message-encoder.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Answer, Rejection } from '../../../src/core/limiter/check.ts'
+import type { Adaptation, Answer, Rejection } from '../../../src/core/limiter/check.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import type { DisciplinedClock } from '../../../src/core/node/disciplined-clock.ts'
 import type { Node, PendingAnswer } from '../../../src/core/node/node.ts'
 import { type ByzantineBehaviour, encodeByzantine } from '../faults/byzantine.ts'
 import type { FrameDecoder } from '../network/frame-decoder.ts'
 import type { ClientRequest } from '../observer.ts'
+import { withChangedRules } from '../workload/operator-changes.ts'
 import type { Disk } from './disk.ts'
 import { EntryWriter } from './entry-writer.ts'
 import type { RolloutStart } from './rollout-runner.ts'
@@ -28,6 +30,8 @@ export interface HostObserver {
   /** A check that a client sent to this node is answered. `decider` is the node that decided. */
   onAnswer(check: ClientRequest, answer: Answer | Rejection, decider: NodeId): void
   onEvent(node: NodeId, event: ClusterEvent): void
+  onRuleChange(node: NodeId, rule: Rule): void
+  onPercentChange(node: NodeId, rule: string, percent: number): void
   /** A frame was decoded. The node handles it next. */
   onReceive(node: NodeId, from: NodeId, message: Message): void
   /** A frame could not be decoded and was dropped. */
@@ -62,6 +66,9 @@ export class Host {
   readonly #pendingRequests = new Map<number, ClientRequest>()
   /** Peers whose link has changed while the process was busy. It does not know of this yet. */
   readonly #peersWithDeferredChange = new Set<NodeId>()
+  /** The rules by which the node decides. */
+  rules: readonly Rule[]
+  #adaptations: ReadonlyMap<string, Adaptation> = new Map()
   isAlive = true
   /** The wrong behaviour of this node, if it is byzantine. */
   byzantineBehaviour: ByzantineBehaviour | undefined
@@ -93,6 +100,7 @@ export class Host {
   constructor(dependencies: {
     readonly id: NodeId
     readonly node: Node
+    readonly rules: readonly Rule[]
     readonly transport: Transport
     readonly random: Random
     readonly scheduleAfter: (afterMs: number, callback: () => void) => void
@@ -106,6 +114,7 @@ export class Host {
     this.#id = dependencies.id
     this.#encoder = new MessageEncoder(dependencies.id)
     this.node = dependencies.node
+    this.rules = dependencies.rules
     this.#transport = dependencies.transport
     this.#scheduleAfter = dependencies.scheduleAfter
     this.#worldMs = dependencies.worldMs
@@ -171,6 +180,33 @@ export class Host {
       return this.node.execute(action, { ...request, key: keyHash }, this.nowMs)
     if (action === 'check') return this.node.check(request, this.nowMs)
     return this.node.adjust(action, request, this.nowMs)
+  }
+
+  /** The node gets another file. Decisions by the former rule are reported first. */
+  changeRule(rule: Rule): void {
+    this.#runOrDefer(() => {
+      if (this.rules.includes(rule)) return
+      this.#flush()
+      this.rules = withChangedRules(this.rules, [{ rule }])
+      this.node.changeRules(this.rules, this.nowMs)
+      this.#observer.onRuleChange(this.#id, rule)
+    })
+  }
+
+  /** How much of the limits of a rule the node applies, from 1 to 100. */
+  percentOf(rule: string): number {
+    return this.#adaptations.get(rule)?.percent ?? 100
+  }
+
+  /** Decisions by the former percent are reported first. */
+  changePercent(rule: string, percent: number): void {
+    this.#runOrDefer(() => {
+      if (percent === this.percentOf(rule)) return
+      this.#flush()
+      this.#adaptations = new Map(this.#adaptations).set(rule, { percent })
+      this.node.modifiers.adapt(this.#adaptations)
+      this.#observer.onPercentChange(this.#id, rule, percent)
+    })
   }
 
   /** An operator changes an entry. */

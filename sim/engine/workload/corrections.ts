@@ -2,6 +2,7 @@ import type { Action } from '../../../cluster/message.ts'
 import type { Random } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { CheckRequest } from '../../../src/core/limiter/check.ts'
+import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
 import { SETTLEMENT_RULE, settlementKey } from '../../../src/core/limiter/settlement.ts'
 import type { ClientAnswer } from '../observer.ts'
 import type { Simulation } from '../simulation.ts'
@@ -35,6 +36,8 @@ export type Correction =
       readonly oneIn: number
       readonly cost: { readonly min: number; readonly max: number }
     }
+  /** One refusal in `oneIn` takes the tokens that are left, as `drain_on_deny` does. */
+  | { readonly type: 'drain'; readonly oneIn: number }
   /**
    * One admission in `oneIn` is a reservation. The tokens needed, up to twice the reserved ones,
    * are known after `afterMs`. The reservation stays unchanged if that is later than `lapsesMs`.
@@ -90,7 +93,8 @@ export class CorrectionClient {
     }
     if (!isOwn || clientAnswer.answer.type !== 'answer' || clientAnswer.request.cost === 0) return
     for (const correction of this.#corrections) {
-      const applies = (correction.type === 'penalty') !== clientAnswer.answer.allowed
+      const followsRefusal = correction.type === 'penalty' || correction.type === 'drain'
+      const applies = followsRefusal !== clientAnswer.answer.allowed
       if (!applies || this.#random.nextInt(correction.oneIn) > 0) continue
       this.#apply(correction, clientAnswer)
       return
@@ -114,6 +118,13 @@ export class CorrectionClient {
         )
         break
       }
+      case 'drain':
+        this.#scheduleAfter(IMMEDIATELY, () => {
+          const request = { ...clientAnswer.request, cost: 0, ageMs: DRAIN_AGE_MS + cost }
+          const action = { action: 'undo', correctedAnswer: clientAnswer } as const
+          this.#world.sendRequest(clientAnswer.node, request, action)
+        })
+        break
       case 'settle':
         this.#scheduleSettlement(correction, clientAnswer)
     }

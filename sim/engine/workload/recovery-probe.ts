@@ -1,6 +1,7 @@
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { type Experiment, READY_MS } from '../experiment.ts'
 import { type Simulation, START_MS } from '../simulation.ts'
+import { withChangedRules } from './operator-changes.ts'
 import { type Flow, generateLoad, keyNames } from './workload.ts'
 
 /**
@@ -38,13 +39,15 @@ export function recoveryProbeOf({
   workload,
   safetyMs,
   limitChanges = [],
+  ruleChanges,
 }: Experiment): RecoveryProbe | undefined {
   for (const { rule: name, keys } of workload) {
     const [key] = keyNames(keys, 1) as [string]
     const change = limitChanges.findLast((one) => one.rule === name && one.key === key)
     if (change?.limits === 'blocked') continue
     const own = typeof change?.limits === 'object' ? change.limits : undefined
-    const limits = own ?? rules.find((one) => one.name === name)?.limits ?? []
+    const limits =
+      own ?? withChangedRules(rules, ruleChanges).find((one) => one.name === name)?.limits ?? []
     const [limit] = limits
     if (limit === undefined || limits.length !== 1) continue
     const { rate, burst } = limit

@@ -1,3 +1,4 @@
+import { SLOTS_RULE } from '../../../src/core/limiter/modifiers/slot-record.ts'
 import type {
   Algorithm,
   Calendar,
@@ -6,7 +7,9 @@ import type {
   Rule,
 } from '../../../src/core/limiter/policy.ts'
 import type { Experiment } from '../experiment.ts'
+import { getOrCreate } from '../maps.ts'
 import type { LimitChange } from './individual-limits.ts'
+import type { RuleChange } from './operator-changes.ts'
 
 /**
  * A calendar whose units repeat these lengths from 1970 on. They are unequal, like months, and
@@ -36,16 +39,19 @@ export class RepeatingCalendar implements Calendar {
   }
 }
 
-/** Returns the same experiment, ready for a run. See `restoreRules`. */
+/** Returns the same experiment, ready for a run: see `restoreRules`. Slots get their table. */
 export function restoreExperiment(experiment: Experiment): Experiment {
-  const { hasAutomaticLeases } = experiment
+  const { hasAutomaticLeases, workload } = experiment
+  const mayWait = workload.some(({ maxWaitMs }) => maxWaitMs !== undefined)
+  const internal = mayWait ? [SLOTS_RULE] : []
   return {
     ...experiment,
-    rules: restoreRules(experiment.rules, hasAutomaticLeases),
+    rules: [...restoreRules(experiment.rules, hasAutomaticLeases), ...internal],
     limitChanges: restoreLimitChanges(experiment.limitChanges),
+    ruleChanges: restoreRuleChanges(experiment),
     faults: experiment.faults.map((fault) => {
       return fault.type === 'start' && fault.rules !== undefined
-        ? { ...fault, rules: restoreRules(fault.rules, hasAutomaticLeases) }
+        ? { ...fault, rules: [...restoreRules(fault.rules, hasAutomaticLeases), ...internal] }
         : fault
     }),
   }
@@ -68,6 +74,15 @@ export function restoreRules(rules: readonly Rule[], hasAutomaticLeases = false)
     acceptsLimits: rule.acceptsLimits ?? false,
     individualLimits: (rule.individualLimits ?? []).map((limits) => limits.map(restoreLimit)),
   }))
+}
+
+/** The same for changed rules. Equal rules are the same object. */
+function restoreRuleChanges({ ruleChanges = [], hasAutomaticLeases }: Experiment): RuleChange[] {
+  const known = new Map<string, Rule>()
+  return ruleChanges.map((change) => {
+    const [rule] = restoreRules([change.rule], hasAutomaticLeases) as [Rule]
+    return { ...change, rule: getOrCreate(known, JSON.stringify(rule), () => rule) }
+  })
 }
 
 /** The same for limits that keys get during a run. */

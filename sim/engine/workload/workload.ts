@@ -23,7 +23,11 @@ export interface Flow {
   readonly cost?: { readonly min: number; readonly max: number }
   /** How long clients wait for an answer, in milliseconds. Default: no limit. */
   readonly timeoutMs?: number
-  /** Refunds, penalties and settlements; see `corrections.ts`. Default: none. */
+  /** How long the work of a check may wait for its slot. Default: it starts now or never. */
+  readonly maxWaitMs?: number
+  /** While the limit is lowered, `low` is refused first. Default: normal. */
+  readonly priority?: 'low'
+  /** Refunds, penalties, drains and settlements; see `corrections.ts`. Default: none. */
   readonly corrections?: readonly Correction[]
 }
 
@@ -149,10 +153,17 @@ class LoadGenerator {
     const index = this.#drawKeyIndex()
     const node = this.#drawNode(index)
     if (node === undefined) return undefined
-    const { rule, keys, cost = { min: 1, max: 1 }, timeoutMs } = this.#flow
+    const { rule, keys, cost = { min: 1, max: 1 }, timeoutMs, maxWaitMs, priority } = this.#flow
     const key = keys.count === 1 ? keys.name : `${keys.name}-${index}`
     const tokens = cost.min + this.#random.nextInt(cost.max - cost.min + 1)
-    return this.#world.sendRequest(node, { rule, key, cost: tokens, timeoutMs })
+    return this.#world.sendRequest(node, {
+      rule,
+      key,
+      cost: tokens,
+      timeoutMs,
+      maxWaitMs,
+      priority,
+    })
   }
 
   #drawKeyIndex(): number {
