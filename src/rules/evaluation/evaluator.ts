@@ -157,7 +157,9 @@ export class Evaluator {
     }
 
     const isUndone = undoesAll()
-    for (const trial of trials) settleTokens(trial, isUndone, runner)
+    const excess: Step[] = []
+    for (const trial of trials) settleTokens(trial, isUndone, runner, excess)
+    if (excess.length > 0) yield* runner.charge(excess)
 
     const isPunished = (rule: RuleSteps) =>
       isAtFault(rule, options.maxWaitMs ?? rule.check.request.maxWaitMs)
@@ -317,8 +319,8 @@ function refuseLongDelays({ check, steps }: RuleSteps): void {
   }
 }
 
-/** Gives back or takes tokens, so that each step has what the verdict says. */
-function settleTokens(trial: Trial, isUndone: boolean, runner: StepRunner): void {
+/** Gives back the tokens that a step must not keep. Adds steps that lack theirs to `excess`. */
+function settleTokens(trial: Trial, isUndone: boolean, runner: StepRunner, excess: Step[]): void {
   const { countsExcess } = trial.group
   const keepsTokens = isRefused(trial)
     ? countsExcess !== undefined
@@ -328,7 +330,7 @@ function settleTokens(trial: Trial, isUndone: boolean, runner: StepRunner): void
     const isTaken = keepsTokens && (countsExcess !== undefined || !rule.isRefused)
     for (const step of rule.steps) {
       if (!isTaken) runner.undo(step)
-      else if (!step.holdsTokens && isExcess(step, countsExcess)) runner.charge(step)
+      else if (!step.holdsTokens && isExcess(step, countsExcess)) excess.push(step)
     }
   }
 }
@@ -337,7 +339,8 @@ function settleTokens(trial: Trial, isUndone: boolean, runner: StepRunner): void
 function isExcess({ request, result }: Step, countsExcess: CheckGroup['countsExcess']): boolean {
   if (countsExcess === undefined || request.cost === 0 || result?.type !== 'answer') return false
   if (countsExcess === 'once' && result.decidedBy === 'cache') return false
-  return result.allowed || result.reason === 'over_limit'
+  // A cost that is reported is spent, also if only the share of this node has no room for it.
+  return countsExcess === 'always' || result.allowed || result.reason === 'over_limit'
 }
 
 function resultOf({ group, rules, rejection }: Trial): RuleCheckResult {

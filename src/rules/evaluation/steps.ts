@@ -157,9 +157,23 @@ export class StepRunner {
     if (answer.allowed) step.result = Object.assign({}, answer, { remaining })
   }
 
-  /** Takes the tokens of the step although its counter has no room. */
-  charge({ request: { rule, key, cost, limits } }: Step): void {
-    void this.backend.adjust('penalise', { rule, key, cost: Math.min(cost, COUNT_MAX), limits })
+  /**
+   * Takes the tokens of the steps although their counters have no room. A refusal has the waiting
+   * time of the debt already, unless it is cached or the cost is above the burst. Only then is the
+   * result awaited.
+   */
+  *charge(steps: readonly Step[]): Flow<void> {
+    const states = yield* allOf<CounterResult | undefined>(
+      steps.map(({ request: { rule, key, cost, limits }, exceedsBurst, result }) => {
+        const penalty = { rule, key, cost: Math.min(cost, COUNT_MAX), limits }
+        const state = this.backend.adjust('penalise', penalty)
+        return exceedsBurst || (result as Answer).decidedBy === 'cache' ? state : undefined
+      }),
+    )
+    for (const [at, step] of steps.entries()) {
+      const state = states[at]
+      if (state?.type === 'answer' && !state.allowed) step.result = state
+    }
   }
 
   get #ageMs(): number {
