@@ -3,55 +3,120 @@ import { onTestFinished, vi } from 'vitest'
 import type { Transport, TransportListener } from '../../cluster/transport.ts'
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import { openControl } from '../../src/control/open-control.ts'
 import { EnvoyLimits } from '../../src/protocols/envoy/envoy-limits.ts'
+import { Quotas } from '../../src/protocols/envoy/quotas/quotas.ts'
 import { readEnvoySettings } from '../../src/protocols/envoy/settings.ts'
 import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import type { RuleAnswer } from '../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../src/rules/load.ts'
-import type { RuleBook } from '../../src/rules/rule-book.ts'
 import { Checks } from '../../src/runtime/checks/checks.ts'
 import { ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
 import { createCoreNode } from '../../src/runtime/create-core.ts'
 import { openRuntime } from '../../src/runtime/open-runtime.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 import { Timeline } from '../../src/telemetry/timeline/timeline.ts'
+import { useVirtualProcess } from './virtual-process.ts'
 
+const log = pino({ level: 'silent' })
+
+const START_MS = 1_800_000_000_000
 const LATENCY_MS = 1
 const READY_MS = 3_000
+/** Between the leave of a node and its end, and between its end and its next start. */
+const RESTART_STEP_MS = 500
 
-export type ClusterNode = ReturnType<typeof openNode>
+export type ClusterNode = Awaited<ReturnType<typeof openNode>>
 
-/** Complete nodes without listeners, in the fake time of the test. Each frame takes a millisecond. */
+/** Gets the name of a node. */
+type RegionOf = (name: string) => string | undefined
+
+/**
+ * Complete nodes without listeners, in the fake time of the test. Each frame takes a millisecond.
+ * Only one cluster can run at a time.
+ */
 export class MemoryCluster {
-  readonly nodes: readonly ClusterNode[]
-  readonly #links: Links
+  readonly nodes: ClusterNode[] = []
+  readonly #links: Links = new Map()
+  readonly #regionOf: RegionOf | undefined
+  #rules: object
+  #restoreProcess: (() => void) | undefined
 
-  private constructor(nodes: readonly ClusterNode[], links: Links) {
-    this.nodes = nodes
-    this.#links = links
+  private constructor(rules: object, regionOf: RegionOf | undefined, seed: number) {
+    this.#rules = rules
+    this.#regionOf = regionOf
+    this.#restoreProcess = useVirtualProcess(START_MS, seed)
   }
 
-  /** Starts the nodes `n1`, `n2` and so on. `regionOf` gets the name of a node. */
+  /** Starts the nodes `n1`, `n2` and so on. They stop at the end of the test. */
   static async start(
     count: number,
     rules: object,
-    regionOf?: (name: string) => string,
+    regionOf?: RegionOf,
+    seed = 1,
   ): Promise<MemoryCluster> {
-    vi.useFakeTimers({ now: 1_800_000_000_000 })
-    const links: Links = new Map()
-    const book = parseRulesValue(rules)
-    const ids = Array.from({ length: count }, (_, at) => `n${at + 1}` as NodeId)
-    const nodes = ids.map((id) => openNode(book, transportOf(id, links), regionOf?.(id)))
-    onTestFinished(() => {
-      for (const { driver } of nodes) driver.stop()
-      vi.useRealTimers()
-    })
-    for (const { driver } of nodes) driver.start()
-    for (const [id, listener] of links) {
-      for (const peer of ids) if (peer !== id) listener.onLinkUp(peer, PROTOCOL_VERSION)
+    const cluster = new MemoryCluster(rules, regionOf, seed)
+    onTestFinished(() => cluster.stop())
+    const indexes = Array.from({ length: count }, (_, index) => index)
+    for (const index of indexes) await cluster.#open(index, index === 0 ? [] : ['n1'])
+    for (const index of indexes) cluster.#join(index)
+    await cluster.pause(READY_MS)
+    return cluster
+  }
+
+  stop(): void {
+    for (const { driver, control } of this.nodes.splice(0)) {
+      driver.stop()
+      void control.close()
     }
-    await vi.advanceTimersByTimeAsync(READY_MS)
-    return new MemoryCluster(nodes, links)
+    this.#links.clear()
+    this.#restoreProcess?.()
+    this.#restoreProcess = undefined
+  }
+
+  /** The node leaves in order, and starts again without any data. */
+  async restart(index: number): Promise<void> {
+    const { checks, driver, control } = this.node(index)
+    checks.endWaiting()
+    driver.leave()
+    await this.pause(RESTART_STEP_MS)
+    driver.stop()
+    await this.until(control.close())
+    this.kill(index)
+    await this.pause(RESTART_STEP_MS)
+    await this.#open(index, [...this.#links.keys()])
+    this.#join(index)
+    await this.pause(READY_MS)
+  }
+
+  /** Gives all nodes another rules file. */
+  async reload(rules: object): Promise<void> {
+    this.#rules = rules
+    await this.until(Promise.all(this.nodes.map(({ control }) => control.reloader.reload(rules))))
+  }
+
+  async pause(ms: number): Promise<void> {
+    await vi.advanceTimersByTimeAsync(ms)
+  }
+
+  async #open(index: number, seeds: string[]): Promise<void> {
+    const id = `n${index + 1}` as NodeId
+    const region = this.#regionOf?.(id)
+    const options = { seeds, ...(region && { region }) }
+    this.nodes[index] = await this.until(
+      openNode(this.#rules, transportOf(id, this.#links), options),
+    )
+  }
+
+  #join(index: number): void {
+    const { driver } = this.node(index)
+    const id = driver.name as NodeId
+    const peers = [...this.#links]
+    driver.start()
+    for (const [peer, listener] of peers) {
+      listener.onLinkUp(id, PROTOCOL_VERSION)
+      this.#links.get(id)?.onLinkUp(peer, PROTOCOL_VERSION)
+    }
   }
 
   /** The node with this index, or the last one if there are fewer. */
@@ -116,38 +181,43 @@ function transportOf(self: NodeId, links: Links): Transport & { addresses: strin
   }
 }
 
-function openNode(
-  book: RuleBook,
+async function openNode(
+  rules: object,
   transport: ReturnType<typeof transportOf>,
-  region: string | undefined,
+  cluster: { readonly seeds: string[]; readonly region?: string },
 ) {
   const name = transport.self
-  const cluster = { seeds: name === 'n1' ? [] : ['n1'], ...(region && { region }) }
+  const book = parseRulesValue(rules)
   const hashKey = { hi: 1, lo: 2 }
+  const clusterSecret = new Uint8Array(32)
+  const clock = { nowMs: () => Date.now() }
   const core = createCoreNode(
     { name, book, transport, cluster, hashKey, keysMax: 2_000 },
     Date.now(),
   )
   const metrics = createMetrics({ book })
-  const { driver, status, queries } = openRuntime({
-    core,
-    book,
-    clock: { nowMs: () => Date.now() },
-    log: pino({ level: 'silent' }),
-    recorders: { metrics, timeline: new Timeline(), tracing: undefined, tick: () => undefined },
-    transport,
-  })
+  const recorders = { metrics, timeline: new Timeline(), tracing: undefined, tick: () => undefined }
+  const runtime = openRuntime({ core, book, clock, log, recorders, transport })
+  const { driver, status, queries } = runtime
+  const first = { book, readOptions: { clock, log, mode: undefined } }
+  const joinsCluster = cluster.seeds.length > 0
+  const control = await openControl(
+    { runtime, recorders, rules: first, clusterSecret, joinsCluster, log },
+    { rules },
+  )
   /** The answers that operators see. */
   const observed: RuleAnswer[] = []
   const checks = new Checks({
     driver,
     queries,
     metrics,
-    reservationIds: new ReservationIds(new Uint8Array(32)),
+    reservationIds: new ReservationIds(clusterSecret),
     observer: { observe: (answer) => void observed.push(answer) },
   })
   const shedding = new Shedding(metrics.rejectedRequests)
   const settings = readEnvoySettings({})
   const envoy = new EnvoyLimits({ checks, driver, status, metrics, shedding, settings })
-  return { driver, status, checks, envoy, observed }
+  const quotas = new Quotas({ core, driver, metrics: metrics.quotas, isShadow: false }, new Set())
+  driver.onTick((nowMs) => quotas.tick(nowMs))
+  return { driver, status, control, checks, envoy, quotas, observed }
 }
