@@ -8,6 +8,7 @@ import { RuleBook } from './rule-book.ts'
 import { RulesError } from './rules-error.ts'
 import { findCharacterWarnings } from './validation/character-warnings.ts'
 import { findMatchWarnings } from './validation/match-warnings.ts'
+import { findPairWarnings } from './validation/pair-errors.ts'
 import { findSuggestions } from './validation/rule-suggestions.ts'
 import { findWarnings } from './validation/rule-warnings.ts'
 import type { RulesShape } from './validation/schema.ts'
@@ -89,6 +90,7 @@ function validateDocument(
           ...nameWarnings,
           ...findMatchWarnings(shape),
           ...findCharacterWarnings(shape),
+          ...findPairWarnings(definition, shape),
           ...findWarnings(definition, listener.nowMs),
         ]
       : []

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { errorAt, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { areTooLongForName } from '../../rules/rule-counters.ts'
+import { FEATURES, findRefusal, refusalAt } from '../../rules/validation/feature-pairs.ts'
 import { parseDuration } from '../../rules/values/duration.ts'
 import { describeChange } from '../managed/change-description.ts'
 import { type ValidatedEntry, validateEntries } from '../managed/entry-validation.ts'
@@ -155,10 +156,9 @@ export class RolloutEditor {
     const limits = this.#limits.compile(changeOf(entry).limits)
     const rules = this.#rollouts.records.rulesOf(targetOf(entry))
     const local = rules.find((rule) => rule.local)
-    if (local !== undefined) {
-      const message = `every node decides the keys of rule ${local.name} itself ("decided_by: local"), so all need the same limits: change them for all keys at once`
-      return [errorAt('malformed_value', [], 'value', message)]
-    }
+    const refusal = findRefusal('local', 'rollouts')
+    if (local !== undefined && refusal !== undefined)
+      return [refusalAt(refusal, [], 'value', refusal.message(FEATURES.rollouts, local.name))]
     if (limits === undefined || !rules.some(({ name }) => areTooLongForName(name, limits)))
       return []
     const message = 'these are too many limits for a rollout: change them for all keys at once'

@@ -70,7 +70,6 @@ function validateRule([path, rule]: LocatedMapping): UnlocatedError[] {
   const when = isMapping(rule.adapt) ? rule.adapt.when : undefined
   const errors = [
     ...validateTemplates(path, rule),
-    ...validatePermitsPerRegion(path, rule),
     ...validateDuration([...path, 'block'], rule.block),
     ...validateDuration(
       [...path, 'adapt', 'when', 'latency_p95'],
@@ -100,20 +99,6 @@ function validateRule([path, rule]: LocatedMapping): UnlocatedError[] {
 
 function hasLimitPerRegion({ limits }: Mapping): boolean {
   return [limits].flat().some((limit) => isMapping(limit) && limit.per !== undefined)
-}
-
-/**
- * A settlement returns permits to only one counter, so permits per region cannot be combined with
- * other limits.
- */
-function validatePermitsPerRegion(path: Path, { limits }: Mapping): UnlocatedError[] {
-  const all = locateMappings([...path, 'limits'], limits)
-  if (all.every(([, { per }]) => per !== undefined)) return []
-  const message =
-    'concurrency per region needs a rule of its own: move the other limits to another rule'
-  return all
-    .filter(([, { per, algorithm }]) => per !== undefined && algorithm === 'concurrency')
-    .map(([place]) => errorAt('algorithm_mismatch', [...place, 'per'], 'key', message))
 }
 
 function validateNetworks(path: Path, networks: unknown): UnlocatedError[] {

@@ -1,18 +1,15 @@
 import { type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
-import { ALLOTMENT_BURST_MIN, isDivisible } from '../../core/limiter/lease-grant.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import {
-  hasDenyActions,
   isTiered,
   type LimitSet,
   type OverrideDefinition,
   type RuleDefinition,
   type RulesDefinition,
-  type TierChoice,
 } from '../definition.ts'
-import type { KeyTemplate } from '../matching/key-template.ts'
-import { literalText, matchesText } from '../matching/wildcard.ts'
+import { literalText } from '../matching/wildcard.ts'
 import { renderLimit } from '../render-limit.ts'
+import { mayChoose } from './tier-names.ts'
 
 /**
  * Finds parts of valid rules that have no effect or a harmful one, and are probably not intended. Reports only
@@ -26,7 +23,6 @@ export function findWarnings(definition: RulesDefinition, nowMs: number): Unloca
       const isWholeList = !isTiered(limits) && regionLimits === undefined
       return isWholeList ? warnAboutRedundantLimits(['rules', `${index}`], limits) : []
     }),
-    ...rules.flatMap((rule, index) => warnAboutOneOwner(['rules', `${index}`, 'regions'], rule)),
     ...rules.flatMap((rule, index) =>
       warnAboutDrain(['rules', `${index}`, 'drain_on_deny'], rule, definition),
     ),
@@ -78,19 +74,6 @@ function isTokenBucket({ algorithm }: LimitPolicy): boolean {
   return algorithm === undefined || algorithm.type === 'token-bucket'
 }
 
-function warnAboutOneOwner(path: Path, rule: RuleDefinition): UnlocatedError[] {
-  if (rule.regions !== 'lease' || rule.mode === 'off') return []
-  const limits = Array.isArray(rule.limits) ? (rule.limits as readonly LimitPolicy[]) : []
-  const whole = limits.find((limit) => !isDivisible(limit))
-  if (whole === undefined && !hasDenyActions(rule)) return []
-  const fix =
-    whole === undefined
-      ? 'block and drain_on_deny need one owner: remove them'
-      : `${renderLimit(whole)} needs one owner: choose a token bucket or an aligned window with at least ${ALLOTMENT_BURST_MIN} tokens`
-  const message = `regions: lease has no effect, because ${fix}, or remove regions`
-  return [{ path, at: 'value', code: 'regions_not_leased', message }]
-}
-
 /** A limit with a smaller burst can refuse while a slower one has tokens left, which are then lost. */
 function warnAboutDrain(
   path: Path,
@@ -131,15 +114,6 @@ function warnAboutUnusedTiers({ rules, tiers }: RulesDefinition): UnlocatedError
     const message = `no rule uses tier ${quote(name)}: remove it, or choose it with the tier or tier_default of a rule`
     return [{ path: ['tiers', name], at: 'key', code: 'tier_unused', message }]
   })
-}
-
-function mayChoose({ template, fallback }: TierChoice, tier: string): boolean {
-  return fallback === tier || matchesText(templatePattern(template), tier)
-}
-
-/** A pattern that matches every possible text of the template, and more. */
-function templatePattern({ parts }: KeyTemplate): string {
-  return parts.map((part) => (typeof part === 'string' ? part : '*')).join('')
 }
 
 /** One warning, because programs that only add overrides leave thousands of expired ones. */

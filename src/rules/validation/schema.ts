@@ -28,7 +28,6 @@ const LeasesSchema = Type.Boolean({
   title: 'true or false',
   description:
     'Whether the owner of a hot key grants leases of tokens to other nodes, so that they do not forward each check. Without the property there are only small ones, while a fast limit is far from being reached.',
-  default: false,
 })
 
 const RegionsSchema = Type.Enum(['owner', 'lease'], {

@@ -1,5 +1,8 @@
 import { quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import type { YamlDocument } from '../../base/documents/yaml-document.ts'
+import type { TierChoice } from '../definition.ts'
+import type { KeyTemplate } from '../matching/key-template.ts'
+import { matchesText } from '../matching/wildcard.ts'
 import { isMapping } from './limit-errors.ts'
 
 export const TIER_NAME = /^[a-z0-9][a-z0-9._-]*$/
@@ -34,4 +37,14 @@ export function restoreTierNames({ value, textAt }: YamlDocument): NamedTiers {
     return [name, tier]
   })
   return { value: { ...value, tiers: Object.fromEntries(entries) }, warnings }
+}
+
+/** Whether some request can have this tier. */
+export function mayChoose({ template, fallback }: TierChoice, tier: string): boolean {
+  return fallback === tier || matchesText(templatePattern(template), tier)
+}
+
+/** A pattern that matches every possible text of the template, and more. */
+function templatePattern({ parts }: KeyTemplate): string {
+  return parts.map((part) => (typeof part === 'string' ? part : '*')).join('')
 }

@@ -1,7 +1,8 @@
-import type { Path, UnlocatedError } from '../../base/documents/diagnostic.ts'
+import type { UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { removeDuplicates, toSchemaErrors } from '../../base/documents/schema-errors.ts'
 import { compileRules } from '../compile.ts'
-import { isTiered, type LimitSet, type RulesDefinition } from '../definition.ts'
+import type { RulesDefinition } from '../definition.ts'
+import { findPairErrors, withPairReason } from './pair-errors.ts'
 import { validateCosts, validateLimitList, validateSemantics } from './rule-errors.ts'
 import type { RulesShape } from './schema.ts'
 import { validateNameLengths, validateSharedTables } from './shared-table-errors.ts'
@@ -21,7 +22,9 @@ export function validateRules(
   const errors = [
     ...(valid
       ? []
-      : (validate.errors ?? []).flatMap((error) => toSchemaErrors(error, 'the rules'))),
+      : (validate.errors ?? []).flatMap((error) =>
+          toSchemaErrors(error, 'the rules').map(withPairReason),
+        )),
     ...validateSemantics(value),
   ]
   if (!valid || errors.length > 0)
@@ -29,7 +32,7 @@ export function validateRules(
   const definition = compileRules(value as RulesShape)
   const limitErrors = [
     ...validateCosts(definition),
-    ...validateLocalRules(definition),
+    ...findPairErrors(definition, value as RulesShape),
     ...validateNameLengths(definition),
     ...validateSharedTables(definition),
   ]
@@ -45,56 +48,11 @@ export function validateLimits(limits: unknown, fallback: string): readonly Unlo
   return removeDuplicates([
     ...(valid
       ? []
-      : (validateLimitsShape.errors ?? []).flatMap((error) => toSchemaErrors(error, 'the limits'))),
+      : (validateLimitsShape.errors ?? []).flatMap((error) =>
+          toSchemaErrors(error, 'the limits').map(withPairReason),
+        )),
     ...validateLimitList([], limits, fallback),
   ])
-}
-
-/** Finds settings that need an owner, in rules that every node decides itself. */
-function validateLocalRules({ rules, tiers, overrides }: RulesDefinition): UnlocatedError[] {
-  return rules.flatMap((rule, index): UnlocatedError[] => {
-    if (!rule.local) return []
-    const path = ['rules', String(index)]
-    const { leases, drainOnDeny, blockMs, limitsFromRequest } = rule
-    const fields = {
-      leases,
-      regions: rule.regions === 'lease',
-      limits: rule.regions === 'each' || rule.regionLimits !== undefined,
-      adapt: rule.adapt !== undefined,
-      drain_on_deny: drainOnDeny,
-      block: blockMs !== undefined,
-      limits_from_request: limitsFromRequest !== undefined,
-    }
-    const tables: (readonly [Path, LimitSet])[] = isTiered(rule.limits)
-      ? tiers.map(({ name, limits }) => [['tiers', name], limits])
-      : [[path, rule.limits]]
-    for (const [overrideIndex, override] of overrides.entries()) {
-      if (override.rule !== rule.name) continue
-      tables.push([['overrides', String(overrideIndex)], override.limits])
-    }
-    return [
-      ...Object.entries(fields).flatMap(([field, isSet]): UnlocatedError[] => {
-        const problem = `${field === 'limits' ? 'per: region' : field} needs an owner`
-        return isSet ? [ownerRequiredError([...path, field], 'key', problem)] : []
-      }),
-      ...tables.flatMap(([owner, limits]) => validateLocalLimits(owner, limits, rule.name)),
-    ]
-  })
-}
-
-function validateLocalLimits(owner: Path, limits: LimitSet, rule: string): UnlocatedError[] {
-  if (typeof limits === 'string') return []
-  return limits.flatMap(({ algorithm }, index): UnlocatedError[] => {
-    const type = algorithm?.type ?? 'token-bucket'
-    if (type === 'token-bucket') return []
-    const message = `algorithm ${type} (rule "${rule}") needs an owner`
-    return [ownerRequiredError([...owner, 'limits', String(index)], 'value', message)]
-  })
-}
-
-function ownerRequiredError(path: Path, at: UnlocatedError['at'], problem: string): UnlocatedError {
-  const message = `${problem}, but decided_by: local has no owner: remove one of the two`
-  return { path, at, code: 'needs_an_owner', message }
 }
 
 /**

@@ -334,6 +334,26 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
   ],
   ['regions_not_leased', rule(`${ONE}\n    regions: lease`), `${AT}:5:14`, ', or remove regions'],
   [
+    'leases_not_granted',
+    rule('leases: true\n    limits: [{ rate: 9/s, algorithm: leaky-bucket }]'),
+    `${AT}:4:13`,
+    ', or remove leases',
+  ],
+  [
+    'partition_policy_unused',
+    rule(`${ONE}\n    on_partition: closed\n    decided_by: local`),
+    `${AT}:5:19`,
+    ': remove one of the two',
+  ],
+  [
+    'delay_not_sent',
+    rule(
+      'match: { domain: edge }\n    key: "{rule}"\n    limits: [{ rate: 9/s, algorithm: leaky-bucket }]',
+    ),
+    `${AT}:4:12`,
+    ': choose that algorithm',
+  ],
+  [
     'tier_unused',
     rule(
       'tier: gold\n    tier_default: gold',

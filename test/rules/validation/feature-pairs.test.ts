@@ -1,0 +1,147 @@
+import { readFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { expect, test } from 'vitest'
+import { DIAGNOSTICS } from '../../../src/base/documents/diagnostic-code.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
+import { RulesError } from '../../../src/rules/rules-error.ts'
+import {
+  CONDITIONS,
+  FEATURES,
+  type Feature,
+  REFUSALS,
+} from '../../../src/rules/validation/feature-pairs.ts'
+import { limiterOf } from '../../support/limiters.ts'
+
+const LIMITS = {
+  token_bucket: { rate: '100/s' },
+  leaky_bucket: { rate: '100/s', algorithm: 'leaky-bucket' },
+  sliding_window: { rate: '100/s', algorithm: 'sliding-window' },
+  fixed_window: { rate: '100/s', algorithm: 'fixed-window' },
+  first_hit_window: { rate: '100/s', algorithm: 'fixed-window', opens: 'first-hit' },
+  calendar_window: { rate: '100/day' },
+  concurrency: { algorithm: 'concurrency', count: 100, expires: '1m' },
+}
+
+const SETTINGS = {
+  tiers: {},
+  per_region: {},
+  request_limits: { limits_from_request: true },
+  shadow: { mode: 'shadow' },
+  block: { block: '1m' },
+  drain: { drain_on_deny: true },
+  adapt: { adapt: { down_to: '50%', when: { errors: '5%' } } },
+  leases: { leases: true },
+  local: { decided_by: 'local' },
+  regions: { regions: 'lease' },
+  envoy_budgets: { match: { domain: 'edge' }, key: '{rule}' },
+  on_partition: { on_partition: 'closed' },
+}
+
+/** Rules with both features, whose limits are all per region or all for the whole cluster. */
+function rulesWith(...features: readonly Feature[]) {
+  const own = features.flatMap((feature) => Reflect.get(LIMITS, feature) ?? [])
+  const per = features.includes('per_region') && { per: 'region' }
+  const limits = (own.length > 0 ? own : [LIMITS.token_bucket]).map((one) => ({ ...one, ...per }))
+  const rule = Object.assign({ name: 'a' }, ...features.map((one) => Reflect.get(SETTINGS, one)))
+  return features.includes('tiers')
+    ? { tiers: { free: { limits } }, rules: [{ ...rule, tier: 'free', tier_default: 'free' }] }
+    : { rules: [{ ...rule, limits }] }
+}
+
+function objections(rules: object): { readonly code: string; readonly message: string }[] {
+  const found: ReturnType<typeof objections> = []
+  try {
+    parseRulesValue(rules, { nowMs: 0, onWarning: (warning) => found.push(warning) })
+    return found
+  } catch (error) {
+    if (error instanceof RulesError) return [...error.problems]
+    throw error
+  }
+}
+
+const codesOf = (rules: object) => objections(rules).map(({ code }) => code)
+
+test('a file is refused for exactly the pairs of the list', () => {
+  const inFiles = Object.keys({ ...LIMITS, ...SETTINGS }) as Feature[]
+  for (const [at, one] of inFiles.entries()) {
+    for (const other of inFiles.slice(at + 1)) {
+      const expected = REFUSALS.filter(({ feature, others, only }) => {
+        const isPair =
+          feature === one ? others.includes(other) : feature === other && others.includes(one)
+        return isPair && (only === undefined || only === 'all_per_region')
+      })
+      expect(codesOf(rulesWith(one, other)), `${one} with ${other}`).toEqual(
+        expected.map(({ code }) => code),
+      )
+    }
+  }
+})
+
+test('each warning, and no error, says what applies instead', () => {
+  for (const { code, instead } of REFUSALS) {
+    expect(instead === undefined, code).toBe(Reflect.get(DIAGNOSTICS, code) === 'error')
+  }
+})
+
+test('a limit per region in a tier is refused with the reason', () => {
+  expect(objections(rulesWith('tiers', 'per_region'))[0]?.message).toMatch(
+    /^per: region is possible only in the limits of a rule itself/,
+  )
+})
+
+test.each([
+  ['regions', 'of tier pro needs one owner', { regions: 'lease' }, { rate: '9/s' }],
+  ['leases', 'of tier pro, whose owner decides', { leases: true }, LIMITS.leaky_bucket],
+])('%s that do not fit a tier or the overrides get one warning', (_, text, setting, limit) => {
+  const tiers = { free: { limits: [LIMITS.token_bucket] }, pro: { limits: [limit] } }
+  const tiered = { name: 'a', tier: '{query.plan}', tier_default: 'free', ...setting }
+  expect(objections({ tiers, rules: [tiered] })).toMatchObject([
+    { message: expect.stringContaining(text) },
+  ])
+  const overrides = ['x', 'y'].map((key) => ({ rule: 'a', key, limits: [limit] }))
+  const plain = { name: 'a', limits: [LIMITS.token_bucket], ...setting }
+  expect(objections({ rules: [plain], overrides })).toMatchObject([
+    { message: expect.stringContaining('of overrides[0]') },
+  ])
+})
+
+test('a limit per region beside a common one does not prevent leases or allotments', () => {
+  const limits = [LIMITS.token_bucket, { ...LIMITS.leaky_bucket, rate: '5/s', per: 'region' }]
+  const rule = { name: 'a', limits, leases: true, regions: 'lease', on_partition: 'share' }
+  expect(codesOf({ rules: [rule] })).toEqual([])
+})
+
+test('a default policy for splits is no mistake in a local rule', () => {
+  expect(codesOf({ ...rulesWith('local'), defaults: { on_partition: 'share' } })).toEqual([])
+})
+
+test('the list agrees with the core about the limits of each way to decide', () => {
+  for (const algorithm of Object.keys(LIMITS) as Feature[]) {
+    const [rule] = parseRulesValue(rulesWith(algorithm)).coreRules
+    const stateWith = (setting: object) => limiterOf([{ ...rule, ...setting } as Rule]).rule('a')
+    const isAccepted = (feature: Feature) => codesOf(rulesWith(algorithm, feature)).length === 0
+    expect(stateWith({ leases: true })?.allowsLeases, algorithm).toBe(isAccepted('leases'))
+    expect(stateWith({ regions: 'lease' })?.hasAllotments, algorithm).toBe(isAccepted('regions'))
+    expect(stateWith({ local: true })?.isLocalMode, algorithm).toBe(isAccepted('local'))
+  }
+})
+
+test('the reference lists the refused pairs', async () => {
+  const nameOf = (feature: Feature) => {
+    const name = FEATURES[feature]
+    return /^\S+$|: |^weir /.test(name) ? `\`${name}\`` : name
+  }
+  const rows = REFUSALS.map(({ feature, others, only, reason, instead }) => {
+    const second = [others.map(nameOf).join(', '), ...(only ? [CONDITIONS[only]] : [])].join(', ')
+    const result = instead === undefined ? 'error' : `warning: ${instead}`
+    return `| ${nameOf(feature)} | ${second} | ${reason} | ${result} |`
+  })
+  const table = ['| feature | with | reason | result |', '| --- | --- | --- | --- |', ...rows]
+  const path = fileURLToPath(new URL('../../../docs/reference/rules.md', import.meta.url))
+  const updated = readFileSync(path, 'utf8').replace(
+    /(?<=<!-- pairs:begin -->\n).*(?=<!-- pairs:end -->)/s,
+    `${table.join('\n')}\n`,
+  )
+  await expect(updated, 'run "npm run surface"').toMatchFileSnapshot(path)
+})
