@@ -13,8 +13,8 @@ export interface Meter {
   /** Maximum level at the horizon, in units, if it may have been above the burst. */
   readonly horizonUnits?: number
   /**
-   * Use above the burst is no debt before this time, because other limits may have applied. The
-   * bucket is then only full.
+   * Before this time other limits may have applied. Admissions then only fill the bucket, and
+   * nothing but a counted debt raises the level above the burst.
    */
   readonly sinceMs?: number
 }
@@ -40,16 +40,19 @@ export interface Meter {
  * otherwise a burst in it could be admitted a second time here. The horizon moves with it, because
  * a ring that has moved ahead has dropped as many old slices.
  *
- * `elsewhere` has what the same key used under other limits. It fills the bucket at most. Tokens that
- * do not fit are removed from `elsewhere`.
+ * `elsewhere` has what the same key used under other limits. Apart from its debts, it fills the bucket
+ * at most. Tokens that do not fit are removed from `elsewhere`.
+ *
+ * `debts` are those of the `rings` that count tokens beyond the burst.
  */
 export function fold(
   counters: SlicedCounters,
   rings: readonly number[],
   meter: Meter,
   nowMs: number,
-  credits: readonly number[] = NO_CREDITS,
+  credits: readonly number[] = NO_RINGS,
   elsewhere?: SlicedTokens,
+  debts: readonly number[] = NO_RINGS,
 ): number {
   const { slicing } = counters
   const newest = newestSlice(counters, rings, sliceAt(slicing, nowMs))
@@ -62,32 +65,40 @@ export function fold(
     const endMs = Math.min((slice + 1) * slicing.sliceMs, nowMs)
     level = Math.max(0, level - meter.drainPerMs * (endMs - cursorMs))
     cursorMs = endMs
-    level += counters.sum(rings, slice) * meter.tokenUnits
-    if (credits.length > 0)
-      level -= creditedTokens(counters, rings, credits, slice) * meter.tokenUnits
-    if (level > fullLevel && slice * slicing.sliceMs <= debtSinceMs) level = fullLevel
+    const levelMax = Math.max(level, fullLevel)
+    let tokens = counters.sum(rings, slice)
+    if (credits.length > 0) tokens = Math.max(0, tokens - counters.sum(credits, slice))
+    const owed = owedTokens(counters, debts, slice, tokens)
+    level += (tokens - owed) * meter.tokenUnits
+    if (level > levelMax && slice * slicing.sliceMs <= debtSinceMs) level = levelMax
     if (elsewhere !== undefined)
       level += fill(elsewhere, slice, fullLevel - level, meter.tokenUnits)
+    level += owed * meter.tokenUnits
   }
   return level
 }
 
-/** Reduces the tokens of a slice to those that fit into `room`. Returns their units. */
-function fill({ first, tokens }: SlicedTokens, slice: number, room: number, tokenUnits: number) {
+/** Reduces the tokens of a slice to its debt and those that fit into `room`. Returns their units. */
+function fill(elsewhere: SlicedTokens, slice: number, room: number, tokenUnits: number): number {
+  const { first, tokens, owed } = elsewhere
   const used = tokens[slice - first] ?? 0
   if (used === 0) return 0
-  tokens[slice - first] = Math.min(used, Math.max(0, Math.ceil(room / tokenUnits)))
-  return Math.min(used * tokenUnits, Math.max(0, room))
+  const unitsMax = Math.max(0, room) + (owed?.[slice - first] ?? 0) * tokenUnits
+  tokens[slice - first] = Math.min(used, Math.ceil(unitsMax / tokenUnits))
+  return Math.min(used * tokenUnits, unitsMax)
 }
 
-/** Tokens given back from a slice: at most the known admissions in it. */
-function creditedTokens(
+/**
+ * Those of the `tokens` in use of a slice that were taken beyond the burst. A credit cancels the others
+ * first, because it may be older than the debt.
+ */
+export function owedTokens(
   counters: SlicedCounters,
-  rings: readonly number[],
-  credits: readonly number[],
+  debts: readonly number[],
   slice: number,
+  tokens: number,
 ): number {
-  return Math.min(counters.sum(rings, slice), counters.sum(credits, slice))
+  return debts.length === 0 ? 0 : Math.min(tokens, counters.sum(debts, slice))
 }
 
-const NO_CREDITS: readonly number[] = []
+const NO_RINGS: readonly number[] = []

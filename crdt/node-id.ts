@@ -25,19 +25,37 @@ export interface Actor {
 
 /** Random bits below the start time, so that two starts in the same millisecond differ. */
 export const INCARNATION_RANDOM_BITS = 12
+const RANDOM_VALUES = 2 ** INCARNATION_RANDOM_BITS
+const DEBT_ACTORS = 3
+const FIRST_DEBT_VALUE = RANDOM_VALUES - DEBT_ACTORS
 
 /**
  * The incarnation of a process that started at `startMs` (milliseconds since 1970): 41 bits of time
  * and 12 random bits, which together fit into a safe integer until the year 2039.
  */
 export function incarnationAt(startMs: number, randomBits: number): number {
-  const span = 2 ** INCARNATION_RANDOM_BITS
-  return Math.floor(startMs) * span + (randomBits & (span - 1))
+  return (
+    Math.floor(startMs) * RANDOM_VALUES + ((randomBits & (RANDOM_VALUES - 1)) % FIRST_DEBT_VALUE)
+  )
+}
+
+/**
+ * The actors under which a process counts debts: tokens that a penalty has taken beyond the burst.
+ * They have the start time of the process, and the highest values of the random bits, which no
+ * process has itself. Peers refuse a count above the limit, so a large debt needs several actors.
+ */
+export function debtActorsOf({ node, incarnation }: Actor): Actor[] {
+  const first = startOfIncarnation(incarnation) * RANDOM_VALUES + FIRST_DEBT_VALUE
+  return Array.from({ length: DEBT_ACTORS }, (_, at) => ({ node, incarnation: first + at }))
+}
+
+export function countsDebts({ incarnation, credit }: Actor): boolean {
+  return credit !== true && incarnation % RANDOM_VALUES >= FIRST_DEBT_VALUE
 }
 
 /** When the incarnation started, in milliseconds since 1970. */
 export function startOfIncarnation(incarnation: number): number {
-  return Math.floor(incarnation / 2 ** INCARNATION_RANDOM_BITS)
+  return Math.floor(incarnation / RANDOM_VALUES)
 }
 
 /** The same total order on every node: code unit order, independent of the locale. */

@@ -37,6 +37,8 @@ export interface Slicing {
 export interface SlicedTokens {
   readonly first: number
   readonly tokens: number[]
+  /** Those of the tokens that were taken beyond the burst. Absent if there are none. */
+  readonly owed?: readonly number[] | undefined
 }
 
 export function sliceAt(slicing: Slicing, atMs: number): number {

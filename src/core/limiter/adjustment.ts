@@ -18,9 +18,10 @@ import {
   mayBeInUse,
   tokensToCreditElsewhere,
 } from './store/credit.ts'
+import { countedUnits } from './store/derived-level.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
-import { countedUnits, decideFromNowOn, updateElsewhere } from './store/limit-change.ts'
+import { decideFromNowOn, isOverfilled, updateElsewhere } from './store/limit-change.ts'
 import { isWindow, lastUseMs, ringFor, type TableRow, tokensInUse } from './store/use-elsewhere.ts'
 
 /**
@@ -77,6 +78,7 @@ function refund(
     if (!isRefunded(limit)) return false
     return takenMs === undefined || mayBeInUse(store, row, index, takenMs, nowMs)
   })
+  const isFromExcess = takenMs !== undefined && wasOverfilledSince(store, row, takenMs, nowMs)
   const elsewhere =
     others.length > 0
       ? returnElsewhere(store, row, others, isInUse, cost, nowMs, takenMs, isRefunded)
@@ -112,9 +114,25 @@ function refund(
     updateElsewhere(store, row, others, owed, nowMs)
   }
   for (const [index, { level }] of before.entries()) {
-    const isCounted = isInUse[index] && !isHistory(store.limits[index] as Limit)
-    if (isCounted) lowerLevel(store, row, index, level, cost, others.length > 0, nowMs)
+    const limit = store.limits[index] as Limit
+    if (!isInUse[index] || isHistory(limit)) continue
+    lowerLevel(store, row, index, level, cost, others.length > 0, nowMs)
+    if (!isFromExcess || limit.drainPerMs === 0) continue
+    const counted = Math.min(level, store.replicatedLevel(row, index, nowMs))
+    if (counted > store.level(row, index, nowMs)) store.setLevel(row, index, counted, nowMs)
   }
+}
+
+/**
+ * Whether tokens from `takenMs` are among those that former limits have admitted, of which not all
+ * fit into the buckets. Those that do not fit are given back first: after 11,000 were reserved and the
+ * burst was lowered to 5,000, settling 4,500 leaves 500.
+ */
+function wasOverfilledSince(store: KeyStore, row: number, takenMs: number, nowMs: number): boolean {
+  const changedMs = store.overfilledMs.get(row)
+  if (changedMs !== undefined) return takenMs < changedMs
+  const isEarlier = store.limits.some(({ sinceMs = 0 }) => takenMs < sinceMs && sinceMs <= nowMs)
+  return isEarlier && isOverfilled(store, row, nowMs)
 }
 
 /**
@@ -296,6 +314,7 @@ function reset(store: KeyStore, row: number, others: readonly TableRow[], nowMs:
     }
   }
   store.clearElsewhere(row)
+  store.loweredLevels?.remove(row)
   for (let index = 0; index < store.limits.length; index++) store.setLevel(row, index, 0, nowMs)
   // Sends the credits at once. Until they arrive, other nodes may repeat cached refusals.
   store.markDirty(row)

@@ -62,17 +62,40 @@ function decideRow(
   partitionLimit: PartitionLimit,
   nowMs: number,
 ): Decision {
+  prepareKey(store, row, partitionLimit, nowMs)
+  return decideByLevels(store, row, cost, partitionLimit, nowMs)
+}
+
+/** This node decides the key from now on, within `partitionLimit`. */
+export function prepareKey(
+  store: KeyStore,
+  row: number,
+  partitionLimit: PartitionLimit,
+  nowMs: number,
+): void {
   decideFromNowOn(store, row, nowMs)
   if (partitionLimit.type === 'unpartitioned') store.clearPartitionMultiplier(row, nowMs)
   else if (partitionLimit.type === 'share') {
     const { share, isExclusive } = partitionLimit
-    store.setPartitionMultiplier(row, isExclusive ? 1 : share.members / share.reached)
+    store.setPartitionMultiplier(row, share.members / share.reached, isExclusive)
   }
-  return decideByLevels(store, row, cost, partitionLimit, nowMs)
 }
 
-function decideByLevels(
-  store: KeyStore,
+/** The limits that a check must fit into, and their levels. */
+export type Meters = Pick<
+  KeyStore,
+  | 'limits'
+  | 'table'
+  | 'levels'
+  | 'setLevel'
+  | 'timeToFreeMs'
+  | 'replicatedLevel'
+  | 'recordAdmission'
+>
+
+/** Like `decide`, for a key that `prepareKey` has prepared. */
+export function decideByLevels(
+  store: Meters,
   row: number,
   cost: number,
   partitionLimit: PartitionLimit,
@@ -129,7 +152,7 @@ export function hasRoom(
  * ones, that with the longest wait. `retryAfterMs` is the longest wait of all limits.
  */
 function refuse(
-  store: KeyStore,
+  store: Meters,
   row: number,
   levels: Float64Array,
   cost: number,
@@ -166,7 +189,7 @@ function refuse(
  * Whether the full limits, by the true counts, have room for a check that a partition share
  * refused.
  */
-function fitsFullLimits(store: KeyStore, row: number, cost: number, nowMs: number): boolean {
+function fitsFullLimits(store: Meters, row: number, cost: number, nowMs: number): boolean {
   if (!store.table.hasFlag(row, PARTITION_MULTIPLIED)) return false
   for (let index = 0; index < store.limits.length; index++) {
     const { tokenUnits, capacityUnits } = store.limits[index] as Limit
@@ -177,7 +200,7 @@ function fitsFullLimits(store: KeyStore, row: number, cost: number, nowMs: numbe
 
 /** `levels` are the levels before the admission. */
 function admit(
-  store: KeyStore,
+  store: Meters,
   row: number,
   levels: Float64Array,
   cost: number,

@@ -4,7 +4,7 @@ import type { Decision } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
 import { countsPermits, hasPermitsAndTokens } from './permits.ts'
-import { OWN_ACTORS, SELF } from './store/actor-table.ts'
+import { DEBT_ACTORS, OWN_ACTORS, SELF } from './store/actor-table.ts'
 import { creditedTokens } from './store/credit.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW } from './store/key-table.ts'
@@ -13,8 +13,16 @@ import { decideFromNowOn } from './store/limit-change.ts'
 /**
  * Takes tokens even if there is not enough room. The key then owes the missing tokens. In a partition
  * they cost as much as those of a check, because a refund returns as much.
+ *
+ * `isSlot`: the tokens are used only when they are refilled, so they are counted as no debt.
  */
-export function penalise(store: KeyStore, key: KeyHash, cost: number, nowMs: number): Decision {
+export function penalise(
+  store: KeyStore,
+  key: KeyHash,
+  cost: number,
+  nowMs: number,
+  isSlot = false,
+): Decision {
   const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
   if (row === NO_ROW) return overloadedDecision()
   decideFromNowOn(store, row, nowMs)
@@ -25,37 +33,61 @@ export function penalise(store: KeyStore, key: KeyHash, cost: number, nowMs: num
     const { tokenUnits, debtUnitsMax } = limit
     const level = store.level(row, index, nowMs)
     const owed = Math.min(level + Math.ceil(weight * cost * tokenUnits), debtUnitsMax)
-    const tokens = { cost, owed: Math.min(cost, Math.ceil((owed - level) / tokenUnits)) }
-    countPenalty(store, row, index, tokens, nowMs)
+    const taken = Math.max(0, Math.min(cost, Math.ceil((owed - level) / tokenUnits)))
+    // The debt of a window ends with the window, so the counts need not mark it.
+    const mayOwe = limit.drainPerMs > 0 && !isSlot
+    const room = Math.floor((limit.capacityUnits - level) / (weight * tokenUnits))
+    const debt = mayOwe ? Math.max(0, taken - Math.max(0, room)) : 0
+    countPenalty(store, row, index, { cost, taken, debt }, nowMs)
     store.setLevel(row, index, Math.max(level, owed), nowMs)
   }
   store.markDirty(row, cost)
   return currentDecision(store, row, nowMs)
 }
 
+/** The tokens of a penalty under one limit. */
+interface PenaltyTokens {
+  readonly cost: number
+  /** Less than `cost` if the bucket has reached its largest debt. */
+  readonly taken: number
+  /** Those of the taken tokens that are beyond the burst. */
+  readonly debt: number
+}
+
 /**
- * Writes a penalty into the counts. Peers reject a count above the limit, so a large penalty is
- * spread over this node's actors: see `OWN_ACTORS`. The first counts up to `cost`. The others count
- * only up to `owed`, the debt that the bucket keeps. Tokens that fit into none of them are owed
- * only at this node.
+ * Writes a penalty into the counts: its debt under the actors for debts, and the rest like an
+ * admission. Peers reject a count above the limit, so tokens for which one actor has no room continue
+ * under the next. Tokens that fit into none of them are owed only at this node.
  */
 function countPenalty(
   store: KeyStore,
   key: number,
   index: number,
-  { cost, owed }: { readonly cost: number; readonly owed: number },
+  { cost, taken, debt }: PenaltyTokens,
   nowMs: number,
 ): void {
+  const counters = store.counters[index] as SlicedCounters
   const slice = sliceAt(store.limits[index] as Limit, nowMs)
   const countMax = validCountMax(store, key, index, slice)
-  let counted = 0
-  for (const actor of OWN_ACTORS) {
-    const left = (actor === SELF ? cost : owed) - counted
-    const row = left > 0 ? store.ensureActorRow(key, actor, nowMs) : NO_ROW
-    if (row === NO_ROW) return
-    const count = (store.counters[index] as SlicedCounters).count(row, slice)
-    counted += store.raiseCount(row, index, slice, Math.min(countMax, count + left))
+  const count = (actors: readonly number[], tokens: number) => {
+    let counted = 0
+    for (const actor of actors) {
+      const row = counted < tokens ? store.ensureActorRow(key, actor, nowMs) : NO_ROW
+      if (row === NO_ROW) break
+      const raised = Math.min(countMax, counters.count(row, slice) + tokens - counted)
+      counted += store.raiseCount(row, index, slice, raised)
+    }
+    return counted
   }
+  // Tokens beyond the largest debt are counted up to one valid count, because other limits of the key
+  // may have room for them later.
+  const rows = OWN_ACTORS.map((actor) => store.table.findActorRow(key, actor))
+  const known = counters.sum(
+    rows.filter((row) => row !== NO_ROW),
+    slice,
+  )
+  const tokens = Math.max(taken, Math.min(cost, countMax - known))
+  count(OWN_ACTORS, tokens - count(DEBT_ACTORS, debt))
 }
 
 /**

@@ -7,6 +7,7 @@ import { repeatLastSlot } from '../limiter/modifiers/slot-record.ts'
 import { NO_ROW } from '../limiter/store/key-table.ts'
 import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
+import { ruleOfSharedTable } from '../limiter/tables/shared-table.ts'
 import type { LimitShare } from './limit-share.ts'
 
 /**
@@ -25,6 +26,11 @@ export class ModifierSource {
   /** Sets the present state of all adaptive limits, by the names of their counters. */
   adapt(adaptations: ReadonlyMap<string, Adaptation>): void {
     this.#adaptations = adaptations
+    for (const { store } of this.#limiter.tables) {
+      if (store.loweredLevels === undefined) continue
+      const counter = ruleOfSharedTable(store.tableName) ?? store.tableName
+      if ((adaptations.get(counter)?.percent ?? 100) === 100) store.discardLoweredLevels()
+    }
   }
 
   adaptationOf({ rule }: Pick<RuleState, 'rule'>): Adaptation | undefined {

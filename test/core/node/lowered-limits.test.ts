@@ -7,6 +7,7 @@ import { adjustLowered } from '../../../src/core/limiter/modifiers/lowered-limit
 import { decideWithModifiers } from '../../../src/core/limiter/modifiers/modifiers.ts'
 import type { Algorithm, LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import {
+  adjust as adjustWritten,
   check,
   limiterOf,
   NOW_MS,
@@ -129,6 +130,50 @@ test.for(BUCKET_AND_WINDOWS.slice(0, 3))(
   },
 )
 
+const DAILY = limitBy(BUCKET, 1_000, 86_400_000)
+
+test.for([
+  [50, 400],
+  [100, 900],
+] as const)('a key that has used a tenth has, at %i per cent, %i left', ([percent, left]) => {
+  const { room } = loweredLimiter(DAILY)
+  expect([room(10, NOW_MS), room(percent, NOW_MS + 1)]).toEqual([100, left])
+})
+
+test('a percent that goes up and down adds no tokens', () => {
+  const { room } = loweredLimiter(limitBy(BUCKET, 1_000, 60_000))
+  let admitted = 0
+  for (let second = 0; second <= 600; second++) {
+    admitted += room(second % 2 ? 40 : 50, NOW_MS + 1_000 * second)
+  }
+  expect(admitted).toBeGreaterThan(4_000 + 500)
+  expect(admitted).toBeLessThanOrEqual(5_000 + 500)
+})
+
+test.for(BUCKET_AND_WINDOWS)('an adaptation leaves only what was used: %j', (algorithm) => {
+  const step = fc.record({
+    action: fc.constantFrom('check' as const, 'penalise' as const, 'refund' as const),
+    percent: fc.integer({ min: 1, max: 99 }),
+    afterMs: fc.integer({ min: 0, max: 300 }),
+    cost: fc.integer({ min: 1, max: 10 }),
+  })
+  const property = fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
+    const policy = perSecond(algorithm, 20)
+    const lowered = loweredLimiter(policy)
+    const written = limiterOf([ruleOf(policy)])
+    let atMs = NOW_MS
+    for (const { action, percent, afterMs, cost } of steps) {
+      atMs += afterMs
+      if (action !== 'check') {
+        lowered.adjust(action, percent, atMs, cost)
+        adjustWritten(written, action, cost, atMs)
+      } else if (lowered.isAllowed(percent, atMs, cost)) check(written, cost, atMs)
+    }
+    expect(check(lowered.limiter, 0, atMs)).toEqual(check(written, 0, atMs))
+  })
+  fc.assert(property, { numRuns: sampledRuns(100) })
+})
+
 function loweredCluster(percent: number) {
   const limits = [{ rate: { count: 100, periodMs: 1_000 }, burst: 20 }]
   const cluster = settledCluster({ rules: [{ name: 'demo', limits }] })
@@ -165,4 +210,32 @@ test('a node leaves with levels that are no whole numbers', () => {
   const answer = cluster.check(asked, { key: 'ann', cost: 0 })
   expect(answer).toMatchObject({ adapt: { percent: 37 }, consistency: 'exact' })
   expect(answer.owner).not.toBe(owner)
+})
+
+test.for(['dies', 'leaves'])('the next owner gives no further burst after one %s', (how) => {
+  const limits = [{ rate: { count: 100, periodMs: 1_000 }, burst: 1_000 }]
+  const cluster = settledCluster({ rules: [{ name: 'demo', limits }] })
+  const adaptations = new Map([['demo', { percent: 20 }]])
+  for (const id of cluster.ids) cluster.node(id).modifiers.adapt(adaptations)
+  const [owner, asked] = cluster.ids as [NodeId, NodeId]
+  const key = cluster.keyOwnedBy(owner)
+  expect(cluster.check(asked, { key, cost: 200 }).allowed).toBe(true)
+  if (how === 'leaves') cluster.node(owner).leave(cluster.nowMs)
+  cluster.advance(100)
+  cluster.kill(owner)
+  cluster.advance(4_900)
+  expect(cluster.check(asked, { key, cost: 0 }).remaining).toBeLessThanOrEqual(5 * 20)
+})
+
+test('a second adaptation counts what was used between the two', () => {
+  const cluster = settledCluster({ rules: [{ name: 'demo', limits: [DAILY] }] })
+  const [node] = cluster.ids as [NodeId]
+  const key = cluster.keyOwnedBy(node)
+  const remainingAfter = (percent: number, cost: number) => {
+    cluster.node(node).modifiers.adapt(new Map([['demo', { percent }]]))
+    return cluster.check(node, { key, cost }).remaining
+  }
+  expect([remainingAfter(10, 10), remainingAfter(100, 50), remainingAfter(10, 0)]).toEqual([
+    90, 940, 40,
+  ])
 })

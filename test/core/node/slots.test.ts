@@ -66,7 +66,7 @@ test('a lowered limit keeps the reserved slots, and spaces new ones further', ()
   const delaysMs = () => [1, 2, 3].map(() => cluster.check(owner, WAITING).delayMs)
   expect(delaysMs()).toEqual([undefined, 20, 40])
   cluster.node(owner).modifiers.adapt(new Map([['demo', { percent: 10 }]]))
-  expect(delaysMs()).toEqual([60, 260, 460])
+  expect(delaysMs()).toEqual([240, 440, 640])
 })
 
 test('refunds and resets shorten the queue', () => {
@@ -245,10 +245,17 @@ test.for(['dies', 'leaves'] as const)('an adaptation ends after the owner %s', (
   expect(queue.check().allowed).toBe(true)
 })
 
+test('slots that still wait when an adaptation ends keep their tokens', () => {
+  const queue = queueOf50(1, perSecond(100), 1)
+  queue.cluster.advance(10_000)
+  queue.adapt(100)
+  expect(queue.check({ cost: 0 }).remaining).toBe(60)
+})
+
 test('slots from before an adaptation still wait after it', () => {
   const queue = queueOf50(1)
   queue.adapt(20)
-  expect(queue.reserve(1)).toBe(51_000)
+  expect(queue.reserve(1)).toBe(55_000)
   queue.adapt(100)
   expect(queue.reserve(1) / 1_000).toBeCloseTo(52, 1)
 })

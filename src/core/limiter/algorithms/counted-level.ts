@@ -1,3 +1,4 @@
+import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { Buckets, Limit } from './limit-algorithm.ts'
 
 /**
@@ -15,6 +16,19 @@ export function countedLevel(
   if (!algorithm.opensOnFirstHit) return buckets.replicatedLevel(key, index, nowMs)
   const oldest = algorithm.oldestActiveSlice(limit, buckets, key, index, nowMs)
   return countedSince(limit, buckets, key, index, oldest) * tokenUnits
+}
+
+/** Tokens in all live slices, also in those that a node whose clock is ahead has counted. */
+export function countedTokens(
+  limit: Limit,
+  buckets: Buckets,
+  key: number,
+  index: number,
+  nowMs: number,
+): number {
+  const current = sliceAt(limit, nowMs)
+  const until = countedSince(limit, buckets, key, index, oldestLive(limit, current))
+  return until + countedSince(limit, buckets, key, index, current + 1)
 }
 
 /** Tokens in this slice and later ones, also if a node whose clock is ahead has counted them. */

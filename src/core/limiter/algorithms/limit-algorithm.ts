@@ -18,6 +18,8 @@ export interface Limit extends Meter, Slicing {
 export interface KeyRows {
   readonly debits: readonly number[]
   readonly credits: readonly number[]
+  /** Those of the `debits` that count tokens beyond the burst. */
+  readonly debts?: readonly number[]
 }
 
 /**
@@ -32,6 +34,8 @@ export interface Buckets {
   replicatedLevel(key: number, limit: number, nowMs: number): number
   /** Tokens that all actors together admitted in a slice, minus those given back. */
   netCount(key: number, limit: number, slice: number): number
+  /** Those of the tokens in all live slices that were taken beyond the burst. */
+  owedCount(key: number, limit: number, nowMs: number): number
 }
 
 /**

@@ -1,6 +1,6 @@
 import { fold } from '../../../../crdt/fold.ts'
 import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
-import { countedSince } from './counted-level.ts'
+import { countedTokens } from './counted-level.ts'
 import type { LimitAlgorithm } from './limit-algorithm.ts'
 
 /**
@@ -11,8 +11,8 @@ import type { LimitAlgorithm } from './limit-algorithm.ts'
 export const tokenBucket: LimitAlgorithm = {
   derivesLevelFromCounts: false,
   opensOnFirstHit: false,
-  fold(limit, counters, { debits, credits }, nowMs, elsewhere) {
-    return fold(counters, debits, limit, nowMs, credits, elsewhere)
+  fold(limit, counters, { debits, credits, debts }, nowMs, elsewhere) {
+    return fold(counters, debits, limit, nowMs, credits, elsewhere, debts)
   },
   oldestActiveSlice: (limit, _, _key, _at, nowMs) => oldestLive(limit, sliceAt(limit, nowMs)),
   lastUseMs: (_, buckets, key, index) => buckets.bucketTimeMs(key, index),
@@ -25,14 +25,13 @@ export const tokenBucket: LimitAlgorithm = {
   },
   /** If the time of the last use is known, all tokens have drained since then. */
   initialiseBucket(limit, buckets, key, index, nowMs) {
-    const level = buckets.replicatedLevel(key, index, nowMs)
+    const level = Math.min(buckets.replicatedLevel(key, index, nowMs), limit.debtUnitsMax)
     const lastUseMs = buckets.bucketTimeMs(key, index)
     if (lastUseMs === 0) return buckets.setBucket(key, index, level, nowMs)
-    const current = sliceAt(limit, nowMs)
-    const until = countedSince(limit, buckets, key, index, oldestLive(limit, current))
-    const ahead = countedSince(limit, buckets, key, index, current + 1)
-    let used = (until + ahead) * limit.tokenUnits
-    if (lastUseMs <= (limit.sinceMs ?? 0)) used = Math.min(used, limit.capacityUnits)
+    let used = countedTokens(limit, buckets, key, index, nowMs) * limit.tokenUnits
+    const owed = buckets.owedCount(key, index, nowMs) * limit.tokenUnits
+    if (lastUseMs <= (limit.sinceMs ?? 0)) used = Math.min(used, limit.capacityUnits + owed)
+    used = Math.min(used, limit.debtUnitsMax)
     const drained = Math.max(0, nowMs - lastUseMs) * limit.drainPerMs
     buckets.setBucket(key, index, Math.min(level + drained, used), lastUseMs)
   },

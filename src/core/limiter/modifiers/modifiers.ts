@@ -1,12 +1,19 @@
-import { decide, type PartitionLimit } from '../admission.ts'
+import {
+  decideByLevels,
+  overloadedDecision,
+  type PartitionLimit,
+  prepareKey,
+  unusedKeyDecision,
+} from '../admission.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
+import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from '../store/key-table.ts'
-import { decideFromNowOn } from '../store/limit-change.ts'
 import type { RuleState } from '../tables/rule-state.ts'
-import { loweredStore } from './lowered-limits.ts'
+import { loweredMeters } from './lowered-limits.ts'
+import { SlotRecord } from './slot-record.ts'
 import { applySlots, reserveSlot, tooLate, UNSURE_RETRY_MS } from './slots.ts'
 
 /**
@@ -35,42 +42,64 @@ export function decideWithModifiers(
   key: KeyHash,
   cost: number,
   partitionLimit: PartitionLimit,
-  { percent, isLowPriority, maxWaitMs, slots: allSlots, isUnsure }: Modifiers,
+  modifiers: Modifiers,
   nowMs: number,
 ): Decision {
-  const slots = isOneTokenBucket(state) ? allSlots : undefined
-  let isFromCounts = !state.isDeciding(key)
-  const full = state.claim(key, nowMs)
-  const row = full.table.find(key.hi, key.lo)
-  if (row !== NO_ROW) {
-    // The level must be derived from the counts by the full limits. By the lowered ones, tokens
-    // that were admitted before the limits fell would look like a debt.
-    decideFromNowOn(full, row, nowMs)
-    if (partitionLimit.type === 'unpartitioned') {
-      isFromCounts ||= full.table.hasFlag(row, PARTITION_MULTIPLIED)
-      full.clearPartitionMultiplier(row, nowMs)
-    }
+  const { percent, isLowPriority } = modifiers
+  const slots = isOneTokenBucket(state) ? modifiers.slots : undefined
+  const wasDeciding = state.isDeciding(key)
+  const store = state.claim(key, nowMs)
+  const lowered = percent < 100 ? loweredMeters(store, percent) : undefined
+  const meters = lowered === undefined ? store : loweredMeters(store, percent, isLowPriority)
+  const record = slots && new SlotRecord(slots, key, nowMs)
+  // Slots can last longer than the counts of their key.
+  const needsRow = cost > 0 || (record !== undefined && record.lastMs > 0)
+  const { hi, lo } = key
+  const row = needsRow ? store.ensureKey(hi, lo, SELF, nowMs) : store.table.find(hi, lo)
+  const forWritten = (decision: Decision) => lowered?.forWrittenLimit(decision) ?? decision
+  if (row === NO_ROW) {
+    return cost > 0
+      ? overloadedDecision()
+      : forWritten(unusedKeyDecision(meters.limits, partitionLimit))
   }
-  if (slots !== undefined) {
-    const limit = loweredStore(full, percent, false).limits[0] as Limit
-    applySlots(full, slots, key, { limit, isFromCounts, isQuestion: cost === 0 }, nowMs)
+  const leavesPartition =
+    partitionLimit.type === 'unpartitioned' && store.table.hasFlag(row, PARTITION_MULTIPLIED)
+  const isFromCounts = !wasDeciding || leavesPartition
+  prepareKey(store, row, partitionLimit, nowMs)
+  const isNew = lowered?.prepare(row, isFromCounts, nowMs) ?? false
+  const buckets = { store, row, meters: lowered ?? store }
+  if (record !== undefined) {
+    applySlots(
+      buckets,
+      record,
+      { isFromCounts: isFromCounts || isNew, isQuestion: cost === 0 },
+      nowMs,
+    )
   }
-  const store = loweredStore(full, percent, isLowPriority)
-  if (maxWaitMs === undefined || cost === 0) return decide(store, key, cost, partitionLimit, nowMs)
-  const turn = state.isShaping ? decide(store, key, 0, partitionLimit, nowMs) : undefined
-  if (turn?.type === 'allowed' && turn.delayMs > maxWaitMs) {
-    const late = tooLate(turn, maxWaitMs)
-    if (turn.remaining >= cost) return late
-    // Another limit may need longer until it has room.
-    const refusal = decide(store, key, cost, partitionLimit, nowMs)
-    return refusal.type === 'refused' && refusal.retryAfterMs < late.retryAfterMs ? late : refusal
-  }
-  const decision = decide(store, key, cost, partitionLimit, nowMs)
-  if (decision.type === 'allowed' || decision.reason === 'overloaded') return decision
+  const decide = (tokens: number) => decideByLevels(meters, row, tokens, partitionLimit, nowMs)
+  const { maxWaitMs, isUnsure } = modifiers
+  if (maxWaitMs === undefined || cost === 0) return forWritten(decide(cost))
+  const decision = state.isShaping ? decideInTurn(decide, cost, maxWaitMs) : decide(cost)
+  if (decision.type === 'allowed') return forWritten(decision)
   const mayWait = decision.retryAfterMs <= maxWaitMs && !(isLowPriority && percent < 100)
-  if (slots === undefined || !mayWait) return decision
-  if (isUnsure) return { ...decision, reason: 'partition_share', retryAfterMs: UNSURE_RETRY_MS }
-  return reserveSlot(store, slots, key, cost, decision, nowMs)
+  if (slots === undefined || !mayWait) return forWritten(decision)
+  if (!isUnsure) return forWritten(reserveSlot(buckets, slots, key, cost, decision, nowMs))
+  return forWritten({ ...decision, reason: 'partition_share', retryAfterMs: UNSURE_RETRY_MS })
+}
+
+/** A leaky bucket refuses a check whose turn comes later than it may wait. */
+function decideInTurn(
+  decide: (cost: number) => Decision,
+  cost: number,
+  maxWaitMs: number,
+): Decision {
+  const turn = decide(0)
+  if (turn.type !== 'allowed' || turn.delayMs <= maxWaitMs) return decide(cost)
+  const late = tooLate(turn, maxWaitMs)
+  if (turn.remaining >= cost) return late
+  // Another limit may need longer until it has room.
+  const refusal = decide(cost)
+  return refusal.type === 'refused' && refusal.retryAfterMs < late.retryAfterMs ? late : refusal
 }
 
 /**

@@ -6,7 +6,7 @@ import { penalise } from '../penalty.ts'
 import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
-import { decideFromNowOn } from '../store/limit-change.ts'
+import type { TableRow } from '../store/use-elsewhere.ts'
 import { ownRow } from './rising-values.ts'
 import { type Pace, rounded, SlotRecord } from './slot-record.ts'
 
@@ -32,56 +32,64 @@ export const UNSURE_RETRY_MS = 100
  */
 const FAST_REFILL_MS_MAX = MAX_WAIT_MS / 2
 
+/** The bucket of a key. While its limit is lowered, `meters` has a second one, which sets the pace. */
+export interface SlotBuckets extends TableRow {
+  readonly meters: Pick<
+    KeyStore,
+    'limits' | 'level' | 'setLevel' | 'timeToFreeMs' | 'replicatedLevel'
+  >
+}
+
 export interface SlotUpdate {
-  /** The present limit. It may be a lowered one. */
-  readonly limit: Limit
-  /** The level has just been derived from the counts, so even this node's own slots may be missing. */
+  /** A level has just been derived from the counts, so even this node's own slots may be missing. */
   readonly isFromCounts: boolean
   /** A check with cost 0. The next check may have the former limit again, so the record keeps it. */
   readonly isQuestion: boolean
 }
 
 /**
- * Makes the bucket agree with the record: adds slots that it does not contain, for example those of
+ * Makes the buckets agree with the record: adds slots that they do not contain, for example those of
  * a former owner, and removes what a higher limit or a reset elsewhere has ended. Each change is
  * applied only once, because later refunds may shorten the queue.
  */
 export function applySlots(
-  store: KeyStore,
-  slots: KeyStore,
-  key: KeyHash,
-  { limit, isFromCounts, isQuestion }: SlotUpdate,
+  { store, row, meters }: SlotBuckets,
+  record: SlotRecord,
+  { isFromCounts, isQuestion }: SlotUpdate,
   nowMs: number,
 ): void {
-  const record = new SlotRecord(slots, key, nowMs)
   const { lastMs, ownLastMs } = record
-  const present = paceOf(limit)
-  const granted = record.pace ?? present
-  const isHigher = present.intervalMs < granted.intervalMs || present.burst > granted.burst
-  const isRaised = isHigher && record.canShorten
   const mayLackSlots = isFromCounts || lastMs !== ownLastMs
-  if (!mayLackSlots && !isRaised) return
-  const unitsMax = unitsUntil(limit, Math.max(lastMs, ownLastMs), nowMs)
-  const row = unitsMax > 0 ? store.ensureKey(key.hi, key.lo, SELF, nowMs) : NO_ROW
-  if (row === NO_ROW) return
-  decideFromNowOn(store, row, nowMs)
+  const granted = record.pace ?? paceOf(meters.limits.at(-1) as Limit)
+  for (const [index, limit] of meters.limits.entries()) {
+    const setsPace = index === meters.limits.length - 1
+    const present = paceOf(limit)
+    const isHigher = present.intervalMs < granted.intervalMs || present.burst > granted.burst
+    const isRaised = isHigher && record.canShorten
+    if (!mayLackSlots && !(isRaised && setsPace)) continue
+    const unitsMax = unitsUntil(limit, Math.max(lastMs, ownLastMs), nowMs)
+    if (unitsMax === 0) continue
 
-  const tokens = Math.max(0, granted.burst + (lastMs - nowMs) / granted.intervalMs)
-  const byTokens = Math.round(tokens * limit.tokenUnits * store.partitionMultiplier(row))
-  const byTime = unitsUntil(limit, lastMs, nowMs)
-  const units = isRaised ? Math.min(byTokens, byTime) : byTime
-  const level = store.level(row, 0, nowMs)
-  if (level < units && mayLackSlots) store.setLevel(row, 0, units, nowMs)
-  else if (units < unitsMax && !isFromCounts) {
-    // What the level has above `unitsMax` is not from slots, but from a penalty, for example.
-    const left = Math.max(
-      units + Math.max(0, level - unitsMax),
-      store.replicatedLevel(row, 0, nowMs),
-    )
-    store.setLevel(row, 0, Math.min(level, left), nowMs)
+    const unitsOf = (tokens: number) => {
+      return Math.round(Math.max(0, tokens) * limit.tokenUnits * store.partitionMultiplier(row))
+    }
+    const waiting = (lastMs - nowMs) / granted.intervalMs
+    const byTime = unitsUntil(limit, lastMs, nowMs)
+    const units = isRaised ? Math.min(unitsOf(granted.burst + waiting), byTime) : byTime
+    // A written bucket has refilled the tokens of slots that still wait for a lowered one.
+    const least = mayLackSlots ? units : Math.min(units, unitsOf(waiting))
+    const level = meters.level(row, index, nowMs)
+    if (level < least) meters.setLevel(row, index, least, nowMs)
+    else if (units < unitsMax && !isFromCounts) {
+      // What the level has above `unitsMax` is not from slots, but from a penalty, for example.
+      const counted = meters.replicatedLevel(row, index, nowMs)
+      const left = Math.max(units + Math.max(0, level - unitsMax), counted)
+      meters.setLevel(row, index, Math.min(level, left), nowMs)
+    }
+    if (!setsPace) continue
+    if (!isRaised || isQuestion) record.write(lastMs, granted)
+    else record.write(Math.min(lastMs, slotAt(limit, units, nowMs)), present)
   }
-  if (!isRaised || isQuestion) record.write(lastMs, granted)
-  else record.write(Math.min(lastMs, slotAt(limit, units, nowMs)), present)
 }
 
 /** Called for a reset: no slot that was granted until now keeps a check waiting. */
@@ -112,7 +120,7 @@ function paceOf({ tokenUnits, drainPerMs, capacityUnits }: Limit): Pace {
  * Admits a check that the bucket has refused. `delayMs` is the time until its tokens are refilled.
  */
 export function reserveSlot(
-  store: KeyStore,
+  { store, row, meters }: SlotBuckets,
   slots: KeyStore,
   key: KeyHash,
   cost: number,
@@ -120,16 +128,17 @@ export function reserveSlot(
   nowMs: number,
 ): Decision {
   if (ownRow(slots, key, SELF, nowMs) === NO_ROW) return refusal
-  const limit = store.limits[0] as Limit
-  const row = store.table.find(key.hi, key.lo)
-  const units = store.partitionMultiplier(row) * cost * limit.tokenUnits
-  const level = store.level(row, 0, nowMs) + units
-  penalise(store, key, cost, nowMs)
-  store.setLevel(row, 0, level, nowMs)
+  const levels = meters.limits.map(({ tokenUnits }, index) => {
+    return meters.level(row, index, nowMs) + store.partitionMultiplier(row) * cost * tokenUnits
+  })
+  penalise(store, key, cost, nowMs, true)
+  for (const [index, level] of levels.entries()) meters.setLevel(row, index, level, nowMs)
+  const last = levels.length - 1
+  const [limit, level] = [meters.limits[last] as Limit, levels[last] as number]
   const record = new SlotRecord(slots, key, nowMs)
   const pace = paceWith(record, cost, paceOf(limit), nowMs)
   record.write(Math.max(record.lastMs, slotAt(limit, level, nowMs)), pace)
-  const resetMs = store.timeToFreeMs(row, 0, level, nowMs)
+  const resetMs = meters.timeToFreeMs(row, last, level, nowMs)
   return { type: 'allowed', limit: 0, remaining: 0, resetMs, delayMs: refusal.retryAfterMs }
 }
 

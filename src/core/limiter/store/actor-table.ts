@@ -1,4 +1,4 @@
-import { type Actor, INCARNATION_RANDOM_BITS, type NodeId } from '../../../../crdt/node-id.ts'
+import { type Actor, countsDebts, debtActorsOf, type NodeId } from '../../../../crdt/node-id.ts'
 
 /** Maximum number of actors with counts. Counts of further actors are not kept. */
 export const ACTORS_MAX = 4_096
@@ -10,12 +10,10 @@ export const SELF = 0
  * counts in other tables, so they are not sent.
  */
 export const ELSEWHERE = 1
-/**
- * The actors whose admissions this node writes. Peers refuse a count above the limit, so a penalty
- * continues in the counts of the next actor. To peers, these look like other incarnations of the
- * node.
- */
-export const OWN_ACTORS: readonly number[] = [SELF, 2, 3, 4]
+/** The actors under which this node counts debts: see `debtActorsOf`. */
+export const DEBT_ACTORS: readonly number[] = [2, 3, 4]
+/** The actors whose admissions this node writes. */
+export const OWN_ACTORS: readonly number[] = [SELF, ...DEBT_ACTORS]
 
 /**
  * Assigns small numbers to actors, so that a row needs only one word for its writer. A number is
@@ -35,9 +33,7 @@ export class ActorTable {
     this.#actors = [self, self]
     this.#tags = [digestTag(actorName(self)), 0]
     this.#numbersByNode.set(self.node, [SELF])
-    for (let part = 1; part < OWN_ACTORS.length; part++) {
-      this.retain(this.register(ownActor(self, part)) as number)
-    }
+    for (const actor of debtActorsOf(self)) this.retain(this.register(actor) as number)
   }
 
   get self(): Actor {
@@ -89,6 +85,10 @@ export class ActorTable {
     return this.get(number).credit === true
   }
 
+  countsDebts(number: number): boolean {
+    return number > ELSEWHERE && countsDebts(this.get(number))
+  }
+
   get(number: number): Actor {
     const actor = this.#actors[number]
     if (actor === undefined) throw new Error(`no actor has the number ${number}`)
@@ -118,17 +118,6 @@ export class ActorTable {
     this.#actors[number] = undefined
     this.#freeNumbers.push(number)
   }
-}
-
-/**
- * A further actor of this node. Its incarnation differs only in the highest random bits. No real
- * incarnation can be equal to it, because a node does not start twice in one millisecond.
- */
-function ownActor({ node, incarnation }: Actor, part: number): Actor {
-  const span = 2 ** INCARNATION_RANDOM_BITS
-  const random = incarnation % span
-  const other = (random + (part * span) / OWN_ACTORS.length) % span
-  return { node, incarnation: incarnation - random + other }
 }
 
 function actorName({ node, incarnation, credit }: Actor): string {

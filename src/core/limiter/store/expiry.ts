@@ -21,6 +21,7 @@ export function removeExpired(store: KeyStore, rowsMax: number, nowMs: number): 
 function isExpired(store: KeyStore, key: number, nowMs: number): boolean {
   if (store.table.next(key) !== NO_ROW || hasLiveCounts(store, key, nowMs)) return false
   const own = store.ofKey(key)
+  if (store.loweredLevels?.isUsed(key, own.limits, nowMs)) return false
   return own.limits.every((_, limit) => own.level(key, limit, nowMs) === 0)
 }
 

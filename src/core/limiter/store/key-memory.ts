@@ -5,7 +5,8 @@ import { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import type { ActorTable } from './actor-table.ts'
 import { DirtyKeys } from './dirty-keys.ts'
 import { GrantedLeases } from './granted-leases.ts'
-import { CREDIT, HEAD, KeyTable, NO_ROW, reserve } from './key-table.ts'
+import { CREDIT, DEBT, HEAD, KeyTable, NO_ROW, reserve } from './key-table.ts'
+import type { LoweredLevels } from './lowered-levels.ts'
 import { rowLayout } from './row-layout.ts'
 
 export interface KeyMemoryOptions {
@@ -18,6 +19,13 @@ export interface KeyMemoryOptions {
    */
   readonly earlyFlushBurstShare: number
   readonly onFlushRequest?: () => void
+}
+
+/** What a token of a key costs during a partition. */
+export interface KeyShare {
+  readonly weight: number
+  /** Only the checks of this node have the weight: see `PartitionLimit`. */
+  readonly isExclusive: boolean
 }
 
 /** The memory of a key table. `row-layout.ts` describes a row. */
@@ -36,16 +44,21 @@ export class KeyMemory {
   readonly grantedLeases = new GrantedLeases()
   readonly acknowledgements = new AcknowledgementTracker()
   readonly eviction = new Eviction()
-  /** The partition multiplier of each key that has one. */
-  readonly partitionMultipliers = new Map<number, number>()
+  /** The share of the limit that each key has during a partition. */
+  readonly partitionShares = new Map<number, KeyShare>()
+  /** When the limits of a key changed, if its former ones have admitted more than fits. */
+  readonly overfilledMs = new Map<number, number>()
+  /** Present while an adaptation lowers the limits. */
+  loweredLevels: LoweredLevels | undefined
   /** The limits of each key, if the keys have different ones. */
   readonly limitWords: Column | undefined
   readonly gossipIntervalMs: number
   readonly #earlyFlushBurstShare: number
+  #lastShare: KeyShare = { weight: 1, isExclusive: false }
   sweepRow = 0
   /** The result of `KeyStore.levels`. */
   readonly levelsBuffer: Float64Array
-  readonly #rows = { debits: [] as number[], credits: [] as number[] }
+  readonly #rows = { debits: [] as number[], credits: [] as number[], debts: [] as number[] }
 
   /** The slices of `limits` are those of all keys. */
   constructor(
@@ -84,13 +97,24 @@ export class KeyMemory {
     return burst * this.#earlyFlushBurstShare
   }
 
+  /** All keys usually have the same share, so one object serves them. */
+  setPartitionShare(key: number, weight: number, isExclusive: boolean): void {
+    const last = this.#lastShare
+    if (last.weight !== weight || last.isExclusive !== isExclusive) {
+      this.#lastShare = { weight, isExclusive }
+    }
+    this.partitionShares.set(key, this.#lastShare)
+  }
+
   /** See `KeyStore.rows`. */
   rows(key: number): KeyRows {
-    const { debits, credits } = this.#rows
+    const { debits, credits, debts } = this.#rows
+    if (debts.length > 0) debts.length = 0
     let [debit, credit] = [0, 0]
     for (let row = key; row !== NO_ROW; row = this.table.next(row)) {
       if (this.table.hasFlag(row, CREDIT)) credits[credit++] = row
       else debits[debit++] = row
+      if (this.table.hasFlag(row, DEBT)) debts.push(row)
     }
     // Most keys have as many rows as the previous one. Emptying an array first would free its
     // memory and allocate it again.

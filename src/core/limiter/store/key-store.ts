@@ -1,14 +1,17 @@
+import { owedTokens } from '../../../../crdt/fold.ts'
 import type { SliceDigest } from '../../../../crdt/slice-digest.ts'
 import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { newestSlice } from '../../../../crdt/window-fold.ts'
 import { countedLevel } from '../algorithms/counted-level.ts'
 import type { Buckets, KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
 import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import { ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
 import type { GrantedLeases } from './granted-leases.ts'
-import type { KeyMemory } from './key-memory.ts'
-import { ACTING, CREDIT, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
+import type { KeyMemory, KeyShare } from './key-memory.ts'
+import { ACTING, CREDIT, DEBT, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
 import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
+import { LoweredLevels } from './lowered-levels.ts'
 import { BUCKET_DOUBLES, BUCKETS_OFFSET } from './row-layout.ts'
 
 /**
@@ -199,6 +202,18 @@ export class KeyStore implements Buckets {
     return Math.max(0, counters.sum(debits, slice) - counters.sum(credits, slice))
   }
 
+  owedCount(key: number, index: number, nowMs: number): number {
+    const { debts = [] } = this.rows(key)
+    if (debts.length === 0) return 0
+    const counters = this.counters[index] as SlicedCounters
+    const newest = newestSlice(counters, debts, sliceAt(counters.slicing, nowMs))
+    let tokens = 0
+    for (let age = 0; age < counters.slicing.slices; age++) {
+      tokens += owedTokens(counters, debts, newest - age, this.netCount(key, index, newest - age))
+    }
+    return tokens
+  }
+
   bucketLevel(key: number, index: number): number {
     return this.#doubles[this.#bucketOffset(key, index)] as number
   }
@@ -235,9 +250,36 @@ export class KeyStore implements Buckets {
     this.clearPartitionMultiplier(key, nowMs)
     this.table.clearFlag(key, ACTING)
     // The counts contain the leased tokens.
-    this.grantedLeases.removeKey(key)
+    this.#forgetDecisions(key)
     this.setLastUse(key, lastUseMs)
     this.clearElsewhere(key)
+  }
+
+  /** Removes what only the decider of a key keeps beside its bucket. */
+  #forgetDecisions(key: number): void {
+    this.grantedLeases.removeKey(key)
+    this.#memory.overfilledMs.delete(key)
+    this.#memory.loweredLevels?.remove(key)
+  }
+
+  /** See `KeyMemory.overfilledMs`. */
+  get overfilledMs(): Map<number, number> {
+    return this.#memory.overfilledMs
+  }
+
+  /** Undefined unless this node has decided a key by lowered limits during the present adaptation. */
+  get loweredLevels(): LoweredLevels | undefined {
+    return this.#memory.loweredLevels
+  }
+
+  ensureLoweredLevels(): LoweredLevels {
+    this.#memory.loweredLevels ??= new LoweredLevels(this.table.rowsMax, this.#limits.length)
+    return this.#memory.loweredLevels
+  }
+
+  /** The adaptation has ended. */
+  discardLoweredLevels(): void {
+    this.#memory.loweredLevels = undefined
   }
 
   /** Forgets what the key has used under other limits. */
@@ -257,14 +299,19 @@ export class KeyStore implements Buckets {
   }
 
   /** From now on, each token of this key counts with this weight, until the partition ends. */
-  setPartitionMultiplier(key: number, weight: number): void {
+  setPartitionMultiplier(key: number, weight: number, isExclusive = false): void {
     this.table.setFlag(key, PARTITION_MULTIPLIED)
-    this.#memory.partitionMultipliers.set(key, weight)
+    this.#memory.setPartitionShare(key, weight, isExclusive)
   }
 
-  /** The current weight of a token of this key. */
+  partitionShare(key: number): KeyShare | undefined {
+    return this.#memory.partitionShares.get(key)
+  }
+
+  /** The current weight of a token of this key, unless a check of this node takes it. */
   partitionMultiplier(key: number): number {
-    return this.#memory.partitionMultipliers.get(key) ?? 1
+    const share = this.partitionShare(key)
+    return share === undefined || share.isExclusive ? 1 : share.weight
   }
 
   /** The partition has ended: removes the extra charges, so that only the counts remain. */
@@ -274,7 +321,8 @@ export class KeyStore implements Buckets {
 
   #removePartitionMultiplier(key: number, nowMs: number): void {
     this.table.clearFlag(key, PARTITION_MULTIPLIED)
-    this.#memory.partitionMultipliers.delete(key)
+    this.#memory.partitionShares.delete(key)
+    this.#memory.loweredLevels?.remove(key)
     for (let index = 0; index < this.limits.length; index++) {
       const counted = countedLevel(this.#limits[index] as Limit, this, key, index, nowMs)
       this.setLevel(key, index, Math.min(this.level(key, index, nowMs), counted), nowMs)
@@ -334,8 +382,8 @@ export class KeyStore implements Buckets {
 
   /** Removes a key with all its data. */
   removeKey(key: number, nowMs: number): void {
-    this.#memory.partitionMultipliers.delete(key)
-    this.grantedLeases.removeKey(key)
+    this.#memory.partitionShares.delete(key)
+    this.#forgetDecisions(key)
     this.acknowledgements.removeKey(key)
     while (this.table.next(key) !== NO_ROW) this.removeNextRow(key, nowMs)
     this.#clearCounts(key, nowMs)
@@ -388,6 +436,7 @@ export class KeyStore implements Buckets {
     if (row === NO_ROW) return row
     this.#memory.actors.retain(actor)
     if (this.#memory.actors.isCredit(actor)) this.table.setFlag(row, CREDIT)
+    else if (this.#memory.actors.countsDebts(actor)) this.table.setFlag(row, DEBT)
     return row
   }
 

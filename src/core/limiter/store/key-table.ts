@@ -38,6 +38,8 @@ export const PARTITION_MULTIPLIED = 0x8_0000
 export const CREDIT = 0x10_0000
 /** The row is in the queue of dirty keys, and stays there even if it is reused for another key. */
 export const QUEUED = 0x20_0000
+/** The row counts tokens that were taken beyond the burst. */
+export const DEBT = 0x40_0000
 
 /** A table reports its memory to V8 only when it uses more rows than this: see `knownMemory`. */
 const KNOWN_ROWS_MIN = 256

@@ -5,6 +5,18 @@ import type { KeyHash } from '../key-hash.ts'
 import { type Limit, limitOf } from '../limit.ts'
 import { ELSEWHERE, SELF } from './actor-table.ts'
 import { netCountHere } from './credit.ts'
+import { countedUnits, levelUnder } from './derived-level.ts'
+import {
+  bucketsOf,
+  carryDebts,
+  continueBuckets,
+  countsLike,
+  type FormerBucket,
+  formerDebt,
+  haveEqualBursts,
+  needsFormerBuckets,
+} from './former-buckets.ts'
+import type { KeyShare } from './key-memory.ts'
 import type { KeyStore } from './key-store.ts'
 import { ACTING, NO_ROW } from './key-table.ts'
 import {
@@ -34,8 +46,16 @@ export function haveEqualSlicing(before: readonly Limit[], after: readonly Limit
  * count the higher applies, because other nodes may still admit by the previous limits. If the old
  * levels do not fit the new limits, each key gets its levels from the counts when it is next used.
  * O(rows), about 0.3 µs each.
+ *
+ * Returns the keys whose levels must not come from the counts alone. The caller passes them to
+ * `continueKey`.
  */
-export function changeLimits(store: KeyStore, limits: readonly Limit[], nowMs: number): void {
+export function changeLimits(
+  store: KeyStore,
+  limits: readonly Limit[],
+  nowMs: number,
+): FormerKey[] {
+  const formerKeys: FormerKey[] = []
   const { limits: previous, table } = store
   const isEqual = previous.every((limit, index) => {
     const next = limits[index] as Limit
@@ -47,9 +67,14 @@ export function changeLimits(store: KeyStore, limits: readonly Limit[], nowMs: n
     // A key keeps its level if only the burst has changed. The exception is a key with use in other
     // tables: that was copied only up to the former burst, and must be read again.
     if (isEqual && table.findActorRow(row, ELSEWHERE) === NO_ROW) continue
-    const weight = store.partitionMultiplier(row)
-    store.deactivateBucket(row, nowMs, lastUseOfBuckets(store, row, nowMs))
-    if (weight !== 1) store.setPartitionMultiplier(row, weight)
+    const share = store.partitionShare(row)
+    const usedMs = lastUseOfBuckets(store, row, nowMs)
+    if (share === undefined && needsFormerBuckets({ store, row }, nowMs)) {
+      const key = { hi: table.hi(row), lo: table.lo(row) }
+      formerKeys.push({ key, buckets: bucketsOf({ store, row }, nowMs), usedMs })
+    }
+    store.deactivateBucket(row, nowMs, usedMs)
+    if (share !== undefined) store.setPartitionMultiplier(row, share.weight, share.isExclusive)
   }
   store.changeLimits(
     limits.map((limit, index) => {
@@ -61,6 +86,26 @@ export function changeLimits(store: KeyStore, limits: readonly Limit[], nowMs: n
       })
     }),
   )
+  return formerKeys
+}
+
+/** A key as it was before the limits of its store changed. */
+export interface FormerKey {
+  readonly key: KeyHash
+  readonly buckets: readonly FormerBucket[]
+  readonly usedMs: number
+}
+
+/** Gives a key its new buckets at once. `store` is the one that has claimed it. */
+export function continueKey(
+  store: KeyStore,
+  { key, buckets, usedMs }: FormerKey,
+  nowMs: number,
+): void {
+  const row = store.table.find(key.hi, key.lo)
+  if (row === NO_ROW) return
+  decideFromNowOn(store, row, nowMs)
+  continueBuckets({ store, row }, buckets, usedMs, nowMs)
 }
 
 /** Like `lastUseMs`, but without reading the counts, which would take several times as long. */
@@ -73,14 +118,6 @@ function lastUseOfBuckets(store: KeyStore, row: number, nowMs: number): number {
     if (usedMs > 0) lastMs = Math.min(lastMs, usedMs)
   }
   return lastMs
-}
-
-/** A limit by which this node has decided a key until now. */
-interface FormerBucket {
-  readonly limit: Limit
-  /** Units in use now. */
-  readonly level: number
-  readonly bucketMs: number
 }
 
 /**
@@ -99,10 +136,10 @@ export function changeLimitsOfKey(
   const places = [...others, { store: store.ofKey(row), row }]
   const former = places.find((place) => place.store.table.hasFlag(place.row, ACTING))
   const usedMs = places.map((place) => lastUseMs(place.store, place.row, nowMs))
-  const weight = Math.max(...places.map((place) => place.store.partitionMultiplier(place.row)))
-  const buckets = former === undefined || weight !== 1 ? [] : bucketsOf(former, nowMs)
+  const share = smallestShare(places)
+  const buckets = former === undefined || share !== undefined ? [] : bucketsOf(former, nowMs)
   const elsewhere = store.limits.map((limit) => usedElsewhere(limit, others, nowMs))
-  if (former !== undefined && weight === 1) {
+  if (former !== undefined && share === undefined) {
     const formerOthers = places.filter((place) => place !== former)
     addUncounted(former, formerOthers, store.limits, elsewhere, nowMs)
   }
@@ -119,17 +156,53 @@ export function changeLimitsOfKey(
   const firstUsesMs = elsewhere.map((used, index) => {
     return firstUseMs(store.limits[index] as Limit, used, nowMs)
   })
-  const owed = store.limits.map((limit) => formerDebt(limit, buckets))
+  const owed = store.limits.map((limit) => {
+    return continuesWindow(limit, others) ? Number.POSITIVE_INFINITY : formerDebt(limit, buckets)
+  })
+  const tokensElsewhere = sumOfAll(elsewhere)
   const levelsMax = writeElsewhere(store, row, elsewhere, nowMs, owed)
-  store.setLastUse(row, Math.max(...usedMs))
+  const lastMs = Math.max(...usedMs)
+  store.setLastUse(row, lastMs)
   store.activateBucket(row, nowMs)
+  carryDebts({ store, row }, elsewhere, lastMs, nowMs)
   for (const [index, levelMax] of levelsMax.entries()) {
     if (store.level(row, index, nowMs) > levelMax) store.setLevel(row, index, levelMax, nowMs)
   }
-  openEarlier(store, row, firstUsesMs, Math.max(...usedMs))
-  continueBuckets(store, row, buckets, Math.max(...usedMs), nowMs)
-  if (weight !== 1) chargeAgain(store, row, weight, nowMs)
+  openEarlier(store, row, firstUsesMs, lastMs)
+  continueBuckets({ store, row }, buckets, lastMs, nowMs)
+  if (sumOfAll(elsewhere) < tokensElsewhere || isOverfilled(store, row, nowMs)) {
+    store.overfilledMs.set(row, nowMs)
+  }
+  if (share !== undefined) chargeAgain({ store, row }, share, lastMs || nowMs, nowMs)
   return row
+}
+
+/**
+ * Whether the key has counts in the same window with another count. The window then keeps all of
+ * them, as it does when the count of the rule changes: 50 used of 100 are 10 above a count of 40.
+ */
+function continuesWindow(limit: Limit, others: readonly TableRow[]): boolean {
+  const isSame = (former: Limit) => countsLike(former, limit)
+  return limit.drainPerMs === 0 && others.some(({ store }) => store.limits.some(isSame))
+}
+
+/** The share with the highest weight that the key has in any of its tables. */
+function smallestShare(places: readonly TableRow[]): KeyShare | undefined {
+  const shares = places.flatMap(({ store, row }) => store.partitionShare(row) ?? [])
+  return shares.filter(({ weight }) => weight !== 1).sort((a, b) => b.weight - a.weight)[0]
+}
+
+function sumOfAll(elsewhere: readonly SlicedTokens[]): number {
+  return elsewhere.reduce((sum, { tokens }) => sum + sumFrom(0, tokens), 0)
+}
+
+/** Whether former limits have admitted more tokens than fit into one of the buckets. */
+export function isOverfilled(store: KeyStore, row: number, nowMs: number): boolean {
+  return store.limits.some(({ drainPerMs, tokenUnits }, index) => {
+    if (drainPerMs === 0) return false
+    const fitting = store.replicatedLevel(row, index, nowMs)
+    return countedUnits(store, row, index, nowMs) >= fitting + tokenUnits
+  })
 }
 
 /** The first use within the length of a window. Infinite if there is none. */
@@ -155,31 +228,6 @@ function openEarlier(
     const level = Math.floor(store.bucketLevel(row, index))
     setWindow(limit, store, row, index, level, { openedMs, usedMs })
   }
-}
-
-function bucketsOf({ store, row }: TableRow, nowMs: number): readonly FormerBucket[] {
-  store.grantedLeases.expireNow(store, row, nowMs)
-  return store.limits.map((limit, index) => {
-    const level = store.level(row, index, nowMs)
-    return { limit, level, bucketMs: store.bucketTimeMs(row, index) }
-  })
-}
-
-/** A debt stays if a former limit is equal to this one. Returns its level, or 0. */
-function formerDebt(limit: Limit, buckets: readonly FormerBucket[]): number {
-  const former = buckets.find((bucket) => countsLike(bucket.limit, limit))
-  return former !== undefined && haveEqualBursts(former.limit, limit) ? former.level : 0
-}
-
-/**
- * Units in use by the counts. Unlike `replicatedLevel`, it is not capped at the burst for tokens
- * that former limits have admitted. So a level above it can only come from tokens that were not
- * counted.
- */
-export function countedUnits(store: KeyStore, row: number, index: number, nowMs: number): number {
-  const limit = limitOf({ ...(store.limits[index] as Limit), sinceMs: 0 })
-  const counters = store.counters[index] as SlicedCounters
-  return limit.algorithm.fold(limit, counters, store.rows(row), nowMs)
 }
 
 /**
@@ -297,70 +345,30 @@ function sumFrom(first: number, tokens: readonly number[]): number {
   return tokens.reduce((sum, used, at) => (at < first ? sum : sum + used), 0)
 }
 
-/**
- * If a new limit counts like a former one, its bucket takes over the exact level. The bursts may
- * differ:
- *
- * - Equal: the level stays, including a debt.
- * - The former was smaller: its level may be too low, so the level by the counts applies. An open
- *   window stays open.
- * - The former was larger: an open window may now contain more than its burst. Refunds give this
- *   excess back first.
- */
-function continueBuckets(
-  store: KeyStore,
-  row: number,
-  buckets: readonly FormerBucket[],
-  usedMs: number,
-  nowMs: number,
-): void {
-  for (const [index, limit] of store.limits.entries()) {
-    const former = buckets.find((bucket) => countsLike(bucket.limit, limit))
-    if (former === undefined || limit.algorithm.derivesLevelFromCounts) continue
-    const isComplete = former.limit.capacityUnits >= limit.capacityUnits
-    const counted = store.level(row, index, nowMs)
-    const level = isComplete ? former.level : counted
-    if (limit.algorithm.opensOnFirstHit) {
-      setWindow(limit, store, row, index, level, { openedMs: former.bucketMs, usedMs })
-    } else if (level < counted || haveEqualBursts(former.limit, limit)) {
-      store.setLevel(row, index, level, nowMs)
-    }
-  }
-}
-
-/**
- * Whether a level means the same for both limits, apart from their bursts: they have the same
- * algorithm, and the same rate or window.
- */
-function countsLike(former: Limit, limit: Limit): boolean {
-  if (former.algorithm !== limit.algorithm) return false
-  if (limit.drainPerMs === 0) {
-    return (
-      former.policy.rate.periodMs === limit.policy.rate.periodMs &&
-      former.calendar?.name === limit.calendar?.name
-    )
-  }
-  return former.drainPerMs === limit.drainPerMs && former.tokenUnits === limit.tokenUnits
-}
-
-function haveEqualBursts(one: Limit, other: Limit): boolean {
-  return one.capacityUnits === other.capacityUnits
-}
-
 /** From now on this node decides the key. A partition share stays, even if the limits have changed. */
 export function decideFromNowOn(store: KeyStore, row: number, nowMs: number): void {
   if (store.table.hasFlag(row, ACTING)) return
-  const weight = store.partitionMultiplier(row)
+  const share = store.partitionShare(row)
+  const lastMs = store.bucketTimeMs(row, 0) || nowMs
   store.activateBucket(row, nowMs)
-  if (weight !== 1) chargeAgain(store, row, weight, nowMs)
+  if (share !== undefined && share.weight !== 1) chargeAgain({ store, row }, share, lastMs, nowMs)
 }
 
-/** During a partition, tokens count with this weight: see `decide`. */
-function chargeAgain(store: KeyStore, row: number, weight: number, nowMs: number): void {
-  store.setPartitionMultiplier(row, weight)
-  for (const [index, { capacityUnits }] of store.limits.entries()) {
+/**
+ * During a partition, tokens count with the weight of the share: see `decide`. So a bucket that is
+ * used at a third of its rate is full on a side with a third of the limit.
+ */
+function chargeAgain(place: TableRow, share: KeyShare, lastMs: number, nowMs: number): void {
+  const { store, row } = place
+  const { weight, isExclusive } = share
+  store.setPartitionMultiplier(row, weight, isExclusive)
+  for (const [index, { tokenUnits, drainPerMs, capacityUnits }] of store.limits.entries()) {
     const level = store.level(row, index, nowMs)
-    const charged = Math.max(level, Math.min(capacityUnits, Math.ceil(level * weight)))
-    store.setLevel(row, index, charged, nowMs)
+    const meter = { tokenUnits: tokenUnits * weight, drainPerMs, capacityUnits }
+    const charged =
+      drainPerMs > 0
+        ? levelUnder(meter, place, index, lastMs, nowMs)
+        : Math.min(capacityUnits, Math.ceil(level * weight))
+    store.setLevel(row, index, Math.max(level, charged), nowMs)
   }
 }

@@ -1,3 +1,4 @@
+import { owedTokens } from '../../../../crdt/fold.ts'
 import {
   oldestLive,
   type SlicedCounters,
@@ -5,6 +6,7 @@ import {
   sliceAt,
 } from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
+import { isHistory } from '../algorithms/history.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
 import { readableBy } from '../permits.ts'
@@ -47,13 +49,51 @@ export function usedElsewhere(
 ): SlicedTokens {
   const first = oldestLive(limit, sliceAt(limit, nowMs))
   const tokens = new Array<number>(limit.slices).fill(0)
+  let owed: number[] | undefined
   for (const other of others) {
-    forEachSlice(other, ringFor(limit, other.store.limits), nowMs, (used, usedMs) => {
+    const ring = ringFor(limit, other.store.limits)
+    forEachSlice(other, ring, nowMs, (used, usedMs) => {
       const at = sliceAt(limit, usedMs) - first
       if (at >= 0) tokens[at] = (tokens[at] as number) + used
     })
+    if (limit.drainPerMs === 0 || !hasDebts(other)) continue
+    const debts = owed ?? new Array<number>(limit.slices).fill(0)
+    owed = debts
+    forEachDebt(other, limit, nowMs, (used, usedMs) => {
+      const at = sliceAt(limit, usedMs) - first
+      if (at >= 0) debts[at] = (debts[at] as number) + used
+    })
   }
-  return { first, tokens }
+  return { first, tokens, owed }
+}
+
+/** Whether the key has counts of debts, which may be paid by now. */
+export function hasDebts({ store, row }: TableRow): boolean {
+  return (store.rows(row).debts?.length ?? 0) > 0
+}
+
+/** Like `forEachSlice`, for the debts in the bucket that is most like `limit`. */
+function forEachDebt(
+  other: TableRow,
+  limit: Limit,
+  nowMs: number,
+  visit: (tokens: number, usedMs: number) => void,
+): void {
+  const { store, row } = other
+  const index = bucketFor(limit, store.limits)
+  if (index === undefined) return
+  const counters = store.counters[index] as SlicedCounters
+  forEachSlice(other, index, nowMs, (tokens, usedMs, slice) => {
+    visit(owedTokens(counters, store.rows(row).debts ?? [], slice, tokens), usedMs)
+  })
+}
+
+/** Like `ringFor`, among the buckets. Undefined if there is none. */
+export function bucketFor(limit: Limit, limits: readonly Limit[]): number | undefined {
+  const buckets = limits.filter((one) => !isWindow(one) && !isHistory(one))
+  return buckets.length === 0
+    ? undefined
+    : limits.indexOf(buckets[ringFor(limit, buckets)] as Limit)
 }
 
 /** Tokens of a key that may be in use, by where they were counted. */
@@ -83,7 +123,7 @@ function forEachSlice(
   { store, row }: TableRow,
   index: number,
   nowMs: number,
-  visit: (tokens: number, usedMs: number) => void,
+  visit: (tokens: number, usedMs: number, slice: number) => void,
 ): void {
   const limit = store.limits[index] as Limit
   const { calendar, sliceMs } = limit
@@ -95,7 +135,7 @@ function forEachSlice(
   for (const oldest = oldestLive(limit, slice); slice >= Math.max(0, oldest); slice--) {
     const tokens = netCountHere(store, row, index, slice)
     const isBeforeEnd = sliceAt(limit, lastMs) <= slice
-    if (tokens > 0) visit(tokens, isBeforeEnd ? lastMs : endMs)
+    if (tokens > 0) visit(tokens, isBeforeEnd ? lastMs : endMs, slice)
     if (calendar === undefined) endMs -= sliceMs
     else if (slice <= current) endMs = calendar.at(endMs).startMs - 1
   }

@@ -51,6 +51,7 @@ export function applyRemoteAdmissions(
 ): void {
   const { tokenUnits, debtUnitsMax } = store.limits[limit] as Limit
   const weight = store.partitionMultiplier(key)
+  store.loweredLevels?.add(key, limit, store.limits, weight * tokens, nowMs)
   const folded = store.replicatedLevel(key, limit, nowMs)
   const byFold = before.level + weight * Math.max(0, folded - before.replicatedLevel)
   const byTokens = before.level + weight * tokens * tokenUnits
@@ -72,7 +73,9 @@ export function applyAdmissionsOfHolders(
   nowMs: number,
 ): void {
   const { tokenUnits, debtUnitsMax } = store.limits[limit] as Limit
-  const raised = Math.ceil(level + store.partitionMultiplier(key) * tokens * tokenUnits)
+  const weight = store.partitionMultiplier(key)
+  store.loweredLevels?.add(key, limit, store.limits, weight * tokens, nowMs)
+  const raised = Math.ceil(level + weight * tokens * tokenUnits)
   store.setLevel(key, limit, Math.min(raised, Math.max(level, debtUnitsMax)), nowMs)
 }
 
@@ -93,6 +96,7 @@ export function applyRemoteCredits(
   const weight = store.partitionMultiplier(key)
   const fall = Math.max(0, before.replicatedLevel - store.replicatedLevel(key, index, nowMs))
   const units = weight === 1 ? tokens * limit.tokenUnits : fall
+  store.loweredLevels?.add(key, index, store.limits, -units / limit.tokenUnits, nowMs)
   const counted = countedLevel(limit, store, key, index, nowMs)
   const lowered = levelAfterReturn(limit, weight, before.level, units, counted)
   store.setLevel(key, index, Math.min(before.level, lowered), nowMs)

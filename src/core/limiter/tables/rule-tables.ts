@@ -12,7 +12,12 @@ import { CopiedTables } from '../store/copied-tables.ts'
 import { KeyMemory } from '../store/key-memory.ts'
 import { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
-import { changeLimits, changeLimitsOfKey, haveEqualSlicing } from '../store/limit-change.ts'
+import {
+  changeLimits,
+  changeLimitsOfKey,
+  continueKey,
+  haveEqualSlicing,
+} from '../store/limit-change.ts'
 import { neededMs, otherRows, type TableRow } from '../store/use-elsewhere.ts'
 import {
   forgetTooSoon,
@@ -130,16 +135,19 @@ export class RuleTables implements KeyTables {
     const { store } = this.own
     const limits = limitsOfRule(rule, this.#options.gossipIntervalMs, nowMs)
     this.#keepFormerLimits(store.limits, nowMs)
-    if (haveEqualSlicing(store.limits, limits)) {
-      changeLimits(store, limits, nowMs)
-      this.own = this.#stateWith(rule, store)
-    } else {
-      this.own = this.#stateWith(rule, this.#storeFor(rule, limits, nowMs))
+    const hasEqualSlicing = haveEqualSlicing(store.limits, limits)
+    const reused = hasEqualSlicing ? store : this.#takeFormerStore(rule, limits)
+    const isReused = reused !== undefined && haveEqualSlicing(reused.limits, limits)
+    const formerKeys = isReused ? changeLimits(reused, limits, nowMs) : []
+    this.own = this.#stateWith(rule, isReused ? reused : this.#createStore(rule, limits))
+    if (reused !== undefined && !isReused) this.#copied.add(reused, this.own.store)
+    if (!hasEqualSlicing) {
       const name = formerTableName(rule.name, slicesOf(store.limits))
       this.#former.set(name, this.#internalState(name, store))
     }
     this.#clearStates()
     this.#prepare()
+    for (const former of formerKeys) continueKey(this.own.claim(former.key, nowMs), former, nowMs)
   }
 
   #keepFormerLimits(limits: readonly Limit[], nowMs: number): void {
@@ -149,18 +157,12 @@ export class RuleTables implements KeyTables {
     this.#formerLimits = [...longer, { limit, untilMs: nowMs + neededMs(limit) }]
   }
 
-  /** A store for these limits: that of former ones with equal slices, if its keys still have counts. */
-  #storeFor(rule: Rule, limits: readonly Limit[], nowMs: number): KeyStore {
+  /** The store of former limits with slices of the same lengths, if its keys still have counts. */
+  #takeFormerStore(rule: Rule, limits: readonly Limit[]): KeyStore | undefined {
     const name = formerTableName(rule.name, slicesOf(limits))
     const former = this.#former.get(name)?.store
     this.#former.delete(name)
-    if (former !== undefined && haveEqualSlicing(former.limits, limits)) {
-      changeLimits(former, limits, nowMs)
-      return former
-    }
-    const store = this.#createStore(rule, limits)
-    if (former !== undefined) this.#copied.add(former, store)
-    return store
+    return former
   }
 
   #prepare(): void {

@@ -20,6 +20,7 @@ import {
   ruleOf,
   SLIDING,
 } from '../../../support/policies.ts'
+import { take } from '../own-limits.ts'
 
 // Limits change while keys are in use: each limit counts everything that was used before.
 
@@ -138,4 +139,53 @@ test('admissions by a previous, higher limit of another decider are accepted', (
   useTokens(outdated, 100)
   sendCounts(outdated, updated)
   expect(remaining(updated)).toBe(0)
+})
+
+describe('a window from the first hit does not count the window before it', () => {
+  const window = (count: number) => limitBy(FIRST_HIT, count, 4_000)
+  const atMs = NOW_MS + 4_100
+  const usedLimiter = (...limits: readonly LimitPolicy[]) => {
+    const limiter = limiterOf([ruleOf(window(10), ...limits)])
+    useTokens(limiter, 1)
+    useTokens(limiter, 9, NOW_MS + 3_300)
+    useTokens(limiter, 1, atMs)
+    return limiter
+  }
+
+  test('when a key gets a higher one', () => {
+    expect(take(usedLimiter(), [window(11)], 0, atMs, 'k')).toBe(10)
+  })
+
+  test('when a key that has used it up gets a higher one', () => {
+    const limiter = usedLimiter()
+    useTokens(limiter, 9, atMs)
+    expect(take(limiter, [window(15)], 0, atMs, 'k')).toBe(5)
+  })
+
+  test('when another limit of the rule changes', () => {
+    const limiter = usedLimiter(perSecond(100))
+    limiter.changeRules([ruleOf(window(10), perSecond(200))], atMs)
+    expect(remaining(limiter, atMs)).toBe(9)
+  })
+})
+
+describe.for([false, true])('on a third of a split cluster, in local mode: %s', (isExclusive) => {
+  test.for([
+    ['equal slices', perSecond(33, 66)],
+    ['other slices', perSecond(30, 61)],
+  ] as const)('limits that change between %s add no tokens', ([, other]) => {
+    const limiter = limiterOf([ruleOf(perSecond(30, 60))])
+    const share = { reached: 1, members: 3 }
+    const third = { type: 'share', share, ...(isExclusive && { isExclusive }) } as const
+    let admitted = 0
+    for (let ms = 0; ms < 20_000; ms += 10) {
+      if (ms % 1_000 === 0)
+        limiter.changeRules([ruleOf(ms % 2_000 ? other : perSecond(30, 60))], NOW_MS + ms)
+      const state = stateOf(limiter)
+      if (state.decide(state.hash('k'), 1, NOW_MS + ms, third).type === 'allowed') admitted++
+    }
+    // A third of the larger burst and of the higher rate.
+    expect(admitted).toBeLessThanOrEqual(22 + 11 * 20)
+    expect(admitted).toBeGreaterThan(0.9 * (20 + 10 * 20))
+  })
 })

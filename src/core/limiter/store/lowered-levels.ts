@@ -1,0 +1,86 @@
+import type { Limit } from '../algorithms/limit-algorithm.ts'
+import { reserve } from './key-table.ts'
+
+/** A lowered level is in hundredths of the limit's units, so that each percent is exact. */
+export const LOWERED_SCALE = 100
+
+const PERCENT = 0
+const TIME = 1
+const LEVELS = 2
+
+/**
+ * The levels of keys in their lowered buckets: see `lowered-limits.ts`. They exist only during an
+ * adaptation, and only at the node that decides a key. The counts can replace them at any time.
+ */
+export class LoweredLevels {
+  /** For each row: the percent (0 without levels), the time of the levels, one level per limit. */
+  readonly #doubles: Float64Array
+  readonly #stride: number
+
+  constructor(rowsMax: number, limits: number) {
+    this.#stride = LEVELS + limits
+    const bytes = rowsMax * this.#stride * Float64Array.BYTES_PER_ELEMENT
+    this.#doubles = new Float64Array(reserve(bytes))
+  }
+
+  /** The percent at which the levels of a key drain. 0 if the key has none. */
+  percent(key: number): number {
+    return this.#doubles[key * this.#stride + PERCENT] as number
+  }
+
+  timeMs(key: number): number {
+    return this.#doubles[key * this.#stride + TIME] as number
+  }
+
+  level(key: number, index: number, { drainPerMs }: Limit, nowMs: number): number {
+    const drained = Math.max(0, nowMs - this.timeMs(key)) * drainPerMs * this.percent(key)
+    return Math.max(0, (this.#doubles[key * this.#stride + LEVELS + index] as number) - drained)
+  }
+
+  /** Replaces all levels of a key. */
+  set(key: number, percent: number, levels: readonly number[], atMs: number): void {
+    const at = key * this.#stride
+    this.#doubles[at + PERCENT] = percent
+    this.#doubles[at + TIME] = atMs
+    for (let index = 0; index < levels.length; index++) {
+      this.#doubles[at + LEVELS + index] = levels[index] as number
+    }
+  }
+
+  /** Changes one level of a key that has levels. */
+  setLevel(
+    key: number,
+    index: number,
+    limits: readonly Limit[],
+    level: number,
+    nowMs: number,
+  ): void {
+    const at = key * this.#stride
+    for (let other = 0; other < limits.length; other++) {
+      this.#doubles[at + LEVELS + other] =
+        other === index ? level : this.level(key, other, limits[other] as Limit, nowMs)
+    }
+    this.#doubles[at + TIME] = Math.max(nowMs, this.timeMs(key))
+  }
+
+  /** Adds tokens that were taken without a check of this node, or given back if they are negative. */
+  add(key: number, index: number, limits: readonly Limit[], tokens: number, nowMs: number): void {
+    const limit = limits[index] as Limit
+    const percent = this.percent(key)
+    if (percent === 0 || limit.drainPerMs === 0) return
+    const level = this.level(key, index, limit, nowMs)
+    const changed = level + Math.ceil(tokens * limit.tokenUnits * LOWERED_SCALE)
+    const levelMax = Math.max(level, limit.debtUnitsMax * percent)
+    this.setLevel(key, index, limits, Math.max(0, Math.min(changed, levelMax)), nowMs)
+  }
+
+  /** Whether any token of the key is in use. */
+  isUsed(key: number, limits: readonly Limit[], nowMs: number): boolean {
+    if (this.percent(key) === 0) return false
+    return limits.some((limit, index) => this.level(key, index, limit, nowMs) > 0)
+  }
+
+  remove(key: number): void {
+    if (this.percent(key) > 0) this.#doubles[key * this.#stride + PERCENT] = 0
+  }
+}
