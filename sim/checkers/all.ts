@@ -25,6 +25,7 @@ import { plausibleCounts } from './counters/plausible-counts.ts'
 import { replicaConvergence } from './counters/replica-convergence.ts'
 import { singleWriter } from './counters/single-writer.ts'
 import { answerDeadline } from './limits/answer-deadline.ts'
+import { boundedOvershoot } from './limits/bounded-overshoot.ts'
 import { exactAnswers } from './limits/exact-answers.ts'
 import { healthyExactness } from './limits/healthy-exactness.ts'
 import { leaseLimits } from './limits/lease-limits.ts'
@@ -34,11 +35,13 @@ import { allotmentShares, allotmentUse } from './limits/region-allotments.ts'
 import { remainingTokens } from './limits/remaining-tokens.ts'
 import { retryAfter } from './limits/retry-after.ts'
 import { singleAnswer } from './limits/single-answer.ts'
-import type { Oracle } from './oracle.ts'
+import { loweredLimits } from './modifiers/lowered-limits.ts'
+import { slotDeadline, slotRate } from './modifiers/slots.ts'
+import type { BoundOf, Oracle } from './oracle.ts'
 
 /**
  * One oracle for each invariant of docs/proofs.md that can be checked in any run, in order of
- * number. Two invariants are missing: the first one needs a bound (`bounded-overshoot.ts`), and
+ * number. Some invariants need a bound: see `boundedOracles`. One is missing, because
  * comparing equal seeds takes two runs.
  */
 export const ORACLES: readonly Oracle[] = [
@@ -80,4 +83,10 @@ export const ORACLES: readonly Oracle[] = [
   singleOutcome,
   allotmentShares,
   allotmentUse,
+  slotDeadline,
 ]
+
+/** The oracles of the invariants that allow for the overshoot of faults. */
+export function boundedOracles(boundOf: BoundOf): readonly Oracle[] {
+  return [boundedOvershoot(boundOf), loweredLimits(boundOf), slotRate(boundOf)]
+}

@@ -20,6 +20,11 @@ export interface Oracle {
   watch(watch: OracleContext): Observer
 }
 
+/**
+ * The maximum overshoot of a key under one limit of its rule, in tokens. `key` is its hash in hex.
+ */
+export type BoundOf = (rule: string, key: string, limit: number) => number
+
 export interface OracleContext {
   readonly world: Simulation
   readonly experiment: Experiment

@@ -9,7 +9,8 @@ import { getOrCreate } from './maps.ts'
 import type { IndividualLimits } from './workload/individual-limits.ts'
 
 /**
- * A change of a key by a node, at the time of its decision: admitted tokens, a refund or a penalty.
+ * A change of a key by a node, at the time of its decision: admitted tokens, a refund, a penalty,
+ * a drain or a reset.
  */
 export interface Admission {
   readonly atMs: number
@@ -18,14 +19,34 @@ export interface Admission {
   /** The key's hash in hex, by which nodes identify it. */
   readonly key: string
   readonly cost: number
-  /** Default: a check was admitted. A claim takes nothing; see `Observer.onClaim`. */
-  readonly action?: Action | 'claim' | undefined
+  /**
+   * Default: a check was admitted. A claim takes nothing; see `Observer.onClaim`. Drains and resets
+   * have no cost: their tokens depend on the level.
+   */
+  readonly action?: EntryAction | undefined
   /** For a refund: it takes back a check, so all limits get their tokens, also beside permits. */
   readonly isUndo?: boolean | undefined
   /** The key's own limits, by which the node has decided. Default: those of the rule. */
   readonly limits?: readonly LimitPolicy[] | undefined
+  /** The limits of the rule at the node. Default: those with which the run began. */
+  readonly ruleLimits?: readonly LimitPolicy[] | undefined
+  /** For a check that may wait: the time until its work starts. */
+  readonly delayMs?: number | undefined
+  readonly isLowPriority?: boolean | undefined
   /** For tokens that were leased, or admitted out of a lease. */
   readonly lease?: LeaseAdmission | undefined
+}
+
+export type EntryAction = Action | 'claim' | 'drain'
+
+/** A drain is sent as an `undo` without tokens. */
+export function actionOf(action: Action, cost: number): EntryAction {
+  return action === 'undo' && cost === 0 ? 'drain' : action
+}
+
+/** Whether an entry can change the tokens of its key. */
+function changesKey({ action, cost }: Admission): boolean {
+  return cost > 0 || action === 'drain' || action === 'reset'
 }
 
 /**
@@ -86,10 +107,9 @@ export class AdmissionLedger {
 
   /** A node answers its own client. `decider` is the node that decided. */
   onAnswer(decision: Admission, answer: Answer, decider: NodeId): void {
-    const { atMs, node, rule, key, cost, action, limits } = decision
+    const { node, action } = decision
     const isLeased = answer.decidedBy === 'lease'
-    const lease = isLeased ? ({ type: 'spent' } as const) : undefined
-    const entry: Admission = { atMs, node, rule, key, cost, action, lease, limits }
+    const entry: Admission = isLeased ? { ...decision, lease: { type: 'spent' } } : decision
     if (decider === node && !isLeased && answer.decidedBy !== 'cache') this.#recordClaim(entry)
     if (!hasEffect(action, answer.reason)) return
     if (decider === node) this.record(entry)
@@ -98,8 +118,7 @@ export class AdmissionLedger {
 
   /** Records a node's own decision for its own client, as the owner or as a fallback. */
   record(entry: Admission): void {
-    if (entry.cost === 0) return
-    this.#add(entry)
+    if (changesKey(entry)) this.#add(entry)
   }
 
   #add(entry: Admission): void {
@@ -112,12 +131,12 @@ export class AdmissionLedger {
    * it is refused.
    */
   #recordClaim(decision: Admission): void {
-    const { cost, rule, key, node, limits } = decision
-    if (!this.#individualLimits.areUsed || cost === 0) return
+    const { rule, key, node, limits, ruleLimits } = decision
+    if (!this.#individualLimits.areUsed || !changesKey(decision)) return
     const name = `${rule}/${key}`
     const last = this.#claims.get(name)
-    if (last === undefined && limits === undefined) return
-    if (last?.node === node && last.limits === limits) return
+    if (last === undefined && limits === undefined && ruleLimits === undefined) return
+    if (last?.node === node && last.limits === limits && last.ruleLimits === ruleLimits) return
     const claim: Admission = { ...decision, cost: 0, action: 'claim' }
     this.#claims.set(name, claim)
     this.#add(claim)
@@ -135,12 +154,12 @@ export class AdmissionLedger {
       for (const check of message.checks) checks.set(check.id, check)
     } else if (message.type === 'reply') {
       const checks = this.#forwardedChecks.get(to)?.get(from)
-      for (const { id, verdict, lease } of message.decisions) {
+      for (const { id, verdict, lease, delayMs } of message.decisions) {
         const check = checks?.get(id)
         if (check !== undefined) this.#repliedChecks.add(check)
         const mayClaim = this.#individualLimits.areUsed
         if (check === undefined || (!hasEffect(check.action, verdict) && !mayClaim)) continue
-        const entry = this.#entryOf(check, from, atMs)
+        const entry = this.#entryOf(check, from, atMs, delayMs)
         const isApplied = hasEffect(check.action, verdict)
         if (isApplied && this.#takeRelayed(entry)) continue
         this.#recordClaim(entry)
@@ -153,21 +172,34 @@ export class AdmissionLedger {
     }
   }
 
-  #entryOf(check: ForwardedCheck, node: NodeId, atMs: number): Admission {
-    const { cost, rule: limitsName, hashHi, hashLo } = check
+  #entryOf(check: ForwardedCheck, node: NodeId, atMs: number, delayMs = 0): Admission {
+    const { cost, rule: limitsName, hashHi, hashLo, modifiers } = check
     const rule = ruleOfLimitsName(limitsName)
     const limits = this.#individualLimits.named(limitsName)
     // A node undoes a check of its own that two nodes have decided.
-    const isUndo = check.action === 'undo'
-    const action = isUndo ? 'refund' : check.action
-    return { atMs, node, rule, key: keyHashHex(hashHi, hashLo), cost, action, isUndo, limits }
+    const action = actionOf(check.action, cost)
+    const isUndo = action === 'undo'
+    return {
+      atMs,
+      node,
+      rule,
+      key: keyHashHex(hashHi, hashLo),
+      cost,
+      action: isUndo ? 'refund' : action,
+      isUndo,
+      limits,
+      ruleLimits: this.#individualLimits.ofRule(node, rule),
+      delayMs: modifiers?.maxWaitMs === undefined ? undefined : delayMs,
+      isLowPriority: modifiers?.isLowPriority,
+      lease: undefined,
+    }
   }
 
-  /** The node may have made refunds for the peer, and can no longer answer. */
+  /** The node may have made refunds or resets for the peer, and can no longer answer. */
   #onLinkDown(node: NodeId, peer: NodeId, atMs: number): void {
     const checks = this.#forwardedChecks.get(peer)?.get(node)
     for (const check of checks?.values() ?? []) {
-      const isRefund = check.action === 'refund' || check.action === 'undo'
+      const isRefund = check.action !== 'check' && check.action !== 'penalise'
       if (isRefund && !this.#repliedChecks.has(check)) this.record(this.#entryOf(check, node, atMs))
     }
   }
@@ -199,7 +231,12 @@ export class AdmissionLedger {
     if (result === 'late' || decision?.check === undefined) return
     const { hashHi, hashLo, action, cost } = decision.check
     if (!hasEffect(action, decision.verdict)) return
-    const relayedKey = relayedDecisionKey(node, action, cost, keyHashHex(hashHi, hashLo))
+    const relayedKey = relayedDecisionKey(
+      node,
+      actionOf(action, cost),
+      cost,
+      keyHashHex(hashHi, hashLo),
+    )
     this.#relayedDecisions.set(relayedKey, (this.#relayedDecisions.get(relayedKey) ?? 0) + 1)
   }
 
@@ -228,7 +265,7 @@ export class AdmissionLedger {
  * Whether a decision has changed the tokens of the key. Only checks can be refused. The answer to
  * an adjustment says whether the key owes tokens afterwards.
  */
-function hasEffect(action: Action | 'claim' = 'check', verdict: Verdict | Reason): boolean {
+function hasEffect(action: EntryAction = 'check', verdict: Verdict | Reason): boolean {
   if (verdict === 'allowed' || verdict === 'under_limit') return true
   const isUndone = verdict === 'overloaded' || verdict === 'unknown_rule' || verdict === 'moved'
   return action !== 'check' && !isUndone
@@ -239,12 +276,7 @@ export function isAdmittedCheck({ action = 'check', lease }: Admission): boolean
   return action === 'check' && lease?.type !== 'granted'
 }
 
-function relayedDecisionKey(
-  node: NodeId,
-  action: Action | 'claim',
-  cost: number,
-  key: string,
-): string {
+function relayedDecisionKey(node: NodeId, action: EntryAction, cost: number, key: string): string {
   return `${node} ${action} ${cost} ${key}`
 }
 

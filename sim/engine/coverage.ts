@@ -53,6 +53,13 @@ export const COVERAGE_POINTS = [
   /** Another node than the owner refunded tokens. */
   'refund by a stand-in',
   'penalty',
+  'drain',
+  'reset',
+  /** A check was admitted with a slot in the future. */
+  'slot',
+  /** A check was admitted by a lowered limit. */
+  'lowered',
+  'rule changed',
   'settled',
   /** Another node settled the reservation than the one that had admitted it. */
   'settled after an owner change',
@@ -98,6 +105,7 @@ export class Coverage {
       onAdmission: (admission) => this.#onAdmission(admission),
       onAdjustment: (adjustment) => this.#onAdjustment(adjustment),
       onReservationExpiry: () => this.#increment('reservation lapsed'),
+      onRuleChange: () => this.#increment('rule changed'),
       onNodeStart: (_, startCount) => {
         if (startCount > 1) this.#increment('restart')
       },
@@ -109,7 +117,9 @@ export class Coverage {
     this.counts[point] += 1
   }
 
-  #onAdmission({ rule, key, node, atMs, cost, lease }: Admission): void {
+  #onAdmission({ rule, key, node, atMs, cost, lease, delayMs = 0 }: Admission): void {
+    if (delayMs > 0) this.#increment('slot')
+    if (this.#world.host(node).percentOf(rule) < 100) this.#increment('lowered')
     const last = this.#lastDeciders.get(key)
     if (lease === undefined) {
       if (last !== undefined && last.node !== node && atMs - last.atMs < INTERVAL_MS) {
@@ -127,7 +137,7 @@ export class Coverage {
 
   #onAdjustment({ key, action, atMs, cost }: Admission): void {
     if (action === 'refund') this.#meters.get(key)?.refund(atMs, cost)
-    else this.#increment('penalty')
+    else this.#increment(action === 'drain' || action === 'reset' ? action : 'penalty')
   }
 
   #onCorrectionAnswer({ request, action, answer, decider, correctedAnswer }: ClientAnswer): void {
@@ -147,7 +157,7 @@ export class Coverage {
       this.#onCorrectionAnswer(clientAnswer)
       return
     }
-    if (answer.type !== 'answer') return
+    if (answer.type !== 'answer' || clientAnswer.action === 'reset') return
     this.#increment(answer.allowed ? 'admitted' : 'refused')
     if (answer.decidedBy === 'lease') this.#increment('lease spent')
     if (answer.decidedBy === 'cache') this.#increment('cached refusal')

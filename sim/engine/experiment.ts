@@ -54,6 +54,11 @@ export function leasedRulesOf(experiment: Experiment): Set<string> {
   return new Set(rules.filter(({ leases }) => leases ?? hasAutomaticLeases).map(({ name }) => name))
 }
 
+/** How long the work of a rule may wait for its slot. */
+export function waitMsMaxOf({ workload }: Pick<Experiment, 'workload'>, rule: string): number {
+  return Math.max(0, ...workload.map((flow) => (flow.rule === rule ? (flow.maxWaitMs ?? 0) : 0)))
+}
+
 /** The ids of an experiment's nodes. */
 export function nodesOf({ nodes }: Pick<Experiment, 'nodes'>): NodeId[] {
   return Array.from({ length: nodes }, (_, index) => nodeName(index))

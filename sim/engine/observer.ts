@@ -86,7 +86,7 @@ export interface Observer {
   /** A node started and tried to restore the snapshot of an earlier process. */
   onSnapshotRead?(node: NodeId, outcome: SnapshotReadResult): void
   onEvent?(node: NodeId, event: ClusterEvent): void
-  /** A running node has changed this rule. */
+  /** A node has changed this rule, or starts with a rule that has changed. */
   onRuleChange?(node: NodeId, rule: Rule): void
   /** A node applies another percent of the limits of a rule from now on. */
   onPercentChange?(node: NodeId, rule: string, percent: number): void

@@ -6,6 +6,7 @@ import { isAdmittedCheck, keyHashHex } from './admission-ledger.ts'
 import { Coverage, type CoverageCounts } from './coverage.ts'
 import { entryIdOf } from './entry-ids.ts'
 import { type Experiment, READY_MS, RECOVERY_MS } from './experiment.ts'
+import { type Feature, FeatureMeetings } from './features.ts'
 import { groupBy } from './maps.ts'
 import { type ClientRequest, OBSERVER_INTERVAL_MS } from './observer.ts'
 import { hasConverged } from './replica-convergence.ts'
@@ -27,6 +28,8 @@ export interface ExperimentResult {
    */
   readonly convergedMs: number | undefined
   readonly coverage: CoverageCounts
+  /** The sets of features that took effect on one key. */
+  readonly meetings: readonly (readonly Feature[])[]
   readonly events: number
   readonly virtualMs: number
   readonly traceHash: string
@@ -64,6 +67,8 @@ export function runExperiment(
     },
   })
   world.addObserver(coverage.observer)
+  const features = new FeatureMeetings(world, experiment.rules)
+  world.addObserver(features.observer)
   world.runUntil(READY_MS)
   const violations = collectViolations(world, experiment, oracles)
   startFaultsAndLoad(world, experiment)
@@ -81,6 +86,7 @@ export function runExperiment(
     violations,
     convergedMs,
     coverage: coverage.counts,
+    meetings: features.meetings,
     events: world.events,
     virtualMs: world.nowMs - START_MS,
     traceHash,

@@ -9,7 +9,13 @@ import type { Answer, CheckRequest, Rejection } from '../../src/core/limiter/che
 import { createRuleHasher, type KeyHash, type KeyHasher } from '../../src/core/limiter/key-hash.ts'
 import type { Rule } from '../../src/core/limiter/policy.ts'
 import { Node } from '../../src/core/node/node.ts'
-import { type Admission, AdmissionLedger, isAdmittedCheck, keyHashHex } from './admission-ledger.ts'
+import {
+  type Admission,
+  AdmissionLedger,
+  actionOf,
+  isAdmittedCheck,
+  keyHashHex,
+} from './admission-ledger.ts'
 import type { Fault } from './faults/fault.ts'
 import { type FaultTarget, injectFault } from './faults/inject-fault.ts'
 import { Disk } from './host/disk.ts'
@@ -246,14 +252,27 @@ export class Simulation implements HostObserver, FaultTarget {
       // A key with the limits of its rule is decided like one without limits of its own.
       const limits = this.individualLimits.named(answer.rule)
       const { hi, lo } = keyHash ?? this.keyHash(rule, request.key)
-      const key = keyHashHex(hi, lo)
-      const decision = { atMs: this.nowMs, node, rule, key, cost, action, limits }
+      const decision: Admission = {
+        atMs: this.nowMs,
+        node,
+        rule,
+        key: keyHashHex(hi, lo),
+        cost,
+        action: actionOf(action, cost),
+        isUndo: false,
+        limits,
+        ruleLimits: this.individualLimits.ofRule(node, rule),
+        delayMs: request.maxWaitMs === undefined ? undefined : (answer.delayMs ?? 0),
+        isLowPriority: request.priority === 'low',
+        lease: undefined,
+      }
       this.ledger.onAnswer(decision, answer, decider)
     }
     for (const notify of this.#observers.onAnswer) notify(seen)
   }
 
   onRuleChange(node: NodeId, rule: Rule): void {
+    this.individualLimits.changeRule(node, rule)
     for (const notify of this.#observers.onRuleChange) notify(node, rule)
   }
 
@@ -370,6 +389,9 @@ export class Simulation implements HostObserver, FaultTarget {
     for (const other of this.nodeIds)
       if (other !== id) transport.addPeer(other, this.#addressesOf(other))
     for (const notify of this.#observers.onNodeStart) notify(id, life)
+    for (const rule of rules) {
+      if (otherRules === undefined && !options.rules.includes(rule)) this.onRuleChange(id, rule)
+    }
     for (const [rule, percent] of this.#percents.get(id) ?? []) host.changePercent(rule, percent)
   }
 

@@ -10,6 +10,15 @@ import type { NetworkOptions } from '../engine/network/network.ts'
 import { randomStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 import { drawFaults } from './draw-faults.ts'
+import {
+  withDrainsAndDebts,
+  withLocalMode,
+  withPercentChanges,
+  withResets,
+  withRollouts,
+  withRuleChanges,
+  withWaiting,
+} from './draw-features.ts'
 import { drawEntryChanges, drawLimitChanges, withIndividualLimits } from './draw-limit-changes.ts'
 import { drawRegionExperiment } from './draw-regions.ts'
 import { drawRules } from './draw-rules.ts'
@@ -26,7 +35,7 @@ export interface DrawOptions {
 }
 
 const DEFAULT_NODES = 5
-/** The runs of the first seeds are recorded, so these draw no limits of keys, timeouts, changes, disks or automatic leases. */
+/** The runs of the first seeds are recorded, so these draw only rules, load and faults. */
 const RECORDED_SEEDS = 100
 const RUN_MS = 60_000
 const DEFAULT_SAFETY_MS = safetyMsIn(RUN_MS)
@@ -36,6 +45,27 @@ const DEFAULT_SAFETY_MS = safetyMsIn(RUN_MS)
  */
 const CLOCK_OFFSET_MS_MAX = 300
 const TIMEOUTS_MS: readonly number[] = [20, 50, 200]
+
+/**
+ * Shares of the highest number of checks. Fewer checks cost more tokens each, so the demand stays. They
+ * find the same errors in less time, except those of many small checks.
+ */
+const LOADS: readonly number[] = [1, 0.3, 0.3, 0.1, 0.1, 0.1, 0.1, 0.03]
+
+/** Each of these draws one in `KINDS` experiments. */
+const SPECIAL_DRAWS: readonly ((seed: number, nodes: number, safetyMs: number) => Experiment)[] = [
+  drawRegionExperiment,
+]
+const KINDS = 8
+
+const FEATURE_DRAWS: readonly ((experiment: Experiment) => Experiment)[] = [
+  withDrainsAndDebts,
+  withResets,
+  withWaiting,
+  withPercentChanges,
+  withRollouts,
+  withRuleChanges,
+]
 
 /** The fault phase of a run that takes this long. */
 export function safetyMsIn(runMs: number): number {
@@ -49,14 +79,20 @@ export function safetyMsIn(runMs: number): number {
 export function drawExperiment(seed: number, options: DrawOptions = {}): Experiment {
   const { nodes = DEFAULT_NODES, safetyMs = DEFAULT_SAFETY_MS } = options
   if (options.regions) return drawRegionExperiment(seed, nodes, safetyMs)
+  const isRecorded = seed <= RECORDED_SEEDS
+  const kindRandom = randomStream(seed, 'draw kind')
+  const drawSpecial = isRecorded ? undefined : SPECIAL_DRAWS[kindRandom.nextInt(KINDS)]
+  if (drawSpecial !== undefined) return drawSpecial(seed, nodes, safetyMs)
   const drawn = drawRules(randomStream(seed, 'draw rules'))
-  const rules = withLeases(
+  const owned = withLeases(
     withDemandWeights(drawn, randomStream(seed, 'draw weights')),
     randomStream(seed, 'draw leases'),
   )
+  const rules = isRecorded ? owned : withLocalMode(owned, randomStream(seed, 'draw local mode'))
+  const load = isRecorded ? 1 : pick(LOADS, kindRandom)
   const networkRandom = randomStream(seed, 'draw weather')
   const context = { seed, nodes, rules, safetyMs }
-  const workload = drawWorkload(context, randomStream(seed, 'draw workload'))
+  const workload = drawWorkload(context, randomStream(seed, 'draw workload'), load)
   const reserves = workload.some(({ corrections = [] }) => {
     return corrections.some(({ type }) => type === 'settle')
   })
@@ -70,11 +106,12 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
     faults: drawFaults(context, workload, randomStream(seed, 'draw faults')),
     workload,
   }
-  return seed > RECORDED_SEEDS ? withUnrecordedParts(experiment) : experiment
+  if (isRecorded) return experiment
+  return FEATURE_DRAWS.reduce((one, withFeature) => withFeature(one), withOperations(experiment))
 }
 
-/** Adds what the recorded seeds do not draw. */
-function withUnrecordedParts(experiment: Experiment): Experiment {
+/** Adds limits of keys, changes of entries, torn snapshots, timeouts and automatic leases. */
+function withOperations(experiment: Experiment): Experiment {
   const { seed, rules, faults, workload } = experiment
   const limitsRandom = randomStream(seed, 'draw limit changes')
   const limitChanges = drawLimitChanges(experiment, limitsRandom)

@@ -5,7 +5,7 @@ import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { EntryChange } from '../engine/workload/entry-changes.ts'
 import type { LimitChange } from '../engine/workload/individual-limits.ts'
 import { keyNames } from '../engine/workload/workload.ts'
-import { drawLimit } from './draw-rules.ts'
+import { drawBucket, drawLimit } from './draw-rules.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
 const CHANGES_PER_KEY_MAX = 4
@@ -54,12 +54,24 @@ export function withIndividualLimits(
 }
 
 /** A check that costs more than a burst is rejected, so no burst is below `costMax`. */
-function drawLimits({ limits }: Rule, costMax: number, random: Random): LimitChange['limits'] {
+function drawLimits(rule: Rule, costMax: number, random: Random): LimitChange['limits'] {
   const kind = pick(['factor', 'factor', 'other', 'other', 'rule', 'blocked'] as const, random)
   if (kind === 'rule' || kind === 'blocked') return kind
+  return drawOtherLimits(rule, costMax, random, kind)
+}
+
+/** A multiple of the rule's limits, or others. Local mode has only token buckets. */
+export function drawOtherLimits(
+  { limits, local }: Rule,
+  costMax: number,
+  random: Random,
+  kind = pick(['factor', 'other'] as const, random),
+): readonly LimitPolicy[] {
   const factor = pick(FACTORS, random)
   const drawn = kind === 'factor' ? limits.map((limit) => scaled(limit, factor)) : []
-  const others = Array.from({ length: chanceOneIn(4, random) ? 2 : 1 }, () => drawOther(random))
+  const others = Array.from({ length: chanceOneIn(4, random) ? 2 : 1 }, () =>
+    local ? drawBucket(random) : drawOther(random),
+  )
   return (kind === 'factor' ? drawn : others).map((limit) => withBurst(limit, costMax))
 }
 

@@ -56,7 +56,7 @@ export function drawLimit(random: Random): LimitPolicy {
   return { rate, burst, algorithm: drawWindow(type, rate, random) }
 }
 
-function drawBucket(random: Random): LimitPolicy {
+export function drawBucket(random: Random): LimitPolicy {
   const rate = pick(RATES, random)
   const fitting = BURSTS.filter((burst) => (burst * rate.periodMs) / rate.count <= FILL_MS_MAX)
   return { rate, burst: pick(fitting, random) }

@@ -16,11 +16,11 @@ const DEMANDS_PER_RATE: readonly number[] = [0.5, 1, 2, 5, 20]
 
 type DrawContext = Pick<Experiment, 'nodes' | 'rules' | 'safetyMs'>
 
-/** Draws one or two flows for each rule. */
-export function drawWorkload(context: DrawContext, random: Random): Flow[] {
+/** Draws one or two flows for each rule. `load` is the share of the maximum of checks. */
+export function drawWorkload(context: DrawContext, random: Random, load = 1): Flow[] {
   const flowCounts = context.rules.map(() => randomInt(1, 2, random))
   const flows = flowCounts.reduce((sum, count) => sum + count, 0)
-  const checks = Math.floor((context.safetyMs * CHECKS_PER_MS_MAX) / flows)
+  const checks = Math.floor((context.safetyMs * CHECKS_PER_MS_MAX * load) / flows)
   return context.rules.flatMap((rule, index) =>
     Array.from({ length: flowCounts[index] ?? 1 }, (_, kind) =>
       drawFlow(context, rule, `${rule.name}-k${kind + 1}`, checks, random),

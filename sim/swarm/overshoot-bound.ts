@@ -2,20 +2,24 @@ import { allotmentsOvershoot, overshootBound } from '../../cluster/partition/par
 import { GOSSIP_INTERVAL_MS, GOSSIP_JITTER, TICK_MS } from '../../cluster/resource-limits.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import { localModeQuota } from '../../src/core/limiter/local-mode.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { drainedInLease } from '../checkers/limits/lease-limits.ts'
-import { isDraining, isSliding, opensOnFirstHit } from '../checkers/model/meter.ts'
-import { type Experiment, keyHashHexOf, nodesOf } from '../engine/experiment.ts'
+import {
+  hasSlots,
+  isDraining,
+  isSliding,
+  opensOnFirstHit,
+  ratePerMs,
+} from '../checkers/model/meter.ts'
+import type { BoundOf } from '../checkers/oracle.ts'
+import { type Experiment, keyHashHexOf, nodesOf, waitMsMaxOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { getOrCreate } from '../engine/maps.ts'
+import { versionsOf } from '../engine/workload/operator-changes.ts'
 import type { RepeatingCalendar } from '../engine/workload/repeating-calendar.ts'
 import { DemandBound } from './demand-bound.ts'
 import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
-
-/**
- * The maximum overshoot of a key under one limit of its rule, in tokens. `key` is its hash in hex.
- */
-export type BoundOf = (rule: string, key: string, limit: number) => number
 
 /**
  * An upper bound of the overshoot of any key in any experiment, computed from the faults alone.
@@ -44,6 +48,11 @@ export type BoundOf = (rule: string, key: string, limit: number) => number
  *
  * A rule with leases adds the maximum of leased tokens, B/2, for each of these faults. The next
  * decider may not know of the leases, or may consider them drained when they are spent.
+ *
+ * A decider may reserve slots for the time W that checks wait, so B stands for B + R·W.
+ *
+ * In local mode, (N - 1)·q + 2·e·R covers every fault of the network and every pause. Only members that
+ * start or stop add their cost.
  *
  * With allotments, every fault affects every key, and adds what docs/proofs.md says.
  *
@@ -80,30 +89,46 @@ export function overshootBoundOf(experiment: Experiment): BoundOf {
       const rule = experiment.rules.find((one) => one.name === ruleName) as Rule
       const order = placement.preferenceList(Number.parseInt(key.slice(0, 8), 16), nodes.length)
       const demand = new DemandBound(experiment, ruleName, key)
-      const costs = limitsOfKey(experiment, rule, key).map((limits) => {
+      const allLimits = limitsOfKey(experiment, rule, key)
+      const isLocal = isLocalMode(rule, allLimits, nodes.length)
+      const costs = allLimits.map((limits) => {
         const policy = limits[Math.min(limit, limits.length - 1)] as LimitPolicy
         return new FaultCost(experiment, rule, policy, demand)
       })
       const highest = (tokensOf: (cost: FaultCost) => number) => Math.max(...costs.map(tokensOf))
       const faultTokens = windows
-        .filter((window) => rule.regions !== undefined || affectsKey(window, order, windows))
+        .filter((window) => {
+          if (isLocal) return changesMembers(window.fault)
+          return rule.regions !== undefined || rule.local || affectsKey(window, order, windows)
+        })
         .reduce(
           (sum, window) => sum + highest((cost) => cost.tokensMax(window, windows)),
-          highest((cost) => cost.lateAnswerTokens),
+          isLocal ? 0 : highest((cost) => cost.lateAnswerTokens),
         )
       const windowPhaseTokens = faultTokens > 0 ? highest((cost) => cost.windowPhaseTokens) : 0
       const lateLeaseTokens = costs.length > 1 ? highest((cost) => cost.lateLeaseTokens) : 0
       const clockWindowTokens = highest(
         (cost) => cost.clockWindowTokens + cost.clockAllotmentTokens,
       )
-      return faultTokens + clockWindowTokens + windowPhaseTokens + lateLeaseTokens
+      const localTokens = rule.local ? highest((cost) => cost.localModeTokens) : 0
+      return localTokens + faultTokens + clockWindowTokens + windowPhaseTokens + lateLeaseTokens
     })
   }
 }
 
+/** Whether every node decides the key, under all limits that it has. */
+function isLocalMode({ local }: Rule, all: readonly (readonly LimitPolicy[])[], nodes: number) {
+  const hasQuota = (policy: LimitPolicy) => hasSlots([policy]) && policy.burst >= nodes
+  return local === true && all.flat().every(hasQuota)
+}
+
+function changesMembers({ type }: Fault): boolean {
+  return ['kill', 'power-off', 'targeted-crash', 'leave', 'start'].includes(type)
+}
+
 /** The limits of the rule, and all others that the key has during the run. */
 function limitsOfKey(
-  { seed, limitChanges = [], rollouts = [] }: Experiment,
+  { seed, limitChanges = [], rollouts = [], ruleChanges }: Experiment,
   rule: Rule,
   hashHex: string,
 ): readonly (readonly LimitPolicy[])[] {
@@ -112,7 +137,7 @@ function limitsOfKey(
     return keyHashHexOf(seed, name, key) === hashHex ? [limits] : []
   })
   const tried = rollouts.filter((rollout) => rollout.rule === rule.name)
-  return [rule.limits, ...own, ...tried.map(({ limits }) => limits)]
+  return [...own, ...[...versionsOf(rule, ruleChanges), ...tried].map(({ limits }) => limits)]
 }
 
 /**
@@ -176,7 +201,10 @@ class FaultCost {
     this.#policy = policy
     this.#leasedTokensMax = rule.leases === true ? burst / 2 : 0
     const windows = opensOnFirstHit(policy) ? 2 : 1
-    this.#burst = windows * burst
+    const slotTokens = isDraining(policy)
+      ? ratePerMs(policy) * waitMsMaxOf(experiment, rule.name)
+      : 0
+    this.#burst = windows * burst + slotTokens
     this.#perMs = (windows * rate.count) / rate.periodMs
     this.#unreplicatedTokens = this.#perMs * this.#staleMs
     const clockSpread = clockSpreadMs(experiment)
@@ -184,6 +212,13 @@ class FaultCost {
     else if (opensOnFirstHit(policy) || (isSliding(policy) && clockSpread > 0))
       this.#clockSkewTokens = burst
     else this.#clockSkewTokens = 0
+  }
+
+  /** (N - 1)·q + 2·e·R. */
+  get localModeTokens(): number {
+    const { nodes } = this.#experiment
+    const quotas = (nodes - 1) * localModeQuota(this.#policy.burst, nodes)
+    return quotas + 2 * this.#perMs * clockSpreadMs(this.#experiment)
   }
 
   /** What drains before leased tokens are spent. */

@@ -1,4 +1,4 @@
-import { boundedOvershoot } from '../checkers/limits/bounded-overshoot.ts'
+import { boundedOracles } from '../checkers/all.ts'
 import type { Oracle, Violation } from '../checkers/oracle.ts'
 import { type Experiment, keyHashHexOf } from '../engine/experiment.ts'
 import { type ExperimentResult, type KeyResult, runExperiment } from '../engine/run-experiment.ts'
@@ -11,10 +11,10 @@ export interface BoundedResult {
   readonly tightest: KeyResult & { readonly bound: number }
 }
 
-/** Runs an experiment with the given oracles and the one for its overshoot bound. */
+/** Runs an experiment with the given oracles and those for its overshoot bound. */
 export function runWithBound(experiment: Experiment, oracles: readonly Oracle[]): BoundedResult {
   const bound = overshootBoundOf(experiment)
-  const result = runExperiment(experiment, [...oracles, boundedOvershoot(bound)])
+  const result = runExperiment(experiment, [...oracles, ...boundedOracles(bound)])
   const bounded = result.keys.map((keyResult) => {
     const { rule, key, limitIndex } = keyResult
     return {

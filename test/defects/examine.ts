@@ -1,13 +1,12 @@
 import { join } from 'node:path'
-import { ORACLES } from '../../sim/checkers/all.ts'
-import { boundedOvershoot } from '../../sim/checkers/limits/bounded-overshoot.ts'
-import type { Violation } from '../../sim/checkers/oracle.ts'
+import { boundedOracles, ORACLES } from '../../sim/checkers/all.ts'
+import type { BoundOf, Violation } from '../../sim/checkers/oracle.ts'
 import { readExperiment } from '../../sim/command/experiment-file.ts'
 import type { Experiment } from '../../sim/engine/experiment.ts'
 import { runExperiment } from '../../sim/engine/run-experiment.ts'
 import { findScenario, SCENARIOS } from '../../sim/scenarios/all.ts'
 import { drawExperiment } from '../../sim/swarm/draw-experiment.ts'
-import { type BoundOf, overshootBoundOf } from '../../sim/swarm/overshoot-bound.ts'
+import { overshootBoundOf } from '../../sim/swarm/overshoot-bound.ts'
 
 /** One experiment, identified by name and seed. Each tested build creates it again. */
 export interface Trial {
@@ -26,7 +25,7 @@ const NODES_MAX = 10
 export function examine({ name, seed }: Trial): readonly Violation[] {
   const { experiment, bound } = experimentOf(name, seed)
   try {
-    return runExperiment(experiment, [...ORACLES, boundedOvershoot(bound)]).violations
+    return runExperiment(experiment, [...ORACLES, ...boundedOracles(bound)]).violations
   } catch (error) {
     const what = error instanceof Error ? error.message : String(error)
     return [{ invariant: 13, oracle: 'no exception', atMs: 0, what }]

@@ -55,6 +55,7 @@ export const malformedFrames: Oracle = {
       onEvent(node, event) {
         digests.delete(node)
         if (event.type !== 'counts_merged' || event.result.violations === 0) return
+        if (timeline.hasChangedRules) return
         if (timeline.rulesDiffer || timeline.wasByzantine(event.from) || hasRefundsElsewhere) return
         if ([...refunders].some((process) => process !== processOf(event.from))) return
         report(
@@ -62,7 +63,7 @@ export const malformedFrames: Oracle = {
         )
       },
       onAdjustment({ node, action, rule }) {
-        if (action !== 'refund') return
+        if (action !== 'refund' && action !== 'reset') return
         refunders.add(processOf(node))
         hasRefundsElsewhere ||= limitChanges.some((change) => change.rule === rule)
       },

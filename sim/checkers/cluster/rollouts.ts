@@ -20,7 +20,7 @@ export const canarySelection: Oracle = {
       onRequest(check) {
         const { node, request } = check
         const rollout = rolloutAt(world, node, request.rule)
-        if (rollout?.state !== 'running' || !isCheck(check)) return
+        if (rollout?.state !== 'running' || !isInTrial(world, check)) return
         const isSelected = hasLimits(check, rollout)
         const name = `${rollout.seed} ${request.key}`
         const first = getOrCreate(selections, name, () => ({ node, isSelected }))
@@ -52,7 +52,8 @@ export const rolloutResult: Oracle = {
       onRequest(check) {
         const { node, request } = check
         const rollout = rolloutAt(world, node, request.rule)
-        if (rollout === undefined || rollout.state === 'promoted' || !isCheck(check)) return
+        if (rollout === undefined || rollout.state === 'promoted' || !isInTrial(world, check))
+          return
         const keys = getOrCreate(keysOf, rollout.seed, () => new Map())
         shares.set(rollout.seed, rollout.share)
         keys.set(request.key, keys.get(request.key) === true || hasLimits(check, rollout))
@@ -150,6 +151,11 @@ export const singleOutcome: Oracle = {
 /** The last rollout of each rule. */
 function lastRollouts({ rollouts = [] }: Experiment): Iterable<RolloutStart> {
   return new Map(rollouts.map((start) => [start.rule, start])).values()
+}
+
+/** A rollout does not change keys with limits of their own. */
+function isInTrial(world: Simulation, check: ClientRequest): boolean {
+  return isCheck(check) && !world.individualLimits.hasOwn(check.request)
 }
 
 function isCheck({ action = 'check' }: ClientRequest): boolean {

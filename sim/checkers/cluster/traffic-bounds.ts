@@ -63,9 +63,7 @@ export const trafficBounds: Oracle = {
     const trafficOf = (id: NodeId) =>
       getOrCreate(nodes, id, () => ({ ...EMPTY_WINDOW, ...NO_CHECKS }))
     const limits = experiment.rules.reduce((sum, rule) => {
-      return (
-        sum + rule.limits.length + individualPolicies(experiment.limitChanges, rule.name).length
-      )
+      return sum + rule.limits.length + individualPolicies(experiment, rule.name).length
     }, 0)
     /** Digests that were on their way when a link fell silent are repeated until it closes. */
     const isCutOff = (id: NodeId) => {

@@ -14,7 +14,7 @@ import type { Oracle } from '../oracle.ts'
  * - a slice that begins more than `CLOCK_AHEAD_MS_MAX` ahead of the node's clock
  *
  * The node's own rules and clock apply. A node whose clock was set back between two processes keeps
- * nothing from before. Therefore the only exceptions are a cluster whose rules differ, and keys with
+ * nothing from before. Therefore the only exceptions are a cluster whose rules differ or have changed, and keys with
  * limits of their own: their table accepts every count, because a node may not know the limits. After
  * such limits, refunds may be in the counts of the former table, in slices of earlier admissions. Then
  * all refunds of the key apply, and where windows open with their first use.
@@ -27,6 +27,7 @@ export const plausibleCounts: Oracle = {
       onInterval() {
         const { key, held } = sample
         if (key === undefined || key.limits !== undefined || timeline.rulesDiffer) return
+        if (timeline.hasChanged(key.rule)) return
         for (const heldKey of held) {
           const what = implausibleCount(heldKey, key)
           if (what !== undefined) report(`${heldKey.node} holds of ${key.name} ${what}`)

@@ -1,7 +1,7 @@
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
-import type { Oracle } from '../oracle.ts'
+import type { BoundOf, Oracle } from '../oracle.ts'
 
 /**
  * Invariant 1: the overshoot of a key stays within its bound. `boundOf` returns the bound in tokens
@@ -9,30 +9,29 @@ import type { Oracle } from '../oracle.ts'
  *
  * The oracle reports the moment when the ideal meter of all admissions exceeds B + bound, once per
  * limit of a key. Refunds lower the meter, and penalties do not count as admissions. Nodes have
- * clocks of whole milliseconds, so R·1 ms is tolerated.
+ * clocks of whole milliseconds, so R·1 ms is tolerated. A check with a slot must fit at that time.
  */
-export function boundedOvershoot(
-  boundOf: (rule: string, key: string, limit: number) => number,
-): Oracle {
+export function boundedOvershoot(boundOf: BoundOf): Oracle {
   return {
     invariant: 1,
     name: 'bounded overshoot',
     watch({ world, model, report }) {
       /** Tokens above the burst. 0 within the bound. */
-      const excessOf = (key: ReferenceKey, index: number, atMs: number): number => {
+      const excessOf = (key: ReferenceKey, index: number, admission: Admission): number => {
+        const atMs = admission.atMs + key.slotMs(admission)
         const { rate, burst } = key.policies[index] as LimitPolicy
         const excess = (key.meters[index]?.admittedAt(Math.floor(atMs)) ?? 0) - burst
         const tolerated = rate.count / rate.periodMs
         if (excess <= tolerated) return 0
         return excess > tolerated + boundOf(key.rule, key.hashHex, index) ? excess : 0
       }
-      const reportExcess = (key: ReferenceKey, index: number, { node, atMs }: Admission): void => {
+      const reportExcess = (key: ReferenceKey, index: number, admission: Admission): void => {
         const { rule, hashHex, policies } = key
         const name = `${key.name} (limit ${index})`
-        const excess = excessOf(key, index, atMs)
+        const excess = excessOf(key, index, admission)
         if (excess === 0) return
         report(
-          `${node} raised ${name} ${excess.toFixed(2)} tokens above the burst of ${policies[index]?.burst}; the bound is ${boundOf(rule, hashHex, index)}, with ${world.liveNodes.length} live nodes`,
+          `${admission.node} raised ${name} ${excess.toFixed(2)} tokens above the burst of ${policies[index]?.burst}; the bound is ${boundOf(rule, hashHex, index)}, with ${world.liveNodes.length} live nodes`,
           name,
         )
       }
@@ -40,7 +39,7 @@ export function boundedOvershoot(
         onAdmission(admission) {
           const key = model.keyOf(admission)
           key.policies.forEach((_, index) => {
-            if (excessOf(key, index, admission.atMs) === 0) return
+            if (excessOf(key, index, admission) === 0) return
             // A refund of the same turn may have come first, and be reported last.
             world.scheduleAt(admission.atMs, () => reportExcess(key, index, admission))
           })

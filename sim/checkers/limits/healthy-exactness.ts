@@ -1,3 +1,4 @@
+import type { CheckRequest } from '../../../src/core/limiter/check.ts'
 import { createLimit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
@@ -7,15 +8,17 @@ import type { ClientAnswer } from '../../engine/observer.ts'
 import { START_MS } from '../../engine/simulation.ts'
 import {
   appliesTo,
+  hasSlots,
   isSliding,
   type Meter,
   meterOf,
   ROUNDING,
+  ratePerMs,
   slicedMeterOf,
 } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import { SteadyPeriod } from '../model/steady-period.ts'
-import type { Oracle, OracleContext } from '../oracle.ts'
+import type { Oracle } from '../oracle.ts'
 import { drainedInLease } from './lease-limits.ts'
 
 /**
@@ -40,13 +43,17 @@ import { drainedInLease } from './lease-limits.ts'
  *
  * When a key gets other limits, both kinds of X contain what it has used before, up to the new burst.
  * Refusals that may be older than the change, or than the exact level, are not checked.
+ *
+ * A check that may wait must fit at its slot, and is refused only if it does not fit within its waiting
+ * time. A leaky bucket may also refuse it because its turn is too late. Refusals by a lowered limit
+ * belong to invariant 16. From the end of an adaptation on, they are exact again.
  */
 export const healthyExactness: Oracle = {
   invariant: 2,
   name: 'exact while healthy',
   needsOneDecider: true,
   watch(context) {
-    const { world, experiment, gossipIntervalMs, model, report } = context
+    const { world, experiment, gossipIntervalMs, timeline, model, report } = context
     const steady = new SteadyPeriod(context)
     const sliceMeters = new SliceMeters(gossipIntervalMs, leasedRulesOf(experiment))
     let longestMs = 0
@@ -65,7 +72,7 @@ export const healthyExactness: Oracle = {
         const key = model.keyOf(entry)
         if (lease === undefined) sliceMeters.admit(key, world.nowMs, cost)
         if (!steady.isExact(key, cost) || !canBeExact) return
-        const excess = excessTokens(context, key)
+        const excess = excessTokens(key, world.nowMs + key.slotMs(entry))
         if (excess <= ROUNDING || !steady.isApplicable) return
         steady.reportIfUndisturbed(() => {
           // The node reports refunds of the same turn only after the admission.
@@ -94,23 +101,38 @@ export const healthyExactness: Oracle = {
         const isCached = answer.decidedBy === 'cache'
         const lateMs = isCached ? longestMs + 1 : durationMs
         const refundsMs = lateMs + (isCached ? gossipIntervalMs : 0)
-        const sinceMs = Math.max(key.limitsChangedMs, steady.exactSinceMs(key))
+        const sinceMs = Math.max(
+          key.limitsChangedMs,
+          steady.exactSinceMs(key),
+          timeline.loweredUntilMs(key.rule),
+        )
         if (sinceMs >= world.nowMs - refundsMs - 1) return
         const room = sliceMeters.leastRoom(key, world.nowMs, lateMs, refundsMs)
-        if (room < request.cost || !steady.isApplicable) return
+        const needed = tokensNeededNow(key, request)
+        if (room < needed || !steady.isApplicable) return
         steady.reportIfUndisturbed(() => {
           // The node reports admissions of the same turn only after the refusal.
           const left = sliceMeters.leastRoom(key, world.nowMs, lateMs, refundsMs)
-          if (left >= request.cost) report(describeRefusal(clientAnswer, left))
+          if (left >= needed) report(describeRefusal(clientAnswer, left))
         })
       },
     }
   },
 }
 
+/** The room with which a check has to be admitted. */
+function tokensNeededNow({ policies }: ReferenceKey, { cost, maxWaitMs }: CheckRequest): number {
+  if (maxWaitMs === undefined) return cost
+  if (hasSlots(policies)) return cost - ratePerMs(policies[0] as LimitPolicy) * maxWaitMs
+  return policies.reduce((most, policy) => {
+    if (policy.algorithm?.type !== 'leaky-bucket') return most
+    return Math.max(most, policy.burst - ratePerMs(policy) * maxWaitMs)
+  }, cost)
+}
+
 /** How far the fullest meter is above its burst, in tokens. */
-function excessTokens({ world }: OracleContext, key: ReferenceKey): number {
-  const atMs = Math.floor(world.nowMs)
+function excessTokens(key: ReferenceKey, startMs: number): number {
+  const atMs = Math.floor(startMs)
   return key.policies.reduce((most, { burst }, index) => {
     return Math.max(most, (key.meters[index] as Meter).levelAt(atMs) - burst)
   }, Number.NEGATIVE_INFINITY)
@@ -137,6 +159,8 @@ class SliceMeters {
   }
 
   adjust(key: ReferenceKey, { action, isUndo, atMs, cost }: Admission): void {
+    if (action === 'reset') this.#reset(key)
+    if (cost === 0) return
     if (action === 'refund' && this.#leaseRules.has(key.rule)) return
     const change = action === 'refund' ? 'refund' : 'penalty'
     for (const [index, meter] of this.#metersOf(key).entries()) {
@@ -144,6 +168,12 @@ class SliceMeters {
       if (action === 'refund') meter?.refund(Math.floor(atMs), cost)
       else meter?.penalise(Math.floor(atMs), cost)
     }
+  }
+
+  /** Like a refund, a reset may leave leased tokens in use. */
+  #reset(key: ReferenceKey): void {
+    if (!this.#leaseRules.has(key.rule)) this.#meters.delete(key)
+    this.#keyMeters.set(key, key.meters)
   }
 
   /** The key may have other limits since the last call. */

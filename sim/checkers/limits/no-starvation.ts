@@ -1,5 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { waitMsMaxOf } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { mayChargeExtra } from '../../engine/workload/corrections.ts'
 import { individualPolicies } from '../../engine/workload/individual-limits.ts'
@@ -31,7 +32,8 @@ interface Demand {
  *     patience = n·w + (B + N·cost)/R + 5 s for detection
  *     for a window: two periods instead of the quotient
  *
- * The time counts from the last fault or change of the key's limits. Any limits that keys of the
+ * Reserved slots add the time that a check may wait. Invariant 16 measures lowered limits.
+ * The time counts from the last fault, adaptation or change of the key's limits. Any limits that keys of the
  * rule have determine its patience. Clients with debts, from penalties or settlements, may be
  * refused for as long as they add to them, so their rules are not checked. Full tables and
  * byzantine nodes refuse for other reasons.
@@ -63,7 +65,11 @@ export const noStarvation: Oracle = {
           if (side.some((id) => timeline.wasByzantine(id) || world.host(id).isPaused)) continue
           for (const [key, byNode] of demands) {
             const ofSide = side.flatMap((id) => byNode.get(id) ?? [])
-            const stableMs = Math.max(timeline.lastFaultMs, key.limitsChangedMs)
+            const stableMs = Math.max(
+              timeline.lastFaultMs,
+              key.limitsChangedMs,
+              timeline.loweredUntilMs(key.rule),
+            )
             const forMs = unservedMs(ofSide, stableMs, world.nowMs)
             if (forMs <= (limitsMs.get(key.rule) as number)) continue
             demands.delete(key)
@@ -88,13 +94,13 @@ function unservedMs(demands: readonly Demand[], stableMs: number, nowMs: number)
  * The maximum time without an admission, by rule. Rules under which a side may starve are left out.
  */
 function starvationLimitsMs({ experiment, gossipIntervalMs }: OracleContext): Map<string, number> {
-  const { rules, nodes, workload, limitChanges } = experiment
+  const { rules, nodes, workload } = experiment
   const limitMsOf = (rule: Rule) => {
     const costs = workload
       .filter((flow) => flow.rule === rule.name)
       .map(({ cost }) => cost?.max ?? 1)
     const largestChecks = nodes * Math.max(1, ...costs)
-    const policies = [...rule.limits, ...individualPolicies(limitChanges, rule.name)]
+    const policies = [...rule.limits, ...individualPolicies(experiment, rule.name)]
     return policies.reduce((most, policy) => {
       const { rate, burst } = policy
       const emptyMs = isDraining(policy)
@@ -108,6 +114,9 @@ function starvationLimitsMs({ experiment, gossipIntervalMs }: OracleContext): Ma
       .filter(
         ({ name, onPartition }) => onPartition !== 'closed' && !mayChargeExtra(workload, name),
       )
-      .map((rule) => [rule.name, limitMsOf(rule) + SPLIT_DETECTED_MS]),
+      .map((rule) => [
+        rule.name,
+        limitMsOf(rule) + waitMsMaxOf(experiment, rule.name) + SPLIT_DETECTED_MS,
+      ]),
   )
 }

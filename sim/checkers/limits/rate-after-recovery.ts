@@ -1,5 +1,5 @@
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
-import type { Experiment } from '../../engine/experiment.ts'
+import { type Experiment, waitMsMaxOf } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { OBSERVER_INTERVAL_MS } from '../../engine/observer.ts'
 import { mayChargeExtra } from '../../engine/workload/corrections.ts'
@@ -46,7 +46,8 @@ interface KeyTally {
  *
  * The rate is measured over periods of 2 s in which all nodes are alive, all paths are open, and
  * the last fault ended n·w + 2 s ago. Window limits are measured over at least three windows,
- * without the one that the period cuts off. A change of the key's limits counts like a fault. Only
+ * without the one that the period cuts off. A change of the key's limits counts like a fault. While
+ * a limit is lowered, its lowered rate is expected. Checks with a low priority have half of its burst. Only
  * keys with one limit, unit costs and no penalties are measured, and not while tables are full or clocks or rules differ.
  */
 export const rateAfterRecovery: Oracle = {
@@ -68,14 +69,16 @@ export const rateAfterRecovery: Oracle = {
       { sinceMs, busyIntervals, admitted }: KeyTally,
     ) => {
       const durationMs = measuredMs(policy)
-      const expected = expectedTokens(policy, durationMs)
+      const share = Math.min(...timeline.percentsOf(key.rule)) / 100
+      const expected = share * expectedTokens(policy, durationMs)
       const recoveredMs =
-        Math.max(timeline.lastFaultMs, key.limitsChangedMs) +
+        Math.max(timeline.lastFaultMs, key.limitsChangedMs, timeline.percentChangedMs(key.rule)) +
+        waitMsMaxOf(experiment, key.rule) +
         RECOVERED_MS +
         countRetentionMs(policy, gossipIntervalMs)
       if (
         key.policies.length > 1 ||
-        policy.burst < BURST_MIN ||
+        share * policy.burst < BURST_MIN * (share < 1 ? 2 : 1) ||
         sinceMs < recoveredMs ||
         busyIntervals < Math.floor(durationMs / OBSERVER_INTERVAL_MS) ||
         expected < EXPECTED_TOKENS_MIN

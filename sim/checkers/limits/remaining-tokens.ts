@@ -1,3 +1,4 @@
+import type { NodeId } from '../../../crdt/node-id.ts'
 import { InFlightChecks } from '../model/in-flight-checks.ts'
 import { ROUNDING } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
@@ -25,12 +26,13 @@ export const remainingTokens: Oracle = {
     const inFlight = new InFlightChecks()
     const admissions = new InstantAdmissions()
     const checkRemaining = (
-      node: string,
+      node: NodeId,
       key: ReferenceKey,
       limitIndex: number,
       remaining: number,
       tolerance = 0,
     ) => {
+      if (world.individualLimits.ofRule(node, key.rule) !== key.ruleLimits) return
       const room = roomOf(context, key, limitIndex) + tolerance
       if (remaining <= room || !steady.isExact(key, 0) || !steady.isApplicable) return
       steady.reportIfUndisturbed(() => {
@@ -54,7 +56,7 @@ export const remainingTokens: Oracle = {
       onAnswer({ answer, request, node, decider }) {
         if (answer.type !== 'answer') return
         const { remaining, limit, decidedBy, limitIndex } = answer
-        if (remaining > limit && !timeline.rulesDiffer)
+        if (remaining > limit && !timeline.rulesDiffer && !timeline.hasChanged(request.rule))
           report(`${node} returned remaining ${remaining} for a burst of ${limit}`)
         const isFromEarlier = decidedBy === 'lease' && hasAutomaticLeases(context, request.rule)
         if (decider !== node || decidedBy === 'cache' || isFromEarlier) return

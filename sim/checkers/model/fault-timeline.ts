@@ -41,6 +41,9 @@ export class FaultTimeline {
   readonly #lostLinksMs = new Map<NodeId, number[]>()
   /** Paths on which nothing arrives, as `from>to`. */
   readonly #cuts = new Set<string>()
+  readonly #changedRules = new Set<string>()
+  /** By rule: the last time at which a node changed its percent. */
+  readonly #percentChangedMs = new Map<string, number>()
 
   constructor(world: Simulation, experiment: Experiment) {
     this.#world = world
@@ -91,6 +94,32 @@ export class FaultTimeline {
       if (!this.#world.host(id).isAlive && !this.#departedNodes.has(id)) return false
     }
     return true
+  }
+
+  /** Whether any node has changed this rule. */
+  hasChanged(rule: string): boolean {
+    return this.#changedRules.has(rule)
+  }
+
+  get hasChangedRules(): boolean {
+    return this.#changedRules.size > 0
+  }
+
+  /** The last time at which a node changed its percent of a rule. Negative infinity if none did. */
+  percentChangedMs(rule: string): number {
+    return this.#percentChangedMs.get(rule) ?? Number.NEGATIVE_INFINITY
+  }
+
+  /** The percents of a rule that the live nodes apply. */
+  percentsOf(rule: string): number[] {
+    return this.#world.liveNodes.map((id) => this.#world.host(id).percentOf(rule))
+  }
+
+  /** The last time at which a node lowered the limits of a rule: now, if one still does. */
+  loweredUntilMs(rule: string): number {
+    const changedMs = this.#percentChangedMs.get(rule)
+    if (changedMs === undefined) return Number.NEGATIVE_INFINITY
+    return this.percentsOf(rule).some((percent) => percent < 100) ? this.#world.nowMs : changedMs
   }
 
   /** Whether the node has been byzantine at any time. */
@@ -165,6 +194,8 @@ export class FaultTimeline {
   get #observer(): Observer {
     return {
       onFault: (fault) => this.#onFault(fault),
+      onRuleChange: (_, { name }) => this.#changedRules.add(name),
+      onPercentChange: (_, rule) => this.#percentChangedMs.set(rule, this.#world.nowMs),
       onNodeStart: (node) => {
         this.#departedNodes.delete(node)
         for (const other of this.#world.nodeIds) {

@@ -19,7 +19,7 @@ export function idealAdmissions(
     if (limits !== previous) {
       previous = limits
       const own = limits?.[Math.min(limitIndex, limits.length - 1)]
-      key.change(own && [own], atMs)
+      key.change({ limits: own && [own] }, atMs)
     }
     const meter = key.meters[0] as Meter
     if (meter.levelAt(atMs) + cost > (key.policies[0] as LimitPolicy).burst) continue

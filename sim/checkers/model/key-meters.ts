@@ -7,16 +7,20 @@ import { neededMs } from '../../../src/core/limiter/store/use-elsewhere.ts'
 import { limitsOfKey } from '../../../src/core/limiter/tables/key-limits.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import { sharedTableName } from '../../../src/core/limiter/tables/shared-table.ts'
+import type { Admission } from '../../engine/admission-ledger.ts'
 import {
   appliesTo,
   type Change,
   hasBothKinds,
+  hasSlots,
   isDraining,
   isPermits,
   type Meter,
   meterOf,
   opensOnFirstHit,
 } from './meter.ts'
+
+type DecidedLimits = Pick<Admission, 'limits' | 'ruleLimits'>
 
 /** Tokens that a key has taken. */
 interface Use {
@@ -37,10 +41,12 @@ interface Use {
  */
 export class KeyMeters {
   readonly #rule: Pick<Rule, 'name' | 'limits'>
-  readonly #ruleLimits: readonly Limit[]
+  #ruleLimits: readonly Limit[]
   readonly #uses: Use[] = []
   /** The key's own limits. Undefined if it has those of the rule. */
   limits: readonly LimitPolicy[] | undefined
+  /** The limits of the rule at the key's decider. Undefined if the rule has not changed there. */
+  ruleLimits: readonly LimitPolicy[] | undefined
   /** The name of the table with the counts of keys that have these limits. */
   table: string
   policies: readonly LimitPolicy[]
@@ -69,8 +75,18 @@ export class KeyMeters {
     this.#counted = this.#ruleLimits
   }
 
-  change(limits: readonly LimitPolicy[] | undefined, atMs: number): void {
-    const { name, limits: ruleLimits } = this.#rule
+  /** Whether a decision used the present limits. */
+  hasLimitsOf({ limits, ruleLimits }: DecidedLimits): boolean {
+    return limits === this.limits && ruleLimits === this.ruleLimits
+  }
+
+  change({ limits, ruleLimits: changed }: DecidedLimits, atMs: number): void {
+    const { name } = this.#rule
+    const ruleLimits = changed ?? this.#rule.limits
+    if (changed !== this.ruleLimits) {
+      this.#ruleLimits = limitsOfRule({ name, limits: ruleLimits }, GOSSIP_INTERVAL_MS, 0)
+    }
+    this.ruleLimits = changed
     const { policies: former, meters } = this
     this.limits = limits
     this.policies = limits ?? ruleLimits
@@ -92,6 +108,17 @@ export class KeyMeters {
       if (this.#uses.length > 0) this.#lastUseMs.set(meter, this.#usedMs)
       return meter
     })
+  }
+
+  /** The key is like a new one. */
+  reset(): void {
+    this.#uses.length = 0
+    this.meters = this.policies.map((policy) => meterOf(policy))
+  }
+
+  /** The time from a decision until its work starts. Only a single token bucket has slots. */
+  slotMs({ delayMs = 0 }: Pick<Admission, 'delayMs'>): number {
+    return delayMs > 0 && hasSlots(this.policies) ? delayMs : 0
   }
 
   use(type: Change, atMs: number, cost: number): void {

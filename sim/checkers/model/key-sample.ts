@@ -100,11 +100,12 @@ export class KeySample {
   }
 }
 
-/** What all live nodes that are not paused hold of a key now. */
+/** What all live nodes hold of a key now, unless they are paused or have another rule than its decider. */
 export function heldByLiveNodes(world: Simulation, key: ReferenceKey): HeldKey[] {
   return world.liveNodes.flatMap((id) => {
     const host = world.host(id)
-    return host.isPaused ? [] : heldBy(id, host.node.limiter, key, host.nowMs)
+    const hasOtherRule = world.individualLimits.ofRule(id, key.rule) !== key.ruleLimits
+    return host.isPaused || hasOtherRule ? [] : heldBy(id, host.node.limiter, key, host.nowMs)
   })
 }
 

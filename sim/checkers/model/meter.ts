@@ -70,6 +70,17 @@ export function isDraining({ algorithm }: LimitPolicy): boolean {
   return type === 'token-bucket' || type === 'leaky-bucket'
 }
 
+/** Whether a check that may wait can reserve tokens that are not refilled yet. */
+export function hasSlots(policies: readonly LimitPolicy[]): boolean {
+  const type = policies[0]?.algorithm?.type ?? 'token-bucket'
+  return policies.length === 1 && type === 'token-bucket'
+}
+
+/** Tokens per millisecond. */
+export function ratePerMs({ rate }: LimitPolicy): number {
+  return rate.count / rate.periodMs
+}
+
 /** Whether a limit has windows that begin at any time. */
 export function isSliding({ algorithm }: LimitPolicy): boolean {
   return algorithm?.type === 'sliding-window' || algorithm?.type === 'concurrency'

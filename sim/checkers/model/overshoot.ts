@@ -12,6 +12,8 @@ export interface TimedCost {
   readonly isUndo?: Admission['isUndo']
   /** For a claim: the key's own limits from now on. Default: those of the rule. */
   readonly limits?: readonly LimitPolicy[] | undefined
+  readonly ruleLimits?: Admission['ruleLimits']
+  readonly delayMs?: Admission['delayMs']
 }
 
 /**
@@ -20,6 +22,7 @@ export interface TimedCost {
  *
  *     O = max(0, sup X - B)
  *
+ * A check with a slot counts by the level at its slot.
  * Then every window of length T contains at most B + R·T + O admissions that were not refunded.
  */
 export function overshootOf(entries: readonly TimedCost[], policy: LimitPolicy): number {
@@ -34,11 +37,11 @@ export function overshootsOf(
   const inOrder = [...entries].sort((a, b) => a.atMs - b.atMs)
   const key = new KeyMeters(rule)
   const overshoots = rule.limits.map(() => 0)
-  for (const { atMs, cost, action = 'check', isUndo, limits } of inOrder) {
-    if (action === 'claim') {
-      if (limits !== key.limits) key.change(limits, Math.floor(atMs))
-      continue
-    }
+  for (const entry of inOrder) {
+    const { atMs, cost, action = 'check', isUndo } = entry
+    if (action === 'claim' && !key.hasLimitsOf(entry)) key.change(entry, Math.floor(atMs))
+    if (action === 'reset') key.reset()
+    if (cost === 0) continue
     if (action !== 'check') {
       const refund = isUndo ? 'undo' : 'refund'
       key.use(action === 'refund' ? refund : 'penalty', atMs, cost)
@@ -46,7 +49,7 @@ export function overshootsOf(
     }
     key.use('admitted', atMs, cost)
     for (const [index, { burst }] of key.policies.entries()) {
-      const excess = (key.meters[index] as Meter).admittedAt(atMs) - burst
+      const excess = (key.meters[index] as Meter).admittedAt(atMs + key.slotMs(entry)) - burst
       overshoots[index] = Math.max(overshoots[index] ?? 0, excess)
     }
   }

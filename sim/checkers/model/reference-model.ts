@@ -15,7 +15,7 @@ export interface ReferenceActor extends Actor {
   readonly timesMs: number[]
   /** In tokens. */
   readonly costs: number[]
-  /** Indexes of those entries that are penalties. */
+  /** Indexes of those entries that may exceed the limit: penalties, drains and slots. */
   readonly penalties: Set<number>
   /** Tokens that clients asked this node to refund. */
   refundedTokens: number
@@ -40,6 +40,8 @@ export class ReferenceKey extends KeyMeters {
    * tokens that do not drain yet. The refund may then be smaller in the counts.
    */
   inexactRefundMs = Number.NEGATIVE_INFINITY
+  /** The last drain. */
+  drainedMs = Number.NEGATIVE_INFINITY
   #hasLeases = false
   readonly #refunds: { readonly atMs: number; readonly cost: number }[] = []
 
@@ -67,10 +69,16 @@ export class ReferenceKey extends KeyMeters {
   }
 
   /** A node decides the key by these limits. */
-  claim({ limits, atMs }: Admission): void {
-    if (limits === this.limits) return
-    this.change(limits, Math.floor(atMs))
+  claim(entry: Admission): void {
+    if (this.hasLimitsOf(entry)) return
+    this.change(entry, Math.floor(entry.atMs))
+    this.limitsChangedMs = entry.atMs
+  }
+
+  /** A node has changed the key's rule, perhaps to change it back before the key is used. */
+  onRuleChange(atMs: number): void {
     this.limitsChangedMs = atMs
+    this.inexactSinceMs = Math.floor(atMs)
   }
 
   /** Tokens that all nodes together have taken in these slices. */
@@ -100,8 +108,25 @@ export class ReferenceKey extends KeyMeters {
       return
     }
     const actor = this.actor(self) ?? this.#addActor(self)
+    if (entry.action === 'reset') {
+      this.reset()
+      this.#refunds.push({ atMs, cost: Number.POSITIVE_INFINITY })
+      actor.refundedTokens = Number.POSITIVE_INFINITY
+      return
+    }
+    if (entry.action === 'drain') {
+      // Each limit loses what its decider had left, which the ledger does not know. The meters stay
+      // too low, and counts may contain up to a burst.
+      this.inexactSinceMs = wholeMs
+      this.drainedMs = atMs
+      actor.penalties.add(actor.costs.length)
+      actor.timesMs.push(ownMs)
+      actor.costs.push(Math.max(...this.policies.map(({ burst }) => burst)))
+      return
+    }
     if (entry.action === 'refund') {
-      if (this.#hasLeases || this.#hasPenaltiesInUse(wholeMs)) this.inexactRefundMs = atMs
+      const mayBeInexact = this.#hasLeases || this.drainedMs > Number.NEGATIVE_INFINITY
+      if (mayBeInexact || this.#hasPenaltiesInUse(wholeMs)) this.inexactRefundMs = atMs
       this.use(entry.isUndo ? 'undo' : 'refund', wholeMs, cost)
       this.#refunds.push({ atMs, cost })
       actor.refundedTokens += cost
@@ -111,7 +136,7 @@ export class ReferenceKey extends KeyMeters {
     this.#hasLeases ||= isGranted
     const isPenalty = !isGranted && !isAdmittedCheck(entry)
     if (!isGranted) this.use(isPenalty ? 'penalty' : 'admitted', wholeMs, cost)
-    if (isPenalty) actor.penalties.add(actor.costs.length)
+    if (isPenalty || this.slotMs(entry) > 0) actor.penalties.add(actor.costs.length)
     actor.timesMs.push(ownMs)
     actor.costs.push(cost)
   }
@@ -157,6 +182,9 @@ export class ReferenceModel {
       onLeaseGrant: onEntry,
       onAdjustment: onEntry,
       onClaim: onEntry,
+      onRuleChange: (_, { name }) => {
+        for (const key of this.#byHashHex.get(name)?.values() ?? []) key.onRuleChange(world.nowMs)
+      },
     })
   }
 

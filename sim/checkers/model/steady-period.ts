@@ -1,6 +1,6 @@
 import { createLimit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { leasedRulesOf } from '../../engine/experiment.ts'
+import { leasedRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
 import type { OracleContext } from '../oracle.ts'
 import { countRetentionMs } from './count-retention.ts'
 import { STEADY_AFTER_MS } from './fault-timeline.ts'
@@ -11,6 +11,7 @@ import {
   type Meter,
   meterOf,
   opensOnFirstHit,
+  ratePerMs,
   slidingMeterOf,
 } from './meter.ts'
 import type { ReferenceKey } from './reference-model.ts'
@@ -39,7 +40,8 @@ interface Uncertainty {
  * leased before can still be spent.
  *
  * A change of a key's limits is a disturbance, too: the decider then knows the times of earlier use
- * only by slices.
+ * only by slices. So is a drain, whose tokens the ledger does not know. A lowered limit is none: it
+ * leaves the level as it is.
  *
  * Keys in local mode are never exact, because each node lacks recent admissions of the others.
  *
@@ -140,7 +142,7 @@ export class SteadyPeriod {
     let uncertainty = this.#uncertainties.get(key)
     if (uncertainty?.sinceMs !== sinceMs) {
       const meters = key.policies.map((policy) =>
-        this.#uncertaintyMeter(policy, Math.floor(sinceMs)),
+        this.#uncertaintyMeter(policy, key.rule, Math.floor(sinceMs)),
       )
       uncertainty = { meters, sinceMs }
       this.#uncertainties.set(key, uncertainty)
@@ -162,11 +164,12 @@ export class SteadyPeriod {
     return false
   }
 
-  #uncertaintyMeter(policy: LimitPolicy, atMs: number): Meter {
+  #uncertaintyMeter(policy: LimitPolicy, rule: string, atMs: number): Meter {
     if (isDraining(policy)) {
-      // A burst above the maximum debt: 2·B + R·n·w.
+      // A burst above the maximum debt: 2·B + R·n·w, and all slots that can be reserved.
+      const slotTokens = ratePerMs(policy) * waitMsMaxOf(this.#context.experiment, rule)
       const meter = meterOf(policy)
-      meter.admit(atMs, 2 * policy.burst + this.#drainedTokensMax(policy))
+      meter.admit(atMs, 2 * policy.burst + this.#drainedTokensMax(policy) + slotTokens)
       return meter
     }
     const isAligned = !isSliding(policy) && !opensOnFirstHit(policy)

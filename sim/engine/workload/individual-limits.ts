@@ -1,8 +1,10 @@
+import type { NodeId } from '../../../crdt/node-id.ts'
 import type { CheckRequest } from '../../../src/core/limiter/check.ts'
-import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
-import type { RolloutRunner } from '../host/rollout-runner.ts'
+import type { RolloutRunner, RolloutStart } from '../host/rollout-runner.ts'
 import { getOrCreate } from '../maps.ts'
+import type { RuleChange } from './operator-changes.ts'
 
 /**
  * From `atMs` on, checks of a key have other limits. `rule`: those of the rule again. `blocked`: a
@@ -16,12 +18,19 @@ export interface LimitChange {
   readonly limits: readonly LimitPolicy[] | 'rule' | 'blocked'
 }
 
-/** All limits that keys of a rule have instead of its own. */
+interface LimitSources {
+  readonly limitChanges?: readonly LimitChange[]
+  readonly ruleChanges?: readonly RuleChange[]
+  readonly rollouts?: readonly RolloutStart[]
+}
+
+/** All limits that keys of a rule have instead of its first ones. */
 export function individualPolicies(
-  changes: readonly LimitChange[] = [],
+  { limitChanges = [], ruleChanges = [], rollouts = [] }: LimitSources,
   rule: string,
 ): readonly LimitPolicy[] {
-  return changes.flatMap((change) => {
+  const ofRules = ruleChanges.map(({ rule: { name, limits } }) => ({ rule: name, limits }))
+  return [...limitChanges, ...ofRules, ...rollouts].flatMap((change) => {
     return change.rule === rule && typeof change.limits !== 'string' ? change.limits : []
   })
 }
@@ -32,9 +41,21 @@ export class IndividualLimits {
   /** By the name of the rule together with the limits, which forwarded checks contain. */
   readonly #byName = new Map<string, readonly LimitPolicy[]>()
 
-  /** Whether any key has had such limits. */
+  /** By node: the limits of the rules that have changed there. */
+  readonly #ofRules = new Map<NodeId, Map<string, readonly LimitPolicy[]>>()
+
+  /** Whether any key has had such limits, or any rule has changed. */
   get areUsed(): boolean {
-    return this.#byName.size > 0
+    return this.#byName.size + this.#ofRules.size > 0
+  }
+
+  changeRule(node: NodeId, { name, limits }: Rule): void {
+    getOrCreate(this.#ofRules, node, () => new Map()).set(name, limits)
+  }
+
+  /** The limits of a rule at a node. Undefined if the rule has not changed there. */
+  ofRule(node: NodeId, rule: string): readonly LimitPolicy[] | undefined {
+    return this.#ofRules.get(node)?.get(rule)
   }
 
   change({ rule, key, limits }: LimitChange): void {
@@ -44,6 +65,11 @@ export class IndividualLimits {
 
   #known(rule: string, limits: readonly LimitPolicy[]): readonly LimitPolicy[] {
     return getOrCreate(this.#byName, limitsName(rule, limits), () => limits)
+  }
+
+  /** Whether a key has had limits of its own, and not only those of a rollout. */
+  hasOwn({ rule, key }: CheckRequest): boolean {
+    return this.#byKey.has(`${rule}/${key}`)
   }
 
   /** The limits in the name of a forwarded check. Equal limits are the same object. */
