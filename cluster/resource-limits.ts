@@ -170,11 +170,10 @@ export const REFUSAL_CACHE_SLOTS = 16_384
  * them all.
  */
 export const LEASE_MS = 100
-/**
- * Minimum size of a lease, and minimum demand within `LEASE_MS` to request one. Fewer tokens save
- * too few forwards.
- */
+/** Minimum size of a lease. Fewer tokens save too few forwards. */
 export const LEASE_TOKENS_MIN = 5
+/** A node requests a lease of a key that has this many checks within `LEASE_MS`. */
+export const LEASE_CHECKS_MIN = 5
 /** Maximum number of tokens in a lease. */
 export const LEASE_TOKENS_MAX = 0xffff
 /** Keys for which a node measures demand and holds leases. */

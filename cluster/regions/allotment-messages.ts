@@ -18,6 +18,12 @@ export const WHOLE_SHARE = 1_000_000
 /** Reports count thousandths of tokens: rounding to whole ones would leave some of them unused. */
 export const MILLITOKENS_PER_TOKEN = 1_000
 
+/** The level of a slow limit needs more digits: at 1000 a day, a thousandth of a token is 86 ms. */
+export const MICROTOKENS_PER_TOKEN = 1_000_000
+
+/** `AllotmentGrant.limitsId` if the owner does not divide the key under the limits of the report. */
+export const OTHER_LIMITS = 0
+
 /** `AllotmentReport.proxy` of an allotment that the sender holds for its region. */
 export const NO_PROXY = 0
 
@@ -31,6 +37,8 @@ export interface AllotmentReport extends KeyRef {
   readonly demand: number
   /** The smallest share that the holder can use. */
   readonly shareMin: number
+  /** A hash of the limits that the share applies to. Release 0.3.0 sends none. */
+  readonly limitsId?: number | undefined
 }
 
 /** Asks for new allotments, or renews them. `counts`: what the sender has admitted of their keys. */
@@ -58,6 +66,19 @@ export interface AllotmentGrant {
   readonly spare: number
   /** Number of allotments of the key. */
   readonly holders: number
+  /** That of the report, or `OTHER_LIMITS`. Release 0.3.0 sends none, and does not compare limits. */
+  readonly limitsId?: number | undefined
+  /**
+   * For each limit, the tokens that the whole key has in use, in `MICROTOKENS_PER_TOKEN`. Absent if
+   * the owner has only a share of the limits.
+   */
+  readonly used?: readonly number[] | undefined
+}
+
+/** The owner asks the holder of a region to report at once. Release 0.3.0 ignores it. */
+export interface AllotmentRecall extends Pick<KeyRef, 'hashHi' | 'hashLo'> {
+  /** If true, the holder first gives up its share and its tokens. */
+  readonly isEnd: boolean
 }
 
 /**
@@ -68,6 +89,8 @@ export interface AllotmentGrantMessage {
   readonly type: 'allotment-grant'
   readonly id: number
   readonly grants: readonly (AllotmentGrant | undefined)[]
+  /** A message with recalls answers no request, and has no grants. */
+  readonly recalls?: readonly AllotmentRecall[] | undefined
 }
 
 export interface TransferredAllotment extends AllotmentReport {

@@ -3,6 +3,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import {
   type AllotmentGrant,
   type AllotmentMessage,
+  type AllotmentRecall,
   type AllotmentReport,
   type TransferredAllotment,
   WHOLE_SHARE,
@@ -14,7 +15,7 @@ import {
   RULE_LIMITS_MAX,
 } from '../resource-limits.ts'
 import { encodeCounts } from './counts-codec.ts'
-import type { FrameReader } from './frame-reader.ts'
+import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
 
 /** The fields of a message after its kind. */
 export function encodeAllotmentMessage(
@@ -23,9 +24,20 @@ export function encodeAllotmentMessage(
 ): unknown[] {
   switch (message.type) {
     case 'allotment-request':
-      return [message.id, encodeCounts(message.counts, sender), message.reports.map(encodeReport)]
+      return withoutEmptyEnd(3, [
+        message.id,
+        encodeCounts(message.counts, sender),
+        message.reports.map(encodeReport),
+        encodeLimitsIds(message.reports),
+      ])
     case 'allotment-grant':
-      return [message.id, message.grants.map(encodeGrant)]
+      return withoutEmptyEnd(2, [
+        message.id,
+        message.grants.map(encodeGrant),
+        encodeLimitsIds(message.grants),
+        message.grants.flatMap((grant, at) => (grant?.used ? [at, grant.used] : [])),
+        (message.recalls ?? []).flatMap(({ hashHi, hashLo, isEnd }) => [hashHi, hashLo, isEnd]),
+      ])
     case 'allotment-transfer':
       return [
         message.allotments.map((allotment) => [
@@ -45,10 +57,54 @@ export function decodeAllotmentMessage(
   if (type === 'allotment-transfer')
     return { type, allotments: frame.list(FRAME_ALLOTMENTS_MAX, decodeTransferred) }
   const id = frame.uint()
-  if (type === 'allotment-grant')
-    return { type, id, grants: frame.list(FRAME_ALLOTMENTS_MAX, decodeGrant) }
-  const counts = frame.nested(decodeCounts)
-  return { type, id, counts, reports: frame.list(FRAME_ALLOTMENTS_MAX, decodeReport) }
+  if (type === 'allotment-request') {
+    const counts = frame.nested(decodeCounts)
+    const reports = frame.list(FRAME_ALLOTMENTS_MAX, decodeReport)
+    addFields(frame, reports, decodeLimitsId)
+    return { type, id, counts, reports }
+  }
+  const grants = frame.list(FRAME_ALLOTMENTS_MAX, decodeGrant)
+  addFields(frame, grants, decodeLimitsId)
+  addFields(frame, grants, (item) => ({ used: item.uints(RULE_LIMITS_MAX) }))
+  const recalls = frame.optional((item) => item.tuples(FRAME_ALLOTMENTS_MAX, decodeRecall))
+  return recalls?.length ? { type, id, grants, recalls } : { type, id, grants }
+}
+
+/** Leaves out the empty lists at the end, but keeps the first `required` fields. */
+function withoutEmptyEnd(required: number, fields: readonly (number | readonly unknown[])[]) {
+  const last = fields.findLastIndex((field) => typeof field === 'number' || field.length > 0)
+  return fields.slice(0, Math.max(required, last + 1))
+}
+
+/**
+ * Release 0.3.0 accepts no further field in a report or a grant. So such a field follows at the end
+ * of the message, in a list of the index of each record and its value.
+ */
+function addFields<Item extends object>(
+  frame: FrameReader,
+  items: (Item | undefined)[],
+  read: (item: FrameReader) => NoInfer<Partial<Item>>,
+): void {
+  frame.optional((list) =>
+    list.tuples(FRAME_ALLOTMENTS_MAX, (item) => {
+      const at = item.uint()
+      const record = items[at]
+      if (record === undefined) throw new MalformedFrameError()
+      items[at] = { ...record, ...read(item) }
+    }),
+  )
+}
+
+function encodeLimitsIds(items: readonly (AllotmentReport | AllotmentGrant | undefined)[]) {
+  return items.flatMap((item, at) => (item?.limitsId === undefined ? [] : [at, item.limitsId]))
+}
+
+function decodeLimitsId(item: FrameReader) {
+  return { limitsId: item.uint32() }
+}
+
+function decodeRecall(item: FrameReader): AllotmentRecall {
+  return { hashHi: item.uint32(), hashLo: item.uint32(), isEnd: item.boolean() }
 }
 
 function encodeReport(report: AllotmentReport): unknown[] {

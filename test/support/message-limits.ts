@@ -167,7 +167,7 @@ function judgeOwnFields(message: Message, found: Findings): void {
 }
 
 function isAllotmentMessage(message: Message): message is AllotmentMessage {
-  return message.type.startsWith('part-')
+  return message.type.startsWith('allotment-')
 }
 
 function judgeParts(message: AllotmentMessage, found: Findings): void {

@@ -239,7 +239,7 @@ const tokens = fc.array(whole, { minLength: 1, maxLength: RULE_LIMITS_MAX })
 const forMs = fc.nat(ALLOTMENT_MS)
 const partFields = { rule: text(256), hashHi: word, hashLo: word, proxy: whole, share, tokens }
 const allotmentReport = { ...partFields, demand: whole, shareMin: share }
-const grant = fc.record({
+const grantFields = {
   share,
   target: share,
   forMs,
@@ -247,7 +247,17 @@ const grant = fc.record({
   left: tokens,
   spare: whole,
   holders: whole,
-})
+}
+/** Release 0.3.0 sends the first form of each. */
+const grant = fc.oneof(
+  fc.record(grantFields),
+  fc.record({ ...grantFields, limitsId: word, used: tokens }),
+)
+const holderReport = fc.oneof(
+  fc.record(allotmentReport),
+  fc.record({ ...allotmentReport, limitsId: word }),
+)
+const recall = fc.record({ hashHi: word, hashLo: word, isEnd: fc.boolean() })
 
 export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Message> } = {
   gossip: fc.record({
@@ -354,12 +364,15 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     type: fc.constant('allotment-request' as const),
     id: whole,
     counts,
-    reports: upTo(FRAME_ALLOTMENTS_MAX, fc.record(allotmentReport)),
+    reports: upTo(FRAME_ALLOTMENTS_MAX, holderReport),
   }),
   'allotment-grant': fc.record({
     type: fc.constant('allotment-grant' as const),
     id: whole,
     grants: upTo(FRAME_ALLOTMENTS_MAX, fc.option(grant, { nil: undefined })),
+    recalls: fc.option(fc.array(recall, { minLength: 1, maxLength: FRAME_ALLOTMENTS_MAX }), {
+      nil: undefined,
+    }),
   }),
   'allotment-transfer': fc.record({
     type: fc.constant('allotment-transfer' as const),

@@ -1,10 +1,10 @@
 import type { Lease } from '../../../cluster/message.ts'
 import {
+  LEASE_CHECKS_MIN,
   LEASE_MS,
   LEASE_RENEWAL_SHARE,
   LEASE_REQUEST_INTERVAL_MS,
   LEASE_TOKENS_MAX,
-  LEASE_TOKENS_MIN,
 } from '../../../cluster/resource-limits.ts'
 
 export interface SpendResult {
@@ -23,6 +23,7 @@ export interface GrantedLimit {
 }
 
 interface HeldLease extends GrantedLimit {
+  readonly tokens: number
   remaining: number
   readonly expiresAtMs: number
   readonly owner: string
@@ -36,6 +37,12 @@ interface LeaseSlot {
   windowStartMs: number
   demand: number
   previousDemand: number
+  /** The checks of these two windows. A quarter of earlier ones counts, so that a short gap is no pause. */
+  checks: number
+  previousChecks: number
+  /** If the next lease stays mostly unused, no further one is requested for this time. */
+  pauseMs: number
+  pausedUntilMs: number
   lastRequestMs: number
   /** Whether the last requested lease has not arrived yet. */
   isRequestPending: boolean
@@ -121,14 +128,27 @@ export class LeaseCache {
     if (slot?.lastRequestMs === askedMs) slot.isRequestPending = false
     if (slot === undefined || expiresAtMs <= nowMs || askedMs > nowMs) return
     dropExpired(slot, nowMs)
-    const { tokens: remaining, limit, fullAtMs, atOwner, owner } = lease
-    const added: HeldLease = { remaining, expiresAtMs, limit, fullAtMs, atOwner, owner }
+    const { tokens, limit, fullAtMs, atOwner, owner } = lease
+    const added: HeldLease = {
+      tokens,
+      remaining: tokens,
+      expiresAtMs,
+      limit,
+      fullAtMs,
+      atOwner,
+      owner,
+    }
     if (slot.current === undefined) slot.current = added
     else {
       // A slot has room for two leases. A third one replaces the oldest, whose tokens are lost.
       if (slot.next !== undefined) slot.current = slot.next
       slot.next = added
     }
+  }
+
+  remove(rule: string, hashHi: number, hashLo: number): void {
+    const slot = this.#find(rule, hashHi, hashLo)
+    if (slot !== undefined) slot.current = slot.next = undefined
   }
 
   clear(): void {
@@ -163,6 +183,10 @@ export class LeaseCache {
       windowStartMs: nowMs,
       demand: 0,
       previousDemand: 0,
+      checks: 0,
+      previousChecks: 0,
+      pauseMs: 0,
+      pausedUntilMs: Number.NEGATIVE_INFINITY,
       lastRequestMs: Number.NEGATIVE_INFINITY,
       isRequestPending: false,
       current: undefined,
@@ -176,8 +200,19 @@ export class LeaseCache {
 function dropExpired(slot: LeaseSlot, nowMs: number): void {
   if (slot.next !== undefined && isExpired(slot.next, nowMs)) slot.next = undefined
   if (slot.current === undefined || !isExpired(slot.current, nowMs)) return
+  pauseIfUnused(slot, slot.current)
   slot.current = slot.next
   slot.next = undefined
+}
+
+/** The first unused lease causes no pause. It grows with each further one in a row, up to this time. */
+const PAUSE_MS_MAX = 10_000
+
+/** Unused tokens count against the key. Clients that pause after a few checks would lose many. */
+function pauseIfUnused(slot: LeaseSlot, { tokens, remaining, expiresAtMs }: HeldLease): void {
+  const isUnused = remaining > tokens / 2
+  if (isUnused) slot.pausedUntilMs = expiresAtMs + slot.pauseMs
+  slot.pauseMs = isUnused ? Math.min(PAUSE_MS_MAX, 4 * Math.max(LEASE_MS, slot.pauseMs)) : 0
 }
 
 function isExpired({ remaining, expiresAtMs }: HeldLease, nowMs: number): boolean {
@@ -188,10 +223,17 @@ function recordDemand(slot: LeaseSlot, cost: number, nowMs: number): void {
   const windows = Math.floor((nowMs - slot.windowStartMs) / LEASE_MS)
   if (windows > 0) {
     slot.previousDemand = windows === 1 ? slot.demand : 0
-    slot.demand = 0
+    slot.previousChecks = windows === 1 ? Math.max(slot.checks, slot.previousChecks >> 2) : 0
+    slot.demand = slot.checks = 0
     slot.windowStartMs += windows * LEASE_MS
   }
   slot.demand += cost
+  slot.checks += 1
+}
+
+/** Whether further checks will probably come before a lease expires. One costly check does not show that. */
+function isBusy({ checks, previousChecks }: LeaseSlot): boolean {
+  return Math.max(checks, previousChecks) >= LEASE_CHECKS_MIN
 }
 
 /** Tokens that clients request in `LEASE_MS`. */
@@ -215,11 +257,12 @@ function usableTokens(slot: LeaseSlot, nowMs: number): number {
 function isRenewalDue(slot: LeaseSlot, nowMs: number): boolean {
   const demand = demandOf(slot)
   const minIntervalMs = slot.isRequestPending ? LEASE_MS : LEASE_REQUEST_INTERVAL_MS
-  if (demand < LEASE_TOKENS_MIN || nowMs - slot.lastRequestMs < minIntervalMs) return false
+  if (!isBusy(slot) || nowMs - slot.lastRequestMs < minIntervalMs) return false
+  if (nowMs < slot.pausedUntilMs) return false
   return usableTokens(slot, nowMs) < demand * LEASE_RENEWAL_SHARE
 }
 
 function isHot(slot: LeaseSlot, nowMs: number): boolean {
   if (nowMs - slot.windowStartMs >= 2 * LEASE_MS) return false
-  return slot.current !== undefined || demandOf(slot) >= LEASE_TOKENS_MIN
+  return slot.current !== undefined || isBusy(slot)
 }

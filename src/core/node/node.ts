@@ -157,7 +157,10 @@ export class Node {
         actorsMax: FRAME_ACTORS_MAX,
         rulesMax: MESSAGE_RULES_MAX,
         levelNumbersMax: LEVEL_NUMBERS_MAX,
-        onCredit: (...credit) => this.#remoteDecisions.removeRefusal(...credit),
+        onCredit: (rule, hi, lo, atMs) => {
+          this.#remoteDecisions.removeRefusal(rule, hi, lo, atMs)
+          this.allotments.onCredit({ hi, lo })
+        },
       },
     )
     this.modifiers = new ModifierSource(this.#limiter)
@@ -173,7 +176,7 @@ export class Node {
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)
     this.allotments = new Allotments(this.#limiter, this.#replica, this.modifiers)
-    this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs)
+    this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs, this.modifiers)
     this.#answerBuilder = new AnswerBuilder(self, this.#replica, options.gossipIntervalMs)
   }
 
@@ -406,8 +409,11 @@ export class Node {
   ): Decision {
     const { action, cost } = check
     const modifiers = this.modifiers.ofDecision(state, key, check.modifiers, share)
-    if (action !== 'check')
-      return adjustWithShare(state, action, key, check, share, nowMs, modifiers)
+    if (action !== 'check') {
+      const adjusted = adjustWithShare(state, action, key, check, share, nowMs, modifiers)
+      this.allotments.onAdjustment(state, key, check, nowMs)
+      return adjusted
+    }
     return (
       this.allotments.decideAtOwner(state, key, check, share, nowMs) ??
       decideWithShare(state, key, cost, share, nowMs, modifiers)
@@ -474,7 +480,7 @@ export class Node {
 
     const check = this.#withActualOwner(pending, completed)
     this.#learnFromDecision(check, decision, nowMs)
-    if (forwarded.lease !== undefined && this.#acceptsLease(check, decidedByNode))
+    if (forwarded.lease !== undefined && decidedByNode === check.owner)
       this.#remoteDecisions.addLease(check, forwarded.lease, decision, check.askedMs, nowMs)
 
     const decidedBy = this.#answerBuilder.decidedBy(decidedByNode, check.owner)
@@ -496,18 +502,13 @@ export class Node {
   #learnFromDecision(check: CountedCheck, decision: Decision, nowMs: number): void {
     const { action, state, key, modifiers, askedMs } = check
     if (action !== 'check') {
-      this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
+      this.#remoteDecisions.onAdjusted(check, decision, nowMs)
     } else if (modifiers !== undefined) {
       // A refusal is not cached: a check with another priority or waiting time may be allowed.
       this.modifiers.repeatLastSlot(key, nowMs)
     } else if (!this.allotments.isForRegion(state, check)) {
       this.#remoteDecisions.addRefusal(check, decision, askedMs, nowMs)
     }
-  }
-
-  /** A lease must come from the owner, and the rule must not have changed since the request. */
-  #acceptsLease({ state, owner }: CountedCheck, grantedBy: NodeId): boolean {
-    return grantedBy === owner && state === this.#limiter.rule(state.rule.name)
   }
 
   /** Also counts an admitted check as demand, which may determine this node's partition weight. */
@@ -529,6 +530,8 @@ export class Node {
   // Besides checks: messages, time and rules.
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
+    // The peer may have other limits from now on.
+    if (message.type === 'settings') this.#remoteDecisions.clear(nowMs)
     this.#replica.receive(from, message, nowMs)
   }
 
@@ -570,7 +573,8 @@ export class Node {
    */
   changeRules(rules: readonly Rule[], nowMs: number): void {
     if (this.#limiter.changeRules(rules, nowMs)) this.#replica.localModeSync.onRulesChanged(nowMs)
-    this.#remoteDecisions.clear()
+    this.#remoteDecisions.clear(nowMs)
+    this.allotments.onRulesChanged()
   }
 }
 

@@ -8,6 +8,7 @@ import type { Rule } from '../limiter/policy.ts'
 import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { LeaseCache } from './lease-cache.ts'
+import type { ModifierSource } from './modifier-source.ts'
 
 /** A check of a key that another node decides. */
 export interface RemoteCheck {
@@ -23,20 +24,27 @@ export interface CachedDecision {
   readonly decidedBy: DecidedBy
 }
 
-/** Answers checks of remote keys without a forward, from leases and cached refusals. */
+/**
+ * Answers checks of remote keys without a forward, from leases and cached refusals. Both belong to the
+ * limits that the check had, and end when the rules of a node or an adaptive limit change.
+ */
 export class RemoteDecisionCache {
   readonly #refusals: RefusalCache
   readonly #leases = new LeaseCache(LEASE_CACHE_SLOTS)
+  readonly #modifiers: Pick<ModifierSource, 'percentOf'>
+  /** Decisions of checks from this time or before may belong to former limits. */
+  #clearedMs = Number.NEGATIVE_INFINITY
 
   /** A refusal is repeated for at most `refusalTtlMs`. */
-  constructor(refusalTtlMs: number) {
+  constructor(refusalTtlMs: number, modifiers: Pick<ModifierSource, 'percentOf'>) {
+    this.#modifiers = modifiers
     this.#refusals = new RefusalCache(REFUSAL_CACHE_SLOTS, refusalTtlMs)
   }
 
   /** Undefined if the check must be forwarded. With `needsOwner`, no refusal is repeated. */
   get(check: RemoteCheck, nowMs: number, needsOwner = false): CachedDecision | undefined {
     const { state, cost } = check
-    const leased = state.allowsLeases && cost > 0 ? this.#spendLease(check, nowMs) : undefined
+    const leased = this.#mayLease(state) && cost > 0 ? this.#spendLease(check, nowMs) : undefined
     if (leased !== undefined) return { decision: leased, decidedBy: 'lease' }
     const refused = needsOwner ? undefined : this.#getRefusal(check, nowMs)
     return refused && { decision: refused, decidedBy: 'cache' }
@@ -47,7 +55,7 @@ export class RemoteDecisionCache {
     { action, state, key, cost }: RemoteCheck,
     nowMs: number,
   ): number | undefined {
-    if (!state.allowsLeases || cost === 0 || action !== 'check') return undefined
+    if (!this.#mayLease(state) || cost === 0 || action !== 'check') return undefined
     return this.#leases.tokensToRequest(state.rule.name, key.hi, key.lo, nowMs)
   }
 
@@ -59,10 +67,11 @@ export class RemoteDecisionCache {
   addRefusal(check: RemoteCheck, refusal: Decision, askedMs: number, nowMs: number): void {
     if (refusal.type !== 'refused' || refusal.reason !== 'over_limit') return
     const { state, key, cost } = check
-    if (this.#refusals.isCreditedSince(key.lo, askedMs)) return
+    if (askedMs <= this.#clearedMs || this.#refusals.isCreditedSince(key.lo, askedMs)) return
     const { limit, remaining, retryAfterMs, resetMs } = refusal
     const refusedUntilMs = askedMs + retryAfterMs
-    const cached = { limit, remaining, refusedUntilMs, fullAtMs: askedMs + resetMs }
+    const percent = this.#modifiers.percentOf(state)
+    const cached = { limit, remaining, refusedUntilMs, fullAtMs: askedMs + resetMs, percent }
     this.#refusals.set(state.rule.name, key.hi, key.lo, cost, cached, nowMs)
   }
 
@@ -74,6 +83,7 @@ export class RemoteDecisionCache {
     askedMs: number,
     nowMs: number,
   ): void {
+    if (askedMs <= this.#clearedMs) return
     const { state, key, owner } = check
     const { limit, resetMs } = decision
     const { tokens, forMs } = lease
@@ -88,9 +98,21 @@ export class RemoteDecisionCache {
     this.#refusals.delete(rule, hashHi, hashLo, nowMs)
   }
 
-  clear(): void {
+  /** The owner has answered an adjustment. A key that owes tokens loses its leases. */
+  onAdjusted({ state, key }: RemoteCheck, { type }: Decision, nowMs: number): void {
+    this.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
+    if (type === 'refused') this.#leases.remove(state.rule.name, key.hi, key.lo)
+  }
+
+  /** Called when limits may have changed. */
+  clear(nowMs: number): void {
+    this.#clearedMs = nowMs
     this.#refusals.clear()
     this.#leases.clear()
+  }
+
+  #mayLease(state: RuleState): boolean {
+    return state.allowsLeases && this.#modifiers.percentOf(state) === 100
   }
 
   #spendLease({ state, key, cost, owner }: RemoteCheck, nowMs: number): Decision | undefined {
@@ -106,7 +128,8 @@ export class RemoteDecisionCache {
 
   #getRefusal({ state, key, cost }: RemoteCheck, nowMs: number): Decision | undefined {
     const refusal = this.#refusals.get(state.rule.name, key.hi, key.lo, cost, nowMs)
-    if (refusal === undefined) return undefined
+    if (refusal === undefined || refusal.percent !== this.#modifiers.percentOf(state))
+      return undefined
     const { limit, remaining, refusedUntilMs, fullAtMs } = refusal
     const resetMs = Math.max(0, fullAtMs - nowMs)
     const retryAfterMs = refusedUntilMs - nowMs
@@ -126,6 +149,8 @@ interface Refusal {
   readonly remaining: number
   readonly refusedUntilMs: number
   readonly fullAtMs: number
+  /** How much of an adaptive limit has applied. */
+  readonly percent?: number | undefined
 }
 
 interface RefusalSlot extends Refusal {
@@ -182,6 +207,7 @@ export class RefusalCache {
       remaining,
       refusedUntilMs,
       fullAtMs,
+      percent: refusal.percent,
     }
   }
 

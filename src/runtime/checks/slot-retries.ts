@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { ALLOTMENT_RENEWAL_MS } from '../../../cluster/resource-limits.ts'
 import type { Answer, BackendCheck } from '../../core/limiter/check.ts'
 import { UNSURE_RETRY_MS } from '../../core/limiter/modifiers/slots.ts'
 import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
@@ -6,8 +7,8 @@ import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
 const RETRIES_MAX = 10
 
 /**
- * Asks again for a slot that a fallback has refused because the owner has just vanished. The check may
- * wait anyway, and in a moment the next owner knows which slots are taken.
+ * Asks again for a slot that was refused for a reason that ends in a moment: the owner has just
+ * vanished, or it takes the allotments of regions back. The check may wait anyway.
  */
 export function withSlotRetries(backend: LimiterBackend): LimiterBackend {
   return {
@@ -17,7 +18,7 @@ export function withSlotRetries(backend: LimiterBackend): LimiterBackend {
       const startMs = performance.now()
       const result = backend.check(request)
       const isFinal =
-        !(result instanceof Promise) && (result.type !== 'answer' || !isUnsure(result))
+        !(result instanceof Promise) && (result.type !== 'answer' || !isProvisional(result))
       return isFinal
         ? result
         : askAgain(backend, request, result as Answer | Promise<Answer>, startMs)
@@ -34,7 +35,7 @@ async function askAgain(
   const { maxWaitMs = 0, timeoutMs } = request
   const leftOf = (ms: number) => Math.floor(startMs + ms - performance.now())
   let answer = await first
-  for (let retries = 0; retries < RETRIES_MAX && isUnsure(answer); retries++) {
+  for (let retries = 0; retries < RETRIES_MAX && isProvisional(answer); retries++) {
     if (leftOf(Math.min(maxWaitMs, timeoutMs ?? maxWaitMs)) < 2 * UNSURE_RETRY_MS) break
     await delay(UNSURE_RETRY_MS)
     const again = await backend.check({
@@ -46,6 +47,12 @@ async function askAgain(
     answer = again
   }
   return answer
+}
+
+/** An owner that recalls allotments asks for a retry after exactly one renewal. */
+function isProvisional(answer: Answer): boolean {
+  const { reason, retryAfterMs } = answer
+  return isUnsure(answer) || (reason === 'over_limit' && retryAfterMs === ALLOTMENT_RENEWAL_MS)
 }
 
 /**

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
+import { n1, n2 } from '../../support/nodes.ts'
 import { settledCluster } from '../../support/virtual-cluster.ts'
 
 const FAST: LimitPolicy = { rate: { count: 1_000, periodMs: 1_000 }, burst: 1_000 }
@@ -40,4 +41,35 @@ describe('a busy key of a rule without the property leases', () => {
   ])('gets none if its limit %s', (_, limit) => {
     expect(leasedOf(answersBy(limit))).toEqual([])
   })
+})
+
+describe.each([undefined, true])('with leases: %s, a key has its tokens', (leases) => {
+  /** What the key has left after 4 s with so many checks of cost 100 at a time, 7 each second. */
+  function remainingAfter(atOnce: number): number {
+    const limits = [{ ...FAST, burst: 10_000 }]
+    const cluster = settledCluster({ rules: [{ name: 'demo', limits, ...(leases && { leases }) }] })
+    cluster.advance(1_000)
+    const key = cluster.keyOwnedBy(n1)
+    for (let sent = 0; sent < 28; sent += atOnce) {
+      for (let at = 0; at < atOnce; at++) cluster.ask(n2, { key, cost: 100 })
+      cluster.advance(143 * atOnce)
+    }
+    return cluster.check(n1, { key, cost: 0 }).remaining
+  }
+
+  test('after few checks with a high cost', () => expect(remainingAfter(1)).toBe(10_000))
+  test('after short bursts that use no lease', () => expect(remainingAfter(7)).toBeGreaterThan(9_500))
+})
+
+test('a cached refusal ends with the lowered limit that has caused it', () => {
+  const cluster = settledCluster()
+  const key = cluster.keyOwnedBy(n1)
+  const adapt = (percent: number) => {
+    for (const id of cluster.ids) cluster.node(id).modifiers.adapt(new Map([['demo', { percent }]]))
+  }
+  adapt(10)
+  const deciders = [1, 2, 3].map(() => cluster.check(n2, { key, cost: 10 }).decidedBy)
+  expect(deciders).toEqual(['owner', 'owner', 'cache'])
+  adapt(100)
+  expect(cluster.check(n2, { key, cost: 10 }).allowed).toBe(true)
 })

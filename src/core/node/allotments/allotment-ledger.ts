@@ -2,14 +2,18 @@ import type { ForwardedCheck } from '../../../../cluster/message.ts'
 import { limitFraction } from '../../../../cluster/partition/partition-policy.ts'
 import {
   type AllotmentGrant,
+  type AllotmentRecall,
   type AllotmentReport,
+  MICROTOKENS_PER_TOKEN,
   MILLITOKENS_PER_TOKEN,
   NO_PROXY,
+  OTHER_LIMITS,
   type TransferredAllotment,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
 import {
+  ALLOTMENT_IDLE_MS,
   ALLOTMENT_MS,
   ALLOTMENT_RENEWAL_MS,
   ALLOTMENT_TRANSIT_MS,
@@ -25,11 +29,15 @@ import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { decideWithShare, type LimitShare, limitShare } from '../limit-share.ts'
 import { sumOf, targetShare } from './division.ts'
 import {
+  DIVIDED_TOKENS_MIN,
   IDLE_RENEWAL_MS,
+  isSlow,
   keyNumber,
   lateTokens,
-  mostTokens,
+  limitsIdOf,
+  mostTokensOfRegion,
   needsWholeKey,
+  RESERVE_SHARE,
   refillPerMs,
 } from './held-allotment.ts'
 
@@ -41,7 +49,14 @@ export interface GrantedAllotment extends AllotmentReport {
   readonly node: NodeId
   readonly reportedMs: number
   readonly untilMs: number
+  /** True if the holder may run release 0.3.0. */
+  readonly ignoresRecalls: boolean
+  /** What the holder was asked since its report. */
+  recall?: RecallKind
 }
+
+/** `renew`: the holder reports at once. `end`: it first gives up all that it has. */
+type RecallKind = 'renew' | 'end'
 
 type Check = Pick<ForwardedCheck, 'cost' | 'modifiers'>
 
@@ -58,11 +73,13 @@ interface AllotmentsOfKey {
   recalledUntilMs: number
 }
 
-/**
- * The owner does not hand out this share of the tokens that a key has left. It needs them for
- * checks from regions whose allotment is empty or not granted yet.
- */
-const RESERVE_SHARE = 0.25
+export interface LedgerDependencies {
+  readonly replica: Replica
+  readonly stateOf: (rule: string) => RuleState | undefined
+  /** The id of the limits, if regions may hold allotments under them. Otherwise `OTHER_LIMITS`. */
+  readonly dividedLimitsId: (state: RuleState) => number
+  readonly onRecall: (holder: NodeId, recall: AllotmentRecall) => void
+}
 
 /**
  * The allotments that the owner of a key has granted. Holders count their admissions like every
@@ -73,10 +90,12 @@ const RESERVE_SHARE = 0.25
  */
 export class AllotmentLedger {
   readonly #replica: Replica
+  readonly #dependencies: LedgerDependencies
   readonly #keys = new Map<number, AllotmentsOfKey>()
 
-  constructor(replica: Replica) {
-    this.#replica = replica
+  constructor(dependencies: LedgerDependencies) {
+    this.#replica = dependencies.replica
+    this.#dependencies = dependencies
   }
 
   get keyCount(): number {
@@ -88,16 +107,61 @@ export class AllotmentLedger {
     return allotments.filter((allotment) => this.#mayBeInUse(allotment, nowMs))
   }
 
-  /** Tokens that this node may admit beside the allotments of the key. */
-  spareTokens(state: RuleState, key: KeyHash, share: LimitShare, nowMs: number): number {
-    const left = tokensLeft(state, key, share, nowMs)
-    return leastWholeTokens(roomBeside(this.allotmentsOf(key, nowMs), state, left, nowMs))
+  /**
+   * This node decides the key by the limits of `state`. Allotments of regions under other limits end.
+   * Their holders count what they admit until the recall arrives.
+   */
+  followLimits(state: RuleState, key: KeyHash): void {
+    const known = this.#keys.get(keyNumber(key))
+    if (known === undefined) return
+    const limitsId = this.#dependencies.dividedLimitsId(state)
+    this.#end(known, (allotment) => allotment.limitsId !== limitsId)
+  }
+
+  /** Ends the allotments of regions whose limits this node does not have any more. */
+  onRulesChanged(): void {
+    for (const known of this.#keys.values()) {
+      this.#end(known, ({ rule, limitsId }) => limitsId !== this.#limitsIdOfRule(rule))
+    }
+  }
+
+  #limitsIdOfRule(rule: string): number {
+    const state = this.#dependencies.stateOf(rule)
+    return state === undefined ? OTHER_LIMITS : this.#dependencies.dividedLimitsId(state)
+  }
+
+  #end(known: AllotmentsOfKey, hasOtherLimits: (allotment: GrantedAllotment) => boolean): void {
+    for (const allotment of known.allotments) {
+      if (allotment.proxy !== NO_PROXY || !hasOtherLimits(allotment)) continue
+      this.#recall(allotment, 'end')
+      known.allotments = known.allotments.filter((other) => other !== allotment)
+    }
+  }
+
+  /** Asks a region's holder to report, unless the same request is on its way. */
+  #recall(allotment: GrantedAllotment, kind: RecallKind): void {
+    const { node, proxy, hashHi, hashLo, recall } = allotment
+    if (proxy !== NO_PROXY || recall === kind || recall === 'end') return
+    allotment.recall = kind
+    this.#dependencies.onRecall(node, { hashHi, hashLo, isEnd: kind === 'end' })
+  }
+
+  /** Regions report at once, and get new grants by the present level. */
+  recallAll(key: KeyHash, kind: RecallKind, nowMs: number): void {
+    for (const allotment of this.allotmentsOf(key, nowMs)) this.#recall(allotment, kind)
+  }
+
+  /** Takes the allotments back from the regions, and grants none for `forMs`. */
+  #keepWholeKey(known: AllotmentsOfKey, forMs: number, nowMs: number): void {
+    known.recalledUntilMs = Math.max(known.recalledUntilMs, nowMs + forMs)
+    for (const allotment of known.allotments) {
+      if (allotment.share > 0) this.#recall(allotment, 'end')
+    }
   }
 
   /**
-   * Takes the allotments back from the regions if the check needs the whole key: it waits for a
-   * slot, or it costs too much for one allotment. The regions lose their shares with their next
-   * renewals.
+   * Takes the allotments back if the check needs the whole key: it waits for a slot, or it costs too
+   * much for one allotment. If it is refused, the key stays whole for its retry.
    */
   recallFor(
     state: RuleState,
@@ -108,21 +172,44 @@ export class AllotmentLedger {
   ): void {
     const known = this.#keys.get(keyNumber(key))
     if (known === undefined || (cost <= 1 && !modifiers?.maxWaitMs)) return
-    const division = {
-      left: tokensLeft(state, key, share, nowMs),
-      holders: Math.max(1, known.allotments.length),
+    const { limits } = state.rule
+    const left = tokensLeft(state, key, share, nowMs)
+    const division = { left, holders: Math.max(1, known.allotments.length) }
+    if (!modifiers?.maxWaitMs && !needsWholeKey(limits, division, cost)) return
+    const refillsMs = limits.map((limit, at) => {
+      const perMs = refillPerMs(limit, WHOLE_SHARE)
+      return perMs > 0 ? (cost - (left[at] as number)) / perMs : 0
+    })
+    const untilRetryMs = Math.min(ALLOTMENT_IDLE_MS, Math.max(...refillsMs)) + IDLE_RENEWAL_MS
+    this.#keepWholeKey(known, Math.max(ALLOTMENT_MS, untilRetryMs), nowMs)
+  }
+
+  /**
+   * Whether this node may admit `cost` beside the allotments of the key. A slow limit does not refill
+   * its reserve, so regions return tokens before that is empty, and all of them when it is.
+   */
+  hasRoom(state: RuleState, key: KeyHash, cost: number, share: LimitShare, nowMs: number): boolean {
+    const known = this.#keys.get(keyNumber(key))
+    const left = tokensLeft(state, key, share, nowMs)
+    const room = roomBeside(this.allotmentsOf(key, nowMs), state, left, nowMs)
+    for (const [at, limit] of state.rule.limits.entries()) {
+      const [spare, all] = [(room[at] as number) - cost, (left[at] as number) - cost]
+      if (known === undefined || !isSlow(limit)) continue
+      if (spare < 0 || all < DIVIDED_TOKENS_MIN)
+        this.#keepWholeKey(known, untilWindowsEndMs(state, nowMs), nowMs)
+      else if (spare < (all * RESERVE_SHARE) / 2) this.recallAll(key, 'renew', nowMs)
     }
-    const isNeeded = modifiers?.maxWaitMs || needsWholeKey(state.rule.limits, division, cost)
-    if (isNeeded) known.recalledUntilMs = nowMs + ALLOTMENT_MS
+    return cost <= leastWholeTokens(room)
   }
 
   /**
    * The retry delay of a check that is refused only because the tokens are allotted. Tokens come
-   * back with the next renewal. A recall also has to wait for idle holders, which renew less often.
+   * back with the next renewal. Idle holders renew less often, which matters if they ignore recalls.
    */
   retryAfterMs(key: KeyHash, nowMs: number): number {
-    const untilMs = this.#keys.get(keyNumber(key))?.recalledUntilMs ?? 0
-    return ALLOTMENT_RENEWAL_MS + (nowMs < untilMs ? IDLE_RENEWAL_MS : 0)
+    const isRecalled = nowMs < (this.#keys.get(keyNumber(key))?.recalledUntilMs ?? 0)
+    const isLate = this.allotmentsOf(key, nowMs).some(({ ignoresRecalls }) => ignoresRecalls)
+    return ALLOTMENT_RENEWAL_MS + (isRecalled && isLate ? IDLE_RENEWAL_MS : 0)
   }
 
   /** Removes this node's own allotment, which it has stopped using. */
@@ -154,10 +241,19 @@ export class AllotmentLedger {
       (allotment) => !this.#yieldsTo(allotment, node, report, nowMs),
     )
     if (known === undefined || others.length >= KEY_ALLOTMENTS_MAX) return undefined
+    if (!this.#hasLimitsOfKey(node, report, state)) {
+      known.allotments = others
+      return NO_GRANT
+    }
     const sideShare = limitShare(this.#replica, state, membership.self.id, nowMs)
     const left = tokensLeft(state, key, sideShare, nowMs)
     const isEnvoy = report.proxy !== NO_PROXY
-    const ofRegions = nowMs < known.recalledUntilMs ? 0 : fractionBesideDebt(state, left, report)
+    const { limits } = state.rule
+    const isScarce = limits.some((limit, at) => {
+      return isSlow(limit) && (left[at] as number) < DIVIDED_TOKENS_MIN
+    })
+    const isWhole = isScarce || nowMs < known.recalledUntilMs
+    const ofRegions = isWhole ? 0 : fractionBesideDebt(state, left, report)
     const fraction = limitFraction(sideShare.limit) * (isEnvoy ? 1 : ofRegions)
     const pool = Math.floor(fraction * WHOLE_SHARE)
     const { target, free } = this.#divide(report, others, pool, nowMs)
@@ -169,12 +265,14 @@ export class AllotmentLedger {
       untilMs: nowMs + ALLOTMENT_MS,
       node,
       share: Math.max(report.share, share),
+      limitsId: limitsIdOf(limits),
+      ignoresRecalls: !isEnvoy && report.limitsId === undefined,
     }
     // The holder gets tokens up to its share of what the key has left, as far as the other
     // allotments and the owner's reserve leave room. An Envoy gets none: it only accepts a rate and
     // a burst.
     const room = roomBeside([...others, held], state, left, nowMs)
-    const added = mostTokens(state.rule.limits, left, share).map((most, at) => {
+    const added = mostTokensOfRegion(limits, left, share).map((most, at) => {
       const wanted = most - (report.tokens[at] ?? 0) / MILLITOKENS_PER_TOKEN
       const reserve = RESERVE_SHARE * Math.max(0, left[at] as number)
       return isEnvoy ? 0 : leastWholeTokens([wanted, (room[at] as number) - reserve])
@@ -187,7 +285,22 @@ export class AllotmentLedger {
     const forMs = isEnvoy ? ALLOTMENT_MS : untilWindowsEndMs(state, nowMs)
     const holders = known.allotments.filter((allotment) => !isEnding(allotment)).length
     const wholeLeft = left.map((tokens) => leastWholeTokens([tokens]))
-    return { share, target, forMs, added, left: wholeLeft, spare, holders }
+    const used = limitFraction(sideShare.limit) === 1 ? usedMicrotokens(limits, left) : undefined
+    const { limitsId } = report
+    return { share, target, forMs, added, left: wholeLeft, spare, holders, limitsId, used }
+  }
+
+  /**
+   * Whether the holder divides the limits that the key has at this node. Only a check changes these:
+   * a holder without checks reports the former limits of a key for some time.
+   */
+  #hasLimitsOfKey(node: NodeId, report: AllotmentReport, state: RuleState): boolean {
+    const { limitsId, proxy, hashHi: hi, hashLo: lo } = report
+    if (limitsId !== undefined && limitsId !== limitsIdOf(state.rule.limits)) return false
+    if (proxy !== NO_PROXY) return true
+    if (limitsId === undefined && this.#replica.peerMetadata.hasOtherRules(node)) return false
+    if (this.#dependencies.dividedLimitsId(state) === OTHER_LIMITS) return false
+    return state.isDeciding({ hi, lo }) || state.tables?.storeOf({ hi, lo }) === undefined
   }
 
   /**
@@ -271,17 +384,13 @@ export class AllotmentLedger {
    * Lists the allotments of the keys that `isMoved` selects, for their next owner. Each has the
    * most tokens that its holder can have by now.
    */
-  exportAllotments(
-    isMoved: (hashHi: number) => boolean,
-    stateOf: (rule: string) => RuleState | undefined,
-    nowMs: number,
-  ): TransferredAllotment[] {
+  exportAllotments(isMoved: (hashHi: number) => boolean, nowMs: number): TransferredAllotment[] {
     return [...this.#keys.values()]
       .filter(({ hashHi, isPerRegion }) => !isPerRegion && isMoved(hashHi))
       .flatMap(({ allotments }) => allotments)
       .filter((allotment) => this.#mayBeInUse(allotment, nowMs))
       .map((allotment) => {
-        const limits = stateOf(allotment.rule)?.rule.limits ?? []
+        const limits = this.#dependencies.stateOf(allotment.rule)?.rule.limits ?? []
         const tokens = limits.map((limit, at) =>
           Math.ceil(tokensOf(allotment, limit, at, nowMs) * MILLITOKENS_PER_TOKEN),
         )
@@ -296,6 +405,8 @@ export class AllotmentLedger {
       ...transferred,
       reportedMs: nowMs - ALLOTMENT_TRANSIT_MS,
       untilMs: nowMs + forMs,
+      limitsId: this.#limitsIdOfRule(transferred.rule),
+      ignoresRecalls: transferred.proxy === NO_PROXY,
     }
     const same = known.allotments.find(
       ({ node, proxy }) => node === allotment.node && proxy === allotment.proxy,
@@ -305,6 +416,25 @@ export class AllotmentLedger {
       -KEY_ALLOTMENTS_MAX,
     )
   }
+}
+
+/** The answer to a report under other limits than the key has. */
+const NO_GRANT: AllotmentGrant = {
+  share: 0,
+  target: 0,
+  forMs: ALLOTMENT_MS,
+  added: [],
+  left: [],
+  spare: 0,
+  holders: 0,
+  limitsId: OTHER_LIMITS,
+}
+
+function usedMicrotokens(limits: readonly LimitPolicy[], left: readonly number[]): number[] {
+  return limits.map(({ burst }, at) => {
+    const used = Math.max(0, Math.ceil((burst - (left[at] as number)) * MICROTOKENS_PER_TOKEN))
+    return Math.min(used, Number.MAX_SAFE_INTEGER)
+  })
 }
 
 /** Whether the holder wants no further share. */

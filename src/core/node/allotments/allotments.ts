@@ -3,9 +3,11 @@ import {
   type AllotmentGrantMessage,
   type AllotmentHandler,
   type AllotmentMessage,
+  type AllotmentRecall,
   type AllotmentReport,
   type AllotmentTransferMessage,
   NO_PROXY,
+  OTHER_LIMITS,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
 import {
@@ -16,7 +18,7 @@ import {
   IDLE_TICK_MS,
 } from '../../../../cluster/resource-limits.ts'
 import type { InFlightCheck } from '../../../../cluster/routing/in-flight-check.ts'
-import { NO_COUNTS } from '../../../../crdt/counts.ts'
+import { type KeyRef, NO_COUNTS } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
@@ -25,7 +27,13 @@ import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { decideWithShare, type LimitShare } from '../limit-share.ts'
 import type { ModifierSource } from '../modifier-source.ts'
 import { AllotmentLedger, type GrantedAllotment } from './allotment-ledger.ts'
-import { type HeldAllotment, keyNumber, refusal } from './held-allotment.ts'
+import {
+  type HeldAllotment,
+  keyNumber,
+  limitsIdOf,
+  refusal,
+  slowestRate,
+} from './held-allotment.ts'
 import { RegionAllotment } from './region-allotment.ts'
 
 type Check = Pick<InFlightCheck, 'action' | 'cost' | 'modifiers'> & {
@@ -60,8 +68,11 @@ export class Allotments implements AllotmentHandler {
   readonly #modifiers: ModifierSource
   readonly #held = new Set<HeldAllotment>()
   readonly #ofRegion = new Map<number, RegionAllotment>()
-  /** New allotments, whose first report has not been sent yet. */
-  #added: HeldAllotment[] = []
+  /** Allotments whose report does not wait for others: new and recalled ones. */
+  #urgent: HeldAllotment[] = []
+  #withUrgentCounts: RegionAllotment[] = []
+  /** Recalls that were not sent yet, by holder. */
+  readonly #recalls = new Map<NodeId, AllotmentRecall[]>()
   readonly #requests = new Map<number, Request>()
   #lastId: number
   /** The Envoy number of this node's own allotments of keys that it shares with Envoys. */
@@ -72,7 +83,15 @@ export class Allotments implements AllotmentHandler {
     this.#limiter = limiter
     this.#replica = replica
     this.#modifiers = modifiers
-    this.ledger = new AllotmentLedger(replica)
+    this.ledger = new AllotmentLedger({
+      replica,
+      stateOf: (rule) => limiter.rule(rule),
+      dividedLimitsId: (state) => this.#dividedLimitsId(state),
+      onRecall: (holder, recall) => {
+        if (holder === replica.membership.self.id) this.#onRecall(recall)
+        else append(this.#recalls, holder, recall)
+      },
+    })
     // Grants for an earlier process of this node may still arrive. The ids start at a number that
     // differs for each process, so that such a grant matches no request.
     this.#lastId = replica.membership.self.incarnation % 2 ** 31
@@ -87,7 +106,7 @@ export class Allotments implements AllotmentHandler {
   hold(allotment: HeldAllotment): boolean {
     if (this.#held.size >= ALLOTMENTS_MAX) return false
     this.#held.add(allotment)
-    this.#added.push(allotment)
+    this.#urgent.push(allotment)
     return true
   }
 
@@ -112,6 +131,11 @@ export class Allotments implements AllotmentHandler {
     return this.#replica.regions.areKnown && this.#isPlain(state, check)
   }
 
+  #dividedLimitsId(state: RuleState): number {
+    const isDivided = state.hasAllotments && this.#modifiers.percentOf(state) === 100
+    return isDivided ? limitsIdOf(state.rule.limits) : OTHER_LIMITS
+  }
+
   #isPlain(state: RuleState, { modifiers }: Check): boolean {
     return modifiers === undefined && this.#modifiers.percentOf(state) === 100
   }
@@ -120,19 +144,21 @@ export class Allotments implements AllotmentHandler {
    * Decides a check by this node's allotment of the key, and asks for one if there is none. Returns
    * undefined if the allotment cannot decide the check.
    *
-   * `competesWithEnvoys`: the allotment is not that of a region. This node owns the key, and needs
-   * a share for its checks because Envoys divide the key's rate among themselves.
+   * An owner among Envoys does not hold the allotment of a region. It needs a share for its checks
+   * because Envoys divide the key's rate among themselves.
    */
   decide(
     state: RuleState,
     key: KeyHash,
     cost: number,
     nowMs: number,
-    competesWithEnvoys = false,
+    role: 'holder' | 'owner' | 'owner among Envoys' = 'holder',
   ): Decision | undefined {
     if (this.#replica.membership.self.state !== 'active') return undefined
+    const competesWithEnvoys = role === 'owner among Envoys'
     let allotment = this.regionAllotment(key)
-    if (allotment?.state !== state || (allotment.proxy !== NO_PROXY) !== competesWithEnvoys) {
+    const isOther = allotment?.isClosed || (allotment?.proxy !== NO_PROXY) !== competesWithEnvoys
+    if (allotment === undefined || isOther || !hasLimitsOf(allotment, state)) {
       if (allotment !== undefined) this.#release(allotment)
       allotment = new RegionAllotment(
         state,
@@ -143,7 +169,11 @@ export class Allotments implements AllotmentHandler {
       if (!this.hold(allotment)) return undefined
       this.#ofRegion.set(keyNumber(key), allotment)
     }
-    return allotment.decide(cost, nowMs)
+    const wasUrgent = allotment.hasUrgentCounts
+    const decision = allotment.decide(cost, nowMs, role !== 'holder')
+    if (role === 'holder' && !wasUrgent && allotment.hasUrgentCounts)
+      this.#withUrgentCounts.push(allotment)
+    return decision
   }
 
   /**
@@ -159,7 +189,10 @@ export class Allotments implements AllotmentHandler {
   ): Decision | undefined {
     const { ledger } = this
     const { cost, forwardedBy } = check
-    if (ledger.keyCount === 0 || cost === 0 || state.isLocalMode) return undefined
+    // Internal rules count resets and slots under the hash of the key.
+    if (ledger.keyCount === 0 || state.rule.isInternal) return undefined
+    ledger.followLimits(state, key)
+    if (cost === 0 || state.isLocalMode) return undefined
     ledger.recallFor(state, key, check, share, nowMs)
     const others = this.otherAllotments(key, nowMs)
     if (others.length === 0) return undefined
@@ -171,17 +204,61 @@ export class Allotments implements AllotmentHandler {
     const usesOwnAllotment = isForRegion
       ? forwardedBy === undefined || !this.#replica.regions.isRemote(forwardedBy)
       : others.some(({ proxy }) => proxy !== NO_PROXY) && this.#isPlain(state, check)
-    const byAllotment = usesOwnAllotment && this.decide(state, key, cost, nowMs, !isForRegion)
+    const role = isForRegion ? 'owner' : 'owner among Envoys'
+    const byAllotment = usesOwnAllotment && this.decide(state, key, cost, nowMs, role)
     if (byAllotment) return byAllotment
 
-    const spare = ledger.spareTokens(state, key, share, nowMs)
-    if (cost <= spare) return undefined
+    if (ledger.hasRoom(state, key, cost, share, nowMs)) return undefined
     // If the key itself is used up, its limits give the exact time for a retry. Otherwise the tokens
     // are only allotted, and the next renewal may free some.
     const { limit, remaining, resetMs } = decideWithShare(state, key, 0, share, nowMs)
     const isUsedUp = remaining < cost && share.limit.type !== 'share'
     if (isUsedUp) return decideWithShare(state, key, cost, share, nowMs)
-    return refusal({ limit, remaining: spare, resetMs }, ledger.retryAfterMs(key, nowMs))
+    return refusal({ limit, remaining, resetMs }, ledger.retryAfterMs(key, nowMs))
+  }
+
+  /**
+   * The owner has adjusted the key. Regions follow a reset at once, and a penalty that is more than the
+   * limit refills until their next renewal. They learn of refunds by gossip.
+   */
+  onAdjustment(state: RuleState, key: KeyHash, { action, cost }: Check, nowMs: number): void {
+    const { ledger } = this
+    if (ledger.keyCount === 0 || state.rule.isInternal) return
+    if (state.isDeciding(key)) ledger.followLimits(state, key)
+    const isLarge = cost > slowestRate(state.rule.limits) * ALLOTMENT_RENEWAL_MS
+    if (action === 'reset') ledger.recallAll(key, 'end', nowMs)
+    else if (action === 'penalise' && isLarge) ledger.recallAll(key, 'renew', nowMs)
+  }
+
+  /** Another node has given tokens of the key back. */
+  onCredit(key: KeyHash): void {
+    if (this.#ofRegion.size > 0) this.regionAllotment(key)?.onCredit()
+  }
+
+  /** Ends the allotments of regions whose limits have changed, at their owner and at their holder. */
+  onRulesChanged(): void {
+    this.ledger.onRulesChanged()
+    for (const allotment of this.#ofRegion.values()) {
+      const state = this.#limiter.rule(allotment.state.rule.name)
+      const isDivided = state?.hasAllotments || allotment.proxy !== NO_PROXY
+      if (state !== undefined && isDivided && hasLimitsOf(allotment, state)) continue
+      allotment.isClosed = true
+      this.#reportAtOnce(allotment)
+    }
+  }
+
+  #onRecall({ hashHi: hi, hashLo: lo, isEnd }: AllotmentRecall): void {
+    const allotment = this.regionAllotment({ hi, lo })
+    if (allotment?.proxy !== NO_PROXY) return
+    if (isEnd) allotment.end()
+    // A request that is not answered yet has reached the owner after the recall has left.
+    if (isEnd || allotment.requestId === undefined) this.#reportAtOnce(allotment)
+  }
+
+  #reportAtOnce(allotment: HeldAllotment): void {
+    allotment.dueMs = Number.NEGATIVE_INFINITY
+    allotment.requestId = undefined
+    this.#urgent.push(allotment)
   }
 
   /**
@@ -217,13 +294,51 @@ export class Allotments implements AllotmentHandler {
    */
   flush(nowMs: number): void {
     if (this.#held.size + this.ledger.keyCount + this.#requests.size === 0) return
+    if (this.#recalls.size > 0) this.#sendRecalls()
+    if (this.#withUrgentCounts.length > 0) this.#sendUrgentCounts(nowMs)
     const isRenewal = Math.abs(nowMs - this.#renewedMs) >= IDLE_TICK_MS
-    if (!isRenewal && this.#added.length === 0) return
-    const candidates = isRenewal ? this.#held : this.#added
-    this.#added = []
+    if (!isRenewal && this.#urgent.length === 0) return
+    const candidates = isRenewal ? this.#held : this.#urgent
+    this.#urgent = []
     if (isRenewal) this.#sweep(nowMs)
     for (const [owner, reports] of this.#takeReports(candidates, nowMs)) {
       for (const some of inFrames(reports)) this.#request(owner, some, nowMs)
+    }
+  }
+
+  #sendRecalls(): void {
+    for (const [holder, all] of this.#recalls) {
+      if (!this.#replica.membership.isLinked(holder)) continue
+      for (const recalls of inFrames(all)) {
+        this.#replica.send(holder, { type: 'allotment-grant', id: NO_REQUEST, grants: [], recalls })
+      }
+    }
+    this.#recalls.clear()
+  }
+
+  #sendUrgentCounts(nowMs: number): void {
+    const byOwner = new Map<NodeId, KeyRef[]>()
+    for (const allotment of this.#withUrgentCounts) {
+      const { state, key } = allotment
+      const owner = this.ledger.ownerOf(key.hi, false)
+      allotment.onCountsSent()
+      if (owner === undefined || !this.#replica.membership.isLinked(owner)) continue
+      append(byOwner, owner, { rule: state.rule.name, hashHi: key.hi, hashLo: key.lo })
+    }
+    this.#withUrgentCounts = []
+    for (const [owner, keys] of byOwner) {
+      for (const counts of this.#limiter.ownCountsSince(
+        keys,
+        nowMs - ALLOTMENT_RENEWAL_MS,
+        nowMs,
+      )) {
+        this.#replica.send(owner, {
+          type: 'allotment-request',
+          id: NO_REQUEST,
+          counts,
+          reports: [],
+        })
+      }
     }
   }
 
@@ -249,9 +364,7 @@ export class Allotments implements AllotmentHandler {
         report !== undefined && this.#limiter.rule(report.rule)?.isPerRegion === true
       const owner = this.ledger.ownerOf(allotment.key.hi, isPerRegion)
       if (report === undefined || owner === undefined || !regions.isDescribed(owner)) continue
-      const reports = byOwner.get(owner) ?? []
-      reports.push({ allotment, report })
-      byOwner.set(owner, reports)
+      append(byOwner, owner, { allotment, report })
     }
     return byOwner
   }
@@ -299,7 +412,8 @@ export class Allotments implements AllotmentHandler {
     return { type: 'allotment-grant', id, grants }
   }
 
-  #onGrants(from: NodeId, { id, grants }: AllotmentGrantMessage, nowMs: number): void {
+  #onGrants(from: NodeId, { id, grants, recalls }: AllotmentGrantMessage, nowMs: number): void {
+    for (const recall of recalls ?? []) this.#onRecall(recall)
     const request = this.#requests.get(id)
     if (request?.owner !== from) return
     this.#requests.delete(id)
@@ -307,14 +421,35 @@ export class Allotments implements AllotmentHandler {
       const grant = grants[at]
       if (allotment.requestId !== id || grant === undefined) continue
       allotment.requestId = undefined
+      if (allotment instanceof RegionAllotment) {
+        const isCompared = grant.limitsId !== undefined
+        allotment.isPaused = !isCompared && this.#replica.peerMetadata.hasOtherRules(from)
+      }
       allotment.onGrant(grant, request.askedMs, nowMs)
     }
   }
 
   transfer(isMoved: (hashHi: number) => boolean, nowMs: number): AllotmentTransferMessage[] {
-    const all = this.ledger.exportAllotments(isMoved, (rule) => this.#limiter.rule(rule), nowMs)
+    const all = this.ledger.exportAllotments(isMoved, nowMs)
     return inFrames(all).map((allotments) => ({ type: 'allotment-transfer', allotments }))
   }
+}
+
+/** The id of a message that is no request and answers none. */
+const NO_REQUEST = 0
+
+/** Whether the allotment has the limits of `state`. If so, it uses that state from now on. */
+function hasLimitsOf(allotment: RegionAllotment, state: RuleState): boolean {
+  if (allotment.state === state) return true
+  const isEqual = limitsIdOf(allotment.state.rule.limits) === limitsIdOf(state.rule.limits)
+  if (isEqual) allotment.state = state
+  return isEqual
+}
+
+function append<Item>(lists: Map<NodeId, Item[]>, node: NodeId, item: Item): void {
+  const list = lists.get(node)
+  if (list === undefined) lists.set(node, [item])
+  else list.push(item)
 }
 
 function inFrames<Item>(items: readonly Item[]): Item[][] {

@@ -5,8 +5,9 @@ import {
 } from '../../../../cluster/regions/allotment-messages.ts'
 import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../../cluster/resource-limits.ts'
 import type { Decision } from '../../limiter/decision.ts'
-import type { KeyHash } from '../../limiter/key-hash.ts'
+import { createRuleHasher, type KeyHash } from '../../limiter/key-hash.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
+import { limitsName } from '../../limiter/tables/limits-name.ts'
 
 /** An allotment that this node holds or asks for. `Allotments` renews it. */
 export interface HeldAllotment {
@@ -83,16 +84,53 @@ export function mostTokens(
 }
 
 /**
- * Whether the key has room for a check that an allotment may never have room for. This is assumed
- * above half of an equal portion: with 100 tokens and 5 holders, for a cost above 10.
+ * The owner does not hand out this share of the tokens that a key has left. It needs them for
+ * checks from regions whose allotment is empty or not granted yet.
+ */
+export const RESERVE_SHARE = 0.25
+
+/** Fewer tokens are not divided: the fractions that holders keep would add up to a large part. */
+export const DIVIDED_TOKENS_MIN = 5
+
+/** Whether the limit refills too little for a region to wait for its own share. Windows are slow. */
+export function isSlow(limit: LimitPolicy): boolean {
+  return lateTokens(limit) < DIVIDED_TOKENS_MIN
+}
+
+/** Like `mostTokens`. A slow limit does not refill the owner's reserve, so regions return to it. */
+export function mostTokensOfRegion(
+  limits: readonly LimitPolicy[],
+  left: readonly number[],
+  share: number,
+): number[] {
+  return mostTokens(limits, left, share).map((most, at) =>
+    isSlow(limits[at] as LimitPolicy) ? Math.floor(most * (1 - RESERVE_SHARE)) : most,
+  )
+}
+
+/**
+ * Whether an allotment may never have room for a check. This is assumed above half of an equal
+ * portion: with 100 tokens and 5 holders, for a cost above 10.
  */
 export function needsWholeKey(
   limits: readonly LimitPolicy[],
   { left, holders }: Pick<AllotmentGrant, 'left' | 'holders'>,
   cost: number,
 ): boolean {
-  if (cost === 1 || cost > Math.min(...left)) return false
-  return cost > Math.min(...mostTokens(limits, left)) / (2 * holders)
+  return cost > 1 && cost > Math.min(...mostTokens(limits, left)) / (2 * holders)
+}
+
+const limitsIds = new WeakMap<readonly LimitPolicy[], number>()
+const LIMITS_HASHER = createRuleHasher({ hi: 0, lo: 0 }, 'limits')
+
+/** The `limitsId` of a report. It is never `OTHER_LIMITS`, and later releases must compute the same. */
+export function limitsIdOf(limits: readonly LimitPolicy[]): number {
+  let id = limitsIds.get(limits)
+  if (id === undefined) {
+    id = LIMITS_HASHER.hash(limitsName('', limits)).lo || 1
+    limitsIds.set(limits, id)
+  }
+  return id
 }
 
 /** The tokens per millisecond that all limits allow in the long run. */

@@ -3,6 +3,7 @@ import {
   type AllotmentReport,
   MILLITOKENS_PER_TOKEN,
   NO_PROXY,
+  OTHER_LIMITS,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import {
@@ -18,11 +19,14 @@ import {
   demandShare,
   type HeldAllotment,
   IDLE_RENEWAL_MS,
-  mostTokens,
+  limitsIdOf,
+  mostTokensOfRegion,
   needsWholeKey,
   refillPerMs,
   refusal,
+  slowestRate,
 } from './held-allotment.ts'
+import { WholeKey } from './whole-key.ts'
 
 /** After this time, about two thirds of the measured demand have decayed. */
 const DEMAND_DECAY_MS = 1_000
@@ -33,6 +37,8 @@ const LOW_SHARE = 0.25
  * renewal.
  */
 const RETURNED_SHARE_MIN = WHOLE_SHARE / 100
+/** The owner gets a holder's counts at once if the limit needs longer than this to refill them. */
+const UNSENT_MS_MAX = 100
 
 /**
  * The allotment by which this node decides checks of a key: a small bucket for each limit.
@@ -42,9 +48,18 @@ const RETURNED_SHARE_MIN = WHOLE_SHARE / 100
  * limit is a window.
  */
 export class RegionAllotment implements HeldAllotment {
-  readonly state: RuleState
+  /** A change of the rules replaces it by one with equal limits, or closes the allotment. */
+  state: RuleState
   readonly key: KeyHash
   readonly proxy: number
+  /** If true, the next report returns the allotment, and is the last one. */
+  isClosed = false
+  /** If true, reports ask for nothing, because the owner has other rules and does not compare limits. */
+  isPaused = false
+  readonly #wholeKey: WholeKey
+  #unsentTokens = 0
+  readonly #unsentTokensMax: number
+  #isReturned = false
   readonly #limits: readonly LimitPolicy[]
   #grant: AllotmentGrant | undefined
   dueMs: number
@@ -72,6 +87,8 @@ export class RegionAllotment implements HeldAllotment {
     const { limits } = state.rule
     this.proxy = proxy
     this.#limits = proxy === NO_PROXY ? limits : limits.map(({ rate, burst }) => ({ rate, burst }))
+    this.#wholeKey = new WholeKey(limits)
+    this.#unsentTokensMax = slowestRate(limits) * UNSENT_MS_MAX
     this.state = state
     this.key = key
     this.#tokens = limits.map(() => 0)
@@ -83,49 +100,94 @@ export class RegionAllotment implements HeldAllotment {
     return nowMs < this.#untilMs ? this.#share : 0
   }
 
-  /** Decides a check and counts it. Undefined if the owner must decide it. */
-  decide(cost: number, nowMs: number): Decision | undefined {
+  /**
+   * Decides a check and counts it. Undefined if the owner must decide it. `isOwner`: this node owns
+   * the key, and has better numbers than its own grants.
+   */
+  decide(cost: number, nowMs: number, isOwner: boolean): Decision | undefined {
     this.#recordDemand(cost, nowMs)
     this.#refill(nowMs)
-    // The burst of this allotment is too small for the check, or nothing is granted yet.
-    if (this.share(nowMs) * this.state.costMax < cost * WHOLE_SHARE) return undefined
+    if (this.#grant === undefined || nowMs >= this.#untilMs) return undefined
     const least = Math.min(...this.#tokens)
     const isLow = least - cost < this.#lowTokens && this.#spare > 0
     if (isLow && this.requestId === undefined) this.dueMs = nowMs
-    if (least >= cost) return this.#admit(cost, least, nowMs)
-    if (this.#grant && needsWholeKey(this.#limits, this.#grant, cost)) return undefined
-    if (this.#spare < cost) return this.#refuse(cost, least, nowMs)
-    this.#spare -= cost
-    return undefined
+    if (least >= cost) return this.#admit(cost, nowMs, isOwner)
+    if (this.#spare >= cost) {
+      this.#spare -= cost
+      this.#wholeKey.take(cost)
+      return undefined
+    }
+    const retryAfterMs = this.#retryAfterMs(this.#grant, cost, nowMs, isOwner)
+    if (retryAfterMs === 0) return undefined
+    // A refund of 0 tokens only reads the numbers. A check with cost 0 would also remove the key's
+    // partition multiplier.
+    const counted = this.state.adjust('refund', this.key, 0, nowMs)
+    const { limit, resetMs } = counted
+    return refusal({ limit, remaining: this.#remaining(counted, isOwner), resetMs }, retryAfterMs)
   }
 
-  #admit(cost: number, least: number, nowMs: number): Decision {
+  #admit(cost: number, nowMs: number, isOwner: boolean): Decision {
     // The allotment has decided already. A penalty counts the tokens without deciding again.
     const counted = this.state.adjust('penalise', this.key, cost, nowMs)
     if (counted.type === 'refused' && counted.reason === 'overloaded') return counted
     const tokens = this.#tokens
     for (let at = 0; at < tokens.length; at++) tokens[at] = (tokens[at] as number) - cost
+    this.#wholeKey.take(cost)
+    this.#unsentTokens += cost
     const { limit, resetMs } = counted
-    const remaining = Math.min(counted.remaining, Math.floor(least - cost) + this.#spare)
+    const remaining = this.#remaining(counted, isOwner)
     return { type: 'allowed', limit, remaining, resetMs, delayMs: 0 }
   }
 
+  #remaining(counted: Decision, isOwner: boolean): number {
+    return isOwner ? counted.remaining : this.#wholeKey.remaining(counted)
+  }
+
   /**
-   * A bucket waits until it has refilled the missing tokens. A window that is used up waits for its
-   * end. Any other window waits for the next renewal, which may bring more tokens.
+   * When a check passes for which the allotment has no tokens. 0 if only the owner can tell.
+   *
+   * With a share, the holder waits for its own refill if that comes before the next renewal. Otherwise
+   * the owner can get the tokens from other regions sooner. Without a share, it waits for the whole key.
    */
-  #refuse(cost: number, least: number, nowMs: number): Decision {
-    // A refund of 0 tokens only reads the numbers. A check with cost 0 would also remove the key's
-    // partition multiplier.
-    const { limit, remaining, resetMs } = this.state.adjust('refund', this.key, 0, nowMs)
-    const waits = this.#limits.map((policy, at) => {
+  #retryAfterMs(grant: AllotmentGrant, cost: number, nowMs: number, isOwner: boolean): number {
+    if (this.#share === 0) {
+      const waitMs = isOwner ? 0 : this.#wholeKey.waitMs(cost, nowMs)
+      const isKnown =
+        waitMs > 0 && !this.#wholeKey.isOutdated(this.state.exactUseOf(this.key, nowMs))
+      return isKnown ? waitMs : 0
+    }
+    const isTooSmall = this.#share * this.state.costMax < cost * WHOLE_SHARE
+    if (isTooSmall || needsWholeKey(this.#limits, grant, cost)) return 0
+    const waitsMs = this.#limits.map((limit, at) => {
       const missing = cost - (this.#tokens[at] as number)
-      const perMs = refillPerMs(policy, this.#share)
-      if (missing <= 0) return 0
-      if (perMs > 0) return Math.ceil(missing / perMs)
-      return at === limit && remaining < cost ? resetMs : ALLOTMENT_RENEWAL_MS
+      return missing > 0 ? Math.ceil(missing / refillPerMs(limit, this.#share)) : 0
     })
-    return refusal({ limit, remaining: Math.floor(least), resetMs }, Math.max(...waits))
+    const waitMs = Math.max(...waitsMs)
+    return waitMs <= ALLOTMENT_RENEWAL_MS || this.proxy !== NO_PROXY ? waitMs : 0
+  }
+
+  /**
+   * Whether the owner needs this holder's counts before the next report. It can only give back tokens
+   * that it knows, and a refund or a reset can arrive at any node.
+   */
+  get hasUrgentCounts(): boolean {
+    return this.#unsentTokens > this.#unsentTokensMax
+  }
+
+  onCountsSent(): void {
+    this.#unsentTokens = 0
+  }
+
+  /** Tokens of the key were given back, so the owner may have some again. */
+  onCredit(): void {
+    this.#wholeKey.onCredit()
+  }
+
+  /** Gives up the share and the tokens. The owner decides until the next grant. */
+  end(): void {
+    this.#grant = undefined
+    this.#share = 0
+    this.#tokens.fill(0)
   }
 
   #recordDemand(cost: number, nowMs: number): void {
@@ -147,6 +209,7 @@ export class RegionAllotment implements HeldAllotment {
     const share = this.share(nowMs)
     const limits = this.#limits
     this.#tokensMs += elapsedMs
+    this.#wholeKey.refill(elapsedMs)
     for (let at = 0; at < limits.length; at++) {
       const limit = limits[at] as LimitPolicy
       const refilled = (this.#tokens[at] as number) + refillPerMs(limit, share) * elapsedMs
@@ -156,11 +219,16 @@ export class RegionAllotment implements HeldAllotment {
 
   report(nowMs: number): AllotmentReport | undefined {
     const idleMs = nowMs - this.#checkedMs
-    if (idleMs > ALLOTMENT_IDLE_MS) return undefined
+    if (this.#isReturned) return undefined
+    this.#isReturned = this.isClosed ||= idleMs > ALLOTMENT_IDLE_MS
+    const isEnding = this.isClosed || this.isPaused
+    if (isEnding) this.end()
     this.#refill(nowMs)
+    this.#wholeKey.onReport()
+    this.onCountsSent()
     this.#askedMs = nowMs
     const { rule, costMax } = this.state
-    const cost = idleMs > ALLOTMENT_MS ? 0 : Math.max(this.#cost, this.#formerCost)
+    const cost = isEnding || idleMs > ALLOTMENT_MS ? 0 : Math.max(this.#cost, this.#formerCost)
     this.#formerCost = this.#cost || this.#formerCost
     this.#cost = 0
     return {
@@ -170,16 +238,19 @@ export class RegionAllotment implements HeldAllotment {
       proxy: this.proxy,
       share: this.share(nowMs),
       tokens: this.#tokens.map((tokens) => Math.ceil(tokens * MILLITOKENS_PER_TOKEN)),
-      demand: demandShare(this.#demandAt(nowMs) / DEMAND_DECAY_MS, rule.limits),
+      demand: isEnding ? 0 : demandShare(this.#demandAt(nowMs) / DEMAND_DECAY_MS, rule.limits),
       shareMin: Math.ceil((cost * WHOLE_SHARE) / costMax),
+      limitsId: this.proxy === NO_PROXY ? limitsIdOf(rule.limits) : undefined,
     }
   }
 
   onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void {
     const { share, forMs, added, left, spare } = grant
-    const tokensMax = mostTokens(this.#limits, left, share)
+    if (this.isClosed || this.isPaused || grant.limitsId === OTHER_LIMITS) return this.end()
+    const tokensMax = mostTokensOfRegion(this.#limits, left, share)
     this.#grant = grant
     this.#refill(nowMs)
+    this.#wholeKey.onGrant(grant, this.state.exactUseOf(this.key, nowMs))
     const isSmaller = share < this.share(nowMs) - RETURNED_SHARE_MIN
     this.#share = share
     this.#untilMs = askedMs + forMs
