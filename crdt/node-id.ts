@@ -53,6 +53,18 @@ export function countsDebts({ incarnation, credit }: Actor): boolean {
   return credit !== true && incarnation % RANDOM_VALUES >= FIRST_DEBT_VALUE
 }
 
+/**
+ * Whether both are different actors of one process of release 0.3.0. It has four, and uses a second
+ * one only for the part of a penalty that is above the limit.
+ */
+export function areActorsOfOneProcess(one: Actor, other: Actor): boolean {
+  const distance = one.incarnation - other.incarnation
+  const isSameStart = startOfIncarnation(one.incarnation) === startOfIncarnation(other.incarnation)
+  return (
+    one.node === other.node && isSameStart && distance !== 0 && distance % (RANDOM_VALUES / 4) === 0
+  )
+}
+
 /** When the incarnation started, in milliseconds since 1970. */
 export function startOfIncarnation(incarnation: number): number {
   return Math.floor(incarnation / RANDOM_VALUES)

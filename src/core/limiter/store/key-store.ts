@@ -1,4 +1,5 @@
 import { owedTokens } from '../../../../crdt/fold.ts'
+import { areActorsOfOneProcess } from '../../../../crdt/node-id.ts'
 import type { SliceDigest } from '../../../../crdt/slice-digest.ts'
 import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
@@ -151,7 +152,20 @@ export class KeyStore implements Buckets {
   ensureActorRowIfRoom(key: number, actor: number): number {
     const existing = this.table.findActorRow(key, actor)
     if (existing !== NO_ROW) return existing
-    return this.#initialiseRow(this.table.addActorRow(key, actor), actor)
+    const row = this.#initialiseRow(this.table.addActorRow(key, actor), actor)
+    if (row !== NO_ROW && this.#continuesPenalty(key, row)) this.table.setFlag(row, DEBT)
+    return row
+  }
+
+  /** Release 0.3.0 has no actors for debts. A second row of the same process contains one. */
+  #continuesPenalty(key: number, row: number): boolean {
+    const { actors } = this.#memory
+    const actor = actors.get(this.table.actor(row))
+    for (let other = key; other !== NO_ROW && !actor.credit; other = this.table.next(other)) {
+      if (this.table.hasFlag(other, CREDIT | DEBT)) continue
+      if (areActorsOfOneProcess(actor, actors.get(this.table.actor(other)))) return true
+    }
+    return false
   }
 
   /** Units in use by the acting owner's bucket. */
