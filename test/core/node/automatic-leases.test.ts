@@ -58,7 +58,8 @@ describe.each([undefined, true])('with leases: %s, a key has its tokens', (lease
   }
 
   test('after few checks with a high cost', () => expect(remainingAfter(1)).toBe(10_000))
-  test('after short bursts that use no lease', () => expect(remainingAfter(7)).toBeGreaterThan(9_500))
+  test('after short bursts that use no lease', () =>
+    expect(remainingAfter(7)).toBeGreaterThan(9_500))
 })
 
 test('a cached refusal ends with the lowered limit that has caused it', () => {

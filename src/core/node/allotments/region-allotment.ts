@@ -246,7 +246,10 @@ export class RegionAllotment implements HeldAllotment {
 
   onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void {
     const { share, forMs, added, left, spare } = grant
-    if (this.isClosed || this.isPaused || grant.limitsId === OTHER_LIMITS) return this.end()
+    if (this.isClosed || this.isPaused || grant.limitsId === OTHER_LIMITS) {
+      this.end()
+      return
+    }
     const tokensMax = mostTokensOfRegion(this.#limits, left, share)
     this.#grant = grant
     this.#refill(nowMs)
