@@ -239,3 +239,15 @@ test('a second adaptation counts what was used between the two', () => {
     90, 940, 40,
   ])
 })
+
+test('a side of a split has its share of what a lowered limit has left', () => {
+  const cluster = settledCluster({ rules: [{ name: 'demo', limits: [DAILY] }] })
+  const adaptations = new Map([['demo', { percent: 10 }]])
+  for (const id of cluster.ids) cluster.node(id).modifiers.adapt(adaptations)
+  const [owner, other, alone] = cluster.ids as [NodeId, NodeId, NodeId]
+  const key = cluster.keyOwnedBy(owner)
+  cluster.check(alone, { key, cost: 10 })
+  for (const id of [owner, other]) cluster.network.cut(alone, id)
+  cluster.advance(3_000)
+  expect(cluster.check(alone, { key, cost: 1 }).remaining).toBe(29)
+})

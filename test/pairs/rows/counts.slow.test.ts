@@ -95,21 +95,24 @@ test.for(['file', 'run time'])('a debt stays when the limit changes: %s', async 
 })
 
 test('local mode keeps its bound in a split while limits change', async () => {
-  const ruleWith = (burst: number) => ({ decided_by: 'local', limits: [{ rate: '30/s', burst }] })
-  const { cluster, check, reload } = await clusterWith(ruleWith(60))
-  const [paused, ...side] = cluster.nodes as [RealNode, RealNode, RealNode]
+  const ruleWith = (burst: number) => ({
+    decided_by: 'local',
+    limits: [{ rate: `${burst / 2}/s`, burst }],
+  })
+  const { cluster, asked, check, reload } = await clusterWith(ruleWith(60))
   await within(PATIENCE_MS, async () => (await check(0)).remaining === 20)
-  paused.process.kill('SIGSTOP')
+  for (const node of cluster.nodes) if (node !== asked) node.process.kill('SIGSTOP')
   await after(3_000)
   const startMs = performance.now()
   let admitted = 0
   for (let turn = 0; turn < 16; turn++) {
-    await reload(ruleWith(61 - (turn % 2)), 61 - (turn % 2), side)
-    for (const node of side) while ((await check(1, node)).allowed) admitted++
+    const burst = turn % 2 === 0 ? 66 : 60
+    await reload(ruleWith(burst), burst, [asked])
+    while ((await check(1)).allowed) admitted++
     await after(250)
   }
-  // Each of the two nodes has a third of the limit.
-  const share = (2 / 3) * (61 + (30 * (performance.now() - startMs)) / 1_000)
+  // The node has a third of the limit.
+  const share = (1 / 3) * (66 + (33 * (performance.now() - startMs)) / 1_000)
   expect(admitted).toBeGreaterThan(40)
   expect(admitted).toBeLessThanOrEqual(share)
 }, 120_000)

@@ -74,9 +74,9 @@ export class LoweredMeters implements Meters {
 
   /**
    * Gives a key levels for this percent. `isFromCounts`: its written buckets have just been derived
-   * from the counts. Returns whether its lowered buckets are new.
+   * from the counts. `weight`: what its tokens have cost in a partition. Returns whether its lowered buckets are new.
    */
-  prepare(row: number, isFromCounts: boolean, nowMs: number): boolean {
+  prepare(row: number, isFromCounts: boolean, weight: number, nowMs: number): boolean {
     if (this.limits.length === this.written.length) return false
     const lowered = this.#store.ensureLoweredLevels()
     const before = lowered.percent(row)
@@ -86,7 +86,7 @@ export class LoweredMeters implements Meters {
       if (!isBucket(limit)) return 0
       if (before > 0) return this.#changedLevel(row, index, before, nowMs)
       return mayHaveBeenLowered
-        ? this.#countedLevel(row, index, nowMs)
+        ? this.#countedLevel(row, index, weight, nowMs)
         : this.#firstLevel(row, index, nowMs)
     })
     lowered.set(row, this.percent, levels, nowMs)
@@ -102,10 +102,10 @@ export class LoweredMeters implements Meters {
     return Math.min(capacityUnits, Math.max(0, used - drained) + leased * LOWERED_SCALE)
   }
 
-  #countedLevel(row: number, index: number, nowMs: number): number {
+  #countedLevel(row: number, index: number, weight: number, nowMs: number): number {
     const store = this.#store
     const limit = loweredBucket(this.written[index] as Limit, this.percent)
-    const tokenUnits = limit.tokenUnits * store.partitionMultiplier(row)
+    const tokenUnits = limit.tokenUnits * weight
     const usedMs = store.grantedLeases.tokens(row) > 0 ? nowMs : store.bucketTimeMs(row, index)
     return levelUnder({ ...limit, tokenUnits }, { store, row }, index, usedMs, nowMs)
   }
@@ -126,7 +126,7 @@ export class LoweredMeters implements Meters {
       return Math.max(0, Math.min(level, capacityUnits) + Math.ceil(owed) - drained)
     }
     const left = Math.max(0, level - drained)
-    const counted = this.#countedLevel(row, index, nowMs)
+    const counted = this.#countedLevel(row, index, this.#store.partitionMultiplier(row), nowMs)
     return Math.max(left, Math.min(counted, left + capacityUnits - former.capacityUnits))
   }
 
@@ -208,7 +208,7 @@ export function adjustLowered(
     if (!state.isDeciding(key)) return undefined
     const store = state.claim(key, nowMs)
     const row = store.table.find(key.hi, key.lo)
-    loweredMeters(store, percent).prepare(row, isFromCounts, nowMs)
+    loweredMeters(store, percent).prepare(row, isFromCounts, store.partitionMultiplier(row), nowMs)
     return { store, row }
   }
   const prepared = prepare(false)

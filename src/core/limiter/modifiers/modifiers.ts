@@ -65,8 +65,9 @@ export function decideWithModifiers(
   const leavesPartition =
     partitionLimit.type === 'unpartitioned' && store.table.hasFlag(row, PARTITION_MULTIPLIED)
   const isFromCounts = !wasDeciding || leavesPartition
+  const weight = leavesPartition ? 1 : store.partitionMultiplier(row)
   prepareKey(store, row, partitionLimit, nowMs)
-  const isNew = lowered?.prepare(row, isFromCounts, nowMs) ?? false
+  const isNew = lowered?.prepare(row, isFromCounts, weight, nowMs) ?? false
   const buckets = { store, row, meters: lowered ?? store }
   if (record !== undefined) {
     applySlots(
