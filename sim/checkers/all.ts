@@ -32,6 +32,7 @@ import { leaseLimits } from './limits/lease-limits.ts'
 import { noStarvation } from './limits/no-starvation.ts'
 import { rateAfterRecovery } from './limits/rate-after-recovery.ts'
 import { allotmentShares, allotmentUse } from './limits/region-allotments.ts'
+import { allotmentLimits, retryAfterInRegions, wholeKeyAnswers } from './limits/region-answers.ts'
 import { remainingTokens } from './limits/remaining-tokens.ts'
 import { retryAfter } from './limits/retry-after.ts'
 import { singleAnswer } from './limits/single-answer.ts'
@@ -68,7 +69,9 @@ export const ORACLES: readonly Oracle[] = [
   resourceLimits,
   trafficBounds,
   retryAfter,
+  retryAfterInRegions,
   remainingTokens,
+  wholeKeyAnswers,
   incarnationOrder,
   malformedFrames,
   plausibleCounts,
@@ -83,6 +86,7 @@ export const ORACLES: readonly Oracle[] = [
   singleOutcome,
   allotmentShares,
   allotmentUse,
+  allotmentLimits,
   slotDeadline,
 ]
 

@@ -12,11 +12,6 @@ import type { ReferenceModel } from './model/reference-model.ts'
 export interface Oracle {
   readonly invariant: number
   readonly name: string
-  /**
-   * Whether the invariant needs one decider for each key. It is then not checked in runs with
-   * allotments.
-   */
-  readonly needsOneDecider?: true
   watch(watch: OracleContext): Observer
 }
 

@@ -103,7 +103,7 @@ const rule = mapping('a rule with name and limits', {
   onPartition: Optional(words(...POLICIES)),
   partitionWeights: Optional(words('nodes', 'demand')),
   leases: Optional(flag),
-  regions: Optional(words('lease')),
+  regions: Optional(words('lease', 'each')),
   local: Optional(flag),
   isInternal: Optional(flag),
 } satisfies FieldSchemas<Rule>)

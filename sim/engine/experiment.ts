@@ -5,6 +5,7 @@ import { createRuleHasher } from '../../src/core/limiter/key-hash.ts'
 import type { OnPartition, Rule } from '../../src/core/limiter/policy.ts'
 import { keyHashHex } from './admission-ledger.ts'
 import type { Fault } from './faults/fault.ts'
+import { hasherNameOf, keyInRegion } from './regions.ts'
 import { hashKeyOf, nodeName } from './seeded-values.ts'
 import type { SimulationOptions } from './simulation.ts'
 import type { EntryChange } from './workload/entry-changes.ts'
@@ -78,8 +79,19 @@ export function preferenceListOf(
 
 /** The hash by which the nodes of a run identify a key, in hex. */
 export function keyHashHexOf(seed: number, rule: string, key: string): string {
-  const { hi, lo } = createRuleHasher(hashKeyOf(seed), rule).hash(key)
+  const { hi, lo } = createRuleHasher(hashKeyOf(seed), hasherNameOf(rule, key)).hash(key)
   return keyHashHex(hi, lo)
+}
+
+/** Whether this is the hash of the key, in any region. */
+export function isHashOf(
+  { seed, regions }: Pick<Experiment, 'seed' | 'regions'>,
+  rule: string,
+  key: string,
+  hashHex: string,
+): boolean {
+  const inRegions = regions?.names.map((region) => keyInRegion(key, region)) ?? []
+  return [key, ...inRegions].some((text) => keyHashHexOf(seed, rule, text) === hashHex)
 }
 
 /** Node ids in faults that the cluster does not have. */

@@ -1,5 +1,7 @@
 import type { NodeDescription } from '../../cluster/message.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { isDivisible } from '../../src/core/limiter/lease-grant.ts'
+import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import type { Network } from './network/network.ts'
 import type { Delay } from './network/network-path.ts'
 import { nodeName } from './seeded-values.ts'
@@ -29,6 +31,33 @@ export function descriptionOf(
   if (regions === undefined && capacities === undefined) return {}
   const place = { region: regions?.names[index], capacity: capacities?.[index] ?? 1 }
   return { description: { rules: 'simulated', gossipIntervalMs, fanout: FANOUT, ...place } }
+}
+
+/** Whether regions hold allotments of a key of the rule that has these limits. */
+export function isDivided(
+  { regions, rules }: { readonly regions?: RegionLayout; readonly rules: readonly Rule[] },
+  rule: string,
+  limits: readonly LimitPolicy[],
+): boolean {
+  const isLeased = (one: Rule) => one.name === rule && one.regions === 'lease'
+  return regions !== undefined && rules.some(isLeased) && limits.every(isDivisible)
+}
+
+/** Under a rule with `regions: each`, a key is another one in each region, such as `key-1@r0`. */
+const IN_REGION = '@'
+
+export function keyInRegion(key: string, region = ''): string {
+  return `${key}${IN_REGION}${region}`
+}
+
+export function keyWithoutRegion(key: string): string {
+  return key.split(IN_REGION)[0] as string
+}
+
+/** The name from which nodes derive the hasher of this key. */
+export function hasherNameOf(rule: string, key: string): string {
+  const at = key.indexOf(IN_REGION)
+  return at < 0 ? rule : `${rule} in ${key.slice(at + 1)}`
 }
 
 export function delayBetweenRegions(network: Network, regions: RegionLayout | undefined): void {

@@ -162,9 +162,7 @@ function collectViolations(
   oracles: readonly Oracle[],
 ): Violation[] {
   const violations: Violation[] = []
-  const hasAllotments = experiment.rules.some(({ regions }) => regions !== undefined)
-  const applicable = oracles.filter(({ needsOneDecider }) => !(needsOneDecider && hasAllotments))
-  watch(world, experiment, applicable, ({ invariant, name }, what) => {
+  watch(world, experiment, oracles, ({ invariant, name }, what) => {
     const atMs = Math.round(world.nowMs - START_MS - READY_MS)
     const reported = violations.filter(({ oracle }) => oracle === name).length
     if (reported < VIOLATIONS_PER_ORACLE_MAX)

@@ -35,7 +35,14 @@ import {
   withAnswer,
 } from './observer.ts'
 import { ObserverList } from './observer-list.ts'
-import { delayBetweenRegions, descriptionOf, type RegionLayout } from './regions.ts'
+import {
+  delayBetweenRegions,
+  descriptionOf,
+  hasherNameOf,
+  keyInRegion,
+  keyWithoutRegion,
+  type RegionLayout,
+} from './regions.ts'
 import { hashKeyOf, nodeName, randomStream } from './seeded-values.ts'
 import { TraceHash } from './trace-hash.ts'
 import { NUMBERS } from './trace-numbers.ts'
@@ -89,6 +96,7 @@ export class Simulation implements HostObserver, FaultTarget {
   readonly confirmedEntryWrites: EntryWrite[] = []
   readonly #options: SimulationOptions
   readonly #hashKey: KeyHash
+  readonly #rulesPerRegion: ReadonlySet<string>
   readonly #hashers = new Map<string, KeyHasher>()
   readonly #hosts = new Map<NodeId, Host>()
   readonly #clocks = new Map<NodeId, WallClock>()
@@ -106,6 +114,8 @@ export class Simulation implements HostObserver, FaultTarget {
 
   constructor(options: SimulationOptions) {
     this.#options = options
+    const perRegion = options.rules.filter(({ regions }) => regions === 'each')
+    this.#rulesPerRegion = new Set(perRegion.map(({ name }) => name))
     this.#hashKey = hashKeyOf(options.seed)
     this.ledger = new AdmissionLedger(this.individualLimits, (deed) => this.#onLedgerEntry(deed))
     this.network = new Network({
@@ -184,17 +194,21 @@ export class Simulation implements HostObserver, FaultTarget {
   ): number | undefined {
     const host = this.host(id)
     const { action, keyHash, correctedAnswer } = errand
+    const isPerRegion = this.#rulesPerRegion.has(request.rule)
+    const plain = isPerRegion ? { ...request, key: keyWithoutRegion(request.key) } : request
     const limited =
       correctedAnswer === undefined
-        ? this.individualLimits.addTo(request, host.rollouts)
-        : this.individualLimits.addToCorrection(request, host.rollouts)
+        ? this.individualLimits.addTo(plain, host.rollouts)
+        : this.individualLimits.addToCorrection(plain, host.rollouts)
     if (!host.isAlive || limited === undefined) return undefined
     this.#requestCount += 1
     // All requests have the same properties: V8 compiles their readers again for each other set.
     const check: ClientRequest = {
       id: this.#requestCount,
       node: id,
-      request: limited,
+      request: isPerRegion
+        ? { ...limited, key: keyInRegion(limited.key, host.node.replica.regions.own) }
+        : limited,
       requestedMs: this.nowMs,
       action,
       keyHash,
@@ -309,7 +323,8 @@ export class Simulation implements HostObserver, FaultTarget {
   }
 
   keyHash(rule: string, key: string): KeyHash {
-    return getOrCreate(this.#hashers, rule, () => createRuleHasher(this.#hashKey, rule)).hash(key)
+    const name = hasherNameOf(rule, key)
+    return getOrCreate(this.#hashers, name, () => createRuleHasher(this.#hashKey, name)).hash(key)
   }
 
   /** The hash by which nodes identify a key, in hex. */

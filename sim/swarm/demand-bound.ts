@@ -1,6 +1,6 @@
 import { SETTLEMENT_RULE } from '../../src/core/limiter/settlement.ts'
 import { answerDeadline } from '../../src/core/node/pending-checks.ts'
-import { type Experiment, keyHashHexOf } from '../engine/experiment.ts'
+import { type Experiment, isHashOf } from '../engine/experiment.ts'
 import { SETTLE_ATTEMPTS_MAX } from '../engine/workload/corrections.ts'
 import { type Flow, keyNames } from '../engine/workload/workload.ts'
 
@@ -14,7 +14,7 @@ export class DemandBound {
 
   /** `key` is the key's hash in hex. */
   constructor(experiment: Experiment, rule: string, key: string) {
-    const isThisKey = (name: string) => keyHashHexOf(experiment.seed, rule, name) === key
+    const isThisKey = (name: string) => isHashOf(experiment, rule, name, key)
     this.#isSettlementKey = rule === SETTLEMENT_RULE.name
     this.#flows = experiment.workload.filter(
       (flow) => flow.rule === rule && keyNames(flow.keys).some(isThisKey),

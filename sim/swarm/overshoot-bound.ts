@@ -13,7 +13,7 @@ import {
   ratePerMs,
 } from '../checkers/model/meter.ts'
 import type { BoundOf } from '../checkers/oracle.ts'
-import { type Experiment, keyHashHexOf, nodesOf, waitMsMaxOf } from '../engine/experiment.ts'
+import { type Experiment, isHashOf, nodesOf, waitMsMaxOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { getOrCreate } from '../engine/maps.ts'
 import { versionsOf } from '../engine/workload/operator-changes.ts'
@@ -128,13 +128,13 @@ function changesMembers({ type }: Fault): boolean {
 
 /** The limits of the rule, and all others that the key has during the run. */
 function limitsOfKey(
-  { seed, limitChanges = [], rollouts = [], ruleChanges }: Experiment,
+  { seed, regions, limitChanges = [], rollouts = [], ruleChanges }: Experiment,
   rule: Rule,
   hashHex: string,
 ): readonly (readonly LimitPolicy[])[] {
   const own = limitChanges.flatMap(({ rule: name, key, limits }) => {
     if (name !== rule.name || typeof limits === 'string') return []
-    return keyHashHexOf(seed, name, key) === hashHex ? [limits] : []
+    return isHashOf({ seed, ...(regions && { regions }) }, name, key, hashHex) ? [limits] : []
   })
   const tried = rollouts.filter((rollout) => rollout.rule === rule.name)
   return [...own, ...[...versionsOf(rule, ruleChanges), ...tried].map(({ limits }) => limits)]
@@ -341,7 +341,8 @@ class FaultCost {
     }
     const smallest = Math.min(...sides)
     const { nodes, gossipIntervalMs = GOSSIP_INTERVAL_MS } = this.#experiment
-    const { onPartition = 'majority', partitionWeights } = this.#rule
+    const { partitionWeights, regions } = this.#rule
+    const onPartition = regions === 'each' ? 'open' : (this.#rule.onPartition ?? 'majority')
     const side = { reached: smallest, members: nodes }
     const splitBound = overshootBound(
       onPartition,

@@ -10,9 +10,9 @@ export const REGIONS: readonly Defect[] = [
     breaks: 'the owner admits tokens that are in the allotments of regions',
     edits: [
       {
-        file: 'src/core/node/allotments/allotments.ts',
-        find: 'if (cost <= spare) return',
-        replace: 'if (spare >= 0) return',
+        file: LEDGER,
+        find: 'return cost <= leastWholeTokens(room)',
+        replace: 'return leastWholeTokens(room) >= 0',
       },
     ],
     scenarios: ['regions-restart', 'regions-window'],
@@ -51,7 +51,7 @@ export const REGIONS: readonly Defect[] = [
     name: 'allotment-not-counted',
     breaks: 'a holder does not count what it admits, so the owner grants it again',
     edits: [
-      { file: ALLOTMENT, find: "'penalise', this.key, cost,", replace: "'penalise', this.key, 0," },
+      { file: ALLOTMENT, find: 'this.key, cost, nowMs, true', replace: 'this.key, 0, nowMs, true' },
     ],
     scenarios: ['regions-window'],
   },

@@ -51,7 +51,6 @@ import { drainedInLease } from './lease-limits.ts'
 export const healthyExactness: Oracle = {
   invariant: 2,
   name: 'exact while healthy',
-  needsOneDecider: true,
   watch(context) {
     const { world, experiment, gossipIntervalMs, timeline, model, report } = context
     const steady = new SteadyPeriod(context)

@@ -53,7 +53,6 @@ interface KeyTally {
 export const rateAfterRecovery: Oracle = {
   invariant: 16,
   name: 'full rate after healing',
-  needsOneDecider: true,
   watch({ world, experiment, gossipIntervalMs, timeline, model, report }) {
     const measurableRules = new Set(
       experiment.rules.filter((rule) => isMeasurable(rule, experiment)).map(({ name }) => name),

@@ -57,6 +57,7 @@ export const allotmentUse: Oracle = {
   watch({ world, experiment, report }) {
     for (const { rule, key } of leasedKeys(experiment)) {
       const [limit] = rule.limits
+      if (isOperated(experiment, rule.name)) continue
       if (rule.limits.length > 1 || !limit || !isDraining(limit) || limit.burst < BURST_MIN)
         continue
       const perMs = limit.rate.count / limit.rate.periodMs
@@ -106,8 +107,18 @@ function overloads(experiment: Experiment, rule: string, key: string, limit: Lim
   })
 }
 
-function isSteady({ arrivals, keys, cost, timeoutMs, corrections }: Flow): boolean {
-  return arrivals.type === 'steady' && keys.count === 1 && !(cost ?? timeoutMs ?? corrections)
+function isSteady({ arrivals, keys, cost, timeoutMs, corrections, maxWaitMs }: Flow): boolean {
+  const isPlain = (cost ?? timeoutMs ?? corrections ?? maxWaitMs) === undefined
+  return arrivals.type === 'steady' && keys.count === 1 && isPlain
+}
+
+/** Whether keys of the rule have other limits at times. Invariant 16 measures their rate. */
+function isOperated(experiment: Experiment, name: string): boolean {
+  const { limitChanges = [], percentChanges = [], rollouts = [], ruleChanges = [] } = experiment
+  const changes = [...limitChanges, ...percentChanges, ...rollouts]
+  return (
+    changes.some(({ rule }) => rule === name) || ruleChanges.some(({ rule }) => rule.name === name)
+  )
 }
 
 /** Whether no link is cut at this time, and no member is silent. Either lowers the limit. */

@@ -19,7 +19,6 @@ import type { Oracle, OracleContext } from '../oracle.ts'
 export const remainingTokens: Oracle = {
   invariant: 21,
   name: 'remaining is available',
-  needsOneDecider: true,
   watch(context) {
     const { world, timeline, model, report } = context
     const steady = new SteadyPeriod(context)

@@ -1,5 +1,6 @@
 import { READY_MS } from '../../engine/experiment.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
+import { isDivided } from '../../engine/regions.ts'
 import { START_MS } from '../../engine/simulation.ts'
 import { type RecoveryProbe, recoveryProbeOf } from '../../engine/workload/recovery-probe.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
@@ -17,12 +18,13 @@ const SETTLE_MS = 200
 export const retryAfter: Oracle = {
   invariant: 20,
   name: 'retryAfter is exact',
-  needsOneDecider: true,
   watch(context) {
     const { world, experiment, timeline } = context
     const probe = recoveryProbeOf(experiment)
     const handlers = new Map<number, (clientAnswer: ClientAnswer) => void>()
-    if (probe !== undefined && !timeline.clocksDiffer && !timeline.rulesDiffer) {
+    // Keys with allotments have their own oracle: see `region-answers.ts`.
+    const isWhole = probe !== undefined && !isDivided(experiment, probe.flow.rule, [probe.limit])
+    if (isWhole && !timeline.clocksDiffer && !timeline.rulesDiffer) {
       const atMs = START_MS + READY_MS + probe.flow.untilMs + SETTLE_MS
       world.scheduleAt(atMs, () => {
         if (timeline.isSteady && world.liveNodes.length > 0)

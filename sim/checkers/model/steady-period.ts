@@ -1,6 +1,7 @@
 import { createLimit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { leasedRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
+import { isDivided } from '../../engine/regions.ts'
 import type { OracleContext } from '../oracle.ts'
 import { countRetentionMs } from './count-retention.ts'
 import { STEADY_AFTER_MS } from './fault-timeline.ts'
@@ -56,7 +57,11 @@ export class SteadyPeriod {
   readonly #localModeRules: ReadonlySet<string>
   readonly #leaseRules: ReadonlySet<string>
 
-  constructor(context: OracleContext) {
+  readonly #keys: 'whole' | 'divided'
+
+  /** `keys`: whether it is for the keys that one node decides, or for those that regions divide. */
+  constructor(context: OracleContext, keys: 'whole' | 'divided' = 'whole') {
+    this.#keys = keys
     this.#context = context
     const { rules } = context.experiment
     this.#localModeRules = new Set(rules.filter(({ local }) => local).map(({ name }) => name))
@@ -77,6 +82,8 @@ export class SteadyPeriod {
    */
   isExact(key: ReferenceKey, passing: number): boolean {
     if (this.#localModeRules.has(key.rule)) return false
+    const isForDivided = this.#keys === 'divided'
+    if (isDivided(this.#context.experiment, key.rule, key.policies) !== isForDivided) return false
     const { lastDisturbanceMs, isSteady } = this.#context.timeline
     const overdrawnMs = this.#overdrawnMsOf(key)
     if (Math.max(lastDisturbanceMs, overdrawnMs) === Number.NEGATIVE_INFINITY) return true

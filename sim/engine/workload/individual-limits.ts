@@ -4,6 +4,7 @@ import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import type { RolloutRunner, RolloutStart } from '../host/rollout-runner.ts'
 import { getOrCreate } from '../maps.ts'
+import { keyWithoutRegion } from '../regions.ts'
 import type { RuleChange } from './operator-changes.ts'
 
 /**
@@ -69,7 +70,7 @@ export class IndividualLimits {
 
   /** Whether a key has had limits of its own, and not only those of a rollout. */
   hasOwn({ rule, key }: CheckRequest): boolean {
-    return this.#byKey.has(`${rule}/${key}`)
+    return this.#byKey.has(`${rule}/${keyWithoutRegion(key)}`)
   }
 
   /** The limits in the name of a forwarded check. Equal limits are the same object. */

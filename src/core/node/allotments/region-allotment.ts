@@ -13,6 +13,7 @@ import {
 } from '../../../../cluster/resource-limits.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
+import { penalise } from '../../limiter/penalty.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import {
@@ -114,7 +115,6 @@ export class RegionAllotment implements HeldAllotment {
     if (least >= cost) return this.#admit(cost, nowMs, isOwner)
     if (this.#spare >= cost) {
       this.#spare -= cost
-      this.#wholeKey.take(cost)
       return undefined
     }
     const retryAfterMs = this.#retryAfterMs(this.#grant, cost, nowMs, isOwner)
@@ -127,8 +127,9 @@ export class RegionAllotment implements HeldAllotment {
   }
 
   #admit(cost: number, nowMs: number, isOwner: boolean): Decision {
-    // The allotment has decided already. A penalty counts the tokens without deciding again.
-    const counted = this.state.adjust('penalise', this.key, cost, nowMs)
+    // The allotment has decided already. A penalty counts the tokens without deciding again. Like
+    // those of a slot they are no debt, even if the level of this node is too high.
+    const counted = penalise(this.state.claim(this.key, nowMs), this.key, cost, nowMs, true)
     if (counted.type === 'refused' && counted.reason === 'overloaded') return counted
     const tokens = this.#tokens
     for (let at = 0; at < tokens.length; at++) tokens[at] = (tokens[at] as number) - cost
