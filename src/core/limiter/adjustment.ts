@@ -107,16 +107,12 @@ function refund(
     const left = cost - elsewhere.credited - Math.max(...credited)
     const alike = others.filter((other) => other.store.limits.some(isRefunded))
     creditOthers(store, alike, left, nowMs, takenMs, isRefunded)
-    const owed = before.map(({ level }, index) => {
-      const limit = store.limits[index] as Limit
-      return isRefunded(limit) ? level - cost * limit.tokenUnits : level
-    })
-    updateElsewhere(store, row, others, owed, nowMs)
+    updateElsewhere(store, row, others, nowMs)
   }
   for (const [index, { level }] of before.entries()) {
     const limit = store.limits[index] as Limit
     if (!isInUse[index] || isHistory(limit)) continue
-    lowerLevel(store, row, index, level, cost, others.length > 0, nowMs)
+    lowerLevel(store, row, index, level, cost, nowMs)
     if (!isFromExcess || limit.drainPerMs === 0) continue
     const counted = Math.min(level, store.replicatedLevel(row, index, nowMs))
     if (counted > store.level(row, index, nowMs)) store.setLevel(row, index, counted, nowMs)
@@ -173,8 +169,7 @@ function returnElsewhere(
 ): ReturnedElsewhere {
   const due = store.limits.map((limit, index) => {
     if (isHistory(limit) || !isInUse[index]) return 0
-    const inOrder = tokensToCreditElsewhere(store, row, index, cost, nowMs, takenMs)
-    return Math.max(inOrder, excessElsewhere(store, row, index, others, cost, nowMs))
+    return tokensToCreditElsewhere(store, row, index, cost, nowMs, takenMs)
   })
   const startsMs = due.map((tokens, index) => {
     return tokens > 0 ? inUseSinceMs(store, row, index, nowMs) : nowMs
@@ -196,24 +191,6 @@ function returnElsewhere(
     return Math.max(tokens, (before[index] as number) - (now[index] as number))
   })
   return { credited, returned }
-}
-
-/**
- * Tokens of a refund that must be credited in other tables, because this window has counted too few
- * itself. They may be missing from its own rows: a full window keeps only as many tokens from other
- * tables as fit.
- */
-function excessElsewhere(
-  store: KeyStore,
-  row: number,
-  index: number,
-  others: readonly TableRow[],
-  cost: number,
-  nowMs: number,
-): number {
-  if ((store.limits[index] as Limit).drainPerMs > 0) return 0
-  const { here, elsewhere } = tokensInUse(store, row, index, others, nowMs)
-  return Math.max(0, Math.min(elsewhere, cost - here))
 }
 
 /**
@@ -290,19 +267,13 @@ function lowerLevel(
   index: number,
   level: number,
   cost: number,
-  hasOthers: boolean,
   nowMs: number,
 ): void {
   const limit = store.limits[index] as Limit
   const units = cost * limit.tokenUnits
   const weight = store.partitionMultiplier(row)
   const counted = countedLevel(limit, store, row, index, nowMs)
-  // Other limits may have admitted more than a full window has room for. This is given back first.
-  const hasExcess = hasOthers && weight === 1 && level >= limit.capacityUnits && isWindow(limit)
-  const left = Math.min(
-    counted,
-    hasExcess && !limit.algorithm.opensOnFirstHit ? level : level - units,
-  )
+  const left = Math.min(counted, level - units)
   store.setLevel(row, index, levelAfterReturn(limit, weight, level, units, left), nowMs)
 }
 

@@ -1,5 +1,5 @@
 import type { SlicedTokens } from '../../../../crdt/sliced-counter.ts'
-import { countedLevel, countedTokens } from '../algorithms/counted-level.ts'
+import { countedTokens } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import type { Limit } from '../limit.ts'
 import { bucketFor, hasDebts, type TableRow } from './use-elsewhere.ts'
@@ -38,12 +38,6 @@ export function bucketsOf({ store, row }: TableRow, nowMs: number): readonly For
   })
 }
 
-/** A debt stays if a former limit is equal to this one. Returns its level, or 0. */
-export function formerDebt(limit: Limit, buckets: readonly FormerBucket[]): number {
-  const former = buckets.find((bucket) => countsLike(bucket.limit, limit))
-  return former !== undefined && haveEqualBursts(former.limit, limit) ? former.level : 0
-}
-
 /**
  * Raises new buckets by the debts in other tables, which have drained since `lastUseMs`. The caller
  * lowers them to the level of the counts.
@@ -67,14 +61,12 @@ export function carryDebts(
 }
 
 /**
- * If a new limit counts like a former one, its bucket takes over the exact level. The bursts may
- * differ:
+ * If a new limit counts like a former one, it takes over the exact level. An open window stays open,
+ * and does not count the tokens of the window before it. The bursts of buckets may differ:
  *
  * - Equal: the level stays, including a debt.
- * - The former was smaller: its level may be too low, so the level by the counts applies. An open
- *   window stays open, and does not count the tokens of the window before it.
- * - The former was larger: an open window may now contain more than its burst. Refunds give this
- *   excess back first.
+ * - The former was smaller: its level may be too low, so the level by the counts applies.
+ * - The former was larger: the lower of both levels applies.
  */
 export function continueBuckets(
   { store, row }: TableRow,
@@ -89,13 +81,7 @@ export function continueBuckets(
     const isComplete = former.limit.capacityUnits >= limit.capacityUnits
     const counted = store.level(row, index, nowMs)
     if (limit.algorithm.opensOnFirstHit) {
-      // Only a full window can lack tokens that did not fit.
-      const isExact = isComplete || former.level < former.limit.capacityUnits
-      const times = { openedMs: former.bucketMs, usedMs }
-      setWindow(limit, store, row, index, former.level, times)
-      if (isExact) continue
-      const sinceOpened = Math.min(counted, countedLevel(limit, store, row, index, nowMs))
-      setWindow(limit, store, row, index, Math.max(former.level, sinceOpened), times)
+      setWindow(limit, store, row, index, former.level, { openedMs: former.bucketMs, usedMs })
     } else if (isComplete && (former.level < counted || haveEqualBursts(former.limit, limit))) {
       store.setLevel(row, index, former.level, nowMs)
     }

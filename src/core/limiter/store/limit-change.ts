@@ -1,10 +1,10 @@
 import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { tokensSince } from '../../../../crdt/window-fold.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { type Limit, limitOf } from '../limit.ts'
 import { ELSEWHERE, SELF } from './actor-table.ts'
-import { netCountHere } from './credit.ts'
 import { countedUnits, levelUnder } from './derived-level.ts'
 import {
   bucketsOf,
@@ -12,7 +12,6 @@ import {
   continueBuckets,
   countsLike,
   type FormerBucket,
-  formerDebt,
   haveEqualBursts,
   needsFormerBuckets,
 } from './former-buckets.ts'
@@ -156,11 +155,8 @@ export function changeLimitsOfKey(
   const firstUsesMs = elsewhere.map((used, index) => {
     return firstUseMs(store.limits[index] as Limit, used, nowMs)
   })
-  const owed = store.limits.map((limit) => {
-    return continuesWindow(limit, others) ? Number.POSITIVE_INFINITY : formerDebt(limit, buckets)
-  })
   const tokensElsewhere = sumOfAll(elsewhere)
-  const levelsMax = writeElsewhere(store, row, elsewhere, nowMs, owed)
+  const levelsMax = writeElsewhere(store, row, elsewhere, nowMs)
   const lastMs = Math.max(...usedMs)
   store.setLastUse(row, lastMs)
   store.activateBucket(row, nowMs)
@@ -177,15 +173,6 @@ export function changeLimitsOfKey(
   return row
 }
 
-/**
- * Whether the key has counts in the same window with another count. The window then keeps all of
- * them, as it does when the count of the rule changes: 50 used of 100 are 10 above a count of 40.
- */
-function continuesWindow(limit: Limit, others: readonly TableRow[]): boolean {
-  const isSame = (former: Limit) => countsLike(former, limit)
-  return limit.drainPerMs === 0 && others.some(({ store }) => store.limits.some(isSame))
-}
-
 /** The share with the highest weight that the key has in any of its tables. */
 function smallestShare(places: readonly TableRow[]): KeyShare | undefined {
   const shares = places.flatMap(({ store, row }) => store.partitionShare(row) ?? [])
@@ -193,7 +180,7 @@ function smallestShare(places: readonly TableRow[]): KeyShare | undefined {
 }
 
 function sumOfAll(elsewhere: readonly SlicedTokens[]): number {
-  return elsewhere.reduce((sum, { tokens }) => sum + sumFrom(0, tokens), 0)
+  return elsewhere.reduce((sum, used) => sum + tokensSince(used, used.first), 0)
 }
 
 /** Whether former limits have admitted more tokens than fit into one of the buckets. */
@@ -260,16 +247,15 @@ function addUncounted(
 /**
  * Writes what the key has used in other tables into its row of the actor `ELSEWHERE`.
  *
- * A window keeps only the tokens that fit into it, or into `owed`, its level with a debt. For a
- * bucket, the result is the highest level that it may start with: the counts have whole tokens, but
- * the last one may fit only partly.
+ * A window keeps all tokens: 50 that were used of 100 are 10 above a count of 40. A bucket keeps those
+ * that fit, and the result is the highest level that it may start with: the counts have whole tokens,
+ * but the last one may fit only partly.
  */
 function writeElsewhere(
   store: KeyStore,
   key: number,
   elsewhere: readonly SlicedTokens[],
   nowMs: number,
-  owed: readonly number[] = [],
 ): readonly number[] {
   const isUsed = elsewhere.some(({ tokens }) => tokens.some((used) => used > 0))
   const row = isUsed ? store.ensureActorRow(key, ELSEWHERE, nowMs) : NO_ROW
@@ -279,7 +265,6 @@ function writeElsewhere(
     const levelMax = isDraining
       ? store.replicatedLevel(key, index, nowMs, used)
       : Number.POSITIVE_INFINITY
-    if (!isDraining) fitIntoWindow(store, key, index, used, owed[index] ?? 0, nowMs)
     const counters = store.counters[index] as SlicedCounters
     for (const [at, tokens] of used.tokens.entries()) counters.raise(row, used.first + at, tokens)
     return levelMax
@@ -288,61 +273,17 @@ function writeElsewhere(
 
 /**
  * Rewrites the `ELSEWHERE` row after tokens were given back in other tables. It does not change the
- * levels. `owed`: the levels after the refund, which may be above the burst.
+ * levels.
  */
 export function updateElsewhere(
   store: KeyStore,
   row: number,
   others: readonly TableRow[],
-  owed: readonly number[],
   nowMs: number,
 ): void {
   store.clearElsewhere(row)
   const elsewhere = store.limits.map((limit) => usedElsewhere(limit, others, nowMs))
-  writeElsewhere(store, row, elsewhere, nowMs, owed)
-}
-
-/**
- * Reduces `tokens` to the newest ones that fit into the window. If a key has used 500 under a
- * larger limit and now has 100, the newest 100 already decide when the next check is allowed. The
- * other 400 would only look like a debt. More are kept only if the key really owes them (`owed`).
- */
-function fitIntoWindow(
-  store: KeyStore,
-  key: number,
-  index: number,
-  { first, tokens }: SlicedTokens,
-  owed: number,
-  nowMs: number,
-): void {
-  const limit = store.limits[index] as Limit
-  const counted = tokens.map((_, at) => netCountHere(store, key, index, first + at))
-  const fitting = newestTokens(tokens, counted, limit.capacityUnits)
-  const oldest = limit.algorithm.oldestActiveSlice(limit, store, key, index, nowMs) - first
-  const level = sumFrom(oldest, counted) + sumFrom(oldest, fitting)
-  const kept =
-    owed > level ? newestTokens(tokens, counted, limit.capacityUnits + owed - level) : fitting
-  for (const [at, left] of kept.entries()) tokens[at] = left
-}
-
-/** The newest tokens that fit besides the counted ones. */
-function newestTokens(
-  tokens: readonly number[],
-  counted: readonly number[],
-  tokensMax: number,
-): readonly number[] {
-  const kept = [...tokens]
-  let room = tokensMax
-  for (let at = tokens.length - 1; at >= 0; at--) {
-    room = Math.max(0, room - (counted[at] as number))
-    kept[at] = Math.min(room, tokens[at] as number)
-    room -= kept[at] as number
-  }
-  return kept
-}
-
-function sumFrom(first: number, tokens: readonly number[]): number {
-  return tokens.reduce((sum, used, at) => (at < first ? sum : sum + used), 0)
+  writeElsewhere(store, row, elsewhere, nowMs)
 }
 
 /** From now on this node decides the key. A partition share stays, even if the limits have changed. */

@@ -114,11 +114,7 @@ export function applyUseElsewhere(
   nowMs: number,
 ): void {
   const before = store.limits.map((_, index) => levelsBeforeMerge(store, row, index, nowMs))
-  const owed = before.map(({ level }, index) => {
-    const { tokenUnits } = store.limits[index] as Limit
-    return isCredit ? level - tokens * tokenUnits : level
-  })
-  updateElsewhere(store, row, others, owed, nowMs)
+  updateElsewhere(store, row, others, nowMs)
   const apply = isCredit ? applyRemoteCredits : applyRemoteAdmissions
   for (const [index, levels] of before.entries()) apply(store, row, index, tokens, levels, nowMs)
 }

@@ -20,7 +20,7 @@ import {
   ruleOf,
   SLIDING,
 } from '../../../support/policies.ts'
-import { take } from '../own-limits.ts'
+import { stateFor, take } from '../own-limits.ts'
 
 // Limits change while keys are in use: each limit counts everything that was used before.
 
@@ -188,4 +188,12 @@ describe.for([false, true])('on a third of a split cluster, in local mode: %s', 
     expect(admitted).toBeLessThanOrEqual(22 + 11 * 20)
     expect(admitted).toBeGreaterThan(0.9 * (20 + 10 * 20))
   })
+})
+
+test.for([ALIGNED, SLIDING, FIRST_HIT])('a window keeps use above its count: %j', (algorithm) => {
+  const limiter = limiterOf([ruleOf(policyOf(100, 60_000, 100))])
+  useTokens(limiter, 50)
+  const state = stateFor(limiter, [limitBy(algorithm, 40, 60_000)])
+  const refund = (cost: number) => state.adjust('refund', state.hash('k'), cost, NOW_MS)
+  expect([refund(9).type, refund(1).type, refund(1).remaining]).toEqual(['refused', 'allowed', 1])
 })
