@@ -114,11 +114,17 @@ export class Coverage {
   readonly #counts = new Map<string, number>()
   requests = 0
 
-  add(features: readonly string[]): void {
-    this.requests += 1
-    for (const name of [...features, ...new Set(pairsOf(features, features))]) {
-      this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
+  /** `earlier`: the features that have acted on the same key before. Each meets those of the request. */
+  add(features: readonly string[], earlier: Iterable<string> = [], requests = 1): void {
+    this.requests += requests
+    for (const name of new Set([...features, ...pairsOf(features, [...features, ...earlier])])) {
+      this.#counts.set(name, (this.#counts.get(name) ?? 0) + requests)
     }
+  }
+
+  countOfPair(one: string, other: string): number {
+    const [name = one] = pairsOf([one], [other])
+    return this.#counts.get(name) ?? 0
   }
 
   /** The number of requests for each feature and pair that a run must have, the rarest first. */

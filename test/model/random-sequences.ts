@@ -6,7 +6,7 @@ import { Coverage } from './features.ts'
 import { play, type Result } from './play.ts'
 import type { RuleDefinition } from './rules.ts'
 import type { Sequence } from './sequence.ts'
-import { type Failure, shortestFailure } from './shortest-sequence.ts'
+import { type HasSteps, shortestFailure, withSmallerSteps } from './shortest-sequence.ts'
 
 /** What the sequences ask. */
 export interface Nodes {
@@ -22,6 +22,18 @@ export interface RunOptions {
   readonly sequences: number
   /** Sequences that are played at the same time. Most of them pause. Default: 1, as virtual time needs. */
   readonly parallel?: number
+}
+
+/** A kind of sequences, and how their answers are judged. */
+export interface Model<Played extends HasSteps> {
+  draw(random: Random, seed: number): Played
+  play(sequence: Played, seed: number): Promise<Result>
+  /** What a report says before the steps. */
+  describe(sequence: Played): string
+  /** The sequence with a smaller step or simpler rules, in each possible way. */
+  simplify(sequence: Played): readonly Played[]
+  /** Whether all features of a sequence are those of one key, so that each meets the earlier ones. */
+  readonly hasOneKey: boolean
 }
 
 export interface RunResult {
@@ -41,35 +53,53 @@ const RECOVERY_MS = 3_000
 /** Gives each play its own keys, also in several runs on the same nodes. */
 let plays = 0
 
-export async function playRandomSequences(run: RunOptions): Promise<RunResult> {
-  const { nodes, draw, firstSeed, sequences, parallel = 1 } = run
-  const failures: string[] = []
-  const coverage = new Coverage()
-  let seed = firstSeed
-  let degraded = 0
-  const playWith =
-    (seed: number) =>
-    (sequence: Sequence): Promise<Result> => {
+/** Compares the answers with the exact model of the documentation. */
+export function playRandomSequences({ nodes, draw, ...run }: RunOptions): Promise<RunResult> {
+  const model: Model<Sequence> = {
+    draw: (random) => draw(random, nodes.count),
+    play(sequence, seed) {
       plays += 1
       return play(sequence, nodes.newClient(sequence.rules, seed), `key-${plays}`)
-    }
+    },
+    describe: describeRules,
+    simplify: withSmallerSteps,
+    hasOneKey: false,
+  }
+  return playModel(model, run)
+}
+
+export async function playModel<Played extends HasSteps>(
+  model: Model<Played>,
+  { firstSeed, sequences, parallel = 1 }: Omit<RunOptions, 'nodes' | 'draw'>,
+  coverage = new Coverage(),
+): Promise<RunResult> {
+  const failures: string[] = []
+  let seed = firstSeed
+  let degraded = 0
   const playAll = async () => {
     while (seed < firstSeed + sequences && failures.length < FAILURES_MAX) {
       const current = seed
       seed += 1
-      const sequence = draw(mixedRandom(current), nodes.count)
-      const playOnce = playWith(current)
+      const sequence = model.draw(mixedRandom(current), current)
+      const playOnce = (played: Played) => model.play(played, current)
       const result = await playOnce(sequence)
       // In virtual time nothing else may. Without this, no memory is freed.
       await afterOtherEvents()
-      for (const features of result.features) coverage.add(features)
+      const earlier = new Set<string>()
+      for (const features of result.features) {
+        coverage.add(features, earlier)
+        if (model.hasOneKey) for (const feature of features) earlier.add(feature)
+      }
       if (result.isDegraded) {
         degraded += 1
         await delay(RECOVERY_MS)
       }
       if (result.wrong.length === 0) continue
-      const shortest = await shortestFailure({ sequence, result }, playOnce, parallel > 1)
-      failures.push(describeFailure(current, shortest))
+      const search = { play: playOnce, simplify: model.simplify, isParallel: parallel > 1 }
+      const shortest = await shortestFailure({ sequence, result }, search)
+      const { lines, wrong } = shortest.result
+      const title = `seed ${current}, ${model.describe(shortest.sequence)}`
+      failures.push([title, ...lines, ...wrong.map((text) => `    wrong: ${text}`)].join('\n'))
     }
   }
   await Promise.all(Array.from({ length: parallel }, playAll))
@@ -81,9 +111,4 @@ function mixedRandom(seed: number): Random {
   const random = seededRandom(seed)
   for (let skipped = 0; skipped < 20; skipped++) random.nextInt(2)
   return random
-}
-
-function describeFailure(seed: number, { sequence, result }: Failure): string {
-  const wrong = result.wrong.map((difference) => `    wrong: ${difference}`)
-  return [`seed ${seed}, ${describeRules(sequence)}`, ...result.lines, ...wrong].join('\n')
 }

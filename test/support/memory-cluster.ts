@@ -89,6 +89,23 @@ export class MemoryCluster {
     await this.pause(READY_MS)
   }
 
+  /** Cuts the node off from all others, or links it again. */
+  setCut(index: number, isCut: boolean): void {
+    const id = this.node(index).driver.name as NodeId
+    const own = this.#links.get(id) as Link
+    own.isCut = isCut
+    for (const [peer, { listener }] of this.#links) {
+      if (peer === id) continue
+      for (const [end, other] of [
+        [listener, id],
+        [own.listener, peer],
+      ] as const) {
+        if (isCut) end.onLinkDown(other)
+        else end.onLinkUp(other, PROTOCOL_VERSION)
+      }
+    }
+  }
+
   /** Gives all nodes another rules file. */
   async reload(rules: object): Promise<void> {
     this.#rules = rules
@@ -110,13 +127,8 @@ export class MemoryCluster {
 
   #join(index: number): void {
     const { driver } = this.node(index)
-    const id = driver.name as NodeId
-    const peers = [...this.#links]
     driver.start()
-    for (const [peer, listener] of peers) {
-      listener.onLinkUp(id, PROTOCOL_VERSION)
-      this.#links.get(id)?.onLinkUp(peer, PROTOCOL_VERSION)
-    }
+    this.setCut(index, false)
   }
 
   /** The node with this index, or the last one if there are fewer. */
@@ -137,7 +149,7 @@ export class MemoryCluster {
   kill(index: number): void {
     const id = this.node(index).driver.name as NodeId
     this.#links.delete(id)
-    for (const listener of this.#links.values()) listener.onLinkDown(id)
+    for (const { listener } of this.#links.values()) listener.onLinkDown(id)
   }
 
   /** Lets time pass until the result is there. */
@@ -159,19 +171,24 @@ export class MemoryCluster {
   }
 }
 
-type Links = Map<NodeId, TransportListener>
+interface Link {
+  readonly listener: TransportListener
+  isCut: boolean
+}
+
+type Links = Map<NodeId, Link>
 
 function transportOf(self: NodeId, links: Links): Transport & { addresses: string[] } {
   const send = (to: NodeId, frame: Uint8Array) => {
-    if (!links.has(self) || !links.has(to)) return false
+    if (links.get(self)?.isCut !== false || links.get(to)?.isCut !== false) return false
     const copy = Uint8Array.from(frame)
-    setTimeout(() => links.get(to)?.onFrame(self, copy), LATENCY_MS)
+    setTimeout(() => links.get(to)?.listener.onFrame(self, copy), LATENCY_MS)
     return true
   }
   return {
     self,
     addresses: [],
-    attach: (listener) => void links.set(self, listener),
+    attach: (listener) => void links.set(self, { listener, isCut: false }),
     send,
     broadcast(frame) {
       for (const id of links.keys()) if (id !== self) send(id, frame)
@@ -217,7 +234,10 @@ async function openNode(
   const shedding = new Shedding(metrics.rejectedRequests)
   const settings = readEnvoySettings({})
   const envoy = new EnvoyLimits({ checks, driver, status, metrics, shedding, settings })
-  const quotas = new Quotas({ core, driver, metrics: metrics.quotas, isShadow: false }, new Set())
+  const quotaWarnings = new Set<string>()
+  const warn = (warning: string) => void quotaWarnings.add(warning)
+  const ofQuotas = { core, driver, metrics: metrics.quotas, isShadow: false, warn }
+  const quotas = new Quotas(ofQuotas, new Set())
   driver.onTick((nowMs) => quotas.tick(nowMs))
-  return { driver, status, control, checks, envoy, quotas, observed }
+  return { driver, status, control, checks, envoy, quotas, quotaWarnings, observed }
 }

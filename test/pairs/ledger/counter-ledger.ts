@@ -1,0 +1,260 @@
+import {
+  areSameLimits,
+  burstOf,
+  hasPermitsAndOthers,
+  isBucket,
+  isLeaky,
+  isPermits,
+  type Limit,
+  rateOf,
+} from '../../model/limit.ts'
+import { exactly, least, type Range } from '../../model/usage-log.ts'
+import { type Limits, LOWERED_SHARE, PACE } from './sequence.ts'
+
+// Slow limits refill much less than a token during a sequence. So a sum of what was used says what is
+// left. The sums are ranges, because the documentation leaves some cases open.
+
+interface Use {
+  min: number
+  max: number
+}
+
+/** What one slow limit counts. */
+interface Meter extends Use {
+  readonly limit: Limit
+  readonly burst: number
+  /** The least debt. Use above a lowered limit is no debt. */
+  owed: number
+}
+
+/** A token of `PACE` returns within this time, also while the rule is lowered. */
+const PACE_TOKEN_MS = 70
+/** Use may count late by a slice, and after a change the whole burst may be in use. */
+const PACE_SLACK_MS = 2_500
+/** Nodes know debts up to four bursts. */
+const USED_BURSTS_MAX = 3
+
+/** What a key has used in one counter: its rule, a tier, or a region. */
+export class CounterLedger {
+  limits: Limits = []
+  #meters: Meter[] = []
+  /** What a limit counts that begins to apply. */
+  #history: Use = { min: 0, max: 0 }
+  /** Whether all limits, also later ones, count the same number. */
+  #isUniform = true
+  #isLowered = false
+  /** After a refund to a key that is above its lowered limit, only the written limit is certain. */
+  #isLoweringOpen = false
+  #hasSurcharge = false
+  #paceIdleMs = 0
+
+  get owed(): number {
+    return Math.max(0, ...this.#meters.map(({ owed }) => owed))
+  }
+
+  get isUsed(): boolean {
+    return this.#meters.some(({ min }) => min > 0)
+  }
+
+  /** How many tokens can be charged before the debt is larger than nodes promise to know. */
+  get chargeable(): number {
+    const rooms = this.#meters.map(({ burst, max }) => USED_BURSTS_MAX * burst - max)
+    return Math.max(0, Math.min(...rooms))
+  }
+
+  /** The largest cost that a check can have. */
+  get costMax(): number {
+    return Math.min(...this.limits.map((limit) => this.#allowed(burstOf(limit))))
+  }
+
+  /** What was used stays used, and debts stay. */
+  apply(limits: Limits, isLowered: boolean, nowMs: number): void {
+    if (isLowered !== this.#isLowered) this.#isLoweringOpen = false
+    this.#isLowered = isLowered
+    if (areSameLimits(limits, this.limits)) return
+    const owed = Math.min(...this.#meters.map((meter) => meter.owed), this.#history.min)
+    this.limits = limits
+    this.#meters = limits
+      .filter((limit) => limit.rate !== PACE.rate)
+      .map((limit) => {
+        const burst = burstOf(limit)
+        const left = Math.min(owed, this.#history.min - burst, (USED_BURSTS_MAX - 1) * burst)
+        return { ...this.#history, limit, burst, owed: Math.max(0, left) }
+      })
+    this.#usePace(owed, nowMs)
+  }
+
+  /** The tokens that the slow limits have left. Below 0 if they are exceeded. */
+  free(): Range {
+    return least(this.#meters.map((meter) => this.#freeOf(meter)))
+  }
+
+  /** The value of `remaining`. */
+  remaining(nowMs: number): Range {
+    const pace = this.#allowed(burstOf(PACE))
+    const ofPace = this.#hasPace ? [{ min: this.paceWaitMs(nowMs) > 0 ? 0 : pace, max: pace }] : []
+    const { min, max } = least([this.free(), ...ofPace])
+    return { min: Math.max(0, min), max: Math.max(0, max) }
+  }
+
+  /** The longest time until the fast limit has all its tokens. */
+  paceWaitMs(nowMs: number): number {
+    return this.#hasPace ? Math.max(0, this.#paceIdleMs - nowMs) : 0
+  }
+
+  /** A check with cost 0 is refused while the key owes tokens, or has exceeded a window. */
+  lacksRoom(cost: number): boolean {
+    if (cost > 0) return this.free().max < cost
+    const isWindow = ({ algorithm }: Limit) => /^(fixed|calendar)/.test(algorithm ?? '')
+    return this.#meters.some(({ owed, limit, min, burst }) => {
+      return owed > 0 || (isWindow(limit) && min > burst)
+    })
+  }
+
+  /** The work of a slow leaky bucket would wait for hours after each earlier token. */
+  queued(): Range {
+    const leaky = this.#meters.filter(({ limit }) => isLeaky(limit))
+    return leaky[0] ?? exactly(0)
+  }
+
+  /** The least time until the buckets have room. */
+  retryAfterMsMin(cost: number): number {
+    const waits = this.#meters.map(({ limit, min, burst, owed }) => {
+      const { count, periodMs } = rateOf(limit)
+      const missing = Math.min(min, burst + owed) + cost - burst
+      return isBucket(limit) ? ((missing - 1) * periodMs) / count : 0
+    })
+    return Math.max(0, ...waits)
+  }
+
+  take(cost: Range, nowMs: number): void {
+    for (const meter of this.#meters) add(meter, cost)
+    // Permits do not lengthen the memory of rates, and the fast one forgets soon.
+    const isForgotten = this.#hasPace && this.#meters.every(({ limit }) => isPermits(limit))
+    this.#isUniform &&= !isForgotten
+    add(this.#history, isForgotten ? { min: 0, max: cost.max } : cost)
+    this.#usePace(cost.max, nowMs)
+  }
+
+  /** In a split a token costs more than one. The counts of other nodes may lack the difference. */
+  surcharge(tokens: number, nowMs: number): void {
+    this.#hasSurcharge = true
+    this.take({ min: 0, max: tokens }, nowMs)
+  }
+
+  /** Leased tokens count as used, also if no check gets them. */
+  lease(tokens: number, nowMs: number): void {
+    this.take({ min: 0, max: Math.max(0, Math.min(tokens, this.free().max)) }, nowMs)
+  }
+
+  /** Takes tokens even without room. Beside other limits, permits count `permits`. */
+  charge(cost: Range, nowMs: number, permits = exactly(0), limits = this.limits): void {
+    const isMixed = hasPermitsAndOthers(limits)
+    this.#isUniform &&= !isMixed
+    for (const meter of this.#meters) {
+      const tokens = isMixed && isPermits(meter.limit) ? permits : cost
+      meter.owed = Math.max(
+        0,
+        Math.min(meter.min, meter.burst + meter.owed) + tokens.min - meter.burst,
+      )
+      add(meter, tokens)
+    }
+    add(this.#history, isMixed ? { min: 0, max: cost.max } : cost)
+    this.#usePace(cost.max, nowMs)
+  }
+
+  /** Beside other limits, only permits return. `limits` are those of all counters of the key. */
+  refund(cost: number, limits: Limits): void {
+    const isMixed = hasPermitsAndOthers(limits)
+    this.#isUniform &&= !isMixed
+    this.#isLoweringOpen ||= this.#isLowered && this.free().min < 0
+    this.forgetExcess()
+    for (const meter of this.#meters) {
+      if (isMixed && !isPermits(meter.limit)) continue
+      add(meter, exactly(-cost))
+      meter.owed = Math.max(0, meter.owed - cost)
+    }
+    add(this.#history, { min: -cost, max: isMixed ? 0 : -cost })
+  }
+
+  /** Takes what is left in each limit. */
+  drain(isCertain: boolean, nowMs: number): void {
+    const left = this.#meters.map(({ burst, min }) => Math.max(0, burst - min))
+    const max = Math.max(...left, this.#hasPace ? burstOf(PACE) : 0)
+    const min = isCertain ? Math.max(0, this.remaining(nowMs).min) : 0
+    add(this.#history, { min, max })
+    this.#isUniform &&= this.limits.length === 1
+    for (const meter of this.#meters) {
+      meter.max = Math.max(meter.max, meter.burst)
+      if (isCertain) meter.min = Math.max(meter.min, meter.burst)
+    }
+    this.#usePace(0, nowMs)
+  }
+
+  /**
+   * What former limits have admitted above the present ones may be lost: a restart forgets it, and a
+   * refund may count from the present burst.
+   */
+  forgetExcess(): void {
+    for (const meter of this.#meters) {
+      const kept = meter.burst + meter.owed
+      if (meter.max <= kept) continue
+      this.#isUniform = false
+      meter.min = Math.min(meter.min, kept)
+      this.#history.min = Math.min(this.#history.min, kept)
+    }
+  }
+
+  reset(): void {
+    for (const meter of this.#meters) Object.assign(meter, { min: 0, max: 0, owed: 0 })
+    this.#history = { min: 0, max: 0 }
+    this.#isUniform = true
+    this.#isLoweringOpen = false
+    this.#hasSurcharge = false
+    this.#paceIdleMs = 0
+  }
+
+  /** Narrows the ranges by an answer. `isTightest`: whether `remaining` is that of a slow limit here. */
+  learn(remaining: number, isTightest: boolean): void {
+    if (this.#isLowered || this.#hasSurcharge) return
+    const tightest = this.#meters.filter(({ burst, max }) => burst - max <= remaining)
+    for (const meter of this.#meters) {
+      const used = meter.burst - remaining
+      const isOnly = isTightest && tightest.length === 1 && tightest[0] === meter
+      for (const use of this.#isUniform ? [...this.#meters, this.#history] : [meter]) {
+        if (remaining > 0) use.max = Math.min(use.max, used)
+        if (isOnly) use.min = Math.max(use.min, used)
+      }
+    }
+  }
+
+  toString(): string {
+    const uses = this.#meters.map(({ min, max, burst, owed }) => {
+      return `${min === max ? min : `${min} to ${max}`} of ${burst}${owed > 0 ? `, owes ${owed}` : ''}`
+    })
+    return uses.join(' and ')
+  }
+
+  get #hasPace(): boolean {
+    return this.limits.length > this.#meters.length
+  }
+
+  #allowed(burst: number): number {
+    return this.#isLowered ? burst * LOWERED_SHARE : burst
+  }
+
+  #freeOf({ burst, min, max }: Meter): Range {
+    const allowed = this.#allowed(burst)
+    const most = this.#isLoweringOpen ? Math.min(allowed, burst - min) : allowed - min
+    return { min: allowed - max, max: most }
+  }
+
+  #usePace(tokens: number, nowMs: number): void {
+    this.#paceIdleMs = Math.max(this.#paceIdleMs, nowMs + PACE_SLACK_MS) + tokens * PACE_TOKEN_MS
+  }
+}
+
+function add(use: Use, { min, max }: Range): void {
+  use.min = Math.max(0, use.min + min)
+  use.max = Math.max(0, use.max + max)
+}

@@ -1,0 +1,250 @@
+import type { Random } from '../../../cluster/random.ts'
+import { FEATURES, type Feature, findRefusal } from '../../../src/rules/validation/feature-pairs.ts'
+import { isPermits, type Limit } from '../../model/limit.ts'
+import { ALGORITHMS, PERIOD, PROPERTIES } from './feature-settings.ts'
+import {
+  type Check,
+  type Limits,
+  NODES,
+  PACE,
+  type RulesFile,
+  type Sequence,
+  type Step,
+  SUSPENSIONS,
+  TIERS,
+} from './sequence.ts'
+
+const ALL_FEATURES = Object.keys(FEATURES) as Feature[]
+const BURSTS = [60, 90, 120, 180, 240]
+
+/** Requests for one key, with about a third of all features. */
+export function drawSequence(random: Random, seed: number): Sequence {
+  const draw = new Draw(random, drawFeatures(random, seed))
+  return { key: `key-${random.nextInt(1_000)}`, file: draw.file, steps: draw.steps() }
+}
+
+/** Features that many others refuse would be rare. So the seed names the first one. */
+function drawFeatures(random: Random, seed: number): ReadonlySet<Feature> {
+  const features = new Set([ALL_FEATURES[seed % ALL_FEATURES.length] as Feature])
+  const isPossible = (one: Feature) => [...features].every((other) => !findRefusal(one, other))
+  const shuffled = shuffle(random, ALL_FEATURES)
+  const algorithms = shuffled.filter((feature) => feature in ALGORITHMS)
+  features.add(algorithms.find(isPossible) as Feature)
+  for (const feature of shuffled) {
+    const percent = feature in ALGORITHMS ? 25 : 45
+    if (random.nextInt(100) < percent && isPossible(feature)) features.add(feature)
+  }
+  return features
+}
+
+function shuffle<Item>(random: Random, items: readonly Item[]): Item[] {
+  const shuffled: Item[] = []
+  for (const item of items) shuffled.splice(random.nextInt(shuffled.length + 1), 0, item)
+  return shuffled
+}
+
+class Draw {
+  readonly file: RulesFile
+  readonly #random: Random
+  readonly #features: ReadonlySet<Feature>
+
+  constructor(random: Random, features: ReadonlySet<Feature>) {
+    this.#random = random
+    this.#features = features
+    const properties = Object.assign({}, ...[...features].map((feature) => PROPERTIES[feature]))
+    const free = this.#limitsOfRule()
+    if (features.has('on_partition') && !free.every(({ per }) => per)) {
+      properties.on_partition = this.#oneOf(['majority', 'share', 'share', 'closed', 'open'])
+    }
+    const other = [{ rate: `${this.#oneOf(BURSTS)}/${PERIOD}` }]
+    this.file = { properties, limits: { free, pro: this.#limits() }, other }
+  }
+
+  /** Each feature acts at least once. At the end, a patient client takes what is left. */
+  steps(): readonly Step[] {
+    const acting = [...this.#features].filter((feature) => feature in this.#episodes)
+    const episodes = [...acting, ...acting.filter(() => this.#oneIn(3))].map(
+      (feature) => this.#episodes[feature] as () => readonly Step[],
+    )
+    const others = [1, 2, 3].map(() => () => this.#anyEpisode())
+    const steps = shuffle(this.#random, [...episodes, ...others]).flatMap((episode) => [
+      ...episode(),
+      this.#oneIn(2) ? this.#at('read') : this.#request(),
+    ])
+    return [this.#check(), ...steps, this.#at('read'), this.#at('use up')]
+  }
+
+  /** The steps that make a feature act. The others act in every check. */
+  readonly #episodes: Partial<Record<Feature, () => readonly Step[]>> = {
+    tiers: () => [{ action: 'tier', tier: this.#oneOf(TIERS) }],
+    overrides: () => this.#forSomeTime({ action: 'override' }),
+    request_limits: () => this.#forSomeTime({ action: 'send' }),
+    run_time_limits: () =>
+      this.#forSomeTime(this.#at(this.#oneOf(['set key', 'set rule'] as const))),
+    rollouts: () => [
+      { ...this.#at('rollout'), limits: this.#limits() },
+      this.#request(),
+      ...(this.#oneIn(2) ? [this.#at(this.#oneOf(['promote', 'abort'] as const))] : []),
+    ],
+    shadow: () => this.#refusal(),
+    block: () => this.#refusal(),
+    drain: () => this.#refusal(),
+    several_rules: () => [{ ...this.#check(), isJoint: true }],
+    reservations: () => [
+      { ...this.#check(), action: 'reserve' },
+      ...(this.#oneIn(2) ? this.#anyEpisode() : []),
+      { ...this.#at('settle'), cost: this.#oneIn(3) ? 0 : this.#cost() },
+    ],
+    debts: () => [
+      { ...this.#at('penalty'), cost: this.#oneOf(BURSTS) + this.#cost() },
+      ...this.#anyEpisode(),
+      this.#request(),
+      ...this.#relief(),
+    ],
+    reset: () => [this.#check(), this.#at('reset')],
+    waiting: () => {
+      const node = this.#node()
+      return [1, 2, 3, 4].map(() => ({ ...this.#check(), cost: 10, node, isHeld: true }))
+    },
+    adapt: () => [
+      this.#at('lower'),
+      this.#request(),
+      ...(this.#oneIn(3) ? [] : [this.#at('restore')]),
+    ],
+    leases: () => this.#series(12, 5),
+    local: () => [...this.#series(12, this.#oneOf([0, 5])).slice(1)],
+    regions: () => this.#series(6, 200),
+    on_partition: () => [{ ...this.#request(), cut: this.#node() }],
+    envoy_budgets: () => [
+      this.#budget(),
+      { ...this.#budget(), cost: this.#oneIn(2) ? 0 : -this.#cost() },
+    ],
+    envoy_quotas: () => [{ ...this.#at('quota'), cost: this.#cost(), isJoint: this.#isJoint() }],
+  }
+
+  #anyEpisode(): readonly Step[] {
+    const chance = this.#random.nextInt(13)
+    if (chance > 10) return this.#toggles()
+    if (chance === 10) {
+      const what = this.#oneOf(['key', 'rule'] as const)
+      return [
+        { action: 'suspend', what, as: this.#oneOf(SUSPENSIONS.slice(0, what === 'key' ? 2 : 3)) },
+      ]
+    }
+    if (chance < 2) return [this.#at('restart')]
+    if (chance < 4) return [{ ...this.#at('refund'), cost: this.#cost() }]
+    if (chance < 6) return [{ action: 'file', limits: this.#limitsOfRule(this.file.limits.free) }]
+    const changes = (
+      ['overrides', 'run_time_limits', 'rollouts', 'adapt', 'tiers'] as const
+    ).filter((feature) => this.#features.has(feature))
+    const episode =
+      chance < 8 ? this.#episodes[this.#oneOf([...changes, 'reset'] as const)] : undefined
+    return episode?.() ?? [this.#request()]
+  }
+
+  #toggles(): readonly Step[] {
+    const names = ['mode', 'leases', 'regions', 'decided_by'] as const
+    const property = this.#oneOf([
+      ...names.filter((name) => name in this.file.properties),
+      undefined,
+    ])
+    if (property === undefined) return [this.#request()]
+    return [{ action: 'toggle', property }, this.#request(), { action: 'toggle', property }]
+  }
+
+  /** Two nodes are asked in turn, so that at least one is not the owner. */
+  #series(times: number, gapMs: number): readonly Step[] {
+    const first = this.#random.nextInt(2)
+    const isSpread = this.#features.has('local') && this.#oneIn(2)
+    return [first, 1 - first].map((node) => {
+      const cost = isSpread ? this.#cost() : 1
+      return { action: 'series', node, cost, times, gapMs, isSpread, isJoint: this.#isJoint() }
+    })
+  }
+
+  /** Asks for more than is left, and then for less. */
+  #refusal(): readonly Step[] {
+    const large = () => ({ ...this.#check(), cost: Math.max(...BURSTS) })
+    return [
+      this.#check(),
+      large(),
+      { ...this.#check(), cost: 1 },
+      this.#request(),
+      ...this.#relief(),
+    ]
+  }
+
+  /** A key that is used up shows little. */
+  #relief(): readonly Step[] {
+    if (this.#features.has('reset') && this.#oneIn(2)) return [this.#at('reset')]
+    return [{ ...this.#at('refund'), cost: this.#oneOf(BURSTS) }]
+  }
+
+  #forSomeTime(
+    change: { action: 'override' | 'send' } | { action: 'set key' | 'set rule'; node: number },
+  ) {
+    const removal = this.#oneIn(3) ? [] : [change]
+    return [{ ...change, limits: this.#limits() }, this.#request(), ...removal]
+  }
+
+  #request(): Check | Extract<Step, { action: 'budget' }> {
+    return this.#features.has('envoy_budgets') && this.#oneIn(3) ? this.#budget() : this.#check()
+  }
+
+  #check(): Check {
+    const isHeld = this.#features.has('waiting') && this.#oneIn(5)
+    return { ...this.#at('check'), cost: this.#cost(), isJoint: this.#isJoint(), isHeld }
+  }
+
+  #budget(): Extract<Step, { action: 'budget' }> {
+    return { ...this.#at('budget'), cost: this.#cost(), isJoint: this.#isJoint() }
+  }
+
+  #isJoint(): boolean {
+    return this.#features.has('several_rules') && this.#oneIn(3)
+  }
+
+  /** Limits per region stay so when the file changes. */
+  #limitsOfRule(former?: Limits): Limits {
+    const limits = this.#limits()
+    if (!this.#features.has('per_region')) return limits
+    const needsOwner = this.#features.has('leases') || this.#features.has('regions')
+    const isAll = former?.every(({ per }) => per) ?? (!needsOwner && this.#oneIn(2))
+    if (isAll) return limits.map((limit) => ({ ...limit, per: 'region' }))
+    const limit = this.#limit()
+    const inRegion = isPermits(limit) ? { rate: `${limit.count}/${PERIOD}` } : limit
+    return [...limits, { ...inRegion, per: 'region' }]
+  }
+
+  #limits(): Limits {
+    const hasTwo = this.#features.has('several_limits') && !this.#oneIn(3)
+    const limits = hasTwo ? [this.#limit(), this.#limit()] : [this.#limit()]
+    return this.#features.has('waiting') ? [...limits, PACE] : limits
+  }
+
+  #limit(): Limit {
+    const creators = [...this.#features].flatMap((feature) => ALGORITHMS[feature] ?? [])
+    return this.#oneOf(creators)(this.#oneOf(BURSTS))
+  }
+
+  /** Mostly small, so that a key lasts for many steps. */
+  #cost(): number {
+    return 1 + this.#random.nextInt(this.#oneIn(5) ? 80 : 12)
+  }
+
+  #at<Action extends Step['action']>(action: Action): { action: Action; node: number } {
+    return { action, node: this.#node() }
+  }
+
+  #node(): number {
+    return this.#random.nextInt(NODES)
+  }
+
+  #oneIn(count: number): boolean {
+    return this.#random.nextInt(count) === 0
+  }
+
+  #oneOf<Item>(items: readonly Item[]): Item {
+    return items[this.#random.nextInt(items.length)] as Item
+  }
+}

@@ -1,0 +1,151 @@
+import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
+import type { Limit } from '../../model/limit.ts'
+import { exactly, least, type Range } from '../../model/usage-log.ts'
+import { CounterLedger } from './counter-ledger.ts'
+import { type Asker, LimitSources } from './limit-sources.ts'
+import { BLOCK_MS, type Limits, NODES, PACE, type RulesFile, regionOf } from './sequence.ts'
+
+/** "Allotments follow within 3 s." */
+export const FOLLOW_MS = 3_000
+/** A block begins within this time before the answer. */
+const TRAVEL_MS = 30
+
+/** The counters that one request uses. */
+export interface Account {
+  readonly rule: RuleLedger
+  readonly counters: readonly CounterLedger[]
+  /** The limits of all these counters. */
+  readonly limits: Limits
+  readonly isOnlyPerRegion: boolean
+  readonly features: readonly Feature[]
+}
+
+/** What the documentation says about the key under one rule. */
+export class RuleLedger {
+  readonly sources: LimitSources
+  blockedUntilMs = exactly(0)
+  readonly #file: RulesFile
+  readonly #counters = new Map<string, CounterLedger>()
+  #charges: { readonly tokens: number; readonly atMs: number }[] = []
+
+  constructor(file: RulesFile) {
+    this.#file = file
+    this.sources = new LimitSources(file)
+  }
+
+  get properties(): RulesFile['properties'] {
+    return this.sources.file.properties
+  }
+
+  get isShadow(): boolean {
+    return this.properties.mode === 'shadow'
+  }
+
+  /** Whether other nodes than the owner admit checks, so that their numbers can be old. */
+  get isShared(): boolean {
+    const { leases, regions, decided_by } = this.properties
+    return (leases ?? regions ?? decided_by) !== undefined
+  }
+
+  account(node: number, asker: Asker = this.sources, applied = this.sources.find(asker)): Account {
+    const { counter, everywhere, inRegion } = applied
+    const parts = [
+      { name: counter, limits: everywhere },
+      { name: `in ${regionOf(this.#file, node)}`, limits: inRegion },
+    ].filter(({ limits }) => limits.length > 0)
+    const counters = parts.map(({ name, limits }) => {
+      const ledger = this.#counters.get(name) ?? new CounterLedger()
+      this.#counters.set(name, ledger)
+      ledger.apply(limits, this.sources.isLowered, Date.now())
+      return ledger
+    })
+    const limits = [...everywhere, ...inRegion]
+    const slow = limits.filter(({ rate }) => rate !== PACE.rate)
+    const features: Feature[] = slow.map(algorithmOf)
+    features.push(...applied.features)
+    if (limits.length > 1) features.push('several_limits')
+    if (inRegion.length > 0) features.push('per_region')
+    if (this.sources.isLowered) features.push('adapt')
+    return { rule: this, counters, limits, isOnlyPerRegion: everywhere.length === 0, features }
+  }
+
+  /** Call it after each change of the sources, also if no request follows. */
+  applyLimits(): void {
+    const { sources } = this
+    for (let node = 0; node < NODES; node++) {
+      for (const tier of sources.tiers) {
+        const ofTier = sources.findOfTier(tier)
+        if (ofTier.counter !== sources.find(sources).counter) this.account(node, sources, ofTier)
+      }
+      this.account(node)
+    }
+  }
+
+  restart(): void {
+    for (const counter of this.#counters.values()) counter.forgetExcess()
+  }
+
+  /** The charges that allotments may not have followed yet. */
+  unfollowed(nowMs: number): number {
+    this.#charges = this.#charges.filter(({ atMs }) => nowMs - atMs <= FOLLOW_MS)
+    return this.#charges.reduce((sum, { tokens }) => sum + tokens, 0)
+  }
+
+  charge({ counters, limits }: Account, cost: Range, permits?: Range): void {
+    const atMs = Date.now()
+    for (const counter of counters) counter.charge(cost, atMs, permits, limits)
+    if (this.properties.regions !== undefined) this.#charges.push({ tokens: cost.max, atMs })
+  }
+
+  /** The rest of a block. */
+  blockMs(nowMs: number): Range {
+    const { min, max } = this.blockedUntilMs
+    return { min: Math.max(0, min - nowMs), max: Math.max(0, max + TRAVEL_MS - nowMs) }
+  }
+
+  /**
+   * Blocks and drains after a refusal, if the limits of this rule lack room or may lack it. Returns what
+   * has certainly acted.
+   */
+  punish({ counters }: Account, cost: number, isCertain: boolean): readonly Feature[] {
+    const nowMs = Date.now()
+    const blockMs = this.blockMs(nowMs)
+    if (blockMs.min > 0) return ['block']
+    if (cost === 0 || this.sources.isLowered) return []
+    const isAtFault = isCertain && blockMs.max === 0
+    const refusing = counters.filter((counter) => counter.remaining(nowMs).min < cost)
+    const certain = refusing.filter((counter) => isAtFault && counter.lacksRoom(cost))
+    const acted: Feature[] = []
+    if (this.properties.drain_on_deny) {
+      if (certain.some((counter) => counter.free().min > 0)) acted.push('drain')
+      for (const counter of refusing) counter.drain(certain.includes(counter), nowMs)
+    }
+    if (this.properties.block !== undefined && refusing.length > 0) {
+      const min = certain.length > 0 ? nowMs + BLOCK_MS - TRAVEL_MS : this.blockedUntilMs.min
+      this.blockedUntilMs = { min, max: nowMs + BLOCK_MS }
+    }
+    return acted
+  }
+}
+
+function algorithmOf({ algorithm = 'token-bucket', opens }: Limit): Feature {
+  return opens === undefined ? (algorithm.replace('-', '_') as Feature) : 'first_hit_window'
+}
+
+export function freeOf({ counters }: Account): Range {
+  return least(counters.map((counter) => counter.free()))
+}
+
+export function remainingOf(account: Account, nowMs: number): Range {
+  const { counters, rule } = account
+  const quota = rule.properties.decided_by === 'local' ? [exactly(costMaxOf(account))] : []
+  const { min, max } = least([...counters.map((counter) => counter.remaining(nowMs)), ...quota])
+  const blockMs = rule.blockMs(nowMs)
+  return { min: blockMs.max > 0 ? 0 : min, max: blockMs.min > 0 ? 0 : max }
+}
+
+/** In local mode, a check costs at most the quota of a node. */
+export function costMaxOf({ counters, rule }: Account): number {
+  const burst = Math.min(...counters.map(({ costMax }) => costMax))
+  return rule.properties.decided_by === 'local' ? Math.floor(burst / NODES) : burst
+}

@@ -1,0 +1,210 @@
+import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
+import { differenceOf } from '../../model/expected-answer.ts'
+import { hasPermitsAndOthers, isPermits } from '../../model/limit.ts'
+import { exactly } from '../../model/usage-log.ts'
+import { type Account, costMaxOf, freeOf, remainingOf } from './rule-ledger.ts'
+import { NODES, WAIT_MS } from './sequence.ts'
+
+/** A request to the accounts of one or two rules. The first is `main`. */
+export interface Request {
+  readonly accounts: readonly [Account, ...Account[]]
+  readonly cost: number
+  readonly isHeld?: boolean | undefined
+  /** Whether its cost counts even without room, as Envoy's reports do. */
+  readonly isReport?: boolean
+  /** Whether other nodes have just admitted checks. */
+  readonly isConcurrent?: boolean | undefined
+  /** Whether all nodes know all use. */
+  readonly isQuiet?: boolean
+  /** In a split, the share of the nodes that is on the side of the request. */
+  readonly side?: number | undefined
+}
+
+/** Envoy's answers have only some of these fields. */
+export interface Outcome {
+  readonly allowed: boolean
+  readonly reason?: string
+  readonly remaining: number
+  readonly retryAfterMs?: number
+}
+
+/** Allotments and quotas of nodes move within this time. */
+const PATIENCE_MS = 10_000
+
+/** Compares an answer with the ledger, and enters what the request has changed. */
+export class Verdict {
+  readonly wrong: string[] = []
+  /** The features that have acted on the key of `main`. */
+  readonly features: Feature[]
+  readonly #request: Request
+  readonly #outcome: Outcome
+  readonly #nowMs = Date.now()
+
+  constructor(request: Request, outcome: Outcome) {
+    this.#request = request
+    this.#outcome = outcome
+    const { accounts } = request
+    const [main] = accounts
+    this.features = [...main.features]
+    if (this.#weightOf(main) < 1) this.features.push('on_partition')
+    if (accounts.length > 1) this.features.push('several_rules')
+    if (main.counters.some(({ owed }) => owed > 0)) this.features.push('debts')
+    const enforced = accounts.filter(({ rule }) => !rule.isShadow)
+    if (outcome.allowed) for (const account of enforced) this.#expectRoom(account)
+    else this.#expectRefusal(enforced)
+    if (main.rule.isShadow) this.#enterShadow(main)
+    for (const account of enforced) this.#enter(account, outcome.allowed)
+    if (this.wrong.length === 0) this.#expectRemaining()
+  }
+
+  #expectRoom(account: Account): void {
+    if (this.#mustRefuse(account)) this.wrong.push(`allowed, but ${this.#describe(account)}`)
+  }
+
+  /** A refusal with room is only for a moment, and says so. */
+  #expectRefusal(accounts: readonly Account[]): void {
+    const { retryAfterMs, reason } = this.#outcome
+    const { cost, isHeld } = this.#request
+    const used = accounts.map((account) => this.#describe(account)).join('; ')
+    const counters = accounts.flatMap(({ counters }) => counters)
+    if (accounts.some((account) => this.#mayLackRoom(account))) {
+      const isLowered = accounts.some(({ rule }) => rule.sources.isLowered)
+      const isBlocked = accounts.some(({ rule }) => rule.blockMs(this.#nowMs).max > 0)
+      const leastMs = Math.max(...counters.map((counter) => counter.retryAfterMsMin(cost)))
+      const isEarly = retryAfterMs !== undefined && retryAfterMs < leastMs
+      if (isEarly && reason === 'over_limit' && !isLowered && !isBlocked) {
+        this.wrong.push(`retryAfterMs: ${retryAfterMs}, expected at least ${leastMs}: ${used}`)
+      }
+      return
+    }
+    const waitMs = Math.max(0, ...accounts.map((account) => this.#waitMsMax(account)))
+    const mayDrain = accounts.some(({ rule }) => rule.properties.drain_on_deny)
+    if (waitMs === 0 || (isHeld && waitMs < WAIT_MS)) this.wrong.push(`refused, but ${used}`)
+    else if (!mayDrain && (retryAfterMs ?? 0) > Math.max(waitMs, PATIENCE_MS)) {
+      this.wrong.push(`retryAfterMs: ${retryAfterMs}, but ${used}`)
+    }
+  }
+
+  #mustRefuse(account: Account): boolean {
+    const { rule, counters } = account
+    const { cost, isHeld, isConcurrent } = this.#request
+    if (rule.blockMs(this.#nowMs).min > 0) return true
+    if (isHeld && cost > 0 && counters.some((counter) => counter.queued().min > 0)) return true
+    const weight = this.#weightOf(account)
+    const shared = weight * Math.max(0, this.#sharedFree(account))
+    if (weight < 1 && cost > Math.ceil(shared)) return true
+    const isLocal = rule.properties.decided_by === 'local'
+    const overshoot = isLocal && isConcurrent ? (NODES - 1) * costMaxOf(account) : 0
+    const unknown = cost === 0 ? 0 : overshoot + rule.unfollowed(this.#nowMs)
+    if (unknown > 0) return freeOf(account).max + unknown < cost
+    return counters.some((counter) => counter.lacksRoom(cost))
+  }
+
+  #mayLackRoom(account: Account): boolean {
+    const { cost, isHeld } = this.#request
+    const mayBeLate = isHeld && account.counters.some((counter) => counter.queued().max > 0)
+    if (mayBeLate || freeOf(account).min < cost) return true
+    const weight = this.#weightOf(account)
+    return weight < 1 && weight * remainingOf(account, this.#nowMs).min < cost + 1
+  }
+
+  /** The share of the limits for all regions that the side of the request has, early in a split. */
+  #weightOf({ rule, isOnlyPerRegion }: Account): number {
+    const { side = 1 } = this.#request
+    const { on_partition: policy } = rule.properties
+    if (policy === 'open' || isOnlyPerRegion) return 1
+    return policy === 'closed' ? Math.round(side) : side
+  }
+
+  #sharedFree({ counters: [everywhere] }: Account): number {
+    return everywhere?.free().max ?? 0
+  }
+
+  /** How long a check may be refused although its slow limits have room. */
+  #waitMsMax({ rule, counters }: Account): number {
+    const { regions, decided_by } = rule.properties
+    const mayLackShare = (regions ?? decided_by) !== undefined && this.#request.cost > 0
+    return Math.max(
+      mayLackShare ? PATIENCE_MS / 2 : 0,
+      rule.blockMs(this.#nowMs).max,
+      ...counters.map((counter) => counter.paceWaitMs(this.#nowMs)),
+    )
+  }
+
+  /** A rule in shadow mode counts, blocks and drains as if it were enforced. */
+  #enterShadow(account: Account): void {
+    const { allowed, reason } = this.#outcome
+    const { cost, isReport } = this.#request
+    const mustRefuse = this.#mustRefuse(account)
+    const mayRefuse = this.#mayLackRoom(account) || this.#waitMsMax(account) > 0
+    if (allowed && reason !== undefined) {
+      const isRefused = reason === 'shadow'
+      if (!isRefused) this.#expectRoom(account)
+      else if (!mayRefuse) this.wrong.push(`reason: shadow, but ${this.#describe(account)}`)
+      if (isRefused) this.features.push('shadow')
+      this.#enter(account, !isRefused)
+      return
+    }
+    if (mustRefuse) this.features.push('shadow')
+    if (mustRefuse || !allowed || isReport) this.#enter(account, allowed && !mayRefuse)
+    else if (mayRefuse) this.#take(account, { min: 0, max: cost })
+    else this.#enter(account, true)
+  }
+
+  #enter(account: Account, isAdmitted: boolean): void {
+    const { rule, counters, limits } = account
+    const { cost, isHeld, isReport, side } = this.#request
+    if (isAdmitted) this.#take(account, exactly(cost))
+    // The documentation does not say if a drain comes before the hits of a report, or after them.
+    else if (isReport && rule.properties.drain_on_deny) this.#enterDrainingReport(account)
+    else {
+      // A held check can wait for permits, and in a split the side may have no owner.
+      const isCertain = side === undefined && !(isHeld && limits.some(isPermits))
+      this.features.push(...rule.punish(account, cost, isCertain))
+      const permits = { min: 0, max: hasPermitsAndOthers(limits) ? cost : 0 }
+      if (isReport) rule.charge(account, exactly(cost), permits)
+    }
+    const weight = this.#weightOf(account)
+    if (weight < 1) counters[0]?.surcharge(cost * (NODES - 1) + 1, this.#nowMs)
+    if (!rule.properties.leases) return
+    // A node gets as many tokens in advance as it was asked for.
+    for (const counter of counters) counter.lease(cost, this.#nowMs)
+  }
+
+  #enterDrainingReport(account: Account): void {
+    const { cost } = this.#request
+    const left = Math.max(0, freeOf(account).max)
+    const permits = { min: 0, max: cost + left }
+    account.rule.charge(account, { min: cost, max: cost + left }, permits)
+    const { blockedUntilMs } = account.rule
+    for (const counter of account.counters) counter.drain(false, this.#nowMs)
+    if (account.rule.properties.block === undefined) return
+    account.rule.blockedUntilMs = { ...blockedUntilMs, max: this.#nowMs + WAIT_MS }
+  }
+
+  #take({ counters }: Account, cost: { min: number; max: number }): void {
+    for (const counter of counters) counter.take(cost, this.#nowMs)
+  }
+
+  /** A refusal may describe only one of several counters, and a node only what it knows. */
+  #expectRemaining(): void {
+    const { accounts, isQuiet, side } = this.#request
+    const { allowed, reason, remaining } = this.#outcome
+    const [account] = accounts
+    const { rule, counters } = account
+    const isRefused = !allowed || reason === 'shadow'
+    if (accounts.length > 1 || side !== undefined || (rule.isShared && !isQuiet)) return
+    if ((isRefused && counters.length > 1) || (rule.isShadow && reason === undefined)) return
+    const differences = differenceOf('remaining', remaining, remainingOf(account, this.#nowMs))
+    this.wrong.push(...differences.map((text) => `${text}: ${this.#describe(account)}`))
+    if (differences.length > 0 || rule.blockMs(this.#nowMs).max > 0) return
+    const isOnlyLimit = account.limits.length === 1 && remaining < costMaxOf(account)
+    for (const counter of counters) counter.learn(remaining, isOnlyLimit)
+  }
+
+  #describe({ counters, rule }: Account): string {
+    const isBlocked = rule.blockMs(this.#nowMs).min > 0
+    const states = [isBlocked && 'is blocked', rule.sources.isLowered && 'is lowered']
+    return [`the key has used ${counters.join(' and ')}`, ...states.filter(Boolean)].join(', ')
+  }
+}

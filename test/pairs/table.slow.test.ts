@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest'
+import { Coverage } from '../model/features.ts'
+import { playModel } from '../model/random-sequences.ts'
+import { runExperiments } from './experiments.ts'
+import { LEDGER } from './ledger/ledger-model.ts'
+import { PairTable } from './table.ts'
+
+// `npm run pairs` runs this file. It always has the same seeds: `ledger.nightly.test.ts` plays new ones.
+
+const SEQUENCES = { firstSeed: 1, sequences: 87 }
+const FIRST_EXPERIMENT = 100_001
+const EXPERIMENTS = 12
+const TIMEOUT_MS = 600_000
+
+test(
+  'each pair of features is refused, or is drawn and answered as the documentation says',
+  async () => {
+    const coverage = new Coverage()
+    const violations = runExperiments(FIRST_EXPERIMENT, EXPERIMENTS, coverage)
+    const { failures } = await playModel(LEDGER, SEQUENCES, coverage)
+    const table = new PairTable(coverage)
+    if (process.env.npm_lifecycle_event === 'pairs') process.stdout.write(`${table}\n`)
+    expect.soft([...violations, ...failures].join('\n\n')).toBe('')
+    expect(table.emptyCells).toEqual([])
+  },
+  TIMEOUT_MS,
+)
