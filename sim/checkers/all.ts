@@ -36,6 +36,8 @@ import { allotmentLimits, retryAfterInRegions, wholeKeyAnswers } from './limits/
 import { remainingTokens } from './limits/remaining-tokens.ts'
 import { retryAfter } from './limits/retry-after.ts'
 import { singleAnswer } from './limits/single-answer.ts'
+import { adaptivePercent } from './modifiers/adaptive-percent.ts'
+import { debtsStay } from './modifiers/debts.ts'
 import { loweredLimits } from './modifiers/lowered-limits.ts'
 import { slotDeadline, slotRate } from './modifiers/slots.ts'
 import type { BoundOf, Oracle } from './oracle.ts'
@@ -88,9 +90,18 @@ export const ORACLES: readonly Oracle[] = [
   allotmentUse,
   allotmentLimits,
   slotDeadline,
+  adaptivePercent,
 ]
 
 /** The oracles of the invariants that allow for the overshoot of faults. */
 export function boundedOracles(boundOf: BoundOf): readonly Oracle[] {
-  return [boundedOvershoot(boundOf), loweredLimits(boundOf), slotRate(boundOf)]
+  return [boundedOvershoot(boundOf), loweredLimits(boundOf), slotRate(boundOf), debtsStay(boundOf)]
+}
+
+/**
+ * The same for a scenario, whose overshoot is compared with the bound afterwards. Admissions are whole
+ * tokens, so an excess of less than one token is none.
+ */
+export function scenarioOracles(bound: number): readonly Oracle[] {
+  return boundedOracles(() => bound + 1).filter(({ invariant }) => invariant !== 1)
 }

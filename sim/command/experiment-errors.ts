@@ -73,6 +73,14 @@ function findUnknownNames(experiment: Experiment): UnlocatedError[] {
         ]
       })
     }),
+    ...(experiment.services ?? []).flatMap(({ rule, orders = [] }, index) => {
+      const path = ['services', `${index}`]
+      const named = orders.map(({ node }) => node)
+      return [
+        ...unknown([...path, 'rule'], 'rule', rules, [rule]),
+        ...unknown([...path, 'orders'], 'node', nodes, named),
+      ]
+    }),
     ...experiment.workload.flatMap(({ rule, origins }, index) => {
       const path = ['workload', `${index}`]
       const named = typeof origins === 'string' ? [] : origins

@@ -5,6 +5,7 @@ import { type Experiment, POLICIES } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { RolloutStart } from '../engine/host/rollout-runner.ts'
 import type { NetworkOptions } from '../engine/network/network.ts'
+import type { AdaptiveService, AdaptOrder } from '../engine/workload/adaptive-service.ts'
 import type { Correction } from '../engine/workload/corrections.ts'
 import type { EntryChange } from '../engine/workload/entry-changes.ts'
 import type { LimitChange } from '../engine/workload/individual-limits.ts'
@@ -219,6 +220,41 @@ const percentChange = mapping('a change of a percent with atMs, rule and percent
   percent,
 } satisfies FieldSchemas<PercentChange>)
 
+const count = Type.Integer({ title: 'a whole number from 0', minimum: 0 })
+
+const service = mapping('a service with rule, downToPercent and capacities', {
+  rule: text,
+  downToPercent: percent,
+  latencyP95Ms: Optional(intervalMs),
+  errorsPercent: Optional(percent),
+  capacities: list(
+    'a list of capacities',
+    mapping('a mapping with atMs and perS', { atMs: ms, perS: positive }),
+    1,
+  ),
+  reportLateMs: Optional(count),
+  lostShare: Optional(share),
+  falseReport: Optional(
+    mapping('a mapping with everyMs and latencyMs', {
+      everyMs: intervalMs,
+      latencyMs: ms,
+      count: Optional(count),
+      errors: Optional(count),
+    }),
+  ),
+  orders: Optional(
+    list(
+      'a list of orders',
+      mapping('an order with atMs, node, type and forMs', {
+        atMs: ms,
+        node,
+        type: words('frozen', 'ended'),
+        forMs: ms,
+      } satisfies FieldSchemas<AdaptOrder>),
+    ),
+  ),
+} satisfies FieldSchemas<AdaptiveService>)
+
 const reset = mapping('a reset with atMs, node, rule and key', {
   atMs: ms,
   node,
@@ -272,6 +308,7 @@ export const ExperimentSchema = mapping(
     entryChanges: Optional(list('a list of changes of entries', entryChange)),
     ruleChanges: Optional(list('a list of changes of rules', ruleChange)),
     percentChanges: Optional(list('a list of changes of percents', percentChange)),
+    services: Optional(list('a list of services', service)),
     resets: Optional(list('a list of resets', reset)),
     rollouts: Optional(list('a list of rollouts', rollout)),
     hasAutomaticLeases: Optional(flag),

@@ -8,6 +8,7 @@ import type { Fault } from './faults/fault.ts'
 import { hasherNameOf, keyInRegion } from './regions.ts'
 import { hashKeyOf, nodeName } from './seeded-values.ts'
 import type { SimulationOptions } from './simulation.ts'
+import type { AdaptiveService } from './workload/adaptive-service.ts'
 import type { EntryChange } from './workload/entry-changes.ts'
 import type { LimitChange } from './workload/individual-limits.ts'
 import type { KeyReset, PercentChange, RuleChange } from './workload/operator-changes.ts'
@@ -28,6 +29,8 @@ export interface Experiment extends Omit<SimulationOptions, 'recordsAnswers'> {
   readonly ruleChanges?: readonly RuleChange[]
   /** How much of adaptive limits applies, in order of time. Default: all. */
   readonly percentChanges?: readonly PercentChange[]
+  /** Services whose load decides the percent of a rule. Default: none. */
+  readonly services?: readonly AdaptiveService[]
   /** Resets of keys, in order of time. Default: none. */
   readonly resets?: readonly KeyReset[]
   /** Whether rules without `leases` get automatic ones, as in production. Default: no. */
@@ -58,6 +61,11 @@ export function leasedRulesOf(experiment: Experiment): Set<string> {
 /** How long the work of a rule may wait for its slot. */
 export function waitMsMaxOf({ workload }: Pick<Experiment, 'workload'>, rule: string): number {
   return Math.max(0, ...workload.map((flow) => (flow.rule === rule ? (flow.maxWaitMs ?? 0) : 0)))
+}
+
+/** The names of the rules whose checks may get slots. */
+export function waitingRulesOf({ workload }: Pick<Experiment, 'workload'>): Set<string> {
+  return new Set(workload.filter(({ maxWaitMs = 0 }) => maxWaitMs > 0).map(({ rule }) => rule))
 }
 
 /** The ids of an experiment's nodes. */

@@ -11,6 +11,7 @@ import { groupBy } from './maps.ts'
 import { type ClientRequest, OBSERVER_INTERVAL_MS } from './observer.ts'
 import { hasConverged } from './replica-convergence.ts'
 import { Simulation, START_MS } from './simulation.ts'
+import { AdaptiveRunner, RETURN_MS } from './workload/adaptive-service.ts'
 import { runRecoveryProbe } from './workload/recovery-probe.ts'
 import { restoreExperiment } from './workload/repeating-calendar.ts'
 import { generateLoad } from './workload/workload.ts'
@@ -79,6 +80,8 @@ export function runExperiment(
   const keys = keyResultsOf(experiment, world, requests)
   const { traceHash } = world
   if (oracles.length > 0) runRecoveryProbe(world, experiment)
+  const returnedMs = READY_MS + experiment.safetyMs + RETURN_MS
+  if (oracles.length > 0 && experiment.services?.length) world.runUntil(returnedMs)
   return {
     experiment: savedExperiment,
     worst: keys.reduce((a, b) => (b.overshoot > a.overshoot ? b : a), keys[0] ?? EMPTY_RESULT),
@@ -106,6 +109,9 @@ export function startFaultsAndLoad(world: Simulation, experiment: Experiment): v
   }
   for (const change of experiment.percentChanges ?? []) {
     world.scheduleAt(readyMs + change.atMs, () => world.changePercent(change))
+  }
+  for (const service of experiment.services ?? []) {
+    new AdaptiveRunner(world, service).start(readyMs, readyMs + experiment.safetyMs)
   }
   for (const { atMs, node, rule, key } of experiment.resets ?? []) {
     const reset = () => world.sendRequest(node, { rule, key, cost: 0 }, { action: 'reset' })

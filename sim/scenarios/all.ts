@@ -9,6 +9,7 @@ import { JOIN_AND_LEAVE_SCENARIOS } from './joins-and-leaves.ts'
 import { LARGE_CLUSTER_SCENARIOS } from './large-clusters.ts'
 import { LEASE_SCENARIOS } from './leases.ts'
 import { LOCAL_MODE_SCENARIOS } from './local-mode.ts'
+import { MODIFIER_SCENARIOS } from './modifiers.ts'
 import { OWNER_FAILURE_SCENARIOS } from './owner-failure.ts'
 import { REGION_SCENARIOS } from './regions.ts'
 import { ROLLOUT_SCENARIOS } from './rollouts.ts'
@@ -33,6 +34,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...REGION_SCENARIOS,
   ...INDIVIDUAL_LIMIT_SCENARIOS,
   ...ROLLOUT_SCENARIOS,
+  ...MODIFIER_SCENARIOS,
   ...LARGE_CLUSTER_SCENARIOS,
 ]
 

@@ -2,9 +2,11 @@ import { localModeQuota } from '../../src/core/limiter/local-mode.ts'
 import type { FaultAction } from '../engine/faults/fault.ts'
 import {
   B,
+  bucket,
   bursts,
   type ClusterSetting,
   crashFor,
+  demoRule,
   flood,
   hotKey,
   type Members,
@@ -145,6 +147,20 @@ export const LOCAL_MODE_SCENARIOS: readonly Scenario[] = [
     name: 'local-flapping',
     description: 'two nodes against one, split for 0.7 to 1.3 s and healed, four times',
     experiment: localKey(flapping),
+  },
+  {
+    ...quotaBound,
+    name: 'local-split-changing-limits',
+    description: 'each node alone for 6 s, while the rate of the rule changes every 300 ms',
+    experiment: localKey((members, { onPartition }) => ({
+      safetyMs: FAULT_AT_MS + SPLIT_MS,
+      workload: [flood(0, FAULT_AT_MS + SPLIT_MS)],
+      faults: splitFor(eachAlone(members), FAULT_AT_MS, SPLIT_MS),
+      ruleChanges: Array.from({ length: SPLIT_MS / 300 }, (_, turn) => ({
+        atMs: FAULT_AT_MS + 300 * turn,
+        rule: { ...demoRule(onPartition), local: true, limits: [bucket(R - (turn % 2), B)] },
+      })),
+    })),
   },
   {
     ...quotaBound,

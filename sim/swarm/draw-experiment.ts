@@ -17,6 +17,7 @@ import {
   withResets,
   withRollouts,
   withRuleChanges,
+  withServices,
   withWaiting,
 } from './draw-features.ts'
 import { drawEntryChanges, drawLimitChanges, withIndividualLimits } from './draw-limit-changes.ts'
@@ -63,6 +64,7 @@ const FEATURE_DRAWS: readonly ((experiment: Experiment) => Experiment)[] = [
   withResets,
   withWaiting,
   withPercentChanges,
+  withServices,
   withRollouts,
   withRuleChanges,
 ]

@@ -4,6 +4,7 @@ import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { hasSlots } from '../checkers/model/meter.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import { randomStream } from '../engine/seeded-values.ts'
+import type { AdaptiveService } from '../engine/workload/adaptive-service.ts'
 import type { Correction } from '../engine/workload/corrections.ts'
 import { type Flow, keyNames } from '../engine/workload/workload.ts'
 import { drawOtherLimits } from './draw-limit-changes.ts'
@@ -44,6 +45,43 @@ export function withPercentChanges(experiment: Experiment): Experiment {
     return isLowered && chanceOneIn(3, random) ? halves(flow, { priority: 'low' }) : [flow]
   })
   return { ...experiment, workload, percentChanges: inOrder(percentChanges) }
+}
+
+/** The controller lowers an eighth of the other rules, because their service is too slow at times. */
+export function withServices(experiment: Experiment): Experiment {
+  const { seed, safetyMs, percentChanges = [] } = experiment
+  const random = randomStream(seed, 'draw services')
+  const rules = publicRules(experiment).filter(({ name, local }) => {
+    return !local && !percentChanges.some(({ rule }) => rule === name) && chanceOneIn(8, random)
+  })
+  if (rules.length === 0) return experiment
+  const services = rules.map(({ name }): AdaptiveService => {
+    const capacityAt = (atMs: number) => ({ atMs, perS: pick([2, 20, 1_000], random) })
+    const order = {
+      atMs: random.nextInt(safetyMs),
+      node: pick(nodesOf(experiment), random),
+      type: pick(['frozen', 'ended'] as const, random),
+    }
+    const falseReport = {
+      everyMs: pick([500, 5_000], random),
+      latencyMs: 1,
+      count: 100,
+      errors: 50,
+    }
+    return {
+      rule: name,
+      downToPercent: pick([1, 30, 80], random),
+      latencyP95Ms: 500,
+      errorsPercent: 5,
+      capacities: [capacityAt(0), capacityAt(random.nextInt(safetyMs))],
+      reportLateMs: pick([0, 250, 2_000], random),
+      ...(chanceOneIn(2, random) && { falseReport }),
+      ...(chanceOneIn(3, random) && {
+        orders: [{ ...order, forMs: random.nextInt(safetyMs - order.atMs) }],
+      }),
+    }
+  })
+  return { ...experiment, services }
 }
 
 /** A quarter of all rules get other limits, at different times on each node. */

@@ -57,6 +57,7 @@ const SHRINK_STEPS: readonly ShrinkStep[] = [
   shorterTime,
   fewerOf('faults'),
   fewerOf('workload'),
+  fewerOf('services'),
   fewerRules,
   ...CHANGE_LISTS.map(fewerOf),
   fewerChecks,
@@ -69,8 +70,8 @@ const SHRINK_STEPS: readonly ShrinkStep[] = [
  * settles.
  */
 function fewerRules(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
-  const { workload, faults } = experiment
-  const users = [...workload, ...faults, ...changesOf(experiment)]
+  const { workload, faults, services = [] } = experiment
+  const users = [...workload, ...services, ...faults, ...changesOf(experiment)]
   const used = users.flatMap((user) => ('rule' in user ? [user.rule] : []))
   const rules = experiment.rules.filter((rule) =>
     rule.isInternal === true
@@ -82,7 +83,7 @@ function fewerRules(experiment: Experiment, fails: StillFails<Experiment>): Expe
 }
 
 /** A step that removes items of one list. */
-function fewerOf(name: 'faults' | 'workload' | ChangeList): ShrinkStep {
+function fewerOf(name: 'faults' | 'workload' | 'services' | ChangeList): ShrinkStep {
   return (experiment, fails) => {
     const items: readonly unknown[] | undefined = experiment[name]
     if (items === undefined) return experiment
@@ -229,8 +230,12 @@ function withHalfTheChecks(flow: Flow): Flow | undefined {
 function fewerNodes(experiment: Experiment, fails: StillFails<Experiment>): Experiment {
   let fewest = experiment
   while (fewest.nodes > 1) {
-    const { nodes, faults, workload } = fewest
-    if (JSON.stringify([faults, workload, changesOf(fewest)]).includes(`"${nodeName(nodes - 1)}"`))
+    const { nodes, faults, workload, services } = fewest
+    if (
+      JSON.stringify([faults, workload, services, changesOf(fewest)]).includes(
+        `"${nodeName(nodes - 1)}"`,
+      )
+    )
       break
     const clockOffsetsMs = fewest.clockOffsetsMs?.slice(0, -1)
     const smaller = { ...fewest, nodes: nodes - 1, ...(clockOffsetsMs && { clockOffsetsMs }) }

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { FieldWarnings } from '../base/options/field-warnings.ts'
-import type { LoadReport } from '../control/adaptive/load-totals.ts'
+import type { LoadReport } from '../control/adaptive/controller/load-totals.ts'
 import type { Control } from '../control/open-control.ts'
 import type { Reloaded, RulesSource } from '../control/reload/rules-reloader.ts'
 import type { Rejection } from '../core/limiter/check.ts'

@@ -2,6 +2,7 @@ import { CHANGED_LIMITS } from './changed-limits.ts'
 import { COUNTING } from './counting.ts'
 import { DECIDING } from './deciding.ts'
 import type { Defect } from './defect.ts'
+import { MODIFIERS } from './modifiers.ts'
 import { REGIONS } from './regions.ts'
 import { REPLICATING } from './replicating.ts'
 
@@ -12,4 +13,5 @@ export const DEFECTS: readonly Defect[] = [
   ...DECIDING,
   ...REPLICATING,
   ...REGIONS,
+  ...MODIFIERS,
 ]

@@ -30,12 +30,12 @@ export const CHANGED_LIMITS: readonly Defect[] = [
       },
       {
         file: 'src/core/limiter/store/limit-change.ts',
-        find: '  continueBuckets(store, row, buckets, Math.max(...usedMs), nowMs)',
-        replace: '  continueBuckets(store, row, buckets.slice(0, 0), Math.max(...usedMs), nowMs)',
+        find: 'continueBuckets({ store, row }, buckets, lastMs, nowMs)',
+        replace: 'continueBuckets({ store, row }, buckets.slice(0, 0), lastMs, nowMs)',
       },
       {
         file: 'src/core/limiter/store/limit-change.ts',
-        find: 'store.setLastUse(row, Math.max(...usedMs))',
+        find: 'store.setLastUse(row, lastMs)',
         replace: 'store.setLastUse(row, nowMs)',
       },
     ],
@@ -52,13 +52,13 @@ export const CHANGED_LIMITS: readonly Defect[] = [
       },
       {
         file: 'src/core/limiter/algorithms/token-bucket.ts',
-        find: 'if (lastUseMs <= (limit.sinceMs ?? 0)) used = Math.min(used, limit.capacityUnits)',
-        replace: 'used += 0',
+        find: 'if (lastUseMs <= (limit.sinceMs ?? 0)) used = Math.min(used, limit.capacityUnits + owed)',
+        replace: 'used += 0 * owed',
       },
       {
         file: 'crdt/fold.ts',
-        find: 'slice * slicing.sliceMs <= debtSinceMs) level = fullLevel',
-        replace: 'debtSinceMs < 0) level = fullLevel',
+        find: 'slice * slicing.sliceMs <= debtSinceMs) level = levelMax',
+        replace: 'debtSinceMs < 0) level = levelMax',
       },
     ],
     scenarios: ['2-1.json'],
@@ -69,8 +69,8 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/store/use-elsewhere.ts',
-        find: 'forEachSlice(other, ringFor(limit, other.store.limits), nowMs,',
-        replace: 'forEachSlice(other, 0, nowMs,',
+        find: 'const ring = ringFor(limit, other.store.limits)',
+        replace: 'const ring = 0',
       },
     ],
     scenarios: ['1-1.json'],

@@ -44,8 +44,8 @@ export const COUNTING: readonly Defect[] = [
     edits: [
       {
         file: 'crdt/node-id.ts',
-        find: 'return Math.floor(startMs) * span + (randomBits & (span - 1))',
-        replace: 'return span',
+        find: 'Math.floor(startMs) * RANDOM_VALUES + ((randomBits & (RANDOM_VALUES - 1)) % FIRST_DEBT_VALUE)',
+        replace: 'RANDOM_VALUES',
       },
     ],
     scenarios: ['crash-and-restart', 'rolling-kill'],
@@ -83,14 +83,13 @@ export const COUNTING: readonly Defect[] = [
     edits: [
       {
         file: 'crdt/fold.ts',
-        find: `    level = Math.max(0, level - meter.drainPerMs * (endMs - cursorMs))
-    cursorMs = endMs
-    level += counters.sum(rings, slice) * meter.tokenUnits
-    `,
-        replace: `    level += counters.sum(rings, slice) * meter.tokenUnits
-    level = Math.max(0, level - meter.drainPerMs * (endMs - cursorMs))
-    cursorMs = endMs
-`,
+        find: 'level = Math.max(0, level - meter.drainPerMs * (endMs - cursorMs))',
+        replace: 'const drained = meter.drainPerMs * (endMs - cursorMs)',
+      },
+      {
+        file: 'crdt/fold.ts',
+        find: 'level += owed * meter.tokenUnits',
+        replace: 'level = Math.max(0, level + owed * meter.tokenUnits - drained)',
       },
     ],
     scenarios: ['kill-owner', 'kill-owner-in-burst'],

@@ -3,9 +3,9 @@ import type { AddressInfo } from 'node:net'
 import { setTimeout as after } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { markdownTable } from '../../bench/results/markdown-table.ts'
+import { ToyService } from '../../sim/engine/workload/toy-service.ts'
 import { createClient } from '../../src/sdk/client/index.ts'
 import { rateLimit } from '../../src/sdk/middleware/express.ts'
-import { ToyService } from '../control/adaptive/toy-service.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 
 // Toy services behind the middleware and three real nodes, all at the same time. Each has its own

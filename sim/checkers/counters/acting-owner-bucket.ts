@@ -1,9 +1,9 @@
 import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from '../../../src/core/limiter/store/key-table.ts'
-import { leasedRulesOf } from '../../engine/experiment.ts'
+import { leasedRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
 import { drainedInLease } from '../limits/lease-limits.ts'
 import { heldEvents } from '../model/held-events.ts'
 import { countsOfActor, type HeldKey, storeOf, type TableCounts } from '../model/key-sample.ts'
-import { opensOnFirstHit, ROUNDING } from '../model/meter.ts'
+import { opensOnFirstHit, ROUNDING, ratePerMs } from '../model/meter.ts'
 import { currentActorOf, type ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
@@ -91,7 +91,7 @@ export const bucketTightness: Oracle = {
           )
             continue
           const drained = leaseRules.has(key.rule) ? drainedInLease(now.heldKey.limit.policy) : 0
-          const rise = unexplainedRise(then, now) - drained
+          const rise = unexplainedRise(then, now) - drained - slotTokens(context, key, now.heldKey)
           if (rise <= ROUNDING || then.hasPartitionMultiplier || now.heldKey.mayHaveEvicted)
             continue
           report(
@@ -102,6 +102,19 @@ export const bucketTightness: Oracle = {
       },
     }
   },
+}
+
+/**
+ * A written bucket drains the tokens of slots that wait for a lowered one. It gets them again when the
+ * percent rises, because their work has not started.
+ */
+function slotTokens(
+  { experiment, timeline }: OracleContext,
+  { rule }: ReferenceKey,
+  { limit }: HeldKey,
+): number {
+  const wasLowered = timeline.percentChangedMs(rule) > Number.NEGATIVE_INFINITY
+  return wasLowered ? ratePerMs(limit.policy) * waitMsMaxOf(experiment, rule) : 0
 }
 
 interface BucketSample {

@@ -29,7 +29,7 @@ export const foldDeterminism: Oracle = {
 }
 
 /** Equal texts for equal counts under equal limits. */
-function stateText({ limit, limitIndex, oldestSlice, counts: actorCounts }: HeldKey): string {
+function stateText({ limit, limitIndex, oldestSlice, counts: actorCounts, owed }: HeldKey): string {
   const { tokenUnits, drainPerMs, capacityUnits, sliceMs, slices, sinceMs = 0 } = limit
   // Slices of a time when other limits may have applied, as far as the node knows.
   const former = Math.max(0, Math.min(slices, Math.floor(sinceMs / sliceMs) - oldestSlice + 1))
@@ -39,5 +39,5 @@ function stateText({ limit, limitIndex, oldestSlice, counts: actorCounts }: Held
       return `${node}#${incarnation} ${credit} ${tokens.join()}`
     })
     .sort()
-  return `${limitIndex} ${tokenUnits} ${drainPerMs} ${capacityUnits} ${sliceMs} ${slices} ${former} ${oldestSlice} ${counts.join(' ')}`
+  return `${limitIndex} ${tokenUnits} ${drainPerMs} ${capacityUnits} ${sliceMs} ${slices} ${former} ${oldestSlice} ${counts.join(' ')} ${owed.join()}`
 }

@@ -13,7 +13,7 @@ const SETTLE_MS = 200
  * sends checks to the owner until one is refused. It repeats that check 1 ms before the returned
  * time, which must be refused, and at that time, which must be allowed. There is no tolerance,
  * because both times are read from the owner's clock of whole milliseconds. Nothing is tested if
- * clocks differ or the cluster is disturbed.
+ * clocks differ, the cluster is disturbed, or the percent of the rule changes meanwhile.
  */
 export const retryAfter: Oracle = {
   invariant: 20,
@@ -43,12 +43,13 @@ export const retryAfter: Oracle = {
 
 /** Takes a third of the burst repeatedly until a check is refused. */
 function probeRetryAfter(
-  { world, report }: OracleContext,
+  { world, timeline, report }: OracleContext,
   { flow: { rule, keys }, limit }: RecoveryProbe,
   handlers: Map<number, (clientAnswer: ClientAnswer) => void>,
 ): void {
   const request = { rule, key: keys.name, cost: Math.max(1, Math.floor(limit.burst / 3)) }
   const owner = world.ownerOf(rule, keys.name)
+  const startMs = world.nowMs
   const sendAt = (atMs: number, handle: (allowed: boolean, retryAfterMs: number) => void) =>
     world.scheduleAt(atMs, () => {
       // An owner answers its own client inside `sendRequest`, before the request's id is known
@@ -57,6 +58,7 @@ function probeRetryAfter(
       const id = world.sendRequest(owner, request)
       const clientAnswer = world.answers[answersBefore]
       const handleAnswer = ({ answer, decider }: ClientAnswer) => {
+        if (timeline.percentChangedMs(rule) >= startMs) return
         if (answer.type === 'answer' && decider === owner && answer.decidedBy === 'owner') {
           handle(answer.allowed, answer.retryAfterMs)
         }

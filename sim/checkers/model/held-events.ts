@@ -28,6 +28,8 @@ interface TakenTokens {
   /** The same by the clock of the actor, which may be ahead. */
   readonly actorMs: number
   readonly cost: number
+  /** Those of the tokens that the counts mark as a debt. Default: none. */
+  readonly owed?: number
 }
 
 /**
@@ -51,15 +53,17 @@ function findEvents(key: ReferenceKey, held: HeldKey): HeldEvents | undefined {
   const slices = eventsBySlice(key, held)
   if (slices === undefined) return undefined
   const refunded = refundedBySlice(held)
-  const events = slices.flatMap((events, slice) => withoutRefunded(events, refunded[slice] ?? 0))
+  const events = slices.flatMap((events, slice) =>
+    withDebts(withoutRefunded(events, refunded[slice] ?? 0), held.owed[slice] ?? 0),
+  )
   events.sort((a, b) => a.atMs - b.atMs)
   const policy = key.policies[held.limitIndex] as LimitPolicy
   const meter = meterOf(policy)
   let peakLevel = 0
-  for (const { atMs, actorMs, cost } of events) {
+  for (const { atMs, actorMs, cost, owed = 0 } of events) {
     const counted = isDebt(held, policy, actorMs)
       ? cost
-      : Math.min(cost, Math.max(0, policy.burst - meter.levelAt(atMs)))
+      : owed + Math.min(cost - owed, Math.max(0, policy.burst - meter.levelAt(atMs)))
     peakLevel = Math.max(peakLevel, meter.admit(atMs, counted))
   }
   const trueLevel = meter.levelAt(held.nowMs)
@@ -72,7 +76,7 @@ function findEvents(key: ReferenceKey, held: HeldKey): HeldEvents | undefined {
 
 /**
  * Whether use above the burst is a debt. If other limits may have applied in its slice, the bucket
- * was only full.
+ * was only full, apart from the tokens that the counts mark.
  */
 function isDebt({ limit }: HeldKey, policy: LimitPolicy, actorMs: number): boolean {
   const startMs = Math.floor(actorMs / limit.sliceMs) * limit.sliceMs
@@ -139,6 +143,19 @@ function withoutRefunded(events: readonly TakenTokens[], tokens: number): readon
     tokensLeft -= newest.cost
   }
   return inOrder
+}
+
+/** A debt is the end of its slice, because nothing is admitted after it. */
+function withDebts(events: readonly TakenTokens[], tokens: number): readonly TakenTokens[] {
+  if (tokens === 0) return events
+  let tokensLeft = tokens
+  const newestFirst = events.toSorted((a, b) => a.atMs - b.atMs).reverse()
+  const marked = newestFirst.map((event) => {
+    const owed = Math.min(tokensLeft, event.cost)
+    tokensLeft -= owed
+    return { ...event, owed }
+  })
+  return marked.reverse()
 }
 
 /** How far a fold may be above the true level. */

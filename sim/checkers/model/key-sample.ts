@@ -4,7 +4,7 @@ import type { Limit } from '../../../src/core/limiter/limit.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import { ELSEWHERE } from '../../../src/core/limiter/store/actor-table.ts'
 import type { KeyStore } from '../../../src/core/limiter/store/key-store.ts'
-import { CREDIT, NO_ROW } from '../../../src/core/limiter/store/key-table.ts'
+import { CREDIT, DEBT, NO_ROW } from '../../../src/core/limiter/store/key-table.ts'
 import type { TableRow } from '../../../src/core/limiter/store/use-elsewhere.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import type { Simulation } from '../../engine/simulation.ts'
@@ -30,6 +30,8 @@ export interface TableCounts {
   readonly oldestSlice: number
   readonly newestSlice: number
   readonly counts: readonly HeldCounts[]
+  /** By slice: those of the tokens that are marked as debts. Empty if there are none. */
+  readonly owed: readonly number[]
 }
 
 /** What a node holds of one key under one limit. */
@@ -131,7 +133,11 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
   const row = table.find(key.hash.hi, key.hash.lo)
   const rows = countedRows(store, row)
   const isCredit = (at: number) => table.hasFlag(at, CREDIT)
-  const counted = { debits: rows.filter((at) => !isCredit(at)), credits: rows.filter(isCredit) }
+  const counted = {
+    debits: rows.filter((at) => !isCredit(at)),
+    credits: rows.filter(isCredit),
+    debts: rows.filter((at) => table.hasFlag(at, DEBT)),
+  }
   const others = limiter.rule(key.rule)?.tables?.otherRows(store, key.hash) ?? []
   const elsewhere = others.map((other) => tableCounts(limiter, key, other, 0, nowMs))
   return key.policies.map((_, limitIndex) => {
@@ -193,7 +199,10 @@ function tableCounts(
     }
     if (known === undefined) counts.push({ ...writer, tokens })
   }
-  return { table: store.tableName, oldestSlice, newestSlice, counts }
+  const debts = rows.filter((at) => store.table.hasFlag(at, DEBT))
+  const length = debts.length === 0 ? 0 : limit.slices
+  const owed = Array.from({ length }, (_, age) => counters.sum(debts, oldestSlice + age))
+  return { table: store.tableName, oldestSlice, newestSlice, counts, owed }
 }
 
 /** Finds the counts of the same actor in another sample. */

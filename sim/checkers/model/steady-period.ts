@@ -1,6 +1,6 @@
 import { createLimit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { leasedRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
+import { leasedRulesOf, waitingRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
 import { isDivided } from '../../engine/regions.ts'
 import type { OracleContext } from '../oracle.ts'
 import { countRetentionMs } from './count-retention.ts'
@@ -42,7 +42,8 @@ interface Uncertainty {
  *
  * A change of a key's limits is a disturbance, too: the decider then knows the times of earlier use
  * only by slices. So is a drain, whose tokens the ledger does not know. A lowered limit is none: it
- * leaves the level as it is.
+ * leaves the level as it is. But slots at a lowered pace start after the meter has drained their tokens,
+ * and the decider must count them again when the limit rises (invariant 38).
  *
  * Keys in local mode are never exact, because each node lacks recent admissions of the others.
  *
@@ -56,6 +57,7 @@ export class SteadyPeriod {
   readonly #overdrawnMs = new Map<ReferenceKey, number>()
   readonly #localModeRules: ReadonlySet<string>
   readonly #leaseRules: ReadonlySet<string>
+  readonly #waitingRules: ReadonlySet<string>
 
   readonly #keys: 'whole' | 'divided'
 
@@ -65,6 +67,7 @@ export class SteadyPeriod {
     this.#context = context
     const { rules } = context.experiment
     this.#localModeRules = new Set(rules.filter(({ local }) => local).map(({ name }) => name))
+    this.#waitingRules = waitingRulesOf(context.experiment)
     this.#leaseRules = leasedRulesOf(context.experiment)
   }
 
@@ -102,7 +105,11 @@ export class SteadyPeriod {
   }
 
   #overdrawnMsOf(key: ReferenceKey): number {
-    return Math.max(this.#overdrawnMs.get(key) ?? Number.NEGATIVE_INFINITY, key.inexactSinceMs)
+    const overdrawnMs = this.#overdrawnMs.get(key) ?? Number.NEGATIVE_INFINITY
+    const loweredMs = this.#waitingRules.has(key.rule)
+      ? this.#context.timeline.loweredUntilMs(key.rule)
+      : Number.NEGATIVE_INFINITY
+    return Math.max(overdrawnMs, loweredMs, key.inexactSinceMs)
   }
 
   /** Must be called for every claim. If the level was not exact, it is not exact now either. */

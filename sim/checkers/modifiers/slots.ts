@@ -1,6 +1,6 @@
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
-import { waitMsMaxOf } from '../../engine/experiment.ts'
+import { waitingRulesOf } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { hasSlots, type Meter, meterOf, ROUNDING, ratePerMs } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
@@ -34,8 +34,7 @@ export function slotRate(boundOf: BoundOf): Oracle {
     invariant: 38,
     name: 'slots keep the rate',
     watch({ world, experiment, model, report }) {
-      const names = experiment.rules.map(({ name }) => name)
-      const rules = new Set(names.filter((name) => waitMsMaxOf(experiment, name) > 0))
+      const rules = waitingRulesOf(experiment)
       if (rules.size === 0) return {}
       const meters = new Map<ReferenceKey, Meter>()
       const forgetRule = (rule: string) => {

@@ -1,4 +1,4 @@
-import { boundedOracles, ORACLES } from '../../checkers/all.ts'
+import { ORACLES, scenarioOracles } from '../../checkers/all.ts'
 import { isWithinBound } from '../../checkers/model/within-bound.ts'
 import type { Oracle, Violation } from '../../checkers/oracle.ts'
 import type { CoverageCounts } from '../../engine/coverage.ts'
@@ -62,8 +62,7 @@ export function runJob(job: Job, progress: (at: JobProgress) => void): JobResult
       const scenario = findScenario(job.name)
       const setting = { ...scenario.setting, ...job.setting }
       const bound = scenario.bound(setting)
-      // The row has the overshoot. Admissions are whole tokens, so less than one more is none.
-      const bounded = boundedOracles(() => bound + 1).filter(({ invariant }) => invariant !== 1)
+      const bounded = scenarioOracles(bound)
       const result = runExperiment(scenario.experiment(job.seed, setting), [...oracles, ...bounded])
       return rowOf(job.name, result, { ...result.worst, bound })
     }

@@ -209,6 +209,11 @@ export class Host {
     })
   }
 
+  /** Runs something in the process, as soon as it is free. */
+  runInput(input: () => void): void {
+    this.#runOrDefer(input)
+  }
+
   /** An operator changes an entry. */
   changeEntry(change: EntryChange, onConfirmed: (write: EntryWrite) => void): void {
     this.#runOrDefer(() => this.#entryWriter.write([change], onConfirmed))

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto'
-import type { Membership } from '../../../cluster/membership/membership.ts'
 import type { Adaptation, Rejection } from '../../core/limiter/check.ts'
 import { ruleNameOf } from '../../rules/counter-name.ts'
 import type { AdaptDefinition } from '../../rules/definition.ts'
@@ -12,44 +11,45 @@ import {
 import {
   isBoolean,
   isCount,
+  isNumber,
   isText,
+  isTimeMs,
   listOf,
+  oneOf,
   optional,
   withFields,
 } from '../../runtime/cluster/node-reports.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
-import { nextFactor, SILENCE_MS } from './factor.ts'
-import { LATENCIES_MAX, type LoadReport, LoadTotals, type RequestGroup } from './load-totals.ts'
-import { notAdaptiveText } from './not-adaptive-text.ts'
+import { adaptationOf, holdText, loweredText } from './adaptation-text.ts'
+import { type Factor, SILENCE_MS } from './controller/factor.ts'
+import type { LoadReport, RequestGroup } from './controller/load-totals.ts'
 import {
-  adaptationOf,
-  FACTOR_EXPIRY_MS,
-  factorOf,
-  type Hold,
-  holdOf,
-  holdText,
-  isSharedState,
-  loweredText,
-  mergeState,
-  NO_STATE,
-  type SharedState,
-} from './shared-state.ts'
+  type Members,
+  type Question,
+  REPORT_TIMEOUT_MS,
+  type Report,
+  ROUND_MS,
+  RuleController,
+} from './controller/rule-controller.ts'
+import { factorOf, type Hold, type SharedState } from './controller/shared-state.ts'
+import { notAdaptiveText } from './not-adaptive-text.ts'
 
-const ROUND_MS = 1_000
-
-interface Question {
-  /** The name of the rule. A node on which it is not adaptive does not answer. */
-  readonly name: string
-  readonly state: SharedState
-  /** True if the leader collects the load. False if the sender only passes on its state. */
-  readonly takesReports: boolean
-}
-
-/** Empty unless the question has `takesReports`. */
-interface Report {
-  readonly state?: SharedState
-  readonly requests?: readonly RequestGroup[]
-}
+const isSharedState = withFields<SharedState>({
+  factor: withFields<Factor>({
+    percent: isNumber,
+    formerPercent: isNumber,
+    servedPerS: isNumber,
+    sinceMs: isTimeMs,
+    badP95Ms: isNumber,
+    badErrorPercent: isNumber,
+    decidedMs: isNumber,
+    p95Ms: isNumber,
+    riseMs: isNumber,
+    streak: isNumber,
+  }),
+  atMs: isTimeMs,
+  hold: withFields<Hold>({ type: oneOf(['frozen', 'ended']), atMs: isTimeMs, untilMs: isTimeMs }),
+})
 
 const isRequestGroup = withFields<RequestGroup>({
   latencyMs: isCount,
@@ -64,12 +64,11 @@ const ADAPTIVE_LIMIT = defineQuery({
     state: optional(isSharedState),
     requests: optional(listOf(isRequestGroup)),
   }),
-  // Half a round. The load that a slower node reports is lost.
-  timeoutMs: 500,
+  timeoutMs: REPORT_TIMEOUT_MS,
 })
 
 export interface AdaptiveLimitsDependencies {
-  readonly membership: Pick<Membership, 'self' | 'placement' | 'unreachable'>
+  readonly membership: Members
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly timeline: Pick<Timeline, 'observe' | 'add'>
   readonly book: () => RuleBook
@@ -85,25 +84,11 @@ export interface AdaptiveRuleStatus extends Adaptation {
   readonly wantedPercent: number
 }
 
-interface AdaptiveRule {
-  readonly name: string
-  readonly hash: number
-  adapt: AdaptDefinition
-  state: SharedState
-  /** The reported load that no decision has used yet. */
-  totals: LoadTotals
-  /** When a leader last collected `totals`. */
-  askedMs: number
-  isInRound: boolean
-}
+type AdaptiveRule = RuleController<AdaptDefinition>
 
 /**
- * Lowers the limits of rules with `adapt` while their service is slow or fails.
- *
- * The leader of a rule is the first reachable node on the ring for its name, so each side of a
- * split has one. Each second, the leader collects the load from all nodes, computes the factor and
- * sends it to them. The nodes report their own factor, too, so a new leader continues where the
- * former one stopped.
+ * Lowers the limits of rules with `adapt` while their service is slow or fails. A `RuleController`
+ * decides for each rule. This class sends its questions, and applies its percent.
  */
 export class AdaptiveLimits {
   readonly #dependencies: AdaptiveLimitsDependencies
@@ -117,9 +102,9 @@ export class AdaptiveLimits {
   }
 
   report({ rule, requests }: LoadReport): Rejection | undefined {
-    const totals = this.#presentRules().get(rule)?.totals
-    if (totals === undefined) return this.unknownRuleRejection(rule)
-    for (const group of requests) totals.add(group)
+    const controller = this.#presentRules().get(rule)
+    if (controller === undefined) return this.unknownRuleRejection(rule)
+    controller.report(requests)
     return undefined
   }
 
@@ -151,12 +136,11 @@ export class AdaptiveLimits {
     const rule = this.#presentRules().get(name)
     if (rule === undefined) return undefined
     const nowMs = this.#dependencies.nowMs()
-    const atMs = Math.max(nowMs, rule.state.hold.atMs + 1)
-    const hold = { type, atMs, untilMs: forMs === 0 ? 0 : nowMs + forMs }
-    this.#setState(rule, { ...rule.state, hold })
-    const detail = forMs === 0 ? 'resumed' : holdText(hold)
+    const question = rule.hold(type, forMs, nowMs)
+    this.#apply()
+    const detail = forMs === 0 ? 'resumed' : holdText(rule.state.hold)
     this.#dependencies.timeline.add({ type: 'adapt_order', name, detail }, nowMs)
-    return (await this.#ask(rule, false)).missing
+    return (await this.#ask(question)).missing
   }
 
   /** Call it at every tick. */
@@ -165,61 +149,30 @@ export class AdaptiveLimits {
     if (rules.size === 0 || nowMs < this.#nextRoundMs) return
     this.#nextRoundMs = nowMs + ROUND_MS
     for (const rule of rules.values()) {
-      if (this.#isLeader(rule, nowMs)) void this.#lead(rule)
-      else if (nowMs - rule.askedMs > FACTOR_EXPIRY_MS) rule.totals = new LoadTotals()
+      const question = rule.startRound(this.#dependencies.membership, nowMs)
+      if (question !== undefined) void this.#lead(rule, question)
     }
     // Applies the state even if it is unchanged, because factors and holds expire.
     this.#apply()
   }
 
-  #isLeader({ hash }: AdaptiveRule, nowMs: number): boolean {
-    const { membership } = this.#dependencies
-    const unreachable = membership.unreachable(nowMs)
-    const candidates = membership.placement.preferenceList(hash, unreachable.size + 1)
-    return candidates.find((id) => !unreachable.has(id)) === membership.self.id
-  }
-
-  async #lead(rule: AdaptiveRule): Promise<void> {
-    if (rule.isInRound) return
-    rule.isInRound = true
-    const { reports } = await this.#ask(rule, true)
-    rule.isInRound = false
-    const nowMs = this.#dependencies.nowMs()
-    for (const { value } of reports) {
-      const { state, requests = [] } = value
-      if (state !== undefined) rule.state = mergeState(rule.state, state, nowMs)
-      for (const group of requests.slice(0, LATENCIES_MAX)) rule.totals.add(group)
-    }
-    const last = factorOf(rule.adapt, rule.state, nowMs)
-    const isHeld = holdOf(rule.state, nowMs) !== undefined
-    const next = isHeld
-      ? { ...last, decidedMs: nowMs }
-      : nextFactor(rule.adapt, last, rule.totals, nowMs)
-    if (next !== undefined) rule.totals = new LoadTotals()
-    const factor = next ?? last
-    this.#setState(rule, { ...rule.state, factor, atMs: Math.max(nowMs, rule.state.atMs + 1) })
-    if (factor.percent !== last.percent) void this.#ask(rule, false)
-  }
-
-  #ask({ name, state }: AdaptiveRule, takesReports: boolean): Promise<Reports<Report>> {
-    return this.#dependencies.queries.ask(ADAPTIVE_LIMIT, { name, state, takesReports })
-  }
-
-  #answer({ name, state, takesReports }: Question): Report | undefined {
-    const rule = this.#presentRules().get(name)
-    if (rule === undefined) return undefined
-    const nowMs = this.#dependencies.nowMs()
-    this.#setState(rule, mergeState(rule.state, state, nowMs))
-    if (!takesReports) return {}
-    const requests = rule.totals.groups
-    rule.totals = new LoadTotals()
-    rule.askedMs = nowMs
-    return { state: rule.state, requests }
-  }
-
-  #setState(rule: AdaptiveRule, state: SharedState): void {
-    rule.state = state
+  async #lead(rule: AdaptiveRule, question: Question): Promise<void> {
+    const { reports } = await this.#ask(question)
+    const values = reports.map(({ value }) => value)
+    const news = rule.endRound(values, this.#dependencies.nowMs())
     this.#apply()
+    if (news !== undefined) void this.#ask(news)
+  }
+
+  #ask(question: Question): Promise<Reports<Report>> {
+    return this.#dependencies.queries.ask(ADAPTIVE_LIMIT, question)
+  }
+
+  #answer(question: Question): Report | undefined {
+    const rule = this.#presentRules().get(question.name)
+    const report = rule?.answer(question, this.#dependencies.nowMs())
+    if (report !== undefined) this.#apply()
+    return report
   }
 
   #apply(): void {
@@ -265,6 +218,5 @@ export class AdaptiveLimits {
 
 function newRule(name: string, adapt: AdaptDefinition): AdaptiveRule {
   const hash = createHash('sha256').update(name).digest().readUInt32BE()
-  const totals = new LoadTotals()
-  return { name, hash, adapt, state: NO_STATE, totals, askedMs: 0, isInRound: false }
+  return new RuleController(name, hash, adapt)
 }

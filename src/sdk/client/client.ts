@@ -1,4 +1,4 @@
-import type { LoadReport } from '../../control/adaptive/load-totals.ts'
+import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
 import type { LimitsInput, OtherDecision } from '../../rules/evaluation/rule-answer.ts'
 import type {
   BatchAnswer,

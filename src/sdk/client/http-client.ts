@@ -1,5 +1,5 @@
 import { FieldWarnings } from '../../base/options/field-warnings.ts'
-import type { LoadReport } from '../../control/adaptive/load-totals.ts'
+import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
 import type { RejectionCode } from '../../core/limiter/check.ts'
 import {
   type BatchAnswer,

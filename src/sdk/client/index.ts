@@ -1,4 +1,4 @@
-export type { LoadReport } from '../../control/adaptive/load-totals.ts'
+export type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
 export type {
   BatchAnswer,
   ClientAnswer,

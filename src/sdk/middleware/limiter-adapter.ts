@@ -1,5 +1,5 @@
 import { type List, parseList } from 'structured-headers'
-import type { LoadReport } from '../../control/adaptive/load-totals.ts'
+import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
 import type { Rejection } from '../../core/limiter/check.ts'
 import { RESERVATION_MS_MAX } from '../../core/limiter/settlement.ts'
 import {

@@ -3,7 +3,7 @@ import {
   type LoadReport,
   LoadTotals,
   REQUEST_GROUPS_MAX,
-} from '../../control/adaptive/load-totals.ts'
+} from '../../control/adaptive/controller/load-totals.ts'
 
 /** Nodes decide each second. */
 const REPORT_MS = 250

@@ -31,6 +31,9 @@ const RUNS: readonly (readonly [scenario: string, seed: number])[] = [
   ['regions-restart', 1],
   ['local-bursts', 1],
   ['local-split-2-1', 1],
+  // Limits are lowered, and keys owe tokens.
+  ['adapt-owner-restarts', 1],
+  ['debt-other-limits', 1],
   // The node that ends a rollout fails.
   ['rollout-harmless', 1],
   ['rollout-harmful', 1],

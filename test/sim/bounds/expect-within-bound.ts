@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { ORACLES } from '../../../sim/checkers/all.ts'
+import { ORACLES, scenarioOracles } from '../../../sim/checkers/all.ts'
 import { isWithinBound } from '../../../sim/checkers/model/within-bound.ts'
 import { runExperiment } from '../../../sim/engine/run-experiment.ts'
 import type { Scenario } from '../../../sim/scenarios/scenario.ts'
@@ -7,9 +7,10 @@ import type { Scenario } from '../../../sim/scenarios/scenario.ts'
 /** Runs a scenario with one seed and expects its bound and all invariants to hold. */
 export function expectWithinBound(scenario: Scenario, seed: number): void {
   const { setting } = scenario
-  const { worst, violations } = runExperiment(scenario.experiment(seed, setting), ORACLES)
-  expect(violations).toEqual([])
   const bound = scenario.bound(setting)
+  const oracles = [...ORACLES, ...scenarioOracles(bound)]
+  const { worst, violations } = runExperiment(scenario.experiment(seed, setting), oracles)
+  expect(violations).toEqual([])
   expect(worst.overshoot, `the bound is ${bound}`).toSatisfy((tokens: number) =>
     isWithinBound(tokens, bound),
   )

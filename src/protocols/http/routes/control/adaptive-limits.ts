@@ -1,7 +1,10 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import type { AdaptiveLimits } from '../../../../control/adaptive/adaptive-limits.ts'
-import { GROUP_COUNT_MAX, REQUEST_GROUPS_MAX } from '../../../../control/adaptive/load-totals.ts'
+import {
+  GROUP_COUNT_MAX,
+  REQUEST_GROUPS_MAX,
+} from '../../../../control/adaptive/controller/load-totals.ts'
 import { DURATION_PATTERN, parseDuration, UNIT_MS } from '../../../../rules/values/duration.ts'
 import { problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { REQUEST_GROUPS_MAX } from '../../../../../src/control/adaptive/load-totals.ts'
+import { REQUEST_GROUPS_MAX } from '../../../../../src/control/adaptive/controller/load-totals.ts'
 import { buildServers, postCheck, postJson } from '../../../../support/http-servers.ts'
 
 const ADAPT = { down_to: '40%', when: { latency_p95: '500ms', errors: '5%' } }

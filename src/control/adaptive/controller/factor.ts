@@ -1,4 +1,9 @@
-import type { AdaptDefinition } from '../../rules/definition.ts'
+/** How far the limits of a rule may fall, and above which latency or errors its service struggles. */
+export interface AdaptTargets {
+  readonly downToPercent: number
+  readonly latencyP95Ms?: number | undefined
+  readonly errorsPercent?: number | undefined
+}
 
 /** How much of a rule's limits applies, and what the next decision needs to know. */
 export interface Factor {
@@ -65,7 +70,7 @@ const PATIENCE = 10
 
 /** Call it about once a second. Undefined: too little is known yet, so keep the reports. */
 export function nextFactor(
-  adapt: AdaptDefinition,
+  adapt: AdaptTargets,
   last: Factor,
   { requests, p95Ms, errorShare }: Load,
   nowMs: number,
@@ -99,7 +104,7 @@ export function nextFactor(
 }
 
 /** Undefined if the service is well. */
-function causeOf({ latencyP95Ms, errorsPercent }: AdaptDefinition, load: Load) {
+function causeOf({ latencyP95Ms, errorsPercent }: AdaptTargets, load: Load) {
   const isSlow = latencyP95Ms !== undefined && load.p95Ms > latencyP95Ms
   if (!isSlow && !isFailing(errorsPercent, load)) return undefined
   const badErrorPercent = Math.ceil(1_000 * load.errorShare) / 10
@@ -124,7 +129,7 @@ interface Trend extends Load {
 type Step = Pick<Factor, 'percent' | 'formerPercent' | 'servedPerS' | 'streak'>
 
 /** Cuts what the service cannot serve, and more, so that its queue drains. */
-function whileBad(adapt: AdaptDefinition, last: Factor, trend: Trend): Step {
+function whileBad(adapt: AdaptTargets, last: Factor, trend: Trend): Step {
   const { latencyP95Ms: wantedMs = Number.POSITIVE_INFINITY } = adapt
   const isFirst = last.streak >= 0
   const formerPercent = isFirst ? last.percent : last.formerPercent
@@ -144,7 +149,7 @@ function whileBad(adapt: AdaptDefinition, last: Factor, trend: Trend): Step {
 }
 
 /** Returns quickly to what the service could serve, and tries slowly whether it can serve more. */
-function whileGood({ latencyP95Ms: wantedMs }: AdaptDefinition, last: Factor, trend: Trend): Step {
+function whileGood({ latencyP95Ms: wantedMs }: AdaptTargets, last: Factor, trend: Trend): Step {
   const { percent, formerPercent, servedPerS } = last
   const isQueueing = wantedMs !== undefined && trend.riseMs > 0 && last.riseMs > 0
   // A small step back now saves a larger one when the service is late.
