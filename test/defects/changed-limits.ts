@@ -20,8 +20,8 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/store/use-elsewhere.ts',
-        find: 'const at = sliceAt(limit, usedMs) - first',
-        replace: 'const at = sliceAt(limit, Math.max(usedMs, nowMs)) - first',
+        find: 'sliceAt(limit, usedMs) - first\n      if (at >= 0) tokens',
+        replace: 'sliceAt(limit, Math.max(usedMs, nowMs)) - first\n      if (at >= 0) tokens',
       },
       {
         file: 'src/core/limiter/tables/rule-tables.ts',

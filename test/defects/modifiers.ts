@@ -20,7 +20,7 @@ export const MODIFIERS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/modifiers/lowered-limits.ts',
-        find: '? this.#countedLevel(row, index, nowMs)',
+        find: '? this.#countedLevel(row, index, weight, nowMs)',
         replace: '? 0',
       },
     ],

@@ -1,4 +1,5 @@
 import type { Random } from '../../../cluster/random.ts'
+import { TICK_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { AdaptTargets } from '../../../src/control/adaptive/controller/factor.ts'
 import type { RequestGroup } from '../../../src/control/adaptive/controller/load-totals.ts'
@@ -107,6 +108,22 @@ export class AdaptiveRunner {
       if (!host.isPaused) this.#lead(id, host)
     }
     world.scheduleAt(world.nowMs + this.#random.nextInt(ROUND_MS), round)
+    this.#askFirst(id, host)
+  }
+
+  #askFirst(id: NodeId, host: Host): void {
+    if (!host.isAlive) return
+    const world = this.#world
+    this.#run(id, (controller) => {
+      const question = controller.firstQuestion(host.node.replica.membership)
+      if (question !== undefined) {
+        this.#ask(id, question, (reports) => {
+          if (host.isAlive) this.#run(id, (_, nowMs) => controller.learn(reports, nowMs))
+        })
+      } else if (world.nodeIds.length > 1) {
+        world.scheduleAt(world.nowMs + TICK_MS, () => this.#askFirst(id, host))
+      }
+    })
   }
 
   #lead(id: NodeId, host: Host): void {

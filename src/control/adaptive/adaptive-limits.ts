@@ -146,13 +146,25 @@ export class AdaptiveLimits {
   /** Call it at every tick. */
   tick(nowMs: number): void {
     const rules = this.#presentRules()
-    if (rules.size === 0 || nowMs < this.#nextRoundMs) return
+    if (rules.size === 0) return
+    for (const rule of rules.values()) {
+      const question = rule.firstQuestion(this.#dependencies.membership)
+      if (question !== undefined) void this.#learn(rule, question)
+    }
+    if (nowMs < this.#nextRoundMs) return
     this.#nextRoundMs = nowMs + ROUND_MS
     for (const rule of rules.values()) {
       const question = rule.startRound(this.#dependencies.membership, nowMs)
       if (question !== undefined) void this.#lead(rule, question)
     }
     // Applies the state even if it is unchanged, because factors and holds expire.
+    this.#apply()
+  }
+
+  async #learn(rule: AdaptiveRule, question: Question): Promise<void> {
+    const { reports } = await this.#ask(question)
+    const values = reports.map(({ value }) => value)
+    rule.learn(values, this.#dependencies.nowMs())
     this.#apply()
   }
 

@@ -67,7 +67,7 @@ test('the percent continues while each node dies and returns in turn', () => {
   // A node that has just started knows no percent yet.
   const percents = percentsOf(SETTLED_S + 36, {}, faults)
     .slice(SETTLED_S)
-    .filter((_, second) => second % 12 < 5 || second % 12 > 7)
+    .filter((_, second) => second % 12 !== 5)
   expect(oscillation(percents), percents.join(' ')).toBeLessThan(0.2)
 })
 

@@ -50,6 +50,7 @@ export class RuleController<Targets extends AdaptTargets = AdaptTargets> {
   /** When a leader last collected the load. */
   #askedMs = 0
   #isInRound = false
+  #hasAsked = false
 
   constructor(name: string, hash: number, adapt: Targets) {
     this.name = name
@@ -92,6 +93,24 @@ export class RuleController<Targets extends AdaptTargets = AdaptTargets> {
     return this.#question(true)
   }
 
+  /**
+   * A node that starts would apply the full limits until the next round. So it gets one question for
+   * all nodes as soon as it knows them, and must pass their reports to `learn`.
+   */
+  firstQuestion({ placement, self }: Members): Question | undefined {
+    if (this.#hasAsked || placement.members.every((id) => id === self.id)) return undefined
+    this.#hasAsked = true
+    return this.#question(true)
+  }
+
+  /** Takes the latest factor. The load stays here until a leader uses it. */
+  learn(reports: readonly Report[], nowMs: number): void {
+    for (const { state, requests = [] } of reports) {
+      if (state !== undefined) this.#state = mergeState(this.#state, state, nowMs)
+      this.report(requests.slice(0, LATENCIES_MAX))
+    }
+  }
+
   answer({ state, takesReports }: Question, nowMs: number): Report {
     this.#state = mergeState(this.#state, state, nowMs)
     if (!takesReports) return {}
@@ -104,10 +123,7 @@ export class RuleController<Targets extends AdaptTargets = AdaptTargets> {
   /** Computes the next factor. Returns a question for all nodes if the percent has changed. */
   endRound(reports: readonly Report[], nowMs: number): Question | undefined {
     this.#isInRound = false
-    for (const { state, requests = [] } of reports) {
-      if (state !== undefined) this.#state = mergeState(this.#state, state, nowMs)
-      this.report(requests.slice(0, LATENCIES_MAX))
-    }
+    this.learn(reports, nowMs)
     const last = this.factorAt(nowMs)
     const isHeld = holdOf(this.#state, nowMs) !== undefined
     const next = isHeld
