@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { RULE_NAME_BYTES_MAX } from '../../cluster/resource-limits.ts'
 
 /**
  * A counter is a name with limits, which the core counts for each key. The core calls it a `Rule`,
@@ -16,6 +17,14 @@ import { createHash } from 'node:crypto'
 /** Number of digits of the hash of an override key. */
 export const OVERRIDE_HASH_LENGTH = 12
 
+/** The tables for keys with other limits have the name of their counter together with a hash. */
+export const SHARED_NAME_LENGTH_MAX = RULE_NAME_BYTES_MAX - 1 - OVERRIDE_HASH_LENGTH
+
+/** Whether the name is short enough that some keys of the counter can have other limits. */
+export function canHaveOtherLimits(counter: string): boolean {
+  return counter.length <= SHARED_NAME_LENGTH_MAX
+}
+
 export function tierCounterName(rule: string, tier: string): string {
   return `${rule}@${tier}`
 }
@@ -23,6 +32,14 @@ export function tierCounterName(rule: string, tier: string): string {
 export function overrideCounterName(rule: string, key: string): string {
   const hash = createHash('sha256').update(key, 'utf16le').digest('hex')
   return `${rule}!${hash.slice(0, OVERRIDE_HASH_LENGTH)}`
+}
+
+export function isTierCounter(counter: string): boolean {
+  return /@./.test(counter)
+}
+
+export function isOverrideCounter(counter: string): boolean {
+  return counter.includes('!')
 }
 
 /** The counter of the limits per region, if a rule also has others. No tier has an empty name. */

@@ -70,6 +70,11 @@ export function canonicalKey({ key: template }: Pick<RuleDefinition, 'key'>, key
   return (isPlain ? canonicalValue(variable, key) : undefined) ?? key
 }
 
+/** Whether the key of an override stands for many keys. */
+export function isPattern(key: string): boolean {
+  return key.includes('*') || (key.includes('/') && parseNetwork(key) !== undefined)
+}
+
 const NOT_ASCII = /[\x80-\uffff]/
 
 interface PatternItem<Value> {

@@ -1,9 +1,11 @@
 import type { Rejection } from '../core/limiter/check.ts'
 import { unknownRuleRejection } from '../core/limiter/check-validation.ts'
 import type { Rule } from '../core/limiter/policy.ts'
+import { isOverrideCounter, isTierCounter, tierCounterName } from './counter-name.ts'
 import {
   type Consequence,
   hasDenyActions,
+  isTiered,
   type LimitSet,
   type Mode,
   type RuleDefinition,
@@ -11,7 +13,7 @@ import {
 } from './definition.ts'
 import { definitionHash } from './definition-hash.ts'
 import { findLimits, type KnownLimits, type Matched } from './find-limits.ts'
-import { expandKey } from './matching/key-template.ts'
+import { expandKey, expandText } from './matching/key-template.ts'
 import { factsFromDescriptors, isPreflight, type RequestFacts } from './matching/request-facts.ts'
 import {
   findMismatch,
@@ -19,8 +21,10 @@ import {
   SegmentedRequest,
   withOneHost,
 } from './matching/request-pattern.ts'
+import { canonicalKey, isPattern } from './override-table.ts'
 import { RequestLimits } from './request-limits.ts'
 import {
+  areTooLongForName,
   type CountedRule,
   canCountOverridesAsRules,
   createDenyActions,
@@ -48,6 +52,15 @@ export interface Resolution {
   readonly matched: readonly Matched[]
   readonly missing: readonly MissingKey[]
   readonly unmatched: readonly Unmatched[]
+}
+
+/** Keys with limits of their own, until `expiresMs`. */
+export interface OwnLimits {
+  readonly rule: string
+  readonly key: string
+  /** False if `key` is a pattern, a network or a hash. */
+  readonly isExact: boolean
+  readonly expiresMs?: number | undefined
 }
 
 export interface RuleBookOptions {
@@ -138,6 +151,23 @@ export class RuleBook {
     return ofTier ?? changes?.changeOfRule(rule.name)
   }
 
+  /** Whether the limits of the tier were set at run time. */
+  isTierChanged(tier: string): boolean {
+    return this.#options.runTimeLimits?.changeOfTier(tier) !== undefined
+  }
+
+  /** The tiers that a check could have, if its descriptors lack the value that selects one. */
+  possibleTiers(
+    rule: string,
+    descriptor?: (name: string) => string | undefined,
+  ): readonly string[] {
+    const entry = this.#entries.get(rule)
+    const choice = entry?.rule.limits
+    if (entry === undefined || choice === undefined || !isTiered(choice)) return []
+    const facts = factsFromDescriptors(descriptor ?? (() => undefined))
+    return expandText(choice.template, rule, facts).type === 'key' ? [] : [...entry.tiers.keys()]
+  }
+
   /**
    * The default cost of a simple rule, which counts every key under its own name and enforces the
    * result: no tiers, no overrides, no shadow mode. Undefined for all other rules, which need
@@ -196,6 +226,36 @@ export class RuleBook {
         return counting.counter === undefined ? [] : [{ rule, key }]
       })
     })
+  }
+
+  /** The overrides whose keys another counter would count without them. */
+  overridesCountedApart(): readonly OwnLimits[] {
+    const hasOtherCounters = this.coreRules.some(
+      ({ name }) => isTierCounter(name) || isOverrideCounter(name),
+    )
+    return (hasOtherCounters ? this.definition.overrides : []).flatMap(
+      ({ rule: name, key, limits, expiresMs }) => {
+        const rule = this.#entries.get(name)?.rule
+        if (rule === undefined) return []
+        if (!isTiered(rule.limits) && !rule.local && !areTooLongForName(name, limits)) return []
+        return [{ rule: name, key: canonicalKey(rule, key), isExact: !isPattern(key), expiresMs }]
+      },
+    )
+  }
+
+  /** The counters of the keys that have no limits of their own: one for each tier, or that of the rule. */
+  countersOfTiers(rule: string): readonly string[] {
+    return [...(this.#entries.get(rule)?.tiers.keys() ?? [])].map((tier) => {
+      return tier === NO_TIER ? rule : tierCounterName(rule, tier)
+    })
+  }
+
+  /** The limits of a key in each tier of its rule. It has only one entry if they depend on no tier. */
+  inEachTier(rule: string, key: string, nowMs: number): readonly Matched[] {
+    const each = [...(this.#entries.get(rule)?.tiers.keys() ?? [])].flatMap((tier) => {
+      return this.named(rule, key, () => undefined, nowMs, undefined, { tier }) ?? []
+    })
+    return each[0]?.tier === undefined ? each.slice(0, 1) : each
   }
 
   /**

@@ -4,6 +4,7 @@ import type { Rule } from '../core/limiter/policy.ts'
 import { limitsName } from '../core/limiter/tables/limits-name.ts'
 import {
   blockCounterName,
+  canHaveOtherLimits,
   overrideCounterName,
   regionCounterName,
   ruleNameOf,
@@ -95,8 +96,9 @@ export function createRuleEntries(
       rule,
       countings.map(([tier]) => tier),
       runTimeLimits,
+      coreRules,
     )
-    const acceptsLimits = [rule.limitsFromRequest, runTimeKeys, canaries].some(isDefined)
+    const acceptsLimits = [rule.limitsFromRequest, runTimeKeys].some(isDefined)
     addIndividualLimits(coreRules, rule, entries, tiers, acceptsLimits)
     const table = entries.length === 0 ? undefined : new OverrideTable(rule, entries)
     return { rule, tiers: new Map(countings), overrides: table, runTimeKeys, canaries }
@@ -107,17 +109,30 @@ function isDefined(value: unknown): boolean {
   return value !== undefined
 }
 
+/** Canaries have other limits in the counter of all other keys, so they keep what they have used. */
 function createCanaries(
   rule: RuleDefinition,
   tiers: readonly string[],
   runTimeLimits: RunTimeLimits | undefined,
+  coreRules: CoreRules,
 ): CountedRule['canaries'] {
   if (rule.local || runTimeLimits === undefined) return undefined
   const canaries = new Map<string, Canaries>()
   for (const tier of tiers) {
-    const changed = runTimeLimits.canaryLimitsOf(rule.name, tier === NO_TIER ? undefined : tier)
+    const changed = runTimeLimits.canaryLimitsOf(
+      rule.name,
+      isTiered(rule.limits) ? tier : undefined,
+    )
     if (changed === undefined) continue
-    const counting = individualCounting(rule, changed.limits)
+    const { limits, countsInTiers } = changed
+    const name = tier !== NO_TIER && countsInTiers ? tierCounterName(rule.name, tier) : rule.name
+    if (!canHaveOtherLimits(name) || areTooLongForName(name, limits)) continue
+    const counting = individualCounting(rule, limits, name)
+    if (counting.counter !== undefined) {
+      // A rule or tier that is unlimited has no counter yet.
+      if (!coreRules.has(name)) addCoreRule(coreRules, rule, name, limits)
+      coreRules.set(name, { ...(coreRules.get(name) as Rule), acceptsLimits: true })
+    }
     canaries.set(tier, { counting, groupOf: (key) => changed.groupOf(key) })
   }
   return canaries.size === 0 ? undefined : canaries
@@ -141,9 +156,13 @@ function addCoreRule(
 }
 
 /** For a key with other limits than most keys of the rule. */
-export function individualCounting({ name, mode }: RuleDefinition, limits: LimitSet): Counting {
-  if (mode === 'off') return {}
-  if (typeof limits !== 'string') return { counter: name, limits }
+export function individualCounting(
+  rule: RuleDefinition,
+  limits: LimitSet,
+  counter = rule.name,
+): Counting {
+  if (rule.mode === 'off') return {}
+  if (typeof limits !== 'string') return { counter, limits }
   return limits === BLOCKED ? { isBlocked: true } : {}
 }
 

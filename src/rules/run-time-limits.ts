@@ -23,6 +23,8 @@ export interface RunTimeLimits {
  */
 export interface CanaryLimits {
   readonly limits: LimitSet
+  /** False if release 0.3.0 has started the rollout. It counts canaries without their tier. */
+  readonly countsInTiers?: boolean
   groupOf(key: string): KeyGroup
 }
 

@@ -14,14 +14,14 @@ import type {
 } from '../core/limiter/check.ts'
 import type { Node, PendingAnswer } from '../core/node/node.ts'
 import type { LimiterBackend } from '../rules/evaluation/backend.ts'
-import type { RuleBook } from '../rules/rule-book.ts'
+import type { OwnLimits, RuleBook } from '../rules/rule-book.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../telemetry/tracing/tracing.ts'
+import { CarriedUse } from './carried-use/carried-use.ts'
 import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
 import { maintainLinks } from './cluster/member-links.ts'
 import { PeerMessages } from './cluster/peer-messages.ts'
-import { changeRulesOfNode } from './overridden-keys.ts'
 import type { Clock } from './timing/clock.ts'
 import { ClockFollower } from './timing/clock-follower.ts'
 import { EventLoopLag } from './timing/event-loop-lag.ts'
@@ -54,6 +54,7 @@ export type TickListener = (nowMs: number, lateMs: number) => void
 export class Driver implements LimiterBackend {
   readonly core: Node
   #book: RuleBook
+  readonly #carriedUse: CarriedUse
   readonly #clock: Clock
   /** The time while several checks are decided at once. */
   #frozenMs: number | undefined
@@ -77,6 +78,7 @@ export class Driver implements LimiterBackend {
     this.core = core
     this.#book = book
     this.#clock = clock
+    this.#carriedUse = new CarriedUse(core, book, this.timeMs())
     this.#clockFollower = new ClockFollower(clock, core, log)
     this.#metrics = metrics
     this.#log = log
@@ -135,12 +137,18 @@ export class Driver implements LimiterBackend {
 
   /** Replaces the rules and keeps the counts; see `Node.changeRules`. */
   changeRules(book: RuleBook): void {
-    changeRulesOfNode(this.core, this.#book, book, this.timeMs())
+    this.#carriedUse.changeRules(this.#book, book, this.timeMs())
     this.#book = book
     this.#metrics.setRules(book)
     this.core.replica.peerMetadata.setRulesVersion(book.version)
     // Stored limits change the rules while the node is put together. Its first events have to wait
     // until all listeners are there.
+    if (this.#phase !== 'created') this.flushSoon()
+  }
+
+  /** Call it when keys have got or lost limits of their own, without a change of the rules. */
+  changeKeys(keys: Iterable<OwnLimits>): void {
+    this.#carriedUse.changeKeys(this.#book, keys, this.timeMs())
     if (this.#phase !== 'created') this.flushSoon()
   }
 
@@ -171,10 +179,15 @@ export class Driver implements LimiterBackend {
   }
 
   check(request: CheckRequest): Answer | Rejection | Promise<Answer> {
-    return this.#awaitAnswer(this.core.check(request, this.timeMs(), this.#tracing?.checkSpan))
+    const nowMs = this.timeMs()
+    if (this.#carriedUse.formers.carry(request, nowMs)) this.flushSoon()
+    return this.#awaitAnswer(this.core.check(request, nowMs, this.#tracing?.checkSpan))
   }
 
   adjust(action: Adjustment, request: CheckRequest): Answer | Rejection | Promise<Answer> {
+    const { formers } = this.#carriedUse
+    if (action === 'reset') formers.reset(request, this.timeMs())
+    else formers.carry(request, this.timeMs())
     const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
     // Peers may need the new counts immediately, as after an admission.
     this.flushSoon()
@@ -231,6 +244,7 @@ export class Driver implements LimiterBackend {
     this.#eventLoopLag.record(lateMs, nowMs)
     this.#metrics.observeTick(lateMs / 1_000, nowMs)
     for (const listener of this.#tickListeners) listener(nowMs, lateMs)
+    this.#carriedUse.tick(this.#book, nowMs)
     this.core.tick(nowMs)
     this.#flushEffects()
     this.#countEvictions()

@@ -4,6 +4,7 @@ import type { RuleState } from '../core/limiter/tables/rule-state.ts'
 import type { Node } from '../core/node/node.ts'
 import type { Matched } from '../rules/find-limits.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
+import { idleCounters } from './carried-use/idle-counters.ts'
 
 /**
  * A key with an override that moves from one counter to another. Usually the counter of the rule
@@ -28,7 +29,7 @@ export function changeRulesOfNode(
   const moving = keysWithOtherRule(previous, book, nowMs).map(({ rule, key }) => {
     return { rule, key, before: findState(limiter, previous, rule, key, nowMs) }
   })
-  node.changeRules(withInternalRules(book.coreRules), nowMs)
+  node.changeRules(withInternalRules([...book.coreRules, ...idleCounters(limiter, book)]), nowMs)
   const { placement, self } = node.replica.membership
   for (const { rule, key, before } of moving) {
     const after = findState(limiter, book, rule, key, nowMs)

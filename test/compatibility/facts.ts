@@ -8,6 +8,11 @@ function withWiderPatterns(lines: readonly string[]): string[] {
   return lines.map((line) => line.replace('"^([1-9][0-9]*)/', '"^(0|[1-9][0-9]*)/'))
 }
 
+/** The default of `leases` is neither value since automatic leases exist. */
+function withoutLeasesDefault(lines: readonly string[]): string[] {
+  return lines.map((line) => line.replace('leases: boolean default=false', 'leases: boolean'))
+}
+
 /** What a user sends no longer has this maximum or minimum. */
 function isRemovedLimit(fact: string): boolean {
   return / (?:max|min)\w+$/.test(fact) && !fact.includes('-> ')
@@ -30,7 +35,7 @@ export function missingFacts(
     const present = now.get(fact)
     return present === undefined ? isRemovedLimit(fact) : present >= size
   }
-  const before = read(withWiderPatterns(released))
+  const before = read(withoutLeasesDefault(withWiderPatterns(released)))
   return [...before].filter((entry) => !kept(entry)).map(([fact]) => fact)
 }
 

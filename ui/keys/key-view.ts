@@ -15,6 +15,7 @@ import type { UsageView } from './usage-view.ts'
 
 interface InspectedKey extends KeyInspection {
   readonly refusals: RefusalsOfKey
+  readonly tiers?: readonly { readonly tier: string }[]
   readonly parts?: readonly AllotmentOfKey[]
   /** Present if the limits were set at run time. */
   readonly change?: { readonly author: string; readonly reason: string; readonly changed: string }
@@ -171,9 +172,10 @@ function deciderText({ owners, partition, perRegion, inRegion, parts }: Inspecte
   return `${owner} decides${where}.${successors}${printable(holders)}${besides}${share}`
 }
 
-function sourceParts({ tier, override, change, rollout }: InspectedKey): Child[] {
+function sourceParts({ tier, tiers = [], override, change, rollout }: InspectedKey): Child[] {
   const what = [
     ...(tier === undefined ? [] : [`tier ${tier}`]),
+    ...tiers.slice(1).map((other) => `also counted in tier ${other.tier}`),
     ...(override === undefined ? [] : [`override for ${override}`]),
     ...(rollout?.canary ? ['limits that are tried first'] : []),
   ]

@@ -29,14 +29,18 @@ export async function check(options: CheckCommandOptions, terminal: Terminal): P
 
 /** `weir peek`: a check of cost 0, which takes no tokens. The exit code says whether any are left. */
 export async function peek(options: CheckCommandOptions, terminal: Terminal): Promise<ExitCode> {
-  const answer = await requestCheck({ ...options, cost: 0 })
+  // With an explanation, the node answers for the tier in which the key has counts.
+  const { explain: _, ...answer } = await requestCheck({ ...options, cost: 0 }, { explain: true })
   printAnswer(answer, remainingText(answer), options.output, terminal)
   return answer.allowed && answer.remaining !== 0 ? 'ok' : 'denied'
 }
 
-function requestCheck(options: CheckCommandOptions): Promise<CheckAnswer> {
+function requestCheck(
+  options: CheckCommandOptions,
+  more: object = {},
+): Promise<CheckAnswer & { readonly explain?: unknown }> {
   const { url, rule, key, cost, descriptor, limits, priority } = options
-  const body = { rule, key, cost, descriptors: Object.fromEntries(descriptor), limits }
+  const body = { rule, key, cost, descriptors: Object.fromEntries(descriptor), limits, ...more }
   const request = { method: 'POST', path: '/v1/check', body, priority } as const
   return requestObject<CheckAnswer>(url, request, options, 'allowed')
 }

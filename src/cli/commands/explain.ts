@@ -83,6 +83,7 @@ function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
   return [
     terminal.bold(`rule ${rule.rule}   MATCH   ${subject}   ${owner}`),
     ...(details.length === 0 ? [] : [`  ${details.join(', ')}`]),
+    ...otherTierLines(rule),
     ...(rule.adapt?.text === undefined ? [] : [`  ${rule.adapt.text}`]),
     ...(rule.refusals === undefined ? [] : refusalLines(rule.refusals, rule.mode)),
     ...limits.map((limit) => `  ${limitText(limit, rule.perRegion)}`),
@@ -94,6 +95,12 @@ function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
     // reason.
     ...(rule.reason === 'under_limit' ? [] : [`  reason ${rule.reason}`]),
   ]
+}
+
+function otherTierLines({ tier: shown, tiers = [] }: RuleExplanation): string[] {
+  return tiers.flatMap(({ tier, remaining, limit }) => {
+    return tier === shown ? [] : [`  also counted in tier ${tier}: ${remaining} of ${limit} left`]
+  })
 }
 
 function ownerText([owner]: readonly string[], isPerRegion = false): string {

@@ -13,6 +13,8 @@ interface ResetCommandOptions extends AdminCommandOptions {
 /** Nodes before release 0.3.0 do not say whether anything was counted. */
 interface ResetAnswer extends CheckAnswer {
   readonly counted?: boolean
+  readonly tiers?: readonly string[]
+  readonly advice?: string
   readonly similarKeys?: readonly string[]
 }
 
@@ -22,9 +24,13 @@ export async function reset(options: ResetCommandOptions, terminal: Terminal): P
   const body = { rule, key, descriptors: Object.fromEntries(descriptor) }
   const request = { method: 'POST', path: '/v1/reset', body } as const
   const answer = await requestObject<ResetAnswer>(admin, request, options, 'allowed')
-  const { counted = true, similarKeys = [] } = answer
+  const { counted = true, similarKeys = [], tiers, advice } = answer
   if (counted || output === 'json') printAnswer(answer, remainingText(answer), output, terminal)
   else printNothingCounted(similarKeys, terminal)
+  if (output === 'json') return 'ok'
+  if (tiers !== undefined)
+    terminal.print(`reset in ${tiers.map((tier) => `tier ${tier}`).join(', ')}`)
+  if (advice !== undefined) terminal.print(advice)
   return 'ok'
 }
 

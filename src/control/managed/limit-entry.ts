@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { ENTRY_ID_LENGTH } from '../../../cluster/entries/entry-id.ts'
 import { quote } from '../../base/documents/diagnostic.ts'
 import type { LimitSet, RuleDefinition } from '../../rules/definition.ts'
-import { parseNetwork } from '../../rules/matching/ip-network.ts'
+import { isPattern } from '../../rules/override-table.ts'
 import { areTooLongForName } from '../../rules/rule-counters.ts'
 import type { OverrideShape, RuleShape, RulesShape } from '../../rules/validation/schema.ts'
 import { parseExpiry, parseTimestamp } from '../../rules/values/timestamp.ts'
@@ -135,8 +135,4 @@ export function isSingleKey(
 ): boolean {
   if (isKeyEntry(entry) && isPattern(entry.key)) return false
   return rule.local !== true && !areTooLongForName(rule.name, limits)
-}
-
-function isPattern(key: string): boolean {
-  return key.includes('*') || (key.includes('/') && parseNetwork(key) !== undefined)
 }

@@ -1,5 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { errorAt, type UnlocatedError } from '../../base/documents/diagnostic.ts'
+import {
+  canHaveOtherLimits,
+  SHARED_NAME_LENGTH_MAX,
+  tierCounterName,
+} from '../../rules/counter-name.ts'
+import { isTiered } from '../../rules/definition.ts'
 import { areTooLongForName } from '../../rules/rule-counters.ts'
 import { FEATURES, findRefusal, refusalAt } from '../../rules/validation/feature-pairs.ts'
 import { parseDuration } from '../../rules/values/duration.ts'
@@ -11,6 +17,7 @@ import {
   isKeyEntry,
   type LimitEntry,
   type RuleLimitsEntry,
+  type Target,
   type TierEntry,
   targetOf,
 } from '../managed/limit-entry.ts'
@@ -86,6 +93,7 @@ export class RolloutEditor {
       change,
       seed: randomBytes(SEED_BYTES).toString('hex'),
       share: SHARE,
+      ...(this.#hasTiers(target) && { countsInTiers: true }),
       startMs: this.#limits.nowMs(),
       observeMs,
       author,
@@ -102,6 +110,13 @@ export class RolloutEditor {
         ? { type: 'edited', changes }
         : { ...(await this.#write(id, rollout)), changes }
     })
+  }
+
+  #hasTiers(target: Target): boolean {
+    return (
+      target.kind === 'tier' ||
+      this.#rollouts.records.rulesOf(target).some(({ limits }) => isTiered(limits))
+    )
   }
 
   async #write(id: string, rollout: Rollout): Promise<Omit<EditedRollout, 'changes'>> {
@@ -159,7 +174,17 @@ export class RolloutEditor {
     const refusal = findRefusal('local', 'rollouts')
     if (local !== undefined && refusal !== undefined)
       return [refusalAt(refusal, [], 'value', refusal.message(FEATURES.rollouts, local.name))]
-    if (limits === undefined || !rules.some(({ name }) => areTooLongForName(name, limits)))
+    const counters = rules.flatMap(({ name }) => {
+      return 'tier' in entry && !('name' in entry)
+        ? tierCounterName(name, entry.tier)
+        : this.#limits.book.countersOfTiers(name)
+    })
+    const long = counters.find((counter) => !canHaveOtherLimits(counter))
+    if (long !== undefined) {
+      const message = `a rollout needs a name of at most ${SHARED_NAME_LENGTH_MAX} characters for the rule and its tier, and ${long} is longer: change the limits for all keys at once`
+      return [errorAt('rule_name_too_long', [], 'value', message)]
+    }
+    if (limits === undefined || !counters.some((counter) => areTooLongForName(counter, limits)))
       return []
     const message = 'these are too many limits for a rollout: change them for all keys at once'
     return [errorAt('malformed_value', ['limits'], 'value', message)]

@@ -219,12 +219,14 @@ export class Rollouts implements CanarySource {
 class CanaryGroups implements CanaryLimits {
   readonly trial: Trial
   readonly limits: CanaryLimits['limits']
+  readonly countsInTiers: boolean
   readonly #canaries: KeyGroup
   readonly #others: KeyGroup
 
   constructor(trial: Trial, limits: CanaryLimits['limits']) {
     this.trial = trial
     this.limits = limits
+    this.countsInTiers = trial.rollout.countsInTiers === true
     this.#canaries = createGroup(trial, true)
     this.#others = createGroup(trial, false)
   }

@@ -38,6 +38,8 @@ export interface RuleExplanation {
   /** The variable that has no value. */
   readonly missing?: string
   readonly tier?: string
+  /** If the check names no tier: what the key has left in each tier in which it has counts. */
+  readonly tiers?: readonly TierOfKey[]
   readonly override?: {
     readonly key: string
     readonly expires?: string
@@ -68,6 +70,13 @@ export interface RuleExplanation {
   readonly hash?: string
 }
 
+/** What a key has left in a tier in which it has counts. */
+export interface TierOfKey {
+  readonly tier: string
+  readonly limit: number
+  readonly remaining: number
+}
+
 export interface LimitExplanation {
   readonly limit: string
   /** Tokens in use, after this check. */
@@ -85,7 +94,7 @@ export interface NodeUsage {
   readonly heardMsAgo: number | null
 }
 
-type ExplainableNode = Pick<RunningNode, 'book' | 'cluster' | 'inspect'>
+export type ExplainableNode = Pick<RunningNode, 'book' | 'cluster' | 'inspect'>
 
 interface NamedKey {
   readonly key: string

@@ -36,13 +36,15 @@ export interface RuleAnswer extends Omit<Answer, 'reason'> {
   readonly each?: readonly RuleAnswer[]
 }
 
-/** A check whose limits come from a configuration of envoyproxy/ratelimit, or from Envoy's call. */
+/** A check whose limits are known: from a configuration of envoyproxy/ratelimit, Envoy's call, or a tier. */
 export interface ConfiguredCheck extends RuleCheck {
   /**
    * These limits replace overrides of the rules file. Null: the limits that the rule has for other
    * keys.
    */
   readonly configured?: LimitSet | null | undefined
+  /** For operators: the tier of the key, whatever its descriptors say. */
+  readonly tier?: string | undefined
 }
 
 export type RuleCheckResult = RuleAnswer | Rejection

@@ -1,21 +1,18 @@
-import { GOSSIP_INTERVAL_MS, RULE_NAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { SHARED_TABLES_MAX } from '../../core/limiter/check-validation.ts'
 import { createLimit } from '../../core/limiter/limit.ts'
 import { sharedTableName } from '../../core/limiter/tables/shared-table.ts'
-import { OVERRIDE_HASH_LENGTH } from '../counter-name.ts'
+import { canHaveOtherLimits, SHARED_NAME_LENGTH_MAX } from '../counter-name.ts'
 import type { LimitSet, RulesDefinition } from '../definition.ts'
-
-/** Nodes send the name of a rule together with a hash, if some of its keys have other limits. */
-const NAME_LENGTH_MAX = RULE_NAME_BYTES_MAX - 1 - OVERRIDE_HASH_LENGTH
 
 /** Finds rules whose names are too long for individual limits. */
 export function validateNameLengths({ rules, overrides }: RulesDefinition): UnlocatedError[] {
   const overridden = new Set(overrides.map(({ rule }) => rule))
   return rules.flatMap(({ name, limitsFromRequest }, index): UnlocatedError[] => {
     const hasIndividualLimits = overridden.has(name) || limitsFromRequest !== undefined
-    if (!hasIndividualLimits || name.length <= NAME_LENGTH_MAX) return []
-    const message = `the name of a rule with overrides or limits_from_request has at most ${NAME_LENGTH_MAX} characters: shorten it`
+    if (!hasIndividualLimits || canHaveOtherLimits(name)) return []
+    const message = `the name of a rule with overrides or limits_from_request has at most ${SHARED_NAME_LENGTH_MAX} characters: shorten it`
     const path = ['rules', String(index), 'name']
     return [{ path, at: 'value', code: 'rule_name_too_long', message }]
   })

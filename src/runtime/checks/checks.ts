@@ -245,7 +245,7 @@ export class Checks {
   }
 
   /** The state of a key, for the node's own use. It takes no tokens, and does not count as a check. */
-  peek(check: RuleCheck): RuleCheckResult | Promise<RuleCheckResult> {
+  peek(check: ConfiguredCheck): RuleCheckResult | Promise<RuleCheckResult> {
     return this.#evaluator.check({ ...check, cost: 0 })
   }
 

@@ -22,10 +22,10 @@ type InspectedKey = Omit<Matched, 'rule'> & {
 export function inspectKeyOfRule(
   node: Node,
   book: RuleBook,
-  { rule, key, descriptor }: DescribedKey,
+  { rule, key, descriptor, tier }: DescribedKey,
   nowMs: number,
 ): KeyInspection | undefined {
-  const matched = book.named(rule, key, descriptor, nowMs)
+  const matched = book.named(rule, key, descriptor, nowMs, undefined, { tier })
   if (matched !== undefined) return createKeyInspection(node, book, matched, nowMs)
   if (node.limiter.rule(rule) === undefined) return undefined
   const counted = { rule: { name: ruleNameOf(rule) }, key, counter: rule }
@@ -36,6 +36,8 @@ export interface DescribedKey {
   readonly rule: string
   readonly key: string
   readonly descriptor: (name: string) => string | undefined
+  /** Default: the tier that the descriptors select. */
+  readonly tier?: string | undefined
 }
 
 function createKeyInspection(

@@ -86,12 +86,13 @@ export class Status {
     rule: string,
     key: string,
     descriptor: (name: string) => string | undefined = () => undefined,
+    tier?: string,
   ): KeyInspection | Rejection {
     const { core, book } = this.#driver
     const inspection = inspectKeyOfRule(
       core,
       book,
-      { rule, key, descriptor },
+      { rule, key, descriptor, tier },
       this.#driver.timeMs(),
     )
     return inspection ?? unknownRule(rule, book, core.replica.peerMetadata.areRulesDiffering)

@@ -18,6 +18,11 @@ export interface Rollout {
   readonly seed: string
   /** The fraction of the keys that have the new limits, from 0 to 1. */
   readonly share: number
+  /**
+   * The keys with the new limits count in their tiers. Release 0.3.0 would count them apart, and so
+   * enforce the limits twice. The entry therefore has a share of 0 for it: see `rolloutText`.
+   */
+  readonly countsInTiers?: true
   /** Since 1970, in the time of the cluster. */
   readonly startMs: number
   readonly observeMs: number
@@ -64,8 +69,11 @@ export interface RolloutIds {
 const ROLLOUT = 'rollout'
 const REPORT = 'rolloutReport'
 
-export function rolloutText(rollout: Rollout): string {
-  return JSON.stringify({ [ROLLOUT]: rollout })
+type StoredRollout = Omit<Rollout, 'countsInTiers'> & { readonly shareInTiers?: number }
+
+export function rolloutText({ countsInTiers, ...rollout }: Rollout): string {
+  const stored = countsInTiers ? { ...rollout, share: 0, shareInTiers: rollout.share } : rollout
+  return JSON.stringify({ [ROLLOUT]: stored satisfies StoredRollout })
 }
 
 export function reportText(report: RolloutReport): string {
@@ -74,8 +82,11 @@ export function reportText(report: RolloutReport): string {
 
 /** Undefined for other entries, and for rollouts of a later release that this one does not know. */
 export function parseRollout(value: string | null | undefined): Rollout | undefined {
-  const rollout = parseProperty(value, ROLLOUT) as Partial<Rollout> | undefined
-  if (rollout === undefined) return undefined
+  const stored = parseProperty(value, ROLLOUT) as Partial<StoredRollout> | undefined
+  if (stored === undefined) return undefined
+  const { shareInTiers, ...others } = stored
+  const rollout =
+    shareInTiers === undefined ? others : { ...others, share: shareInTiers, countsInTiers: true }
   const { change, seed, share, startMs, observeMs, endMs = 0, author, reason, counts } = rollout
   const { rule, tier } = Object(change) as Readonly<Record<string, unknown>>
   const isKnown =

@@ -292,6 +292,15 @@ const ExplanationBody = Type.Object({
           last: Type.Optional(Type.String()),
         }),
       ),
+      tiers: Type.Optional(
+        Type.Array(
+          Type.Object({ tier: Type.String(), limit: Type.Integer(), remaining: Type.Integer() }),
+          {
+            description:
+              'with cost 0 and no value for the tier: all tiers in which the key has counts',
+          },
+        ),
+      ),
       override: Type.Optional(
         Type.Object({
           key: Type.String(),

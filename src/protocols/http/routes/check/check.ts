@@ -1,7 +1,8 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { KeyAllotments } from '../../../../insight/allotments/key-allotments.ts'
-import { type Explanation, explain } from '../../../../insight/keys/explanation.ts'
+import { type Explanation, explain, type TierOfKey } from '../../../../insight/keys/explanation.ts'
 import type { KeyRefusals } from '../../../../insight/keys/refusals/key-refusals.ts'
+import { findTiersOfKey } from '../../../../insight/keys/tiers-of-key.ts'
 import type { RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 import type { Checks, IndexedRejection, RejectedBatch } from '../../../../runtime/checks/checks.ts'
 import type { Status } from '../../../../runtime/status/status.ts'
@@ -19,6 +20,7 @@ import {
   type CheckContext,
   checkContext,
   toCheckInput,
+  toRuleCheck,
   toRuleChecks,
   withSteps,
 } from './check-input.ts'
@@ -80,14 +82,19 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
         sendBatch(reply, explained)
         return
       }
-      const check = (signal?: AbortSignal) =>
-        checks.check(toCheckInput(body, checkContext(headers, signal)))
+      const isQuestion = body.explain === true && hasNoCost(body)
+      const tiers =
+        isQuestion && 'rule' in body ? await findTiersOfKey(options, toRuleCheck(body)) : undefined
+      const check = (signal?: AbortSignal) => {
+        const input = toCheckInput(body, checkContext(headers, signal))
+        return checks.check(tiers?.[0] === undefined ? input : { ...input, tier: tiers[0].tier })
+      }
       const waits = asksToWait(headers) && Boolean(body.maxWaitMs)
       const result = await (waits ? heldRequests.hold(reply.raw, check) : atEndOfTurn(check()))
       const explained = withDetails(body, result)
       // The reports come from other nodes. Only a check without cost, which is a mere question,
       // waits for them; a real check must not be delayed.
-      if (body.explain && hasNoCost(body)) await addReports(explained, options)
+      if (isQuestion) await addReports(explained, options, tiers)
       sendAnswer(reply, explained)
     },
   })
@@ -133,6 +140,7 @@ function hasNoCost(body: SingleCheck): boolean {
 async function addReports(
   explained: RuleCheckResult & { explain?: Explanation },
   { keyRefusals, keyAllotments }: CheckRouteOptions,
+  tiers: readonly TierOfKey[] = [],
 ): Promise<void> {
   const rules = explained.explain?.rules ?? []
   await Promise.all(
@@ -142,7 +150,7 @@ async function addReports(
         keyRefusals?.find(one.rule, one.key),
         keyAllotments?.find(one.hash),
       ])
-      Object.assign(one, { refusals, parts: allotments })
+      Object.assign(one, { refusals, parts: allotments }, tiers.length > 0 && { tiers })
     }),
   )
 }

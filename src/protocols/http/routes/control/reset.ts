@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import { explain } from '../../../../insight/keys/explanation.ts'
+import { findTiersOfKey, isInUse } from '../../../../insight/keys/tiers-of-key.ts'
 import type { RuleCheck } from '../../../../rules/evaluation/rule-answer.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
@@ -8,6 +8,7 @@ import { addJsonParser } from '../../body/json-parser.ts'
 import { sendRejection } from '../answers/send-result.ts'
 import { toRuleCheck } from '../check/check-input.ts'
 import { AnswerBody, CheckBody } from '../check/check-schema.ts'
+import { unblockAdvice } from './unblock-advice.ts'
 
 const ResetBody = Type.Pick(CheckBody, ['rule', 'key', 'descriptors', 'limits'], {
   additionalProperties: false,
@@ -18,6 +19,14 @@ const ResetAnswer = Type.Object({
   counted: Type.Boolean({
     description: 'false: nothing was counted for this key, so nothing has changed',
   }),
+  tiers: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'without a value for the tier: the tiers in which the key had counts',
+    }),
+  ),
+  advice: Type.Optional(
+    Type.String({ description: 'if a limit of 0 blocks the key: how to end the block' }),
+  ),
   similarKeys: Type.Optional(
     Type.Array(Type.String(), {
       description: 'if nothing was counted: keys of the rule that contain the text of this one',
@@ -37,10 +46,17 @@ export function addResetRoute(
     response: { 200: ResetAnswer },
     handler: async ({ body }, reply) => {
       const check = { ...toRuleCheck(body), cost: 0 }
-      const counted = await isCounted(check)
-      const result = await checks.adjust('reset', check)
+      const tiers = (await findTiersOfKey({ checks, status }, check)).map(({ tier }) => tier)
+      const counted = tiers.length > 0 || (await isCounted(check))
+      const [first, ...others] = tiers
+      const [result] = await Promise.all([
+        checks.adjust('reset', { ...check, tier: first }),
+        ...others.map((tier) => checks.adjust('reset', { ...check, tier })),
+      ])
       if (result.type === 'rejected') return sendRejection(reply, result)
-      if (counted) return reply.send({ ...result, counted })
+      const { matched } = result
+      const advice = matched?.isBlocked && { advice: unblockAdvice(status.book, matched) }
+      if (counted) return reply.send({ ...result, counted, ...(first && { tiers }), ...advice })
       const similarKeys = [...(await keyInsight.search.find(body.rule, body.key))]
       return reply.send({ ...result, counted, similarKeys })
     },
@@ -49,10 +65,6 @@ export function addResetRoute(
   /** Whether the key has anything that a reset returns. */
   async function isCounted(check: RuleCheck): Promise<boolean> {
     const answer = await checks.peek(check)
-    if (answer.type === 'rejected') return false
-    const isInUse = explain(status, check, answer).rules.some(({ limits }) =>
-      limits.some(({ inUse }) => inUse > 0),
-    )
-    return isInUse || !answer.allowed
+    return answer.type === 'answer' && (!answer.allowed || isInUse(status, check, answer))
   }
 }

@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { Type } from 'typebox'
+import { findTiersOfKey } from '../../../../insight/keys/tiers-of-key.ts'
 import { problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
@@ -14,10 +15,11 @@ const KeyQuery = strictObject({ rule, key: Type.String() })
 /** What a node knows about a key, its cluster and itself. */
 export function addInspectionRoutes(
   app: FastifyInstance,
-  { status, overview, keyInsight, keyAllotments }: AdminServerDependencies,
+  { checks, status, overview, keyInsight, keyAllotments }: AdminServerDependencies,
 ): void {
   const inspect = async (reply: FastifyReply, ruleName: string, key: string) => {
-    const inspection = status.inspect(ruleName, key)
+    const tiers = await findTiersOfKey({ checks, status }, { rule: ruleName, key })
+    const inspection = status.inspect(ruleName, key, undefined, tiers[0]?.tier)
     if ('type' in inspection) {
       return sendProblem(reply, problem(inspection.code, inspection.detail))
     }
@@ -33,6 +35,7 @@ export function addInspectionRoutes(
     return reply.send({
       ...inspection,
       ...(!rollout?.canary && { change }),
+      ...(tiers.length > 0 && { tiers }),
       refusals,
       parts: allotments,
     })

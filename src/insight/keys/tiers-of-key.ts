@@ -1,0 +1,34 @@
+import type { RuleAnswer, RuleCheck } from '../../rules/evaluation/rule-answer.ts'
+import type { Checks } from '../../runtime/checks/checks.ts'
+import { type ExplainableNode, explain, type TierOfKey } from './explanation.ts'
+
+interface AskedNode {
+  readonly checks: Pick<Checks, 'peek'>
+  readonly status: ExplainableNode
+}
+
+/**
+ * The tiers in which a key has tokens in use, the one with the fewest left first. An operator often
+ * knows only the key of a customer. Empty if the check names its tier, or if the key has none.
+ *
+ * It asks the owner in each tier, because in a large cluster this node lacks most counts.
+ */
+export async function findTiersOfKey(node: AskedNode, check: RuleCheck): Promise<TierOfKey[]> {
+  const found = await Promise.all(
+    node.status.book.possibleTiers(check.rule, check.descriptor).map(async (tier) => {
+      const answer = await node.checks.peek({ ...check, tier })
+      if (answer.type === 'rejected' || answer.matched?.tier !== tier) return []
+      const { limit, remaining } = answer
+      return isInUse(node.status, check, answer) ? [{ tier, limit, remaining }] : []
+    }),
+  )
+  return found.flat().sort((a, b) => a.remaining - b.remaining)
+}
+
+/** Whether the key of a check with cost 0 has tokens in use. */
+export function isInUse(node: ExplainableNode, check: RuleCheck, answer: RuleAnswer): boolean {
+  const isOwnerAhead = answer.resetMs > 0 && answer.matched?.rule.blockMs === undefined
+  return explain(node, check, answer).rules.some(({ limits }) => {
+    return limits.some(({ inUse }) => inUse > 0 || isOwnerAhead)
+  })
+}

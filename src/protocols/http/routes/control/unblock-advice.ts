@@ -1,0 +1,22 @@
+import type { Matched } from '../../../../rules/find-limits.ts'
+import type { RuleBook } from '../../../../rules/rule-book.ts'
+
+/** Says how to end a block by a limit of 0, which a reset does not change. */
+export function unblockAdvice(book: RuleBook, matched: Matched): string {
+  const { rule, key, tier, override, group } = matched
+  const ofRule = `--rule ${rule.name}`
+  if (group?.isCanary) return `a rollout blocks this key: end it with "weir rollout abort"`
+  const change = book.changeOf(matched)
+  if (change === undefined) {
+    const source = override === undefined ? 'a limit of 0' : 'an override'
+    return `${source} in the rules file blocks this key: change it there, or replace it with: weir limits set ${ofRule} --key ${shellWord(key)} --limits <rate>`
+  }
+  const isOfTier = tier !== undefined && book.isTierChanged(tier)
+  const ofKeys = isOfTier ? `--tier ${tier}` : ofRule
+  const target = override === undefined ? ofKeys : `${ofRule} --key ${shellWord(override.key)}`
+  return `an operator has blocked this key: lift the block with: weir limits rm ${target}`
+}
+
+function shellWord(text: string): string {
+  return /^[\w@:./][\w@:./-]*$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
+}

@@ -1,0 +1,173 @@
+import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
+import type { Node } from '../../core/node/node.ts'
+import {
+  isOverrideCounter,
+  isTierCounter,
+  overrideCounterName,
+  regionCounterName,
+  ruleNameOf,
+} from '../../rules/counter-name.ts'
+import type { OwnLimits, RuleBook } from '../../rules/rule-book.ts'
+import { changeRulesOfNode } from '../overridden-keys.ts'
+import { FormerCounters } from './former-counters.ts'
+import { addRest, findKey, hasCounts, type KeyInCounter, raiseUse } from './raise-use.ts'
+
+/** Maximum number of limits that are followed until they expire. Further ones carry nothing back. */
+const EXPIRIES_MAX = 100_000
+
+/**
+ * What a key has used stays used when another counter of its rule begins to count it. That happens
+ * when
+ *
+ * - the rule gains or loses its tiers, or limits per region;
+ * - a key of a rule with tiers gets or loses limits of its own, with which it has no tier;
+ * - a key in local mode gets or loses an override, which has a counter of its own.
+ *
+ * The names of counters determine the owners of keys, so they are the same as in release 0.3.0. If a
+ * change names the key, its former owner carries the use at once. `FormerCounters` does it for others.
+ */
+export class CarriedUse {
+  readonly formers: FormerCounters
+  readonly #node: Node
+  /** By rule and key. */
+  readonly #expiries = new Map<string, OwnLimits & { readonly expiresMs: number }>()
+  #nextExpiryMs = Number.POSITIVE_INFINITY
+
+  constructor(node: Node, book: RuleBook, nowMs: number) {
+    this.#node = node
+    this.formers = new FormerCounters(node)
+    for (const override of book.overridesCountedApart()) this.#followExpiry(override, nowMs)
+  }
+
+  /** Gives the node the rules of `book`. */
+  changeRules(previous: RuleBook, book: RuleBook, nowMs: number): void {
+    const before = this.#countersByRule(previous)
+    changeRulesOfNode(this.#node, previous, book, nowMs)
+    for (const [rule, after] of this.#countersByRule(book)) {
+      const former = before.get(rule) ?? []
+      const lost = former.filter((one) => !after.some((other) => isSameCounter(one, other)))
+      for (const target of after) {
+        const isNew = !former.some((one) => isSameCounter(one, target))
+        // A counter for all regions already has the use of each.
+        const sources = isNew
+          ? former
+          : lost.filter((one) => one.isPerRegion === target.isPerRegion)
+        this.formers.add(target, this.#possibleSources(target, sources), nowMs)
+      }
+    }
+    if (previous.definition.overrides === book.definition.overrides) return
+    const gone = new Map(previous.overridesCountedApart().map((one) => [idOf(one), one]))
+    const changed = book.overridesCountedApart().filter((override) => {
+      const former = gone.get(idOf(override))
+      gone.delete(idOf(override))
+      return former === undefined || former.expiresMs !== override.expiresMs
+    })
+    const removed = [...gone.values()].map((override) => ({ ...override, expiresMs: undefined }))
+    this.changeKeys(book, [...changed, ...removed], nowMs)
+  }
+
+  /** Call it when keys have got, changed or lost limits of their own. */
+  changeKeys(book: RuleBook, changes: Iterable<OwnLimits>, nowMs: number): void {
+    const withUnknownKeys = new Set<string>()
+    for (const change of changes) {
+      if (change.isExact) this.#carryKey(book, change, nowMs)
+      else withUnknownKeys.add(change.rule)
+      this.#followExpiry(change, nowMs)
+    }
+    if (withUnknownKeys.size === 0) return
+    for (const [rule, all] of this.#countersByRule(book)) {
+      if (!withUnknownKeys.has(rule)) continue
+      const counters = all.filter(({ rule: { name } }) => name !== regionCounterName(rule))
+      for (const target of counters) {
+        this.formers.add(target, this.#possibleSources(target, counters), nowMs)
+      }
+    }
+  }
+
+  tick(book: RuleBook, nowMs: number): void {
+    this.formers.sweep(nowMs)
+    if (nowMs < this.#nextExpiryMs) return
+    const all = [...this.#expiries.values()]
+    this.#nextExpiryMs = all.reduce((next, { expiresMs }) => {
+      return expiresMs > nowMs ? Math.min(next, expiresMs) : next
+    }, Number.POSITIVE_INFINITY)
+    this.changeKeys(
+      book,
+      all.filter(({ expiresMs }) => expiresMs <= nowMs),
+      nowMs,
+    )
+  }
+
+  #followExpiry(limits: OwnLimits, nowMs: number): void {
+    const { expiresMs = nowMs } = limits
+    this.#expiries.delete(idOf(limits))
+    if (expiresMs <= nowMs || this.#expiries.size >= EXPIRIES_MAX) return
+    this.#expiries.set(idOf(limits), { ...limits, expiresMs })
+    this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresMs)
+  }
+
+  #carryKey(book: RuleBook, { rule, key }: OwnLimits, nowMs: number): void {
+    const node = this.#node
+    const counted = [
+      ...new Set([...book.countersOfTiers(rule), rule, overrideCounterName(rule, key)]),
+    ]
+      .flatMap((name) => findKey(node, name, key) ?? [])
+      .filter(hasCounts)
+    if (counted.length === 0) return
+    const targets = book.inEachTier(rule, key, nowMs).flatMap(({ counter, limits }) => {
+      return counter === undefined ? [] : [{ rule: counter, key, limits }]
+    })
+    const isOf = (name: string) => (one: KeyInCounter) => one.counter.rule.name === name
+    const sources = counted.filter((one) => !targets.some((target) => isOf(target.rule)(one)))
+    if (!sources.some((source) => this.#owns(source))) return
+    // A request names its tier. Until then, the tiers in which the key has counts are the best guess.
+    const known = targets.filter((target) => counted.some(isOf(target.rule)))
+    for (const target of known.length > 0 ? known : targets) {
+      raiseUse(node, target, sources, nowMs)
+      if (this.#owns(sources[0] as KeyInCounter)) addRest(node, target, sources, nowMs)
+    }
+  }
+
+  #owns({ counter, hash }: KeyInCounter): boolean {
+    const { regions, membership } = this.#node.replica
+    const { placement } = counter.isPerRegion ? regions : membership
+    return placement.owner(hash.hi) === membership.self.id
+  }
+
+  /** Those of the `counters` whose use also belongs into `target`. */
+  #possibleSources(target: RuleState, counters: readonly RuleState[]): readonly RuleState[] {
+    const { name } = target.rule
+    const others = counters.filter((source) => {
+      const areAlike = [isTierCounter, isOverrideCounter].some(
+        (is) => is(name) && is(source.rule.name),
+      )
+      return !areAlike && !isSameCounter(source, target)
+    })
+    const ofSameReach = others.filter(({ isPerRegion }) => isPerRegion === target.isPerRegion)
+    if (ofSameReach.length > 0) return ofSameReach
+    // The counts for all regions do not say in which region a token was used.
+    const { regions, membership } = this.#node.replica
+    const hasRegions = membership.otherActiveMembers().some((id) => regions.isRemote(id))
+    return target.isPerRegion && hasRegions ? [] : others
+  }
+
+  #countersByRule({ coreRules }: RuleBook): Map<string, RuleState[]> {
+    const counters = new Map<string, RuleState[]>()
+    for (const { name } of coreRules) {
+      const state = this.#node.limiter.rule(name)
+      const rule = ruleNameOf(name)
+      // The counters of blocks begin with `~`, and do not count use.
+      if (state === undefined || rule.startsWith('~')) continue
+      counters.set(rule, [...(counters.get(rule) ?? []), state])
+    }
+    return counters
+  }
+}
+
+function isSameCounter(one: RuleState, other: RuleState): boolean {
+  return one.rule.name === other.rule.name && one.isPerRegion === other.isPerRegion
+}
+
+function idOf({ rule, key }: OwnLimits): string {
+  return `${rule} ${key}`
+}

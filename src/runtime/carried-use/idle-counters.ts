@@ -1,0 +1,31 @@
+import { RULES_MAX } from '../../../cluster/resource-limits.ts'
+import type { Limiter } from '../../core/limiter/limiter.ts'
+import type { Rule } from '../../core/limiter/policy.ts'
+import { blockCounterName, ruleNameOf } from '../../rules/counter-name.ts'
+import type { RuleBook } from '../../rules/rule-book.ts'
+
+/**
+ * The counters that `book` does not use, although they have counts and their rule still exists: it is
+ * off, unlimited or blocked, for example. The node keeps them, so that their keys have used as much as
+ * before when they count again. The first change of the rules after their counts have expired
+ * removes them.
+ */
+export function idleCounters(limiter: Limiter, book: RuleBook): readonly Rule[] {
+  const used = new Set(book.coreRules.map(({ name }) => name))
+  const owners = new Set(
+    book.definitions.flatMap(({ name, blockMs }) => {
+      return blockMs === undefined ? [name] : [name, blockCounterName(name)]
+    }),
+  )
+  const idle = limiter.rules.filter(({ rule: { name, isInternal }, store }) => {
+    if (isInternal || used.has(name)) return false
+    const hasCounts = store.ruleTables.some(({ table }) => table.keyCount > 0)
+    return hasCounts && (owners.has(name) || owners.has(ruleNameOf(name)))
+  })
+  return idle.slice(0, Math.max(0, RULES_MAX - used.size)).map(({ rule }) => withOneOwner(rule))
+}
+
+/** An idle counter grants nothing in advance. Counting per region stays: it determines the hashes. */
+function withOneOwner({ local: _, regions, ...rule }: Rule): Rule {
+  return { ...rule, leases: false, ...(regions === 'each' && { regions }) }
+}

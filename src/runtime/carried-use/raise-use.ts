@@ -1,0 +1,123 @@
+import { RULE_LIMITS_MAX } from '../../../cluster/resource-limits.ts'
+import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
+import type { CheckRequest } from '../../core/limiter/check.ts'
+import { DRAIN_AGE_MS } from '../../core/limiter/drain.ts'
+import type { KeyHash } from '../../core/limiter/key-hash.ts'
+import type { LimitPolicy } from '../../core/limiter/policy.ts'
+import { NO_ROW } from '../../core/limiter/store/key-table.ts'
+import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
+import type { Node } from '../../core/node/node.ts'
+import { canHaveOtherLimits } from '../../rules/counter-name.ts'
+
+/** A key in a counter. */
+export interface KeyInCounter {
+  readonly counter: RuleState
+  readonly hash: KeyHash
+}
+
+/** The counter that counts a key from now on, and its limits there if they are its own. */
+export type Target = Pick<CheckRequest, 'rule' | 'key' | 'limits'>
+
+/** Whether this node knows of any use. */
+export function hasCounts({ counter, hash: { hi, lo } }: KeyInCounter): boolean {
+  return counter.store.ruleTables.some(({ table }) => table.find(hi, lo) !== NO_ROW)
+}
+
+/**
+ * Raises the use of a key in `target` to the most that it has used in one of the `sources`, up to the
+ * burst. It takes nothing from the sources, so nodes with the former rules stay exact.
+ *
+ * It drains the key under limits whose bursts are that use. Every limit of a counter reads what the
+ * others have counted. So the owner adds only what is missing, however many nodes ask it to, and also
+ * if it runs release 0.3.0.
+ */
+export function raiseUse(
+  node: Node,
+  target: Target,
+  sources: readonly KeyInCounter[],
+  nowMs: number,
+): void {
+  const { rule, key } = target
+  const present = findKey(node, rule, key)
+  if (present === undefined || !canHaveOtherLimits(rule)) return
+  const own = (target.limits ?? present.counter.rule.limits).filter(countsTokens)
+  // If the former limits return, they need to know all use.
+  const [longer] = sources
+    .flatMap(({ counter }) => counter.rule.limits.filter(countsTokens))
+    .filter((limit) => own.every((one) => spanMs(one) < spanMs(limit)))
+    .sort((a, b) => spanMs(b) - spanMs(a))
+  const uses = [...own, ...(longer ? [longer] : [])].slice(0, RULE_LIMITS_MAX).map((limit) => {
+    const used = Math.min(limit.burst, mostUsed(node, sources, limit, nowMs))
+    return { limit, used, isMissing: used > mostUsed(node, [present], limit, nowMs) }
+  })
+  if (!uses.some(({ isMissing }) => isMissing)) return
+  // An unused key is never drained. So it holds one more token meanwhile.
+  const limits = uses.map(({ limit, used }) => withBurst(limit, Math.min(COUNT_MAX, used + 1)))
+  const refusedCost = Math.max(...limits.map(({ burst }) => burst))
+  node.adjust('penalise', { rule, key, cost: 1, limits }, nowMs)
+  node.adjust('undo', { rule, key, cost: 0, limits, ageMs: DRAIN_AGE_MS + refusedCost }, nowMs)
+  node.adjust('undo', { rule, key, cost: 1, limits, ageMs: 0 }, nowMs)
+}
+
+/**
+ * Adds what `raiseUse` leaves out: the debt of a bucket, or all use if the name of the counter is too
+ * long for other limits. Only one node may call it, because penalties add up.
+ */
+export function addRest(
+  node: Node,
+  target: Target,
+  sources: readonly KeyInCounter[],
+  nowMs: number,
+): void {
+  const present = findKey(node, target.rule, target.key)
+  if (present === undefined) return
+  const isRaised = canHaveOtherLimits(target.rule)
+  const missing = (target.limits ?? present.counter.rule.limits).map((limit) => {
+    const used = mostUsed(node, sources, limit, nowMs)
+    const counted = Math.max(isRaised ? limit.burst : 0, mostUsed(node, [present], limit, nowMs))
+    return (isBucket(limit) ? used : Math.min(used, limit.burst)) - counted
+  })
+  const cost = Math.min(...missing)
+  if (cost > 0) node.adjust('penalise', { ...target, cost }, nowMs)
+}
+
+export function findKey(node: Node, counter: string, key: string): KeyInCounter | undefined {
+  const state = node.limiter.rule(counter)
+  return state && { counter: state, hash: state.hash(key) }
+}
+
+/** The tokens that would be in use under this limit, in the counter with the most. */
+function mostUsed(
+  { limiter }: Node,
+  keys: readonly KeyInCounter[],
+  limit: LimitPolicy,
+  nowMs: number,
+): number {
+  const levels = keys.filter(hasCounts).flatMap(({ counter, hash }) => {
+    const { name } = counter.rule
+    const state = canHaveOtherLimits(name) ? limiter.ruleWithLimits(name, [limit]) : undefined
+    return (
+      state?.useOf(hash, nowMs) ?? Math.min(limit.burst, Math.max(...counter.useOf(hash, nowMs)))
+    )
+  })
+  return Math.max(0, ...levels)
+}
+
+/** A limit with the same slices, which is full with this many tokens. */
+function withBurst(limit: LimitPolicy, burst: number): LimitPolicy {
+  return { ...limit, burst, rate: { count: burst, periodMs: Math.ceil(spanMs(limit)) } }
+}
+
+/** Permits are returned to the counter that has given them. */
+function countsTokens({ algorithm }: LimitPolicy): boolean {
+  return algorithm?.type !== 'concurrency'
+}
+
+function isBucket({ algorithm }: LimitPolicy): boolean {
+  return algorithm?.type.endsWith('bucket') ?? true
+}
+
+/** How long an admission affects the limit. */
+export function spanMs({ rate, burst }: LimitPolicy): number {
+  return (burst / rate.count) * rate.periodMs
+}

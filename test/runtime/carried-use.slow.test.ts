@@ -1,0 +1,224 @@
+import { describe, expect, test } from 'vitest'
+import { LimitEditor } from '../../src/control/managed/limit-editor.ts'
+import { targetOf } from '../../src/control/managed/limit-entry.ts'
+import { RolloutEditor } from '../../src/control/rollouts/rollout-editor.ts'
+import { MemoryCluster } from '../support/memory-cluster.ts'
+
+const BY = { author: '' }
+const GOSSIP_MS = 600
+const KEYS = ['a', 'b', 'c', 'd']
+
+const tiered = (rate: string, more: object = {}, overrides: readonly object[] = []) => ({
+  tiers: { free: { limits: [{ rate: '5/day' }] }, pro: { limits: [{ rate }] } },
+  rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free', ...more }],
+  overrides,
+})
+const plain = (more: object = {}, overrides: readonly object[] = []) => ({
+  rules: [{ name: 'api', limits: [{ rate: '60/d' }], ...more }],
+  overrides,
+})
+const overridesOf = (rate: string, more: object = {}) =>
+  KEYS.map((key) => ({ rule: 'api', key, limits: [{ rate }], ...more }))
+
+/** The keys have different owners in each counter. */
+async function start(rules: object) {
+  const cluster = await MemoryCluster.start(3, rules)
+  const { limits, rollouts } = cluster.node().control
+  const editor = new LimitEditor(limits)
+  const ask = (key: string, cost: number, plan: string) =>
+    cluster.check({ rule: 'api', key, cost, descriptor: () => plan }, 1)
+  const done = async (change: unknown) => {
+    const result = await cluster.until(change)
+    await cluster.pause(GOSSIP_MS)
+    return result
+  }
+  const rolloutEditor = new RolloutEditor(limits, rollouts)
+  return {
+    cluster,
+    rolloutEditor,
+    done,
+    async use(cost: number, keys = KEYS) {
+      for (const key of keys) expect((await ask(key, cost, 'pro')).allowed).toBe(true)
+      await cluster.pause(GOSSIP_MS)
+    },
+    /** The different numbers of tokens that the keys have left. */
+    async left(keys = KEYS, plan = 'pro') {
+      const all = new Set<number>()
+      for (const key of keys) all.add((await ask(key, 0, plan)).remaining)
+      return [...all].sort((a, b) => a - b)
+    },
+    reload: (next: object) => done(cluster.reload(next)),
+    async set(...entries: readonly object[]) {
+      for (const entry of entries)
+        expect(await done(editor.set(entry, BY))).toMatchObject({ type: 'edited' })
+    },
+    async remove(...entries: readonly object[]) {
+      for (const entry of entries)
+        await done(editor.remove(limits.idOf(targetOf(entry as never)), BY))
+    },
+  }
+}
+
+describe('a key of a rule with tiers keeps what it has used', () => {
+  test.each(['day', 'd'])('with limits of its own for a while, per %s', async (unit) => {
+    const { use, left, set, remove } = await start(tiered(`20/${unit}`))
+    await use(12)
+    await set(...overridesOf(`30/${unit}`))
+    expect(await left()).toEqual([18])
+    await use(5)
+    await set(...overridesOf(`40/${unit}`))
+    expect(await left()).toEqual([23])
+    await remove(...overridesOf(`40/${unit}`))
+    expect(await left()).toEqual([3])
+    expect(await left(KEYS, 'free')).toEqual([5])
+  })
+
+  test('with an override in the file that expires', async () => {
+    const { cluster, use, left, reload } = await start(tiered('20/day'))
+    await use(12)
+    const expires = new Date(Date.now() + 3_000).toISOString()
+    await reload(tiered('20/day', {}, overridesOf('30/day', { expires })))
+    await use(5)
+    expect(await left()).toEqual([13])
+    await cluster.pause(3_000)
+    expect(await left()).toEqual([3])
+  })
+
+  test('and owes nothing under lower limits', async () => {
+    const { cluster, use, left, set } = await start(tiered('1000/day'))
+    await use(900)
+    await set(...overridesOf('10/s'))
+    await cluster.pause(2_000)
+    expect(await left()).toEqual([10])
+  })
+
+  test('and its debt', async () => {
+    const { cluster, done, set } = await start(tiered('20/h'))
+    const check = { rule: 'api', key: 'a', descriptor: () => 'pro' }
+    await done(cluster.node().checks.adjust('penalise', { ...check, cost: 39 }))
+    await set({ rule: 'api', key: 'a', limits: [{ rate: '20/h', burst: 30 }] })
+    expect(Math.round((await cluster.check(check)).retryAfterMs / 60_000)).toBe(30)
+  })
+
+  test('but not what a reset has returned', async () => {
+    const { cluster, done, use, left, set, remove } = await start(tiered('20/day'))
+    await use(12)
+    await set(...overridesOf('30/day'))
+    for (const key of KEYS) await done(cluster.node().checks.adjust('reset', { rule: 'api', key }))
+    await remove(...overridesOf('30/day'))
+    expect(await left()).toEqual([20])
+  })
+
+  test('while limits of the rule replace those of its tiers', async () => {
+    const { use, left, set, remove } = await start(tiered('20/day'))
+    const entry = { rule: 'api', limits: [{ rate: '30/day' }] }
+    await use(12)
+    await set(entry)
+    await use(5)
+    expect(await left()).toEqual([13])
+    await remove(entry)
+    expect(await left()).toEqual([3])
+  })
+
+  test.each([
+    [{ tier: 'pro' }, 'promote', [13, 18]],
+    [{ tier: 'pro' }, 'abort', [3, 8]],
+    [{ rule: 'api' }, 'promote', [13, 18]],
+  ] as const)('in a rollout of %j, and after %s', async (target, end, expected) => {
+    const { rolloutEditor, done, use, left } = await start(tiered('20/day'))
+    const keys = Array.from({ length: 40 }, (_, index) => `key-${index}`)
+    await use(12, keys)
+    await done(rolloutEditor.start({ ...target, limits: [{ rate: '30/day' }] }, BY))
+    expect(await left(keys)).toEqual([8, 18])
+    const canaries: string[] = []
+    for (const key of keys) if ((await left([key]))[0] === 18) canaries.push(key)
+    await use(5, canaries)
+    await done(rolloutEditor[end](rolloutEditor.list()[0]?.id ?? '', BY))
+    expect(await left(keys)).toEqual(expected)
+  })
+})
+
+const EVERYWHERE = { rate: '90/d' }
+const EACH = { rate: '60/d', per: 'region' }
+const PATTERN = [{ rule: 'api', key: '*', limits: [{ rate: '70/d' }] }]
+
+test.each([
+  ['its tiers', tiered('60/d'), plain(), 15],
+  ['no tiers', plain(), tiered('70/d'), 25],
+  ['tiers without a pattern', tiered('60/d'), tiered('60/d', {}, PATTERN), 25],
+  ['only limits per region', plain({ limits: [EACH] }), plain({ limits: [EVERYWHERE, EACH] }), 15],
+  ['both kinds of limits', plain({ limits: [EVERYWHERE, EACH] }), plain({ limits: [EACH] }), 15],
+  ['no limits per region', plain(), plain({ limits: [{ ...EACH, rate: '70/d' }] }), 25],
+])(
+  'keys keep what they have used if a rule with %s changes and returns',
+  async (_, first, second, expected) => {
+    const { use, left, reload } = await start(first)
+    await use(45)
+    await reload(second)
+    expect(await left()).toEqual([expected])
+    await use(5)
+    await reload(first)
+    expect(await left()).toEqual([10])
+  },
+)
+
+test('use is carried once, however many nodes get checks at the same time', async () => {
+  const { cluster, done, use, left, reload } = await start(plain())
+  await use(20)
+  await reload(tiered('60/d'))
+  const check = (key: string) => ({ rule: 'api', key, descriptor: () => 'pro' })
+  await done(
+    Promise.all(cluster.nodes.flatMap(({ checks }) => KEYS.map((key) => checks.check(check(key))))),
+  )
+  expect(await left()).toEqual([37])
+})
+
+test('a node does not carry use that a reset at another node has returned', async () => {
+  const { cluster, done, use, left, reload } = await start(plain({ limits: [EACH] }))
+  await use(45)
+  await reload(plain({ limits: [EVERYWHERE, EACH] }))
+  for (const key of KEYS) await done(cluster.node().checks.adjust('reset', { rule: 'api', key }))
+  expect(await left()).toEqual([60])
+})
+
+test('each limit of a key keeps its own use', async () => {
+  const { cluster, use, left, set } = await start(tiered('1000/day'))
+  await use(900)
+  const limits = [{ rate: '10/s' }, { rate: '2000/day' }]
+  await set(...KEYS.map((key) => ({ rule: 'api', key, limits })))
+  await cluster.pause(1_000)
+  expect(await left()).toEqual([10])
+  await set(...overridesOf('2000/day'))
+  expect(await left()).toEqual([1_100])
+})
+
+test('in local mode, a key keeps what it has used when it gets and loses an override', async () => {
+  const local = { decided_by: 'local' }
+  const { use, left, set, remove } = await start(plain(local))
+  // Each node can admit a third of the burst at once.
+  for (const cost of [20, 20, 10]) await use(cost)
+  await set(...overridesOf('75/d'))
+  expect(await left()).toEqual([25])
+  await use(5)
+  await remove(...overridesOf('75/d'))
+  expect(await left()).toEqual([5])
+})
+
+test.each([
+  ['off', { mode: 'off' }],
+  ['in shadow mode', { mode: 'shadow' }],
+  ['unlimited', { limits: 'unlimited' }],
+  ['blocked', { limits: [{ rate: '0/s' }] }],
+  ['local', { decided_by: 'local' }],
+  ['with a block', { block: '1m' }],
+  ['open to limits in requests', { limits_from_request: true }],
+  ['per region', { limits: [{ rate: '60/d', per: 'region' }] }],
+  ['also per region', { limits: [{ rate: '60/d' }, { rate: '99/d', per: 'region' }] }],
+])('keys keep what they have used while their rule is %s for a while', async (_, more) => {
+  const { use, left, reload } = await start(plain())
+  await use(45)
+  await reload(plain(more))
+  await reload(plain({ ...more, description: 'a further change' }))
+  await reload(plain())
+  expect(await left()).toEqual([15])
+})
