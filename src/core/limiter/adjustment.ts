@@ -79,9 +79,11 @@ function refund(
     return takenMs === undefined || mayBeInUse(store, row, index, takenMs, nowMs)
   })
   const isFromExcess = takenMs !== undefined && wasOverfilledSince(store, row, takenMs, nowMs)
+  // A permit is not credited to limits without permits.
+  const alike = others.filter((other) => other.store.limits.some(isRefunded))
   const elsewhere =
-    others.length > 0
-      ? returnElsewhere(store, row, others, isInUse, cost, nowMs, takenMs, isRefunded)
+    alike.length > 0
+      ? returnElsewhere(store, row, alike, isInUse, cost, nowMs, takenMs, isRefunded)
       : NOTHING_ELSEWHERE
   const credited = store.limits.map((limit, index) => {
     if (!isRefunded(limit)) return 0
@@ -103,9 +105,8 @@ function refund(
     return creditTokens(store, row, index, due, nowMs, takenMs) + uncounted
   })
   if (others.length > 0) {
-    // The rest may be in use by former limits. A permit is not credited to limits without permits.
+    // The rest may be in use by former limits.
     const left = cost - elsewhere.credited - Math.max(...credited)
-    const alike = others.filter((other) => other.store.limits.some(isRefunded))
     creditOthers(store, alike, left, nowMs, takenMs, isRefunded)
     updateElsewhere(store, row, others, nowMs)
   }

@@ -197,3 +197,13 @@ test.for([ALIGNED, SLIDING, FIRST_HIT])('a window keeps use above its count: %j'
   const refund = (cost: number) => state.adjust('refund', state.hash('k'), cost, NOW_MS)
   expect([refund(9).type, refund(1).type, refund(1).remaining]).toEqual(['refused', 'allowed', 1])
 })
+
+test('a permit that is returned does not return use under a former rate', () => {
+  const limiter = limiterOf([ruleOf(policyOf(60, 60_000, 60))])
+  useTokens(limiter, 3)
+  const limits = [limitBy(CONCURRENCY, 200, 60_000), limitBy(SLIDING, 180, 60_000)]
+  expect(take(limiter, limits, 5, NOW_MS, 'k')).toBe(172)
+  const state = stateFor(limiter, limits)
+  state.adjust('refund', state.hash('k'), 5, NOW_MS)
+  expect(state.useOf(state.hash('k'), NOW_MS)).toEqual([3, 8])
+})
