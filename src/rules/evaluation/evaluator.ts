@@ -163,13 +163,15 @@ export class Evaluator {
 
     const isPunished = (rule: RuleSteps) =>
       isAtFault(rule, options.maxWaitMs ?? rule.check.request.maxWaitMs)
-    for (const rule of options.isProvisional ? [] : rules.filter(isPunished)) {
+    // A rule in shadow mode refuses a check that is allowed, and so is not repeated.
+    const isFinal = !options.isProvisional || (!options.isProbe && !trials.some(isRefused))
+    for (const rule of isFinal ? rules.filter(isPunished) : []) {
       // The rule may have refused because other checks held its tokens until another rule refused them.
       const refused = rule.steps.filter((step) => step.isRefused)
       if (rules.length > 1 && !(yield* askAgain(refused, runner))) continue
       const isCurrent = yield* punish(rule, runner, resets)
       const holdsNothing = rules.every(({ steps }) => steps.every((step) => !step.holdsTokens))
-      if (isCurrent || !holdsNothing || groups[0]?.countsExcess) continue
+      if (isCurrent || !holdsNothing || groups[0]?.countsExcess || options.isProvisional) continue
       // The key was reset after its refusal.
       return yield* this.#decide(groups, { ...options, isProvisional: true })
     }

@@ -5,6 +5,7 @@ import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
 import { CounterEvaluator } from '../../support/counter-evaluator.ts'
+import { MemoryCluster } from '../../support/memory-cluster.ts'
 import { MemoryNode } from '../../support/memory-node.ts'
 
 let node: MemoryNode
@@ -274,4 +275,12 @@ test('a rule that does neither does neither', () => {
   check(2)
   expect(check(4)).toMatchObject({ allowed: false, remaining: 3 })
   expect(check(3)).toMatchObject({ allowed: true })
+})
+
+test('a rule in shadow mode also blocks the key of a held check', async () => {
+  const rule = { name: 'a', mode: 'shadow', block: '1m', limits: [{ rate: '60/d' }] }
+  const cluster = await MemoryCluster.start(1, { rules: [rule] })
+  await cluster.check({ rule: 'a', key: 'k', cost: 55 })
+  await cluster.check({ rule: 'a', key: 'k', cost: 10, wait: true, maxWaitMs: 10_000 })
+  expect(await cluster.check({ rule: 'a', key: 'k' })).toMatchObject({ reason: 'shadow' })
 })

@@ -175,7 +175,11 @@ export class WaitingRoom {
       // 2. It is its turn. Do its limits have room?
       const isLikelyRefused = (step: CheckRequest) =>
         waiter.refusedBy.has(this.#keyOf(step)?.id ?? '')
-      const deciding = check.decide(group, { isProvisional: true, isLikelyRefused })
+      const deciding = check.decide(group, {
+        isProvisional: true,
+        isLikelyRefused,
+        maxWaitMs: check.maxWaitMs,
+      })
       const verdict = deciding instanceof Promise ? await awaited(deciding) : deciding
       if (check.signal?.aborted) {
         verdict.undo()
