@@ -29,6 +29,7 @@ interface StartOptions extends EndOptions {
 interface EditResult extends Replication {
   readonly rollout?: RolloutView
   readonly changes: readonly string[]
+  readonly warnings?: readonly string[]
 }
 
 /** `weir rollout start` */
@@ -42,7 +43,8 @@ export async function startRollout(options: StartOptions, terminal: Terminal): P
   const result = (await requestOrFail(admin, { method: 'POST', path, body }, options)) as EditResult
   if (output === 'json') terminal.print(JSON.stringify(result))
   else {
-    const { rollout, changes } = result
+    const { rollout, changes, warnings = [] } = result
+    for (const warning of warnings) terminal.printError(`warning: ${warning}`)
     for (const line of changes.length === 0 ? ['nothing changes'] : changes) terminal.print(line)
     terminal.print(
       rollout === undefined

@@ -8,6 +8,7 @@ import type { LimitSet } from '../../rules/definition.ts'
 import type { Acknowledgement, WriteOptions } from '../store/entry-store.ts'
 import { describeChange } from './change-description.ts'
 import { type ValidatedEntry, validateEntries } from './entry-validation.ts'
+import { findEntryWarnings } from './entry-warnings.ts'
 import {
   describeTarget,
   type LimitEntry,
@@ -40,6 +41,8 @@ export interface Edited {
   readonly isNew: boolean
   /** What changes for clients, one line each. */
   readonly changes: readonly string[]
+  /** Settings of the rule that have no effect with these limits. Absent if there are none. */
+  readonly warnings?: readonly string[]
   readonly acknowledgement?: Acknowledgement
 }
 
@@ -179,13 +182,15 @@ export class LimitEditor {
     const isNew = current === undefined
     const target = entry === undefined ? this.targetOf(id) : targetOf(entry)
     const changes = target === undefined ? [] : describeChange(this.#limits, id, target, entry)
-    if (isDryRun) return { type: 'edited', limit: undefined, isNew, changes }
+    const warnings = entry === undefined ? [] : findEntryWarnings(this.#limits, entry)
+    const effects = { isNew, changes, ...(warnings.length > 0 && { warnings }) }
+    if (isDryRun) return { type: 'edited', limit: undefined, ...effects }
     const value = entry === undefined ? null : this.#limits.valueOf(id, entry)
     const changed = [{ id, value, replaces }]
     const acknowledgement = await store.write(changed, { author, reason, batch }, options)
     if (acknowledgement.writes.length === 0) return undefined
     await this.#limits.settled()
-    return { type: 'edited', limit: this.get(id), isNew, changes, acknowledgement }
+    return { type: 'edited', limit: this.get(id), ...effects, acknowledgement }
   }
 
   /** What an entry is about, also after it is removed. */
@@ -207,6 +212,7 @@ const VIEW_PROPERTIES = [
   'version',
   'problem',
   'changes',
+  'warnings',
   'missing',
   'replicated',
   'import',

@@ -11,6 +11,7 @@ import { FEATURES, findRefusal, refusalAt } from '../../rules/validation/feature
 import { parseDuration } from '../../rules/values/duration.ts'
 import { describeChange } from '../managed/change-description.ts'
 import { type ValidatedEntry, validateEntries } from '../managed/entry-validation.ts'
+import { findEntryWarnings } from '../managed/entry-warnings.ts'
 import { type EditOptions, invalidLimits, readInput } from '../managed/limit-editor.ts'
 import {
   describeTarget,
@@ -43,6 +44,8 @@ export interface EditedRollout {
   readonly rollout?: RolloutView
   /** What the new limits change for clients, one line each. */
   readonly changes: readonly string[]
+  /** See `Edited`. */
+  readonly warnings?: readonly string[]
   /** Absent after a dry run. */
   readonly acknowledgement?: Acknowledgement
 }
@@ -88,13 +91,17 @@ export class RolloutEditor {
     const target = targetOf(change)
     const id = rolloutId(target)
     const changes = describeChange(this.#limits, result.id, target, result.entry)
+    const warnings = findEntryWarnings(this.#limits, change)
+    const effects = { changes, ...(warnings.length > 0 && { warnings }) }
+    // A removal after the start ends the rollout, and another node's clock may be ahead.
+    const changedMs = this.#limits.store.get(result.id)?.stamp.timestamp.wallMs ?? 0
     const replaces = this.#rollouts.versionOfLimits(target)
     const rollout: Rollout = {
       change,
       seed: randomBytes(SEED_BYTES).toString('hex'),
       share: SHARE,
       ...(this.#hasTiers(target) && { countsInTiers: true }),
-      startMs: this.#limits.nowMs(),
+      startMs: Math.max(this.#limits.nowMs(), changedMs),
       observeMs,
       author,
       reason: reason ?? read.reason ?? '',
@@ -107,8 +114,8 @@ export class RolloutEditor {
         return { type: 'refused', code: 'rollout_running', detail }
       }
       return isDryRun
-        ? { type: 'edited', changes }
-        : { ...(await this.#write(id, rollout)), changes }
+        ? { type: 'edited', ...effects }
+        : { ...(await this.#write(id, rollout)), ...effects }
     })
   }
 

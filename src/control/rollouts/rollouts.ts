@@ -57,10 +57,12 @@ export class Rollouts implements CanarySource {
   }
 
   canaryLimitsOf(rule: string, tier: string | undefined): CanaryLimits | undefined {
-    const ofRule = this.#canariesOf({ kind: 'rule', name: rule })
-    return (
-      ofRule ?? (tier === undefined ? undefined : this.#canariesOf({ kind: 'tier', name: tier }))
-    )
+    const targets: Target[] = [{ kind: 'rule', name: rule }]
+    if (tier !== undefined) targets.push({ kind: 'tier', name: tier })
+    // Limits for all keys apply at once, although the next review ends the rollout.
+    return targets
+      .map((target) => this.#canariesOf(target))
+      .find((canaries) => canaries !== undefined && !this.#reviewer.isReplaced(canaries.trial))
   }
 
   get hasCanaries(): boolean {

@@ -70,6 +70,22 @@ export function findPairWarnings(definition: RulesDefinition, shape: RulesShape)
   })
 }
 
+/** The warnings for limits that some keys of a rule get at run time. Most rules never need `limits`. */
+export function findLimitWarnings(rule: RuleDefinition, limits: () => LimitSet): string[] {
+  const settings = settingsOf({
+    rule,
+    written: { name: rule.name, regions: rule.regions === 'lease' ? 'lease' : 'owner' },
+    path: [],
+  })
+  return REFUSALS.flatMap(({ feature, others, only, instead, message }) => {
+    if (instead === undefined || !settings.some((one) => one.feature === feature)) return []
+    const refused = usesOf(['rules'], limits()).find((use) => {
+      return others.includes(use.feature) && (only === undefined || HOLDS[only](use, { rule }))
+    })
+    return refused === undefined ? [] : [message(describeUse(refused), rule.name)]
+  })
+}
+
 /** The schema knows `per` only in the limits of a rule. Elsewhere, its error gets the reason. */
 export function withPairReason(error: UnlocatedError): UnlocatedError {
   const { code, path } = error
@@ -105,7 +121,9 @@ function* refusedUses(
   }
 }
 
-const HOLDS: Readonly<Record<Condition, (other: Use, inFile: RuleInFile) => boolean>> = {
+const HOLDS: Readonly<
+  Record<Condition, (other: Use, inFile: Pick<RuleInFile, 'rule'>) => boolean>
+> = {
   small_burst: ({ limit }) => limit !== undefined && limit.burst < ALLOTMENT_BURST_MIN,
   all_per_region: (_, { rule }) => rule.regions === 'each',
   some_per_region: ({ isPerRegion }, { rule }) => isPerRegion === true && rule.regions !== 'each',
@@ -114,7 +132,7 @@ const HOLDS: Readonly<Record<Condition, (other: Use, inFile: RuleInFile) => bool
 }
 
 /** What the rule sets itself. A value in `defaults` is meant for the rules that can use it. */
-function settingsOf({ rule, written, path }: RuleInFile): Use[] {
+function settingsOf({ rule, written, path }: Pick<RuleInFile, 'rule' | 'written' | 'path'>): Use[] {
   const hasPolicy = written.on_partition !== undefined
   // Limits per region behave like `open`.
   const isPolicyInForce = rule.regions === 'each' && written.on_partition === 'open'

@@ -228,3 +228,39 @@ describe('a rollout is refused', () => {
     expect(result.detail).toMatch(detail)
   })
 })
+
+test('a rollout stays ended if the limits that have ended it are removed at once', async () => {
+  const { node, start, spread, pass, limits, editor } = world()
+  const { id } = await start({ rule: 'per-user', limits: [{ rate: '80/m' }] })
+  node.nowMs += 10
+  const limitEditor = new LimitEditor(limits)
+  await limitEditor.set({ rule: 'per-user', limits: [{ rate: '60/m' }] }, OPS)
+  expect(spread()).toEqual({ 60: 1_000 })
+  await limitEditor.remove(limits.idOf({ kind: 'rule', name: 'per-user' }), OPS)
+  await pass(1_000)
+  expect(editor.get(id)).toMatchObject({ state: 'aborted' })
+  expect(spread()).toEqual({ 50: 1_000 })
+  const next = await start({ rule: 'per-user', limits: [{ rate: '80/m' }] })
+  await pass(1_000)
+  expect(editor.get(next.id)).toMatchObject({ state: 'running' })
+})
+
+test('a rollout and other changes warn about a refused pair, as a file does', async () => {
+  const divided = { name: 'divided', limits: [{ rate: '50/m' }], regions: 'lease' }
+  const { limits, editor } = world({ rules: [divided] })
+  const warned = { warnings: [expect.stringMatching(/^regions: lease has no effect/)] }
+  const small = { rule: 'divided', limits: [{ rate: '8/h' }] }
+  const set = (entry: object) => new LimitEditor(limits).set(entry, OPS)
+  expect(await editor.start(small, OPS)).toMatchObject(warned)
+  expect(await set({ ...small, key: 'a' })).toMatchObject(warned)
+  expect(await set({ ...divided, name: 'other', block: '1m' })).toMatchObject(warned)
+  expect(await set({ ...small, key: 'a', limits: divided.limits })).not.toHaveProperty('warnings')
+})
+
+test('a rollout of a tier needs names that fit into a message', async () => {
+  const rule = { name: 'a'.repeat(48), tier: '{descriptor.plan}', tier_default: 'free' }
+  const { editor } = world({ tiers: RULES.tiers, rules: [rule] })
+  expect(await editor.start({ tier: 'pro', limits: [{ rate: '9/m' }] }, OPS)).toMatchObject({
+    errors: [{ code: 'rule_name_too_long' }],
+  })
+})

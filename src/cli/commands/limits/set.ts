@@ -82,6 +82,7 @@ async function change(
   for (const line of changes.length === 0 ? ['nothing changes'] : changes) terminal.print(line)
   if (impact !== undefined) terminal.print(impactText(impact))
   if (dryRun) terminal.print('this was a dry run: nothing has changed')
+  for (const warning of result.warnings ?? []) terminal.printError(`warning: ${warning}`)
   if (problem !== undefined) terminal.printError(`warning: ${problem}`)
   printReplication(result, terminal)
   return 'ok'
@@ -96,6 +97,7 @@ function withKey(line: string, { id, key }: Selection): string {
 
 interface ChangeResult extends Replication {
   readonly changes: readonly string[]
+  readonly warnings?: readonly string[]
   readonly impact?: LimitImpact
   readonly problem?: string
 }

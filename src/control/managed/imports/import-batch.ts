@@ -1,6 +1,7 @@
 import { errorAt, type UnlocatedError } from '../../../base/documents/diagnostic.ts'
 import type { ChangeDescription, EntryChange } from '../../store/entry-store.ts'
 import { validateEntries } from '../entry-validation.ts'
+import { findEntryWarnings } from '../entry-warnings.ts'
 import type { FileItem } from '../files/limit-file.ts'
 import { type EditOptions, LimitEditor, readInput } from '../limit-editor.ts'
 import { targetOf } from '../limit-entry.ts'
@@ -144,7 +145,9 @@ export async function validateLines(
       continue
     }
     const keyWarning = findKeyWarning(entry)
-    const warnings = [warning, keyWarning].filter((text) => text !== undefined)
+    const warnings = [warning, keyWarning, ...findEntryWarnings(limits, entry)].filter(
+      (text) => text !== undefined,
+    )
     if (warnings.length > 0) warned.push({ line, warnings })
     valid.push({
       id,

@@ -117,7 +117,11 @@ export class TrialReviewer {
    * Whether an operator has changed the limits for all keys since. If they are the new limits of the
    * rollout, another node has promoted it, and its end arrives soon.
    */
-  isReplaced({ ids, rollout: { replaces, change } }: Pick<Trial, 'ids' | 'rollout'>): boolean {
+  isReplaced({ ids, rollout }: Pick<Trial, 'ids' | 'rollout'>): boolean {
+    const { replaces, change, startMs } = rollout
+    const write = this.#entries.get(ids.limits)
+    // Limits that were set and removed again have no version, like those of the file.
+    if (write?.value === null && write.stamp.timestamp.wallMs > startMs) return true
     if (this.versionOfLimits(ids) === replaces) return false
     const text = this.#entries.get(ids.limits)?.value ?? ''
     return !text.includes(`"limits":${JSON.stringify(change.limits)}`)

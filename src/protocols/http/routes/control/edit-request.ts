@@ -41,16 +41,16 @@ export async function sendEdited(
 ): Promise<FastifyReply> {
   const result = await acceptedEdit(reply, edit)
   if (result === undefined) return reply
-  const { limit, changes, isNew, acknowledgement } = result
+  const { limit, changes, warnings, isNew, acknowledgement } = result
   if (limit !== undefined) reply.header('etag', `"${limit.version}"`)
-  if (acknowledgement === undefined) return reply.send({ changes, impact })
+  if (acknowledgement === undefined) return reply.send({ changes, warnings, impact })
   const { missing, isReplicated } = acknowledgement
   if (isNew && limit !== undefined) {
     reply.header('location', `/api/v1/rate-limits/${limit.id}`).code(201)
   }
   // 202: the change applies, but no other node has it yet, so it would be lost with this node.
   if (!isReplicated) reply.code(202)
-  return reply.send({ ...limit, changes, missing, replicated: isReplicated })
+  return reply.send({ ...limit, changes, warnings, missing, replicated: isReplicated })
 }
 
 /** A change that is not possible. */

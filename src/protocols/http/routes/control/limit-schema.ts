@@ -40,6 +40,14 @@ const flag = (description: string) =>
 const text = (description: string, maxLength: number) =>
   Type.Optional(Type.String({ description, maxLength }))
 
+export const WARNINGS = {
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'settings of the rule that have no effect with these limits',
+    }),
+  ),
+}
+
 export const ABOUT_CHANGE = {
   author: text('who makes the change, if the token has no name', 64),
   reason: text('why it changes, for the history', 1_024),
@@ -170,6 +178,7 @@ export const EditedBody = Type.Object(
   {
     ...Type.Partial(Type.Object(STORED_LIMIT)).properties,
     changes: Type.Array(Type.String(), { description: 'what changes for clients' }),
+    ...WARNINGS,
     impact: Type.Optional(IMPACT),
     ...REPLICATION,
   },

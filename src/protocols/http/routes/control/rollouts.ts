@@ -9,7 +9,7 @@ import { addJsonParser } from '../../body/json-parser.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import { NoQuery, optionalText, strictObject } from '../shared-schemas.ts'
 import { acceptedEdit, editOptions } from './edit-request.ts'
-import { ABOUT_CHANGE, IdParams, ImportQuery, REPLICATION } from './limit-schema.ts'
+import { ABOUT_CHANGE, IdParams, ImportQuery, REPLICATION, WARNINGS } from './limit-schema.ts'
 
 const PATH = '/api/v1/rollouts'
 
@@ -63,6 +63,7 @@ const ListBody = Type.Object({ rollouts: Type.Array(RolloutSchema) })
 const EditedBody = Type.Object({
   rollout: Type.Optional(RolloutSchema),
   changes: Type.Array(Type.String(), { description: 'what the new limits change for clients' }),
+  ...WARNINGS,
   ...REPLICATION,
 })
 
@@ -128,10 +129,11 @@ async function sendEdited(
 ): Promise<FastifyReply> {
   const result = await acceptedEdit(reply, edit)
   if (result === undefined) return reply
-  const { rollout, changes, acknowledgement } = result
-  if (rollout === undefined || acknowledgement === undefined) return reply.send({ changes })
+  const { rollout, changes, warnings, acknowledgement } = result
+  if (rollout === undefined || acknowledgement === undefined)
+    return reply.send({ changes, warnings })
   const { missing, isReplicated } = acknowledgement
   // 202: the change applies, but no other node has it yet, so it would be lost with this node.
   if (!isReplicated) reply.code(202)
-  return reply.send({ rollout, changes, missing, replicated: isReplicated })
+  return reply.send({ rollout, changes, warnings, missing, replicated: isReplicated })
 }
