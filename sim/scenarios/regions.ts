@@ -1,12 +1,12 @@
 import { overshootBound } from '../../cluster/partition/partition-policy.ts'
 import { ALLOTMENT_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy, OnPartition } from '../../src/core/limiter/policy.ts'
-import { nodesOf } from '../engine/experiment.ts'
+import type { LimitPolicy, OnPartition, Rule } from '../../src/core/limiter/policy.ts'
+import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { groupBy } from '../engine/maps.ts'
 import type { Flow } from '../engine/workload/workload.ts'
-import { B, bursts, hotKey, R, type Scenario, splitFor, steady } from './scenario.ts'
+import { B, bursts, demoRule, hotKey, R, type Scenario, splitFor, steady } from './scenario.ts'
 
 /** The first allotments are granted 6 s after the ring has changed. By now they are steady. */
 const FAULT_AT_MS = 7_000
@@ -34,19 +34,28 @@ interface RegionOptions {
   /** Default: `majority`. */
   readonly onPartition?: OnPartition
   readonly hasClockOffsets?: boolean
+  /** What operators change. */
+  readonly changes?: (regions: Regions, rule: Rule) => Partial<Experiment>
 }
 
 function regionExperiment(options: RegionOptions): Scenario['experiment'] {
   const { delayMs = 40, safetyMs, limit } = options
-  return hotKey((order, { nodes }) => {
+  return hotKey((order, { nodes, onPartition }) => {
     const count = Math.max(1, Math.min(nodes, options.regions ?? 2))
     const ids = nodesOf({ nodes })
     const regionOf = (id: NodeId) => `r${ids.indexOf(id) % count}`
     const [near = [], far = near, ...others] = groupBy(order, regionOf).values()
     const regions: Regions = [near, far, ...others]
     const offsetsMs = ids.map((_, index) => (index % 2 === 0 ? CLOCK_OFFSET_MS : -CLOCK_OFFSET_MS))
+    const rule: Rule = {
+      ...demoRule(onPartition),
+      ...(limit && { limits: [limit] }),
+      regions: 'lease',
+      acceptsLimits: true,
+    }
     return {
-      rule: { ...(limit && { limits: [limit] }), regions: 'lease' },
+      rule,
+      ...options.changes?.(regions, rule),
       regions: { names: ids.map(regionOf), delay: { minMs: delayMs, maxMs: delayMs + 2 } },
       ...(options.hasClockOffsets && { clockOffsetsMs: offsetsMs }),
       faults: options.faults?.(regions) ?? [],
@@ -137,6 +146,67 @@ function cutFor(cutMs: number): RegionOptions {
   }
 }
 
+const SLOW: LimitPolicy = { rate: { count: 1, periodMs: 4_000 }, burst: 10 * B }
+const LOWER: LimitPolicy = { rate: { count: 1, periodMs: 1_000 }, burst: 8 }
+
+/** One client that waits as long as each refusal says. */
+function patient(origins: readonly NodeId[], cost: number, fromMs: number, untilMs: number): Flow {
+  const arrivals = { type: 'polite', clients: 1, thinkMs: 100 } as const
+  return { ...demand(origins, 1, fromMs, untilMs), arrivals, cost: { min: cost, max: cost } }
+}
+
+const CHANGED_LIMITS: readonly Scenario[] = [
+  scenario(
+    'rule-differs',
+    "the owner's file gets a lower limit, the others stay",
+    UNKNOWN_ALLOTMENTS,
+    {
+      safetyMs: 12_000,
+      changes: ([[node]], rule) => ({
+        ruleChanges: [
+          {
+            atMs: FAULT_AT_MS,
+            node: node as NodeId,
+            rule: { ...rule, limits: [{ ...LOWER, burst: 20 }] },
+          },
+        ],
+      }),
+    },
+  ),
+  scenario('own-limits', 'a key with an idle allotment gets limits that cannot be divided', NONE, {
+    safetyMs: 14_000,
+    limit: SLOW,
+    workload: ([near, far]) => [
+      demand(far, 0.01, 0, 5_500),
+      patient(near.slice(0, 1), 1, FAULT_AT_MS, 14_000),
+    ],
+    changes: (_, { name }) => ({
+      limitChanges: [{ atMs: FAULT_AT_MS, rule: name, key: 'hot', limits: [LOWER] }],
+    }),
+  }),
+]
+
+const SLOW_LIMITS: readonly Scenario[] = [
+  scenario('slow', 'one region uses up a slow limit, of which the other holds a share', NONE, {
+    safetyMs: 32_000,
+    limit: SLOW,
+    workload: ([near, far]) => [
+      demand(near, 0.1, 0, FAULT_AT_MS),
+      patient(far.slice(0, 1), 10, 0, 32_000),
+    ],
+  }),
+  scenario('refunds', 'clients of the far region refund all tokens at once', NONE, {
+    safetyMs: 16_000,
+    limit: SLOW,
+    workload: ([, far]) => [
+      {
+        ...patient(far, 20, 0, 16_000),
+        corrections: [{ type: 'refund', oneIn: 1, afterMs: { min: 45, max: 50 }, whole: true }],
+      },
+    ],
+  }),
+]
+
 /** One key whose limit regions divide. Delays are one way. */
 export const REGION_SCENARIOS: readonly Scenario[] = [
   scenario('steady', '5 regions, 150 ms apart; demands from 0.1 to 1 × R', NONE, {
@@ -215,4 +285,6 @@ export const REGION_SCENARIOS: readonly Scenario[] = [
     { formula: 'min(B, 2·e·R)', bound: () => Math.min(B, (4 * CLOCK_OFFSET_MS * R) / 1_000) },
     { ...AFTER_FAULT, hasClockOffsets: true },
   ),
+  ...CHANGED_LIMITS,
+  ...SLOW_LIMITS,
 ]

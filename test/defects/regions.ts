@@ -79,4 +79,65 @@ export const REGIONS: readonly Defect[] = [
     ],
     scenarios: ['regions-demand-moves'],
   },
+  {
+    name: 'allotment-limits-not-compared',
+    breaks: 'the owner renews an allotment although its holder has other limits',
+    edits: [
+      {
+        file: LEDGER,
+        find: 'limitsId !== limitsIdOf(state.rule.limits)) return false',
+        replace: 'limitsId === OTHER_LIMITS) return false',
+      },
+    ],
+    scenarios: ['regions-rule-differs'],
+  },
+  {
+    name: 'allotment-outlives-limits',
+    breaks: 'an allotment stays when its key gets other limits, and keeps the tokens of the key',
+    edits: [
+      { file: LEDGER, find: 'allotment.limitsId !== limitsId)', replace: 'allotment.share < 0)' },
+      {
+        file: LEDGER,
+        find: 'return state.isDeciding({ hi, lo }) ||',
+        replace: 'return true ||',
+      },
+      { file: LEDGER, find: 'known === undefined || !isSlow(limit)', replace: 'true' },
+    ],
+    scenarios: ['regions-own-limits'],
+  },
+  {
+    name: 'remaining-of-allotment',
+    breaks: 'a holder answers with the tokens of its allotment instead of those of the key',
+    edits: [
+      {
+        file: ALLOTMENT,
+        find: 'const { remaining } = this.#wholeKey',
+        replace: 'const remaining = Math.floor(Math.min(...this.#tokens)) + this.#spare',
+      },
+    ],
+    scenarios: ['regions-slow'],
+  },
+  {
+    name: 'retry-by-allotment',
+    breaks: 'a holder makes a client wait for the refill of its share, although the key has tokens',
+    edits: [
+      { file: ALLOTMENT, find: 'waitMs <= ALLOTMENT_RENEWAL_MS ||', replace: 'waitMs > 0 ||' },
+      { file: ALLOTMENT, find: 'if (this.#spare >= cost) {', replace: 'if (this.#spare < 0) {' },
+    ],
+    scenarios: ['regions-slow'],
+  },
+  {
+    name: 'allotments-not-recalled',
+    breaks: 'the owner asks for a retry, but regions keep the last tokens of the key',
+    edits: [{ file: LEDGER, find: 'isScarce || nowMs < known.recalledUntilMs', replace: 'false' }],
+    scenarios: ['regions-slow'],
+  },
+  {
+    name: 'holder-counts-late',
+    breaks: 'a refund reaches the owner before the tokens that it gives back, and is lost',
+    edits: [
+      { file: ALLOTMENT, find: 'this.#unsentTokens += cost', replace: 'this.#unsentTokens += 0' },
+    ],
+    scenarios: ['regions-refunds'],
+  },
 ]

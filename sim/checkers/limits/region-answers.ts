@@ -23,7 +23,8 @@ const KNOWN_MS = ALLOTMENT_MS / 2 + ALLOTMENT_RENEWAL_MS
  *
  * - No admission raises the meter above B, unless a penalty has raised it: holders learn of that late.
  * - `remaining` is at most the room of the whole key, plus what was taken in the last `KNOWN_MS`. It is
- *   at least the smallest room of the last L, minus R·`LATE_MS`.
+ *   at least the smallest room of the last L, minus R·`LATE_MS`. A holder may also lack the refunds of the
+ *   last `KNOWN_MS`.
  * - A refusal asks for a longer wait than one renewal only if the whole key needs it.
  */
 export const wholeKeyAnswers: Oracle = {
@@ -33,8 +34,9 @@ export const wholeKeyAnswers: Oracle = {
     const { world, experiment, timeline, model, report } = context
     if (experiment.regions === undefined) return {}
     const steady = new SteadyPeriod(context, 'divided')
+    const delayMs = experiment.regions.delay.maxMs
     const histories = new Map<ReferenceKey, History>()
-    const historyOf = (key: ReferenceKey) => getOrCreate(histories, key, () => new History(key))
+    const historyOf = (key: ReferenceKey) => getOrCreate(histories, key, () => new History(key, delayMs))
     const check = (key: ReferenceKey, mistake: string | undefined) => {
       if (mistake === undefined || !steady.isApplicable) return
       steady.reportIfUndisturbed(() => report(`${key.name}: ${mistake}`))
@@ -59,7 +61,8 @@ export const wholeKeyAnswers: Oracle = {
         if (entry.action === 'penalise') steady.onPenalty(key, entry.cost)
       },
       onAnswer(seen) {
-        const key = isPlainCheck(seen) && model.findByText(seen.request.rule, seen.request.key)
+        const isJudged = isPlainCheck(seen) || seen.action === 'refund'
+        const key = isJudged && model.findByText(seen.request.rule, seen.request.key)
         if (!key || seen.request.limits !== key.limits || !steady.isExact(key, 0)) return
         const changedMs = Math.max(
           key.limitsChangedMs,
@@ -75,7 +78,7 @@ export const wholeKeyAnswers: Oracle = {
 }
 
 function findMistake(
-  { node, answer, request, answeredMs: nowMs }: ClientAnswer,
+  { node, action, answer, request, answeredMs: nowMs }: ClientAnswer,
   key: ReferenceKey,
   history: History,
 ): string | undefined {
@@ -85,10 +88,12 @@ function findMistake(
   const most = Math.min(...history.mostRooms(nowMs))
   if (remaining > Math.max(0, most + ROUNDING))
     return `${said} remaining ${remaining}, but at most ${most.toFixed(3)} were left`
-  const rooms = history.leastRooms(nowMs)
+  const unknown = answer.decidedBy === 'region' ? key.refundedSince(nowMs - KNOWN_MS) : 0
+  const rooms = history.leastRooms(nowMs).map((room) => room - unknown)
   const least = Math.min(...rooms)
   if (remaining < Math.floor(least - ROUNDING))
     return `${said} remaining ${remaining}, but at least ${least.toFixed(3)} were left`
+  if (action === 'refund') return undefined
   const waitsMs = key.policies.map((policy, at) => {
     const missing = request.cost - (rooms[at] as number) + ROUNDING
     if (missing <= 0) return 0
@@ -101,23 +106,37 @@ function findMistake(
 /** The room of a key under each limit after its changes of the last L. */
 class History {
   readonly #key: ReferenceKey
-  #changes: { readonly atMs: number; readonly cost: number; readonly rooms: number[] }[] = []
+  /** One way between regions. */
+  readonly #delayMs: number
+  #changes: (Pick<Admission, 'atMs' | 'cost' | 'node'> & { readonly rooms: number[] })[] = []
+  /**
+   * The owner gives back only tokens that it knows. A simulated client can be faster than the counts of
+   * a holder, because it reaches every node at once. These tokens of its refunds and resets may be lost.
+   */
+  #overtaken = 0
   /** Leased tokens are in use at the owner, but only in the meter when they are spent. */
   #leased = 0
   hasPenalties = false
 
-  constructor(key: ReferenceKey) {
+  constructor(key: ReferenceKey, delayMs: number) {
     this.#key = key
+    this.#delayMs = delayMs
   }
 
-  add({ atMs, cost, action, lease }: Admission): void {
+  add({ atMs, node, cost, action, lease }: Admission): void {
+    if (action === 'refund' || action === 'reset') {
+      const inFlight = this.#since(atMs - this.#delayMs - 1).filter((one) => one.node !== node)
+      const unknown = inFlight.reduce((sum, one) => sum + one.cost, 0)
+      const levels = this.#key.meters.map((meter) => meter.levelAt(Math.floor(atMs)))
+      this.#overtaken += Math.max(0, unknown - Math.min(...levels))
+    }
     this.hasPenalties ||= action === 'penalise'
     if (lease !== undefined) this.#leased += lease.type === 'granted' ? cost : -cost
     const first = this.#changes.findIndex((change) => change.atMs > atMs - ALLOTMENT_MS)
     // One earlier change stays, because its level lasts into this time.
     if (first > CHANGES_DROPPED_MIN) this.#changes = this.#changes.slice(first - 1)
     const taken = action === 'refund' ? 0 : cost
-    this.#changes.push({ atMs, cost: taken, rooms: roomsOf(this.#key, atMs) })
+    this.#changes.push({ atMs, node, cost: taken, rooms: roomsOf(this.#key, atMs) })
   }
 
   mostRooms(nowMs: number): number[] {
@@ -135,7 +154,7 @@ class History {
         (room, { rooms }) => Math.min(room, rooms[at] ?? room),
         Math.min(first, policy.burst),
       )
-      return least - this.#leased - ratePerMs(policy) * LATE_MS
+      return least - this.#leased - this.#overtaken - ratePerMs(policy) * LATE_MS
     })
   }
 

@@ -123,7 +123,7 @@ export class RegionAllotment implements HeldAllotment {
     // partition multiplier.
     const counted = this.state.adjust('refund', this.key, 0, nowMs)
     const { limit, resetMs } = counted
-    return refusal({ limit, remaining: this.#remaining(counted, isOwner), resetMs }, retryAfterMs)
+    return refusal({ limit, remaining: this.#remaining(counted, nowMs, isOwner), resetMs }, retryAfterMs)
   }
 
   #admit(cost: number, nowMs: number, isOwner: boolean): Decision {
@@ -136,12 +136,16 @@ export class RegionAllotment implements HeldAllotment {
     this.#wholeKey.take(cost)
     this.#unsentTokens += cost
     const { limit, resetMs } = counted
-    const remaining = this.#remaining(counted, isOwner)
+    const remaining = this.#remaining(counted, nowMs, isOwner)
     return { type: 'allowed', limit, remaining, resetMs, delayMs: 0 }
   }
 
-  #remaining(counted: Decision, isOwner: boolean): number {
-    return isOwner ? counted.remaining : this.#wholeKey.remaining(counted)
+  /** `counted`: the state of the key by this node's counts, which is exact at the owner. */
+  #remaining(counted: Decision, nowMs: number, isOwner: boolean): number {
+    if (isOwner) return counted.remaining
+    const { remaining } = this.#wholeKey
+    if (remaining <= counted.remaining) return remaining
+    return this.#wholeKey.remainingBy(this.state.exactUseOf(this.key, nowMs))
   }
 
   /**

@@ -3,7 +3,6 @@ import {
   MICROTOKENS_PER_TOKEN,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
-import type { Decision } from '../../limiter/decision.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import { refillPerMs } from './held-allotment.ts'
 
@@ -64,14 +63,23 @@ export class WholeKey {
     this.#used.fill(0)
   }
 
-  /** The tokens that the key has left. `counted`: the state of the key by the holder's own counts. */
-  remaining({ limit, remaining }: Decision): number {
-    let least = remaining + Math.floor(this.#excess[limit] ?? 0)
+  /** The tokens that the key has left by the last grant. */
+  get remaining(): number {
+    let least = Number.POSITIVE_INFINITY
     for (let at = 0; at < this.#used.length; at++) {
-      const { burst } = this.#limits[at] as LimitPolicy
-      least = Math.min(least, Math.floor(burst - (this.#used[at] as number)))
+      least = Math.min(least, (this.#limits[at] as LimitPolicy).burst - (this.#used[at] as number))
     }
-    return Math.max(0, least)
+    return Math.max(0, Math.floor(least))
+  }
+
+  /** The same by both sources. */
+  remainingBy(counted: readonly number[]): number {
+    let least = this.remaining
+    for (let at = 0; at < counted.length; at++) {
+      const used = (counted[at] as number) - (this.#excess[at] as number)
+      least = Math.min(least, (this.#limits[at] as LimitPolicy).burst - used)
+    }
+    return Math.max(0, Math.floor(least))
   }
 
   /**
