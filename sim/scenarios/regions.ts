@@ -6,7 +6,17 @@ import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { groupBy } from '../engine/maps.ts'
 import type { Flow } from '../engine/workload/workload.ts'
-import { B, bursts, demoRule, hotKey, R, type Scenario, splitFor, steady } from './scenario.ts'
+import {
+  B,
+  bucket,
+  bursts,
+  demoRule,
+  hotKey,
+  R,
+  type Scenario,
+  splitFor,
+  steady,
+} from './scenario.ts'
 
 /** The first allotments are granted 6 s after the ring has changed. By now they are steady. */
 const FAULT_AT_MS = 7_000
@@ -151,7 +161,7 @@ const LOWER: LimitPolicy = { rate: { count: 1, periodMs: 1_000 }, burst: 8 }
 
 /** One client that waits as long as each refusal says. */
 function patient(origins: readonly NodeId[], cost: number, fromMs: number, untilMs: number): Flow {
-  const arrivals = { type: 'polite', clients: 1, thinkMs: 100 } as const
+  const arrivals = { type: 'polite', clients: 1, thinkMs: 30 } as const
   return { ...demand(origins, 1, fromMs, untilMs), arrivals, cost: { min: cost, max: cost } }
 }
 
@@ -167,7 +177,7 @@ const CHANGED_LIMITS: readonly Scenario[] = [
           {
             atMs: FAULT_AT_MS,
             node: node as NodeId,
-            rule: { ...rule, limits: [{ ...LOWER, burst: 20 }] },
+            rule: { ...rule, limits: [bucket(R / 10, B / 5)] },
           },
         ],
       }),
@@ -192,7 +202,7 @@ const SLOW_LIMITS: readonly Scenario[] = [
     limit: SLOW,
     workload: ([near, far]) => [
       demand(near, 0.1, 0, FAULT_AT_MS),
-      patient(far.slice(0, 1), 10, 0, 32_000),
+      patient(far.slice(0, 1), 10, FAULT_AT_MS + 5_000, 32_000),
     ],
   }),
   scenario('refunds', 'clients of the far region refund all tokens at once', NONE, {

@@ -7,6 +7,7 @@ import { countRetentionMs } from '../model/count-retention.ts'
 import { isDraining } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
+import { areSharesMoving } from './region-allotments.ts'
 
 /** Minimum duration of a measurement. */
 const MEASURED_MS = 2_000
@@ -49,6 +50,7 @@ interface KeyTally {
  * without the one that the period cuts off. A change of the key's limits counts like a fault. While
  * a limit is lowered, its lowered rate is expected. Checks with a low priority have half of its burst. Only
  * keys with one limit, unit costs and no penalties are measured, and not while tables are full or clocks or rules differ.
+ * While allotments follow a new demand, invariant 35 applies instead.
  */
 export const rateAfterRecovery: Oracle = {
   invariant: 16,
@@ -79,6 +81,7 @@ export const rateAfterRecovery: Oracle = {
         key.policies.length > 1 ||
         share * policy.burst < BURST_MIN * (share < 1 ? 2 : 1) ||
         sinceMs < recoveredMs ||
+        areSharesMoving(experiment, key, sinceMs, world.nowMs) ||
         busyIntervals < Math.floor(durationMs / OBSERVER_INTERVAL_MS) ||
         expected < EXPECTED_TOKENS_MIN
       )

@@ -3,10 +3,12 @@ import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import { type Experiment, READY_MS } from '../../engine/experiment.ts'
 import type { Fault } from '../../engine/faults/fault.ts'
+import { isDivided } from '../../engine/regions.ts'
 import { START_MS } from '../../engine/simulation.ts'
 import { type Flow, keyNames } from '../../engine/workload/workload.ts'
 import { countRetentionMs } from '../model/count-retention.ts'
 import { isDraining } from '../model/meter.ts'
+import type { ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
 
 /** These faults never leave a node that is alive but cannot be heard. */
@@ -49,6 +51,23 @@ const STEADY_USE = 0.97
 /** Smaller demands and bursts leave tokens unused by chance. */
 const DEMAND_PER_RATE_MIN = 1.5
 const BURST_MIN = 50
+
+/** Whether regions divide the key, and its demand has changed in this time or `FOLLOW_MS` before. */
+export function areSharesMoving(
+  experiment: Experiment,
+  { rule, policies }: ReferenceKey,
+  fromMs: number,
+  untilMs: number,
+): boolean {
+  const flows = experiment.workload.filter((flow) => flow.rule === rule)
+  const changesMs = flows.flatMap((flow) => [flow.fromMs, flow.untilMs])
+  return (
+    isDivided(experiment, rule, policies) &&
+    changesMs.some(
+      (ms) => START_MS + READY_MS + ms > fromMs - FOLLOW_MS && START_MS + READY_MS + ms < untilMs,
+    )
+  )
+}
 
 /** Invariant 35: regions use the rate of a key whose demand is above it. */
 export const allotmentUse: Oracle = {

@@ -24,7 +24,8 @@ const KNOWN_MS = ALLOTMENT_MS / 2 + ALLOTMENT_RENEWAL_MS
  * - No admission raises the meter above B, unless a penalty has raised it: holders learn of that late.
  * - `remaining` is at most the room of the whole key, plus what was taken in the last `KNOWN_MS`. It is
  *   at least the smallest room of the last L, minus R·`LATE_MS`. A holder may also lack the refunds of the
- *   last `KNOWN_MS`.
+ *   last `KNOWN_MS`. What others have taken in this time can count twice there: its grant has these tokens,
+ *   and they hide by how much the level of its counts is too high.
  * - A refusal asks for a longer wait than one renewal only if the whole key needs it.
  */
 export const wholeKeyAnswers: Oracle = {
@@ -36,7 +37,8 @@ export const wholeKeyAnswers: Oracle = {
     const steady = new SteadyPeriod(context, 'divided')
     const delayMs = experiment.regions.delay.maxMs
     const histories = new Map<ReferenceKey, History>()
-    const historyOf = (key: ReferenceKey) => getOrCreate(histories, key, () => new History(key, delayMs))
+    const historyOf = (key: ReferenceKey) =>
+      getOrCreate(histories, key, () => new History(key, delayMs))
     const check = (key: ReferenceKey, mistake: string | undefined) => {
       if (mistake === undefined || !steady.isApplicable) return
       steady.reportIfUndisturbed(() => report(`${key.name}: ${mistake}`))
@@ -78,7 +80,7 @@ export const wholeKeyAnswers: Oracle = {
 }
 
 function findMistake(
-  { node, action, answer, request, answeredMs: nowMs }: ClientAnswer,
+  { node, decider, action, answer, request, answeredMs: nowMs }: ClientAnswer,
   key: ReferenceKey,
   history: History,
 ): string | undefined {
@@ -88,7 +90,10 @@ function findMistake(
   const most = Math.min(...history.mostRooms(nowMs))
   if (remaining > Math.max(0, most + ROUNDING))
     return `${said} remaining ${remaining}, but at most ${most.toFixed(3)} were left`
-  const unknown = answer.decidedBy === 'region' ? key.refundedSince(nowMs - KNOWN_MS) : 0
+  const unknown =
+    answer.decidedBy === 'region'
+      ? key.refundedSince(nowMs - KNOWN_MS) + history.takenByOthers(decider, nowMs - KNOWN_MS)
+      : 0
   const rooms = history.leastRooms(nowMs).map((room) => room - unknown)
   const least = Math.min(...rooms)
   if (remaining < Math.floor(least - ROUNDING))
@@ -125,8 +130,7 @@ class History {
 
   add({ atMs, node, cost, action, lease }: Admission): void {
     if (action === 'refund' || action === 'reset') {
-      const inFlight = this.#since(atMs - this.#delayMs - 1).filter((one) => one.node !== node)
-      const unknown = inFlight.reduce((sum, one) => sum + one.cost, 0)
+      const unknown = this.takenByOthers(node, atMs - this.#delayMs - 1)
       const levels = this.#key.meters.map((meter) => meter.levelAt(Math.floor(atMs)))
       this.#overtaken += Math.max(0, unknown - Math.min(...levels))
     }
@@ -139,8 +143,12 @@ class History {
     this.#changes.push({ atMs, node, cost: taken, rooms: roomsOf(this.#key, atMs) })
   }
 
+  takenByOthers(node: string | undefined, fromMs: number): number {
+    return this.#since(fromMs).reduce((sum, one) => (one.node === node ? sum : sum + one.cost), 0)
+  }
+
   mostRooms(nowMs: number): number[] {
-    const taken = this.#since(nowMs - KNOWN_MS).reduce((sum, { cost }) => sum + cost, 0)
+    const taken = this.takenByOthers(undefined, nowMs - KNOWN_MS)
     return roomsOf(this.#key, nowMs).map((room) => room + taken)
   }
 

@@ -78,6 +78,9 @@ test('allotments and leases belong to the limits of their key', async () => {
   await Promise.all([untilSharesGrow(), allowedOf(42, costly, 140)])
   expect.soft(await owner.node.check({ ...busy, cost: 9_000 })).toMatchObject({ allowed: true })
 
+  // From now on, each key gets its allotment with its first check.
+  await divided('hourly', 'first')
+
   // A key gets limits that cannot be divided.
   for (const limit of [{ rate: '8/h' }, { rate: '8/h', algorithm: 'sliding-window' }]) {
     const { key, check, used } = await divided('hourly', limit.algorithm)
