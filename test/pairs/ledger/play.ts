@@ -265,7 +265,7 @@ class Play {
     const wasUsed = account.counters.some(({ isUsed }) => isUsed)
     const answer = await this.#requests.adjust('reset', 0, node)
     for (const counter of account.counters) counter.reset()
-    this.#main.blockedUntilMs = exactly(0)
+    account.block.untilMs = exactly(0)
     this.#reservation = undefined
     this.#judge({ accounts: [account], cost: 0 }, answer, wasUsed ? ['reset'] : [])
     await this.#cluster.pause(GOSSIP_MS)

@@ -10,6 +10,10 @@ export const FOLLOW_MS = 3_000
 /** A block begins within this time before the answer. */
 const TRAVEL_MS = 30
 
+interface Block {
+  untilMs: Range
+}
+
 /** The counters that one request uses. */
 export interface Account {
   readonly rule: RuleLedger
@@ -17,13 +21,15 @@ export interface Account {
   /** The limits of all these counters. */
   readonly limits: Limits
   readonly isOnlyPerRegion: boolean
+  readonly block: Block
   readonly features: readonly Feature[]
 }
 
 /** What the documentation says about the key under one rule. */
 export class RuleLedger {
   readonly sources: LimitSources
-  blockedUntilMs = exactly(0)
+  /** If all limits are per region, each region has its own block. */
+  readonly #blocks = new Map<string | undefined, Block>()
   readonly #file: RulesFile
   readonly #counters = new Map<string, CounterLedger>()
   #charges: { readonly tokens: number; readonly atMs: number }[] = []
@@ -66,7 +72,11 @@ export class RuleLedger {
     if (limits.length > 1) features.push('several_limits')
     if (inRegion.length > 0) features.push('per_region')
     if (this.sources.isLowered) features.push('adapt')
-    return { rule: this, counters, limits, isOnlyPerRegion: everywhere.length === 0, features }
+    const isOnlyPerRegion = everywhere.length === 0
+    const reach = isOnlyPerRegion ? regionOf(this.#file, node) : undefined
+    const block = this.#blocks.get(reach) ?? { untilMs: exactly(0) }
+    this.#blocks.set(reach, block)
+    return { rule: this, counters, limits, isOnlyPerRegion, block, features }
   }
 
   /** Call it after each change of the sources, also if no request follows. */
@@ -97,19 +107,13 @@ export class RuleLedger {
     if (this.properties.regions !== undefined) this.#charges.push({ tokens: cost.max, atMs })
   }
 
-  /** The rest of a block. */
-  blockMs(nowMs: number): Range {
-    const { min, max } = this.blockedUntilMs
-    return { min: Math.max(0, min - nowMs), max: Math.max(0, max + TRAVEL_MS - nowMs) }
-  }
-
   /**
    * Blocks and drains after a refusal, if the limits of this rule lack room or may lack it. Returns what
    * has certainly acted.
    */
-  punish({ counters }: Account, cost: number, isCertain: boolean): readonly Feature[] {
+  punish({ counters, block }: Account, cost: number, isCertain: boolean): readonly Feature[] {
     const nowMs = Date.now()
-    const blockMs = this.blockMs(nowMs)
+    const blockMs = blockMsOf({ block }, nowMs)
     if (blockMs.min > 0) return ['block']
     if (cost === 0 || this.sources.isLowered) return []
     const isAtFault = isCertain && blockMs.max === 0
@@ -121,8 +125,8 @@ export class RuleLedger {
       for (const counter of refusing) counter.drain(certain.includes(counter), nowMs)
     }
     if (this.properties.block !== undefined && refusing.length > 0) {
-      const min = certain.length > 0 ? nowMs + BLOCK_MS - TRAVEL_MS : this.blockedUntilMs.min
-      this.blockedUntilMs = { min, max: nowMs + BLOCK_MS }
+      const min = certain.length > 0 ? nowMs + BLOCK_MS - TRAVEL_MS : block.untilMs.min
+      block.untilMs = { min, max: nowMs + BLOCK_MS }
     }
     return acted
   }
@@ -130,6 +134,12 @@ export class RuleLedger {
 
 function algorithmOf({ algorithm = 'token-bucket', opens }: Limit): Feature {
   return opens === undefined ? (algorithm.replace('-', '_') as Feature) : 'first_hit_window'
+}
+
+/** The rest of a block. */
+export function blockMsOf({ block }: Pick<Account, 'block'>, nowMs: number): Range {
+  const { min, max } = block.untilMs
+  return { min: Math.max(0, min - nowMs), max: Math.max(0, max + TRAVEL_MS - nowMs) }
 }
 
 export function freeOf({ counters }: Account): Range {
@@ -140,7 +150,7 @@ export function remainingOf(account: Account, nowMs: number): Range {
   const { counters, rule } = account
   const quota = rule.properties.decided_by === 'local' ? [exactly(costMaxOf(account))] : []
   const { min, max } = least([...counters.map((counter) => counter.remaining(nowMs)), ...quota])
-  const blockMs = rule.blockMs(nowMs)
+  const blockMs = blockMsOf(account, nowMs)
   return { min: blockMs.max > 0 ? 0 : min, max: blockMs.min > 0 ? 0 : max }
 }
 

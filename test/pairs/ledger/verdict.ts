@@ -2,8 +2,8 @@ import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import { differenceOf } from '../../model/expected-answer.ts'
 import { hasPermitsAndOthers, isPermits } from '../../model/limit.ts'
 import { exactly } from '../../model/usage-log.ts'
-import { type Account, costMaxOf, freeOf, remainingOf } from './rule-ledger.ts'
-import { NODES, WAIT_MS } from './sequence.ts'
+import { type Account, blockMsOf, costMaxOf, freeOf, remainingOf } from './rule-ledger.ts'
+import { BLOCK_MS, NODES, WAIT_MS } from './sequence.ts'
 
 /** A request to the accounts of one or two rules. The first is `main`. */
 export interface Request {
@@ -69,9 +69,9 @@ export class Verdict {
     const counters = accounts.flatMap(({ counters }) => counters)
     if (accounts.some((account) => this.#mayLackRoom(account))) {
       const isLowered = accounts.some(({ rule }) => rule.sources.isLowered)
-      const isBlocked = accounts.some(({ rule }) => rule.blockMs(this.#nowMs).max > 0)
+      const isBlocked = accounts.some((account) => blockMsOf(account, this.#nowMs).max > 0)
       const leastMs = Math.max(...counters.map((counter) => counter.retryAfterMsMin(cost)))
-      const isEarly = retryAfterMs !== undefined && retryAfterMs < leastMs
+      const isEarly = retryAfterMs !== undefined && !this.#request.isConcurrent && retryAfterMs < leastMs
       if (isEarly && reason === 'over_limit' && !isLowered && !isBlocked) {
         this.wrong.push(`retryAfterMs: ${retryAfterMs}, expected at least ${leastMs}: ${used}`)
       }
@@ -88,7 +88,7 @@ export class Verdict {
   #mustRefuse(account: Account): boolean {
     const { rule, counters } = account
     const { cost, isHeld, isConcurrent } = this.#request
-    if (rule.blockMs(this.#nowMs).min > 0) return true
+    if (blockMsOf(account, this.#nowMs).min > 0) return true
     if (isHeld && cost > 0 && counters.some((counter) => counter.queued().min > 0)) return true
     const weight = this.#weightOf(account)
     const shared = weight * Math.max(0, this.#sharedFree(account))
@@ -121,12 +121,13 @@ export class Verdict {
   }
 
   /** How long a check may be refused although its slow limits have room. */
-  #waitMsMax({ rule, counters }: Account): number {
+  #waitMsMax(account: Account): number {
+    const { rule, counters } = account
     const { regions, decided_by } = rule.properties
     const mayLackShare = (regions ?? decided_by) !== undefined && this.#request.cost > 0
     return Math.max(
       mayLackShare ? PATIENCE_MS / 2 : 0,
-      rule.blockMs(this.#nowMs).max,
+      blockMsOf(account, this.#nowMs).max,
       ...counters.map((counter) => counter.paceWaitMs(this.#nowMs)),
     )
   }
@@ -176,10 +177,9 @@ export class Verdict {
     const left = Math.max(0, freeOf(account).max)
     const permits = { min: 0, max: cost + left }
     account.rule.charge(account, { min: cost, max: cost + left }, permits)
-    const { blockedUntilMs } = account.rule
     for (const counter of account.counters) counter.drain(false, this.#nowMs)
     if (account.rule.properties.block === undefined) return
-    account.rule.blockedUntilMs = { ...blockedUntilMs, max: this.#nowMs + WAIT_MS }
+    account.block.untilMs = { ...account.block.untilMs, max: this.#nowMs + BLOCK_MS }
   }
 
   #take({ counters }: Account, cost: { min: number; max: number }): void {
@@ -197,13 +197,14 @@ export class Verdict {
     if ((isRefused && counters.length > 1) || (rule.isShadow && reason === undefined)) return
     const differences = differenceOf('remaining', remaining, remainingOf(account, this.#nowMs))
     this.wrong.push(...differences.map((text) => `${text}: ${this.#describe(account)}`))
-    if (differences.length > 0 || rule.blockMs(this.#nowMs).max > 0) return
+    if (differences.length > 0 || blockMsOf(account, this.#nowMs).max > 0) return
     const isOnlyLimit = account.limits.length === 1 && remaining < costMaxOf(account)
     for (const counter of counters) counter.learn(remaining, isOnlyLimit)
   }
 
-  #describe({ counters, rule }: Account): string {
-    const isBlocked = rule.blockMs(this.#nowMs).min > 0
+  #describe(account: Account): string {
+    const { rule, counters } = account
+    const isBlocked = blockMsOf(account, this.#nowMs).min > 0
     const states = [isBlocked && 'is blocked', rule.sources.isLowered && 'is lowered']
     return [`the key has used ${counters.join(' and ')}`, ...states.filter(Boolean)].join(', ')
   }
