@@ -72,7 +72,9 @@ export class CounterLedger {
     if (isLowered !== this.#isLowered) this.#isLoweringOpen = false
     this.#isLowered = isLowered
     if (areSameLimits(limits, this.limits)) return
-    const owed = Math.min(...this.#meters.map((meter) => meter.owed), this.#history.min)
+    // What a window has counted above its limit is use, and no debt.
+    const debts = this.#meters.map(({ limit, owed }) => (isBucket(limit) ? owed : 0))
+    const owed = debts.length === 0 ? 0 : Math.min(...debts, this.#history.min)
     this.limits = limits
     this.#meters = limits
       .filter((limit) => limit.rate !== PACE.rate)
@@ -81,7 +83,29 @@ export class CounterLedger {
         const left = Math.min(owed, this.#history.min - burst, (USED_BURSTS_MAX - 1) * burst)
         return { ...this.#history, limit, burst, owed: Math.max(0, left) }
       })
-    this.#usePace(owed, nowMs)
+    this.#usePace(this.#hasPace ? owed : 0, nowMs)
+  }
+
+  /** The key goes on here with the use of `former`. The use of `others` may count, too. */
+  continueFrom(former: CounterLedger, others: readonly CounterLedger[]): void {
+    const more = others.reduce((sum, other) => sum + other.#history.max, 0)
+    this.#history = { min: former.#history.min, max: former.#history.max + more }
+    this.#meters = former.#meters.map((meter) => ({ ...meter }))
+    this.limits = []
+    this.#isUniform = former.#isUniform && more === 0
+    this.#hasSurcharge = [former, ...others].some((one) => one.#hasSurcharge)
+    this.#paceIdleMs = Math.max(...[former, ...others].map((one) => one.#paceIdleMs))
+  }
+
+  /** The documentation does not say if the use and the refunds of `other` count here. */
+  mayContinueFrom(other: CounterLedger): void {
+    const [own, more] = [this.#history, other.#history]
+    this.#history = { min: Math.min(own.min, more.min), max: own.max + more.max }
+    this.#meters = []
+    this.limits = []
+    this.#isUniform = false
+    this.#hasSurcharge ||= other.#hasSurcharge
+    this.#paceIdleMs = Math.max(this.#paceIdleMs, other.#paceIdleMs)
   }
 
   /** The tokens that the slow limits have left. Below 0 if they are exceeded. */
@@ -105,7 +129,7 @@ export class CounterLedger {
   /** A check with cost 0 is refused while the key owes tokens, or has exceeded a window. */
   lacksRoom(cost: number): boolean {
     if (cost > 0) return this.free().max < cost
-    const isWindow = ({ algorithm }: Limit) => /^(fixed|calendar)/.test(algorithm ?? '')
+    const isWindow = (limit: Limit) => !isBucket(limit) && !isPermits(limit)
     return this.#meters.some(({ owed, limit, min, burst }) => {
       return owed > 0 || (isWindow(limit) && min > burst)
     })

@@ -8,6 +8,9 @@ import {
   type Tier,
 } from './sequence.ts'
 
+/** In a rule with tiers, the counter for limits of the key and for limits in requests. */
+export const OWN = 'own'
+
 /** What a request says besides its key and its cost. */
 export interface Asker {
   readonly tier: Tier
@@ -44,6 +47,10 @@ export class LimitSources implements Asker {
     return this.file.properties.tier === undefined ? ['free'] : TIERS
   }
 
+  get hasKeyLimits(): boolean {
+    return (this.ofKey ?? this.file.override) !== undefined
+  }
+
   /** False if there is nothing to remove or to end, or if the rule lacks the property for it. */
   isPossible(change: Change): boolean {
     const { properties } = this.file
@@ -53,7 +60,7 @@ export class LimitSources implements Asker {
       case 'set rule':
         return (change.limits ?? this.ofTier.get(this.tier)) !== undefined
       case 'rollout':
-        return (this.rollouts.get(this.tier) ?? this.ofKey ?? this.file.override) === undefined
+        return !this.rollouts.has(this.tier) && !this.hasKeyLimits
       case 'promote':
       case 'abort':
         return this.rollouts.has(this.tier)
@@ -101,9 +108,7 @@ export class LimitSources implements Asker {
     ]
     const [limits, feature] = ofKey.find(([limits]) => limits !== undefined) ?? []
     if (limits === undefined || feature === undefined) return this.findOfTier(tier)
-    const { properties } = this.file
-    const isApart = properties.tier !== undefined || properties.decided_by === 'local'
-    return this.#applied(isApart ? 'own' : tier, limits, [feature])
+    return this.#applied(this.tiers.length > 1 ? OWN : tier, limits, [feature])
   }
 
   /** The limits of keys that have none of their own. */

@@ -47,7 +47,6 @@ const RETRIES_MAX = 30
 interface Reservation {
   readonly id: string
   readonly cost: number
-  readonly account: Account
   readonly other: Account | undefined
   readonly asker: Asker
   readonly node: number
@@ -165,8 +164,8 @@ class Play {
     this.#judge({ accounts, cost, isHeld, side: sideOf(check), ...more }, answer, acted)
     if (action !== 'reserve' || id === undefined || answer.reason === 'shadow') return answer
     const { tier, sent } = this.#main.sources
-    const [account, other] = accounts
-    this.#reservation = { id, cost, account, other, asker: { tier, sent }, node }
+    const [, other] = accounts
+    this.#reservation = { id, cost, other, asker: { tier, sent }, node }
     return answer
   }
 
@@ -242,8 +241,7 @@ class Play {
     const reservation = this.#reservation
     if (reservation === undefined) return
     const present = this.#main.account(reservation.node, reservation.asker)
-    const isMoved = present.counters[0] !== reservation.account.counters[0]
-    const accounts = [isMoved ? reservation.account : present, reservation.other ?? []].flat()
+    const accounts = [present, reservation.other ?? []].flat()
     const reserved = reservation.cost
     const cost = Math.min(wanted, reserved + chargeableOf(accounts, wanted))
     this.#reservation = undefined

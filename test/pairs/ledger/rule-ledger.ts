@@ -2,7 +2,7 @@ import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import type { Limit } from '../../model/limit.ts'
 import { exactly, least, type Range } from '../../model/usage-log.ts'
 import { CounterLedger } from './counter-ledger.ts'
-import { type Asker, LimitSources } from './limit-sources.ts'
+import { type Asker, LimitSources, OWN } from './limit-sources.ts'
 import { BLOCK_MS, type Limits, NODES, PACE, type RulesFile, regionOf } from './sequence.ts'
 
 /** "Allotments follow within 3 s." */
@@ -32,6 +32,8 @@ export class RuleLedger {
   readonly #blocks = new Map<string | undefined, Block>()
   readonly #file: RulesFile
   readonly #counters = new Map<string, CounterLedger>()
+  #hadKeyLimits = false
+  #hasChangedTier = false
   #charges: { readonly tokens: number; readonly atMs: number }[] = []
 
   constructor(file: RulesFile) {
@@ -60,8 +62,7 @@ export class RuleLedger {
       { name: `in ${regionOf(this.#file, node)}`, limits: inRegion },
     ].filter(({ limits }) => limits.length > 0)
     const counters = parts.map(({ name, limits }) => {
-      const ledger = this.#counters.get(name) ?? new CounterLedger()
-      this.#counters.set(name, ledger)
+      const ledger = this.#counter(name)
       ledger.apply(limits, this.sources.isLowered, Date.now())
       return ledger
     })
@@ -79,9 +80,34 @@ export class RuleLedger {
     return { rule: this, counters, limits, isOnlyPerRegion, block, features }
   }
 
+  #counter(name: string): CounterLedger {
+    const ledger = this.#counters.get(name) ?? new CounterLedger()
+    this.#counters.set(name, ledger)
+    return ledger
+  }
+
+  /** A key of a tier keeps its use when it gains or loses limits of its own. */
+  #carryUse(): void {
+    const { sources } = this
+    const [own, present] = [this.#counter(OWN), this.#counter(sources.tier)]
+    const other = this.#counter(sources.tier === 'free' ? 'pro' : 'free')
+    if (sources.hasKeyLimits) {
+      own.continueFrom(present, [other, own])
+      return
+    }
+    const isOnlyTier = !this.#hasChangedTier
+    if (isOnlyTier) present.continueFrom(own, [])
+    for (const tier of isOnlyTier ? [other] : [present, other]) tier.mayContinueFrom(own)
+    const rest = this.properties.limits_from_request ? [own] : []
+    own.continueFrom(new CounterLedger(), rest)
+  }
+
   /** Call it after each change of the sources, also if no request follows. */
   applyLimits(): void {
     const { sources } = this
+    this.#hasChangedTier ||= sources.tier !== 'free'
+    if (sources.tiers.length > 1 && sources.hasKeyLimits !== this.#hadKeyLimits) this.#carryUse()
+    this.#hadKeyLimits = sources.hasKeyLimits
     for (let node = 0; node < NODES; node++) {
       for (const tier of sources.tiers) {
         const ofTier = sources.findOfTier(tier)
