@@ -17,21 +17,31 @@ import {
 const ALL_FEATURES = Object.keys(FEATURES) as Feature[]
 const BURSTS = [60, 90, 120, 180, 240]
 
-/** Requests for one key, with about a third of all features. */
+/** Requests for one key, with about half of all features. */
 export function drawSequence(random: Random, seed: number): Sequence {
   const draw = new Draw(random, drawFeatures(random, seed))
   return { key: `key-${random.nextInt(1_000)}`, file: draw.file, steps: draw.steps() }
 }
 
-/** Features that many others refuse would be rare. So the seed names the first one. */
+/** These are refused with many others, so they would be rare. Every second seed begins with one. */
+const EXCLUSIVE: readonly Feature[] = [
+  'regions',
+  'envoy_quotas',
+  'leases',
+  'regions',
+  'envoy_quotas',
+  'local',
+]
+
 function drawFeatures(random: Random, seed: number): ReadonlySet<Feature> {
-  const features = new Set([ALL_FEATURES[seed % ALL_FEATURES.length] as Feature])
+  const firsts = seed % 2 === 0 ? EXCLUSIVE : ALL_FEATURES
+  const features = new Set([firsts[Math.floor(seed / 2) % firsts.length] as Feature])
   const isPossible = (one: Feature) => [...features].every((other) => !findRefusal(one, other))
   const shuffled = shuffle(random, ALL_FEATURES)
   const algorithms = shuffled.filter((feature) => feature in ALGORITHMS)
   features.add(algorithms.find(isPossible) as Feature)
   for (const feature of shuffled) {
-    const percent = feature in ALGORITHMS ? 25 : 45
+    const percent = feature in ALGORITHMS ? 30 : 50
     if (random.nextInt(100) < percent && isPossible(feature)) features.add(feature)
   }
   return features

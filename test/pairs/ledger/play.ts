@@ -262,8 +262,7 @@ class Play {
     const account = this.#main.account(node)
     const wasUsed = account.counters.some(({ isUsed }) => isUsed)
     const answer = await this.#requests.adjust('reset', 0, node)
-    for (const counter of account.counters) counter.reset()
-    account.block.untilMs = exactly(0)
+    this.#main.reset(account)
     this.#reservation = undefined
     this.#judge({ accounts: [account], cost: 0 }, answer, wasUsed ? ['reset'] : [])
     await this.#cluster.pause(GOSSIP_MS)

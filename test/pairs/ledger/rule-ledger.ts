@@ -3,7 +3,7 @@ import type { Limit } from '../../model/limit.ts'
 import { exactly, least, type Range } from '../../model/usage-log.ts'
 import { CounterLedger } from './counter-ledger.ts'
 import { type Asker, LimitSources, OWN } from './limit-sources.ts'
-import { BLOCK_MS, type Limits, NODES, PACE, type RulesFile, regionOf } from './sequence.ts'
+import { BLOCK_MS, type Limits, NODES, PACE, type RulesFile, regionOf, TIERS } from './sequence.ts'
 
 /** "Allotments follow within 3 s." */
 export const FOLLOW_MS = 3_000
@@ -115,6 +115,17 @@ export class RuleLedger {
       }
       this.account(node)
     }
+  }
+
+  /** A reset in one tier leaves the other one. The documentation leaves open what else it returns. */
+  reset({ counters, block }: Account): void {
+    const isOfTier = !counters.includes(this.#counter(OWN))
+    for (const counter of counters) counter.reset()
+    block.untilMs = exactly(0)
+    if (this.sources.tiers.length === 1) return
+    for (const name of isOfTier ? [OWN] : TIERS)
+      this.#counter(name).mayContinueFrom(new CounterLedger())
+    this.applyLimits()
   }
 
   restart(): void {
