@@ -202,6 +202,7 @@ const SLOW_LIMITS: readonly Scenario[] = [
     limit: SLOW,
     workload: ([near, far]) => [
       demand(near, 0.1, 0, FAULT_AT_MS),
+      demand(far, 0.01, 0, FAULT_AT_MS),
       patient(far.slice(0, 1), 10, FAULT_AT_MS + 5_000, 32_000),
     ],
   }),

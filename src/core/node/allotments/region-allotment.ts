@@ -123,7 +123,10 @@ export class RegionAllotment implements HeldAllotment {
     // partition multiplier.
     const counted = this.state.adjust('refund', this.key, 0, nowMs)
     const { limit, resetMs } = counted
-    return refusal({ limit, remaining: this.#remaining(counted, nowMs, isOwner), resetMs }, retryAfterMs)
+    return refusal(
+      { limit, remaining: this.#remaining(counted, nowMs, isOwner), resetMs },
+      retryAfterMs,
+    )
   }
 
   #admit(cost: number, nowMs: number, isOwner: boolean): Decision {
