@@ -1,6 +1,7 @@
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { OWN_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'
+import { mayHaveOtherLimits } from '../../../src/core/limiter/sync/merge-counts.ts'
 import type { HeldKey } from '../model/key-sample.ts'
 import { opensOnFirstHit } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
@@ -12,6 +13,9 @@ import type { Oracle } from '../oracle.ts'
  * - a count above B + R·slice plus the refunds in that slice: no decider can admit more in one
  *   slice. A process that has taken penalties has several actors, each with such a count
  * - a slice that begins more than `CLOCK_AHEAD_MS_MAX` ahead of the node's clock
+ *
+ * A slice that began before the node started has no maximum: a higher limit may have applied, and
+ * without that count the node would admit the tokens again.
  *
  * The node's own rules and clock apply. A node whose clock was set back between two processes keeps
  * nothing from before. Therefore the only exceptions are a cluster whose rules differ or have changed, and keys with
@@ -53,7 +57,10 @@ function implausibleCount(held: HeldKey, key: ReferenceKey): string | undefined 
     if (credit === true) continue
     const actors = key.actor(actorCounts)?.penalties.size ? OWN_ACTORS.length : 1
     const at = tokens.findIndex(
-      (count, slice) => count > limit.sliceCountMax && count > actors * maxIn(slice),
+      (count, slice) =>
+        count > limit.sliceCountMax &&
+        count > actors * maxIn(slice) &&
+        !mayHaveOtherLimits(limit, oldestSlice + slice),
     )
     if (at < 0) continue
     return `${tokens[at]} by ${node} in slice ${oldestSlice + at}, more than ${actors * maxIn(at)}`

@@ -128,7 +128,9 @@ function refund(
 function wasOverfilledSince(store: KeyStore, row: number, takenMs: number, nowMs: number): boolean {
   const changedMs = store.overfilledMs.get(row)
   if (changedMs !== undefined) return takenMs < changedMs
-  const isEarlier = store.limits.some(({ sinceMs = 0 }) => takenMs < sinceMs && sinceMs <= nowMs)
+  const isEarlier = store.limits.some(
+    ({ sinceMs = 0 }) => takenMs < sinceMs && Number.isFinite(sinceMs),
+  )
   return isEarlier && isOverfilled(store, row, nowMs)
 }
 

@@ -2,7 +2,7 @@ import type { Counts, CountsBlock, MergeResult } from '../../../../crdt/counts.t
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { KeyHash } from '../key-hash.ts'
-import type { Limit } from '../limit.ts'
+import { type Limit, limitOf } from '../limit.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -34,6 +34,7 @@ export class CountsMerger {
   readonly #onCredit: OnCredit
   readonly #hasAllotments: (table: string) => boolean
   #result: MutableMergeResult = emptyResult()
+  #mayExceedLimits = false
 
   constructor(
     actors: ActorTable,
@@ -61,8 +62,9 @@ export class CountsMerger {
     mayExceedLimits = false,
   ): MergeResult {
     this.#result = emptyResult()
+    this.#mayExceedLimits = mayExceedLimits
     const numbers = this.#retainActors(counts, author)
-    for (const block of counts.blocks) this.#mergeBlock(block, numbers, nowMs, mayExceedLimits)
+    for (const block of counts.blocks) this.#mergeBlock(block, numbers, nowMs)
     for (const number of numbers) if (number >= 0) this.#actors.release(number)
     return this.#result
   }
@@ -84,42 +86,16 @@ export class CountsMerger {
     })
   }
 
-  #mergeBlock(
-    block: CountsBlock,
-    numbers: readonly number[],
-    nowMs: number,
-    mayExceedLimits: boolean,
-  ): void {
+  #mergeBlock(block: CountsBlock, numbers: readonly number[], nowMs: number): void {
     const table = this.#findTable(block.rule, block.sliceMs)
     const store = table?.hasSlices(block.sliceMs) ? table : undefined
     const limits = block.sliceMs.length
     for (let at = 0; at < block.entries.length; ) {
       const end = entryEnd(block.entries, at, limits)
       if (store === undefined) this.#result.foreign += 1
-      else if (mayExceedLimits) {
-        const clamped = this.#clamped(store, block, at, end, numbers, nowMs)
-        this.#mergeEntry(store, clamped, 0, numbers, nowMs)
-      } else this.#mergeEntry(store, block, at, numbers, nowMs)
+      else this.#mergeEntry(store, block, at, numbers, nowMs)
       at = end
     }
-  }
-
-  /** The entry with each count reduced to the highest valid one. Credits have no maximum. */
-  #clamped(
-    store: KeyStore,
-    block: CountsBlock,
-    at: number,
-    end: number,
-    numbers: readonly number[],
-    nowMs: number,
-  ): CountsBlock {
-    const actor = numbers[block.entries[at + 2] as number] ?? FORGED
-    const isCredit = actor >= 0 && this.#actors.isCredit(actor)
-    return clampEntry(block, at, end, (index, slice) => {
-      if (isCredit) return Number.MAX_SAFE_INTEGER
-      const { sliceCountMax } = store.limits[index] as Limit
-      return sliceCountMax + returnedTokens(store, index, slice, block.entries, at, nowMs)
-    })
   }
 
   #mergeEntry(
@@ -152,7 +128,7 @@ export class CountsMerger {
   /**
    * Whether an entry contains live counts and none that is impossible. A valid count of a slice is
    * at most the limit's `sliceCountMax`, plus the tokens that were given back and admitted again; see
-   * `returnedTokens`.
+   * `returnedTokens`. A slice in which other limits may have applied has no maximum.
    */
   #isPlausible(
     store: KeyStore,
@@ -180,10 +156,9 @@ export class CountsMerger {
         if (isCredit || count <= limit.sliceCountMax) continue
         const slice = first + position - cursor - 2
         // The credits of an expired slice may be unknown. Its counts are ignored, too.
-        if (slice < oldest) continue
+        if (slice < oldest || mayHaveOtherLimits(store.limits[index] as Limit, slice)) continue
         if (count > limit.sliceCountMax + returnedTokens(store, index, slice, entries, at, nowMs)) {
-          this.#result.violations += 1
-          return false
+          if (!this.#acceptsExcess(store, nowMs)) return false
         }
       }
       if (last >= oldest && last >= first) isLive = true
@@ -191,6 +166,21 @@ export class CountsMerger {
     }
     if (!isLive) this.#result.expired += 1
     return isLive
+  }
+
+  /** Only a node whose rules differ may admit more than these limits allow. That is no debt. */
+  #acceptsExcess(store: KeyStore, nowMs: number): boolean {
+    if (!this.#mayExceedLimits) {
+      this.#result.violations += 1
+      return false
+    }
+    const untilMs = nowMs + this.#aheadMsMax
+    store.changeLimits(
+      store.limits.map((limit) => {
+        return limitOf({ ...limit, sinceMs: Math.max(limit.sinceMs ?? 0, untilMs) })
+      }),
+    )
+    return true
   }
 
   /**
@@ -235,6 +225,15 @@ export class CountsMerger {
     }
     return most
   }
+}
+
+/**
+ * Whether the slice began before this node had the limit. A count in it may come from a higher limit.
+ * A false one can only make this node stricter, like any other false count.
+ */
+export function mayHaveOtherLimits(limit: Limit, slice: number): boolean {
+  const { sinceMs = 0 } = limit
+  return sinceMs > 0 && Number.isFinite(sinceMs) && slice <= sliceAt(limit, sinceMs)
 }
 
 /**
@@ -331,29 +330,4 @@ function entryEnd(entries: readonly number[], at: number, limits: number): numbe
   let cursor = at + 3
   for (let limit = 0; limit < limits; limit++) cursor += 2 + (entries[cursor + 1] as number)
   return cursor
-}
-
-/**
- * Returns a block with only the entry from `at` to `end`, and no count above `maxOf` its limit and
- * slice. While rules are rolled out, another node may have admitted more under a higher limit. For
- * this node the limit is then used up. Later, when it has the same rules, it receives the exact
- * counts by anti-entropy.
- */
-function clampEntry(
-  block: CountsBlock,
-  at: number,
-  end: number,
-  maxOf: (limitIndex: number, slice: number) => number,
-): CountsBlock {
-  const entries = block.entries.slice(at, end)
-  let cursor = 3
-  for (const [limitIndex, base] of block.base.entries()) {
-    const first = base + (entries[cursor] as number)
-    const count = entries[cursor + 1] as number
-    cursor += 2
-    for (let offset = 0; offset < count; offset++, cursor++) {
-      entries[cursor] = Math.min(entries[cursor] as number, maxOf(limitIndex, first + offset))
-    }
-  }
-  return { ...block, entries }
 }

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { incarnationAt } from '../../../../crdt/node-id.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import type { LimitPolicy } from '../../../../src/core/limiter/policy.ts'
 import {
@@ -206,4 +207,13 @@ test('a permit that is returned does not return use under a former rate', () => 
   const state = stateFor(limiter, limits)
   state.adjust('refund', state.hash('k'), 5, NOW_MS)
   expect(state.useOf(state.hash('k'), NOW_MS)).toEqual([3, 8])
+})
+
+test('a node that starts after a limit was lowered knows what the higher one has admitted', () => {
+  const owner = limiterOf([ruleOf(perSecond(100))])
+  useTokens(owner, 100)
+  const incarnation = incarnationAt(NOW_MS + 1, 0)
+  const started = limiterOf([ruleOf(perSecond(10))], 'n2', { incarnation })
+  sendCounts(owner, started, NOW_MS + 1)
+  expect(check(started, 1, NOW_MS + 1, 'k')).toMatchObject({ type: 'refused', retryAfterMs: 100 })
 })

@@ -60,12 +60,12 @@ describe('counts from a peer', () => {
     expect(merge({ age: 17 })).toMatchObject({ raised: 1, changed: true })
   })
 
-  it('of a peer with other rules are lowered to the maximum of this node', () => {
+  it('of a peer with other rules may be above the maximum of this node', () => {
     const limiter = limiterOf([RULE])
     const result = limiter.merge(entry(limiter, { age: 1, counts: [500, 7] }), n2, NOW_MS, true)
     expect(result).toEqual({ ...NONE, raised: 1 })
     const tokens = liveCounts(limiter, ['key'], NOW_MS).map((line) => line.split(' ').at(-1))
-    expect(tokens).toEqual(['113', '7'])
+    expect(tokens).toEqual(['500', '7'])
   })
 
   it('are a violation if they belong to another node', () => {
