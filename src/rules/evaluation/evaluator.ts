@@ -238,7 +238,7 @@ export class Evaluator {
 
   *#adjust(action: Adjustment, rule: RuleSteps): Flow<RuleCheckResult> {
     const { backend, nowMs, resets } = this.#dependencies
-    if (action === 'reset') resets?.add(rule.check.request)
+    if (action === 'reset') for (const { request } of rule.steps) resets?.add(request)
     const isChanged = this.#changedSteps(action, rule)
     const adjusting = rule.steps.map(({ request }, at) => {
       return backend.adjust(action, isChanged?.[at] === false ? { ...request, cost: 0 } : request)

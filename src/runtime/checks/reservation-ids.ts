@@ -39,8 +39,11 @@ export interface ReservationSource {
   readonly region?: RegionOfTokens | undefined
 }
 
-/** The name of a region, or empty for the nodes without one; and the hash that the key has in it. */
-export type RegionOfTokens = readonly [name: string, hi: number, lo: number]
+/**
+ * The name of a region, or empty for the nodes without one; the hash that the key has in it; and how
+ * often it had been reset there.
+ */
+export type RegionOfTokens = readonly [name: string, hi: number, lo: number, resets?: number]
 
 type SourcedTokens = ReservedTokens & { readonly source: ReservationSource }
 

@@ -56,11 +56,15 @@ export interface Settled<Said = Answer> {
 /** The tokens that were used: under all rules of a reservation, or by the name of the rule. */
 export type UsedTokens = number | Readonly<Record<string, number>>
 
+type ResetCounts = readonly [all: number, inRegion?: number]
+
 /** What a settlement says about one rule. */
 interface Change {
   readonly used: number
   /** False if its unused tokens have returned before. */
   readonly isReturned: boolean
+  /** The same for its limits per region. A reset changes them only in one region. */
+  readonly isReturnedInRegion: boolean
   /** The tokens to take besides the reserved ones. */
   readonly excess: number
   readonly ageMs: number
@@ -105,7 +109,7 @@ export class Reservations {
   begin(group: CheckGroup, steps: readonly CheckStep[]): Reserve {
     const askedMs = this.#driver.timeMs()
     const resets = group.checks.map((check) => {
-      return check.type === 'counted' ? this.#resets.count(check.request) : 0
+      return check.type === 'counted' ? this.#countResets(check.request) : undefined
     })
     return async (verdict, forMs) => {
       const answer = onlyResult(verdict)
@@ -117,7 +121,7 @@ export class Reservations {
         const isTaken = verdict.rules.some((rule) => rule.check === check && !rule.isRefused)
         const tokens =
           check.type === 'counted' && answer.allowed && isTaken
-            ? this.#tokensOf(check, steps[at]?.limits !== undefined, resetCounts[at] ?? 0)
+            ? this.#tokensOf(check, steps[at]?.limits !== undefined, resetCounts[at])
             : undefined
         if (tokens === undefined) uncounted.push(uncountedRule(check, steps[at]?.cost))
         return tokens ?? []
@@ -149,24 +153,26 @@ export class Reservations {
     if (mistake !== undefined) return { type: 'rejected', code: 'invalid_cost', detail: mistake }
 
     const settlement = { rule: SETTLEMENT_RULE.name, key: settlementKey(reservation), cost: 1 }
-    const resets = Promise.all(all.map(({ key }) => this.#resets.countOf(key)))
+    const resets = Promise.all(all.map((tokens) => this.#findResets(tokens)))
     const claim = await this.#driver.execute('check', settlement)
     if (claim.type === 'rejected') return claim
     if (claim.reason === 'overloaded') return unsettled('overloaded', OVERLOADED_DETAIL)
 
-    const resetCounts = await resets
+    const wereReset = await resets
     const results = await Promise.all(
       all.map((tokens, at) => {
         const ageMs = Math.max(0, this.#driver.timeMs() - reservation.askedMs)
         // A reset has already returned all tokens that were taken before it.
-        const isReset = (resetCounts[at] ?? 0) > (tokens.source?.resets ?? Number.POSITIVE_INFINITY)
+        const [isReset, isResetInRegion] = wereReset[at] ?? []
         const hasExpired =
           this.#isShadow(tokens) &&
           permitDurationsMs(this.#limitsOf(tokens)).some((ms) => ms < ageMs)
         const cost = this.#usedOf(tokens, used)
         const isReturned = claim.allowed && !isReset && !hasExpired
+        const isReturnedInRegion = claim.allowed && !isResetInRegion && !hasExpired
         const excess = claim.allowed ? Math.max(0, cost - tokens.cost) : 0
-        return this.#correct(tokens, { used: cost, isReturned, excess, ageMs }, evaluator())
+        const change = { used: cost, isReturned, isReturnedInRegion, excess, ageMs }
+        return this.#correct(tokens, change, evaluator())
       }),
     )
     // A rule may have been removed since. The others are settled nevertheless.
@@ -177,7 +183,30 @@ export class Reservations {
     return { type: 'settled', again: !claim.allowed, answer }
   }
 
-  #tokensOf({ request, matched }: CountedCheck, hasOwnLimits: boolean, resets: number) {
+  /** How often the key was reset, and how often under the limits per region that it has besides. */
+  #countResets(request: CountedCheck['request']): Promise<ResetCounts> {
+    const rule = this.#driver.book.regionCounters.get(request.rule)
+    const all = this.#resets.count(request)
+    if (rule === undefined) return Promise.all([all])
+    return Promise.all([all, this.#resets.count({ rule, key: request.key })])
+  }
+
+  /** Whether the key was reset since the reservation, and whether in the region of the reservation. */
+  async #findResets({ key, source }: ReservedTokens): Promise<readonly [boolean, boolean]> {
+    const [, hi = 0, lo = 0, before] = source?.region ?? []
+    const [count, inRegion = 0] = await Promise.all([
+      this.#resets.countOf(key),
+      before === undefined ? undefined : this.#resets.countOf({ hi, lo }),
+    ])
+    const isReset = count > (source?.resets ?? Number.POSITIVE_INFINITY)
+    return [isReset, before === undefined ? isReset : inRegion > before]
+  }
+
+  #tokensOf(
+    { request, matched }: CountedCheck,
+    hasOwnLimits: boolean,
+    [resets, ...resetsInRegion]: ResetCounts = [0],
+  ) {
     const { core, book } = this.#driver
     const { cost, limits } = request
     const rule = limits === undefined ? request.rule : limitsName(request.rule, limits)
@@ -192,7 +221,9 @@ export class Reservations {
       tier: matched.tier,
       isFromRequest: hasOwnLimits && matched.override === undefined,
       resets,
-      region: inRegion && ([this.#regions.ownRegion, inRegion.hi, inRegion.lo] as const),
+      region:
+        inRegion &&
+        ([this.#regions.ownRegion, inRegion.hi, inRegion.lo, ...resetsInRegion] as const),
     }
     return key && { rule, key, cost, source }
   }
@@ -229,7 +260,7 @@ export class Reservations {
   /** Gives back and takes tokens under one rule, and returns its new state. */
   async #correct(
     tokens: ReservedTokens,
-    { used, isReturned, excess, ageMs }: Change,
+    { used, isReturned, isReturnedInRegion, excess, ageMs }: Change,
     evaluator: RuleEvaluator,
   ): Promise<RuleCheckResult> {
     const { rule: reserved, source } = tokens
@@ -243,8 +274,9 @@ export class Reservations {
 
     const counted = { ...tokens, rule }
     // Its present limits determine whether only permits return.
-    const returned = isReturned ? this.#returnedOf(counted, used) : 0
-    const returning = this.#adjust(counted, 'undo', returned, ageMs)
+    const unused = this.#returnedOf(counted, used)
+    const inRegion = isReturnedInRegion ? unused : 0
+    const returning = this.#adjust(counted, 'undo', isReturned ? unused : 0, ageMs, inRegion)
     const state = await (excess > 0 ? this.#adjust(counted, 'penalise', excess, ageMs) : returning)
     if (state.type === 'rejected') return state
 
@@ -267,6 +299,7 @@ export class Reservations {
     action: Correction['action'],
     cost: number,
     ageMs: number,
+    costInRegion = cost,
   ): Promise<CounterResult> {
     const { rule, key, source } = tokens
     const regions = this.#regions
@@ -289,7 +322,7 @@ export class Reservations {
     )
     const [state] = await Promise.all([
       regions.here(isChanged ? own : { ...own, cost: 0 }),
-      isRegionChanged && inRegion({ ...own, rule: second, key: { hi, lo } }),
+      isRegionChanged && inRegion({ ...own, rule: second, key: { hi, lo }, cost: costInRegion }),
     ])
     return state
   }

@@ -100,6 +100,18 @@ test.each([
   else expect(inUseInRegion(us, action)).toBe(2)
 })
 
+test.each([
+  ['another region', 1],
+  ['its region', 2],
+])('a settlement after a reset in %s returns what the reset has left', async (place, inUse) => {
+  const request = { rule: 'both', key: place }
+  const { id } = (await us.node.reserve({ ...request, cost: 3 })) as { id: string }
+  await (place === 'its region' ? us : eu).node.adjust('reset', request)
+  await us.node.check({ ...request, cost: 2 })
+  await us.node.settle(id, 1)
+  expect(inUseInRegion(us, place)).toBe(inUse)
+})
+
 test('overrides are per region, or have the limits per region besides', async () => {
   expect(await admitted('each', 'small')).toEqual([2, 2])
   expect(await admitted('both', 'small')).toEqual([3, 1])
