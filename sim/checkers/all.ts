@@ -2,6 +2,7 @@ import { entryConvergence, entryHistory } from './cluster/entries.ts'
 import { failureDetection } from './cluster/failure-detection.ts'
 import { hopLimit } from './cluster/hop-limit.ts'
 import { incarnationOrder } from './cluster/incarnation-order.ts'
+import { localModeChanges } from './cluster/local-mode-changes.ts'
 import { localModeSync } from './cluster/local-mode-sync.ts'
 import { malformedFrames } from './cluster/malformed-frames.ts'
 import { partitionWeightSum } from './cluster/partition-weights.ts'
@@ -95,7 +96,13 @@ export const ORACLES: readonly Oracle[] = [
 
 /** The oracles of the invariants that allow for the overshoot of faults. */
 export function boundedOracles(boundOf: BoundOf): readonly Oracle[] {
-  return [boundedOvershoot(boundOf), loweredLimits(boundOf), slotRate(boundOf), debtsStay(boundOf)]
+  return [
+    boundedOvershoot(boundOf),
+    localModeChanges(boundOf),
+    loweredLimits(boundOf),
+    slotRate(boundOf),
+    debtsStay(boundOf),
+  ]
 }
 
 /**
@@ -103,5 +110,5 @@ export function boundedOracles(boundOf: BoundOf): readonly Oracle[] {
  * tokens, so an excess of less than one token is none.
  */
 export function scenarioOracles(bound: number): readonly Oracle[] {
-  return boundedOracles(() => bound + 1).filter(({ invariant }) => invariant !== 1)
+  return boundedOracles(() => bound + 1).filter(({ name }) => name !== 'bounded overshoot')
 }

@@ -43,7 +43,9 @@ function areDigestsEqual(ours: readonly DigestBlock[], theirs: readonly DigestBl
   const areOursEqual = ours.every((block) => {
     const other = others.get(digestName(block))
     others.delete(digestName(block))
-    return block.buckets.every((word, at) => word === (other?.[at] ?? 0))
+    const { buckets } = block
+    for (let at = 0; at < buckets.length; at++) if (buckets[at] !== (other?.[at] ?? 0)) return false
+    return true
   })
   return (
     areOursEqual && [...others.values()].every((buckets) => buckets.every((word) => word === 0))

@@ -1,5 +1,7 @@
 import { localModeQuota } from '../../src/core/limiter/local-mode.ts'
+import type { OnPartition } from '../../src/core/limiter/policy.ts'
 import type { FaultAction } from '../engine/faults/fault.ts'
+import type { RuleChange } from '../engine/workload/operator-changes.ts'
 import {
   B,
   bucket,
@@ -21,6 +23,7 @@ import { eachAlone, type Sides, splitInTwo } from './splits.ts'
 const SAFETY_MS = 6_000
 const FAULT_AT_MS = 2_000
 const SPLIT_MS = 6_000
+const CHANGE_EVERY_MS = 300
 
 /**
  * Interval of bursts at all nodes. All nodes know of the last burst by then, and more than a quota
@@ -81,6 +84,14 @@ function splitScenario(
 
 function splitInto(sides: Sides): (members: Members) => FaultAction {
   return (members) => ({ type: 'split', sides: sides(members) })
+}
+
+/** The rate of the rule is R and R - 1 in turn. */
+function changingRates(onPartition: OnPartition): RuleChange[] {
+  return Array.from({ length: SPLIT_MS / CHANGE_EVERY_MS }, (_, turn) => ({
+    atMs: FAULT_AT_MS + CHANGE_EVERY_MS * turn,
+    rule: { ...demoRule(onPartition), local: true, limits: [bucket(R - (turn % 2), B)] },
+  }))
 }
 
 /** Repeated splits, some shorter and some longer than the validity of an acknowledgement. */
@@ -150,16 +161,21 @@ export const LOCAL_MODE_SCENARIOS: readonly Scenario[] = [
   },
   {
     ...quotaBound,
+    name: 'local-changing-limits',
+    description: 'no fault, bursts at all nodes, while the rate of the rule changes every 300 ms',
+    experiment: localKey((_, { onPartition }) => ({
+      ruleChanges: changingRates(onPartition).filter(({ atMs }) => atMs < SAFETY_MS),
+    })),
+  },
+  {
+    ...quotaBound,
     name: 'local-split-changing-limits',
     description: 'each node alone for 6 s, while the rate of the rule changes every 300 ms',
     experiment: localKey((members, { onPartition }) => ({
       safetyMs: FAULT_AT_MS + SPLIT_MS,
       workload: [flood(0, FAULT_AT_MS + SPLIT_MS)],
       faults: splitFor(eachAlone(members), FAULT_AT_MS, SPLIT_MS),
-      ruleChanges: Array.from({ length: SPLIT_MS / 300 }, (_, turn) => ({
-        atMs: FAULT_AT_MS + 300 * turn,
-        rule: { ...demoRule(onPartition), local: true, limits: [bucket(R - (turn % 2), B)] },
-      })),
+      ruleChanges: changingRates(onPartition),
     })),
   },
   {

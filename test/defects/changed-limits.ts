@@ -60,6 +60,11 @@ export const CHANGED_LIMITS: readonly Defect[] = [
         find: 'slice * slicing.sliceMs <= debtSinceMs) level = levelMax',
         replace: 'debtSinceMs < 0) level = levelMax',
       },
+      {
+        file: 'src/core/limiter/store/former-buckets.ts',
+        find: 'if (level > levelMax) store.setLevel(row, index, levelMax, nowMs)',
+        replace: 'if (levelMax < 0) store.setLevel(row, index, levelMax, nowMs)',
+      },
     ],
     scenarios: ['2-1.json'],
   },

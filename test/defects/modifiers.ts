@@ -133,9 +133,9 @@ export const MODIFIERS: readonly Defect[] = [
     breaks: 'the counts do not say which tokens are a debt, so other limits forget it',
     edits: [
       {
-        file: 'src/core/limiter/penalty.ts',
-        find: 'const mayOwe = limit.drainPerMs > 0 && !isSlot',
-        replace: 'const mayOwe = limit.drainPerMs < 0 && !isSlot',
+        file: 'src/core/limiter/store/key-store.ts',
+        find: 'countsDebts(actor)) this.table.setFlag(row, DEBT)',
+        replace: 'countsDebts(actor)) void DEBT',
       },
     ],
     scenarios: ['debt-other-limits', 'debt-restarts'],
