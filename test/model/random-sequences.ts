@@ -107,7 +107,7 @@ export async function playModel<Played extends HasSteps>(
 }
 
 /** The first numbers of neighbouring seeds are alike: all sequences would have as many keys. */
-function mixedRandom(seed: number): Random {
+export function mixedRandom(seed: number): Random {
   const random = seededRandom(seed)
   for (let skipped = 0; skipped < 20; skipped++) random.nextInt(2)
   return random

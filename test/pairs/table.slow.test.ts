@@ -1,13 +1,11 @@
 import { expect, test } from 'vitest'
 import { Coverage } from '../model/features.ts'
-import { playModel } from '../model/random-sequences.ts'
 import { runExperiments } from './experiments.ts'
-import { LEDGER } from './ledger/ledger-model.ts'
+import { playSequences } from './sequences.ts'
 import { PairTable } from './table.ts'
 
 // `npm run pairs` runs this file. It always has the same seeds: `ledger.nightly.test.ts` plays new ones.
 
-const SEQUENCES = { firstSeed: 1, sequences: 87 }
 const FIRST_EXPERIMENT = 100_001
 const EXPERIMENTS = 12
 const TIMEOUT_MS = 600_000
@@ -17,7 +15,7 @@ test(
   async () => {
     const coverage = new Coverage()
     const violations = runExperiments(FIRST_EXPERIMENT, EXPERIMENTS, coverage)
-    const { failures } = await playModel(LEDGER, SEQUENCES, coverage)
+    const failures = await playSequences(coverage)
     const table = new PairTable(coverage)
     if (process.env.npm_lifecycle_event === 'pairs') process.stdout.write(`${table}\n`)
     expect.soft([...violations, ...failures].join('\n\n')).toBe('')

@@ -33,7 +33,7 @@ const EXCLUSIVE: readonly Feature[] = [
   'local',
 ]
 
-function drawFeatures(random: Random, seed: number): ReadonlySet<Feature> {
+export function drawFeatures(random: Random, seed: number): ReadonlySet<Feature> {
   const firsts = seed % 2 === 0 ? EXCLUSIVE : ALL_FEATURES
   const features = new Set([firsts[Math.floor(seed / 2) % firsts.length] as Feature])
   const isPossible = (one: Feature) => [...features].every((other) => !findRefusal(one, other))

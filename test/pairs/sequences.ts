@@ -1,0 +1,36 @@
+import type { Coverage } from '../model/features.ts'
+import { mixedRandom, playModel } from '../model/random-sequences.ts'
+import { drawFeatures } from './ledger/draw-sequence.ts'
+import { LEDGER } from './ledger/ledger-model.ts'
+import { PairTable } from './table.ts'
+
+const SEQUENCES_MIN = 45
+/** More sequences are played only while a cell is empty. */
+const SEQUENCES_MAX = 90
+const CANDIDATES = 100
+/** Each takes some seconds to shorten. */
+const FAILURES_MAX = 5
+
+/**
+ * Plays random sequences of the ledger, and returns those that fail. Consecutive seeds need minutes to
+ * fill the table. So of each hundred seeds it plays the one that has most of the rare pairs.
+ */
+export async function playSequences(coverage: Coverage): Promise<readonly string[]> {
+  const failures: string[] = []
+  for (let played = 0; played < SEQUENCES_MAX && failures.length < FAILURES_MAX; played++) {
+    if (played >= SEQUENCES_MIN && new PairTable(coverage).emptyCells.length === 0) break
+    const seeds = Array.from({ length: CANDIDATES }, (_, at) => played * CANDIDATES + at)
+    const rarities = seeds.map((seed) => rarityOf(seed, coverage))
+    const firstSeed = seeds[rarities.indexOf(Math.max(...rarities))] as number
+    failures.push(...(await playModel(LEDGER, { firstSeed, sequences: 1 }, coverage)).failures)
+  }
+  return failures
+}
+
+function rarityOf(seed: number, coverage: Coverage): number {
+  const features = [...drawFeatures(mixedRandom(seed), seed)]
+  const counts = features.flatMap((one, at) => {
+    return features.slice(0, at).map((other) => coverage.countOfPair(one, other))
+  })
+  return counts.reduce((sum, count) => sum + 1 / (1 + count) ** 2, 0)
+}
