@@ -192,7 +192,7 @@ export class CounterLedger {
     const isMixed = hasPermitsAndOthers(limits)
     this.#isUniform &&= !isMixed
     this.#isLoweringOpen ||= this.#isLowered && this.free().min < 0
-    this.forgetExcess()
+    this.#forgetExcess()
     for (const meter of this.#meters) {
       if (isMixed && !isPermits(meter.limit)) continue
       add(meter, exactly(-cost))
@@ -219,7 +219,7 @@ export class CounterLedger {
    * What former limits have admitted above the present ones may be lost: a restart forgets it, and a
    * refund may count from the present burst.
    */
-  forgetExcess(): void {
+  #forgetExcess(): void {
     for (const meter of this.#meters) {
       const kept = meter.burst + meter.owed
       if (meter.max <= kept) continue
@@ -227,6 +227,12 @@ export class CounterLedger {
       meter.min = Math.min(meter.min, kept)
       this.#history.min = Math.min(this.#history.min, kept)
     }
+  }
+
+  /** The next owner derives its levels from the counts, as a new limit does. That can be stricter. */
+  changeOwner(): void {
+    this.#forgetExcess()
+    for (const meter of this.#meters) meter.max = Math.max(meter.max, this.#history.max)
   }
 
   reset(): void {

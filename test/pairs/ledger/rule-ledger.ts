@@ -129,7 +129,7 @@ export class RuleLedger {
   }
 
   restart(): void {
-    for (const counter of this.#counters.values()) counter.forgetExcess()
+    for (const counter of this.#counters.values()) counter.changeOwner()
   }
 
   /** The charges that allotments may not have followed yet. */
