@@ -1,4 +1,4 @@
-import type { Coverage } from '../model/features.ts'
+import { Coverage } from '../model/features.ts'
 import { mixedRandom, playModel } from '../model/random-sequences.ts'
 import { drawFeatures } from './ledger/draw-sequence.ts'
 import { LEDGER } from './ledger/ledger-model.ts'
@@ -17,20 +17,28 @@ const FAILURES_MAX = 5
  */
 export async function playSequences(coverage: Coverage): Promise<readonly string[]> {
   const failures: string[] = []
+  /** A pair that never acts must not keep the others from being played. */
+  const tried = new Coverage()
   for (let played = 0; played < SEQUENCES_MAX && failures.length < FAILURES_MAX; played++) {
     if (played >= SEQUENCES_MIN && new PairTable(coverage).emptyCells.length === 0) break
     const seeds = Array.from({ length: CANDIDATES }, (_, at) => played * CANDIDATES + at)
-    const rarities = seeds.map((seed) => rarityOf(seed, coverage))
+    const rarities = seeds.map((seed) => rarityOf(featuresOf(seed), coverage, tried))
     const firstSeed = seeds[rarities.indexOf(Math.max(...rarities))] as number
+    tried.add(featuresOf(firstSeed))
     failures.push(...(await playModel(LEDGER, { firstSeed, sequences: 1 }, coverage)).failures)
   }
   return failures
 }
 
-function rarityOf(seed: number, coverage: Coverage): number {
-  const features = [...drawFeatures(mixedRandom(seed), seed)]
-  const counts = features.flatMap((one, at) => {
-    return features.slice(0, at).map((other) => coverage.countOfPair(one, other))
-  })
-  return counts.reduce((sum, count) => sum + 1 / (1 + count) ** 2, 0)
+function featuresOf(seed: number): readonly string[] {
+  return [...drawFeatures(mixedRandom(seed), seed)]
+}
+
+function rarityOf(features: readonly string[], met: Coverage, tried: Coverage): number {
+  const rarities = features.flatMap((one, at) =>
+    features.slice(0, at).map((other) => {
+      return 1 / (1 + met.countOfPair(one, other)) ** 2 / (1 + tried.countOfPair(one, other))
+    }),
+  )
+  return rarities.reduce((sum, rarity) => sum + rarity, 0)
 }

@@ -4,6 +4,7 @@ import type { Transport, TransportListener } from '../../cluster/transport.ts'
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { openControl } from '../../src/control/open-control.ts'
+import type { Answer, Rejection } from '../../src/core/limiter/check.ts'
 import { EnvoyLimits } from '../../src/protocols/envoy/envoy-limits.ts'
 import { Quotas } from '../../src/protocols/envoy/quotas/quotas.ts'
 import { readEnvoySettings } from '../../src/protocols/envoy/settings.ts'
@@ -231,6 +232,18 @@ async function openNode(
     reservationIds: new ReservationIds(clusterSecret),
     observer: { observe: (answer) => void observed.push(answer) },
   })
+  /** Who has decided the last check of each counter. An answer to several steps names only one. */
+  const deciders = new Map<string, Answer['decidedBy']>()
+  const check = driver.check.bind(driver)
+  driver.check = (request) => {
+    const note = (result: Answer | Rejection) => {
+      if (result.type === 'answer') deciders.set(request.rule, result.decidedBy)
+    }
+    const result = check(request)
+    if (result instanceof Promise) void result.then(note)
+    else note(result)
+    return result
+  }
   const shedding = new Shedding(metrics.rejectedRequests)
   const settings = readEnvoySettings({})
   const envoy = new EnvoyLimits({ checks, driver, status, metrics, shedding, settings })
@@ -239,5 +252,5 @@ async function openNode(
   const ofQuotas = { core, driver, metrics: metrics.quotas, isShadow: false, warn }
   const quotas = new Quotas(ofQuotas, new Set())
   driver.onTick((nowMs) => quotas.tick(nowMs))
-  return { driver, status, control, checks, envoy, quotas, quotaWarnings, observed }
+  return { driver, status, control, checks, envoy, quotas, quotaWarnings, observed, deciders }
 }

@@ -114,16 +114,18 @@ class Draw {
     reset: () => [this.#check(), this.#at('reset')],
     waiting: () => {
       const node = this.#node()
-      return [1, 2, 3, 4].map(() => ({ ...this.#check(), cost: 10, node, isHeld: true }))
+      // In local mode a check costs at most a third of the fast limit.
+      const costs = this.#features.has('local') ? [10, 10, 10, 10, 10, 10] : [25, 15]
+      return costs.map((cost) => ({ ...this.#check(), cost, node, isHeld: true }))
     },
     adapt: () => [
       this.#at('lower'),
       this.#request(),
       ...(this.#oneIn(3) ? [] : [this.#at('restore')]),
     ],
-    leases: () => this.#series(12, 5),
-    local: () => [...this.#series(12, this.#oneOf([0, 5])).slice(1)],
-    regions: () => this.#series(6, 200),
+    leases: () => this.#series(8, 5),
+    local: () => this.#series(8, this.#oneOf([0, 5])).slice(0, 1),
+    regions: () => this.#series(3, 200),
     on_partition: () => [{ ...this.#request(), cut: this.#node() }],
     envoy_budgets: () => [
       this.#budget(),
@@ -162,11 +164,10 @@ class Draw {
     return [{ action: 'toggle', property }, this.#request(), { action: 'toggle', property }]
   }
 
-  /** Two nodes are asked in turn, so that at least one is not the owner. */
+  /** All nodes are asked in turn, because the owner of the key is not known. */
   #series(times: number, gapMs: number): readonly Step[] {
-    const first = this.#random.nextInt(2)
     const isSpread = this.#features.has('local') && this.#oneIn(2)
-    return [first, 1 - first].map((node) => {
+    return shuffle(this.#random, [0, 1, 2]).map((node) => {
       const cost = isSpread ? this.#cost() : 1
       return { action: 'series', node, cost, times, gapMs, isSpread, isJoint: this.#isJoint() }
     })

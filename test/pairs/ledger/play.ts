@@ -159,7 +159,7 @@ class Play {
     const cost = Math.min(check.cost, ...accounts.map(costMaxOf))
     const sentMs = Date.now()
     const { answer, id } = await this.#requests.check({ ...check, cost })
-    const acted = this.#deciders(answer, accounts[0])
+    const acted = this.#takeDeciders(node)
     if (isHeld && Date.now() - sentMs > HELD_MS) acted.push('waiting')
     this.#judge({ accounts, cost, isHeld, side: sideOf(check), ...more }, answer, acted)
     if (action !== 'reserve' || id === undefined || answer.reason === 'shadow') return answer
@@ -282,16 +282,17 @@ class Play {
     return request.isJoint ? [main, this.#other.account(request.node)] : [main]
   }
 
-  /** The features by which another node than the owner has decided. */
-  #deciders(answer: RuleAnswer, { features }: Account): Feature[] {
-    const { decidedBy } = answer.each?.[0] ?? answer
+  /** The features by which another node than the owner has decided the limits for all regions. */
+  #takeDeciders(node: number): Feature[] {
+    const { deciders } = this.#cluster.node(node)
+    const ways = [...deciders].filter(([counter]) => /^main(?!@$)/.test(counter))
+    deciders.clear()
     const { leases, decided_by, regions } = this.#main.properties
-    if (decidedBy === 'lease' && leases) return ['leases']
-    if (decidedBy === 'local' && decided_by) return ['local']
-    // Limits per region are decided by the region without any allotment.
-    const isHeld = this.#cluster.nodes.some(({ driver }) => driver.core.allotments.heldCount > 0)
-    const isAllotted = isHeld || !features.includes('per_region')
-    return decidedBy === 'region' && regions && isAllotted ? ['regions'] : []
+    return ways.flatMap(([, decidedBy]): Feature[] => {
+      if (decidedBy === 'lease' && leases) return ['leases']
+      if (decidedBy === 'local' && decided_by) return ['local']
+      return decidedBy === 'region' && regions ? ['regions'] : []
+    })
   }
 
   #judge(request: Request, outcome: Outcome | RuleAnswer, acted: readonly Feature[]): void {

@@ -132,7 +132,7 @@ export class RuleLedger {
     for (const counter of this.#counters.values()) counter.changeOwner()
   }
 
-  /** The charges that allotments may not have followed yet. */
+  /** The charges that allotments and other nodes may not have followed yet. */
   unfollowed(nowMs: number): number {
     this.#charges = this.#charges.filter(({ atMs }) => nowMs - atMs <= FOLLOW_MS)
     return this.#charges.reduce((sum, { tokens }) => sum + tokens, 0)
@@ -141,7 +141,7 @@ export class RuleLedger {
   charge({ counters, limits }: Account, cost: Range, permits?: Range): void {
     const atMs = Date.now()
     for (const counter of counters) counter.charge(cost, atMs, permits, limits)
-    if (this.properties.regions !== undefined) this.#charges.push({ tokens: cost.max, atMs })
+    this.#charges.push({ tokens: cost.max, atMs })
   }
 
   /**

@@ -66,12 +66,12 @@ export class Verdict {
     const { retryAfterMs, reason } = this.#outcome
     const { cost, isHeld } = this.#request
     const used = accounts.map((account) => this.#describe(account)).join('; ')
-    const counters = accounts.flatMap(({ counters }) => counters)
     if (accounts.some((account) => this.#mayLackRoom(account))) {
       const isLowered = accounts.some(({ rule }) => rule.sources.isLowered)
       const isBlocked = accounts.some((account) => blockMsOf(account, this.#nowMs).max > 0)
-      const leastMs = Math.max(...counters.map((counter) => counter.retryAfterMsMin(cost)))
-      const isEarly = retryAfterMs !== undefined && !this.#request.isConcurrent && retryAfterMs < leastMs
+      const leastMs = Math.max(...accounts.map((account) => this.#retryAfterMsMin(account)))
+      const isEarly =
+        retryAfterMs !== undefined && !this.#request.isConcurrent && retryAfterMs < leastMs
       if (isEarly && reason === 'over_limit' && !isLowered && !isBlocked) {
         this.wrong.push(`retryAfterMs: ${retryAfterMs}, expected at least ${leastMs}: ${used}`)
       }
@@ -85,6 +85,13 @@ export class Verdict {
     }
   }
 
+  /** Another node than the owner may not know the last use. A key with a debt has had none. */
+  #retryAfterMsMin({ rule, counters }: Account): number {
+    const known = counters.filter(({ owed }) => !rule.isShared || owed > 0)
+    const cost = this.#request.cost - (rule.isShared ? rule.unfollowed(this.#nowMs) : 0)
+    return Math.max(0, ...known.map((counter) => counter.retryAfterMsMin(cost)))
+  }
+
   #mustRefuse(account: Account): boolean {
     const { rule, counters } = account
     const { cost, isHeld, isConcurrent } = this.#request
@@ -95,7 +102,8 @@ export class Verdict {
     if (weight < 1 && cost > Math.ceil(shared)) return true
     const isLocal = rule.properties.decided_by === 'local'
     const overshoot = isLocal && isConcurrent ? (NODES - 1) * costMaxOf(account) : 0
-    const unknown = cost === 0 ? 0 : overshoot + rule.unfollowed(this.#nowMs)
+    const unfollowed = rule.properties.regions ? rule.unfollowed(this.#nowMs) : 0
+    const unknown = cost === 0 ? 0 : overshoot + unfollowed
     if (unknown > 0) return freeOf(account).max + unknown < cost
     return counters.some((counter) => counter.lacksRoom(cost))
   }
