@@ -18,6 +18,7 @@ import type { OwnLimits, RuleBook } from '../rules/rule-book.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import { CarriedUse } from './carried-use/carried-use.ts'
+import { returnCopies } from './carried-use/return-copies.ts'
 import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
 import { maintainLinks } from './cluster/member-links.ts'
@@ -188,10 +189,16 @@ export class Driver implements LimiterBackend {
     const { formers } = this.#carriedUse
     if (action === 'reset') formers.reset(request, this.timeMs())
     else formers.carry(request, this.timeMs())
+    if (action === 'reset' || action === 'refund') this.returnCopies(action, request)
     const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
     // Peers may need the new counts immediately, as after an admission.
     this.flushSoon()
     return answer
+  }
+
+  /** See `returnCopies`. `adjust` calls it for resets and refunds. */
+  returnCopies(action: 'reset' | 'refund' | 'undo', request: CheckRequest): void {
+    returnCopies(this.core, this.#book, action, request, this.timeMs())
   }
 
   /** Checks or adjusts a key that is given by its hash. */

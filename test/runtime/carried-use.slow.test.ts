@@ -100,7 +100,64 @@ describe('a key of a rule with tiers keeps what it has used', () => {
     expect(Math.round((await cluster.check(check)).retryAfterMs / 60_000)).toBe(30)
   })
 
-  test('but not what a reset has returned', async () => {
+  test('and the debt of one of its limits', async () => {
+    const limits = [{ rate: '20/h' }, { rate: '30/s' }]
+    const { cluster, done, set } = await start({ ...tiered('1/s'), tiers: { free: { limits } } })
+    const check = { rule: 'api', key: 'a' }
+    await done(cluster.node().checks.adjust('penalise', { ...check, cost: 39 }))
+    await set({ ...check, limits })
+    expect(Math.round((await cluster.check(check)).retryAfterMs / 60_000)).toBe(60)
+  })
+
+  test('also above a lower window', async () => {
+    const { use, left, set, remove } = await start(tiered('20/day'))
+    await set(...overridesOf('50/day'))
+    await use(45)
+    await remove(...overridesOf('50/day'))
+    await set({ tier: 'pro', limits: [{ rate: '60/day' }] })
+    expect(await left()).toEqual([15])
+  })
+})
+
+describe('the use of a key of a rule with tiers stays right', () => {
+  test('after a refund and a settlement', async () => {
+    const { cluster, done, use, left, set, remove } = await start(tiered('90/d'))
+    const { checks } = cluster.node()
+    const check = { rule: 'api', key: 'a', descriptor: () => 'pro' }
+    await use(30, ['a'])
+    const { id } = (await done(checks.reserve({ ...check, cost: 50 }))) as { id: string }
+    await set(...overridesOf('120/d'))
+    await done(checks.settle(id, 10))
+    expect(await left(['a'])).toEqual([80])
+    await done(checks.adjust('refund', { ...check, cost: 25 }))
+    await remove(...overridesOf('120/d'))
+    expect(await left(['a'])).toEqual([75])
+  })
+
+  test('when it is reset in another tier', async () => {
+    const { cluster, done, left, set, remove } = await start(tiered('20/day'))
+    await done(cluster.check({ rule: 'api', key: 'a', cost: 4 }))
+    await set(...overridesOf('30/day'))
+    await remove(...overridesOf('30/day'))
+    await done(
+      cluster.node().checks.adjust('reset', { rule: 'api', key: 'a', descriptor: () => 'pro' }),
+    )
+    expect(await left(['a'], 'free')).toEqual([1])
+  })
+
+  test('if a reservation is settled after a reset under other limits', async () => {
+    const { cluster, done, use, left, set } = await start(tiered('90/d'))
+    const { checks } = cluster.node()
+    const check = { rule: 'api', key: 'a', descriptor: () => 'pro' }
+    const { id } = (await done(checks.reserve({ ...check, cost: 50 }))) as { id: string }
+    await set(...overridesOf('120/d'))
+    await done(checks.adjust('reset', check))
+    await use(30, ['a'])
+    await done(checks.settle(id, 10))
+    expect(await left(['a'])).toEqual([90])
+  })
+
+  test('after a reset', async () => {
     const { cluster, done, use, left, set, remove } = await start(tiered('20/day'))
     await use(12)
     await set(...overridesOf('30/day'))

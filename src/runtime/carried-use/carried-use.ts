@@ -7,6 +7,7 @@ import {
   regionCounterName,
   ruleNameOf,
 } from '../../rules/counter-name.ts'
+import { isTiered } from '../../rules/definition.ts'
 import type { OwnLimits, RuleBook } from '../../rules/rule-book.ts'
 import { changeRulesOfNode } from '../overridden-keys.ts'
 import { FormerCounters } from './former-counters.ts'
@@ -44,6 +45,7 @@ export class CarriedUse {
     const before = this.#countersByRule(previous)
     changeRulesOfNode(this.#node, previous, book, nowMs)
     for (const [rule, after] of this.#countersByRule(book)) {
+      if ([previous, book].every((one) => countsRequestsApart(one, rule))) continue
       const former = before.get(rule) ?? []
       const lost = former.filter((one) => !after.some((other) => isSameCounter(one, other)))
       for (const target of after) {
@@ -162,6 +164,12 @@ export class CarriedUse {
     }
     return counters
   }
+}
+
+/** Checks with limits have no tier, and count beside those without. Such a rule keeps its counters. */
+function countsRequestsApart({ definitions }: RuleBook, name: string): boolean {
+  const rule = definitions.find((one) => one.name === name)
+  return rule?.limitsFromRequest !== undefined && isTiered(rule.limits)
 }
 
 function isSameCounter(one: RuleState, other: RuleState): boolean {

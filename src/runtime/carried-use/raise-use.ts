@@ -3,8 +3,10 @@ import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import type { CheckRequest } from '../../core/limiter/check.ts'
 import { DRAIN_AGE_MS } from '../../core/limiter/drain.ts'
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
+import type { Limit } from '../../core/limiter/limit.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import { NO_ROW } from '../../core/limiter/store/key-table.ts'
+import { type TableRow, usedElsewhere } from '../../core/limiter/store/use-elsewhere.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
 import { canHaveOtherLimits } from '../../rules/counter-name.ts'
@@ -19,13 +21,20 @@ export interface KeyInCounter {
 export type Target = Pick<CheckRequest, 'rule' | 'key' | 'limits'>
 
 /** Whether this node knows of any use. */
-export function hasCounts({ counter, hash: { hi, lo } }: KeyInCounter): boolean {
-  return counter.store.ruleTables.some(({ table }) => table.find(hi, lo) !== NO_ROW)
+export function hasCounts(key: KeyInCounter): boolean {
+  return rowsOf(key).length > 0
+}
+
+function rowsOf({ counter, hash: { hi, lo } }: KeyInCounter): TableRow[] {
+  return counter.store.ruleTables.flatMap((store) => {
+    const row = store.table.find(hi, lo)
+    return row === NO_ROW ? [] : [{ store: store.ofKey(row), row }]
+  })
 }
 
 /**
- * Raises the use of a key in `target` to the most that it has used in one of the `sources`, up to the
- * burst. It takes nothing from the sources, so nodes with the former rules stay exact.
+ * Raises the use of a key in `target` to the most that it has used in one of the `sources`.
+ * It takes nothing from the sources, so nodes with the former rules stay exact.
  *
  * It drains the key under limits whose bursts are that use. Every limit of a counter reads what the
  * others have counted. So the owner adds only what is missing, however many nodes ask it to, and also
@@ -47,12 +56,16 @@ export function raiseUse(
     .filter((limit) => own.every((one) => spanMs(one) < spanMs(limit)))
     .sort((a, b) => spanMs(b) - spanMs(a))
   const uses = [...own, ...(longer ? [longer] : [])].slice(0, RULE_LIMITS_MAX).map((limit) => {
-    const used = Math.min(limit.burst, mostUsed(node, sources, limit, nowMs))
-    return { limit, used, isMissing: used > mostUsed(node, [present], limit, nowMs) }
+    // A window also keeps the use above its count: it may be raised later.
+    const measure = isBucket(limit) ? limit : withBurst(limit, largestCount(limit))
+    const used = Math.min(measure.burst, mostUsed(node, sources, measure, nowMs))
+    return { limit, used, isMissing: used > mostUsed(node, [present], measure, nowMs) }
   })
   if (!uses.some(({ isMissing }) => isMissing)) return
   // An unused key is never drained. So it holds one more token meanwhile.
-  const limits = uses.map(({ limit, used }) => withBurst(limit, Math.min(COUNT_MAX, used + 1)))
+  const limits = uses.map(({ limit, used }) =>
+    withBurst(limit, Math.min(largestCount(limit), used + 1)),
+  )
   const refusedCost = Math.max(...limits.map(({ burst }) => burst))
   node.adjust('penalise', { rule, key, cost: 1, limits }, nowMs)
   node.adjust('undo', { rule, key, cost: 0, limits, ageMs: DRAIN_AGE_MS + refusedCost }, nowMs)
@@ -72,13 +85,17 @@ export function addRest(
   const present = findKey(node, target.rule, target.key)
   if (present === undefined) return
   const isRaised = canHaveOtherLimits(target.rule)
-  const missing = (target.limits ?? present.counter.rule.limits).map((limit) => {
-    const used = mostUsed(node, sources, limit, nowMs)
-    const counted = Math.max(isRaised ? limit.burst : 0, mostUsed(node, [present], limit, nowMs))
-    return (isBucket(limit) ? used : Math.min(used, limit.burst)) - counted
-  })
-  const cost = Math.min(...missing)
-  if (cost > 0) node.adjust('penalise', { ...target, cost }, nowMs)
+  const limits = (target.limits ?? present.counter.rule.limits).filter(countsTokens)
+  const [most] = (isRaised ? limits.filter(isBucket) : limits)
+    .map((limit) => {
+      const used = mostUsed(node, sources, limit, nowMs)
+      const counted = Math.max(isRaised ? limit.burst : 0, mostUsed(node, [present], limit, nowMs))
+      return { limit, cost: (isRaised ? used : Math.min(used, present.counter.costMax)) - counted }
+    })
+    .sort((a, b) => b.cost - a.cost)
+  if (most === undefined || most.cost <= 0) return
+  const owing = isRaised ? [most.limit] : undefined
+  node.adjust('penalise', { ...target, cost: most.cost, limits: owing }, nowMs)
 }
 
 export function findKey(node: Node, counter: string, key: string): KeyInCounter | undefined {
@@ -96,11 +113,19 @@ function mostUsed(
   const levels = keys.filter(hasCounts).flatMap(({ counter, hash }) => {
     const { name } = counter.rule
     const state = canHaveOtherLimits(name) ? limiter.ruleWithLimits(name, [limit]) : undefined
-    return (
-      state?.useOf(hash, nowMs) ?? Math.min(limit.burst, Math.max(...counter.useOf(hash, nowMs)))
-    )
+    if (state === undefined) return Math.min(limit.burst, Math.max(...counter.useOf(hash, nowMs)))
+    if (state.isDeciding(hash)) return state.useOf(hash, nowMs)
+    const meter = state.store.limits[0] as Limit
+    const used = usedElsewhere(meter, rowsOf({ counter, hash }), nowMs)
+    return Math.ceil(state.store.replicatedLevel(NO_ROW, 0, nowMs, used) / meter.tokenUnits)
   })
   return Math.max(0, ...levels)
+}
+
+/** Levels must stay exact: see "Bounds" in docs/reference/rules.md. */
+function largestCount(limit: LimitPolicy): number {
+  const exact = Math.floor(Number.MAX_SAFE_INTEGER / Math.ceil(spanMs(limit)))
+  return Math.max(limit.burst, Math.min(COUNT_MAX, exact))
 }
 
 /** A limit with the same slices, which is full with this many tokens. */
@@ -109,7 +134,7 @@ function withBurst(limit: LimitPolicy, burst: number): LimitPolicy {
 }
 
 /** Permits are returned to the counter that has given them. */
-function countsTokens({ algorithm }: LimitPolicy): boolean {
+export function countsTokens({ algorithm }: LimitPolicy): boolean {
   return algorithm?.type !== 'concurrency'
 }
 

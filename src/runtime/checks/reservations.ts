@@ -275,6 +275,12 @@ export class Reservations {
     const counted = { ...tokens, rule }
     // Its present limits determine whether only permits return.
     const unused = this.#returnedOf(counted, used)
+    if (source !== undefined && isReturned && unused > 0) {
+      const ofKey = { rule: ruleOfLimitsName(rule), key: source.key, cost: unused, ageMs }
+      this.#driver.returnCopies('undo', { ...ofKey, limits: this.#limitsOf(counted) })
+    }
+    if (excess > 0 && !isSameCounter && present?.type === 'counted' && !present.matched.tier)
+      void this.#driver.adjust('penalise', { ...present.request, cost: excess })
     const inRegion = isReturnedInRegion ? unused : 0
     const returning = this.#adjust(counted, 'undo', isReturned ? unused : 0, ageMs, inRegion)
     const state = await (excess > 0 ? this.#adjust(counted, 'penalise', excess, ageMs) : returning)

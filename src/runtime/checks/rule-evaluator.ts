@@ -1,7 +1,6 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import { validateAdjustment } from '../../core/limiter/check-validation.ts'
-import { overrideCounterName } from '../../rules/counter-name.ts'
 import type { LimitSet } from '../../rules/definition.ts'
 import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
 import { applyShadowMode, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
@@ -101,20 +100,8 @@ export class RuleEvaluator {
   /** See `RunningNode.adjust`. */
   adjust(action: Adjustment, check: ConfiguredCheck): RuleCheckResult | Promise<RuleCheckResult> {
     const prepared = this.#prepareNamed(check, check)
-    if (prepared.type !== 'counted')
-      return prepared.type === 'answered' ? prepared.answer : prepared
-    if (action === 'reset') this.#resetOtherCounters(prepared.matched)
-    return this.verdicts.adjust(action, prepared)
-  }
-
-  /** Otherwise the use would be back when the key gets or loses limits of its own. */
-  #resetOtherCounters({ rule: { name }, key, tier, counter }: Matched): void {
-    const ofTiers = tier === undefined ? this.book.countersOfTiers(name) : []
-    for (const rule of new Set([...ofTiers, name, overrideCounterName(name, key)])) {
-      const request = { rule, key, cost: 0 }
-      const isOther = rule !== counter && this.#validateRequest(request) === undefined
-      if (isOther) void this.#backend.adjust('reset', request)
-    }
+    if (prepared.type === 'counted') return this.verdicts.adjust(action, prepared)
+    return prepared.type === 'answered' ? prepared.answer : prepared
   }
 
   /** Finds the rules of a check, and the limits of its keys. `options`: in place of its own. */
