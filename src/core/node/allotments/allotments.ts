@@ -173,6 +173,9 @@ export class Allotments implements AllotmentHandler {
     const decision = allotment.decide(cost, nowMs, role !== 'holder')
     if (role === 'holder' && !wasUrgent && allotment.hasUrgentCounts)
       this.#withUrgentCounts.push(allotment)
+    // The owner gets a due report before the check, because it still reserves the tokens of the last one.
+    const isDue = allotment.dueMs <= nowMs && allotment.requestId === undefined
+    if (decision === undefined && isDue) this.#urgent.push(allotment)
     return decision
   }
 
