@@ -1,4 +1,5 @@
 import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../cluster/resource-limits.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import { isSlow } from '../../../src/core/node/allotments/held-allotment.ts'
@@ -186,7 +187,8 @@ function isPlainCheck({ action = 'check', keyHash, request }: ClientAnswer): boo
  * Invariant 20: a check that is repeated at its node after `retryAfterMs` passes, if no other check has
  * taken tokens. That includes the last `KNOWN_MS` before the refusal, for admissions of other nodes than
  * the one that has refused: it could not know them. The refill of a fast limit belongs to the shares,
- * which can move meanwhile, so its check may need one more renewal.
+ * which can move meanwhile, so its check may need one more renewal. A check in another region takes a
+ * share of it even if it is refused; invariant 35 says how soon shares follow then.
  */
 export const retryAfterInRegions: Oracle = {
   invariant: 20,
@@ -201,7 +203,14 @@ export const retryAfterInRegions: Oracle = {
     const onUse = (entry: Admission) => {
       getOrCreate(takenMs, model.keyOf(entry), () => new Map()).set(entry.node, world.nowMs)
     }
-    const isValid = (key: ReferenceKey, { requestedMs, decider }: ClientAnswer) => {
+    /** By key and region: when a check was answered last. */
+    const checkedMs = new Map<ReferenceKey, Map<string | undefined, number>>()
+    const regionOf = (node: NodeId) => world.host(node).node.replica.regions.own
+    const isValid = (key: ReferenceKey, { node, requestedMs, decider }: ClientAnswer) => {
+      const isContested = [...(checkedMs.get(key) ?? [])].some(([region, atMs]) => {
+        return region !== regionOf(node) && atMs > requestedMs - KNOWN_MS
+      })
+      if (isContested && !key.policies.every(isSlow)) return false
       const changedMs = Math.max(
         timeline.lastDisturbanceMs + ALLOTMENT_MS,
         timeline.loweredUntilMs(key.rule),
@@ -210,7 +219,7 @@ export const retryAfterInRegions: Oracle = {
       const taken = [...(takenMs.get(key) ?? [])]
       return (
         changedMs < requestedMs &&
-        taken.every(([node, atMs]) => atMs < requestedMs - (node === decider ? 0 : KNOWN_MS))
+        taken.every(([taker, atMs]) => atMs < requestedMs - (taker === decider ? 0 : KNOWN_MS))
       )
     }
     return {
@@ -220,10 +229,11 @@ export const retryAfterInRegions: Oracle = {
       onRuleChange: () => refusals.clear(),
       onAnswer(seen) {
         const { node, request, answer, requestedMs } = seen
-        if (!isPlainCheck(seen) || answer.type !== 'answer' || answer.reason !== 'over_limit')
-          return
         const key = model.findByText(request.rule, request.key)
-        if (key === undefined || !timeline.isSteady || !hasRegionLease(context, key)) return
+        if (key === undefined || !hasRegionLease(context, key)) return
+        getOrCreate(checkedMs, key, () => new Map()).set(regionOf(node), world.nowMs)
+        const isRefusal = answer.type === 'answer' && answer.reason === 'over_limit'
+        if (!isRefusal || !isPlainCheck(seen) || !timeline.isSteady) return
         const name = `${key.name} ${node} ${request.cost}`
         const first = refusals.get(name)
         const isSame = first !== undefined && first.request.limits === request.limits
