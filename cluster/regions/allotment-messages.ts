@@ -73,9 +73,29 @@ export interface AllotmentGrant {
    * the owner has only a share of the limits.
    */
   readonly used?: readonly number[] | undefined
+  /** For an Envoy whose node has other limits than the owner: those that the grant applies to. */
+  readonly limits?: readonly GrantedLimit[] | undefined
+  /** For an Envoy. Absent if the key has had none, and owes nothing. Release 0.3.0 sends none. */
+  readonly adjustments?: KeyAdjustments | undefined
 }
 
-/** The owner asks the holder of a region to report at once. Release 0.3.0 ignores it. */
+/** A limit as a token bucket. */
+export interface GrantedLimit {
+  readonly rate: { readonly count: number; readonly periodMs: number }
+  readonly burst: number
+}
+
+/** What the owner has done to a key since `sinceMs`, by its own clock, and what the key owes now. */
+export interface KeyAdjustments {
+  readonly sinceMs: number
+  readonly resets: number
+  /** Tokens of penalties, and of checks that were admitted beside all allotments. */
+  readonly penalised: number
+  readonly refunded: number
+  readonly owed: number
+}
+
+/** The owner asks a holder to report at once. Release 0.3.0 ignores it. */
 export interface AllotmentRecall extends Pick<KeyRef, 'hashHi' | 'hashLo'> {
   /** If true, the holder first gives up its share and its tokens. */
   readonly isEnd: boolean

@@ -5,6 +5,8 @@ import {
   type AllotmentMessage,
   type AllotmentRecall,
   type AllotmentReport,
+  type GrantedLimit,
+  type KeyAdjustments,
   type TransferredAllotment,
   WHOLE_SHARE,
 } from '../regions/allotment-messages.ts'
@@ -37,6 +39,10 @@ export function encodeAllotmentMessage(
         encodeLimitsIds(message.grants),
         message.grants.flatMap((grant, at) => (grant?.used ? [at, grant.used] : [])),
         (message.recalls ?? []).flatMap(({ hashHi, hashLo, isEnd }) => [hashHi, hashLo, isEnd]),
+        message.grants.flatMap((grant, at) =>
+          grant?.limits ? [at, grant.limits.flatMap(encodeLimit)] : [],
+        ),
+        message.grants.flatMap((grant, at) => encodeAdjustments(at, grant?.adjustments)),
       ])
     case 'allotment-transfer':
       return [
@@ -67,6 +73,8 @@ export function decodeAllotmentMessage(
   addFields(frame, grants, decodeLimitsId)
   addFields(frame, grants, (item) => ({ used: item.uints(RULE_LIMITS_MAX) }))
   const recalls = frame.optional((item) => item.tuples(FRAME_ALLOTMENTS_MAX, decodeRecall))
+  addFields(frame, grants, decodeLimits)
+  addFields(frame, grants, decodeAdjustments)
   return recalls?.length ? { type, id, grants, recalls } : { type, id, grants }
 }
 
@@ -105,6 +113,33 @@ function decodeLimitsId(item: FrameReader) {
 
 function decodeRecall(item: FrameReader): AllotmentRecall {
   return { hashHi: item.uint32(), hashLo: item.uint32(), isEnd: item.boolean() }
+}
+
+function encodeLimit({ rate, burst }: GrantedLimit): number[] {
+  return [rate.count, rate.periodMs, burst]
+}
+
+function decodeLimits(item: FrameReader) {
+  const limits = item.tuples(RULE_LIMITS_MAX, decodeLimit)
+  if (limits.length === 0) throw new MalformedFrameError()
+  return { limits }
+}
+
+function decodeLimit(item: FrameReader): GrantedLimit {
+  const [count, periodMs, burst] = [item.uint(), item.uint(), item.uint32()]
+  if (Math.min(count, periodMs, burst) === 0) throw new MalformedFrameError()
+  return { rate: { count, periodMs }, burst }
+}
+
+function encodeAdjustments(at: number, adjustments: KeyAdjustments | undefined): number[] {
+  if (adjustments === undefined) return []
+  const { sinceMs, resets, penalised, refunded, owed } = adjustments
+  return [at, sinceMs, resets, penalised, refunded, owed]
+}
+
+function decodeAdjustments(item: FrameReader) {
+  const [sinceMs, resets, penalised] = [item.uint(), item.uint(), item.uint()]
+  return { adjustments: { sinceMs, resets, penalised, refunded: item.uint(), owed: item.uint() } }
 }
 
 function encodeReport(report: AllotmentReport): unknown[] {

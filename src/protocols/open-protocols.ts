@@ -51,6 +51,7 @@ export function openProtocols(
       overview: insight.overview,
       timeline: insight.timeline,
       shedding,
+      log,
       draining: new Draining(),
       openings: new Openings(options.sharesDoors),
       isServingEnvoy: () => isServingEnvoy(status, options.envoySettings),

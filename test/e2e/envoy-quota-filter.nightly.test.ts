@@ -49,6 +49,7 @@ async function newUser(user: string, through = envoy) {
   const stream = quotas.streams.at(-1)
   return {
     admitted: (requests: number) => through.admitted(user, requests),
+    stream,
     assign: (limit: TokenBucket | 'deny', forSeconds = 60) => {
       stream?.send([{ type: 'assign', bucket: bucketOf(user), forSeconds, limit }])
       return delay(DELIVERY_MS)
@@ -70,6 +71,39 @@ describe("Envoy's quota filter", () => {
     expect(await user.admitted(6)).toBe(6)
     await user.assign(slow(20))
     expect(await user.admitted(12)).toBe(8)
+  })
+
+  test('fills a bucket that follows a denial, also in one message', async () => {
+    const user = await newUser('refilled')
+    await user.assign(slow(10))
+    expect(await user.admitted(12)).toBe(10)
+    const action = { type: 'assign', bucket: bucketOf('refilled'), forSeconds: 60 } as const
+    user.stream?.send([
+      { ...action, limit: 'deny' },
+      { ...action, limit: slow(7) },
+    ])
+    await delay(DELIVERY_MS)
+    expect(await user.admitted(12)).toBe(7)
+  })
+
+  test('forgets an abandoned bucket, and reports its next request at once', async () => {
+    const user = await newUser('abandoned')
+    await user.assign(slow(10))
+    expect(await user.admitted(12)).toBe(10)
+    user.stream?.send([{ type: 'abandon', bucket: bucketOf('abandoned') }])
+    await delay(DELIVERY_MS)
+    const known = quotas.reports.length
+    expect(await user.admitted(1)).toBe(1)
+    await delay(DELIVERY_MS)
+    const usages = quotas.reports.slice(known).flatMap((report) => report.usages)
+    expect(usages).toContainEqual({
+      bucket: bucketOf('abandoned'),
+      elapsedMs: 0,
+      allowed: 1,
+      denied: 0,
+    })
+    await user.assign(slow(10))
+    expect(await user.admitted(12)).toBe(10)
   })
 
   test('loses the fraction of a token at each change', async () => {

@@ -248,10 +248,26 @@ const grantFields = {
   spare: whole,
   holders: whole,
 }
+const positive = fc.integer({ min: 1, max: 2 ** 32 - 1 })
+const grantedLimit = fc.record({
+  rate: fc.record({ count: positive, periodMs: positive }),
+  burst: positive,
+})
 /** Release 0.3.0 sends the first form of each. */
 const grant = fc.oneof(
   fc.record(grantFields),
   fc.record({ ...grantFields, limitsId: word, used: tokens }),
+  fc.record({
+    ...grantFields,
+    limits: fc.array(grantedLimit, { minLength: 1, maxLength: RULE_LIMITS_MAX }),
+    adjustments: fc.record({
+      sinceMs: whole,
+      resets: whole,
+      penalised: whole,
+      refunded: whole,
+      owed: whole,
+    }),
+  }),
 )
 const holderReport = fc.oneof(
   fc.record(allotmentReport),

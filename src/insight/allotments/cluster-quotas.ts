@@ -11,6 +11,7 @@ import {
 
 const UNLIMITED_MAX = 3
 const UNLIMITED_LENGTH_MAX = 200
+const WARNINGS_MAX = 10
 
 /** The quota of one Envoy for one key. Rates are requests per second. */
 export interface Quota {
@@ -33,6 +34,8 @@ export interface QuotaStreamView {
   list(): Quota[]
   /** The kinds of buckets to which no limit applies, each once for each bucket. */
   unlimited(): string[]
+  /** The features of the buckets' rules that do not work with quotas, and what applies instead. */
+  warnings(): string[]
 }
 
 export interface QuotaSelection {
@@ -58,12 +61,16 @@ export interface QuotaList {
   readonly streams: number
   /** Some kinds of buckets to which no limit applies. */
   readonly unlimited: readonly string[]
+  /** Some features of rules that do not work with quotas, and what applies instead. Default: none. */
+  readonly warnings?: readonly string[]
   /** The nodes that have not answered. */
   readonly missing: readonly string[]
 }
 
 interface QuotaReport extends Pick<QuotaList, 'more' | 'streams' | 'unlimited'> {
   readonly quotas: readonly Quota[]
+  /** Release 0.3.0 sends none. */
+  readonly warnings?: readonly string[] | undefined
 }
 
 const isQuota = withFields<Quota>({
@@ -85,6 +92,7 @@ const QUOTAS = defineQuery({
     more: isBoolean,
     streams: Number.isInteger,
     unlimited: listOf(isText),
+    warnings: optional(listOf(isText)),
   }),
 })
 
@@ -118,11 +126,13 @@ export class ClusterQuotas {
       .slice(0, length)
       .flatMap((ofKey) => ofKey.sort((a, b) => b.share - a.share))
       .map(({ key, ...quota }) => ({ ...quota, ...(isHash(key) ? { key_hash: key } : { key }) }))
+    const warnings = someWarnings(ofNodes.flatMap((report) => report.warnings ?? []))
     return {
       quotas,
       more: keys.length > length || ofNodes.some(({ more }) => more),
       streams: ofNodes.reduce((sum, { streams }) => sum + streams, 0),
       unlimited: someOf(ofNodes.flatMap(({ unlimited }) => unlimited)),
+      ...(warnings.length > 0 && { warnings }),
       missing,
     }
   }
@@ -145,7 +155,8 @@ export class ClusterQuotas {
     })
     const quotas: Quota[] = []
     const unlimited = someOf([...streams].flatMap((stream) => stream.unlimited()))
-    const report = { quotas, more: false, streams: streams.size, unlimited }
+    const warnings = someWarnings([...streams].flatMap((stream) => stream.warnings()))
+    const report = { quotas, more: false, streams: streams.size, unlimited, warnings }
     let bytesLeft = QUERY_BODY_BYTES_MAX - Buffer.byteLength(JSON.stringify(report))
     for (const one of groupByKey(selected).flat()) {
       const quota = { ...one, key: nameOf(one.rule, one.key) }
@@ -160,6 +171,10 @@ export class ClusterQuotas {
 function someOf(kinds: readonly string[]): string[] {
   const some = [...new Set(kinds)].slice(0, UNLIMITED_MAX)
   return some.map((kind) => kind.slice(0, UNLIMITED_LENGTH_MAX))
+}
+
+function someWarnings(warnings: readonly string[]): string[] {
+  return [...new Set(warnings)].slice(0, WARNINGS_MAX)
 }
 
 /** The key with most requests comes first. */

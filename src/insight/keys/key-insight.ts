@@ -128,6 +128,11 @@ export class KeyInsight implements CheckObserver {
     }
   }
 
+  /** Counts requests that an Envoy has decided by its quota, and has reported as sums. */
+  observeReported(rule: string, key: string, allowed: number, denied: number): void {
+    this.#topKeys.addSums(rule, key, allowed, denied)
+  }
+
   /** The key is empty if the request has no value for it. */
   #count(answer: RuleAnswer, check: ObservedCheck, cost = answer.matched?.rule.cost ?? 1): void {
     const key = answer.matched?.key ?? check.key ?? ''

@@ -2,6 +2,7 @@ import type { ProtocolDependencies, ProtocolServer } from '../protocol-server.ts
 import type { Certificate } from '../server/auth/certificate.ts'
 import { EnvoyLimits } from './envoy-limits.ts'
 import { Quotas } from './quotas/quotas.ts'
+import { warnOnce } from './quotas/unsupported.ts'
 import { RateLimitServer } from './server/rate-limit-server.ts'
 import type { EnvoySettings } from './settings.ts'
 
@@ -12,10 +13,12 @@ export function openEnvoy(
   certificate: Certificate | undefined,
 ): ProtocolServer {
   const { checks, driver, status, metrics, shedding, quotaStreams } = dependencies
-  const { draining, onInternalError, tracing } = dependencies
+  const { draining, onInternalError, tracing, keyInsight, log } = dependencies
   const service = new EnvoyLimits({ checks, driver, status, metrics, shedding, settings })
+  const isShadow = settings.SHADOW_MODE
+  const warn = log && warnOnce(log)
   const quotas = new Quotas(
-    { core: driver.core, driver, metrics: metrics.quotas, isShadow: settings.SHADOW_MODE },
+    { core: driver.core, driver, metrics: metrics.quotas, keyInsight, isShadow, warn },
     quotaStreams,
   )
   driver.onTick((nowMs) => quotas.tick(nowMs))

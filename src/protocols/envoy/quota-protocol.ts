@@ -1,3 +1,4 @@
+import type { QuotaAction, QuotaUsage } from '../../core/node/allotments/envoy-quota.ts'
 import type { DescriptorEntry } from './protocol.ts'
 
 /**
@@ -8,13 +9,8 @@ import type { DescriptorEntry } from './protocol.ts'
 /** The name of a bucket. In a report, it has at least one entry, and they are sorted by key. */
 export type BucketId = readonly DescriptorEntry[]
 
-/** The requests of one bucket since its previous report. */
-export interface BucketUsage {
+export interface BucketUsage extends QuotaUsage {
   readonly bucket: BucketId
-  /** Envoy rounds it down to whole seconds. It is 0 in the first report of a bucket. */
-  readonly elapsedMs: number
-  readonly allowed: number
-  readonly denied: number
 }
 
 export interface UsageReport {
@@ -23,29 +19,9 @@ export interface UsageReport {
   readonly usages: readonly BucketUsage[]
 }
 
-/**
- * Envoy refills continuously, at `tokensPerFill / fillSeconds`. All numbers are sent as whole
- * numbers below 2^32: they are rounded down.
- */
-export interface TokenBucket {
-  readonly burst: number
-  readonly tokensPerFill: number
-  /** At least 1: Envoy does not limit with less. It ignores a change of only this number. */
-  readonly fillSeconds: number
-}
+export type { TokenBucket } from '../../core/node/allotments/envoy-bucket.ts'
 
-/**
- * `abandon`: Envoy forgets the bucket until its next request. `assign`: it enforces `limit` for
- * `forSeconds`, rounded down, after it has read the action.
- */
-export type BucketAction =
-  | { readonly type: 'abandon'; readonly bucket: BucketId }
-  | {
-      readonly type: 'assign'
-      readonly bucket: BucketId
-      readonly forSeconds: number
-      readonly limit: TokenBucket | 'allow' | 'deny'
-    }
+export type BucketAction = QuotaAction & { readonly bucket: BucketId }
 
 /** The stream of one Envoy. */
 export interface QuotaStream {

@@ -34,6 +34,7 @@ export async function startQuotaNode(options: NodeOptions) {
     clock,
     admin,
     url,
+    rls,
     /** Opens a stream, which ends with the test. */
     connect(): QuotaClient {
       const client = new QuotaClient(rls)

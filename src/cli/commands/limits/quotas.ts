@@ -24,7 +24,7 @@ export async function showQuotas(options: QuotasOptions, terminal: Terminal): Pr
 }
 
 function printQuotas(
-  { quotas, more, streams, unlimited, missing }: QuotaList,
+  { quotas, more, streams, unlimited, warnings = [], missing }: QuotaList,
   { rule, key }: QuotasOptions,
   terminal: Terminal,
 ): void {
@@ -35,6 +35,7 @@ function printQuotas(
     terminal.print(`no Envoy has a quota${(key ?? rule) ? ` of this ${selected}` : ''}`)
   }
   for (const kind of unlimited) terminal.print(`no limit applies to some buckets of ${kind}`)
+  for (const warning of warnings) terminal.printError(`warning: ${warning}`)
   if (more) terminal.print('there are more quotas: use --rule, --key or --limit')
   printUnanswered(missing, terminal)
 }

@@ -8,6 +8,7 @@ import {
   type AllotmentTransferMessage,
   NO_PROXY,
   OTHER_LIMITS,
+  WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
 import {
@@ -27,6 +28,9 @@ import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { decideWithShare, type LimitShare } from '../limit-share.ts'
 import type { ModifierSource } from '../modifier-source.ts'
 import { AllotmentLedger, type GrantedAllotment } from './allotment-ledger.ts'
+import { sumOf } from './division.ts'
+import { type ChargedAction, EnvoyAdjustments } from './envoy-adjustments.ts'
+import { countsReports } from './envoy-allotment.ts'
 import {
   type HeldAllotment,
   keyNumber,
@@ -68,6 +72,8 @@ export class Allotments implements AllotmentHandler {
   readonly #modifiers: ModifierSource
   readonly #held = new Set<HeldAllotment>()
   readonly #ofRegion = new Map<number, RegionAllotment>()
+  readonly #ofEnvoys = new Map<number, Set<HeldAllotment>>()
+  readonly #envoyAdjustments = new EnvoyAdjustments()
   /** Allotments whose report does not wait for others: new and recalled ones. */
   #urgent: HeldAllotment[] = []
   #withUrgentCounts: RegionAllotment[] = []
@@ -87,10 +93,7 @@ export class Allotments implements AllotmentHandler {
       replica,
       stateOf: (rule) => limiter.rule(rule),
       dividedLimitsId: (state) => this.#dividedLimitsId(state),
-      onRecall: (holder, recall) => {
-        if (holder === replica.membership.self.id) this.#onRecall(recall)
-        else append(this.#recalls, holder, recall)
-      },
+      onRecall: (holder, recall) => this.#recall(holder, recall),
     })
     // Grants for an earlier process of this node may still arrive. The ids start at a number that
     // differs for each process, so that such a grant matches no request.
@@ -107,6 +110,9 @@ export class Allotments implements AllotmentHandler {
     if (this.#held.size >= ALLOTMENTS_MAX) return false
     this.#held.add(allotment)
     this.#urgent.push(allotment)
+    if (allotment instanceof RegionAllotment) return true
+    const number = keyNumber(allotment.key)
+    this.#ofEnvoys.set(number, (this.#ofEnvoys.get(number) ?? new Set()).add(allotment))
     return true
   }
 
@@ -203,13 +209,17 @@ export class Allotments implements AllotmentHandler {
     // Busy holders would get the whole rate and leave nothing for the checks that the owner decides.
     // So the owner competes with an allotment of its own. Among regions, it uses that for checks
     // from its own region. Among Envoys, it uses it for all checks without modifiers.
+    const hasEnvoys = others.some(isOfEnvoy)
+    // An allotment among Envoys refills even while the key owes tokens.
+    if (hasEnvoys && this.#envoyAdjustments.owesPenalty(state, key, nowMs)) return undefined
     const isForRegion = this.isForRegion(state, check)
     const usesOwnAllotment = isForRegion
       ? forwardedBy === undefined || !this.#replica.regions.isRemote(forwardedBy)
-      : others.some(({ proxy }) => proxy !== NO_PROXY) && this.#isPlain(state, check)
+      : hasEnvoys && this.#isPlain(state, check)
     const role = isForRegion ? 'owner' : 'owner among Envoys'
     const byAllotment = usesOwnAllotment && this.decide(state, key, cost, nowMs, role)
     if (byAllotment) return byAllotment
+    if (hasEnvoys) return this.#decideBesideEnvoys(state, key, check, share, nowMs)
 
     if (ledger.hasRoom(state, key, cost, share, nowMs)) return undefined
     // If the key itself is used up, its limits give the exact time for a retry. Otherwise the tokens
@@ -221,6 +231,43 @@ export class Allotments implements AllotmentHandler {
   }
 
   /**
+   * The owner cannot take tokens back from Envoys. So the limits alone decide a check that its own
+   * allotment cannot: the first ones, large ones, those that wait, and those under a lowered limit.
+   * The Envoys then pay for it as for a penalty.
+   */
+  #decideBesideEnvoys(
+    state: RuleState,
+    key: KeyHash,
+    check: Check,
+    share: LimitShare,
+    nowMs: number,
+  ): Decision {
+    const modifiers = this.#modifiers.ofDecision(state, key, check.modifiers, share)
+    const decision = decideWithShare(state, key, check.cost, share, nowMs, modifiers)
+    if (decision.type === 'allowed') this.#chargeEnvoys('check', key, check.cost, nowMs)
+    return decision
+  }
+
+  /** Other holders go on refilling, so the Envoys also pay for their shares. */
+  #chargeEnvoys(action: ChargedAction, key: KeyHash, cost: number, nowMs: number): void {
+    const ofEnvoys = this.#envoysOf(key, nowMs)
+    if (ofEnvoys.length === 0) return
+    const others = this.ledger.allotmentsOf(key, nowMs).filter((one) => !ofEnvoys.includes(one))
+    const paying = Math.max(PAYING_SHARE_MIN, 1 - sumOf(others, (one) => one.share) / WHOLE_SHARE)
+    this.#envoyAdjustments.add(action, key, cost / paying, nowMs)
+    if (action !== 'reset') return
+    for (const holder of new Set(ofEnvoys.map(({ node }) => node)))
+      this.#recall(holder, { hashHi: key.hi, hashLo: key.lo, isEnd: false })
+  }
+
+  #envoysOf(key: KeyHash, nowMs: number): GrantedAllotment[] {
+    const { id } = this.#replica.membership.self
+    return this.ledger.allotmentsOf(key, nowMs).filter((one) => {
+      return isOfEnvoy(one) && !(one.node === id && one.proxy === this.#ownEnvoyNumber)
+    })
+  }
+
+  /**
    * The owner has adjusted the key. Regions follow a reset at once, and a penalty that is more than the
    * limit refills until their next renewal. They learn of refunds by gossip.
    */
@@ -228,6 +275,7 @@ export class Allotments implements AllotmentHandler {
     const { ledger } = this
     if (ledger.keyCount === 0 || state.rule.isInternal) return
     if (state.isDeciding(key)) ledger.followLimits(state, key)
+    if (action !== 'check' && action !== 'undo') this.#chargeEnvoys(action, key, cost, nowMs)
     const isLarge = cost > slowestRate(state.rule.limits) * ALLOTMENT_RENEWAL_MS
     if (action === 'reset') ledger.recallAll(key, 'end', nowMs)
     else if (action === 'penalise' && isLarge) ledger.recallAll(key, 'renew', nowMs)
@@ -250,7 +298,15 @@ export class Allotments implements AllotmentHandler {
     }
   }
 
+  #recall(holder: NodeId, recall: AllotmentRecall): void {
+    if (holder === this.#replica.membership.self.id) this.#onRecall(recall)
+    else append(this.#recalls, holder, recall)
+  }
+
   #onRecall({ hashHi: hi, hashLo: lo, isEnd }: AllotmentRecall): void {
+    for (const ofEnvoy of this.#ofEnvoys.get(keyNumber({ hi, lo })) ?? []) {
+      if (ofEnvoy.requestId === undefined) this.#reportAtOnce(ofEnvoy)
+    }
     const allotment = this.regionAllotment({ hi, lo })
     if (allotment?.proxy !== NO_PROXY) return
     if (isEnd) allotment.end()
@@ -287,6 +343,9 @@ export class Allotments implements AllotmentHandler {
 
   #release(allotment: HeldAllotment): void {
     this.#held.delete(allotment)
+    const ofEnvoys = this.#ofEnvoys.get(keyNumber(allotment.key))
+    if (ofEnvoys?.delete(allotment) && ofEnvoys.size === 0)
+      this.#ofEnvoys.delete(keyNumber(allotment.key))
     if (this.regionAllotment(allotment.key) === allotment)
       this.#ofRegion.delete(keyNumber(allotment.key))
   }
@@ -348,6 +407,7 @@ export class Allotments implements AllotmentHandler {
   #sweep(nowMs: number): void {
     this.#renewedMs = nowMs
     this.ledger.sweep(nowMs)
+    this.#envoyAdjustments.sweep((key) => this.ledger.allotmentsOf(key, nowMs).length > 0)
     for (const [id, { askedMs }] of this.#requests) {
       if (nowMs - askedMs < ALLOTMENT_MS) break
       this.#requests.delete(id)
@@ -410,9 +470,34 @@ export class Allotments implements AllotmentHandler {
   ): AllotmentGrantMessage {
     const grants = reports.map((report): AllotmentGrant | undefined => {
       const state = this.#limiter.rule(report.rule)
-      return state && this.ledger.grant(from, report, state, nowMs)
+      if (state === undefined) return undefined
+      if (isOfEnvoy(report)) return this.#grantAmongEnvoys(from, report, state, nowMs)
+      return this.ledger.grant(from, report, state, nowMs)
     })
     return { type: 'allotment-grant', id, grants }
+  }
+
+  /** No node decides for an Envoy in the meantime, so it gets the owner's limits if its node has others. */
+  #grantAmongEnvoys(
+    from: NodeId,
+    { limitsId, ...report }: AllotmentReport,
+    state: RuleState,
+    nowMs: number,
+  ): AllotmentGrant | undefined {
+    const grant = this.ledger.grant(from, report, state, nowMs)
+    if (grant === undefined) return undefined
+    const { limits } = state.rule
+    const hasOtherLimits = limitsId !== undefined && limitsId !== limitsIdOf(limits)
+    return Object.assign(grant, {
+      // The level lacks what Envoys admit under a limit that is not counted.
+      spare: limits.some(countsReports) ? grant.spare : 0,
+      limits: hasOtherLimits ? limits.map(({ rate, burst }) => ({ rate, burst })) : undefined,
+      adjustments: this.#envoyAdjustments.of(
+        state,
+        { hi: report.hashHi, lo: report.hashLo },
+        nowMs,
+      ),
+    })
   }
 
   #onGrants(from: NodeId, { id, grants, recalls }: AllotmentGrantMessage, nowMs: number): void {
@@ -436,6 +521,13 @@ export class Allotments implements AllotmentHandler {
     const all = this.ledger.exportAllotments(isMoved, nowMs)
     return inFrames(all).map((allotments) => ({ type: 'allotment-transfer', allotments }))
   }
+}
+
+/** Bounds the factor by which Envoys pay more than a penalty. */
+const PAYING_SHARE_MIN = 0.01
+
+function isOfEnvoy({ proxy }: AllotmentReport): boolean {
+  return proxy !== NO_PROXY
 }
 
 /** The id of a message that is no request and answers none. */

@@ -54,6 +54,12 @@ export class TopKeys {
     else if (reason !== 'no_rule') this.#counts.used.add(rule, key, cost)
   }
 
+  /** Counts many requests at once. They are never sampled, because each sum is large. */
+  addSums(rule: string, key: string, used: number, refused: number): void {
+    if (used > 0) this.#counts.used.add(rule, key, used, 1)
+    if (refused > 0) this.#counts.refused.add(rule, key, refused, 1)
+  }
+
   /** Call it at every tick. */
   tick(nowMs: number): void {
     for (const order of TOP_ORDERS) this.#counts[order].tick(nowMs)
@@ -119,8 +125,7 @@ class RuleCounts {
     this.#sampler = new CheckSampler(random)
   }
 
-  add(rule: string, key: string, weight: number): void {
-    const checks = this.#sampler.next()
+  add(rule: string, key: string, weight: number, checks = this.#sampler.next()): void {
     if (checks === 0) return
     if (this.#last === undefined || rule !== this.#lastRule) {
       this.#last = this.#rules.get(rule) ?? this.#create(rule)

@@ -1,43 +1,66 @@
-import type { CheckRequest } from '../../../core/limiter/check.ts'
+import type { QuotaKey, QuotaLimits } from '../../../core/node/allotments/envoy-quota.ts'
 import {
   type DescriptorLevel,
   findDescriptorNode,
   findDomain,
 } from '../../../rules/envoy/descriptor-tree.ts'
 import type { Matched } from '../../../rules/find-limits.ts'
-import type { RuleBook } from '../../../rules/rule-book.ts'
+import type { MissingKey, RuleBook } from '../../../rules/rule-book.ts'
 import { prepareCheck } from '../descriptor-check.ts'
 import { factsOf } from '../envoy-limits.ts'
 import type { BucketId } from '../quota-protocol.ts'
 
-/** A key whose limits apply to a bucket. `rule` is the name of its counter. */
-export interface CountedKey extends Pick<CheckRequest, 'rule' | 'key' | 'limits'> {
+/** A key whose limits apply to a bucket. */
+export interface CountedKey extends QuotaKey {
   /** The name in the rules file. */
   readonly name: string
 }
 
-/** The limits of a bucket: those of a descriptor with the same entries, in any order. */
+export interface BucketLimits {
+  readonly limits: QuotaLimits<CountedKey>
+  /** All rules that select the bucket, and those of them in shadow mode. */
+  readonly matched: readonly Matched[]
+  readonly shadowed: readonly Matched[]
+}
+
+/**
+ * The limits of a bucket: those of a descriptor with the same entries, in any order. `isShadow`: all
+ * rules are in shadow mode.
+ */
 export function findBucketLimits(
   book: RuleBook,
   domain: string,
   bucket: BucketId,
+  isShadow: boolean,
   nowMs: number,
-): readonly CountedKey[] | 'allow' | 'deny' {
+): BucketLimits {
   const level = findDomain(book.definition, domain)
-  const { matched, missing = [] } =
+  const found: Found =
     level === undefined
       ? book.resolve({ ...factsOf(domain, { entries: bucket }), hasUnorderedKeys: true }, nowMs)
-      : { matched: matchConfigured(book, domain, level, bucket, nowMs) }
-  const enforced = matched.filter(({ rule }) => rule.mode === 'enforce')
-  const isDenied = missing.some(({ rule }) => rule.mode === 'enforce')
-  if (isDenied || enforced.some(({ isBlocked }) => isBlocked)) return 'deny'
+      : matchConfigured(book, domain, level, bucket, nowMs)
+  const { matched, missing = [] } = found
+  const isEnforced = ({ rule }: Pick<Matched, 'rule'>) => {
+    return rule.mode === 'enforce' && !isShadow && !found.isShadow
+  }
+  const enforced = matched.filter(isEnforced)
+  const shadowed = matched.filter((one) => !isEnforced(one))
+  if (missing.some(isEnforced) || enforced.some(({ isBlocked }) => isBlocked))
+    return { limits: 'deny', matched, shadowed }
   const keys = enforced.flatMap(({ rule: { name }, counter, key, limits }): CountedKey[] => {
     if (counter === undefined) return []
     const ofRegion = book.regionCounters.get(counter)
     const inRegion = ofRegion === undefined ? [] : [{ name, rule: ofRegion, key }]
     return [{ name, rule: counter, key, limits }, ...inRegion]
   })
-  return keys.length === 0 ? 'allow' : keys
+  return { limits: keys.length === 0 ? 'allow' : keys, matched, shadowed }
+}
+
+interface Found {
+  readonly matched: readonly Matched[]
+  readonly missing?: readonly MissingKey[]
+  /** Whether the configured limit is in shadow mode. */
+  readonly isShadow?: boolean
 }
 
 function matchConfigured(
@@ -46,14 +69,15 @@ function matchConfigured(
   level: DescriptorLevel,
   bucket: BucketId,
   nowMs: number,
-): Matched[] {
+): Found {
   const entries = inConfiguredOrder(level, bucket, { left: SEARCH_STEPS_MAX })
   const prepared = entries && prepareCheck(domain, level, { entries }, 1)
-  if (prepared === undefined || 'error' in prepared || prepared.check === undefined) return []
-  if (prepared.counted?.mode === 'shadow') return []
+  if (prepared === undefined || 'error' in prepared || prepared.check === undefined)
+    return { matched: [] }
   const { rule, key, configured } = prepared.check
   const matched = book.named(rule, key, () => undefined, nowMs, undefined, { configured })
-  return matched === undefined ? [] : [matched]
+  const isCounted = matched !== undefined && matched.rule.mode !== 'off'
+  return { matched: isCounted ? [matched] : [], isShadow: prepared.counted?.mode === 'shadow' }
 }
 
 /**

@@ -51,6 +51,11 @@ rules:
     match: { descriptor: { export: "*" } }
     key: "{descriptor.export}"
     limits: [{ rate: 100/day }]
+  - name: logins
+    match: { descriptor: { login: "*" } }
+    key: "{descriptor.login}"
+    limits: [{ rate: 5/m }]
+    block: 5m
 overrides:
   - { rule: per-user, key: root, limits: unlimited }
 `
@@ -140,7 +145,7 @@ describe('a limit that is set at run time', () => {
   test.each([
     ['key', ['--key', 'ann']],
     ['rule', []],
-  ])('for the %s applies with the next report', async (_target, selection) => {
+  ])('for the %s applies without a report', async (_target, selection) => {
     const { envoy, weir } = await start()
     expect(await exchange(envoy, ann)).toEqual(limit(100, 40))
     const set = async (rate: string, burst: string) => {
@@ -148,7 +153,6 @@ describe('a limit that is set at run time', () => {
       expect(await weir('limits', 'set', '--rule', 'per-user', ...selection, ...limits)).toContain(
         'ok',
       )
-      envoy.report([ann])
     }
     await set('20/s', '10')
     await expect.poll(() => lastLimit(envoy), SOON).toEqual(limit(20, 10))
@@ -160,13 +164,65 @@ describe('a limit that is set at run time', () => {
     const { envoy, weir, clock } = await start()
     await exchange(envoy, ann)
     await weir('limits', 'block', '--rule', 'per-user', '--key', 'ann')
-    envoy.report([ann])
     await expect.poll(() => lastLimit(envoy), SOON).toBe('deny')
     clock.skip(ALLOTMENT_MS)
     await weir('limits', 'rm', '--rule', 'per-user', '--key', 'ann')
-    envoy.report([ann])
     await expect.poll(() => lastLimit(envoy), SOON).toEqual(limit(100, 40))
   })
+})
+
+describe('a bucket under a counted limit', () => {
+  const exports = { bucket: bucketWith('export=ann') }
+  const lastBursts = ({ actions }: QuotaClient) => {
+    return actions.slice(-2).map((action) => Object(limitOf(action)).burst ?? limitOf(action))
+  }
+
+  async function afterSixty() {
+    const started = await start()
+    await exchange(started.envoy, exports)
+    started.envoy.report([{ ...exports, allowed: 60, elapsedMs: 5_000 }])
+    const explain = () => started.weir('explain', '--rule', 'exports', '--key', 'ann')
+    await expect.poll(async () => (await explain()).join(), SOON).toContain('in use 60')
+    return started
+  }
+
+  test('is denied while its limit is below its use, and gets the rest when that expires', async () => {
+    const { envoy, weir, clock } = await afterSixty()
+    const change = ['--rule', 'exports', '--key', 'ann', '--limits', '50/day', '--until', '10s']
+    expect(await weir('limits', 'set', ...change)).toContain('ok')
+    await expect.poll(() => lastLimit(envoy), SOON).toBe('deny')
+    clock.skip(10_000)
+    await expect.poll(() => lastLimit(envoy), SOON).toMatchObject({ burst: 40 })
+  })
+
+  test('starts again with what a raised limit leaves', async () => {
+    const { envoy, weir } = await afterSixty()
+    await weir('limits', 'set', '--rule', 'exports', '--limits', '500/day')
+    await expect.poll(() => lastLimit(envoy), SOON).toEqual(limit(500 / 86_400, 100))
+    envoy.report([{ ...exports, allowed: 10, elapsedMs: 5_000 }])
+    await expect.poll(() => lastBursts(envoy), SOON).toEqual(['deny', 430])
+  })
+})
+
+test.each([
+  ['user=ann', undefined],
+  ['trial=x', 'mode: shadow of rule trial does not work with quotas'],
+  ['export=ann', 'calendar-window of rule exports does not work with quotas'],
+  ['team=red', 'several rules of rule per-team does not work with quotas'],
+  ['login=ann', 'block of rule logins does not work with quotas'],
+])('weir quotas says what does not work for the bucket %s', async (text, warning) => {
+  const { envoy, weir } = await start()
+  await exchange(envoy, { bucket: bucketWith(text) })
+  const warnings = (await weir('quotas')).filter((line) => line.startsWith('warning'))
+  expect(warnings).toEqual(warning ? [expect.stringContaining(warning)] : [])
+})
+
+test('a rollout counts the requests that Envoys report', async () => {
+  const { envoy, weir } = await start()
+  expect(await weir('rollout', 'start', '--rule', 'per-user', '--limits', '200/s')).toContain('ok')
+  await exchange(envoy, { ...ann, allowed: 70, denied: 3 })
+  const counts = async () => (await weir('rollout', 'status', '--json')).join()
+  await expect.poll(counts).toContain('"checks":73,"refused":3')
 })
 
 describe('weir explain', () => {
@@ -193,7 +249,8 @@ describe('weir explain', () => {
     const entries = ['--descriptor', 'tenant=a', '--descriptor', 'app=x']
     const lines = await weir('explain', '--domain', domain, ...entries)
     expect(lines.join('\n')).toContain(`rule ${rule}   MATCH   key "${key}"`)
-    expect(await weir('quotas', '--rule', rule, '--key', key)).toHaveLength(3)
+    const listed = await weir('quotas', '--rule', rule, '--key', key)
+    expect(listed.filter((line) => !line.startsWith('warning'))).toHaveLength(3)
   })
 })
 

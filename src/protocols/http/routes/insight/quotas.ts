@@ -33,6 +33,11 @@ const QuotaBody = Type.Unsafe<QuotaList>(
     unlimited: Type.Array(Type.String(), {
       description: 'up to three kinds of buckets to which no limit applies',
     }),
+    warnings: Type.Optional(
+      Type.Array(Type.String(), {
+        description: 'up to ten features of rules that do not work with quotas, and what applies',
+      }),
+    ),
     missing: Type.Array(Type.String(), {
       description: 'the nodes that have not answered; their quotas are not listed',
     }),
