@@ -42,6 +42,10 @@ import { debtsStay } from './modifiers/debts.ts'
 import { loweredLimits } from './modifiers/lowered-limits.ts'
 import { slotDeadline, slotRate } from './modifiers/slots.ts'
 import type { BoundOf, Oracle } from './oracle.ts'
+import { quotaAdmissions, quotaRates } from './quotas/quota-bounds.ts'
+import { quotaEnds } from './quotas/quota-ends.ts'
+import { quotaStarts } from './quotas/quota-starts.ts'
+import { quotaUse } from './quotas/quota-use.ts'
 
 /**
  * One oracle for each invariant of docs/proofs.md that can be checked in any run, in order of
@@ -92,6 +96,11 @@ export const ORACLES: readonly Oracle[] = [
   allotmentLimits,
   slotDeadline,
   adaptivePercent,
+  quotaRates,
+  quotaAdmissions,
+  quotaStarts,
+  quotaEnds,
+  quotaUse,
 ]
 
 /** The oracles of the invariants that allow for the overshoot of faults. */

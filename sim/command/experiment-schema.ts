@@ -1,6 +1,7 @@
 import { type TSchema, Type } from 'typebox'
 import { MAX_WAIT_MS } from '../../src/core/limiter/check.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
+import type { EnvoyChange } from '../engine/envoys/envoys.ts'
 import { type Experiment, POLICIES } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { RolloutStart } from '../engine/host/rollout-runner.ts'
@@ -279,6 +280,16 @@ const rollout = mapping('a rollout with atMs, node, rule, limits, share and obse
   expects: Optional(words('promoted', 'reverted')),
 } satisfies FieldSchemas<RolloutStart>)
 
+const envoyChange = mapping('a change of an Envoy with atMs, envoy, rule, key and perSecond', {
+  atMs: ms,
+  envoy: text,
+  rule: text,
+  key: text,
+  perSecond: Type.Number({ title: 'a number of requests from 0', minimum: 0, maximum: 100_000 }),
+  node: Optional(node),
+  event: Optional(words('restart', 'reconnect')),
+} satisfies FieldSchemas<EnvoyChange>)
+
 export const ExperimentSchema = mapping(
   'a mapping with seed, nodes, rules, faults, workload, safetyMs',
   {
@@ -311,6 +322,7 @@ export const ExperimentSchema = mapping(
     services: Optional(list('a list of services', service)),
     resets: Optional(list('a list of resets', reset)),
     rollouts: Optional(list('a list of rollouts', rollout)),
+    envoyChanges: Optional(list('a list of changes of Envoys', envoyChange)),
     hasAutomaticLeases: Optional(flag),
     safetyMs: ms,
   } satisfies FieldSchemas<Experiment>,

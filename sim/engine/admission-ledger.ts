@@ -121,6 +121,16 @@ export class AdmissionLedger {
     if (changesKey(entry)) this.#add(entry)
   }
 
+  /**
+   * A node has counted requests that an Envoy has reported. They take tokens like a penalty. With cost
+   * 0, it only asks for a quota, which gives the key its limits like a check.
+   */
+  recordReported(reported: Omit<Admission, 'action'>): void {
+    const entry: Admission = { ...reported, action: 'penalise' }
+    this.#recordClaim({ ...entry, cost: 1 })
+    this.record(entry)
+  }
+
   #add(entry: Admission): void {
     this.entries.push(entry)
     this.#onRecord(entry)

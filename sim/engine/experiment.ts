@@ -4,6 +4,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import { createRuleHasher } from '../../src/core/limiter/key-hash.ts'
 import type { OnPartition, Rule } from '../../src/core/limiter/policy.ts'
 import { keyHashHex } from './admission-ledger.ts'
+import type { EnvoyChange } from './envoys/envoys.ts'
 import type { Fault } from './faults/fault.ts'
 import { hasherNameOf, keyInRegion } from './regions.ts'
 import { hashKeyOf, nodeName } from './seeded-values.ts'
@@ -33,6 +34,8 @@ export interface Experiment extends Omit<SimulationOptions, 'recordsAnswers'> {
   readonly services?: readonly AdaptiveService[]
   /** Resets of keys, in order of time. Default: none. */
   readonly resets?: readonly KeyReset[]
+  /** The demand of Envoys with quotas, in order of time. Default: there are none. */
+  readonly envoyChanges?: readonly EnvoyChange[]
   /** Whether rules without `leases` get automatic ones, as in production. Default: no. */
   readonly hasAutomaticLeases?: boolean
   /**
@@ -56,6 +59,14 @@ export function leasedRulesOf(experiment: Experiment): Set<string> {
   const { hasAutomaticLeases, ruleChanges = [] } = experiment
   const rules = [...experiment.rules, ...ruleChanges.map(({ rule }) => rule)]
   return new Set(rules.filter(({ leases }) => leases ?? hasAutomaticLeases).map(({ name }) => name))
+}
+
+/**
+ * Whether Envoys hold quotas of a rule. They admit requests that no node decides, so its keys have the
+ * oracles of `sim/checkers/quotas/` in place of those for exact answers.
+ */
+export function hasQuotas({ envoyChanges = [] }: Experiment, rule: string): boolean {
+  return envoyChanges.some((change) => change.rule === rule)
 }
 
 /** How long the work of a rule may wait for its slot. */

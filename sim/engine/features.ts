@@ -50,6 +50,9 @@ export class FeatureMeetings {
   constructor(world: Simulation, rules: readonly Rule[]) {
     this.#world = world
     this.#rules = new Map(rules.filter((rule) => !rule.isInternal).map((one) => [one.name, one]))
+    world.envoys.addObserver({
+      onTokens: (envoy, _tokens, _isStart, node) => this.add(envoy.hashHexAt(node), 'quotas'),
+    })
   }
 
   /** The features of each key, without equal sets. */

@@ -1,8 +1,9 @@
+import type { NodeId } from '../../crdt/node-id.ts'
 import { idealAdmissions } from '../checkers/model/ideal-admissions.ts'
 import { overshootsOf } from '../checkers/model/overshoot.ts'
 import type { Oracle, Violation } from '../checkers/oracle.ts'
 import { watch } from '../checkers/watch.ts'
-import { isAdmittedCheck, keyHashHex } from './admission-ledger.ts'
+import { type Admission, isAdmittedCheck, keyHashHex } from './admission-ledger.ts'
 import { Coverage, type CoverageCounts } from './coverage.ts'
 import { entryIdOf } from './entry-ids.ts'
 import { type Experiment, READY_MS, RECOVERY_MS } from './experiment.ts'
@@ -61,12 +62,13 @@ export function runExperiment(
   const experiment = restoreExperiment(savedExperiment)
   const world = new Simulation(experiment)
   const coverage = new Coverage(world, experiment.rules)
-  const requests: ClientRequest[] = []
+  const requests: CountedRequest[] = []
   world.addObserver({
     onRequest(check) {
       if (check.correctedAnswer === undefined && check.action !== 'reset') requests.push(check)
     },
   })
+  const ofEnvoys = recordEnvoyRequests(world, requests)
   world.addObserver(coverage.observer)
   const features = new FeatureMeetings(world, experiment.rules)
   world.addObserver(features.observer)
@@ -74,10 +76,11 @@ export function runExperiment(
   const violations = collectViolations(world, experiment, oracles)
   startFaultsAndLoad(world, experiment)
   world.runUntil(READY_MS + experiment.safetyMs)
+  world.envoys.stop()
   world.recoverAll()
   endChanges(world, experiment)
   const convergedMs = waitForConvergence(world)
-  const keys = keyResultsOf(experiment, world, requests)
+  const keys = keyResultsOf(experiment, world, requests, ofEnvoys)
   const { traceHash } = world
   if (oracles.length > 0) runRecoveryProbe(world, experiment)
   const returnedMs = READY_MS + experiment.safetyMs + RETURN_MS
@@ -106,6 +109,9 @@ export function startFaultsAndLoad(world: Simulation, experiment: Experiment): v
   }
   for (const change of experiment.ruleChanges ?? []) {
     world.scheduleAt(readyMs + change.atMs, () => world.changeRule(change))
+  }
+  for (const change of experiment.envoyChanges ?? []) {
+    world.scheduleAt(readyMs + change.atMs, () => world.envoys.change(change))
   }
   for (const change of experiment.percentChanges ?? []) {
     world.scheduleAt(readyMs + change.atMs, () => world.changePercent(change))
@@ -188,17 +194,37 @@ function waitForConvergence(world: Simulation): number | undefined {
   return convergedMs
 }
 
+type CountedRequest = Pick<ClientRequest, 'request' | 'requestedMs'>
+
+/** Adds the requests of Envoys to `requests`. Returns their admissions, which no node has decided. */
+function recordEnvoyRequests(world: Simulation, requests: CountedRequest[]): Admission[] {
+  const admissions: Admission[] = []
+  world.envoys.addObserver({
+    onRequest({ name, rule, key }, isAdmitted) {
+      const atMs = world.nowMs
+      const request = world.individualLimits.addTo({ rule, key, cost: 1 }, undefined)
+      if (request === undefined) return
+      requests.push({ request, requestedMs: atMs })
+      const admission = { ...request, atMs, node: name as NodeId, key: world.keyHashHex(rule, key) }
+      if (isAdmitted) admissions.push({ ...admission, cost: 0, action: 'claim' }, admission)
+    },
+  })
+  return admissions
+}
+
 /** The results of every requested key under every limit of its rule. */
 function keyResultsOf(
   experiment: Experiment,
   world: Simulation,
-  requests: readonly ClientRequest[],
+  requests: readonly CountedRequest[],
+  ofEnvoys: readonly Admission[],
 ): KeyResult[] {
-  const entriesByKey = groupBy(world.ledger.entries, ({ rule, key }) => `${rule}/${key}`)
+  const entries = [...world.ledger.entries, ...ofEnvoys]
+  const entriesByKey = groupBy(entries, ({ rule, key }) => `${rule}/${key}`)
   const keys = groupBy(requests, ({ request }) => `${request.rule}/${request.key}`)
   const results: KeyResult[] = []
   for (const checks of keys.values()) {
-    const { rule, key } = (checks[0] as ClientRequest).request
+    const { rule, key } = (checks[0] as CountedRequest).request
     const all = entriesByKey.get(`${rule}/${world.keyHashHex(rule, key)}`) ?? []
     const clientAdmissions = all.filter(({ lease }) => lease?.type !== 'granted')
     const admittedChecks = clientAdmissions.filter(isAdmittedCheck)

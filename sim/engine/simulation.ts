@@ -16,6 +16,7 @@ import {
   isAdmittedCheck,
   keyHashHex,
 } from './admission-ledger.ts'
+import { Envoys } from './envoys/envoys.ts'
 import type { Fault } from './faults/fault.ts'
 import { type FaultTarget, injectFault } from './faults/inject-fault.ts'
 import { Disk } from './host/disk.ts'
@@ -92,6 +93,7 @@ export class Simulation implements HostObserver, FaultTarget {
   readonly nodeIds: readonly NodeId[]
   readonly answers: ClientAnswer[] = []
   readonly individualLimits = new IndividualLimits()
+  readonly envoys: Envoys = new Envoys(this)
   /** The changes of entries that operators may rely on. */
   readonly confirmedEntryWrites: EntryWrite[] = []
   readonly #options: SimulationOptions

@@ -11,6 +11,7 @@ import { LEASE_SCENARIOS } from './leases.ts'
 import { LOCAL_MODE_SCENARIOS } from './local-mode.ts'
 import { MODIFIER_SCENARIOS } from './modifiers.ts'
 import { OWNER_FAILURE_SCENARIOS } from './owner-failure.ts'
+import { QUOTA_SCENARIOS } from './quotas.ts'
 import { REGION_SCENARIOS } from './regions.ts'
 import { ROLLOUT_SCENARIOS } from './rollouts.ts'
 import type { Scenario } from './scenario.ts'
@@ -32,6 +33,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...LEASE_SCENARIOS,
   ...LOCAL_MODE_SCENARIOS,
   ...REGION_SCENARIOS,
+  ...QUOTA_SCENARIOS,
   ...INDIVIDUAL_LIMIT_SCENARIOS,
   ...ROLLOUT_SCENARIOS,
   ...MODIFIER_SCENARIOS,

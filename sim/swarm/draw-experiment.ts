@@ -21,6 +21,7 @@ import {
   withWaiting,
 } from './draw-features.ts'
 import { drawEntryChanges, drawLimitChanges, withIndividualLimits } from './draw-limit-changes.ts'
+import { drawQuotaExperiment } from './draw-quotas.ts'
 import { drawRegionExperiment } from './draw-regions.ts'
 import { drawRules } from './draw-rules.ts'
 import { drawWorkload } from './draw-workload.ts'
@@ -56,6 +57,7 @@ const LOADS: readonly number[] = [1, 0.3, 0.3, 0.1, 0.1, 0.1, 0.1, 0.03]
 /** Each of these draws one in `KINDS` experiments. */
 const SPECIAL_DRAWS: readonly ((seed: number, nodes: number, safetyMs: number) => Experiment)[] = [
   drawRegionExperiment,
+  drawQuotaExperiment,
 ]
 const KINDS = 8
 

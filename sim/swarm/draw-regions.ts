@@ -162,7 +162,7 @@ function drawRegionalWorkload(
   ])
 }
 
-function drawFaults(
+export function drawFaults(
   regions: readonly (readonly NodeId[])[],
   safetyMs: number,
   random: Random,

@@ -13,7 +13,7 @@ import {
   ratePerMs,
 } from '../checkers/model/meter.ts'
 import type { BoundOf } from '../checkers/oracle.ts'
-import { type Experiment, isHashOf, nodesOf, waitMsMaxOf } from '../engine/experiment.ts'
+import { type Experiment, hasQuotas, isHashOf, nodesOf, waitMsMaxOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { getOrCreate } from '../engine/maps.ts'
 import { versionsOf } from '../engine/workload/operator-changes.ts'
@@ -111,7 +111,19 @@ export function overshootBoundOf(experiment: Experiment): BoundOf {
         (cost) => cost.clockWindowTokens + cost.clockAllotmentTokens,
       )
       const localTokens = rule.local ? highest((cost) => cost.localModeTokens) : 0
-      return localTokens + faultTokens + clockWindowTokens + windowPhaseTokens + lateLeaseTokens
+      // The owner admits other checks by its own allotment, and beside it up to the burst.
+      const burstsOf = (limits: readonly LimitPolicy[]) => limits.map(({ burst }) => burst)
+      const quotaTokens = hasQuotas(experiment, ruleName)
+        ? Math.max(...allLimits.flatMap(burstsOf))
+        : 0
+      return (
+        quotaTokens +
+        localTokens +
+        faultTokens +
+        clockWindowTokens +
+        windowPhaseTokens +
+        lateLeaseTokens
+      )
     })
   }
 }

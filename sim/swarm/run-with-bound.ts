@@ -1,6 +1,6 @@
 import { boundedOracles } from '../checkers/all.ts'
 import type { Oracle, Violation } from '../checkers/oracle.ts'
-import { type Experiment, keyHashHexOf } from '../engine/experiment.ts'
+import { type Experiment, hasQuotas, keyHashHexOf } from '../engine/experiment.ts'
 import { type ExperimentResult, type KeyResult, runExperiment } from '../engine/run-experiment.ts'
 import { overshootBoundOf } from './overshoot-bound.ts'
 
@@ -15,14 +15,16 @@ export interface BoundedResult {
 export function runWithBound(experiment: Experiment, oracles: readonly Oracle[]): BoundedResult {
   const bound = overshootBoundOf(experiment)
   const result = runExperiment(experiment, [...oracles, ...boundedOracles(bound)])
-  const bounded = result.keys.map((keyResult) => {
+  // The bound of a key with quotas depends on the buckets that start; invariant 46 checks it.
+  const keys = result.keys.filter(({ rule }) => !hasQuotas(experiment, rule))
+  const bounded = keys.map((keyResult) => {
     const { rule, key, limitIndex } = keyResult
     return {
       ...keyResult,
       bound: bound(rule, keyHashHexOf(experiment.seed, rule, key), limitIndex),
     }
   })
-  const unbounded = { ...result.worst, bound: 0 }
+  const unbounded = { ...result.worst, overshoot: 0, bound: 0 }
   const tightest = bounded.reduce(
     (worst, keyResult) =>
       keyResult.overshoot - keyResult.bound > worst.overshoot - worst.bound ? keyResult : worst,

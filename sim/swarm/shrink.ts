@@ -41,6 +41,7 @@ const CHANGE_LISTS = [
   'ruleChanges',
   'percentChanges',
   'resets',
+  'envoyChanges',
 ] as const
 type ChangeList = (typeof CHANGE_LISTS)[number]
 

@@ -3,6 +3,7 @@ import { COUNTING } from './counting.ts'
 import { DECIDING } from './deciding.ts'
 import type { Defect } from './defect.ts'
 import { MODIFIERS } from './modifiers.ts'
+import { QUOTAS } from './quotas.ts'
 import { REGIONS } from './regions.ts'
 import { REPLICATING } from './replicating.ts'
 
@@ -13,5 +14,6 @@ export const DEFECTS: readonly Defect[] = [
   ...DECIDING,
   ...REPLICATING,
   ...REGIONS,
+  ...QUOTAS,
   ...MODIFIERS,
 ]

@@ -1,5 +1,5 @@
 import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from '../../../src/core/limiter/store/key-table.ts'
-import { leasedRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
+import { hasQuotas, leasedRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
 import { drainedInLease } from '../limits/lease-limits.ts'
 import { heldEvents } from '../model/held-events.ts'
 import { countsOfActor, type HeldKey, storeOf, type TableCounts } from '../model/key-sample.ts'
@@ -67,7 +67,8 @@ export const bucketSafety: Oracle = {
  *
  * Samples are skipped if the cluster was disturbed or the key got other limits between them, and
  * during a partition, when checks weigh more than their cost. Clocks must agree, because a count in
- * a slice ahead of the node's clock changes the result of a fold.
+ * a slice ahead of the node's clock changes the result of a fold. The grant of a quota can give a key
+ * other limits, too, and the ledger does not see when.
  */
 export const bucketTightness: Oracle = {
   invariant: 6,
@@ -80,6 +81,7 @@ export const bucketTightness: Oracle = {
       onInterval() {
         const { key, held } = sample
         if (key === undefined || timeline.clocksDiffer || timeline.rulesDiffer) return
+        if (key.mayCountElsewhere && hasQuotas(experiment, key.rule)) return
         const samples = held.flatMap((heldKey) => bucketOf(context, key, heldKey) ?? [])
         for (const now of samples) {
           const then = before.find((heldKey) => isSameBucket(heldKey, now))

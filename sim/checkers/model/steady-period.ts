@@ -1,6 +1,6 @@
 import { createLimit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { leasedRulesOf, waitingRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
+import { hasQuotas, leasedRulesOf, waitingRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
 import { isDivided } from '../../engine/regions.ts'
 import type { OracleContext } from '../oracle.ts'
 import { countRetentionMs } from './count-retention.ts'
@@ -56,6 +56,7 @@ export class SteadyPeriod {
   readonly #exactSinceMs = new Map<ReferenceKey, number>()
   readonly #overdrawnMs = new Map<ReferenceKey, number>()
   readonly #localModeRules: ReadonlySet<string>
+  readonly #quotaRules: ReadonlySet<string>
   readonly #leaseRules: ReadonlySet<string>
   readonly #waitingRules: ReadonlySet<string>
 
@@ -66,6 +67,8 @@ export class SteadyPeriod {
     this.#keys = keys
     this.#context = context
     const { rules } = context.experiment
+    const names = rules.map(({ name }) => name)
+    this.#quotaRules = new Set(names.filter((name) => hasQuotas(context.experiment, name)))
     this.#localModeRules = new Set(rules.filter(({ local }) => local).map(({ name }) => name))
     this.#waitingRules = waitingRulesOf(context.experiment)
     this.#leaseRules = leasedRulesOf(context.experiment)
@@ -85,6 +88,7 @@ export class SteadyPeriod {
    */
   isExact(key: ReferenceKey, passing: number): boolean {
     if (this.#localModeRules.has(key.rule)) return false
+    if (this.#quotaRules.has(key.rule)) return false
     const isForDivided = this.#keys === 'divided'
     if (isDivided(this.#context.experiment, key.rule, key.policies) !== isForDivided) return false
     const { lastDisturbanceMs, isSteady } = this.#context.timeline
