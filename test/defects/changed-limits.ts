@@ -56,6 +56,11 @@ export const CHANGED_LIMITS: readonly Defect[] = [
         replace: 'used += 0 * owed',
       },
       {
+        file: 'src/core/limiter/limit.ts',
+        find: 'debtUnitsMax: capacityUnits + drainPerMs * slices * sliceMs',
+        replace: 'debtUnitsMax: 1_000 * capacityUnits',
+      },
+      {
         file: 'crdt/fold.ts',
         find: 'slice * slicing.sliceMs <= debtSinceMs) level = levelMax',
         replace: 'debtSinceMs < 0) level = levelMax',

@@ -35,8 +35,12 @@ export const monotonicCounts: Oracle = {
   },
 }
 
+function slicingOf({ tableLimits }: HeldKey): string {
+  return tableLimits.map(({ sliceMs, slices }) => `${slices}×${sliceMs}`).join()
+}
+
 function decreasedCount(then: HeldKey, now: HeldKey): string | undefined {
-  const isSameTable = then.table === now.table && then.limit.sliceMs === now.limit.sliceMs
+  const isSameTable = then.table === now.table && slicingOf(then) === slicingOf(now)
   if (now.mayHaveEvicted || !isSameTable) return undefined
   for (const actorCounts of then.counts) {
     const current = countsOfActor(now.counts, actorCounts)

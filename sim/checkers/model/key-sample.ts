@@ -39,6 +39,8 @@ export interface HeldKey extends TableCounts {
   readonly node: NodeId
   readonly limit: Limit
   readonly limitIndex: number
+  /** All limits of the table. A rule with other slices has another table of the same name. */
+  readonly tableLimits: readonly Limit[]
   /** The time of the sample, by the node's clock. */
   readonly nowMs: number
   /** What the key has used under other limits. */
@@ -156,6 +158,7 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
       node,
       limit,
       limitIndex,
+      tableLimits: store.limits,
       nowMs,
       ...tableCounts(limiter, key, { store, row }, limitIndex, nowMs),
       elsewhere,

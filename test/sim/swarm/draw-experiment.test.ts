@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { nodesOf } from '../../../sim/engine/experiment.ts'
+import { findExperimentErrors } from '../../../sim/command/experiment-errors.ts'
+import { type Experiment, nodesOf } from '../../../sim/engine/experiment.ts'
 import { drawExperiment } from '../../../sim/swarm/draw-experiment.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 
@@ -72,7 +73,33 @@ describe('a random experiment', () => {
     const corrections = kinds(({ workload }) =>
       workload.flatMap((flow) => (flow.corrections ?? []).map(({ type }) => type)),
     )
-    expect(corrections).toBe(3)
+    expect(corrections).toBe(4)
+  })
+
+  test('has every feature with some seed, and with none of the recorded ones', () => {
+    const features = ({ rules, workload, ...experiment }: Experiment) => ({
+      waiting: workload.some(({ maxWaitMs }) => maxWaitMs !== undefined),
+      priority: workload.some(({ priority }) => priority === 'low'),
+      localMode: rules.some(({ local }) => local),
+      localModeChanges: experiment.ruleChanges?.some(({ rule }) => rule.local),
+      percents: experiment.percentChanges,
+      services: experiment.services,
+      resets: experiment.resets,
+      rollouts: experiment.rollouts,
+      regions: experiment.regions,
+    })
+    const namesIn = (experiments: readonly Experiment[]) => {
+      const entries = experiments.flatMap((one) => Object.entries(features(one)))
+      return new Set(entries.filter(([, isDrawn]) => isDrawn).map(([name]) => name))
+    }
+    expect(namesIn(drawn)).toEqual(new Set(Object.keys(features(drawExperiment(1)))))
+    expect(namesIn(drawn.slice(0, 100))).toEqual(new Set())
+  })
+
+  test('is a valid file', () => {
+    for (const experiment of drawn) {
+      expect(findExperimentErrors(JSON.parse(JSON.stringify(experiment)))).toEqual([])
+    }
   })
 })
 
