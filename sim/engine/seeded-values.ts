@@ -18,3 +18,15 @@ export function hashKeyOf(seed: number): KeyHash {
 export function randomStream(seed: number, concern: string): Random {
   return seededRandom(hashText(`${seed} ${concern}`))
 }
+
+const CORRELATED_DRAWS = 16
+
+/**
+ * A stream for choices that must be independent from the first one on. The first numbers of the streams
+ * of one seed are correlated, so some features would seldom meet.
+ */
+export function mixedStream(seed: number, concern: string): Random {
+  const random = randomStream(seed, concern)
+  for (let draw = 0; draw < CORRELATED_DRAWS; draw++) random.nextInt(2)
+  return random
+}

@@ -7,7 +7,7 @@ import { SETTLEMENT_RULE } from '../../src/core/limiter/settlement.ts'
 import { type Experiment, READY_MS } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { NetworkOptions } from '../engine/network/network.ts'
-import { randomStream } from '../engine/seeded-values.ts'
+import { mixedStream, randomStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 import { drawFaults } from './draw-faults.ts'
 import {
@@ -84,7 +84,7 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
   const { nodes = DEFAULT_NODES, safetyMs = DEFAULT_SAFETY_MS } = options
   if (options.regions) return drawRegionExperiment(seed, nodes, safetyMs)
   const isRecorded = seed <= RECORDED_SEEDS
-  const kindRandom = randomStream(seed, 'draw kind')
+  const kindRandom = mixedStream(seed, 'draw kind')
   const drawSpecial = isRecorded ? undefined : SPECIAL_DRAWS[kindRandom.nextInt(KINDS)]
   if (drawSpecial !== undefined) return drawSpecial(seed, nodes, safetyMs)
   const drawn = drawRules(randomStream(seed, 'draw rules'))
@@ -92,7 +92,7 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
     withDemandWeights(drawn, randomStream(seed, 'draw weights')),
     randomStream(seed, 'draw leases'),
   )
-  const rules = isRecorded ? owned : withLocalMode(owned, randomStream(seed, 'draw local mode'))
+  const rules = isRecorded ? owned : withLocalMode(owned, mixedStream(seed, 'draw local mode'))
   const load = isRecorded ? 1 : pick(LOADS, kindRandom)
   const networkRandom = randomStream(seed, 'draw weather')
   const context = { seed, nodes, rules, safetyMs }

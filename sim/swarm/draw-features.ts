@@ -3,7 +3,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { hasSlots } from '../checkers/model/meter.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
-import { randomStream } from '../engine/seeded-values.ts'
+import { mixedStream } from '../engine/seeded-values.ts'
 import type { AdaptiveService } from '../engine/workload/adaptive-service.ts'
 import type { Correction } from '../engine/workload/corrections.ts'
 import { type Flow, keyNames } from '../engine/workload/workload.ts'
@@ -23,7 +23,7 @@ const KEYS_MAX = 3
 
 /** In a third of all flows checks may wait. Half of them have other clients that do not. */
 export function withWaiting(experiment: Experiment): Experiment {
-  const random = randomStream(experiment.seed, 'draw waiting')
+  const random = mixedStream(experiment.seed, 'draw waiting')
   const workload = experiment.workload.flatMap((flow) => {
     if (ruleOf(experiment, flow).local || !chanceOneIn(3, random)) return [flow]
     const maxWaitMs = pick(WAITS_MS, random)
@@ -34,7 +34,7 @@ export function withWaiting(experiment: Experiment): Experiment {
 
 /** A third of all rules are lowered at times. Some of their clients have a low priority. */
 export function withPercentChanges(experiment: Experiment): Experiment {
-  const random = randomStream(experiment.seed, 'draw percents')
+  const random = mixedStream(experiment.seed, 'draw percents')
   const rules = publicRules(experiment).filter(({ local }) => !local && chanceOneIn(3, random))
   if (rules.length === 0) return experiment
   const percentChanges = rules.flatMap(({ name }) =>
@@ -50,7 +50,7 @@ export function withPercentChanges(experiment: Experiment): Experiment {
 /** The controller lowers an eighth of the other rules, because their service is too slow at times. */
 export function withServices(experiment: Experiment): Experiment {
   const { seed, safetyMs, percentChanges = [] } = experiment
-  const random = randomStream(seed, 'draw services')
+  const random = mixedStream(seed, 'draw services')
   const rules = publicRules(experiment).filter(({ name, local }) => {
     return !local && !percentChanges.some(({ rule }) => rule === name) && chanceOneIn(8, random)
   })
@@ -84,10 +84,10 @@ export function withServices(experiment: Experiment): Experiment {
   return { ...experiment, services }
 }
 
-/** A quarter of all rules get other limits, at different times on each node. */
+/** A quarter of all rules, and half in local mode, get other limits at different times on each node. */
 export function withRuleChanges(experiment: Experiment): Experiment {
-  const random = randomStream(experiment.seed, 'draw rule changes')
-  const rules = publicRules(experiment).filter(() => chanceOneIn(4, random))
+  const random = mixedStream(experiment.seed, 'draw rule changes')
+  const rules = publicRules(experiment).filter(({ local }) => chanceOneIn(local ? 2 : 4, random))
   if (rules.length === 0) return experiment
   const ruleChanges = rules.flatMap((rule) =>
     drawChanges(experiment, random, () => {
@@ -100,7 +100,7 @@ export function withRuleChanges(experiment: Experiment): Experiment {
 
 /** Operators reset the keys of a quarter of all flows. */
 export function withResets(experiment: Experiment): Experiment {
-  const random = randomStream(experiment.seed, 'draw resets')
+  const random = mixedStream(experiment.seed, 'draw resets')
   const flows = experiment.workload.filter(() => chanceOneIn(4, random))
   if (flows.length === 0) return experiment
   const resets = flows.flatMap(({ rule, keys }) =>
@@ -116,7 +116,7 @@ export function withResets(experiment: Experiment): Experiment {
 
 /** Some refusals drain their key, and some get a penalty of several bursts, which is a debt. */
 export function withDrainsAndDebts(experiment: Experiment): Experiment {
-  const random = randomStream(experiment.seed, 'draw drains and debts')
+  const random = mixedStream(experiment.seed, 'draw drains and debts')
   const workload = experiment.workload.map((flow) => {
     const { limits, local, leases, regions } = ruleOf(experiment, flow)
     const { burst } = limits[0] as LimitPolicy
@@ -137,7 +137,7 @@ export function withDrainsAndDebts(experiment: Experiment): Experiment {
 
 /** A sixth of all rules try other limits on some keys. */
 export function withRollouts(experiment: Experiment): Experiment {
-  const random = randomStream(experiment.seed, 'draw rollouts')
+  const random = mixedStream(experiment.seed, 'draw rollouts')
   const tried = publicRules(experiment).filter(({ limits }) => {
     const hasCalendar = limits.some(({ algorithm }) => algorithm?.type === 'calendar-window')
     return !hasCalendar && chanceOneIn(6, random)
@@ -157,11 +157,11 @@ export function withRollouts(experiment: Experiment): Experiment {
   return { ...experiment, rules, rollouts: inOrder(rollouts) }
 }
 
-/** A quarter of the rules with only token buckets are decided by every node. */
+/** A third of the rules with only token buckets are decided by every node. */
 export function withLocalMode(rules: readonly Rule[], random: Random): Rule[] {
   return rules.map((rule) => {
     const isPossible = rule.limits.every((limit) => hasSlots([limit]))
-    return isPossible && chanceOneIn(4, random) ? { ...rule, leases: false, local: true } : rule
+    return isPossible && chanceOneIn(3, random) ? { ...rule, leases: false, local: true } : rule
   })
 }
 
