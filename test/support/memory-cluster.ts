@@ -249,8 +249,10 @@ async function openNode(
   const envoy = new EnvoyLimits({ checks, driver, status, metrics, shedding, settings })
   const quotaWarnings = new Set<string>()
   const warn = (warning: string) => void quotaWarnings.add(warning)
-  const ofQuotas = { core, driver, metrics: metrics.quotas, isShadow: false, warn }
-  const quotas = new Quotas(ofQuotas, new Set())
+  const quotas = new Quotas(
+    { core, driver, metrics: metrics.quotas, isShadow: false, warn },
+    new Set(),
+  )
   driver.onTick((nowMs) => quotas.tick(nowMs))
   return { driver, status, control, checks, envoy, quotas, quotaWarnings, observed, deciders }
 }

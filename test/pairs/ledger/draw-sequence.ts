@@ -67,7 +67,8 @@ class Draw {
       properties.on_partition = this.#oneOf(['majority', 'share', 'share', 'closed', 'open'])
     }
     const other = [{ rate: `${this.#oneOf(BURSTS)}/${PERIOD}` }]
-    this.file = { properties, limits: { free, pro: this.#limits() }, other }
+    const paced = features.has('waiting') ? [...other, PACE] : other
+    this.file = { properties, limits: { free, pro: this.#limits() }, other: paced }
   }
 
   /** Each feature acts at least once. At the end, a patient client takes what is left. */
@@ -112,12 +113,7 @@ class Draw {
       ...this.#relief(),
     ],
     reset: () => [this.#check(), this.#at('reset')],
-    waiting: () => {
-      const node = this.#node()
-      // In local mode a check costs at most a third of the fast limit.
-      const costs = this.#features.has('local') ? [10, 10, 10, 10, 10, 10] : [25, 15]
-      return costs.map((cost) => ({ ...this.#check(), cost, node, isHeld: true }))
-    },
+    waiting: () => this.#heldChecks(),
     adapt: () => [
       this.#at('lower'),
       this.#request(),
@@ -152,6 +148,22 @@ class Draw {
     const episode =
       chance < 8 ? this.#episodes[this.#oneOf([...changes, 'reset'] as const)] : undefined
     return episode?.() ?? [this.#request()]
+  }
+
+  /** They wait for the fast limit. A rule in shadow mode holds no check, so the other rule does. */
+  #heldChecks(): readonly Step[] {
+    const node = this.#node()
+    const isJoint = this.#features.has('shadow') || this.#isJoint()
+    // In local mode a check costs at most a third of the fast limit.
+    const costs = this.#features.has('local') ? [10, 10, 10, 10, 10, 10] : [25, 15]
+    const { free } = this.file.limits
+    const paced = this.#limitsOfRule(free, true)
+    return [
+      { action: 'file', limits: paced },
+      ...this.#relief(),
+      ...costs.map((cost): Step => ({ action: 'check', cost, node, isJoint, isHeld: true })),
+      ...(this.#features.has('leases') ? [{ action: 'file', limits: free } as const] : []),
+    ]
   }
 
   #toggles(): readonly Step[] {
@@ -216,8 +228,8 @@ class Draw {
   }
 
   /** Limits per region stay so when the file changes. */
-  #limitsOfRule(former?: Limits): Limits {
-    const limits = this.#limits()
+  #limitsOfRule(former?: Limits, hasPace?: boolean): Limits {
+    const limits = this.#limits(hasPace)
     if (!this.#features.has('per_region')) return limits
     const needsOwner = this.#features.has('leases') || this.#features.has('regions')
     const isAll = former?.every(({ per }) => per) ?? (!needsOwner && this.#oneIn(2))
@@ -227,10 +239,13 @@ class Draw {
     return [...limits, { ...inRegion, per: 'region' }]
   }
 
-  #limits(): Limits {
+  /** A key that is used faster than its rate gets no lease. */
+  #limits(
+    hasPace = this.#features.has('waiting') && !this.#features.has('leases') && this.#oneIn(2),
+  ): Limits {
     const hasTwo = this.#features.has('several_limits') && !this.#oneIn(3)
     const limits = hasTwo ? [this.#limit(), this.#limit()] : [this.#limit()]
-    return this.#features.has('waiting') ? [...limits, PACE] : limits
+    return hasPace ? [...limits, PACE] : limits
   }
 
   #limit(): Limit {

@@ -206,14 +206,14 @@ class Play {
     if (cost < 0) await this.#cluster.pause(GOSSIP_MS)
   }
 
-  /** The only Envoy gets all that is left, but at least one token. Regions have a share, too. */
+  /** The only Envoy gets all that is left. Regions have a share, too. */
   async #useQuota(quota: Quota): Promise<void> {
     const accounts = this.#accountsOf(quota, { tier: this.#main.sources.tier, sent: undefined })
     const left = least(accounts.map((account) => remainingOf(account, Date.now())))
     const { regions } = this.#main.properties
     if (regions) await this.#cluster.pause(FOLLOW_MS)
     const { burst, admitted } = await this.#requests.useQuota(quota)
-    const max = Math.max(1, least(accounts.map(freeOf)).max)
+    const max = Math.max(0, least(accounts.map(freeOf)).max)
     this.#note(`burst ${burst}`)
     this.wrong.push(...differenceOf('burst', burst, { min: regions ? 0 : left.min, max }))
     const acted: Feature[] = [...accounts[0].features, 'envoy_quotas']

@@ -1,5 +1,5 @@
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
-import type { Limit } from '../../model/limit.ts'
+import { isPermits, type Limit } from '../../model/limit.ts'
 import { exactly, least, type Range } from '../../model/usage-log.ts'
 import { CounterLedger } from './counter-ledger.ts'
 import { type Asker, LimitSources, OWN } from './limit-sources.ts'
@@ -34,6 +34,7 @@ export class RuleLedger {
   readonly #counters = new Map<string, CounterLedger>()
   #hadKeyLimits = false
   #hasChangedTier = false
+  #hasHadPermits = false
   #charges: { readonly tokens: number; readonly atMs: number }[] = []
 
   constructor(file: RulesFile) {
@@ -67,6 +68,7 @@ export class RuleLedger {
       return ledger
     })
     const limits = [...everywhere, ...inRegion]
+    this.#hasHadPermits ||= limits.some(isPermits)
     const slow = limits.filter(({ rate }) => rate !== PACE.rate)
     const features: Feature[] = slow.map(algorithmOf)
     features.push(...applied.features)
@@ -91,8 +93,16 @@ export class RuleLedger {
     const { sources } = this
     const [own, present] = [this.#counter(OWN), this.#counter(sources.tier)]
     const other = this.#counter(sources.tier === 'free' ? 'pro' : 'free')
+    // Permits stay with the tier or the limits that have given them.
+    const hasPermits = this.#hasHadPermits || sources.find(sources).everywhere.some(isPermits)
     if (sources.hasKeyLimits) {
       own.continueFrom(present, [other, own])
+      if (hasPermits) own.mayContinueFrom(new CounterLedger())
+      return
+    }
+    if (hasPermits) {
+      for (const tier of [present, other]) tier.mayContinueFrom(own)
+      for (const one of [present, other, own]) one.mayContinueFrom(new CounterLedger())
       return
     }
     const isOnlyTier = !this.#hasChangedTier

@@ -47,6 +47,9 @@ export class Verdict {
     const [main] = accounts
     this.features = [...main.features]
     if (this.#weightOf(main) < 1) this.features.push('on_partition')
+    // Only its longest wait refuses a check for which a leaky bucket has room.
+    const isLate = request.isHeld && main.counters.some((counter) => counter.queued().min > 0)
+    if (isLate && freeOf(main).min >= request.cost) this.features.push('waiting')
     if (accounts.length > 1) this.features.push('several_rules')
     if (main.counters.some(({ owed }) => owed > 0)) this.features.push('debts')
     const enforced = accounts.filter(({ rule }) => !rule.isShadow)
