@@ -1,5 +1,8 @@
 import type { Random } from '../../cluster/random.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import { AUTOMATIC_TOKENS_MIN, automaticTokensMax } from '../../src/core/limiter/lease-grant.ts'
+import { createLimit } from '../../src/core/limiter/limit.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { SETTLEMENT_RULE } from '../../src/core/limiter/settlement.ts'
 import { type Experiment, nodesOf, POLICIES } from '../engine/experiment.ts'
@@ -68,6 +71,7 @@ export function drawRegionExperiment(seed: number, nodes: number, safetyMs: numb
     ...(offsetMs > 0 && { clockOffsetsMs: ids.map(() => randomInt(-offsetMs, offsetMs, random)) }),
     faults: chanceOneIn(2, random) ? [] : drawFaults(regions, safetyMs, random),
     workload,
+    ...(!isPlain && { hasAutomaticLeases: true }),
     safetyMs,
   }
   return isPlain ? experiment : FEATURE_DRAWS.reduce<Experiment>((one, add) => add(one), experiment)
@@ -84,11 +88,14 @@ function drawRule(random: Random): Rule {
   const limits = pick([divided.limits, [slow], any(), any()], random)
   const regions = pick(MODES, random)
   const { regions: _, ...rule } = { ...divided, limits }
-  return {
-    ...rule,
-    ...(regions && { regions }),
-    leases: regions !== 'each' && chanceOneIn(4, random),
-  }
+  const leases = regions !== 'each' && chanceOneIn(4, random)
+  // A rule without the property gets automatic leases if it is fast.
+  const isDefault = regions !== 'each' && !leases && limits.every(hasAutomaticLeases)
+  return { ...rule, ...(regions && { regions }), ...(!isDefault && { leases }) }
+}
+
+function hasAutomaticLeases(limit: LimitPolicy): boolean {
+  return automaticTokensMax(createLimit(limit, GOSSIP_INTERVAL_MS)) >= AUTOMATIC_TOKENS_MIN
 }
 
 /** Whether the limit has room for the checks of `drawRegionalWorkload`, and they are few enough. */

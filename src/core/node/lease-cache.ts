@@ -126,7 +126,7 @@ export class LeaseCache {
     const slot = this.#find(rule, hashHi, hashLo)
     const expiresAtMs = askedMs + lease.forMs
     if (slot?.lastRequestMs === askedMs) slot.isRequestPending = false
-    if (slot === undefined || expiresAtMs <= nowMs || askedMs > nowMs) return
+    if (slot === undefined || askedMs > nowMs) return
     dropExpired(slot, nowMs)
     const { tokens, limit, fullAtMs, atOwner, owner } = lease
     const added: HeldLease = {
@@ -138,7 +138,9 @@ export class LeaseCache {
       atOwner,
       owner,
     }
-    if (slot.current === undefined) slot.current = added
+    // The way from another region can take longer than a lease lasts.
+    if (expiresAtMs <= nowMs) pauseIfUnused(slot, added)
+    else if (slot.current === undefined) slot.current = added
     else {
       // A slot has room for two leases. A third one replaces the oldest, whose tokens are lost.
       if (slot.next !== undefined) slot.current = slot.next

@@ -110,3 +110,15 @@ describe.each([
     expect(cluster.adjust(id, 'refund', { key, cost: 40 }).remaining).toBe(989)
   })
 })
+
+test('a node stops asking for leases that expire on their way from another region', () => {
+  const limits = [{ rate: { count: 1_000, periodMs: 1_000 }, burst: 10_000 }]
+  const cluster = regionalCluster({ name: 'demo', limits })
+  const key = keyOfFirst(cluster)
+  cluster.network.setDelay(n1, n4, { minMs: 70, maxMs: 70 })
+  for (let sent = 0; sent < 450; sent++) {
+    cluster.ask(n4, { key, cost: 10 })
+    cluster.advance(11)
+  }
+  expect(cluster.check(n1, { key, cost: 0 }).remaining).toBeGreaterThan(9_800)
+})
