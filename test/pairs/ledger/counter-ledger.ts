@@ -25,6 +25,8 @@ interface Meter extends Use {
   readonly burst: number
   /** The least debt. Use above a lowered limit is no debt. */
   owed: number
+  /** The most use under former limits. Beside other limits, a refund of permits may leave it. */
+  inherited: number
 }
 
 /** A token of `PACE` returns within this time, also while the rule is lowered. */
@@ -81,7 +83,13 @@ export class CounterLedger {
       .map((limit) => {
         const burst = burstOf(limit)
         const left = Math.min(owed, this.#history.min - burst, (USED_BURSTS_MAX - 1) * burst)
-        return { ...this.#history, limit, burst, owed: Math.max(0, left) }
+        return {
+          ...this.#history,
+          limit,
+          burst,
+          owed: Math.max(0, left),
+          inherited: this.#history.max,
+        }
       })
     this.#usePace(this.#hasPace ? owed : 0, nowMs)
   }
@@ -195,7 +203,9 @@ export class CounterLedger {
     this.#forgetExcess()
     for (const meter of this.#meters) {
       if (isMixed && !isPermits(meter.limit)) continue
+      const kept = isMixed ? Math.min(meter.inherited, meter.max) : 0
       add(meter, exactly(-cost))
+      meter.max = Math.max(meter.max, kept)
       meter.owed = Math.max(0, meter.owed - cost)
     }
     add(this.#history, { min: -cost, max: isMixed ? 0 : -cost })
@@ -236,7 +246,8 @@ export class CounterLedger {
   }
 
   reset(): void {
-    for (const meter of this.#meters) Object.assign(meter, { min: 0, max: 0, owed: 0 })
+    for (const meter of this.#meters)
+      Object.assign(meter, { min: 0, max: 0, owed: 0, inherited: 0 })
     this.#history = { min: 0, max: 0 }
     this.#isUniform = true
     this.#isLoweringOpen = false

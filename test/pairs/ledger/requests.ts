@@ -102,6 +102,9 @@ export class Requests {
     const burst = first.limit === 'deny' ? 0 : first.limit.burst
     const admitted = Math.min(cost, burst)
     await this.#cluster.pause(ASSIGNMENT_MS)
+    if (actions.some(({ type }) => type === 'abandon')) {
+      throw new UnexpectedError('the Envoy gets a new bucket, although the key was not reset')
+    }
     report(2 * ASSIGNMENT_MS, admitted, cost - admitted)
     session.onClose()
     await this.#cluster.pause(ALLOTMENT_END_MS)
