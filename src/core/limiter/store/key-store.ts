@@ -205,9 +205,15 @@ export class KeyStore implements Buckets {
    */
   replicatedLevel(key: number, index: number, nowMs: number, elsewhere?: SlicedTokens): number {
     const limit = this.#limits[index] as Limit
-    const rows = key === NO_ROW ? NO_ROWS : this.rows(key)
+    const all = key === NO_ROW ? NO_ROWS : this.rows(key)
+    const rows = elsewhere === undefined ? all : this.#withoutCopies(all)
     const counters = this.counters[index] as SlicedCounters
     return limit.algorithm.fold(limit, counters, rows, nowMs, elsewhere)
+  }
+
+  /** Without the row of `ELSEWHERE`, which is a copy of counts in other tables. */
+  #withoutCopies({ debits, credits, debts = [] }: KeyRows): KeyRows {
+    return { debits: debits.filter((row) => this.table.actor(row) !== ELSEWHERE), credits, debts }
   }
 
   netCount(key: number, index: number, slice: number): number {

@@ -217,3 +217,11 @@ test('a node that starts after a limit was lowered knows what the higher one has
   sendCounts(owner, started, NOW_MS + 1)
   expect(check(started, 1, NOW_MS + 1, 'k')).toMatchObject({ type: 'refused', retryAfterMs: 100 })
 })
+
+test('a look at a key with other limits counts its use in other tables once', () => {
+  const limiter = limiterOf([ruleOf(policyOf(100, 60_000, 100))])
+  useTokens(limiter, 12)
+  take(limiter, [policyOf(50, 3_600_000, 50)], 5, NOW_MS, 'k')
+  const state = stateFor(limiter, [policyOf(60, 3_600_000, 60)])
+  expect(state.useOf(state.hash('k'), NOW_MS)).toEqual([17])
+})

@@ -1,0 +1,153 @@
+import { expect, onTestFinished, test } from 'vitest'
+import type { Answer } from '../../../src/core/limiter/check.ts'
+import { fetchJson } from '../../support/json-requests.ts'
+import { checkAt } from '../../support/node-requests.ts'
+import { type RealNode, within } from '../../support/real-node.ts'
+import { checkAll, startRollout } from '../../support/rollouts.ts'
+import { complaintsOf, DEADLINE_MS, MixedCluster, type Version } from './mixed-cluster.ts'
+import { releaseMissing } from './released-build.ts'
+
+const RULES = `version: 1
+tiers:
+  pro: { limits: [{ rate: 20/d }] }
+rules:
+  - { name: owed, limits: [{ rate: 100/d }] }
+  - { name: divided, limits: [{ rate: 300/d }], regions: lease }
+  - { name: per-user, tier: pro, tier_default: pro }
+`
+const KEYS = Array.from({ length: 6 }, (_, at) => `user-${at}`)
+/** So many that a rollout has some of them in its tenth. */
+const CUSTOMERS = Array.from({ length: 150 }, (_, at) => `customer-${at}`)
+const HOUR_MS = 3_600_000
+const flagsOf = (name: string) => ['--region', name === 'n1' ? 'eu' : 'us']
+
+/** Clients with debts, with allotments in two regions, and with a tier that is being rolled out. */
+class Clients {
+  readonly admitted = new Map<string, number>()
+  readonly customers = new Map<string, { admitted: number; limits: Set<number> }>()
+  byRegion = 0
+  readonly #cluster: MixedCluster
+
+  constructor(cluster: MixedCluster) {
+    this.#cluster = cluster
+  }
+
+  get nodes(): readonly RealNode[] {
+    return this.#cluster.running.map(({ node }) => node)
+  }
+
+  /** Asks each node so many times for each key. */
+  async use(rule: string, times: number): Promise<void> {
+    for (const key of KEYS) {
+      for (const node of this.nodes.flatMap((one) => new Array<RealNode>(times).fill(one))) {
+        const { allowed, decidedBy } = await checkAt(node, { rule, key })
+        const name = `${rule} ${key}`
+        if (allowed) this.admitted.set(name, (this.admitted.get(name) ?? 0) + 1)
+        if (allowed && decidedBy === 'region') this.byRegion++
+      }
+    }
+  }
+
+  /** Asks each node once for each customer. */
+  async useTier(): Promise<void> {
+    for (const node of this.nodes) {
+      const { allowed, limit } = await checkAll(node, 1, CUSTOMERS)
+      for (const [at, key] of CUSTOMERS.entries()) {
+        const { admitted = 0, limits = new Set<number>() } = this.customers.get(key) ?? {}
+        limits.add(limit[at] as number)
+        this.customers.set(key, { admitted: admitted + Number(allowed[at]), limits })
+      }
+    }
+  }
+
+  most(rule: string): number {
+    return Math.max(...KEYS.map((key) => this.admitted.get(`${rule} ${key}`) ?? 0))
+  }
+
+  async owe(prefix: string): Promise<void> {
+    const url = `${this.nodes[0]?.url}/v1/penalty`
+    for (const key of KEYS)
+      await fetchJson<Answer>(url, { rule: 'owed', key: prefix + key, cost: 300 })
+  }
+
+  /** The shortest wait of the keys with a debt. */
+  async waitHours(prefix: string): Promise<number> {
+    const [node] = this.nodes as [RealNode]
+    const answers = await Promise.all(
+      KEYS.map((key) => checkAt(node, { rule: 'owed', key: prefix + key })),
+    )
+    return Math.min(...answers.map(({ retryAfterMs = 0 }) => retryAfterMs / HOUR_MS))
+  }
+
+  async replaceAll(version: Version): Promise<void> {
+    for (const name of this.#cluster.names) {
+      await this.#cluster.replace(name, version)
+      await this.#cluster.agreeOnRing()
+      await this.use('divided', 10)
+      await this.useTier()
+    }
+  }
+}
+
+test('debts, allotments and a rollout last through an upgrade and a rollback', async ({ skip }) => {
+  const missing = releaseMissing()
+  skip(missing !== undefined, missing)
+  const cluster = await MixedCluster.start(['old', 'old', 'old'], RULES, true, 0, flagsOf)
+  onTestFinished(() => cluster.end())
+  const clients = new Clients(cluster)
+  const limits = [{ rate: '24/d' }]
+  const { id } = await startRollout(clients.nodes[0] as RealNode, {
+    rule: undefined,
+    tier: 'pro',
+    limits,
+    observe: '1h',
+  })
+  await within(DEADLINE_MS, async () => {
+    const seen = await Promise.all(clients.nodes.map((node) => checkAll(node, 0, CUSTOMERS)))
+    return seen.every(({ limit }) => limit.includes(24))
+  })
+  await clients.owe('old ')
+  await within(DEADLINE_MS, async () => {
+    await clients.use('divided', 2)
+    return clients.byRegion > 0
+  })
+  await clients.useTier()
+
+  await clients.replaceAll('new')
+  // A debt of 200 takes 48 hours. Release 0.3.0 counts up to 13 of its tokens like admissions.
+  const upgraded = await clients.waitHours('old ')
+  expect(upgraded).toBeGreaterThan(45)
+  await clients.owe('new ')
+  await clients.replaceAll('old')
+  // A node of 0.3.0 that starts after a debt sees only a bucket that is used up.
+  expect(await clients.waitHours('new ')).toBeGreaterThan(0.2)
+  await clients.replaceAll('new')
+  const again = await clients.waitHours('new ')
+  expect(again).toBeGreaterThan(48)
+
+  const tier = [...clients.customers.values()].map(
+    ({ admitted, limits }) => `${admitted} of ${[...limits]}`,
+  )
+  const figures = {
+    upgraded,
+    again,
+    divided: clients.most('divided'),
+    tier: [...new Set(tier)].sort(),
+  }
+  console.log(
+    `upgrade and rollback with debts, allotments and a rollout: ${JSON.stringify(figures)}`,
+  )
+  expect(figures.divided).toBeLessThanOrEqual(300)
+  expect(figures.tier).toEqual(['20 of 20', '24 of 24'])
+
+  await fetchJson(`${clients.nodes[0]?.admin}/api/v1/rollouts/${id}/promote`, {})
+  await within(DEADLINE_MS, async () => {
+    const seen = await Promise.all(clients.nodes.map((node) => checkAll(node, 0, CUSTOMERS)))
+    return seen.every(({ limit }) => !limit.includes(20))
+  })
+  for (let turn = 0; turn < 3; turn++) await clients.useTier()
+  expect(new Set([...clients.customers.values()].map(({ admitted }) => admitted))).toEqual(
+    new Set([24]),
+  )
+  expect(complaintsOf(cluster.lives.map(({ node }) => node))).toEqual([])
+}, 600_000)
