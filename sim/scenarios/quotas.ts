@@ -5,6 +5,7 @@ import type { Flow } from '../engine/workload/workload.ts'
 import {
   B,
   bucket,
+  bursts,
   crashFor,
   demoRule,
   hotKey,
@@ -33,20 +34,20 @@ function envoy(
   return { atMs, envoy: `e${number}`, ...HOT, perSecond, node, ...(event && { event }) }
 }
 
-/** One check at this time, and a penalty for it. */
+/** Two checks of a whole burst at this time, and a penalty for the one that is refused. */
 function penalty(tokens: number, atMs: number): Flow {
   const corrections = [{ type: 'penalty', oneIn: 1, cost: { min: tokens, max: tokens } }] as const
-  return { ...steady(10, atMs, atMs + 150), corrections }
+  return { ...bursts(2, 100, atMs, atMs + 100), cost: { min: B, max: B }, corrections }
 }
 
-/** `bursts`: how many the bound has. Only nodes that describe themselves grant allotments. */
-function scenario(name: string, description: string, bursts: number, plan: Plan): Scenario {
+/** `starts`: how many bursts the bound has. Only nodes that describe themselves grant allotments. */
+function scenario(name: string, description: string, starts: number, plan: Plan): Scenario {
   return {
     name: `quotas-${name}`,
     description,
     setting: threeNodes,
-    formula: `${bursts === 0 ? '' : `${bursts}·B + `}${UNASSIGNED}`.replace('1·', ''),
-    bound: () => bursts * B + UNASSIGNED,
+    formula: `${starts === 0 ? '' : `${starts}·B + `}${UNASSIGNED}`.replace('1·', ''),
+    bound: () => starts * B + UNASSIGNED,
     experiment: hotKey((members, cluster) => {
       const capacities = members.map(() => 1)
       return { capacities, workload: [], safetyMs: 25_000, ...plan(members, cluster) }
@@ -106,6 +107,7 @@ export const QUOTA_SCENARIOS: readonly Scenario[] = [
     ],
   })),
   scenario('debt', 'a key of an Envoy gets a penalty of ten bursts', 1, ([, other]) => ({
+    rule: { limits: [bucket(R / 10, B)] },
     envoyChanges: [envoy(1, other, R)],
     workload: [penalty(10 * B, 8_000)],
   })),

@@ -5,7 +5,7 @@ import { FOLLOW_MS, isBucket, type QuotaKey, watchWholeKeys } from './quota-key.
 
 /** A bucket under a counted limit starts again after its next report. */
 const RESTART_MS = REPORT_MS + FOLLOW_MS
-/** The owner knows the allotment of a stream after this time. */
+/** A message between a node and the owner has arrived after this time. */
 const KNOWN_MS = 1_000
 
 /**
@@ -74,7 +74,7 @@ function watchDebts(key: QuotaKey, { world, report }: OracleContext): void {
     },
     onInterval() {
       const { nowMs } = world
-      if (nowMs < debt.fromMs + FOLLOW_MS || nowMs > debt.untilMs - FOLLOW_MS) return
+      if (nowMs < debt.fromMs + FOLLOW_MS || nowMs > debt.untilMs - KNOWN_MS) return
       const terms = key.steady(nowMs - debt.fromMs + FOLLOW_MS)
       const isOwed = terms?.fraction === 1 && givenBackMs < debt.fromMs - FOLLOW_MS
       if (!key.isHealthy || !isOwed || !terms.limits.every(isBucket)) return

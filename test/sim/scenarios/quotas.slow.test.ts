@@ -121,6 +121,19 @@ describe('Envoys that share a limit', () => {
     expect(run(20 * MINUTE_MS)).toBe(40)
   })
 
+  test('take tokens of a lowered limit, also at the owner of the key', () => {
+    const { run, world } = start(100, 86_400_000)
+    const node = world.ownerOf(KEY.rule, KEY.key)
+    world.changePercent({ rule: KEY.rule, percent: 50 })
+    world.sendRequest(node, { ...KEY, cost: 8 })
+    world.envoys.change({ envoy: 'e0', ...KEY, perSecond: 2, node })
+    const admitted = run(5_000)
+    world.envoys.change({ envoy: 'e0', ...KEY, perSecond: 0, node })
+    run(6_000)
+    world.sendRequest(node, { ...KEY, cost: 0 })
+    expect(world.answers.at(-1)?.answer).toMatchObject({ remaining: 42 - admitted })
+  })
+
   test.each([
     ['refund', 20, 60],
     ['penalise', 20, 20],

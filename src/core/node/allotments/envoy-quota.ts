@@ -1,4 +1,5 @@
 import type { CheckRequest } from '../../limiter/check.ts'
+import { adjustLowered } from '../../limiter/modifiers/lowered-limits.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import type { Node } from '../node.ts'
 import { EnvoyAllotment, type EnvoyAllotmentEvents, REPORT_MS } from './envoy-allotment.ts'
@@ -157,9 +158,11 @@ export class EnvoyQuota {
       onGrant: this.#events.onGrant,
       percentOf: (allotment) => modifiers.percentOf(allotment),
       // Like the holder of a region, this node counts by itself. Its next report has the counts.
-      count: ({ rule, key }, tokens, atMs) => {
-        limiter.rule(rule.name)?.adjust('penalise', key, tokens, atMs)
-        this.#events.onCount?.(rule.name, tokens)
+      count: ({ rule, key, percent }, cost, atMs) => {
+        const state = limiter.rule(rule.name)
+        if (state === undefined) return
+        adjustLowered(state, 'penalise', key, { cost }, percent, atMs)
+        this.#events.onCount?.(rule.name, cost)
       },
     }
     const allotments = keys.flatMap((one) => {
