@@ -4,7 +4,7 @@ import { drawFeatures } from './ledger/draw-sequence.ts'
 import { LEDGER } from './ledger/ledger-model.ts'
 import { PairTable } from './table.ts'
 
-const SEQUENCES_MIN = 45
+const SEQUENCES_MIN = 40
 /** More sequences are played only while a cell is empty. */
 const SEQUENCES_MAX = 90
 const CANDIDATES = 100

@@ -102,7 +102,9 @@ export class Verdict {
     if (isHeld && cost > 0 && counters.some((counter) => counter.queued().min > 0)) return true
     const weight = this.#weightOf(account)
     const shared = weight * Math.max(0, this.#sharedFree(account))
-    if (weight < 1 && cost > Math.ceil(shared)) return true
+    // A check that costs more than the share of the burst passes when the key is unused.
+    const mayPassAlone = weight > 0 && counters[0]?.isUsed === false
+    if (weight < 1 && cost > Math.ceil(shared) && !mayPassAlone) return true
     const isLocal = rule.properties.decided_by === 'local'
     const overshoot = isLocal && isConcurrent ? (NODES - 1) * costMaxOf(account) : 0
     const unfollowed = rule.properties.regions ? rule.unfollowed(this.#nowMs) : 0
