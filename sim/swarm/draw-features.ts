@@ -138,9 +138,9 @@ export function withDrainsAndDebts(experiment: Experiment): Experiment {
 /** A sixth of all rules try other limits on some keys. */
 export function withRollouts(experiment: Experiment): Experiment {
   const random = mixedStream(experiment.seed, 'draw rollouts')
-  const tried = publicRules(experiment).filter(({ limits }) => {
+  const tried = publicRules(experiment).filter(({ limits, local }) => {
     const hasCalendar = limits.some(({ algorithm }) => algorithm?.type === 'calendar-window')
-    return !hasCalendar && chanceOneIn(6, random)
+    return !hasCalendar && !local && chanceOneIn(6, random)
   })
   if (tried.length === 0) return experiment
   const rollouts = tried.map((rule) => ({

@@ -16,7 +16,8 @@ const FACTORS: readonly number[] = [0.1, 0.5, 2, 10]
 
 /**
  * Half of all flows have keys with limits of their own, which change during the run: more or fewer
- * tokens, other periods and algorithms, none at all, and those of the rule again.
+ * tokens, other periods and algorithms, none at all, and those of the rule again. In local
+ * mode all keys have the same limits.
  */
 export function drawLimitChanges(
   { rules, workload, safetyMs }: Experiment,
@@ -25,6 +26,7 @@ export function drawLimitChanges(
   const changes = workload.flatMap((flow) => {
     if (chanceOneIn(2, random)) return []
     const rule = rules.find(({ name }) => name === flow.rule) as Rule
+    if (rule.local) return []
     return keyNames(flow.keys, KEYS_MAX).flatMap((key) =>
       Array.from({ length: randomInt(1, CHANGES_PER_KEY_MAX, random) }, (_, turn) => ({
         atMs: turn === 0 && chanceOneIn(2, random) ? 0 : random.nextInt(safetyMs),

@@ -28,7 +28,14 @@ const WORD_BYTES = 5
 const NUMBER_BYTES = 9
 
 /** What a node has sent in a window. `numbers` are those in the counts of its gossip. */
-const EMPTY_WINDOW = { gossips: 0, numbers: 0, membershipSyncs: 0, digests: 0, links: 0 }
+const EMPTY_WINDOW = {
+  gossips: 0,
+  numbers: 0,
+  membershipSyncs: 0,
+  digests: 0,
+  links: 0,
+  localRules: 0,
+}
 /** Checks and decisions since its start. `received` are checks that other nodes forwarded to it. */
 const NO_CHECKS = { requested: 0, received: 0, lateAnswers: 0, forwarded: 0, replied: 0 }
 
@@ -40,10 +47,11 @@ type NodeTraffic = typeof EMPTY_WINDOW & typeof NO_CHECKS
  *     frame     ≤ 64 + 5·counts + 54·checks + 54·decisions + 1 kB·digest blocks + names + addresses
  *     gossip    ≤ T/(0.9·g) + 2 + T/50 ms for early flushes + 1 per 2,500 numbers
  *     sync      ≤ peers·⌈N/23⌉·(T/g + 2), and as many again for each new link
- *     digest    ≤ (T/5 s + 2 + peers + 2·new links + losses)·⌈limits/48⌉
+ *     digest    ≤ (T/5 s + 2 + peers + 2·new links + peers·changes + losses)·⌈limits/48⌉
  *     checks    forwarded ≤ 3·(requested by clients + received) + late answers, since the start
  *     decisions ≤ checks received, since the start
  *
+ * Changes are those of rules in local mode, after which a node compares its counts with each peer.
  * A node undoes what a late answer has admitted. Losses are 0, unless gossip may be lost or late or
  * the cluster was disturbed. Then each heartbeat
  * of a peer, T/(0.9·g) + 2 of them, may report a loss.
@@ -84,7 +92,13 @@ export const trafficBounds: Oracle = {
       check('membership syncs', node.membershipSyncs, framesPerSync * syncs)
       const mayLose = losesGossip || world.nowMs - timeline.lastDisturbanceMs <= WINDOW_MS
       const losses = mayLose || isCutOff(id) ? peers * ticks : 0
-      const rounds = WINDOW_MS / ANTI_ENTROPY_INTERVAL_MS + 2 + peers + 2 * node.links + losses
+      const rounds =
+        WINDOW_MS / ANTI_ENTROPY_INTERVAL_MS +
+        2 +
+        peers +
+        2 * node.links +
+        peers * node.localRules +
+        losses
       check('digests', node.digests, rounds * Math.ceil(limits / FRAME_DIGESTS_MAX))
       const attempts = FORWARD_ATTEMPTS_MAX * (node.requested + node.received)
       check('checks', node.forwarded, attempts + node.lateAnswers)
@@ -93,6 +107,9 @@ export const trafficBounds: Oracle = {
     return {
       onRequest: ({ node }) => {
         trafficOf(node).requested += 1
+      },
+      onRuleChange(node, { local }) {
+        if (local) trafficOf(node).localRules += 1
       },
       onEvent(node, event) {
         if (event.type === 'link') trafficOf(node).links += 1

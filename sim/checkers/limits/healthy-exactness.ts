@@ -93,7 +93,7 @@ export const healthyExactness: Oracle = {
       onAnswer(clientAnswer) {
         const durationMs = clientAnswer.answeredMs - clientAnswer.requestedMs
         if (durationMs > longestMs) longestMs = durationMs
-        const { answer, request } = clientAnswer
+        const { answer, request, action = 'check' } = clientAnswer
         if (answer.type !== 'answer' || answer.allowed || !canBeExact) return
         const key = model.findByText(request.rule, request.key)
         if (key === undefined || !steady.isExact(key, 0)) return
@@ -107,7 +107,7 @@ export const healthyExactness: Oracle = {
         )
         if (sinceMs >= world.nowMs - refundsMs - 1) return
         const room = sliceMeters.leastRoom(key, world.nowMs, lateMs, refundsMs)
-        const needed = tokensNeededNow(key, request)
+        const needed = action === 'check' ? tokensNeededNow(key, request) : request.cost
         if (room < needed || !steady.isApplicable) return
         steady.reportIfUndisturbed(() => {
           // The node reports admissions of the same turn only after the refusal.

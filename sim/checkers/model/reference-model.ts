@@ -78,7 +78,12 @@ export class ReferenceKey extends KeyMeters {
   /** A node has changed the key's rule, perhaps to change it back before the key is used. */
   onRuleChange(atMs: number): void {
     this.limitsChangedMs = atMs
-    this.inexactSinceMs = Math.floor(atMs)
+    this.#loseExactLevel(atMs)
+  }
+
+  /** The level may have been found exact earlier in the same millisecond. */
+  #loseExactLevel(atMs: number): void {
+    this.inexactSinceMs = Math.floor(atMs) + 1
   }
 
   /** Tokens that all nodes together have taken in these slices. */
@@ -117,7 +122,7 @@ export class ReferenceKey extends KeyMeters {
     if (entry.action === 'drain') {
       // Each limit loses what its decider had left, which the ledger does not know. The meters stay
       // too low, and counts may contain up to a burst.
-      this.inexactSinceMs = wholeMs
+      this.#loseExactLevel(atMs)
       this.drainedMs = atMs
       actor.penalties.add(actor.costs.length)
       actor.timesMs.push(ownMs)
