@@ -1,7 +1,8 @@
 import type { KeyHash } from '../key-hash.ts'
 import { copyCounts } from './inherited-counts.ts'
 import type { KeyStore } from './key-store.ts'
-import { HEAD, NO_ROW } from './key-table.ts'
+import { ACTING, HEAD, NO_ROW } from './key-table.ts'
+import { lastUseMs } from './use-elsewhere.ts'
 
 interface CopiedTable {
   readonly source: KeyStore
@@ -12,7 +13,7 @@ interface CopiedTable {
 /**
  * Tables whose keys are being copied into another table. This happens when peers load new limits
  * first: this node keeps their counts in an extra table, and moves them into the rule's own table
- * once it has the same limits.
+ * once it has the same limits. It also happens when new limits need another number of the same slices.
  */
 export class CopiedTables {
   #tables: readonly CopiedTable[] = []
@@ -64,5 +65,11 @@ function copyKey({ source, target }: CopiedTable, key: KeyHash, nowMs: number): 
   const row = source.table.find(key.hi, key.lo)
   if (row === NO_ROW) return
   copyCounts(source, key, target, key, nowMs)
+  const share = source.partitionShare(row)
+  const copy = target.table.find(key.hi, key.lo)
+  if (copy !== NO_ROW && !target.table.hasFlag(copy, ACTING)) {
+    target.setLastUse(copy, Math.max(lastUseMs(source, row, nowMs), target.bucketTimeMs(copy, 0)))
+    if (share !== undefined) target.setPartitionMultiplier(copy, share.weight, share.isExclusive)
+  }
   source.removeKey(row, nowMs)
 }

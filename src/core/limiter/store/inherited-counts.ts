@@ -1,7 +1,7 @@
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { Limit } from '../algorithms/limit-algorithm.ts'
 import type { KeyHash } from '../key-hash.ts'
-import { SELF } from './actor-table.ts'
+import { ELSEWHERE, OWN_ACTORS, SELF } from './actor-table.ts'
 import { creditAll } from './credit.ts'
 import type { KeyStore } from './key-store.ts'
 import { ACTING, NO_ROW } from './key-table.ts'
@@ -20,6 +20,7 @@ export function copyCounts(
   let row = source.table.find(sourceKey.hi, sourceKey.lo)
   for (; row !== NO_ROW; row = source.table.next(row)) {
     const actor = source.table.actor(row)
+    if (actor === ELSEWHERE) continue
     const key = target.ensureKeyIfRoom(targetKey.hi, targetKey.lo, actor)
     const targetRow = key === NO_ROW ? NO_ROW : target.ensureActorRowIfRoom(key, actor)
     if (targetRow === NO_ROW) return
@@ -30,7 +31,7 @@ export function copyCounts(
         target.raiseCount(targetRow, index, slice, counters.count(row, slice))
       }
     }
-    if (actor === SELF) target.markDirty(key, 0)
+    if (OWN_ACTORS.includes(actor)) target.markDirty(key, 0)
   }
 }
 

@@ -135,8 +135,10 @@ export class CountsWriter {
   }
 
   #findBlock(store: KeyStore): OpenBlock | undefined {
-    return this.#blocks.findLast(({ rule, sliceMs }) => {
-      return rule === store.tableName && store.hasSlices(sliceMs)
+    return this.#blocks.findLast(({ rule, sliceMs, base }) => {
+      if (rule !== store.tableName || !store.hasSlices(sliceMs)) return false
+      // A table that is being copied into another one has more or fewer slices.
+      return store.limits.every((limit, index) => base[index] === this.#baseOf(limit))
     })
   }
 
@@ -146,11 +148,15 @@ export class CountsWriter {
     const block: OpenBlock = {
       rule: store.tableName,
       sliceMs: store.limits.map((limit) => limit.sliceMs),
-      base: store.limits.map((limit: Limit) => oldestLive(limit, sliceAt(limit, this.#nowMs))),
+      base: store.limits.map((limit) => this.#baseOf(limit)),
       entries: [],
     }
     this.#blocks.push(block)
     return block
+  }
+
+  #baseOf(limit: Limit): number {
+    return oldestLive(limit, sliceAt(limit, this.#nowMs))
   }
 
   #actorIndex(row: number, store: KeyStore): number {

@@ -9,6 +9,7 @@ import { limitsOfRule } from '../local-mode.ts'
 import type { LimitPolicy, Rule } from '../policy.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import { CopiedTables } from '../store/copied-tables.ts'
+import { haveEqualSlices } from '../store/inherited-counts.ts'
 import { KeyMemory } from '../store/key-memory.ts'
 import { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
@@ -135,13 +136,14 @@ export class RuleTables implements KeyTables {
     const { store } = this.own
     const limits = limitsOfRule(rule, this.#options.gossipIntervalMs, nowMs)
     this.#keepFormerLimits(store.limits, nowMs)
-    const hasEqualSlicing = haveEqualSlicing(store.limits, limits)
-    const reused = hasEqualSlicing ? store : this.#takeFormerStore(rule, limits)
+    // Messages name a table by the lengths of its slices, so a rule has only one table for them.
+    const hasEqualSlices = haveEqualSlices(store.limits, limits)
+    const reused = hasEqualSlices ? store : this.#takeFormerStore(rule, limits)
     const isReused = reused !== undefined && haveEqualSlicing(reused.limits, limits)
     const formerKeys = isReused ? changeLimits(reused, limits, nowMs) : []
     this.own = this.#stateWith(rule, isReused ? reused : this.#createStore(rule, limits))
     if (reused !== undefined && !isReused) this.#copied.add(reused, this.own.store)
-    if (!hasEqualSlicing) {
+    if (!hasEqualSlices) {
       const name = formerTableName(rule.name, slicesOf(store.limits))
       this.#former.set(name, this.#internalState(name, store))
     }

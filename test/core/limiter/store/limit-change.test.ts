@@ -225,3 +225,16 @@ test('a look at a key with other limits counts its use in other tables once', ()
   const state = stateFor(limiter, [policyOf(60, 3_600_000, 60)])
   expect(state.useOf(state.hash('k'), NOW_MS)).toEqual([17])
 })
+
+test('limits with more slices of the same length count each token once on all nodes', () => {
+  const [owner, successor] = twoLimiters(ruleOf(perSecond(300, 100)))
+  useTokens(owner, 5)
+  sendCounts(owner, successor)
+  useTokens(owner, 4)
+  for (const limiter of [owner, successor]) {
+    limiter.changeRules([ruleOf(limitBy(SLIDING, 100, 1_000))], NOW_MS)
+  }
+  useTokens(owner, 3)
+  sendCounts(owner, successor)
+  expect([remaining(owner), remaining(successor)]).toEqual([88, 88])
+})
