@@ -284,7 +284,7 @@ export class Node {
     if (inRegion !== undefined) return inRegion
 
     // This node decides its own keys, and in local mode all keys.
-    const mayDecideHere = owner === this.#self.id || this.#isDecidedByAll(check)
+    const mayDecideHere = owner === this.#self.id || this.#isDecidedByAll(check, needsOwner)
     if (mayDecideHere && this.#replica.canDecide(nowMs) && placement.members.length > 0) {
       return this.#decideHere(check, 'owner')
     }
@@ -324,9 +324,9 @@ export class Node {
    * Whether the rule is in local mode, where each node decides. A reset is for the owner alone: a
    * second node would also give back the tokens that were admitted after the first reset.
    */
-  #isDecidedByAll({ action, state, askedMs }: CountedCheck): boolean {
-    const { localModeSync } = this.#replica
-    return action !== 'reset' && state.localModePeers(localModeSync, askedMs) !== undefined
+  #isDecidedByAll({ action, state, askedMs }: CountedCheck, needsOwner = false): boolean {
+    if (action === 'reset' || (needsOwner && action !== 'check')) return false
+    return state.localModePeers(this.#replica.localModeSync, askedMs) !== undefined
   }
 
   #decideHere(check: CountedCheck, decidedBy: DecidedBy): Answer {
