@@ -65,6 +65,7 @@ export const DIAGNOSTICS = {
   leases_not_granted: 'warning',
   partition_policy_unused: 'warning',
   delay_not_sent: 'warning',
+  limits_beside_tiers: 'warning',
   tier_unused: 'warning',
   override_expired: 'warning',
   override_shadowed: 'warning',

@@ -138,6 +138,15 @@ export const REFUSALS: readonly Refusal[] = [
       'concurrency per region needs a rule of its own: move the other limits to another rule',
   },
   {
+    feature: 'request_limits',
+    others: ['tiers'],
+    code: 'limits_beside_tiers',
+    reason: 'a check that contains its limits has no tier',
+    instead: 'such checks count apart from those of the tiers',
+    message: () =>
+      'checks that contain their limits have no tier, so they count apart from the other checks of their key: remove limits_from_request, or send limits with every check and remove the tier',
+  },
+  {
     feature: 'leases',
     others: ['leaky_bucket', 'first_hit_window', 'concurrency'],
     code: 'leases_not_granted',

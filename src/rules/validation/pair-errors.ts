@@ -145,6 +145,7 @@ function settingsOf({ rule, written, path }: Pick<RuleInFile, 'rule' | 'written'
     ['drain', 'drain_on_deny', rule.drainOnDeny],
     ['block', 'block', rule.blockMs !== undefined],
     ['request_limits', 'limits_from_request', rule.limitsFromRequest !== undefined],
+    ['tiers', 'tier', isTiered(rule.limits)],
     ['envoy_budgets', 'match', rule.match?.domain !== undefined],
     ['on_partition', 'on_partition', hasPolicy && !isPolicyInForce],
     ['on_partition', 'partition_weights', written.partition_weights === 'demand'],

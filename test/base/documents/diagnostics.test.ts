@@ -354,6 +354,15 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     ': choose that algorithm',
   ],
   [
+    'limits_beside_tiers',
+    rule(
+      'limits_from_request: true\n    tier: free\n    tier_default: free',
+      'tiers: { free: { limits: unlimited } }\n',
+    ),
+    `${AT}:4:26`,
+    ' and remove the tier',
+  ],
+  [
     'tier_unused',
     rule(
       'tier: gold\n    tier_default: gold',
