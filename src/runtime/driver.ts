@@ -186,9 +186,7 @@ export class Driver implements LimiterBackend {
   }
 
   adjust(action: Adjustment, request: CheckRequest): Answer | Rejection | Promise<Answer> {
-    const { formers } = this.#carriedUse
-    if (action === 'reset') formers.reset(request, this.timeMs())
-    else formers.carry(request, this.timeMs())
+    if (action !== 'reset') this.#carriedUse.formers.carry(request, this.timeMs())
     if (action === 'reset' || action === 'refund') this.returnCopies(action, request)
     const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
     // Peers may need the new counts immediately, as after an admission.
@@ -198,7 +196,8 @@ export class Driver implements LimiterBackend {
 
   /** See `returnCopies`. `adjust` calls it for resets and refunds. */
   returnCopies(action: 'reset' | 'refund' | 'undo', request: CheckRequest): void {
-    returnCopies(this.core, this.#book, action, request, this.timeMs())
+    const counters = { node: this.core, book: this.#book, formers: this.#carriedUse.formers }
+    returnCopies(counters, action, request, this.timeMs())
   }
 
   /** Checks or adjusts a key that is given by its hash. */

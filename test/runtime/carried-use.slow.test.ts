@@ -279,3 +279,60 @@ test.each([
   await reload(plain())
   expect(await left()).toEqual([15])
 })
+
+test('in local mode, the use in two tiers is carried once', async () => {
+  const limits = [{ rate: '60/d' }]
+  const rules = tiered('60/d', { decided_by: 'local' })
+  const { cluster, use, left, set } = await start({
+    ...rules,
+    tiers: { ...rules.tiers, free: { limits } },
+  })
+  await use(5)
+  for (const key of KEYS) await cluster.check({ rule: 'api', key, cost: 6 })
+  await cluster.pause(GOSSIP_MS)
+  await set(...overridesOf('24/d'))
+  await use(8)
+  await use(8)
+  expect(await left()).toEqual([2])
+})
+
+test('in local mode, use is carried once, however many nodes get checks at the same time', async () => {
+  const local = { decided_by: 'local' }
+  const { cluster, done, use, left, reload } = await start(plain(local))
+  for (const cost of [20, 20, 10]) await use(cost)
+  await reload(plain(local, PATTERN))
+  await done(
+    Promise.all(
+      cluster.nodes.flatMap(({ checks }) => KEYS.map((key) => checks.check({ rule: 'api', key }))),
+    ),
+  )
+  expect(await left()).toEqual([17])
+})
+
+test('a node does not carry use that a refund at another node has returned', async () => {
+  const { cluster, done, use, left, reload } = await start(tiered('60/d'))
+  await use(45)
+  await reload(plain())
+  for (const key of KEYS)
+    await done(cluster.node().checks.adjust('refund', { rule: 'api', key, cost: 20 }))
+  expect(await left()).toEqual([35])
+})
+
+test('keys keep what they have used if their rule is off while it loses its tiers', async () => {
+  const { use, left, reload } = await start(tiered('60/d'))
+  await use(45)
+  await reload(tiered('60/d', { mode: 'off' }))
+  await reload(plain())
+  expect(await left()).toEqual([15])
+})
+
+test('a restart does not carry use or debts again', async () => {
+  const { cluster, done, set } = await start(tiered('20/h'))
+  const checks = KEYS.map((key) => ({ rule: 'api', key, descriptor: () => 'pro' }))
+  for (const check of checks)
+    await done(cluster.node().checks.adjust('penalise', { ...check, cost: 39 }))
+  await set(...overridesOf('20/h'))
+  for (const index of [0, 1, 2]) await cluster.restart(index)
+  for (const check of checks)
+    expect(Math.round((await cluster.check(check)).retryAfterMs / 60_000)).toBe(60)
+})

@@ -1,3 +1,4 @@
+import type { Rule } from '../../core/limiter/policy.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
 import {
@@ -42,11 +43,13 @@ export class CarriedUse {
 
   /** Gives the node the rules of `book`. */
   changeRules(previous: RuleBook, book: RuleBook, nowMs: number): void {
-    const before = this.#countersByRule(previous)
+    const before = this.#countersByRule(previous.coreRules)
+    // A rule that is off, unlimited or blocked has only idle counters.
+    const idle = this.#countersByRule(this.#node.limiter.rules.map(({ rule }) => rule))
     changeRulesOfNode(this.#node, previous, book, nowMs)
-    for (const [rule, after] of this.#countersByRule(book)) {
+    for (const [rule, after] of this.#countersByRule(book.coreRules)) {
       if ([previous, book].every((one) => countsRequestsApart(one, rule))) continue
-      const former = before.get(rule) ?? []
+      const former = before.get(rule) ?? idle.get(rule) ?? []
       const lost = former.filter((one) => !after.some((other) => isSameCounter(one, other)))
       for (const target of after) {
         const isNew = !former.some((one) => isSameCounter(one, target))
@@ -77,7 +80,7 @@ export class CarriedUse {
       this.#followExpiry(change, nowMs)
     }
     if (withUnknownKeys.size === 0) return
-    for (const [rule, all] of this.#countersByRule(book)) {
+    for (const [rule, all] of this.#countersByRule(book.coreRules)) {
       if (!withUnknownKeys.has(rule)) continue
       const counters = all.filter(({ rule: { name } }) => name !== regionCounterName(rule))
       for (const target of counters) {
@@ -89,15 +92,13 @@ export class CarriedUse {
   tick(book: RuleBook, nowMs: number): void {
     this.formers.sweep(nowMs)
     if (nowMs < this.#nextExpiryMs) return
-    const all = [...this.#expiries.values()]
-    this.#nextExpiryMs = all.reduce((next, { expiresMs }) => {
-      return expiresMs > nowMs ? Math.min(next, expiresMs) : next
-    }, Number.POSITIVE_INFINITY)
-    this.changeKeys(
-      book,
-      all.filter(({ expiresMs }) => expiresMs <= nowMs),
-      nowMs,
-    )
+    const expired: OwnLimits[] = []
+    this.#nextExpiryMs = Number.POSITIVE_INFINITY
+    for (const limits of this.#expiries.values()) {
+      if (limits.expiresMs <= nowMs) expired.push(limits)
+      else this.#nextExpiryMs = Math.min(this.#nextExpiryMs, limits.expiresMs)
+    }
+    this.changeKeys(book, expired, nowMs)
   }
 
   #followExpiry(limits: OwnLimits, nowMs: number): void {
@@ -153,7 +154,7 @@ export class CarriedUse {
     return target.isPerRegion && hasRegions ? [] : others
   }
 
-  #countersByRule({ coreRules }: RuleBook): Map<string, RuleState[]> {
+  #countersByRule(coreRules: readonly Rule[]): Map<string, RuleState[]> {
     const counters = new Map<string, RuleState[]>()
     for (const { name } of coreRules) {
       const state = this.#node.limiter.rule(name)

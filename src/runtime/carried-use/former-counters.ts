@@ -1,10 +1,8 @@
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
+import { type KeyTable, NO_ROW, reserve } from '../../core/limiter/store/key-table.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
-import { hasCounts, raiseUse, spanMs, type Target } from './raise-use.ts'
-
-/** Maximum number of keys of one counter that are known to be carried. Then they are compared again. */
-const CARRIED_KEYS_MAX = 65_536
+import { hasCounts, type KeyInCounter, raiseUse, rowsOf, spanMs, type Target } from './raise-use.ts'
 
 /** A counter in which keys may have use that another one lacks. */
 interface FormerCounter {
@@ -17,8 +15,11 @@ interface FormerCounter {
 
 interface Succession {
   readonly formers: readonly FormerCounter[]
-  /** A second comparison would take refunds back. */
-  readonly carried: Set<string>
+  /**
+   * The keys that this node has carried, because a comparison takes much longer than a check. For each
+   * row of a former table, it has a part of the key's hash: the row may have another key later.
+   */
+  readonly carried: WeakMap<KeyTable, Int32Array>
 }
 
 /**
@@ -56,7 +57,10 @@ export class FormerCounters {
         ({ name, isPerRegion }) => name === former.name && isPerRegion === former.isPerRegion,
       )
     })
-    this.#successions.set(target.rule.name, { formers: [...earlier, ...added], carried: new Set() })
+    this.#successions.set(target.rule.name, {
+      formers: [...earlier, ...added],
+      carried: new WeakMap(),
+    })
   }
 
   /** Call it before each check and adjustment, so that the owner gets the use first. True if it may send. */
@@ -64,31 +68,43 @@ export class FormerCounters {
     if (this.#successions.size === 0) return false
     const succession = this.#successions.get(target.rule)
     const { key } = target
-    if (succession === undefined || typeof key !== 'string' || succession.carried.has(key))
+    if (succession === undefined || typeof key !== 'string' || !this.#isDue(succession, key))
       return false
-    const sources = this.#sourcesOf(succession, key)
-    if (sources.length === 0) return false
-    if (succession.carried.size >= CARRIED_KEYS_MAX) succession.carried.clear()
-    succession.carried.add(key)
+    const sources = this.sourcesOf(target)
+    for (const { store, row } of sources.flatMap(rowsOf)) {
+      const { table } = store
+      const marks =
+        succession.carried.get(table) ??
+        new Int32Array(reserve(table.rowsMax * Int32Array.BYTES_PER_ELEMENT))
+      succession.carried.set(table, marks)
+      marks[row] = markOf(table.lo(row))
+    }
     raiseUse(this.#node, target, sources, nowMs)
     return true
   }
 
-  /** Otherwise the next node that gets a check would carry the use again. */
-  reset({ rule, key }: Target, nowMs: number): void {
-    const succession = this.#successions.get(rule)
-    if (succession === undefined || typeof key !== 'string') return
-    for (const { counter, hash } of this.#sourcesOf(succession, key)) {
-      this.#node.execute('reset', { rule: counter.rule.name, key: hash, cost: 0 }, nowMs)
+  /** Whether the key has former counts that this node has not carried. Each check asks this. */
+  #isDue({ formers, carried }: Succession, key: string): boolean {
+    let isCounted = false
+    for (const former of formers) {
+      const { hi, lo } = former.hash(key)
+      for (const { table } of this.#node.limiter.rule(former.name)?.store.ruleTables ?? []) {
+        const row = table.find(hi, lo)
+        if (row === NO_ROW) continue
+        if (carried.get(table)?.[row] === markOf(lo)) return false
+        isCounted = true
+      }
     }
+    return isCounted
   }
 
-  #sourcesOf({ formers }: Succession, key: string) {
-    const sources = formers.flatMap(({ name, hash }) => {
+  /** The key in those former counters in which it has counts. */
+  sourcesOf({ rule, key }: Target): readonly KeyInCounter[] {
+    const sources = this.#successions.get(rule)?.formers.flatMap(({ name, hash }) => {
       const counter = this.#node.limiter.rule(name)
       return counter === undefined ? [] : [{ counter, hash: hash(key) }]
     })
-    return sources.filter(hasCounts)
+    return sources?.filter(hasCounts) ?? []
   }
 
   /** Forgets the counters whose use has expired. */
@@ -100,4 +116,9 @@ export class FormerCounters {
       else this.#successions.set(name, { formers: left, carried })
     }
   }
+}
+
+/** Never 0, which stands for no mark. */
+function markOf(hashLo: number): number {
+  return hashLo | 1
 }

@@ -25,7 +25,7 @@ export function hasCounts(key: KeyInCounter): boolean {
   return rowsOf(key).length > 0
 }
 
-function rowsOf({ counter, hash: { hi, lo } }: KeyInCounter): TableRow[] {
+export function rowsOf({ counter, hash: { hi, lo } }: KeyInCounter): TableRow[] {
   return counter.store.ruleTables.flatMap((store) => {
     const row = store.table.find(hi, lo)
     return row === NO_ROW ? [] : [{ store: store.ofKey(row), row }]
@@ -67,9 +67,11 @@ export function raiseUse(
     withBurst(limit, Math.min(largestCount(limit), used + 1)),
   )
   const refusedCost = Math.max(...limits.map(({ burst }) => burst))
-  node.adjust('penalise', { rule, key, cost: 1, limits }, nowMs)
-  node.adjust('undo', { rule, key, cost: 0, limits, ageMs: DRAIN_AGE_MS + refusedCost }, nowMs)
-  node.adjust('undo', { rule, key, cost: 1, limits, ageMs: 0 }, nowMs)
+  // In local mode, each node that is asked would add the same use.
+  const request = { rule, key, limits, needsOwner: true }
+  node.adjust('penalise', { ...request, cost: 1 }, nowMs)
+  node.adjust('undo', { ...request, cost: 0, ageMs: DRAIN_AGE_MS + refusedCost }, nowMs)
+  node.adjust('undo', { ...request, cost: 1, ageMs: 0 }, nowMs)
 }
 
 /**
@@ -95,7 +97,7 @@ export function addRest(
     .sort((a, b) => b.cost - a.cost)
   if (most === undefined || most.cost <= 0) return
   const owing = isRaised ? [most.limit] : undefined
-  node.adjust('penalise', { ...target, cost: most.cost, limits: owing }, nowMs)
+  node.adjust('penalise', { ...target, cost: most.cost, limits: owing, needsOwner: true }, nowMs)
 }
 
 export function findKey(node: Node, counter: string, key: string): KeyInCounter | undefined {
