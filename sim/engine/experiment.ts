@@ -12,7 +12,7 @@ import type { SimulationOptions } from './simulation.ts'
 import type { AdaptiveService } from './workload/adaptive-service.ts'
 import type { EntryChange } from './workload/entry-changes.ts'
 import type { LimitChange } from './workload/individual-limits.ts'
-import type { KeyReset, PercentChange, RuleChange } from './workload/operator-changes.ts'
+import type { KeyReset, PercentChange } from './workload/operator-changes.ts'
 import type { Flow } from './workload/workload.ts'
 
 /**
@@ -26,8 +26,6 @@ export interface Experiment extends Omit<SimulationOptions, 'recordsAnswers'> {
   readonly limitChanges?: readonly LimitChange[]
   /** What operators change at run time, in order of time. Default: nothing. */
   readonly entryChanges?: readonly EntryChange[]
-  /** Changes of the rules themselves, in order of time. Default: none. */
-  readonly ruleChanges?: readonly RuleChange[]
   /** How much of adaptive limits applies, in order of time. Default: all. */
   readonly percentChanges?: readonly PercentChange[]
   /** Services whose load decides the percent of a rule. Default: none. */

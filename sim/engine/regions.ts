@@ -18,17 +18,23 @@ interface DescribedOptions {
   readonly regions?: RegionLayout
   readonly capacities?: readonly number[]
   readonly gossipIntervalMs?: number
+  readonly ruleChanges?: readonly unknown[]
 }
 
 /**
- * The description that a node sends to its peers. It has none in a run without regions and
- * capacities.
+ * The description that a node sends to its peers. It has none in a run without regions,
+ * capacities and changes of rules.
  */
 export function descriptionOf(
-  { regions, capacities, gossipIntervalMs = GOSSIP_INTERVAL_MS }: DescribedOptions,
+  {
+    regions,
+    capacities,
+    ruleChanges = [],
+    gossipIntervalMs = GOSSIP_INTERVAL_MS,
+  }: DescribedOptions,
   index: number,
 ): { readonly description?: NodeDescription } {
-  if (regions === undefined && capacities === undefined) return {}
+  if (regions === undefined && capacities === undefined && ruleChanges.length === 0) return {}
   const place = { region: regions?.names[index], capacity: capacities?.[index] ?? 1 }
   return { description: { rules: 'simulated', gossipIntervalMs, fanout: FANOUT, ...place } }
 }

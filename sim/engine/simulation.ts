@@ -45,7 +45,7 @@ import {
   type RegionLayout,
 } from './regions.ts'
 import { hashKeyOf, nodeName, randomStream } from './seeded-values.ts'
-import { TraceHash } from './trace-hash.ts'
+import { hashText, TraceHash } from './trace-hash.ts'
 import { NUMBERS } from './trace-numbers.ts'
 import { IndividualLimits } from './workload/individual-limits.ts'
 import {
@@ -69,6 +69,8 @@ export interface SimulationOptions {
   readonly regions?: RegionLayout
   /** For each node, how many keys it owns, as a multiple of the usual number. Default: 1. */
   readonly capacities?: readonly number[]
+  /** Changes of the rules themselves, in order of time. Default: none. */
+  readonly ruleChanges?: readonly RuleChange[]
   /** Rollouts that operators start, in order of time. Default: none. */
   readonly rollouts?: readonly RolloutStart[]
   /** By node: its clock minus the simulation's time, in milliseconds. Default: 0. */
@@ -288,6 +290,8 @@ export class Simulation implements HostObserver, FaultTarget {
   }
 
   onRuleChange(node: NodeId, rule: Rule): void {
+    const host = this.host(node)
+    host.node.replica.peerMetadata.setRulesVersion(`${hashText(JSON.stringify(host.rules))}`)
     this.individualLimits.changeRule(node, rule)
     for (const notify of this.#observers.onRuleChange) notify(node, rule)
   }

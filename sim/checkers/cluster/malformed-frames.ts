@@ -5,6 +5,9 @@ import type { Oracle } from '../oracle.ts'
 /** Only one in this many malformed frames is checked, because a digest costs more than a frame. */
 const FRAMES_PER_CHECK = 16
 
+/** By then peers know which rules a node has. */
+const RULES_KNOWN_MS = 1_000
+
 /**
  * Invariant 23: malformed or forged input changes no state. Only byzantine nodes send frames that
  * cannot be decoded (or cannot decode those of others, if they speak another version) or counts
@@ -16,13 +19,15 @@ const FRAMES_PER_CHECK = 16
  * back, and the receiver may not know of that yet. Therefore violations are ignored once another
  * process than that of the author has handled refunds. The author sends its own refunds first, but
  * only those in the same table. So violations are also ignored after a refund under a rule whose keys
- * get other limits.
+ * get other limits. While a change of a rule spreads, gossip may overtake the message that announces it.
  */
 export const malformedFrames: Oracle = {
   invariant: 23,
   name: 'malformed frames change nothing',
   watch({ world, experiment, timeline, report }) {
-    const { limitChanges = [] } = experiment
+    const { limitChanges = [], rollouts = [], ruleChanges = [] } = experiment
+    const changed = [...limitChanges, ...rollouts].map(({ rule }) => rule)
+    const changedRules = new Set([...changed, ...ruleChanges.map(({ rule }) => rule.name)])
     /**
      * State digests of nodes that have just dropped a frame, until something else happens to them.
      */
@@ -55,7 +60,10 @@ export const malformedFrames: Oracle = {
       onEvent(node, event) {
         digests.delete(node)
         if (event.type !== 'counts_merged' || event.result.violations === 0) return
-        if (timeline.hasChangedRules) return
+        const sinceMs = Math.max(
+          ...experiment.rules.map(({ name }) => timeline.differedUntilMs(name)),
+        )
+        if (world.nowMs - sinceMs < RULES_KNOWN_MS) return
         if (timeline.rulesDiffer || timeline.wasByzantine(event.from) || hasRefundsElsewhere) return
         if ([...refunders].some((process) => process !== processOf(event.from))) return
         report(
@@ -65,7 +73,7 @@ export const malformedFrames: Oracle = {
       onAdjustment({ node, action, rule }) {
         if (action !== 'refund' && action !== 'reset') return
         refunders.add(processOf(node))
-        hasRefundsElsewhere ||= limitChanges.some((change) => change.rule === rule)
+        hasRefundsElsewhere ||= changedRules.has(rule)
       },
       onAnswer: ({ node }) => digests.delete(node),
       onSend: (from) => digests.delete(from),

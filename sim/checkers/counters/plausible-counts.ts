@@ -1,10 +1,10 @@
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
+import { startOfIncarnation } from '../../../crdt/node-id.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { OWN_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'
-import { mayHaveOtherLimits } from '../../../src/core/limiter/sync/merge-counts.ts'
 import type { HeldKey } from '../model/key-sample.ts'
 import { opensOnFirstHit } from '../model/meter.ts'
-import type { ReferenceKey } from '../model/reference-model.ts'
+import { currentActorOf, type ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
 
 /**
@@ -14,11 +14,12 @@ import type { Oracle } from '../oracle.ts'
  *   slice. A process that has taken penalties has several actors, each with such a count
  * - a slice that begins more than `CLOCK_AHEAD_MS_MAX` ahead of the node's clock
  *
- * A slice that began before the node started has no maximum: a higher limit may have applied, and
- * without that count the node would admit the tokens again.
+ * A slice that began before the node started, or while nodes had different versions of the rule, has no
+ * maximum: a higher limit may have applied, and without that count the node would admit the tokens again.
+ * The clock of the author may be ahead, and that of the node, too.
  *
  * The node's own rules and clock apply. A node whose clock was set back between two processes keeps
- * nothing from before. Therefore the only exceptions are a cluster whose rules differ or have changed, and keys with
+ * nothing from before. Therefore the only exceptions are a cluster whose rules differ, and keys with
  * limits of their own: their table accepts every count, because a node may not know the limits. After
  * such limits, refunds may be in the counts of the former table, in slices of earlier admissions. Then
  * all refunds of the key apply, and where windows open with their first use.
@@ -26,14 +27,15 @@ import type { Oracle } from '../oracle.ts'
 export const plausibleCounts: Oracle = {
   invariant: 23,
   name: 'counts are plausible',
-  watch({ timeline, sample, report }) {
+  watch({ world, timeline, sample, report }) {
     return {
       onInterval() {
         const { key, held } = sample
         if (key === undefined || key.limits !== undefined || timeline.rulesDiffer) return
-        if (timeline.hasChanged(key.rule)) return
+        const changedMs = timeline.differedUntilMs(key.rule) + 2 * CLOCK_AHEAD_MS_MAX
         for (const heldKey of held) {
-          const what = implausibleCount(heldKey, key)
+          const startMs = startOfIncarnation(currentActorOf(world, heldKey.node).incarnation)
+          const what = implausibleCount(heldKey, key, Math.max(startMs, changedMs))
           if (what !== undefined) report(`${heldKey.node} holds of ${key.name} ${what}`)
         }
       },
@@ -41,7 +43,8 @@ export const plausibleCounts: Oracle = {
   },
 }
 
-function implausibleCount(held: HeldKey, key: ReferenceKey): string | undefined {
+/** Other limits may have applied until `sinceMs`. */
+function implausibleCount(held: HeldKey, key: ReferenceKey, sinceMs: number): string | undefined {
   const { limit, nowMs, oldestSlice, newestSlice, counts } = held
   const latest = sliceAt(limit, nowMs + CLOCK_AHEAD_MS_MAX)
   if (newestSlice > latest)
@@ -60,7 +63,7 @@ function implausibleCount(held: HeldKey, key: ReferenceKey): string | undefined 
       (count, slice) =>
         count > limit.sliceCountMax &&
         count > actors * maxIn(slice) &&
-        !mayHaveOtherLimits(limit, oldestSlice + slice),
+        oldestSlice + slice > sliceAt(limit, sinceMs),
     )
     if (at < 0) continue
     return `${tokens[at]} by ${node} in slice ${oldestSlice + at}, more than ${actors * maxIn(at)}`

@@ -13,7 +13,8 @@ import type { Oracle, OracleContext } from '../oracle.ts'
  * The meter does not yet contain the admissions of that reply, and other admissions of the same
  * instant may follow the decision. Therefore replies have a tolerance of these admissions, and of
  * refunds in the same reply or instant. In an unhealthy cluster `remaining` must not exceed the
- * burst. This is not checked if nodes have different rules, because their bursts differ, nor for the
+ * burst. This is not checked while nodes have different rules or remember a decision from that time: the
+ * burst is that of the node that was asked, and `remaining` that of the decider. Nor is it checked for the
  * answer that gives a key other limits. An automatic lease repeats what the owner had left at its grant.
  */
 export const remainingTokens: Oracle = {
@@ -52,10 +53,12 @@ export const remainingTokens: Oracle = {
       onAdjustment(entry) {
         if (entry.action === 'penalise') steady.onPenalty(model.keyOf(entry), entry.cost)
       },
-      onAnswer({ answer, request, node, decider }) {
+      onAnswer({ answer, request, requestedMs, node, decider }) {
         if (answer.type !== 'answer') return
         const { remaining, limit, decidedBy, limitIndex } = answer
-        if (remaining > limit && !timeline.rulesDiffer && !timeline.hasChanged(request.rule))
+        const mayHaveOtherBurst = () =>
+          timeline.differedUntilMs(request.rule) >= requestedMs - context.gossipIntervalMs
+        if (remaining > limit && !timeline.rulesDiffer && !mayHaveOtherBurst())
           report(`${node} returned remaining ${remaining} for a burst of ${limit}`)
         const isFromEarlier = decidedBy === 'lease' && hasAutomaticLeases(context, request.rule)
         if (decider !== node || decidedBy === 'cache' || isFromEarlier) return

@@ -41,7 +41,7 @@ export class FaultTimeline {
   readonly #lostLinksMs = new Map<NodeId, number[]>()
   /** Paths on which nothing arrives, as `from>to`. */
   readonly #cuts = new Set<string>()
-  readonly #changedRules = new Set<string>()
+  readonly #ruleChangedMs = new Map<string, number>()
   /** By rule: the last time at which a node changed its percent. */
   readonly #percentChangedMs = new Map<string, number>()
 
@@ -96,13 +96,16 @@ export class FaultTimeline {
     return true
   }
 
-  /** Whether any node has changed this rule. */
-  hasChanged(rule: string): boolean {
-    return this.#changedRules.has(rule)
-  }
-
-  get hasChangedRules(): boolean {
-    return this.#changedRules.size > 0
+  /**
+   * The last time at which nodes had different versions of a rule: now, if they still have. Negative
+   * infinity if it has never changed.
+   */
+  differedUntilMs(rule: string): number {
+    const changedMs = this.#ruleChangedMs.get(rule)
+    if (changedMs === undefined) return Number.NEGATIVE_INFINITY
+    const { nodeIds, individualLimits, nowMs } = this.#world
+    const versions = new Set(nodeIds.map((id) => individualLimits.ofRule(id, rule)))
+    return versions.size > 1 ? nowMs : changedMs
   }
 
   /** The last time at which a node changed its percent of a rule. Negative infinity if none did. */
@@ -194,7 +197,7 @@ export class FaultTimeline {
   get #observer(): Observer {
     return {
       onFault: (fault) => this.#onFault(fault),
-      onRuleChange: (_, { name }) => this.#changedRules.add(name),
+      onRuleChange: (_, { name }) => this.#ruleChangedMs.set(name, this.#world.nowMs),
       onPercentChange: (_, rule) => this.#percentChangedMs.set(rule, this.#world.nowMs),
       onNodeStart: (node) => {
         this.#departedNodes.delete(node)
