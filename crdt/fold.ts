@@ -43,7 +43,7 @@ export interface Meter {
  * `elsewhere` has what the same key used under other limits. Apart from its debts, it fills the bucket
  * at most. Tokens that do not fit are removed from `elsewhere`.
  *
- * `debts` are those of the `rings` that count tokens beyond the burst.
+ * `debts` are among the `rings` and the `credits`.
  */
 export function fold(
   counters: SlicedCounters,
@@ -52,7 +52,7 @@ export function fold(
   nowMs: number,
   credits: readonly number[] = NO_RINGS,
   elsewhere?: SlicedTokens,
-  debts: readonly number[] = NO_RINGS,
+  debts?: DebtRings,
 ): number {
   const { slicing } = counters
   const newest = newestSlice(counters, rings, sliceAt(slicing, nowMs))
@@ -88,17 +88,22 @@ function fill(elsewhere: SlicedTokens, slice: number, room: number, tokenUnits: 
   return Math.min(used * tokenUnits, unitsMax)
 }
 
-/**
- * Those of the `tokens` in use of a slice that were taken beyond the burst. A credit cancels the others
- * first, because it may be older than the debt.
- */
+/** The rings that count tokens beyond the burst, and those that count which of them were given back. */
+export interface DebtRings {
+  readonly taken: readonly number[]
+  readonly returned: readonly number[]
+}
+
+/** Those of the `tokens` in use of a slice that were taken beyond the burst. */
 export function owedTokens(
   counters: SlicedCounters,
-  debts: readonly number[],
+  debts: DebtRings | undefined,
   slice: number,
   tokens: number,
 ): number {
-  return debts.length === 0 ? 0 : Math.min(tokens, counters.sum(debts, slice))
+  if (debts === undefined) return 0
+  const owed = counters.sum(debts.taken, slice) - counters.sum(debts.returned, slice)
+  return Math.max(0, Math.min(tokens, owed))
 }
 
 const NO_RINGS: readonly number[] = []

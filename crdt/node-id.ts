@@ -49,8 +49,12 @@ export function debtActorsOf({ node, incarnation }: Actor): Actor[] {
   return Array.from({ length: DEBT_ACTORS }, (_, at) => ({ node, incarnation: first + at }))
 }
 
-export function countsDebts({ incarnation, credit }: Actor): boolean {
-  return credit !== true && incarnation % RANDOM_VALUES >= FIRST_DEBT_VALUE
+/**
+ * Whether the actor counts debts, or with `credit` the tokens that were given back from debts. One in
+ * 1,365 processes of release 0.3.0 looks like such an actor, which is stricter after a limit is lowered.
+ */
+export function countsDebts({ incarnation }: Actor): boolean {
+  return incarnation % RANDOM_VALUES >= FIRST_DEBT_VALUE
 }
 
 /**

@@ -4,7 +4,7 @@ import type { Limit } from '../../../src/core/limiter/limit.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import { ELSEWHERE } from '../../../src/core/limiter/store/actor-table.ts'
 import type { KeyStore } from '../../../src/core/limiter/store/key-store.ts'
-import { CREDIT, DEBT, NO_ROW } from '../../../src/core/limiter/store/key-table.ts'
+import { CREDIT, NO_ROW } from '../../../src/core/limiter/store/key-table.ts'
 import type { TableRow } from '../../../src/core/limiter/store/use-elsewhere.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import type { Simulation } from '../../engine/simulation.ts'
@@ -138,7 +138,7 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
   const counted = {
     debits: rows.filter((at) => !isCredit(at)),
     credits: rows.filter(isCredit),
-    debts: rows.filter((at) => table.hasFlag(at, DEBT)),
+    debts: row === NO_ROW ? undefined : store.rows(row).debts,
   }
   const others = limiter.rule(key.rule)?.tables?.otherRows(store, key.hash) ?? []
   const elsewhere = others.map((other) => tableCounts(limiter, key, other, 0, nowMs))
@@ -202,7 +202,7 @@ function tableCounts(
     }
     if (known === undefined) counts.push({ ...writer, tokens })
   }
-  const debts = rows.filter((at) => store.table.hasFlag(at, DEBT))
+  const debts = (row === NO_ROW ? undefined : store.rows(row).debts)?.taken ?? []
   const length = debts.length === 0 ? 0 : limit.slices
   const owed = Array.from({ length }, (_, age) => counters.sum(debts, oldestSlice + age))
   return { table: store.tableName, oldestSlice, newestSlice, counts, owed }

@@ -126,8 +126,8 @@ function refund(
  * burst was lowered to 5,000, settling 4,500 leaves 500.
  */
 function wasOverfilledSince(store: KeyStore, row: number, takenMs: number, nowMs: number): boolean {
-  const changedMs = store.overfilledMs.get(row)
-  if (changedMs !== undefined) return takenMs < changedMs
+  const changedMs = store.overfilledKeys.changedMs(row)
+  if (changedMs > 0) return takenMs < changedMs
   const isEarlier = store.limits.some(
     ({ sinceMs = 0 }) => takenMs < sinceMs && Number.isFinite(sinceMs),
   )

@@ -46,7 +46,7 @@ export interface Adaptation {
 
 /** A check that the evaluation of rules sends to the node. */
 export interface BackendCheck extends CheckRequest {
-  /** If true, a cached refusal does not answer the check. Default: false. */
+  /** If true, no cached refusal answers a check, and the owner adjusts a key in local mode. */
   readonly needsOwner?: boolean | undefined
 }
 

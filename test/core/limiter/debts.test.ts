@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { countsDebts, debtActorsOf, incarnationAt, type NodeId } from '../../../crdt/node-id.ts'
+import type { Adjustment } from '../../../src/core/limiter/check.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { limiterOf, NOW_MS, sendCounts } from '../../support/limiters.ts'
@@ -13,7 +14,7 @@ const RULE = hourly(100)
 
 type Limits = readonly LimitPolicy[] | undefined
 
-function adjust(limiter: Limiter, action: 'penalise' | 'refund', cost: number, limits?: Limits) {
+function adjust(limiter: Limiter, action: Adjustment, cost: number, limits?: Limits) {
   const state = stateFor(limiter, limits)
   state.adjust(action, state.hash('key'), cost, NOW_MS)
 }
@@ -93,6 +94,14 @@ test.for(['rule', 'key'])('a debt that is paid does not return under a slower %s
   const atMs = NOW_MS + HOUR_MS / 2
   if (changed === 'rule') owner.changeRules([ruleOf(hourly(10))], atMs)
   expect(level(owner, changed === 'key' ? [hourly(10)] : undefined, atMs)).toBe(10)
+})
+
+test.for(['refund', 'reset'] as const)('a debt that a %s has ended does not return', (action) => {
+  const owner = limiterOf([ruleOf(RULE)])
+  adjust(owner, 'penalise', 200)
+  adjust(owner, action, 200)
+  take(owner, undefined, 100)
+  expect(level(laterNode(owner), [hourly(10)])).toBe(10)
 })
 
 test('use under a higher limit is no debt', () => {

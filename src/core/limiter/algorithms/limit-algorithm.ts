@@ -1,4 +1,4 @@
-import type { Meter } from '../../../../crdt/fold.ts'
+import type { DebtRings, Meter } from '../../../../crdt/fold.ts'
 import type { SlicedCounters, SlicedTokens, Slicing } from '../../../../crdt/sliced-counter.ts'
 import type { LimitPolicy } from '../policy.ts'
 
@@ -18,8 +18,8 @@ export interface Limit extends Meter, Slicing {
 export interface KeyRows {
   readonly debits: readonly number[]
   readonly credits: readonly number[]
-  /** Those of the `debits` that count tokens beyond the burst. */
-  readonly debts?: readonly number[]
+  /** Those of both that count tokens beyond the burst, if there are any. */
+  readonly debts?: DebtRings | undefined
 }
 
 /**

@@ -1,5 +1,6 @@
 import {
   decideByLevels,
+  hasRoom,
   overloadedDecision,
   type PartitionLimit,
   prepareKey,
@@ -80,7 +81,8 @@ export function decideWithModifiers(
   const decide = (tokens: number) => decideByLevels(meters, row, tokens, partitionLimit, nowMs)
   const { maxWaitMs, isUnsure } = modifiers
   if (maxWaitMs === undefined || cost === 0) return forWritten(decide(cost))
-  const decision = state.isShaping ? decideInTurn(decide, cost, maxWaitMs) : decide(cost)
+  const fits = () => hasRoom(meters.limits, meters.levels(row, nowMs), cost, partitionLimit)
+  const decision = state.isShaping ? decideInTurn(decide, fits, cost, maxWaitMs) : decide(cost)
   if (decision.type === 'allowed') return forWritten(decision)
   const mayWait = decision.retryAfterMs <= maxWaitMs && !(isLowPriority && percent < 100)
   if (slots === undefined || !mayWait) return forWritten(decision)
@@ -91,13 +93,15 @@ export function decideWithModifiers(
 /** A leaky bucket refuses a check whose turn comes later than it may wait. */
 function decideInTurn(
   decide: (cost: number) => Decision,
+  fits: () => boolean,
   cost: number,
   maxWaitMs: number,
 ): Decision {
   const turn = decide(0)
   if (turn.type !== 'allowed' || turn.delayMs <= maxWaitMs) return decide(cost)
   const late = tooLate(turn, maxWaitMs)
-  if (turn.remaining >= cost) return late
+  // With a partition share, `remaining` is rounded down and can be below a cost that fits.
+  if (fits()) return late
   // Another limit may need longer until it has room.
   const refusal = decide(cost)
   return refusal.type === 'refused' && refusal.retryAfterMs < late.retryAfterMs ? late : refusal

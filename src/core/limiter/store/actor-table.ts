@@ -12,6 +12,8 @@ export const SELF = 0
 export const ELSEWHERE = 1
 /** The actors under which this node counts debts: see `debtActorsOf`. */
 export const DEBT_ACTORS: readonly number[] = [2, 3, 4]
+/** The actor of the tokens that this node gives back from debts. */
+export const DEBT_CREDIT = 5
 /** The actors whose admissions this node writes. */
 export const OWN_ACTORS: readonly number[] = [SELF, ...DEBT_ACTORS]
 
@@ -33,7 +35,10 @@ export class ActorTable {
     this.#actors = [self, self]
     this.#tags = [digestTag(actorName(self)), 0]
     this.#numbersByNode.set(self.node, [SELF])
-    for (const actor of debtActorsOf(self)) this.retain(this.register(actor) as number)
+    const debtActors = debtActorsOf(self)
+    for (const actor of [...debtActors, { ...(debtActors[0] as Actor), credit: true } as const]) {
+      this.retain(this.register(actor) as number)
+    }
   }
 
   get self(): Actor {
@@ -47,7 +52,7 @@ export class ActorTable {
     const numbers = this.#numbersByNode.get(actor.node) ?? []
     for (const known of numbers) if (isSameActor(this.get(known), actor)) return known
     const number = this.#freeNumbers.pop() ?? this.#actors.length
-    if (number >= ACTORS_MAX + OWN_ACTORS.length) return undefined
+    if (number >= ACTORS_MAX + DEBT_CREDIT) return undefined
     this.#actors[number] = actor
     this.#tags[number] = digestTag(actorName(actor))
     this.#rowCounts[number] = 0

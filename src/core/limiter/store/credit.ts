@@ -1,9 +1,10 @@
+import { owedTokens } from '../../../../crdt/fold.ts'
 import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
 import { countedSince } from '../algorithms/counted-level.ts'
 import type { Limit } from '../limit.ts'
-import { ELSEWHERE } from './actor-table.ts'
+import { DEBT_CREDIT, ELSEWHERE } from './actor-table.ts'
 import type { KeyStore } from './key-store.ts'
 import { ACTING, NO_ROW } from './key-table.ts'
 
@@ -42,7 +43,7 @@ export function creditTokens(
   for (const slice of slices) {
     if (left === 0) break
     const credited = Math.min(left, netCountHere(store, key, index, slice))
-    addCredit(store, row, index, slice, credited)
+    addCredit(store, key, row, index, slice, credited)
     left -= credited
   }
   // Mark the key as changed only if something was credited. An empty delta would count as the next
@@ -116,7 +117,7 @@ export function creditEndedWindow(
   if (row === NO_ROW) return 0
   const slice = sliceAt(store.limits[index] as Limit, takenMs)
   const credited = Math.min(tokens, netCountHere(store, key, index, slice))
-  addCredit(store, row, index, slice, credited)
+  addCredit(store, key, row, index, slice, credited)
   if (credited > 0) store.markDirty(key, credited)
   return credited
 }
@@ -207,7 +208,7 @@ export function creditAll(store: KeyStore, key: number, index: number, nowMs: nu
   if (row === NO_ROW) return
   const current = sliceAt(limit, nowMs)
   for (let slice = current - limit.slices + 1; slice < current + limit.slices; slice++) {
-    addCredit(store, row, index, slice, netCountHere(store, key, index, slice))
+    addCredit(store, key, row, index, slice, netCountHere(store, key, index, slice))
   }
   store.markDirty(key, 0)
 }
@@ -231,16 +232,23 @@ export function allCreditedTokens(store: KeyStore, key: number, nowMs: number): 
   return Math.max(...byLimit)
 }
 
+/** `row` has this node's credits. The part that pays a debt is counted apart. */
 function addCredit(
   store: KeyStore,
+  key: number,
   row: number,
   index: number,
   slice: number,
   tokens: number,
 ): void {
   if (tokens === 0) return
-  const current = (store.counters[index] as SlicedCounters).count(row, slice)
-  store.raiseCount(row, index, slice, current + tokens)
+  const counters = store.counters[index] as SlicedCounters
+  const add = (to: number, more: number) =>
+    store.raiseCount(to, index, slice, counters.count(to, slice) + more)
+  const owed = owedTokens(counters, store.rows(key).debts, slice, tokens)
+  const debtRow = owed > 0 ? store.ensureActorRowIfRoom(key, DEBT_CREDIT) : NO_ROW
+  const paid = debtRow === NO_ROW ? 0 : add(debtRow, owed)
+  add(row, tokens - paid)
 }
 
 /** Tokens of a slice that are in use, without those that were counted in other tables. */

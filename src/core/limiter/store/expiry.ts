@@ -9,6 +9,7 @@ import { DIRTY, HEAD, NO_ROW } from './key-table.ts'
 export function removeExpired(store: KeyStore, rowsMax: number, nowMs: number): void {
   const { table } = store
   store.grantedLeases.expireAll(store, nowMs)
+  store.overfilledKeys.sweep(nowMs)
   const rows = Math.min(rowsMax, table.highWaterRow)
   for (let step = 0; step < rows; step++) {
     const key = store.nextRow()

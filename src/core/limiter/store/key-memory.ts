@@ -1,3 +1,4 @@
+import type { DebtRings } from '../../../../crdt/fold.ts'
 import { SliceDigest } from '../../../../crdt/slice-digest.ts'
 import { type Column, SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import type { KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
@@ -7,6 +8,7 @@ import { DirtyKeys } from './dirty-keys.ts'
 import { GrantedLeases } from './granted-leases.ts'
 import { CREDIT, DEBT, HEAD, KeyTable, NO_ROW, reserve } from './key-table.ts'
 import type { LoweredLevels } from './lowered-levels.ts'
+import { OverfilledKeys } from './overfilled-keys.ts'
 import { rowLayout } from './row-layout.ts'
 
 export interface KeyMemoryOptions {
@@ -46,8 +48,7 @@ export class KeyMemory {
   readonly eviction = new Eviction()
   /** The share of the limit that each key has during a partition. */
   readonly partitionShares = new Map<number, KeyShare>()
-  /** When the limits of a key changed, if its former ones have admitted more than fits. */
-  readonly overfilledMs = new Map<number, number>()
+  readonly overfilledKeys: OverfilledKeys
   /** Present while an adaptation lowers the limits. */
   loweredLevels: LoweredLevels | undefined
   /** The limits of each key, if the keys have different ones. */
@@ -58,7 +59,11 @@ export class KeyMemory {
   sweepRow = 0
   /** The result of `KeyStore.levels`. */
   readonly levelsBuffer: Float64Array
-  readonly #rows = { debits: [] as number[], credits: [] as number[], debts: [] as number[] }
+  readonly #rows = {
+    debits: [] as number[],
+    credits: [] as number[],
+    debts: undefined as DebtRings | undefined,
+  }
 
   /** The slices of `limits` are those of all keys. */
   constructor(
@@ -82,6 +87,7 @@ export class KeyMemory {
     this.counters = limits.map((limit, index) => {
       return new SlicedCounters(limit, { words, offset: ringOffsets[index] as number, stride })
     })
+    this.overfilledKeys = new OverfilledKeys(keysMax)
     this.levelsBuffer = new Float64Array(limits.length)
     this.digests = limits.map((limit) => new SliceDigest(limit))
     this.limitWords =
@@ -108,19 +114,26 @@ export class KeyMemory {
 
   /** See `KeyStore.rows`. */
   rows(key: number): KeyRows {
-    const { debits, credits, debts } = this.#rows
-    if (debts.length > 0) debts.length = 0
+    const { debits, credits } = this.#rows
+    let hasDebts = false
     let [debit, credit] = [0, 0]
     for (let row = key; row !== NO_ROW; row = this.table.next(row)) {
       if (this.table.hasFlag(row, CREDIT)) credits[credit++] = row
       else debits[debit++] = row
-      if (this.table.hasFlag(row, DEBT)) debts.push(row)
+      hasDebts ||= this.table.hasFlag(row, DEBT)
     }
     // Most keys have as many rows as the previous one. Emptying an array first would free its
     // memory and allocate it again.
     if (debits.length > debit) debits.length = debit
     if (credits.length > credit) credits.length = credit
+    this.#rows.debts = hasDebts ? this.#debtRings() : undefined
     return this.#rows
+  }
+
+  #debtRings(): DebtRings {
+    const { debits, credits } = this.#rows
+    const isDebt = (row: number) => this.table.hasFlag(row, DEBT)
+    return { taken: debits.filter(isDebt), returned: credits.filter(isDebt) }
   }
 }
 

@@ -13,6 +13,7 @@ import type { KeyMemory, KeyShare } from './key-memory.ts'
 import { ACTING, CREDIT, DEBT, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
 import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
 import { LoweredLevels } from './lowered-levels.ts'
+import type { OverfilledKeys } from './overfilled-keys.ts'
 import { BUCKET_DOUBLES, BUCKETS_OFFSET } from './row-layout.ts'
 
 /**
@@ -212,7 +213,7 @@ export class KeyStore implements Buckets {
   }
 
   /** Without the row of `ELSEWHERE`, which is a copy of counts in other tables. */
-  #withoutCopies({ debits, credits, debts = [] }: KeyRows): KeyRows {
+  #withoutCopies({ debits, credits, debts }: KeyRows): KeyRows {
     return { debits: debits.filter((row) => this.table.actor(row) !== ELSEWHERE), credits, debts }
   }
 
@@ -223,10 +224,10 @@ export class KeyStore implements Buckets {
   }
 
   owedCount(key: number, index: number, nowMs: number): number {
-    const { debts = [] } = this.rows(key)
-    if (debts.length === 0) return 0
+    const { debts } = this.rows(key)
+    if (debts === undefined) return 0
     const counters = this.counters[index] as SlicedCounters
-    const newest = newestSlice(counters, debts, sliceAt(counters.slicing, nowMs))
+    const newest = newestSlice(counters, debts.taken, sliceAt(counters.slicing, nowMs))
     let tokens = 0
     for (let age = 0; age < counters.slicing.slices; age++) {
       tokens += owedTokens(counters, debts, newest - age, this.netCount(key, index, newest - age))
@@ -278,13 +279,12 @@ export class KeyStore implements Buckets {
   /** Removes what only the decider of a key keeps beside its bucket. */
   #forgetDecisions(key: number): void {
     this.grantedLeases.removeKey(key)
-    this.#memory.overfilledMs.delete(key)
+    this.#memory.overfilledKeys.remove(key)
     this.#memory.loweredLevels?.remove(key)
   }
 
-  /** See `KeyMemory.overfilledMs`. */
-  get overfilledMs(): Map<number, number> {
-    return this.#memory.overfilledMs
+  get overfilledKeys(): OverfilledKeys {
+    return this.#memory.overfilledKeys
   }
 
   /** Undefined unless this node has decided a key by lowered limits during the present adaptation. */
@@ -456,7 +456,7 @@ export class KeyStore implements Buckets {
     if (row === NO_ROW) return row
     this.#memory.actors.retain(actor)
     if (this.#memory.actors.isCredit(actor)) this.table.setFlag(row, CREDIT)
-    else if (this.#memory.actors.countsDebts(actor)) this.table.setFlag(row, DEBT)
+    if (this.#memory.actors.countsDebts(actor)) this.table.setFlag(row, DEBT)
     return row
   }
 

@@ -167,7 +167,7 @@ export function changeLimitsOfKey(
   openEarlier(store, row, firstUsesMs, lastMs)
   continueBuckets({ store, row }, buckets, lastMs, nowMs)
   if (sumOfAll(elsewhere) < tokensElsewhere || isOverfilled(store, row, nowMs)) {
-    store.overfilledMs.set(row, nowMs)
+    store.overfilledKeys.add(row, nowMs)
   }
   if (share !== undefined) chargeAgain({ store, row }, share, lastMs || nowMs, nowMs)
   return row

@@ -69,7 +69,7 @@ export function usedElsewhere(
 
 /** Whether the key has counts of debts, which may be paid by now. */
 export function hasDebts({ store, row }: TableRow): boolean {
-  return (store.rows(row).debts?.length ?? 0) > 0
+  return store.rows(row).debts !== undefined
 }
 
 /** Like `forEachSlice`, for the debts in the bucket that is most like `limit`. */
@@ -84,7 +84,7 @@ function forEachDebt(
   if (index === undefined) return
   const counters = store.counters[index] as SlicedCounters
   forEachSlice(other, index, nowMs, (tokens, usedMs, slice) => {
-    visit(owedTokens(counters, store.rows(row).debts ?? [], slice, tokens), usedMs)
+    visit(owedTokens(counters, store.rows(row).debts, slice, tokens), usedMs)
   })
 }
 

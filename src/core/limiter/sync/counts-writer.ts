@@ -2,7 +2,7 @@ import type { Counts, CountsBlock, KeyRef } from '../../../../crdt/counts.ts'
 import type { Actor, NodeId } from '../../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { Limit } from '../limit.ts'
-import { type ActorTable, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
+import { type ActorTable, DEBT_CREDIT, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
 
@@ -69,8 +69,10 @@ export class CountsWriter {
     // Credits may belong to any slice. Without them, the admissions may exceed the valid maximum.
     const { table } = store
     const credit = this.#actors.creditNumber
-    const creditRow = credit === undefined ? NO_ROW : table.findActorRow(key, credit)
-    if (creditRow !== NO_ROW) this.addRow(store, creditRow, 0)
+    for (let row = key; row !== NO_ROW; row = table.next(row)) {
+      const actor = table.actor(row)
+      if (actor === credit || actor === DEBT_CREDIT) this.addRow(store, row, 0)
+    }
     for (let row = key; row !== NO_ROW; row = table.next(row)) {
       if (OWN_ACTORS.includes(table.actor(row))) this.addRow(store, row, sinceMs)
     }
