@@ -261,7 +261,7 @@ export class RegionAllotment implements HeldAllotment {
     const tokensMax = mostTokensOfRegion(this.#limits, left, share)
     this.#grant = grant
     this.#refill(nowMs)
-    this.#wholeKey.onGrant(grant, this.state.exactUseOf(this.key, nowMs))
+    this.#wholeKey.onGrant(grant, this.state.exactUseOf(this.key, nowMs), (nowMs - askedMs) / 2)
     const isSmaller = share < this.share(nowMs) - RETURNED_SHARE_MIN
     this.#share = share
     this.#untilMs = askedMs + forMs

@@ -47,11 +47,12 @@ export class WholeKey {
     this.#sinceReport = 0
   }
 
-  /** `counted`: the tokens in use by the holder's own counts. */
-  onGrant({ used, left }: AllotmentGrant, counted: readonly number[]): void {
+  /** `counted`: the tokens in use by the holder's own counts. `ageMs`: the time since the owner's answer. */
+  onGrant({ used, left }: AllotmentGrant, counted: readonly number[], ageMs: number): void {
     this.#isExact = used !== undefined
-    for (const [at, { burst }] of this.#limits.entries()) {
-      const atOwner = used ? (used[at] ?? 0) / MICROTOKENS_PER_TOKEN : burst - (left[at] ?? 0)
+    for (const [at, limit] of this.#limits.entries()) {
+      const sent = used ? (used[at] ?? 0) / MICROTOKENS_PER_TOKEN : limit.burst - (left[at] ?? 0)
+      const atOwner = Math.max(0, sent - refillPerMs(limit, WHOLE_SHARE) * ageMs)
       this.#used[at] = atOwner + this.#sinceReport
       this.#excess[at] = Math.max(0, (counted[at] as number) - atOwner - this.#sinceReport)
     }
