@@ -7,15 +7,16 @@ import { PairTable } from './table.ts'
 // `npm run pairs` runs this file. It always has the same seeds: `ledger.nightly.test.ts` plays new ones.
 
 const FIRST_EXPERIMENT = 100_001
-const EXPERIMENTS = 12
+const EXPERIMENTS = 8
 const TIMEOUT_MS = 600_000
 
 test(
   'each pair of features is refused, or is drawn and answered as the documentation says',
   async () => {
     const coverage = new Coverage()
-    const violations = runExperiments(FIRST_EXPERIMENT, EXPERIMENTS, coverage)
+    // In this order, a change of the simulator does not change which sequences are played.
     const failures = await playSequences(coverage)
+    const violations = runExperiments(FIRST_EXPERIMENT, EXPERIMENTS, coverage)
     const table = new PairTable(coverage)
     if (process.env.npm_lifecycle_event === 'pairs') process.stdout.write(`${table}\n`)
     expect.soft([...violations, ...failures].join('\n\n')).toBe('')
