@@ -108,8 +108,7 @@ export class RuleLedger {
     const isOnlyTier = !this.#hasChangedTier
     if (isOnlyTier) present.continueFrom(own, [])
     for (const tier of isOnlyTier ? [other] : [present, other]) tier.mayContinueFrom(own)
-    const rest = this.properties.limits_from_request ? [own] : []
-    own.continueFrom(new CounterLedger(), rest)
+    own.reset()
   }
 
   /** Call it after each change of the sources, also if no request follows. */
