@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
+import { ASSIGNMENT_SECONDS } from '../../../src/core/node/allotments/envoy-bucket.ts'
 import type { Envoy } from '../../engine/envoys/envoys.ts'
 import { type Experiment, READY_MS } from '../../engine/experiment.ts'
 import type { Fault } from '../../engine/faults/fault.ts'
@@ -85,9 +86,18 @@ export class QuotaKey {
   }
 
   /** The terms that any node has had in the last `forMs`. Default: those that Envoys may still have. */
-  recent(forMs = this.isHealthy ? FOLLOW_MS : FOLLOW_WITH_FAULTS_MS): Terms[] {
+  recent(forMs = this.#followMs): Terms[] {
     const sinceMs = this.#world.nowMs - forMs
     return this.#history.flatMap(({ terms, untilMs }) => (untilMs >= sinceMs ? terms : []))
+  }
+
+  /** An Envoy whose stream has ended keeps its last assignment until it expires. */
+  get #followMs(): number {
+    const assignmentMs = 1_000 * ASSIGNMENT_SECONDS
+    const sinceMs = this.#world.nowMs - assignmentMs
+    const hasLostStream = this.envoys.some(({ connectedMs }) => connectedMs > sinceMs)
+    if (!this.isHealthy) return FOLLOW_WITH_FAULTS_MS
+    return FOLLOW_MS + (hasLostStream ? assignmentMs : 0)
   }
 
   /** The terms, if all nodes have had the same for the last `forMs`. */
@@ -125,8 +135,10 @@ export class QuotaKey {
     const ofRule = (among: readonly Rule[]) => among.find((one) => one.name === name)?.limits ?? []
     // A key with the limits of its rule is decided like one without limits of its own.
     const { limits: own = ofRule(host.rules) } = limited
-    const limits =
-      limitsName(name, own) === limitsName(name, ofRule(host.rules)) ? ofRule(rules) : own
+    const askers = hasOneOwner ? [id] : world.nodeIds
+    const hasThem = (asker: NodeId) =>
+      limitsName(name, ofRule(world.host(asker).rules)) === limitsName(name, own)
+    const limits = limited.limits === undefined || askers.some(hasThem) ? ofRule(rules) : own
     return {
       rate: Math.min(...limits.map(({ rate }) => rate.count / rate.periodMs)),
       burst: Math.min(...limits.map(({ burst }) => burst)),

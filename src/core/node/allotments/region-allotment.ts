@@ -247,7 +247,10 @@ export class RegionAllotment implements HeldAllotment {
       share: this.share(nowMs),
       tokens: this.#tokens.map((tokens) => Math.ceil(tokens * MILLITOKENS_PER_TOKEN)),
       demand: isEnding ? 0 : demandShare(this.#demandAt(nowMs) / DEMAND_DECAY_MS, rule.limits),
-      shareMin: Math.ceil((cost * WHOLE_SHARE) / costMax),
+      // Among Envoys, large checks need no share of their own: the Envoys pay for them afterwards.
+      shareMin: Math.ceil(
+        ((this.proxy === NO_PROXY ? cost : Math.min(1, cost)) * WHOLE_SHARE) / costMax,
+      ),
       limitsId: this.proxy === NO_PROXY ? limitsIdOf(rule.limits) : undefined,
     }
   }
