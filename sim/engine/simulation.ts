@@ -49,6 +49,7 @@ import { hashText, TraceHash } from './trace-hash.ts'
 import { NUMBERS } from './trace-numbers.ts'
 import { IndividualLimits } from './workload/individual-limits.ts'
 import {
+  calendarOptionsOf,
   type PercentChange,
   type RuleChange,
   withChangedRules,
@@ -387,6 +388,7 @@ export class Simulation implements HostObserver, FaultTarget {
         forwardTimeoutMs: 150,
         joinsCluster: options.nodes > 1,
         copies: options.copies,
+        ...calendarOptionsOf(options.rules),
         ...descriptionOf(options, this.nodeIds.indexOf(id)),
       },
       random,

@@ -47,3 +47,15 @@ export function withChangedRules(
 export function versionsOf(rule: Rule, changes: readonly RuleChange[] = []): readonly Rule[] {
   return [rule, ...changes.map((change) => change.rule).filter(({ name }) => name === rule.name)]
 }
+
+/** Like a server, a node knows the calendars even if its rules do not have them any more. */
+export function calendarOptionsOf(rules: readonly Rule[]) {
+  const algorithms = rules.flatMap(({ limits }) => limits.map(({ algorithm }) => algorithm))
+  const calendars = algorithms.flatMap((one) =>
+    one?.type === 'calendar-window' ? [one.calendar] : [],
+  )
+  return {
+    calendarNames: calendars.map(({ name }) => name),
+    createCalendar: (name: string) => calendars.find((one) => one.name === name),
+  }
+}
