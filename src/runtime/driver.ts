@@ -18,6 +18,7 @@ import type { OwnLimits, RuleBook } from '../rules/rule-book.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import { CarriedUse } from './carried-use/carried-use.ts'
+import type { Target } from './carried-use/raise-use.ts'
 import { returnCopies } from './carried-use/return-copies.ts'
 import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
@@ -192,6 +193,11 @@ export class Driver implements LimiterBackend {
     // Peers may need the new counts immediately, as after an admission.
     this.flushSoon()
     return answer
+  }
+
+  /** Call it for a key that gets tokens without a check: see `FormerCounters`. */
+  carryUse(target: Target): void {
+    if (this.#carriedUse.formers.carry(target, this.timeMs())) this.flushSoon()
   }
 
   /** See `returnCopies`. `adjust` calls it for resets and refunds. */
