@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { LimitEditor } from '../../src/control/managed/limit-editor.ts'
 import { targetOf } from '../../src/control/managed/limit-entry.ts'
 import { RolloutEditor } from '../../src/control/rollouts/rollout-editor.ts'
+import type { BucketAction } from '../../src/protocols/envoy/quota-protocol.ts'
 import { MemoryCluster } from '../support/memory-cluster.ts'
 
 const BY = { author: '' }
@@ -335,4 +336,24 @@ test('a restart does not carry use or debts again', async () => {
   for (const index of [0, 1, 2]) await cluster.restart(index)
   for (const check of checks)
     expect(Math.round((await cluster.check(check)).retryAfterMs / 60_000)).toBe(60)
+})
+
+test('the quota of an Envoy counts what its key has used before the rule got tiers', async () => {
+  const selection = { match: { descriptor: { user: '*' } }, key: '{descriptor.user}' }
+  const { cluster, use, reload } = await start(plain(selection))
+  await use(45)
+  await reload(tiered('60/d', { ...selection, tier_default: 'pro' }))
+  const bursts = new Map<string, number>()
+  const send = (actions: readonly BucketAction[]) => {
+    for (const action of actions) {
+      if (action.type === 'assign' && typeof action.limit === 'object')
+        bursts.set(JSON.stringify(action.bucket), action.limit.burst)
+    }
+  }
+  const usages = KEYS.map((value) => {
+    return { bucket: [{ key: 'user', value }], elapsedMs: 0, allowed: 0, denied: 0 }
+  })
+  cluster.node().quotas.open({ address: 'envoy', send }).onReport({ domain: 'edge', usages })
+  await cluster.pause(2_500)
+  expect([...bursts.values()]).toEqual(KEYS.map(() => 15))
 })

@@ -20,7 +20,7 @@ import { findUnsupported } from './unsupported.ts'
 
 export interface QuotaDependencies extends RequestObservers {
   readonly core: QuotaNode
-  readonly driver: Pick<Driver, 'book' | 'timeMs' | 'flushSoon'>
+  readonly driver: Pick<Driver, 'book' | 'timeMs' | 'flushSoon' | 'carryUse'>
   readonly metrics: Pick<QuotaMetrics, 'countRequests' | 'observeFollowed' | 'countDropped'>
   /** No request is refused. */
   readonly isShadow: boolean
@@ -169,7 +169,9 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
     known.book = driver.book
     known.foundMs = nowMs
     known.found = findBucketLimits(driver.book, known.domain, known.id, isShadow, nowMs)
-    known.quota.setLimits(known.found.limits, nowMs)
+    const { limits } = known.found
+    if (typeof limits !== 'string') for (const key of limits) driver.carryUse(key)
+    known.quota.setLimits(limits, nowMs)
   }
 
   /**
