@@ -67,7 +67,7 @@ export class Verdict {
   /** A refusal with room is only for a moment, and says so. */
   #expectRefusal(accounts: readonly Account[]): void {
     const { retryAfterMs, reason } = this.#outcome
-    const { cost, isHeld } = this.#request
+    const { isHeld } = this.#request
     const used = accounts.map((account) => this.#describe(account)).join('; ')
     if (accounts.some((account) => this.#mayLackRoom(account))) {
       const isLowered = accounts.some(({ rule }) => rule.sources.isLowered)
