@@ -357,3 +357,33 @@ test('the quota of an Envoy counts what its key has used before the rule got tie
   await cluster.pause(2_500)
   expect([...bursts.values()]).toEqual(KEYS.map(() => 15))
 })
+
+test('use is carried once if the nodes get the new file one after the other', async () => {
+  const { cluster, done, use, left } = await start(plain())
+  await use(20)
+  const reload = (index: number) => cluster.node(index).control.reloader.reload(tiered('60/d'))
+  const peek = (index: number) =>
+    KEYS.map((key) => {
+      return cluster.node(index).checks.peek({ rule: 'api', key, descriptor: () => 'pro' })
+    })
+  await done(Promise.all([reload(0), reload(1)]))
+  await done(Promise.all([...peek(0), ...peek(1)]))
+  await done(reload(2))
+  await cluster.pause(10_000)
+  expect(await left()).toEqual([40])
+})
+
+test('an override counts the use in two tiers once if its owner gets the file last', async () => {
+  const keys = Array.from({ length: 20 }, (_, index) => `key-${index}`)
+  const { cluster, done, use, left } = await start(tiered('20/day'))
+  for (const key of keys) await cluster.check({ rule: 'api', key, cost: 4 })
+  await use(12, keys)
+  const overrides = keys.map((key) => ({ rule: 'api', key, limits: [{ rate: '30/day' }] }))
+  const reload = (index: number) => {
+    return cluster.node(index).control.reloader.reload(tiered('20/day', {}, overrides))
+  }
+  await done(Promise.all([reload(0), reload(1)]))
+  await done(reload(2))
+  await cluster.pause(10_000)
+  expect(await left(keys)).toEqual([18])
+})

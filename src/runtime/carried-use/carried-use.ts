@@ -12,10 +12,22 @@ import { isTiered } from '../../rules/definition.ts'
 import type { OwnLimits, RuleBook } from '../../rules/rule-book.ts'
 import { changeRulesOfNode } from '../overridden-keys.ts'
 import { FormerCounters } from './former-counters.ts'
-import { addRest, findKey, hasCounts, type KeyInCounter, raiseUse } from './raise-use.ts'
+import {
+  addRest,
+  findKey,
+  hasCounts,
+  hasOwnerWithOtherRules,
+  type KeyInCounter,
+  ownerOf,
+  raiseUse,
+} from './raise-use.ts'
 
 /** Maximum number of limits that are followed until they expire. Further ones carry nothing back. */
 const EXPIRIES_MAX = 100_000
+/** The first limits of a key create a counter. The other nodes usually have it after this time. */
+const NEW_COUNTER_MS = 100
+/** How long a change waits for an owner that has another rules file. */
+const WAIT_MS_MAX = 300_000
 
 /**
  * What a key has used stays used when another counter of its rule begins to count it. That happens
@@ -34,6 +46,9 @@ export class CarriedUse {
   /** By rule and key. */
   readonly #expiries = new Map<string, OwnLimits & { readonly expiresMs: number }>()
   #nextExpiryMs = Number.POSITIVE_INFINITY
+  /** Changes that wait until the owner of their key has its counter. */
+  readonly #waiting: { readonly change: OwnLimits; readonly sinceMs: number }[] = []
+  #newCounterMs = Number.NEGATIVE_INFINITY
 
   constructor(node: Node, book: RuleBook, nowMs: number) {
     this.#node = node
@@ -53,6 +68,7 @@ export class CarriedUse {
       const lost = former.filter((one) => !after.some((other) => isSameCounter(one, other)))
       for (const target of after) {
         const isNew = !former.some((one) => isSameCounter(one, target))
+        if (isNew) this.#newCounterMs = nowMs
         // A counter for all regions already has the use of each.
         const sources = isNew
           ? former
@@ -91,6 +107,8 @@ export class CarriedUse {
 
   tick(book: RuleBook, nowMs: number): void {
     this.formers.sweep(nowMs)
+    for (const { change, sinceMs } of this.#waiting.splice(0))
+      this.#carryKey(book, change, nowMs, sinceMs)
     if (nowMs < this.#nextExpiryMs) return
     const expired: OwnLimits[] = []
     this.#nextExpiryMs = Number.POSITIVE_INFINITY
@@ -109,7 +127,8 @@ export class CarriedUse {
     this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresMs)
   }
 
-  #carryKey(book: RuleBook, { rule, key }: OwnLimits, nowMs: number): void {
+  #carryKey(book: RuleBook, change: OwnLimits, nowMs: number, sinceMs = nowMs): void {
+    const { rule, key } = change
     const node = this.#node
     const counted = [
       ...new Set([...book.countersOfTiers(rule), rule, overrideCounterName(rule, key)]),
@@ -123,6 +142,14 @@ export class CarriedUse {
     const isOf = (name: string) => (one: KeyInCounter) => one.counter.rule.name === name
     const sources = counted.filter((one) => !targets.some((target) => isOf(target.rule)(one)))
     if (!sources.some((source) => this.#owns(source))) return
+    const mayLackCounter =
+      nowMs < this.#newCounterMs + NEW_COUNTER_MS ||
+      targets.some((target) => hasOwnerWithOtherRules(node, target))
+    const isAlone = node.replica.membership.placement.members.length <= 1
+    if (mayLackCounter && !isAlone && nowMs < sinceMs + WAIT_MS_MAX) {
+      this.#waiting.push({ change, sinceMs })
+      return
+    }
     // A request names its tier. Until then, the tiers in which the key has counts are the best guess.
     const known = targets.filter((target) => counted.some(isOf(target.rule)))
     for (const target of known.length > 0 ? known : targets) {
@@ -131,10 +158,8 @@ export class CarriedUse {
     }
   }
 
-  #owns({ counter, hash }: KeyInCounter): boolean {
-    const { regions, membership } = this.#node.replica
-    const { placement } = counter.isPerRegion ? regions : membership
-    return placement.owner(hash.hi) === membership.self.id
+  #owns(key: KeyInCounter): boolean {
+    return ownerOf(this.#node, key) === this.#node.replica.membership.self.id
   }
 
   /** Those of the `counters` whose use also belongs into `target`. */

@@ -2,7 +2,15 @@ import type { KeyHash } from '../../core/limiter/key-hash.ts'
 import { type KeyTable, NO_ROW, reserve } from '../../core/limiter/store/key-table.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
-import { hasCounts, type KeyInCounter, raiseUse, rowsOf, spanMs, type Target } from './raise-use.ts'
+import {
+  hasCounts,
+  hasOwnerWithOtherRules,
+  type KeyInCounter,
+  raiseUse,
+  rowsOf,
+  spanMs,
+  type Target,
+} from './raise-use.ts'
 
 /** A counter in which keys may have use that another one lacks. */
 interface FormerCounter {
@@ -70,6 +78,7 @@ export class FormerCounters {
     const { key } = target
     if (succession === undefined || typeof key !== 'string' || !this.#isDue(succession, key))
       return false
+    if (hasOwnerWithOtherRules(this.#node, target)) return false
     const sources = this.sourcesOf(target)
     for (const { store, row } of sources.flatMap(rowsOf)) {
       const { table } = store

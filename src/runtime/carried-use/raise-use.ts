@@ -1,4 +1,5 @@
 import { RULE_LIMITS_MAX } from '../../../cluster/resource-limits.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import type { CheckRequest } from '../../core/limiter/check.ts'
 import { DRAIN_AGE_MS } from '../../core/limiter/drain.ts'
@@ -98,6 +99,22 @@ export function addRest(
   if (most === undefined || most.cost <= 0) return
   const owing = isRaised ? [most.limit] : undefined
   node.adjust('penalise', { ...target, cost: most.cost, limits: owing, needsOwner: true }, nowMs)
+}
+
+export function ownerOf({ replica }: Node, { counter, hash }: KeyInCounter): NodeId | undefined {
+  const { placement } = counter.isPerRegion ? replica.regions : replica.membership
+  return placement.owner(hash.hi)
+}
+
+/**
+ * Whether the owner of the key may lack the counter. Each node that asks it would then add the use
+ * itself, and the owner would add it once more later.
+ */
+export function hasOwnerWithOtherRules(node: Node, { rule, key }: Target): boolean {
+  const present = findKey(node, rule, key)
+  const owner = present && ownerOf(node, present)
+  const { membership, peerMetadata } = node.replica
+  return owner !== undefined && owner !== membership.self.id && peerMetadata.hasOtherRules(owner)
 }
 
 export function findKey(node: Node, counter: string, key: string): KeyInCounter | undefined {
