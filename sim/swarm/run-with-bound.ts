@@ -15,7 +15,7 @@ export interface BoundedResult {
 export function runWithBound(experiment: Experiment, oracles: readonly Oracle[]): BoundedResult {
   const bound = overshootBoundOf(experiment)
   const result = runExperiment(experiment, [...oracles, ...boundedOracles(bound)])
-  // The bound of a key with quotas depends on the buckets that start; invariant 46 checks it.
+  // The bound of a key with quotas depends on the buckets that start; invariant 43 checks it.
   const keys = result.keys.filter(({ rule }) => !hasQuotas(experiment, rule))
   const bounded = keys.map((keyResult) => {
     const { rule, key, limitIndex } = keyResult

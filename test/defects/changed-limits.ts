@@ -7,7 +7,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     breaks: 'a limit ignores what its key has used under other limits',
     edits: [
       {
-        file: 'src/core/limiter/store/use-elsewhere.ts',
+        file: 'src/core/limiter/changes/use-elsewhere.ts',
         find: 'if (at >= 0) tokens[at] = (tokens[at] as number) + used',
         replace: 'if (at >= 0 && used < 0) tokens[at] = used',
       },
@@ -19,7 +19,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     breaks: 'use under former limits counts as new whenever the key has been idle',
     edits: [
       {
-        file: 'src/core/limiter/store/use-elsewhere.ts',
+        file: 'src/core/limiter/changes/use-elsewhere.ts',
         find: 'sliceAt(limit, usedMs) - first\n      if (at >= 0) tokens',
         replace: 'sliceAt(limit, Math.max(usedMs, nowMs)) - first\n      if (at >= 0) tokens',
       },
@@ -29,12 +29,12 @@ export const CHANGED_LIMITS: readonly Defect[] = [
         replace: 'if (present?.level(present.table.find(key.hi, key.lo), 0, nowMs)) return present',
       },
       {
-        file: 'src/core/limiter/store/limit-change.ts',
+        file: 'src/core/limiter/changes/limit-change.ts',
         find: 'continueBuckets({ store, row }, buckets, lastMs, nowMs)',
         replace: 'continueBuckets({ store, row }, buckets.slice(0, 0), lastMs, nowMs)',
       },
       {
-        file: 'src/core/limiter/store/limit-change.ts',
+        file: 'src/core/limiter/changes/limit-change.ts',
         find: 'store.setLastUse(row, lastMs)',
         replace: 'store.setLastUse(row, nowMs)',
       },
@@ -66,7 +66,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
         replace: 'debtSinceMs < 0) level = levelMax',
       },
       {
-        file: 'src/core/limiter/store/former-buckets.ts',
+        file: 'src/core/limiter/changes/former-buckets.ts',
         find: 'if (level > levelMax) store.setLevel(row, index, levelMax, nowMs)',
         replace: 'if (levelMax < 0) store.setLevel(row, index, levelMax, nowMs)',
       },
@@ -78,7 +78,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     breaks: 'a long limit forgets what a key has used under short ones meanwhile',
     edits: [
       {
-        file: 'src/core/limiter/store/use-elsewhere.ts',
+        file: 'src/core/limiter/changes/use-elsewhere.ts',
         find: 'const ring = ringFor(limit, other.store.limits)',
         replace: 'const ring = 0',
       },

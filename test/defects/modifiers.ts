@@ -145,7 +145,7 @@ export const MODIFIERS: readonly Defect[] = [
     breaks: 'a change of limits in a split forgets that tokens weigh more',
     edits: [
       {
-        file: 'src/core/limiter/store/limit-change.ts',
+        file: 'src/core/limiter/changes/limit-change.ts',
         find: '  store.setPartitionMultiplier(row, weight, isExclusive)\n',
         replace:
           '  store.setPartitionMultiplier(row, weight, isExclusive)\n  if (isExclusive) return\n',

@@ -9,11 +9,11 @@ import { FOLLOW_MS, type QuotaKey, quotaKeysOf } from './quota-key.ts'
 const ROUNDING = 1e-9
 
 /**
- * Invariant 45: the rates of the Envoys of a key sum to at most the rate that the key has now, or had
+ * Invariant 42: the rates of the Envoys of a key sum to at most the rate that the key has now, or had
  * a moment ago. If members may be cut off, each side has its own owner, so it holds for each Envoy.
  */
 export const quotaRates: Oracle = {
-  invariant: 45,
+  invariant: 42,
   name: 'quotas sum to at most the rate',
   watch({ world, experiment, report }) {
     const keys = quotaKeysOf(world, experiment)
@@ -39,11 +39,11 @@ export const quotaRates: Oracle = {
 }
 
 /**
- * Invariant 46: Envoys and other checks together admit at most the rate, and the tokens that
- * docs/proofs.md lists for quotas. Invariant 47 bounds the tokens with which buckets start.
+ * Invariant 43: Envoys and other checks together admit at most the rate, and the tokens that
+ * docs/proofs.md lists for quotas. Invariant 44 bounds the tokens with which buckets start.
  */
 export const quotaAdmissions: Oracle = {
-  invariant: 46,
+  invariant: 43,
   name: 'quotas stay within their bound',
   watch(context) {
     for (const key of quotaKeysOf(context.world, context.experiment)) watchAdmissions(key, context)

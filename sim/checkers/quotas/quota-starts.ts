@@ -5,12 +5,12 @@ import type { Oracle, OracleContext } from '../oracle.ts'
 import { FOLLOW_MS, isBucket, type QuotaKey, watchWholeKeys } from './quota-key.ts'
 
 /**
- * Invariant 47: in a healthy cluster, a bucket under a counted limit starts with its portion of the
+ * Invariant 44: in a healthy cluster, a bucket under a counted limit starts with its portion of the
  * tokens that the key has left: with no more than the reports leave, and no fewer than all admissions
  * leave.
  */
 export const quotaStarts: Oracle = {
-  invariant: 47,
+  invariant: 44,
   name: 'a quota starts with the tokens that are left',
   watch: (context) => watchWholeKeys(context, watchStarts),
 }

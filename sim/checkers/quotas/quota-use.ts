@@ -12,9 +12,9 @@ const RATE_MIN = 0.05
 /** Smaller bursts leave tokens unused by chance. */
 const BURST_MIN = 20
 
-/** Invariant 49: in a healthy cluster, Envoys and other checks use a rate that the Envoys ask for. */
+/** Invariant 46: in a healthy cluster, Envoys and other checks use a rate that the Envoys ask for. */
 export const quotaUse: Oracle = {
-  invariant: 49,
+  invariant: 46,
   name: 'Envoys use the limit',
   watch: (context) => watchWholeKeys(context, watchUse),
 }

@@ -2,6 +2,15 @@ import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { currentDecision, unusedKeyDecision } from './admission.ts'
 import { countedLevel } from './algorithms/counted-level.ts'
 import { isHistory } from './algorithms/history.ts'
+import { countedUnits } from './changes/derived-level.ts'
+import { decideFromNowOn, isOverfilled, updateElsewhere } from './changes/limit-change.ts'
+import {
+  isWindow,
+  lastUseMs,
+  ringFor,
+  type TableRow,
+  tokensInUse,
+} from './changes/use-elsewhere.ts'
 import type { Adjustment } from './check.ts'
 import type { Decision } from './decision.ts'
 import { DRAIN_AGE_MS, drain } from './drain.ts'
@@ -18,11 +27,8 @@ import {
   mayBeInUse,
   tokensToCreditElsewhere,
 } from './store/credit.ts'
-import { countedUnits } from './store/derived-level.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
-import { decideFromNowOn, isOverfilled, updateElsewhere } from './store/limit-change.ts'
-import { isWindow, lastUseMs, ringFor, type TableRow, tokensInUse } from './store/use-elsewhere.ts'
 
 /**
  * Applies an adjustment, which no limit refuses. `others`: the key in the other tables of its rule.

@@ -1,10 +1,10 @@
+import { decideFromNowOn } from './changes/limit-change.ts'
 import type { Decision } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
 import { SELF } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
-import { decideFromNowOn } from './store/limit-change.ts'
 
 /**
  * How much of the limit this node may enforce: the full limit, with or without a partition, or a

@@ -1,12 +1,12 @@
 import { type Actor, compareNodeIds } from '../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
+import type { TableRow } from './changes/use-elsewhere.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
 import { type ActorTable, ELSEWHERE } from './store/actor-table.ts'
 import { netCountHere } from './store/credit.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { ACTING, CREDIT, NO_ROW } from './store/key-table.ts'
-import type { TableRow } from './store/use-elsewhere.ts'
 import type { RuleState } from './tables/rule-state.ts'
 
 /** The state of a key for one limit of its rule. */

@@ -1,5 +1,6 @@
 import { type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
 import { currentDecision, overloadedDecision } from './admission.ts'
+import { decideFromNowOn } from './changes/limit-change.ts'
 import type { Decision } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
@@ -8,7 +9,6 @@ import { DEBT_ACTORS, OWN_ACTORS, SELF } from './store/actor-table.ts'
 import { creditedTokens } from './store/credit.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW } from './store/key-table.ts'
-import { decideFromNowOn } from './store/limit-change.ts'
 
 /**
  * Takes tokens even if there is not enough room. The key then owes the missing tokens. In a partition

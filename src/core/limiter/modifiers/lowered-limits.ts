@@ -1,15 +1,15 @@
 import type { Meters } from '../admission.ts'
+import { levelUnder } from '../changes/derived-level.ts'
+import type { TableRow } from '../changes/use-elsewhere.ts'
 import type { Adjustment, CheckRequest } from '../check.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { type Limit, limitOf } from '../limit.ts'
 import { returnsOnlyPermits } from '../permits.ts'
 import { OWN_ACTORS } from '../store/actor-table.ts'
-import { levelUnder } from '../store/derived-level.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { CREDIT, type KeyTable, NO_ROW } from '../store/key-table.ts'
 import { LOWERED_SCALE } from '../store/lowered-levels.ts'
-import type { TableRow } from '../store/use-elsewhere.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 
 /**

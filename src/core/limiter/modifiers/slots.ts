@@ -1,3 +1,4 @@
+import type { TableRow } from '../changes/use-elsewhere.ts'
 import { MAX_WAIT_MS } from '../check.ts'
 import type { Allowed, Decision, Refused } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
@@ -6,7 +7,6 @@ import { penalise } from '../penalty.ts'
 import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
-import type { TableRow } from '../store/use-elsewhere.ts'
 import { ownRow } from './rising-values.ts'
 import { type Pace, rounded, SlotRecord } from './slot-record.ts'
 

@@ -1,9 +1,9 @@
 import { countedLevel } from '../algorithms/counted-level.ts'
+import { updateElsewhere } from '../changes/limit-change.ts'
+import type { TableRow } from '../changes/use-elsewhere.ts'
 import type { Limit } from '../limit.ts'
 import { levelAfterReturn } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { updateElsewhere } from '../store/limit-change.ts'
-import type { TableRow } from '../store/use-elsewhere.ts'
 
 /** Updates a decider's bucket when it receives late admissions or credits of other nodes. */
 

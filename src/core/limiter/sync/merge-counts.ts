@@ -1,13 +1,13 @@
 import type { Counts, CountsBlock, MergeResult } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { otherRows, type TableRow } from '../changes/use-elsewhere.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { type Limit, limitOf } from '../limit.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
-import { otherRows, type TableRow } from '../store/use-elsewhere.ts'
 import {
   applyAdmissionsOfHolders,
   applyRemoteAdmissions,

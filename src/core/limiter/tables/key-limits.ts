@@ -1,9 +1,9 @@
 import { BLOCK_LIMITS_MAX } from '../../../../crdt/counts.ts'
 import { historyOf, isHistory } from '../algorithms/history.ts'
+import { neededMs, rememberedMs, sliceLengthMs } from '../changes/use-elsewhere.ts'
 import { createLimit, type Limit, SLICES_PER_REFILL } from '../limit.ts'
 import { readableBy } from '../permits.ts'
 import type { LimitPolicy } from '../policy.ts'
-import { neededMs, rememberedMs, sliceLengthMs } from '../store/use-elsewhere.ts'
 import { unknownLimit } from './shared-table.ts'
 
 /** Shared tables have up to twice as long slices: see `createLimit`. */

@@ -1,6 +1,8 @@
 import { adjust } from '../adjustment.ts'
 import { decide, type PartitionLimit, UNPARTITIONED } from '../admission.ts'
 import type { CalendarSource } from '../calendars.ts'
+import { copyCounts, haveEqualSlices, moveTokens } from '../changes/inherited-counts.ts'
+import { type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
 import type { Adjustment, CheckRequest, Rejection } from '../check.ts'
 import { validateCheck, validateQuota } from '../check-validation.ts'
 import type { Decision } from '../decision.ts'
@@ -22,11 +24,9 @@ import {
 } from '../local-mode.ts'
 import type { Rule } from '../policy.ts'
 import { removeExpired } from '../store/expiry.ts'
-import { copyCounts, haveEqualSlices, moveTokens } from '../store/inherited-counts.ts'
 import type { KeyMemoryOptions } from '../store/key-memory.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
-import { type TableRow, usedElsewhere } from '../store/use-elsewhere.ts'
 
 export interface RuleStateOptions extends KeyMemoryOptions, CalendarSource {
   /** Secret key of the key hashes; the same on all nodes of a cluster. */

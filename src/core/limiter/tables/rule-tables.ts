@@ -2,24 +2,24 @@ import { KEY_RULE_BYTES_MAX, type RequestedBuckets } from '../../../../crdt/coun
 import { startOfIncarnation } from '../../../../crdt/node-id.ts'
 import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
 import { findCalendar, findCalendarPolicy } from '../calendars.ts'
+import { CopiedTables } from '../changes/copied-tables.ts'
+import { haveEqualSlices } from '../changes/inherited-counts.ts'
+import {
+  changeLimits,
+  changeLimitsOfKey,
+  continueKey,
+  haveEqualSlicing,
+} from '../changes/limit-change.ts'
+import { neededMs, otherRows, type TableRow } from '../changes/use-elsewhere.ts'
 import { SHARED_TABLES_MAX } from '../check-validation.ts'
 import { createRuleHasher, type KeyHash, type KeyHasher } from '../key-hash.ts'
 import { type Limit, policiesOf } from '../limit.ts'
 import { limitsOfRule } from '../local-mode.ts'
 import type { LimitPolicy, Rule } from '../policy.ts'
 import type { ActorTable } from '../store/actor-table.ts'
-import { CopiedTables } from '../store/copied-tables.ts'
-import { haveEqualSlices } from '../store/inherited-counts.ts'
 import { KeyMemory } from '../store/key-memory.ts'
 import { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
-import {
-  changeLimits,
-  changeLimitsOfKey,
-  continueKey,
-  haveEqualSlicing,
-} from '../store/limit-change.ts'
-import { neededMs, otherRows, type TableRow } from '../store/use-elsewhere.ts'
 import {
   forgetTooSoon,
   knowUseFor,

@@ -10,10 +10,10 @@ import { isHistory } from '../algorithms/history.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
 import { readableBy } from '../permits.ts'
-import { ELSEWHERE, SELF } from './actor-table.ts'
-import { netCountHere } from './credit.ts'
-import type { KeyStore } from './key-store.ts'
-import { ACTING, NO_ROW } from './key-table.ts'
+import { ELSEWHERE, SELF } from '../store/actor-table.ts'
+import { netCountHere } from '../store/credit.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, NO_ROW } from '../store/key-table.ts'
 
 /**
  * A limit counts everything that a key has used under its rule, whatever limits applied at that

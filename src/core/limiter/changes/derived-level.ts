@@ -2,7 +2,7 @@ import { fold, type Meter } from '../../../../crdt/fold.ts'
 import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { countedTokens } from '../algorithms/counted-level.ts'
 import { type Limit, limitOf } from '../limit.ts'
-import type { KeyStore } from './key-store.ts'
+import type { KeyStore } from '../store/key-store.ts'
 import type { TableRow } from './use-elsewhere.ts'
 
 /** Levels that the counts of a key give under other conditions than those of its limits. */

@@ -1,10 +1,10 @@
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { Limit } from '../algorithms/limit-algorithm.ts'
 import type { KeyHash } from '../key-hash.ts'
-import { ELSEWHERE, OWN_ACTORS, SELF } from './actor-table.ts'
-import { creditAll } from './credit.ts'
-import type { KeyStore } from './key-store.ts'
-import { ACTING, NO_ROW } from './key-table.ts'
+import { ELSEWHERE, OWN_ACTORS, SELF } from '../store/actor-table.ts'
+import { creditAll } from '../store/credit.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, NO_ROW } from '../store/key-table.ts'
 
 /**
  * Copies the counts of a key to another table with equally long slices. They stay the counts of their

@@ -4,7 +4,10 @@ import { setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { type Limit, limitOf } from '../limit.ts'
-import { ELSEWHERE, SELF } from './actor-table.ts'
+import { ELSEWHERE, SELF } from '../store/actor-table.ts'
+import type { KeyShare } from '../store/key-memory.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, NO_ROW } from '../store/key-table.ts'
 import { countedUnits, levelUnder } from './derived-level.ts'
 import {
   bucketsOf,
@@ -15,9 +18,6 @@ import {
   haveEqualBursts,
   needsFormerBuckets,
 } from './former-buckets.ts'
-import type { KeyShare } from './key-memory.ts'
-import type { KeyStore } from './key-store.ts'
-import { ACTING, NO_ROW } from './key-table.ts'
 import {
   lastChargedMs,
   lastUseMs,

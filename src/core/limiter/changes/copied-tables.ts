@@ -1,7 +1,7 @@
 import type { KeyHash } from '../key-hash.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, HEAD, NO_ROW } from '../store/key-table.ts'
 import { copyCounts } from './inherited-counts.ts'
-import type { KeyStore } from './key-store.ts'
-import { ACTING, HEAD, NO_ROW } from './key-table.ts'
 import { lastUseMs } from './use-elsewhere.ts'
 
 interface CopiedTable {

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { INCARNATION_RANDOM_BITS } from '../../../crdt/node-id.ts'
-import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
-import type { Limiter } from '../../../src/core/limiter/limiter.ts'
-import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
+import { INCARNATION_RANDOM_BITS } from '../../../../crdt/node-id.ts'
+import { DRAIN_AGE_MS } from '../../../../src/core/limiter/drain.ts'
+import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
+import type { LimitPolicy, Rule } from '../../../../src/core/limiter/policy.ts'
 import {
   adjust,
   limiterOf,
@@ -11,10 +11,10 @@ import {
   sendCounts,
   sendRepair,
   twoLimiters,
-} from '../../support/limiters.ts'
-import { ALIGNED, FIRST_HIT, limitBy, policyOf, SLIDING } from '../../support/policies.ts'
-import { sampledRuns } from '../../support/quick-sample.ts'
-import { stateFor, take } from './own-limits.ts'
+} from '../../../support/limiters.ts'
+import { ALIGNED, FIRST_HIT, limitBy, policyOf, SLIDING } from '../../../support/policies.ts'
+import { sampledRuns } from '../../../support/quick-sample.ts'
+import { stateFor, take } from '../own-limits.ts'
 
 // A limit counts everything that a key has used, whatever limits applied at that time.
 
