@@ -96,6 +96,23 @@ test.for(['rule', 'key'])('a debt that is paid does not return under a slower %s
   expect(level(owner, changed === 'key' ? [hourly(10)] : undefined, atMs)).toBe(10)
 })
 
+describe.for([hourly(200), hourly(1_000), hourly(50), policyOf(200, 24 * HOUR_MS, 200)])(
+  'after %j',
+  (other) => {
+    test.for(['rule', 'key'])(
+      'as the limit of the %s for a moment, a debt is as before',
+      (changed) => {
+        const owner = limiterOf([ruleOf(RULE)])
+        adjust(owner, 'penalise', 300)
+        if (changed === 'rule') owner.changeRules([ruleOf(other)], NOW_MS)
+        level(owner, changed === 'key' ? [other] : undefined)
+        if (changed === 'rule') owner.changeRules([ruleOf(RULE)], NOW_MS)
+        expect(level(owner)).toBe(300)
+      },
+    )
+  },
+)
+
 test.for(['refund', 'reset'] as const)('a debt that a %s has ended does not return', (action) => {
   const owner = limiterOf([ruleOf(RULE)])
   adjust(owner, 'penalise', 200)

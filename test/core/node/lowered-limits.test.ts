@@ -140,6 +140,13 @@ test.for([
   expect([room(10, NOW_MS), room(percent, NOW_MS + 1)]).toEqual([100, left])
 })
 
+test('a lowered bucket keeps what a refund leaves of use from before the adaptation', () => {
+  const { isAllowed, adjust, room } = loweredLimiter(DAILY)
+  isAllowed(100, NOW_MS, 800)
+  adjust('undo', 10, NOW_MS, 770)
+  expect(room(10, NOW_MS)).toBe(70)
+})
+
 test('a percent that goes up and down adds no tokens', () => {
   const { room } = loweredLimiter(limitBy(BUCKET, 1_000, 60_000))
   let admitted = 0

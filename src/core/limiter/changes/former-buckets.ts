@@ -2,7 +2,7 @@ import type { SlicedTokens } from '../../../../crdt/sliced-counter.ts'
 import { countedTokens } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import type { Limit } from '../limit.ts'
-import { bucketFor, hasDebts, type TableRow } from './use-elsewhere.ts'
+import { bucketFor, hasDebts, type TableRow, unpaidTokens } from './use-elsewhere.ts'
 
 /**
  * When the limits of a key change, its new buckets come from the counts. The counts know times only by
@@ -18,6 +18,8 @@ export interface FormerBucket {
   /** Units in use now. */
   readonly level: number
   readonly bucketMs: number
+  /** Tokens of debts that are not paid. A higher burst has room for them, but does not pay them. */
+  readonly owed: number
 }
 
 /** Whether the counts alone could give a key much higher levels than it has. */
@@ -30,11 +32,18 @@ export function needsFormerBuckets(place: TableRow, nowMs: number): boolean {
   return hasDebts(place) || store.limits.some(hasEarlierWindow)
 }
 
-export function bucketsOf({ store, row }: TableRow, nowMs: number): readonly FormerBucket[] {
+/** `places`: the key in all its tables. */
+export function bucketsOf(
+  { store, row }: TableRow,
+  places: readonly TableRow[],
+  nowMs: number,
+): readonly FormerBucket[] {
   store.grantedLeases.expireNow(store, row, nowMs)
   return store.limits.map((limit, index) => {
     const level = store.level(row, index, nowMs)
-    return { limit, level, bucketMs: store.bucketTimeMs(row, index) }
+    const excess = Math.max(0, level - limit.capacityUnits) / limit.tokenUnits
+    const owed = Math.max(excess, limit.drainPerMs > 0 ? unpaidTokens(limit, places, nowMs) : 0)
+    return { limit, level, bucketMs: store.bucketTimeMs(row, index), owed }
   })
 }
 
@@ -107,8 +116,7 @@ function limitDebt(
     buckets.map((bucket) => bucket.limit),
   )
   if (at === undefined) return
-  const former = buckets[at] as FormerBucket
-  const owed = Math.max(0, former.level - former.limit.capacityUnits) / former.limit.tokenUnits
+  const { owed } = buckets[at] as FormerBucket
   const levelMax = limit.capacityUnits + Math.ceil(owed * limit.tokenUnits)
   if (level > levelMax) store.setLevel(row, index, levelMax, nowMs)
 }

@@ -21,6 +21,7 @@ import {
 import {
   lastChargedMs,
   lastUseMs,
+  otherRows,
   ringFor,
   type TableRow,
   tokensInUse,
@@ -70,7 +71,8 @@ export function changeLimits(
     const usedMs = lastUseOfBuckets(store, row, nowMs)
     if (share === undefined && needsFormerBuckets({ store, row }, nowMs)) {
       const key = { hi: table.hi(row), lo: table.lo(row) }
-      formerKeys.push({ key, buckets: bucketsOf({ store, row }, nowMs), usedMs })
+      const places = [{ store, row }, ...otherRows(store.ruleTables, store, key)]
+      formerKeys.push({ key, buckets: bucketsOf({ store, row }, places, nowMs), usedMs })
     }
     store.deactivateBucket(row, nowMs, usedMs)
     if (share !== undefined) store.setPartitionMultiplier(row, share.weight, share.isExclusive)
@@ -136,7 +138,8 @@ export function changeLimitsOfKey(
   const former = places.find((place) => place.store.table.hasFlag(place.row, ACTING))
   const usedMs = places.map((place) => lastUseMs(place.store, place.row, nowMs))
   const share = smallestShare(places)
-  const buckets = former === undefined || share !== undefined ? [] : bucketsOf(former, nowMs)
+  const buckets =
+    former === undefined || share !== undefined ? [] : bucketsOf(former, places, nowMs)
   const elsewhere = store.limits.map((limit) => usedElsewhere(limit, others, nowMs))
   if (former !== undefined && share === undefined) {
     const formerOthers = places.filter((place) => place !== former)

@@ -72,6 +72,24 @@ export function hasDebts({ store, row }: TableRow): boolean {
   return store.rows(row).debts !== undefined
 }
 
+/** The counted debts of a key in all its tables that the rate of `limit` has not paid by now. */
+export function unpaidTokens(limit: Limit, places: readonly TableRow[], nowMs: number): number {
+  const debts: { readonly tokens: number; readonly atMs: number }[] = []
+  for (const place of places.filter(hasDebts)) {
+    forEachDebt(place, limit, nowMs, (tokens, atMs) => debts.push({ tokens, atMs }))
+  }
+  const perMs = limit.drainPerMs / limit.tokenUnits
+  let [owed, lastMs] = [0, 0]
+  for (const { tokens, atMs } of [
+    ...debts.sort((a, b) => a.atMs - b.atMs),
+    { tokens: 0, atMs: nowMs },
+  ]) {
+    owed = Math.max(0, owed - Math.max(0, atMs - lastMs) * perMs) + tokens
+    lastMs = atMs
+  }
+  return owed
+}
+
 /** Like `forEachSlice`, for the debts in the bucket that is most like `limit`. */
 function forEachDebt(
   other: TableRow,

@@ -218,8 +218,16 @@ export function adjustLowered(
   else if (!returnsOnlyPermits(state.store.limits, action, isSettlement)) {
     const { store, row } = prepared
     const tokens = (action === 'penalise' ? cost : -cost) * store.partitionMultiplier(row)
-    for (const index of store.limits.keys()) {
-      store.loweredLevels?.add(row, index, store.limits, tokens, nowMs)
+    for (const [index, limit] of store.limits.entries()) {
+      const lowered = store.loweredLevels
+      if (lowered === undefined || !isBucket(limit)) continue
+      // Tokens from before the adaptation may not have fitted. What is left of them stays in use.
+      const before = lowered.level(row, index, limit, nowMs)
+      const written = store.level(row, index, nowMs) * LOWERED_SCALE
+      const least = written < limit.capacityUnits * percent ? Math.min(before, written) : 0
+      lowered.add(row, index, store.limits, tokens, nowMs)
+      if (lowered.level(row, index, limit, nowMs) >= least) continue
+      lowered.setLevel(row, index, store.limits, least, nowMs)
     }
   }
   return decision
