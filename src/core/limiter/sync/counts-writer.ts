@@ -2,6 +2,7 @@ import type { Counts, CountsBlock, KeyRef } from '../../../../crdt/counts.ts'
 import type { Actor, NodeId } from '../../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { Limit } from '../limit.ts'
+import { SLOTS_RULE } from '../modifiers/slot-record.ts'
 import { type ActorTable, DEBT_CREDIT, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
@@ -65,7 +66,9 @@ export class CountsWriter {
   }
 
   /** Adds the rows of a key that this node writes. */
-  addOwnRows(store: KeyStore, key: number, sinceMs: number): void {
+  addOwnRows(store: KeyStore, key: number, changedSinceMs: number): void {
+    // A record of slots may also change in an earlier slice.
+    const sinceMs = store.tableName === SLOTS_RULE.name ? 0 : changedSinceMs
     // Credits may belong to any slice. Without them, the admissions may exceed the valid maximum.
     const { table } = store
     const credit = this.#actors.creditNumber
