@@ -81,6 +81,13 @@ test('allotments and leases belong to the limits of their key', async () => {
   // From now on, each key gets its allotment with its first check.
   await divided('hourly', 'first')
 
+  // That allotment leaves room for a large first check or reservation.
+  for (const [name, { node }] of Object.entries({ holder, neighbour })) {
+    const large = (kind: string) => ({ rule: 'daily', key: keyOf('daily', name + kind), cost: 800 })
+    expect.soft(await node.check(large('check'))).toMatchObject({ allowed: true })
+    expect.soft(await node.reserve(large('reserve'))).toMatchObject({ answer: { allowed: true } })
+  }
+
   // A key gets limits that cannot be divided.
   for (const limit of [{ rate: '8/h' }, { rate: '8/h', algorithm: 'sliding-window' }]) {
     const { key, check, used } = await divided('hourly', limit.algorithm)

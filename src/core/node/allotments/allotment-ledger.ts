@@ -252,16 +252,19 @@ export class AllotmentLedger {
     const isScarce = limits.some((limit, at) => {
       return isSlow(limit) && (left[at] as number) < DIVIDED_TOKENS_MIN
     })
-    const isWhole = isScarce || nowMs < known.recalledUntilMs
+    const awaited = node === membership.self.id ? 0 : awaitedCost(report, state, left)
+    const isLarge = needsWholeKey(limits, { left, holders: others.length + 1 }, awaited)
+    const isWhole = isLarge || isScarce || nowMs < known.recalledUntilMs
     const ofRegions = isWhole ? 0 : fractionBesideDebt(state, left, report)
     const fraction = limitFraction(sideShare.limit) * (isEnvoy ? 1 : ofRegions)
     const pool = Math.floor(fraction * WHOLE_SHARE)
     const { target, free } = this.#divide(report, others, pool, nowMs)
     const share = Math.min(target, free, nowMs < known.growsFromMs ? report.share : WHOLE_SHARE)
     // The holder uses its former share until the grant arrives, so the larger of both is recorded.
+    // A region without a share refills nothing until then.
     const held = {
       ...report,
-      reportedMs: nowMs - ALLOTMENT_TRANSIT_MS,
+      reportedMs: nowMs - (isEnvoy || report.share > 0 ? ALLOTMENT_TRANSIT_MS : 0),
       untilMs: nowMs + ALLOTMENT_MS,
       node,
       share: Math.max(report.share, share),
@@ -274,7 +277,7 @@ export class AllotmentLedger {
     const room = roomBeside([...others, held], state, left, nowMs)
     const added = mostTokensOfRegion(limits, left, share).map((most, at) => {
       const wanted = most - (report.tokens[at] ?? 0) / MILLITOKENS_PER_TOKEN
-      const reserve = RESERVE_SHARE * Math.max(0, left[at] as number)
+      const reserve = RESERVE_SHARE * Math.max(0, left[at] as number) + awaited
       return isEnvoy ? 0 : leastWholeTokens([wanted, (room[at] as number) - reserve])
     })
     held.tokens = added.map(
@@ -435,6 +438,20 @@ function usedMicrotokens(limits: readonly LimitPolicy[], left: readonly number[]
     const used = Math.max(0, Math.ceil((burst - (left[at] as number)) * MICROTOKENS_PER_TOKEN))
     return Math.min(used, Number.MAX_SAFE_INTEGER)
   })
+}
+
+/**
+ * A region without a share sends its check to the owner, behind its report. Returns the tokens that
+ * the grant must leave for this check beside the reserve. 0 for one token, or if the key has too few.
+ */
+function awaitedCost(
+  { proxy, share, shareMin }: AllotmentReport,
+  { costMax }: RuleState,
+  left: readonly number[],
+): number {
+  if (proxy !== NO_PROXY || share > 0) return 0
+  const cost = Math.floor((shareMin * costMax) / WHOLE_SHARE)
+  return cost > 1 && cost <= Math.min(...left) ? cost : 0
 }
 
 /** Whether the holder wants no further share. */
