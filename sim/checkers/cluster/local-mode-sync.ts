@@ -1,13 +1,17 @@
+import { LOCAL_SYNC_INTERVAL_MS, LOCAL_SYNC_VALID_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { localModeQuota } from '../../../src/core/limiter/local-mode.ts'
 import { countsOfActor, type HeldCounts, type HeldKey } from '../model/key-sample.ts'
-import { currentActorOf } from '../model/reference-model.ts'
+import { currentActorOf, type ReferenceActor } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
 
 /**
  * Invariant 27, for rules in local mode: a synced node is at most its quota ahead of what any other
  * synced node holds. No node is synced while another one is isolated. Members join and leave one at
  * a time, so q is the quota of one member fewer than a node counts.
+ *
+ * The quota limits admissions. No node can refuse a penalty, and it admits nothing. So a penalty may be
+ * unknown for as long as it takes to send it, and an acknowledgement is valid.
  *
  * The oracle does not judge evicted keys, clock changes and byzantine members.
  */
@@ -41,7 +45,8 @@ export const localModeSync: Oracle = {
           for (const other of held) {
             const isDecider = other.limitIndex === heldKey.limitIndex && synced.includes(other.node)
             if (own === undefined || !isDecider || other.mayHaveEvicted) continue
-            const ahead = tokensAhead(heldKey, own, other)
+            const ahead =
+              tokensAhead(heldKey, own, other) - recentPenalties(key.actor(own), heldKey)
             if (ahead <= quota) continue
             report(
               `${heldKey.node} is ${ahead} of ${key.name} ahead of ${other.node}, more than ${quota}`,
@@ -51,6 +56,14 @@ export const localModeSync: Oracle = {
       },
     }
   },
+}
+
+function recentPenalties(actor: ReferenceActor | undefined, { nowMs }: HeldKey): number {
+  const sinceMs = nowMs - LOCAL_SYNC_INTERVAL_MS - LOCAL_SYNC_VALID_MS
+  if (actor === undefined) return 0
+  return [...actor.penalties]
+    .filter((at) => (actor.timesMs[at] as number) >= sinceMs)
+    .reduce((tokens, at) => tokens + (actor.costs[at] as number), 0)
 }
 
 function isSyncedWithPeers(
