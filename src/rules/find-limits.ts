@@ -81,7 +81,7 @@ function limitsOfTier(
   return group === undefined ? matched : Object.assign(matched, { group })
 }
 
-function tierOf({ rule, tiers }: CountedRule, facts: RequestFacts): string {
+export function tierOf({ rule, tiers }: CountedRule, facts: RequestFacts): string {
   if (!isTiered(rule.limits)) return NO_TIER
   const expansion = expandText(rule.limits.template, rule.name, facts)
   if (expansion.type === 'key' && tiers.has(expansion.key)) return expansion.key

@@ -12,7 +12,7 @@ import {
   type RulesDefinition,
 } from './definition.ts'
 import { definitionHash } from './definition-hash.ts'
-import { findLimits, type KnownLimits, type Matched } from './find-limits.ts'
+import { findLimits, type KnownLimits, type Matched, tierOf } from './find-limits.ts'
 import { expandKey, expandText } from './matching/key-template.ts'
 import { factsFromDescriptors, isPreflight, type RequestFacts } from './matching/request-facts.ts'
 import {
@@ -166,6 +166,13 @@ export class RuleBook {
     if (entry === undefined || choice === undefined || !isTiered(choice)) return []
     const facts = factsFromDescriptors(descriptor ?? (() => undefined))
     return expandText(choice.template, rule, facts).type === 'key' ? [] : [...entry.tiers.keys()]
+  }
+
+  /** The tier that these descriptors select, also while the key has limits of its own. */
+  tierOf(rule: string, descriptor?: (name: string) => string | undefined): string | undefined {
+    const entry = this.#entries.get(rule)
+    if (entry === undefined || !isTiered(entry.rule.limits)) return undefined
+    return tierOf(entry, factsFromDescriptors(descriptor ?? (() => undefined)))
   }
 
   /**

@@ -182,22 +182,41 @@ export class Driver implements LimiterBackend {
 
   check(request: CheckRequest): Answer | Rejection | Promise<Answer> {
     const nowMs = this.timeMs()
-    if (this.#carriedUse.formers.carry(request, nowMs)) this.flushSoon()
+    if (this.#carriedUse.formers.isDue(request) && this.core.validate(request) === undefined) {
+      const standIn = request.cost === 0 ? this.#askStandIn(request) : undefined
+      if (standIn !== undefined) return standIn
+      this.carryUse(request, request.cost > 0)
+    }
     return this.#awaitAnswer(this.core.check(request, nowMs, this.#tracing?.checkSpan))
   }
 
   adjust(action: Adjustment, request: CheckRequest): Answer | Rejection | Promise<Answer> {
-    if (action !== 'reset') this.#carriedUse.formers.carry(request, this.timeMs())
+    if (action !== 'reset') this.carryUse(request, action === 'penalise' && request.cost > 0)
     if (action === 'reset' || action === 'refund') this.returnCopies(action, request)
     const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
     // Peers may need the new counts immediately, as after an admission.
     this.flushSoon()
-    return answer
+    return action === 'refund' && !('code' in answer)
+      ? (this.#askStandIn(request) ?? answer)
+      : answer
   }
 
   /** Call it for a key that gets tokens without a check: see `FormerCounters`. */
-  carryUse(target: Target): void {
-    if (this.#carriedUse.formers.carry(target, this.timeMs())) this.flushSoon()
+  carryUse(target: Target, hasCost = true): void {
+    const { formers } = this.#carriedUse
+    if (!formers.isDue(target)) return
+    formers.carry(this.#book, target, hasCost, this.timeMs())
+    this.flushSoon()
+  }
+
+  /** Whether the key has use from former limits, which waits until a check names its tier. */
+  awaitsTier(target: Target): boolean {
+    return this.#carriedUse.formers.standIn(this.#book, target, this.timeMs()) !== undefined
+  }
+
+  #askStandIn(target: Target): Answer | Rejection | Promise<Answer> | undefined {
+    const question = this.#carriedUse.formers.standIn(this.#book, target, this.timeMs())
+    return question && this.execute('check', question)
   }
 
   /** See `returnCopies`. `adjust` calls it for resets and refunds. */

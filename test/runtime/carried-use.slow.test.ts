@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { LimitEditor } from '../../src/control/managed/limit-editor.ts'
 import { targetOf } from '../../src/control/managed/limit-entry.ts'
 import { RolloutEditor } from '../../src/control/rollouts/rollout-editor.ts'
+import { findTiersOfKey } from '../../src/insight/keys/tiers-of-key.ts'
 import type { BucketAction } from '../../src/protocols/envoy/quota-protocol.ts'
 import { MemoryCluster } from '../support/memory-cluster.ts'
 
@@ -194,6 +195,102 @@ describe('the use of a key of a rule with tiers stays right', () => {
     await done(rolloutEditor[end](rolloutEditor.list()[0]?.id ?? '', BY))
     expect(await left(keys)).toEqual(expected)
   })
+})
+
+describe.each(['day', 'd'])('after limits of its own per %s have ended', (unit) => {
+  const own = overridesOf(`200/${unit}`)
+  const checkOf = (key: string, cost = 0) => ({ rule: 'api', key, cost, descriptor: () => 'pro' })
+
+  /** The keys have used `inTier` tokens in the tier `pro`, and then `cost` under their own limits. */
+  async function startAfter(inTier: number, cost: number, entries = own) {
+    const started = await start(tiered(`100/${unit}`))
+    await started.use(inTier)
+    await started.set(...entries)
+    await started.use(cost)
+    await started.remove(...entries)
+    return started
+  }
+
+  test.each([
+    ['reset', 0, 150, 0],
+    ['reset', 10, 140, 0],
+    ['refund', 0, 80, 30],
+    ['refund', 10, 70, 30],
+  ] as const)('a %s lasts, after %i + %i tokens', async (action, inTier, cost, used) => {
+    const { cluster, done, left, set, remove } = await startAfter(inTier, cost)
+    for (const key of KEYS) await done(cluster.node().checks.adjust(action, checkOf(key, 50)))
+    expect(await left()).toEqual([100 - used])
+    await set(...own)
+    expect(await left()).toEqual([200 - used])
+    await remove(...own)
+    expect(await left()).toEqual([100 - used])
+  })
+
+  test.each([
+    ['keys', own],
+    ['a pattern', [{ rule: 'api', key: '*', limits: [{ rate: `200/${unit}` }] }]],
+  ])('the use of %s stays out of a tier that they have not used', async (_, entries) => {
+    const { cluster, done, left } = await startAfter(10, 30, entries)
+    expect(await left(KEYS, 'free')).toEqual([5])
+    for (const index of [0, 1, 2])
+      for (const key of KEYS) await done(cluster.check({ rule: 'api', key }, index))
+    expect(await left(KEYS, 'free')).toEqual([2])
+    expect(await left()).toEqual([60])
+  })
+
+  test('only a check with a cost names the tier of a key that had none', async () => {
+    const { cluster, done, use, left } = await startAfter(0, 30)
+    const find = () => done(findTiersOfKey(cluster.node(), { rule: 'api', key: 'a', cost: 0 }))
+    expect(await find()).toEqual([{ tier: 'pro', limit: 100, remaining: 70, assumed: true }])
+    expect(await left(KEYS, 'free')).toEqual([0])
+    expect(await left()).toEqual([70])
+    await use(1)
+    expect(await left(KEYS, 'free')).toEqual([5])
+    expect(await find()).toEqual([{ tier: 'pro', limit: 100, remaining: 69 }])
+  })
+
+  test('a settlement counts in the tier of its reservation', async () => {
+    const { cluster, done, left, set, remove } = await start(tiered(`100/${unit}`))
+    const { checks } = cluster.node()
+    await set(...own)
+    const { id } = (await done(checks.reserve(checkOf('a', 30)))) as { id: string }
+    await remove(...own)
+    expect(await done(checks.settle(id, 40))).toMatchObject({ answer: { limit: 100 } })
+    expect(await left(['a'])).toEqual([60])
+  })
+})
+
+test('a reset in all tiers lasts, also if one of them owes tokens', async () => {
+  const rules = tiered('100/day')
+  const tiers = { ...rules.tiers, free: { limits: [{ rate: '20/d' }] } }
+  const { cluster, done, use, left, set, remove } = await start({ ...rules, tiers })
+  const own = overridesOf('200/day')
+  await use(1)
+  for (const key of KEYS) await done(cluster.check({ rule: 'api', key }))
+  await set(...own)
+  await use(150)
+  await remove(...own)
+  const { checks } = cluster.node()
+  for (const key of KEYS)
+    await done(
+      Promise.all(
+        ['free', 'pro'].map((tier) => checks.adjust('reset', { rule: 'api', key, tier })),
+      ),
+    )
+  await set(...own)
+  expect(await left()).toEqual([200])
+})
+
+test('a debt follows a key into the tier of its next check', async () => {
+  const { cluster, done, left, set, remove } = await start(tiered('20/h'))
+  const check = { rule: 'api', key: 'a', descriptor: () => 'pro' }
+  await set(...overridesOf('20/h'))
+  await done(cluster.node().checks.adjust('penalise', { ...check, cost: 39 }))
+  await remove(...overridesOf('20/h'))
+  await done(Promise.all(cluster.nodes.map(({ checks }) => checks.check(check))))
+  await cluster.pause(2_000)
+  expect(Math.round((await cluster.check(check)).retryAfterMs / 60_000)).toBe(60)
+  expect(await left(['a'], 'free')).toEqual([5])
 })
 
 const EVERYWHERE = { rate: '90/d' }

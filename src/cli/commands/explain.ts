@@ -98,7 +98,9 @@ function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
 }
 
 function otherTierLines({ tier: shown, tiers = [] }: RuleExplanation): string[] {
-  return tiers.flatMap(({ tier, remaining, limit }) => {
+  return tiers.flatMap(({ tier, remaining, limit, assumed }) => {
+    if (assumed)
+      return ['  the tier is assumed: earlier use will count in the tier of the next check']
     return tier === shown ? [] : [`  also counted in tier ${tier}: ${remaining} of ${limit} left`]
   })
 }

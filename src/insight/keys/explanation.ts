@@ -75,6 +75,8 @@ export interface TierOfKey {
   readonly tier: string
   readonly limit: number
   readonly remaining: number
+  /** The key has use from former limits, which will count in the tier of its next check. */
+  readonly assumed?: true
 }
 
 export interface LimitExplanation {

@@ -3,7 +3,7 @@ import type { Checks } from '../../runtime/checks/checks.ts'
 import { type ExplainableNode, explain, type TierOfKey } from './explanation.ts'
 
 interface AskedNode {
-  readonly checks: Pick<Checks, 'peek'>
+  readonly checks: Pick<Checks, 'peek' | 'awaitsTier'>
   readonly status: ExplainableNode
 }
 
@@ -11,18 +11,25 @@ interface AskedNode {
  * The tiers in which a key has tokens in use, the one with the fewest left first. An operator often
  * knows only the key of a customer. Empty if the check names its tier, or if the key has none.
  *
+ * If its use has no tier yet, no tier has refused it. Then only the one with the most left is assumed.
+ *
  * It asks the owner in each tier, because in a large cluster this node lacks most counts.
  */
 export async function findTiersOfKey(node: AskedNode, check: RuleCheck): Promise<TierOfKey[]> {
   const found = await Promise.all(
-    node.status.book.possibleTiers(check.rule, check.descriptor).map(async (tier) => {
-      const answer = await node.checks.peek({ ...check, tier })
-      if (answer.type === 'rejected' || answer.matched?.tier !== tier) return []
-      const { limit, remaining } = answer
-      return isInUse(node.status, check, answer) ? [{ tier, limit, remaining }] : []
-    }),
+    node.status.book
+      .possibleTiers(check.rule, check.descriptor)
+      .map(async (tier): Promise<TierOfKey[]> => {
+        const answer = await node.checks.peek({ ...check, tier })
+        if (answer.type === 'rejected' || answer.matched?.tier !== tier) return []
+        const { limit, remaining } = answer
+        if (node.checks.awaitsTier(answer)) return [{ tier, limit, remaining, assumed: true }]
+        return isInUse(node.status, check, answer) ? [{ tier, limit, remaining }] : []
+      }),
   )
-  return found.flat().sort((a, b) => a.remaining - b.remaining)
+  const tiers = found.flat().sort((a, b) => a.remaining - b.remaining || a.limit - b.limit)
+  const counted = tiers.filter(({ assumed }) => !assumed)
+  return counted.length > 0 ? counted : tiers.slice(-1)
 }
 
 /** Whether the key of a check with cost 0 has tokens in use. */

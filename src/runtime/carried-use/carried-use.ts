@@ -15,12 +15,15 @@ import { FormerCounters } from './former-counters.ts'
 import {
   addRest,
   findKey,
+  findRest,
   hasCounts,
   hasOwnerWithOtherRules,
   type KeyInCounter,
   ownerOf,
   raiseUse,
+  type Target,
 } from './raise-use.ts'
+import { targetsOf, tiersInUse } from './tiers-in-use.ts'
 
 /** Maximum number of limits that are followed until they expire. Further ones carry nothing back. */
 const EXPIRIES_MAX = 100_000
@@ -28,6 +31,9 @@ const EXPIRIES_MAX = 100_000
 const NEW_COUNTER_MS = 100
 /** How long a change waits for an owner that has another rules file. */
 const WAIT_MS_MAX = 300_000
+/** Maximum number of debts that wait for the tier of their key. Further keys start empty, without debt. */
+const DEBTS_MAX = 1_000
+const DEBTS_INTERVAL_MS = 1_000
 
 /**
  * What a key has used stays used when another counter of its rule begins to count it. That happens
@@ -48,6 +54,9 @@ export class CarriedUse {
   #nextExpiryMs = Number.POSITIVE_INFINITY
   /** Changes that wait until the owner of their key has its counter. */
   readonly #waiting: { readonly change: OwnLimits; readonly sinceMs: number }[] = []
+  /** Keys whose debt waits until a check has named their tier. */
+  readonly #debts = new Map<string, OwnLimits>()
+  #nextDebtsMs = 0
   #newCounterMs = Number.NEGATIVE_INFINITY
 
   constructor(node: Node, book: RuleBook, nowMs: number) {
@@ -109,6 +118,10 @@ export class CarriedUse {
     this.formers.sweep(nowMs)
     for (const { change, sinceMs } of this.#waiting.splice(0))
       this.#carryKey(book, change, nowMs, sinceMs)
+    if (this.#debts.size > 0 && nowMs >= this.#nextDebtsMs) {
+      this.#nextDebtsMs = nowMs + DEBTS_INTERVAL_MS
+      for (const change of [...this.#debts.values()]) this.#carryKey(book, change, nowMs)
+    }
     if (nowMs < this.#nextExpiryMs) return
     const expired: OwnLimits[] = []
     this.#nextExpiryMs = Number.POSITIVE_INFINITY
@@ -130,18 +143,25 @@ export class CarriedUse {
   #carryKey(book: RuleBook, change: OwnLimits, nowMs: number, sinceMs = nowMs): void {
     const { rule, key } = change
     const node = this.#node
+    const hasWaited = this.#debts.delete(idOf(change))
     const counted = [
       ...new Set([...book.countersOfTiers(rule), rule, overrideCounterName(rule, key)]),
     ]
       .flatMap((name) => findKey(node, name, key) ?? [])
       .filter(hasCounts)
     if (counted.length === 0) return
-    const targets = book.inEachTier(rule, key, nowMs).flatMap(({ counter, limits }) => {
-      return counter === undefined ? [] : [{ rule: counter, key, limits }]
-    })
+    const targets = targetsOf(book, rule, key, nowMs)
     const isOf = (name: string) => (one: KeyInCounter) => one.counter.rule.name === name
     const sources = counted.filter((one) => !targets.some((target) => isOf(target.rule)(one)))
-    if (!sources.some((source) => this.#owns(source))) return
+    const isOwner = sources.some((source) => this.#owns(source))
+    const known = targets.length > 1 ? tiersInUse(node, targets, nowMs) : targets
+    if (known.length === 0) {
+      if (!hasWaited) this.#awaitTier(targets, sources, nowMs)
+      const owes = isOwner && targets.some((target) => findRest(node, target, sources, nowMs))
+      if (owes && this.#debts.size < DEBTS_MAX) this.#debts.set(idOf(change), change)
+      return
+    }
+    if (!isOwner) return
     const mayLackCounter =
       nowMs < this.#newCounterMs + NEW_COUNTER_MS ||
       targets.some((target) => hasOwnerWithOtherRules(node, target))
@@ -150,11 +170,18 @@ export class CarriedUse {
       this.#waiting.push({ change, sinceMs })
       return
     }
-    // A request names its tier. Until then, the tiers in which the key has counts are the best guess.
-    const known = targets.filter((target) => counted.some(isOf(target.rule)))
-    for (const target of known.length > 0 ? known : targets) {
+    for (const target of known) {
       raiseUse(node, target, sources, nowMs)
       if (this.#owns(sources[0] as KeyInCounter)) addRest(node, target, sources, nowMs)
+    }
+  }
+
+  /** The first check with a cost names the tier, and carries the use there. */
+  #awaitTier(tiers: readonly Target[], sources: readonly KeyInCounter[], nowMs: number): void {
+    const counters = sources.map(({ counter }) => counter)
+    for (const { rule } of tiers) {
+      const tier = this.#node.limiter.rule(rule)
+      if (tier !== undefined) this.formers.add(tier, this.#possibleSources(tier, counters), nowMs)
     }
   }
 

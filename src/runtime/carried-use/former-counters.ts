@@ -1,16 +1,23 @@
+import type { HashedCheckRequest } from '../../core/limiter/check.ts'
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
 import { type KeyTable, NO_ROW, reserve } from '../../core/limiter/store/key-table.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
+import { canHaveOtherLimits, isTierCounter, ruleNameOf } from '../../rules/counter-name.ts'
+import type { RuleBook } from '../../rules/rule-book.ts'
 import {
+  countsTokens,
   hasCounts,
   hasOwnerWithOtherRules,
+  hasUse,
   type KeyInCounter,
+  limitsOf,
   raiseUse,
   rowsOf,
   spanMs,
   type Target,
 } from './raise-use.ts'
+import { targetsOf, tiersInUse, tiersToRaise } from './tiers-in-use.ts'
 
 /** A counter in which keys may have use that another one lacks. */
 interface FormerCounter {
@@ -71,15 +78,27 @@ export class FormerCounters {
     })
   }
 
-  /** Call it before each check and adjustment, so that the owner gets the use first. True if it may send. */
-  carry(target: Target, nowMs: number): boolean {
+  /** Whether `carry` may have work. Each check asks this. */
+  isDue({ rule, key }: Target): boolean {
     if (this.#successions.size === 0) return false
+    const succession = this.#successions.get(rule)
+    return succession !== undefined && typeof key === 'string' && this.#isDue(succession, key)
+  }
+
+  /**
+   * Call it before a check or penalty that `isDue`, so that the owner gets the use first. Use without a
+   * tier goes to the tiers that the key has used. If there are none, the first cost names its tier.
+   */
+  carry(book: RuleBook, target: Target, hasCost: boolean, nowMs: number): void {
+    const node = this.#node
     const succession = this.#successions.get(target.rule)
-    const { key } = target
-    if (succession === undefined || typeof key !== 'string' || !this.#isDue(succession, key))
-      return false
-    if (hasOwnerWithOtherRules(this.#node, target)) return false
+    if (succession === undefined || hasOwnerWithOtherRules(node, target)) return
     const sources = this.sourcesOf(target)
+    const tiers = this.#tiersOf(book, target, nowMs)
+    const known = tiersInUse(node, tiers, nowMs)
+    if (tiers.length > 1 && known.length === 0 && !hasCost) return
+    const targets = known.length === 0 ? [target] : tiersToRaise(node, known, sources, nowMs)
+    if (targets.some((one) => hasOwnerWithOtherRules(node, one))) return
     for (const { store, row } of sources.flatMap(rowsOf)) {
       const { table } = store
       const marks =
@@ -88,11 +107,32 @@ export class FormerCounters {
       succession.carried.set(table, marks)
       marks[row] = markOf(table.lo(row))
     }
-    raiseUse(this.#node, target, sources, nowMs)
-    return true
+    for (const one of targets) raiseUse(node, one, sources, nowMs)
   }
 
-  /** Whether the key has former counts that this node has not carried. Each check asks this. */
+  /**
+   * If the use of a key waits for its tier: a question that applies the limits of `target` to the former
+   * counter. It has the answer that the tier would give, and leaves no counts there.
+   */
+  standIn(book: RuleBook, target: Target, nowMs: number): HashedCheckRequest | undefined {
+    if (!this.isDue(target)) return undefined
+    const node = this.#node
+    const tiers = this.#tiersOf(book, target, nowMs)
+    if (tiers.length <= 1 || tiersInUse(node, tiers, nowMs).length > 0) return undefined
+    const source = this.sourcesOf(target).findLast((one) => hasUse(one, nowMs))
+    const limits = limitsOf(node, target)
+    const name = source?.counter.rule.name ?? ''
+    if (source === undefined || !canHaveOtherLimits(name) || !limits.some(countsTokens))
+      return undefined
+    const state = node.limiter.ruleWithLimits(name, limits)
+    return state && { rule: state.rule.name, key: source.hash, cost: 0 }
+  }
+
+  #tiersOf(book: RuleBook, { rule, key }: Target, nowMs: number) {
+    return isTierCounter(rule) ? targetsOf(book, ruleNameOf(rule), key, nowMs) : []
+  }
+
+  /** Whether the key has former counts that this node has not carried. */
   #isDue({ formers, carried }: Succession, key: string): boolean {
     let isCounted = false
     for (const former of formers) {

@@ -26,6 +26,28 @@ export function hasCounts(key: KeyInCounter): boolean {
   return rowsOf(key).length > 0
 }
 
+/** Unlike `hasCounts`, it is false after all tokens were returned. */
+export function hasUse(key: KeyInCounter, nowMs: number): boolean {
+  return rowsOf(key).some((row) => {
+    return row.store.limits.some((limit) => usedElsewhere(limit, [row], nowMs).tokens.some(Boolean))
+  })
+}
+
+/** Whether the `sources` have more use than all `others`, by the limits of `target`. */
+export function lacksUse(
+  node: Node,
+  target: Target,
+  others: readonly KeyInCounter[],
+  sources: readonly KeyInCounter[],
+  nowMs: number,
+): boolean {
+  return measuredLimits(node, target, sources).some((limit) => {
+    const measure = measureOf(limit)
+    const used = Math.min(measure.burst, mostUsed(node, sources, measure, nowMs))
+    return used > mostUsed(node, others, measure, nowMs)
+  })
+}
+
 export function rowsOf({ counter, hash: { hi, lo } }: KeyInCounter): TableRow[] {
   return counter.store.ruleTables.flatMap((store) => {
     const row = store.table.find(hi, lo)
@@ -50,15 +72,8 @@ export function raiseUse(
   const { rule, key } = target
   const present = findKey(node, rule, key)
   if (present === undefined || !canHaveOtherLimits(rule)) return
-  const own = (target.limits ?? present.counter.rule.limits).filter(countsTokens)
-  // If the former limits return, they need to know all use.
-  const [longer] = sources
-    .flatMap(({ counter }) => counter.rule.limits.filter(countsTokens))
-    .filter((limit) => own.every((one) => spanMs(one) < spanMs(limit)))
-    .sort((a, b) => spanMs(b) - spanMs(a))
-  const uses = [...own, ...(longer ? [longer] : [])].slice(0, RULE_LIMITS_MAX).map((limit) => {
-    // A window also keeps the use above its count: it may be raised later.
-    const measure = isBucket(limit) ? limit : withBurst(limit, largestCount(limit))
+  const uses = measuredLimits(node, target, sources).map((limit) => {
+    const measure = measureOf(limit)
     const used = Math.min(measure.burst, mostUsed(node, sources, measure, nowMs))
     return { limit, used, isMissing: used > mostUsed(node, [present], measure, nowMs) }
   })
@@ -75,6 +90,29 @@ export function raiseUse(
   node.adjust('undo', { ...request, cost: 1, ageMs: 0 }, nowMs)
 }
 
+/** The limits of the target, and a longer one of the sources: if that returns, it needs all use. */
+function measuredLimits(
+  node: Node,
+  target: Target,
+  sources: readonly KeyInCounter[],
+): readonly LimitPolicy[] {
+  const own = limitsOf(node, target).filter(countsTokens)
+  const [longer] = sources
+    .flatMap(({ counter }) => counter.rule.limits.filter(countsTokens))
+    .filter((limit) => own.every((one) => spanMs(one) < spanMs(limit)))
+    .sort((a, b) => spanMs(b) - spanMs(a))
+  return [...own, ...(longer ? [longer] : [])].slice(0, RULE_LIMITS_MAX)
+}
+
+export function limitsOf({ limiter }: Node, { rule, limits }: Target): readonly LimitPolicy[] {
+  return limits ?? limiter.rule(rule)?.rule.limits ?? []
+}
+
+/** A window also keeps the use above its count: it may be raised later. */
+function measureOf(limit: LimitPolicy): LimitPolicy {
+  return isBucket(limit) ? limit : withBurst(limit, largestCount(limit))
+}
+
 /**
  * Adds what `raiseUse` leaves out: the debt of a bucket, or all use if the name of the counter is too
  * long for other limits. Only one node may call it, because penalties add up.
@@ -85,10 +123,21 @@ export function addRest(
   sources: readonly KeyInCounter[],
   nowMs: number,
 ): void {
+  const penalty = findRest(node, target, sources, nowMs)
+  if (penalty !== undefined) node.adjust('penalise', { ...penalty, needsOwner: true }, nowMs)
+}
+
+/** The penalty of `addRest`. Undefined if nothing is left out. */
+export function findRest(
+  node: Node,
+  target: Target,
+  sources: readonly KeyInCounter[],
+  nowMs: number,
+): CheckRequest | undefined {
   const present = findKey(node, target.rule, target.key)
-  if (present === undefined) return
+  if (present === undefined) return undefined
   const isRaised = canHaveOtherLimits(target.rule)
-  const limits = (target.limits ?? present.counter.rule.limits).filter(countsTokens)
+  const limits = limitsOf(node, target).filter(countsTokens)
   const [most] = (isRaised ? limits.filter(isBucket) : limits)
     .map((limit) => {
       const used = mostUsed(node, sources, limit, nowMs)
@@ -96,9 +145,8 @@ export function addRest(
       return { limit, cost: (isRaised ? used : Math.min(used, present.counter.costMax)) - counted }
     })
     .sort((a, b) => b.cost - a.cost)
-  if (most === undefined || most.cost <= 0) return
-  const owing = isRaised ? [most.limit] : undefined
-  node.adjust('penalise', { ...target, cost: most.cost, limits: owing, needsOwner: true }, nowMs)
+  if (most === undefined || most.cost <= 0) return undefined
+  return { ...target, cost: most.cost, limits: isRaised ? [most.limit] : undefined }
 }
 
 export function ownerOf({ replica }: Node, { counter, hash }: KeyInCounter): NodeId | undefined {

@@ -249,6 +249,13 @@ export class Checks {
     return this.#evaluator.check({ ...check, cost: 0 })
   }
 
+  /** See `Driver.awaitsTier`. */
+  awaitsTier({ matched }: RuleAnswer): boolean {
+    if (matched?.counter === undefined) return false
+    const { counter: rule, key, limits } = matched
+    return this.#driver.awaitsTier({ rule, key, limits })
+  }
+
   /** Returns the rejection that `check` would return now. Decides and counts nothing. */
   validate(check: CheckInput): Rejection | undefined {
     return this.#evaluator.validate(check)

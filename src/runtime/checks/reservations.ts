@@ -121,7 +121,7 @@ export class Reservations {
         const isTaken = verdict.rules.some((rule) => rule.check === check && !rule.isRefused)
         const tokens =
           check.type === 'counted' && answer.allowed && isTaken
-            ? this.#tokensOf(check, steps[at]?.limits !== undefined, resetCounts[at])
+            ? this.#tokensOf(check, steps[at], resetCounts[at])
             : undefined
         if (tokens === undefined) uncounted.push(uncountedRule(check, steps[at]?.cost))
         return tokens ?? []
@@ -204,7 +204,7 @@ export class Reservations {
 
   #tokensOf(
     { request, matched }: CountedCheck,
-    hasOwnLimits: boolean,
+    step: CheckStep | undefined,
     [resets, ...resetsInRegion]: ResetCounts = [0],
   ) {
     const { core, book } = this.#driver
@@ -218,8 +218,8 @@ export class Reservations {
     const inRegion = regional?.hash(request.key)
     const source = {
       key: matched.key,
-      tier: matched.tier,
-      isFromRequest: hasOwnLimits && matched.override === undefined,
+      tier: matched.tier ?? book.tierOf(matched.rule.name, step?.descriptor),
+      isFromRequest: step?.limits !== undefined && matched.override === undefined,
       resets,
       region:
         inRegion &&
@@ -279,7 +279,9 @@ export class Reservations {
       const ofKey = { rule: ruleOfLimitsName(rule), key: source.key, cost: unused, ageMs }
       this.#driver.returnCopies('undo', { ...ofKey, limits: this.#limitsOf(counted) })
     }
-    if (excess > 0 && !isSameCounter && present?.type === 'counted' && !present.matched.tier)
+    // Without a tier in the reservation, the present one is only the default.
+    const hasMoved = !isSameCounter && present?.type === 'counted'
+    if (excess > 0 && hasMoved && [undefined, source?.tier].includes(present.matched.tier))
       void this.#driver.adjust('penalise', { ...present.request, cost: excess })
     const inRegion = isReturnedInRegion ? unused : 0
     const returning = this.#adjust(counted, 'undo', isReturned ? unused : 0, ageMs, inRegion)

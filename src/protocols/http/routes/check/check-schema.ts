@@ -294,7 +294,12 @@ const ExplanationBody = Type.Object({
       ),
       tiers: Type.Optional(
         Type.Array(
-          Type.Object({ tier: Type.String(), limit: Type.Integer(), remaining: Type.Integer() }),
+          Type.Object({
+            tier: Type.String(),
+            limit: Type.Integer(),
+            remaining: Type.Integer(),
+            assumed: Type.Optional(Type.Boolean()),
+          }),
           {
             description:
               'with cost 0 and no value for the tier: all tiers in which the key has counts',

@@ -46,7 +46,8 @@ export function addResetRoute(
     response: { 200: ResetAnswer },
     handler: async ({ body }, reply) => {
       const check = { ...toRuleCheck(body), cost: 0 }
-      const tiers = (await findTiersOfKey({ checks, status }, check)).map(({ tier }) => tier)
+      const found = await findTiersOfKey({ checks, status }, check)
+      const tiers = found.map(({ tier }) => tier)
       const counted = tiers.length > 0 || (await isCounted(check))
       const [first, ...others] = tiers
       const [result] = await Promise.all([
@@ -56,7 +57,13 @@ export function addResetRoute(
       if (result.type === 'rejected') return sendRejection(reply, result)
       const { matched } = result
       const advice = matched?.isBlocked && { advice: unblockAdvice(status.book, matched) }
-      if (counted) return reply.send({ ...result, counted, ...(first && { tiers }), ...advice })
+      if (counted)
+        return reply.send({
+          ...result,
+          counted,
+          ...(first && !found[0]?.assumed && { tiers }),
+          ...advice,
+        })
       const similarKeys = [...(await keyInsight.search.find(body.rule, body.key))]
       return reply.send({ ...result, counted, similarKeys })
     },
