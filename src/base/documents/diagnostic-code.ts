@@ -36,6 +36,7 @@ export const DIAGNOSTICS = {
   too_many_tables: 'error',
   cost_above_burst: 'error',
   needs_an_owner: 'error',
+  per_region_misplaced: 'error',
   template_malformed: 'error',
   key_without_variable: 'error',
 

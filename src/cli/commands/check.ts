@@ -1,6 +1,7 @@
 import type { ExitCode } from '../../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../../base/terminal/output.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
+import type { Explanation } from '../../insight/keys/explanation.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import type { Priority } from '../../rules/priority.ts'
 import type { AccessOptions } from '../node-client.ts'
@@ -30,15 +31,17 @@ export async function check(options: CheckCommandOptions, terminal: Terminal): P
 /** `weir peek`: a check of cost 0, which takes no tokens. The exit code says whether any are left. */
 export async function peek(options: CheckCommandOptions, terminal: Terminal): Promise<ExitCode> {
   // With an explanation, the node answers for the tier in which the key has counts.
-  const { explain: _, ...answer } = await requestCheck({ ...options, cost: 0 }, { explain: true })
-  printAnswer(answer, remainingText(answer), options.output, terminal)
+  const { explain, ...answer } = await requestCheck({ ...options, cost: 0 }, { explain: true })
+  const tier = explain?.rules[0]?.tier
+  const heading = `${remainingText(answer)}${tier === undefined ? '' : ` in tier ${tier}`}`
+  printAnswer(answer, heading, options.output, terminal)
   return answer.allowed && answer.remaining !== 0 ? 'ok' : 'denied'
 }
 
 function requestCheck(
   options: CheckCommandOptions,
   more: object = {},
-): Promise<CheckAnswer & { readonly explain?: unknown }> {
+): Promise<CheckAnswer & { readonly explain?: Explanation }> {
   const { url, rule, key, cost, descriptor, limits, priority } = options
   const body = { rule, key, cost, descriptors: Object.fromEntries(descriptor), limits, ...more }
   const request = { method: 'POST', path: '/v1/check', body, priority } as const

@@ -91,10 +91,27 @@ function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
     ...(inRegion?.limits ?? []).map((limit) => `  ${limitText(limit, true)}`),
     ...(inRegion?.owners.length ? [`  ${ownerText(inRegion.owners, true)}`] : []),
     ...(partition === undefined || partition.weight === 1 ? [] : [`  ${partitionText(partition)}`]),
+    ...causeLines(rule),
     // With cost 0 a rule normally allows the request, and the remaining tokens say more than the
     // reason.
     ...(rule.reason === 'under_limit' ? [] : [`  reason ${rule.reason}`]),
   ]
+}
+
+function causeLines({ blockedForMs, inDebtForMs, tier }: RuleExplanation): string[] {
+  const reach = tier === undefined ? '' : ', in all tiers'
+  return [
+    ...(blockedForMs
+      ? [`  blocked after a refusal for another ${secondsText(blockedForMs)}${reach}`]
+      : []),
+    ...(inDebtForMs
+      ? [`  in debt: the key owes tokens for another ${secondsText(inDebtForMs)}`]
+      : []),
+  ]
+}
+
+function secondsText(ms: number): string {
+  return `${(ms / MS_PER_SECOND).toFixed(1)} s`
 }
 
 function otherTierLines({ tier: shown, tiers = [] }: RuleExplanation): string[] {
@@ -141,13 +158,14 @@ function limitText({ limit, inUse, nodes }: LimitExplanation, isPerRegion = fals
 
 function decisionLines(answer: ExplainedAnswer): string[] {
   const { allowed, reason, rule, remaining, limit, resetMs, consistency, overshootBound } = answer
-  if (!allowed) return [`=> DENY ${reason} by ${rule}`]
+  const wait = answer.retryAfterMs > 0 ? `, retry in ${secondsText(answer.retryAfterMs)}` : ''
+  if (!allowed) return [`=> DENY ${reason} by ${rule}${reason === 'over_limit' ? wait : ''}`]
   if (rule === '') return ['=> ALLOW no_rule']
   const inShadow = answer.explain.rules.some(
     (explanation) => explanation.rule === rule && explanation.mode === 'shadow',
   )
   const decision = remaining > 0 || inShadow ? 'ALLOW' : 'DENY'
-  const refill = resetMs === 0 ? '' : `, full again in ${(resetMs / MS_PER_SECOND).toFixed(1)} s`
+  const refill = resetMs === 0 ? '' : `, full again in ${secondsText(resetMs)}`
   return [
     `=> ${decision} ${remaining} of ${limit} left of ${rule}${refill}; ${consistency}, overshoot bound ${overshootBound}`,
   ]
@@ -164,6 +182,7 @@ interface ExplainedAnswer {
   readonly reason: string
   readonly limit: number
   readonly remaining: number
+  readonly retryAfterMs: number
   readonly resetMs: number
   readonly consistency: string
   readonly overshootBound: number

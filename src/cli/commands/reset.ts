@@ -14,6 +14,7 @@ interface ResetCommandOptions extends AdminCommandOptions {
 interface ResetAnswer extends CheckAnswer {
   readonly counted?: boolean
   readonly tiers?: readonly string[]
+  readonly missingRegions?: readonly string[]
   readonly advice?: string
   readonly similarKeys?: readonly string[]
 }
@@ -24,12 +25,18 @@ export async function reset(options: ResetCommandOptions, terminal: Terminal): P
   const body = { rule, key, descriptors: Object.fromEntries(descriptor) }
   const request = { method: 'POST', path: '/v1/reset', body } as const
   const answer = await requestObject<ResetAnswer>(admin, request, options, 'allowed')
-  const { counted = true, similarKeys = [], tiers, advice } = answer
-  if (counted || output === 'json') printAnswer(answer, remainingText(answer), output, terminal)
+  const { counted = true, similarKeys = [], tiers, missingRegions = [], advice } = answer
+  // A region that has not answered may have counts.
+  if (counted || missingRegions.length > 0 || output === 'json')
+    printAnswer(answer, remainingText(answer), output, terminal)
   else printNothingCounted(similarKeys, terminal)
   if (output === 'json') return 'ok'
   if (tiers !== undefined)
     terminal.print(`reset in ${tiers.map((tier) => `tier ${tier}`).join(', ')}`)
+  for (const region of missingRegions) {
+    const place = region === '' ? 'the nodes without a region' : `region ${region}`
+    terminal.print(`not confirmed by ${place}: repeat the command with --admin of a node there`)
+  }
   if (advice !== undefined) terminal.print(advice)
   return 'ok'
 }

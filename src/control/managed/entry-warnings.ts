@@ -17,5 +17,9 @@ export function findEntryWarnings(limits: ManagedLimits, entry: LimitEntry): rea
     return 'rule' in entry ? rule.name === entry.rule : isTiered(rule.limits)
   })
   const compile = () => limits.compile(entry.limits) ?? 'unlimited'
-  return [...new Set(rules.flatMap((rule) => findLimitWarnings(rule, compile)))]
+  return rules.flatMap((rule) => {
+    // The limits of a tier apply in several rules.
+    const prefix = 'rule' in entry ? '' : `rule ${rule.name}: `
+    return [...new Set(findLimitWarnings(rule, compile))].map((warning) => prefix + warning)
+  })
 }

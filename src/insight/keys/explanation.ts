@@ -60,6 +60,10 @@ export interface RuleExplanation {
   readonly perRegion?: true
   /** The limits per region that apply besides `limits`, and who decides them in this region. */
   readonly inRegion?: Pick<RuleExplanation, 'owners' | 'limits'>
+  /** The rest of the key's `block`. Only in the answer to a check without cost. */
+  readonly blockedForMs?: number
+  /** How long the key owes tokens, unless a block lasts longer. Only there, too. */
+  readonly inDebtForMs?: number
   /** Only in the answer to a check without cost. */
   readonly refusals?: RefusalsOfKey
   /**

@@ -42,7 +42,7 @@ export function* findBlocks(rules: readonly RuleSteps[], runner: StepRunner): Fl
  * Whether the token of the block is in use. `remaining` alone does not show this: in a split it is
  * always 0, because a side has only a share of the token.
  */
-function isBlocked({ allowed, remaining, resetMs }: Answer): boolean {
+export function isBlocked({ allowed, remaining, resetMs }: Answer): boolean {
   return allowed && remaining === 0 && resetMs > 0
 }
 

@@ -123,7 +123,7 @@ export const REFUSALS: readonly Refusal[] = [
   {
     feature: 'per_region',
     others: ['tiers'],
-    code: 'unknown_property',
+    code: 'per_region_misplaced',
     reason: 'only the limits of a rule itself can be per region',
     message: () =>
       'per: region is possible only in the limits of a rule itself, not in tiers or for single keys: move the limit to a rule',
@@ -171,7 +171,8 @@ export const REFUSALS: readonly Refusal[] = [
     code: 'regions_not_leased',
     reason: 'a punished key could continue to use its allotments',
     instead: OWNER_DECIDES,
-    message: () => needsOneOwner('block and drain_on_deny need one owner: remove them'),
+    message: () =>
+      'regions: lease has no effect with block or drain_on_deny, so the owner decides each check: remove them, or remove regions',
   },
   {
     feature: 'regions',
@@ -253,14 +254,8 @@ function needsOwner(subject: string): string {
   return `${subject} needs an owner, but decided_by: local has no owner: remove one of the two`
 }
 
-function needsOneOwner(fix: string): string {
-  return `regions: lease has no effect, because ${fix}, or remove regions`
-}
-
 function cannotBeDivided(limit: string): string {
-  return needsOneOwner(
-    `${limit} needs one owner: choose a token bucket or an aligned window with at least ${ALLOTMENT_BURST_MIN} tokens`,
-  )
+  return `regions: lease has no effect for keys with ${limit}, whose owner decides each check: choose a token bucket or an aligned window with at least ${ALLOTMENT_BURST_MIN} tokens`
 }
 
 /** Why two features never work together. Undefined if they do, at least in some cases. */

@@ -90,8 +90,8 @@ export function findLimitWarnings(rule: RuleDefinition, limits: () => LimitSet):
 export function withPairReason(error: UnlocatedError): UnlocatedError {
   const { code, path } = error
   const refusal = findRefusal('per_region', 'tiers')
-  const isRefused = code === refusal?.code && path.at(-1) === 'per' && path.at(-3) === 'limits'
-  return isRefused ? { ...error, message: refusal.message('', '') } : error
+  const isRefused = code === 'unknown_property' && path.at(-1) === 'per' && path.at(-3) === 'limits'
+  return isRefused && refusal ? refusalAt(refusal, path, error.at, refusal.message('', '')) : error
 }
 
 function rulesInFile(definition: RulesDefinition, shape: RulesShape): RuleInFile[] {

@@ -27,10 +27,13 @@ export function validateRules(
         )),
     ...validateSemantics(value),
   ]
-  if (!valid || errors.length > 0)
+  // Such a limit has a valid form otherwise, so the other errors can still be found.
+  const misplaced = errors.filter(({ code }) => code === 'per_region_misplaced')
+  if (errors.length > misplaced.length || (!valid && errors.length === 0))
     return { definition: undefined, errors: mergeNumericKeys(removeDuplicates(errors)) }
   const definition = compileRules(value as RulesShape)
   const limitErrors = [
+    ...removeDuplicates(misplaced),
     ...validateCosts(definition),
     ...findPairErrors(definition, value as RulesShape),
     ...validateNameLengths(definition),

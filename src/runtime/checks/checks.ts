@@ -1,7 +1,9 @@
 import type { Adjustment, Rejection } from '../../core/limiter/check.ts'
 import { validateWait } from '../../core/limiter/check-validation.ts'
+import { blockCounterName } from '../../rules/counter-name.ts'
 import type { CheckObserver, ObservedCosts } from '../../rules/evaluation/check-observer.ts'
 import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
+import { isBlocked } from '../../rules/evaluation/deny-actions.ts'
 import type {
   CheckGroup,
   PreparedCheck,
@@ -33,6 +35,7 @@ import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import type { Driver } from '../driver.ts'
 import { type CheckShedding, OVERLOADED_REJECTION } from './check-shedding.ts'
 import { KeyResets } from './key-resets.ts'
+import { RegionResets } from './region-resets.ts'
 import type { ReservationIds } from './reservation-ids.ts'
 import {
   Reservations,
@@ -112,6 +115,7 @@ export interface CallVerdict {
  * a check that waits for another node, or for a batch that contains such a check.
  */
 export class Checks {
+  readonly regionResets: RegionResets
   readonly #driver: Driver
   readonly #counters: CheckCounters
   readonly #tracing: Tracing | undefined
@@ -131,6 +135,7 @@ export class Checks {
     this.#observer = observer
     this.#resets = new KeyResets(driver)
     this.#reservations = new Reservations(reservationIds, driver, this.#resets, queries)
+    this.regionResets = new RegionResets(driver, queries, () => this.#evaluator)
     this.#waitingRoom = new WaitingRoom(driver, queries)
     this.#lastEvaluator = this.#createEvaluator(driver.book)
   }
@@ -254,6 +259,12 @@ export class Checks {
     if (matched?.counter === undefined) return false
     const { counter: rule, key, limits } = matched
     return this.#driver.awaitsTier({ rule, key, limits })
+  }
+
+  /** The rest of the `block` of a key. 0 if it has none. */
+  async blockedForMs(rule: string, key: string): Promise<number> {
+    const state = await this.#driver.check({ rule: blockCounterName(rule), key, cost: 0 })
+    return state.type === 'answer' && isBlocked(state) ? state.resetMs : 0
   }
 
   /** Returns the rejection that `check` would return now. Decides and counts nothing. */

@@ -231,6 +231,14 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     `${AT}:2:1`,
     ': remove some',
   ],
+  [
+    'per_region_misplaced',
+    rules(
+      `version: 1\ntiers: { a: { limits: [{ rate: 1/s, per: region }] } }\nrules: [{ name: r, tier: a, tier_default: a }]\n`,
+    ),
+    `${AT}:2:37`,
+    ': move the limit to a rule',
+  ],
   ['cost_above_burst', rule(`${ONE}\n    cost: 2`), `${AT}:5:11`, ': lower the cost, or raise'],
   [
     'needs_an_owner',
@@ -332,7 +340,12 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     `${AT}:4:20`,
     ': move the long limit to a rule without drain_on_deny',
   ],
-  ['regions_not_leased', rule(`${ONE}\n    regions: lease`), `${AT}:5:14`, ', or remove regions'],
+  [
+    'regions_not_leased',
+    rule(`${ONE}\n    regions: lease`),
+    `${AT}:5:14`,
+    ': choose a token bucket or an aligned window',
+  ],
   [
     'leases_not_granted',
     rule('leases: true\n    limits: [{ rate: 9/s, algorithm: leaky-bucket }]'),

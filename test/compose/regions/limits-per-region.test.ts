@@ -86,19 +86,27 @@ test('headers name the policy with fewer tokens', async () => {
   expect(await headerAt(us, 'both')).toMatch(/^"both";r=1;/)
 })
 
-test.each([
-  ['each', 'refund', 1],
-  ['each', 'reset', 3],
-  ['both', 'refund', 1],
-  ['both', 'reset', 3],
-])('rule %s: a %s changes only the region that receives it', async (rule, action, tokens) => {
-  await admitted(rule, action)
-  if (action === 'refund') await ask(`${eu.url}/v1/refund`, rule, action, 1)
-  else await ask(`${eu.admin}/v1/reset`, rule, action)
-  expect(await admitted(rule, action, [eu])).toEqual([tokens])
-  if (rule === 'each') expect(await admitted(rule, action, [us])).toEqual([0])
-  else expect(inUseInRegion(us, action)).toBe(2)
-})
+test.each(['each', 'both'])(
+  'rule %s: a refund changes only the region that receives it',
+  async (rule) => {
+    await admitted(rule, 'refund')
+    await ask(`${eu.url}/v1/refund`, rule, 'refund', 1)
+    expect(await admitted(rule, 'refund', [eu])).toEqual([1])
+    if (rule === 'each') expect(await admitted(rule, 'refund', [us])).toEqual([0])
+    else expect(inUseInRegion(us, 'refund')).toBe(2)
+  },
+)
+
+test.each(['each', 'both'])(
+  'rule %s: the reset of an operator reaches all regions',
+  async (rule) => {
+    await admitted(rule, 'reset', [eu])
+    const printed = await weir('reset', '--rule', rule, '--key', 'reset', '--admin', us.admin)
+    expect(printed).toMatch(/^\W*3 of 3 left/)
+    expect(printed).not.toContain('not confirmed')
+    expect(await admitted(rule, 'reset', [eu])).toEqual([3])
+  },
+)
 
 test.each([
   ['another region', 1],

@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import {
   closeNodes,
@@ -68,7 +69,7 @@ test('explain, peek, the live page and reset find the tier of a refused customer
   const explained = await weir('explain', ...KEY, '--url', url)
   expect(explained).toMatch(/^=> DENY 0 of 20 left/m)
   expect(explained).toContain('tier pro')
-  expect(await weir('peek', ...KEY, '--url', url)).toMatch(/^\W*0 of 20 left/)
+  expect(await weir('peek', ...KEY, '--url', url)).toMatch(/^\W*0 of 20 left in tier pro/)
   const ofFree = [...KEY, '--descriptor', 'plan=free', '--url', url]
   expect(await weir('explain', ...ofFree)).toMatch(/^=> ALLOW 5 of 5 left/m)
   expect(await fetchJson(`${admin}/api/v1/debug?rule=api&key=user-0`)).toMatchObject({
@@ -91,4 +92,46 @@ test('a reset of a key that an operator has blocked says how to lift the block',
   expect(printed).toMatch(/lift the block with: weir limits rm --rule api --key user-0$/)
   await manage('limits', 'rm', ...KEY)
   expect((await check(0)).limit[0]).toBe(20)
+})
+
+test('a customer who had only limits of their own is neither refused nor charged again', async () => {
+  const tiers = { ...RULES.tiers, bucket: { limits: [{ rate: '5/d' }] } }
+  const nodes = await startNodes({ ...RULES, tiers }, [{}, {}, {}])
+  onTestFinished(async () => void (await closeNodes(nodes)))
+  const [{ url, admin }] = nodes as [RegionalNode]
+  const manage = (...words: string[]) => weir(...words, ...KEY, '--admin', admin)
+  const ask = (...words: string[]) => weir(...words, ...KEY, '--url', url)
+  const peek = () => ask('peek', '--descriptor', 'plan=pro')
+  await manage('limits', 'set', '--limits', '200/day')
+  await ask('check', '--descriptor', 'plan=pro', '--cost', '15')
+  await manage('limits', 'rm')
+  await expect.poll(peek, SOON).toMatch(/^\W*5 of 20 left/)
+  expect(await ask('explain')).toMatch(/the tier is assumed.*=> ALLOW 5 of 20 left/s)
+  expect(await manage('reset')).toMatch(/^\W*20 of 20 left/)
+  await manage('limits', 'set', '--limits', '200/day')
+  await setTimeout(500)
+  expect(await peek()).toMatch(/^\W*200 of 200 left/)
+})
+
+test('explain names a block and a debt, and a warning about a tier names its rule', async () => {
+  const rules = [
+    { ...RULES.rules[0], block: '10m' },
+    { name: 'debt', limits: [{ rate: '100/h' }] },
+    { ...RULES.rules[0], name: 'leased', leases: true },
+  ]
+  const nodes = await startNodes({ ...RULES, rules }, [{}])
+  onTestFinished(async () => void (await closeNodes(nodes)))
+  const [{ url, admin }] = nodes as [RegionalNode]
+  for (const cost of ['5', '1']) await weir('check', ...KEY, '--cost', cost, '--url', url)
+  const blocked = await weir('explain', ...KEY, '--descriptor', 'plan=pro', '--url', url)
+  expect(blocked).toMatch(/blocked after a refusal for another (600|5\d\d)\.\d s, in all tiers/)
+  expect(blocked).not.toContain('in debt')
+  await fetchJson(`${url}/v1/penalty`, { rule: 'debt', key: 'a', cost: 150 })
+  expect(await weir('explain', '--rule', 'debt', '--key', 'a', '--url', url)).toMatch(
+    /in debt: the key owes tokens for another 1\d{3}\.\d s.*=> DENY over_limit by debt, retry in 1\d{3}\.\d s/s,
+  )
+  const limits = [{ rate: '5/s', algorithm: 'leaky-bucket' }]
+  expect(await fetchJson(`${admin}/api/v1/rate-limits`, { tier: 'pro', limits })).toMatchObject({
+    warnings: [expect.stringMatching(/^rule leased: leases: true has no effect/)],
+  })
 })

@@ -90,8 +90,14 @@ test('a limit per region in a tier is refused with the reason', () => {
   )
 })
 
+test('a limit per region in a tier does not hide other refused pairs', () => {
+  const tiers = { free: { limits: [{ rate: '9/s', per: 'region' }] } }
+  const rules = [{ name: 'a', limits: [{ rate: '9/s' }], decided_by: 'local', block: '1m' }]
+  expect(codesOf({ tiers, rules }).sort()).toEqual(['needs_an_owner', 'per_region_misplaced'])
+})
+
 test.each([
-  ['regions', 'of tier pro needs one owner', { regions: 'lease' }, { rate: '9/s' }],
+  ['regions', 'of tier pro, whose owner decides', { regions: 'lease' }, { rate: '9/s' }],
   ['leases', 'of tier pro, whose owner decides', { leases: true }, LIMITS.leaky_bucket],
 ])('%s that do not fit a tier or the overrides get one warning', (_, text, setting, limit) => {
   const tiers = { free: { limits: [LIMITS.token_bucket] }, pro: { limits: [limit] } }

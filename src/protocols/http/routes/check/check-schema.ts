@@ -292,6 +292,8 @@ const ExplanationBody = Type.Object({
           last: Type.Optional(Type.String()),
         }),
       ),
+      blockedForMs: Type.Optional(Type.Integer()),
+      inDebtForMs: Type.Optional(Type.Integer()),
       tiers: Type.Optional(
         Type.Array(
           Type.Object({

@@ -1,9 +1,14 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { KeyAllotments } from '../../../../insight/allotments/key-allotments.ts'
-import { type Explanation, explain, type TierOfKey } from '../../../../insight/keys/explanation.ts'
+import {
+  type Explanation,
+  explain,
+  type RuleExplanation,
+  type TierOfKey,
+} from '../../../../insight/keys/explanation.ts'
 import type { KeyRefusals } from '../../../../insight/keys/refusals/key-refusals.ts'
 import { findTiersOfKey } from '../../../../insight/keys/tiers-of-key.ts'
-import type { RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
+import type { RuleAnswer, RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 import type { Checks, IndexedRejection, RejectedBatch } from '../../../../runtime/checks/checks.ts'
 import type { Status } from '../../../../runtime/status/status.ts'
 import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
@@ -139,21 +144,39 @@ function hasNoCost(body: SingleCheck): boolean {
 /** Adds to each explained rule how often it has refused the key, and who holds its allotments. */
 async function addReports(
   explained: RuleCheckResult & { explain?: Explanation },
-  { keyRefusals, keyAllotments }: CheckRouteOptions,
+  { checks, keyRefusals, keyAllotments }: CheckRouteOptions,
   tiers: readonly TierOfKey[] = [],
 ): Promise<void> {
+  if (explained.type === 'rejected') return
   const rules = explained.explain?.rules ?? []
   await Promise.all(
-    rules.map(async (one) => {
+    rules.map(async (one, at) => {
       if (one.key === undefined) return
-      const [refusals, allotments] = await Promise.all([
+      const [refusals, allotments, cause] = await Promise.all([
         keyRefusals?.find(one.rule, one.key),
         keyAllotments?.find(one.hash),
+        findCause(checks, explained.each?.[at] ?? explained, one.key),
       ])
-      Object.assign(one, { refusals, parts: allotments }, tiers.length > 0 && { tiers })
+      Object.assign(one, { refusals, parts: allotments }, cause, tiers.length > 0 && { tiers })
     }),
   )
 }
+
+/** A check without cost is over the limit only if its key is blocked or owes tokens. */
+async function findCause(
+  checks: Checks,
+  { rule, reason, retryAfterMs }: RuleAnswer,
+  key: string,
+): Promise<Pick<RuleExplanation, 'blockedForMs' | 'inDebtForMs'>> {
+  if (reason !== 'over_limit') return {}
+  const blockedForMs = await checks.blockedForMs(rule, key)
+  if (blockedForMs === 0) return { inDebtForMs: retryAfterMs }
+  const isDebtLonger = retryAfterMs > blockedForMs + BLOCK_QUESTION_MS_MAX
+  return { blockedForMs, ...(isDebtLonger && { inDebtForMs: retryAfterMs }) }
+}
+
+/** The rest of a block shrinks by at most this between the check and the question about it. */
+const BLOCK_QUESTION_MS_MAX = 1_000
 
 // Constants, because a reply caches the serialiser of a schema by the identity of the schema.
 const ANSWER_SCHEMA = { ...JointAnswerBody }

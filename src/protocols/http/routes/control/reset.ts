@@ -24,6 +24,11 @@ const ResetAnswer = Type.Object({
       description: 'without a value for the tier: the tiers in which the key had counts',
     }),
   ),
+  missingRegions: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'with limits per region: the regions that have not confirmed the reset',
+    }),
+  ),
   advice: Type.Optional(
     Type.String({ description: 'if a limit of 0 blocks the key: how to end the block' }),
   ),
@@ -48,13 +53,17 @@ export function addResetRoute(
       const check = { ...toRuleCheck(body), cost: 0 }
       const found = await findTiersOfKey({ checks, status }, check)
       const tiers = found.map(({ tier }) => tier)
-      const counted = tiers.length > 0 || (await isCounted(check))
+      const isCountedHere = tiers.length > 0 || (await isCounted(check))
       const [first, ...others] = tiers
       const [result] = await Promise.all([
         checks.adjust('reset', { ...check, tier: first }),
         ...others.map((tier) => checks.adjust('reset', { ...check, tier })),
       ])
       if (result.type === 'rejected') return sendRejection(reply, result)
+      const { counted: isCountedElsewhere, missingRegions } =
+        await checks.regionResets.elsewhere(check)
+      const counted = isCountedHere || isCountedElsewhere
+      const missing = missingRegions.length > 0 && { missingRegions: [...missingRegions] }
       const { matched } = result
       const advice = matched?.isBlocked && { advice: unblockAdvice(status.book, matched) }
       if (counted)
@@ -62,10 +71,11 @@ export function addResetRoute(
           ...result,
           counted,
           ...(first && !found[0]?.assumed && { tiers }),
+          ...missing,
           ...advice,
         })
       const similarKeys = [...(await keyInsight.search.find(body.rule, body.key))]
-      return reply.send({ ...result, counted, similarKeys })
+      return reply.send({ ...result, counted, ...missing, similarKeys })
     },
   })
 
