@@ -281,6 +281,17 @@ test('a reset in all tiers lasts, also if one of them owes tokens', async () => 
   expect(await left()).toEqual([200])
 })
 
+test('a key whose tokens were all returned keeps its tier', async () => {
+  const { cluster, done, use, left, set, remove } = await start(tiered('20/day'))
+  await use(3)
+  await set(...overridesOf('30/day'))
+  for (const key of KEYS) await done(cluster.node().checks.adjust('reset', { rule: 'api', key }))
+  await use(12)
+  await remove(...overridesOf('30/day'))
+  expect(await left(KEYS, 'free')).toEqual([5])
+  expect(await left()).toEqual([8])
+})
+
 test('a debt follows a key into the tier of its next check', async () => {
   const { cluster, done, left, set, remove } = await start(tiered('20/h'))
   const check = { rule: 'api', key: 'a', descriptor: () => 'pro' }

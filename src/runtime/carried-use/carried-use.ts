@@ -154,7 +154,7 @@ export class CarriedUse {
     const isOf = (name: string) => (one: KeyInCounter) => one.counter.rule.name === name
     const sources = counted.filter((one) => !targets.some((target) => isOf(target.rule)(one)))
     const isOwner = sources.some((source) => this.#owns(source))
-    const known = targets.length > 1 ? tiersInUse(node, targets, nowMs) : targets
+    const known = targets.length > 1 ? tiersInUse(node, targets) : targets
     if (known.length === 0) {
       if (!hasWaited) this.#awaitTier(targets, sources, nowMs)
       const owes = isOwner && targets.some((target) => findRest(node, target, sources, nowMs))

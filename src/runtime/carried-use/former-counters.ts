@@ -95,7 +95,7 @@ export class FormerCounters {
     if (succession === undefined || hasOwnerWithOtherRules(node, target)) return
     const sources = this.sourcesOf(target)
     const tiers = this.#tiersOf(book, target, nowMs)
-    const known = tiersInUse(node, tiers, nowMs)
+    const known = tiersInUse(node, tiers)
     if (tiers.length > 1 && known.length === 0 && !hasCost) return
     const targets = known.length === 0 ? [target] : tiersToRaise(node, known, sources, nowMs)
     if (targets.some((one) => hasOwnerWithOtherRules(node, one))) return
@@ -118,7 +118,7 @@ export class FormerCounters {
     if (!this.isDue(target)) return undefined
     const node = this.#node
     const tiers = this.#tiersOf(book, target, nowMs)
-    if (tiers.length <= 1 || tiersInUse(node, tiers, nowMs).length > 0) return undefined
+    if (tiers.length <= 1 || tiersInUse(node, tiers).length > 0) return undefined
     const source = this.sourcesOf(target).findLast((one) => hasUse(one, nowMs))
     const limits = limitsOf(node, target)
     const name = source?.counter.rule.name ?? ''

@@ -1,6 +1,6 @@
 import type { Node } from '../../core/node/node.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
-import { findKey, hasUse, type KeyInCounter, lacksUse, type Target } from './raise-use.ts'
+import { findKey, hasCounts, type KeyInCounter, lacksUse, type Target } from './raise-use.ts'
 
 /** Where a key is counted: in one counter, or in one for each tier. */
 export function targetsOf(book: RuleBook, rule: string, key: string, nowMs: number): Target[] {
@@ -9,11 +9,11 @@ export function targetsOf(book: RuleBook, rule: string, key: string, nowMs: numb
   })
 }
 
-/** Only a request names the tier of a key. Nodes know it by the tokens that it has used there. */
-export function tiersInUse(node: Node, tiers: readonly Target[], nowMs: number): Target[] {
+/** Only a request names the tier of a key. Nodes know it by its counts there, also after a reset. */
+export function tiersInUse(node: Node, tiers: readonly Target[]): Target[] {
   return tiers.filter(({ rule, key }) => {
     const counted = findKey(node, rule, key)
-    return counted !== undefined && hasUse(counted, nowMs)
+    return counted !== undefined && hasCounts(counted)
   })
 }
 
