@@ -35,6 +35,7 @@ const EMPTY_WINDOW = {
   digests: 0,
   links: 0,
   localRules: 0,
+  localRulesOfPeers: 0,
 }
 /** Checks and decisions since its start. `received` are checks that other nodes forwarded to it. */
 const NO_CHECKS = { requested: 0, received: 0, lateAnswers: 0, forwarded: 0, replied: 0 }
@@ -47,11 +48,12 @@ type NodeTraffic = typeof EMPTY_WINDOW & typeof NO_CHECKS
  *     frame     ≤ 64 + 5·counts + 54·checks + 54·decisions + 1 kB·digest blocks + names + addresses
  *     gossip    ≤ T/(0.9·g) + 2 + T/50 ms for early flushes + 1 per 2,500 numbers
  *     sync      ≤ peers·⌈N/23⌉·(T/g + 2), and as many again for each new link
- *     digest    ≤ (T/5 s + 2 + peers + 2·new links + peers·changes + losses)·⌈limits/48⌉
+ *     digest    ≤ (T/5 s + 2 + peers + 2·new links + peers·changes + changes of peers + losses)·⌈limits/48⌉
  *     checks    forwarded ≤ 3·(requested by clients + received) + late answers, since the start
  *     decisions ≤ checks received, since the start
  *
  * Changes are those of rules in local mode, after which a node compares its counts with each peer.
+ * The peer answers with digests of the tables that only it has.
  * A node undoes what a late answer has admitted. Losses are 0, unless gossip may be lost or late or
  * the cluster was disturbed. Then each heartbeat
  * of a peer, T/(0.9·g) + 2 of them, may report a loss.
@@ -98,6 +100,7 @@ export const trafficBounds: Oracle = {
         peers +
         2 * node.links +
         peers * node.localRules +
+        node.localRulesOfPeers +
         losses
       check('digests', node.digests, rounds * Math.ceil(limits / FRAME_DIGESTS_MAX))
       const attempts = FORWARD_ATTEMPTS_MAX * (node.requested + node.received)
@@ -109,7 +112,9 @@ export const trafficBounds: Oracle = {
         trafficOf(node).requested += 1
       },
       onRuleChange(node, { local }) {
-        if (local) trafficOf(node).localRules += 1
+        if (!local) return
+        for (const id of world.nodeIds)
+          trafficOf(id)[id === node ? 'localRules' : 'localRulesOfPeers'] += 1
       },
       onEvent(node, event) {
         if (event.type === 'link') trafficOf(node).links += 1

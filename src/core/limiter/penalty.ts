@@ -1,4 +1,4 @@
-import { type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
+import { COUNT_MAX, type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
 import { currentDecision, overloadedDecision } from './admission.ts'
 import { decideFromNowOn } from './changes/limit-change.ts'
 import type { Decision } from './decision.ts'
@@ -95,7 +95,11 @@ function countPenalty(
  * end in this slice, so the penalty takes only one burst and leaves room for the next window.
  */
 function validCountMax(store: KeyStore, key: number, index: number, slice: number): number {
-  const { algorithm, sliceCountMax, policy } = store.limits[index] as Limit
-  const countMax = algorithm.opensOnFirstHit ? policy.burst : sliceCountMax
+  const { algorithm, sliceCountMax, policy, sliceMs, drainPerMs, tokenUnits } = store.limits[
+    index
+  ] as Limit
+  // A node also accepts the counts of its former limits, but a peer may never have had those.
+  const byPolicy = policy.burst + Math.ceil((drainPerMs * sliceMs) / tokenUnits)
+  const countMax = algorithm.opensOnFirstHit || sliceCountMax < COUNT_MAX ? byPolicy : sliceCountMax
   return countMax + creditedTokens(store, key, index, slice)
 }

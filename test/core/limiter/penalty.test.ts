@@ -1,7 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { adjust, check, NOW_MS, sendCounts, twoLimiters } from '../../support/limiters.ts'
+import {
+  adjust,
+  check,
+  limiterOf,
+  NOW_MS,
+  sendCounts,
+  twoLimiters,
+} from '../../support/limiters.ts'
 import { BUCKET_AND_WINDOWS, ruleOf } from '../../support/policies.ts'
 
 const HOUR_MS = 3_600_000
@@ -39,4 +46,13 @@ test('the next owner of a bucket refuses no longer than the former one', () => {
   const hourly = { rate: { count: 100, periodMs: HOUR_MS }, burst: 100 }
   const successor = successorAfter([hourly], 1_000, 1_000, 1_000)
   expect(check(successor, 0)).toMatchObject({ type: 'refused', retryAfterMs: 2.25 * HOUR_MS })
+})
+
+test('a node that never had a higher limit accepts the counts of a penalty', () => {
+  const hourly = (count: number) => ruleOf({ rate: { count, periodMs: HOUR_MS }, burst: count })
+  const [owner, peer] = [limiterOf([hourly(1_000)]), limiterOf([hourly(10)], 'n2')]
+  owner.changeRules([hourly(10)], NOW_MS)
+  adjust(owner, 'penalise', 200)
+  sendCounts(owner, peer)
+  expect(check(peer, 0).type).toBe('refused')
 })
