@@ -4,7 +4,7 @@ import { countsDebts, debtActorsOf, incarnationAt, type NodeId } from '../../../
 import type { Adjustment } from '../../../src/core/limiter/check.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { limiterOf, NOW_MS, sendCounts } from '../../support/limiters.ts'
+import { limiterOf, NOW_MS, sendCounts, twoLimiters } from '../../support/limiters.ts'
 import { policyOf, ruleOf } from '../../support/policies.ts'
 import { stateFor, take } from './own-limits.ts'
 
@@ -119,6 +119,23 @@ test.for(['refund', 'reset'] as const)('a debt that a %s has ended does not retu
   adjust(owner, action, 200)
   take(owner, undefined, 100)
   expect(level(laterNode(owner), [hourly(10)])).toBe(10)
+})
+
+test('a node that decides a key learns of its debt under other limits', () => {
+  const [owner, other] = twoLimiters(ruleOf(RULE))
+  take(other, undefined, 10)
+  adjust(owner, 'penalise', 150, [hourly(60)])
+  sendCounts(owner, other)
+  expect(level(other)).toBe(160)
+})
+
+test('the debt in one of two limits is as before when they come back', () => {
+  const [owner, limits] = [limiterOf([ruleOf(RULE)]), [hourly(180), hourly(60)]]
+  adjust(owner, 'penalise', 180, limits)
+  level(owner)
+  level(owner, limits)
+  const state = stateFor(owner, limits)
+  expect(state.useOf(state.hash('key'), NOW_MS)).toEqual([180, 180])
 })
 
 test('use under a higher limit is no debt', () => {

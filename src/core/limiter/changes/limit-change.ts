@@ -276,17 +276,17 @@ function writeElsewhere(
 
 /**
  * Rewrites the `ELSEWHERE` row after tokens were given back in other tables. It does not change the
- * levels.
+ * levels, and returns what `writeElsewhere` does.
  */
 export function updateElsewhere(
   store: KeyStore,
   row: number,
   others: readonly TableRow[],
   nowMs: number,
-): void {
+): readonly number[] {
   store.clearElsewhere(row)
   const elsewhere = store.limits.map((limit) => usedElsewhere(limit, others, nowMs))
-  writeElsewhere(store, row, elsewhere, nowMs)
+  return writeElsewhere(store, row, elsewhere, nowMs)
 }
 
 /** From now on this node decides the key. A partition share stays, even if the limits have changed. */

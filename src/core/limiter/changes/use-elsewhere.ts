@@ -56,10 +56,12 @@ export function usedElsewhere(
       const at = sliceAt(limit, usedMs) - first
       if (at >= 0) tokens[at] = (tokens[at] as number) + used
     })
-    if (limit.drainPerMs === 0 || !hasDebts(other)) continue
+    const bucket =
+      limit.drainPerMs > 0 && hasDebts(other) ? bucketFor(limit, other.store.limits) : undefined
+    if (bucket === undefined) continue
     const debts = owed ?? new Array<number>(limit.slices).fill(0)
     owed = debts
-    forEachDebt(other, limit, nowMs, (used, usedMs) => {
+    forEachDebt(other, bucket, nowMs, (used, usedMs) => {
       const at = sliceAt(limit, usedMs) - first
       if (at >= 0) debts[at] = (debts[at] as number) + used
     })
@@ -76,7 +78,14 @@ export function hasDebts({ store, row }: TableRow): boolean {
 export function unpaidTokens(limit: Limit, places: readonly TableRow[], nowMs: number): number {
   const debts: { readonly tokens: number; readonly atMs: number }[] = []
   for (const place of places.filter(hasDebts)) {
-    forEachDebt(place, limit, nowMs, (tokens, atMs) => debts.push({ tokens, atMs }))
+    const { store, row } = place
+    // Limits that come back need the debt of each of their buckets.
+    const byLimit = store.limits.map((one, index) => {
+      return isWindow(one) || isHistory(one) ? 0 : store.owedCount(row, index, nowMs)
+    })
+    forEachDebt(place, byLimit.indexOf(Math.max(...byLimit)), nowMs, (tokens, atMs) =>
+      debts.push({ tokens, atMs }),
+    )
   }
   const perMs = limit.drainPerMs / limit.tokenUnits
   let [owed, lastMs] = [0, 0]
@@ -90,16 +99,14 @@ export function unpaidTokens(limit: Limit, places: readonly TableRow[], nowMs: n
   return owed
 }
 
-/** Like `forEachSlice`, for the debts in the bucket that is most like `limit`. */
+/** Like `forEachSlice`, for the debts. */
 function forEachDebt(
   other: TableRow,
-  limit: Limit,
+  index: number,
   nowMs: number,
   visit: (tokens: number, usedMs: number) => void,
 ): void {
   const { store, row } = other
-  const index = bucketFor(limit, store.limits)
-  if (index === undefined) return
   const counters = store.counters[index] as SlicedCounters
   forEachSlice(other, index, nowMs, (tokens, usedMs, slice) => {
     visit(owedTokens(counters, store.rows(row).debts, slice, tokens), usedMs)

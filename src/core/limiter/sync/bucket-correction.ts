@@ -1,6 +1,6 @@
 import { countedLevel } from '../algorithms/counted-level.ts'
 import { updateElsewhere } from '../changes/limit-change.ts'
-import type { TableRow } from '../changes/use-elsewhere.ts'
+import { hasDebts, type TableRow } from '../changes/use-elsewhere.ts'
 import type { Limit } from '../limit.ts'
 import { levelAfterReturn } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -114,7 +114,15 @@ export function applyUseElsewhere(
   nowMs: number,
 ): void {
   const before = store.limits.map((_, index) => levelsBeforeMerge(store, row, index, nowMs))
-  updateElsewhere(store, row, others, nowMs)
+  const counted = updateElsewhere(store, row, others, nowMs)
   const apply = isCredit ? applyRemoteCredits : applyRemoteAdmissions
   for (const [index, levels] of before.entries()) apply(store, row, index, tokens, levels, nowMs)
+  if (isCredit || !others.some(hasDebts)) return
+  // The fold of this table does not know which of the copied tokens are debts.
+  for (const [index, { level }] of before.entries()) {
+    const { drainPerMs, tokenUnits, debtUnitsMax } = store.limits[index] as Limit
+    const owed = Math.min(level + tokens * tokenUnits, counted[index] ?? 0, debtUnitsMax)
+    if (drainPerMs > 0 && owed > store.level(row, index, nowMs))
+      store.setLevel(row, index, owed, nowMs)
+  }
 }
