@@ -2,6 +2,7 @@ import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
 import type { Action } from '../../cluster/message.ts'
 import type { LinkChange } from '../../cluster/replica.ts'
+import { TICK_MS } from '../../cluster/resource-limits.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -294,7 +295,9 @@ export class Driver implements LimiterBackend {
 
   #planTick(): void {
     const nowMs = this.timeMs()
-    this.#tickTimer.plan(this.core.replica.nextTickMs(nowMs), nowMs)
+    const nextMs = this.core.replica.nextTickMs(nowMs)
+    const latestMs = this.#carriedUse.isWaiting ? nowMs + TICK_MS : nextMs
+    this.#tickTimer.plan(Math.min(nextMs, latestMs), nowMs)
   }
 
   #onClusterEvent(event: ClusterEvent): void {

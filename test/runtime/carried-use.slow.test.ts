@@ -495,3 +495,23 @@ test('an override counts the use in two tiers once if its owner gets the file la
   await cluster.pause(10_000)
   expect(await left(keys)).toEqual([18])
 })
+
+describe('the first limits of its own get the debt of a key on resting nodes', () => {
+  test.each([
+    ['in the file', 30],
+    ['at run time', 130],
+  ])('%s within %i ms', async (where, withinMs) => {
+    const { cluster } = await start(tiered('20/h'))
+    const checks = KEYS.map((key) => ({ rule: 'api', key, descriptor: () => 'pro' }))
+    for (const check of checks)
+      await cluster.until(cluster.node().checks.adjust('penalise', { ...check, cost: 39 }))
+    await cluster.pause(20_000)
+    const overrides = overridesOf('20/h')
+    const editor = new LimitEditor(cluster.node().control.limits)
+    if (where === 'in the file') await cluster.reload(tiered('20/h', {}, overrides))
+    else await cluster.until(Promise.all(overrides.map((entry) => editor.set(entry, BY))))
+    await cluster.pause(withinMs)
+    for (const check of checks)
+      expect(Math.round((await cluster.check(check)).retryAfterMs / 60_000)).toBe(60)
+  })
+})

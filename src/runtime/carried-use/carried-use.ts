@@ -27,7 +27,7 @@ import { targetsOf, tiersInUse } from './tiers-in-use.ts'
 
 /** Maximum number of limits that are followed until they expire. Further ones carry nothing back. */
 const EXPIRIES_MAX = 100_000
-/** The first limits of a key create a counter. The other nodes usually have it after this time. */
+/** The first run-time limits of a key create a counter. Other nodes usually have it after this time. */
 const NEW_COUNTER_MS = 100
 /** How long a change waits for an owner that has another rules file. */
 const WAIT_MS_MAX = 300_000
@@ -57,12 +57,18 @@ export class CarriedUse {
   /** Keys whose debt waits until a check has named their tier. */
   readonly #debts = new Map<string, OwnLimits>()
   #nextDebtsMs = 0
-  #newCounterMs = Number.NEGATIVE_INFINITY
+  /** Until this time, other nodes may lack a new counter although they seem to have the same rules. */
+  #newCounterUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(node: Node, book: RuleBook, nowMs: number) {
     this.#node = node
     this.formers = new FormerCounters(node)
     for (const override of book.overridesCountedApart()) this.#followExpiry(override, nowMs)
+  }
+
+  /** Whether use waits for the owner of its key. The node must not sleep meanwhile. */
+  get isWaiting(): boolean {
+    return this.#waiting.length > 0
   }
 
   /** Gives the node the rules of `book`. */
@@ -71,13 +77,15 @@ export class CarriedUse {
     // A rule that is off, unlimited or blocked has only idle counters.
     const idle = this.#countersByRule(this.#node.limiter.rules.map(({ rule }) => rule))
     changeRulesOfNode(this.#node, previous, book, nowMs)
+    // Peers report the version of their file. From the next tick on, it is compared with the new one.
+    const untilMs = nowMs + (book.version === previous.version ? NEW_COUNTER_MS : 1)
     for (const [rule, after] of this.#countersByRule(book.coreRules)) {
       if ([previous, book].every((one) => countsRequestsApart(one, rule))) continue
       const former = before.get(rule) ?? idle.get(rule) ?? []
       const lost = former.filter((one) => !after.some((other) => isSameCounter(one, other)))
       for (const target of after) {
         const isNew = !former.some((one) => isSameCounter(one, target))
-        if (isNew) this.#newCounterMs = nowMs
+        if (isNew) this.#newCounterUntilMs = Math.max(this.#newCounterUntilMs, untilMs)
         // A counter for all regions already has the use of each.
         const sources = isNew
           ? former
@@ -163,7 +171,7 @@ export class CarriedUse {
     }
     if (!isOwner) return
     const mayLackCounter =
-      nowMs < this.#newCounterMs + NEW_COUNTER_MS ||
+      nowMs < this.#newCounterUntilMs ||
       targets.some((target) => hasOwnerWithOtherRules(node, target))
     const isAlone = node.replica.membership.placement.members.length <= 1
     if (mayLackCounter && !isAlone && nowMs < sinceMs + WAIT_MS_MAX) {
