@@ -131,8 +131,10 @@ export class RuleController<Targets extends AdaptTargets = AdaptTargets> {
       : nextFactor(this.adapt, last, this.#totals, nowMs)
     if (next !== undefined) this.#totals = new LoadTotals()
     const factor = next ?? last
+    // An order hides the percent that the nodes have stored. It must not return after the order.
+    const isKnown = [last, this.#state.factor].every(({ percent }) => percent === factor.percent)
     this.#state = { ...this.#state, factor, atMs: Math.max(nowMs, this.#state.atMs + 1) }
-    return factor.percent === last.percent ? undefined : this.#question(false)
+    return isKnown ? undefined : this.#question(false)
   }
 
   #isLeader(members: Members, nowMs: number): boolean {
