@@ -242,6 +242,11 @@ export class CounterLedger {
   /** The next owner derives its levels from the counts, as a new limit does. That can be stricter. */
   changeOwner(): void {
     this.#forgetExcess()
+    this.mayRecount()
+  }
+
+  /** A level that comes from the counts again has at most what the key has really used. */
+  mayRecount(): void {
     for (const meter of this.#meters) meter.max = Math.max(meter.max, this.#history.max)
   }
 

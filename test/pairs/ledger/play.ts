@@ -275,6 +275,7 @@ class Play {
     const error = await this.#operator.change(change)
     if (error !== undefined) this.wrong.push(error)
     this.#main.applyLimits()
+    this.#main.mayRecountAfter(change)
   }
 
   #accountsOf(request: Check | Budget | Quota, asker?: Asker): Request['accounts'] {

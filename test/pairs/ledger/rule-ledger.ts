@@ -3,12 +3,24 @@ import { isPermits, type Limit } from '../../model/limit.ts'
 import { exactly, least, type Range } from '../../model/usage-log.ts'
 import { CounterLedger } from './counter-ledger.ts'
 import { type Asker, LimitSources, OWN } from './limit-sources.ts'
-import { BLOCK_MS, type Limits, NODES, PACE, type RulesFile, regionOf, TIERS } from './sequence.ts'
+import {
+  BLOCK_MS,
+  type Change,
+  type Limits,
+  NODES,
+  PACE,
+  type RulesFile,
+  regionOf,
+  TIERS,
+} from './sequence.ts'
 
 /** "Allotments follow within 3 s." */
 export const FOLLOW_MS = 3_000
 /** A block begins within this time before the answer. */
 const TRAVEL_MS = 30
+
+/** "From the `cache`, it is that of the refusal, up to half a second ago." */
+const CACHE_MS = 500
 
 interface Block {
   untilMs: Range
@@ -36,6 +48,7 @@ export class RuleLedger {
   #hasChangedTier = false
   #hasHadPermits = false
   #charges: { readonly tokens: number; readonly atMs: number }[] = []
+  #remainders: { readonly tokens: Range; readonly atMs: number }[] = []
 
   constructor(file: RulesFile) {
     this.#file = file
@@ -139,6 +152,25 @@ export class RuleLedger {
 
   restart(): void {
     for (const counter of this.#counters.values()) counter.changeOwner()
+  }
+
+  /**
+   * A refund to a key above its burst may count from that burst, but the counts keep all use. They
+   * apply again if other nodes begin to decide the key, or if its use is carried from its tier again.
+   */
+  mayRecountAfter(change: Change): void {
+    const hasOtherDeciders = change.action === 'toggle' && change.property === 'decided_by'
+    const isOfKey = change.action === 'override' || change.action === 'set key'
+    if (!hasOtherDeciders && !(isOfKey && this.sources.tiers.length > 1)) return
+    for (const counter of this.#counters.values()) counter.mayRecount()
+  }
+
+  /** Notes what is left after an answer. Returns the range of all that a cached refusal may repeat. */
+  noteRemaining(tokens: Range, atMs: number): Range {
+    const recent = this.#remainders.filter((one) => atMs - one.atMs <= CACHE_MS)
+    this.#remainders = [...recent, { tokens, atMs }]
+    const all = this.#remainders.map((one) => one.tokens)
+    return { min: least(all).min, max: Math.max(...all.map(({ max }) => max)) }
   }
 
   /** The charges that allotments and other nodes may not have followed yet. */

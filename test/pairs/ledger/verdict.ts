@@ -25,6 +25,7 @@ export interface Outcome {
   readonly allowed: boolean
   readonly reason?: string
   readonly remaining: number
+  readonly decidedBy?: string
   readonly retryAfterMs?: number
 }
 
@@ -204,15 +205,18 @@ export class Verdict {
   /** A refusal may describe only one of several counters, and a node only what it knows. */
   #expectRemaining(): void {
     const { accounts, isQuiet, side } = this.#request
-    const { allowed, reason, remaining } = this.#outcome
+    const { allowed, reason, remaining, decidedBy } = this.#outcome
     const [account] = accounts
     const { rule, counters } = account
     const isRefused = !allowed || reason === 'shadow'
+    const present = remainingOf(account, this.#nowMs)
+    const recent = rule.noteRemaining(present, this.#nowMs)
+    const isCached = decidedBy === 'cache'
     if (accounts.length > 1 || side !== undefined || (rule.isShared && !isQuiet)) return
     if ((isRefused && counters.length > 1) || (rule.isShadow && reason === undefined)) return
-    const differences = differenceOf('remaining', remaining, remainingOf(account, this.#nowMs))
+    const differences = differenceOf('remaining', remaining, isCached ? recent : present)
     this.wrong.push(...differences.map((text) => `${text}: ${this.#describe(account)}`))
-    if (differences.length > 0 || blockMsOf(account, this.#nowMs).max > 0) return
+    if (differences.length > 0 || isCached || blockMsOf(account, this.#nowMs).max > 0) return
     const isOnlyLimit = account.limits.length === 1 && remaining < costMaxOf(account)
     for (const counter of counters) counter.learn(remaining, isOnlyLimit)
   }
