@@ -233,18 +233,22 @@ function lastCountedMs(store: KeyStore, key: number, nowMs: number): number {
  * It must remember as long as `limit` needs, or else as long as possible. Shorter slices are
  * better, because they give more exact times. A limit of the same kind is preferred unless its
  * slices are over 8 times as long, because refunds cancel the newest tokens of a bucket but the
- * oldest of a window.
+ * oldest of a window. Among equal ones it is the bucket with the same rate: buckets have different
+ * debts, and the node that has decided the key continues that one.
  */
 export function ringFor(limit: Limit, limits: readonly Limit[]): number {
   const penaltyOf = (one: Limit) => {
     const lengthMs = sliceLengthMs(one)
     return isWindow(one) === isWindow(limit) ? lengthMs : lengthMs * 8
   }
+  const isSame = ({ drainPerMs, tokenUnits }: Limit) =>
+    drainPerMs > 0 && drainPerMs === limit.drainPerMs && tokenUnits === limit.tokenUnits
   const order = readableBy(limit, limits).map((readable) => limits.indexOf(readable))
   order.sort((at, other) => {
     const [a, b] = [limits[at] as Limit, limits[other] as Limit]
     const isShort = Math.min(rememberedMs(a), rememberedMs(b)) < neededMs(limit)
-    return isShort ? rememberedMs(b) - rememberedMs(a) : penaltyOf(a) - penaltyOf(b)
+    const byTime = isShort ? rememberedMs(b) - rememberedMs(a) : penaltyOf(a) - penaltyOf(b)
+    return byTime || Number(isSame(b)) - Number(isSame(a))
   })
   return order[0] as number
 }
