@@ -515,3 +515,25 @@ describe('the first limits of its own get the debt of a key on resting nodes', (
       expect(Math.round((await cluster.check(check)).retryAfterMs / 60_000)).toBe(60)
   })
 })
+
+test('local mode does not carry a debt twice after its tier has lost a limit', async () => {
+  const local = (...rates: string[]) => ({
+    ...tiered('1/s', { decided_by: 'local' }),
+    tiers: { free: { limits: rates.map((rate) => ({ rate })) } },
+  })
+  const { cluster, done, reload, set, remove } = await start(local('90/h', '60/h'))
+  const checks = KEYS.map((key) => ({ rule: 'api', key }))
+  const expectDebts = async () => {
+    for (const check of checks) {
+      for (const index of [0, 1, 2])
+        expect(Math.round((await cluster.check(check, index)).retryAfterMs / 60_000)).toBe(40)
+    }
+  }
+  for (const check of checks)
+    await done(cluster.node().checks.adjust('penalise', { ...check, cost: 99 }))
+  await reload(local('60/h'))
+  await expectDebts()
+  await set(...overridesOf('60/h'))
+  await remove(...overridesOf('60/h'))
+  await expectDebts()
+})
