@@ -14,8 +14,9 @@ import type { Oracle } from '../oracle.ts'
  *   slice. A process that has taken penalties has several actors, each with such a count
  * - a slice that begins more than `CLOCK_AHEAD_MS_MAX` ahead of the node's clock
  *
- * A slice that began before the node started, or while nodes had different versions of the rule, has no
+ * A slice that began before the node started, or while nodes had different versions of any rule, has no
  * maximum: a higher limit may have applied, and without that count the node would admit the tokens again.
+ * A node knows only one hash of all rules of its peer, so it cannot know which rule differs.
  * The clock of the author may be ahead, and that of the node, too.
  *
  * The node's own rules and clock apply. A node whose clock was set back between two processes keeps
@@ -27,12 +28,13 @@ import type { Oracle } from '../oracle.ts'
 export const plausibleCounts: Oracle = {
   invariant: 23,
   name: 'counts are plausible',
-  watch({ world, timeline, sample, report }) {
+  watch({ world, experiment, timeline, sample, report }) {
     return {
       onInterval() {
         const { key, held } = sample
         if (key === undefined || key.limits !== undefined || timeline.rulesDiffer) return
-        const changedMs = timeline.differedUntilMs(key.rule) + 2 * CLOCK_AHEAD_MS_MAX
+        const differedMs = experiment.rules.map(({ name }) => timeline.differedUntilMs(name))
+        const changedMs = Math.max(...differedMs) + 2 * CLOCK_AHEAD_MS_MAX
         for (const heldKey of held) {
           const startMs = startOfIncarnation(currentActorOf(world, heldKey.node).incarnation)
           const what = implausibleCount(heldKey, key, Math.max(startMs, changedMs))

@@ -12,6 +12,8 @@ interface LoweredLevels {
   /** The shares of the limits that nodes have applied since `atMs`, from 0 to 1. */
   lowest: number
   highest: number
+  /** The tokens of the meters. Refunds are negative. */
+  readonly uses: { readonly atMs: number; readonly tokens: number }[]
 }
 
 /**
@@ -22,7 +24,8 @@ interface LoweredLevels {
  *
  * The meter of a bucket begins empty with each adaptation and each change of the key's limits. When p
  * falls, it keeps no more than the new burst. If p changes between two admissions, it drains by the
- * higher one. Leased tokens are not in it, because they were granted before.
+ * higher one. When p rises, it is at most what the higher limit makes of the same admissions, as for
+ * any limit that is raised: a new owner knows only the counts and the present p. Leased tokens are not in it, because they were granted before.
  */
 export function loweredLimits(boundOf: BoundOf): Oracle {
   return {
@@ -34,7 +37,14 @@ export function loweredLimits(boundOf: BoundOf): Oracle {
         const state = states.get(key)
         const levels = state === undefined ? key.policies.map(() => 0) : levelsAt(key, state, atMs)
         const shares = timeline.percentsOf(key.rule).map((percent) => percent / 100)
-        states.set(key, { levels, atMs, lowest: Math.min(...shares), highest: Math.max(...shares) })
+        const uses = state === undefined || state.highest === 1 ? [] : state.uses
+        states.set(key, {
+          levels,
+          atMs,
+          lowest: Math.min(...shares),
+          highest: Math.max(...shares),
+          uses,
+        })
         return levels
       }
       const check = (key: ReferenceKey, entry: Admission, share: number, index: number) => {
@@ -74,6 +84,7 @@ export function loweredLimits(boundOf: BoundOf): Oracle {
           if (entry.action === 'reset') states.delete(key)
           if (entry.action !== 'refund' || !states.has(key)) return
           const levels = levelsOf(key, entry.atMs)
+          states.get(key)?.uses.push({ atMs: entry.atMs, tokens: -entry.cost })
           for (const [index, level] of levels.entries()) {
             levels[index] = Math.max(0, level - entry.cost)
           }
@@ -83,6 +94,7 @@ export function loweredLimits(boundOf: BoundOf): Oracle {
           if (share === 1 || entry.lease !== undefined) return
           const key = model.keyOf(entry)
           const levels = levelsOf(key, entry.atMs)
+          states.get(key)?.uses.push({ atMs: entry.atMs, tokens: entry.cost })
           for (const [index, level] of levels.entries()) {
             levels[index] = level + entry.cost
             check(key, entry, share, index)
@@ -98,7 +110,20 @@ function levelsAt(key: ReferenceKey, state: LoweredLevels, atMs: number): number
   return key.policies.map((policy, index) => {
     if (highest === 1) return 0
     const level = levels[index] as number
-    const kept = lowest < highest ? Math.min(level, lowest * policy.burst) : level
+    const kept =
+      lowest < highest
+        ? Math.min(level, lowest * policy.burst, levelBy(highest * ratePerMs(policy), state))
+        : level
     return Math.max(0, kept - highest * ratePerMs(policy) * (atMs - state.atMs))
   })
+}
+
+/** The level at `atMs` if this rate had always applied. */
+function levelBy(perMs: number, { uses, atMs }: LoweredLevels): number {
+  let [level, lastMs] = [0, 0]
+  for (const use of [...uses, { atMs, tokens: 0 }]) {
+    level = Math.max(0, Math.max(0, level - perMs * (use.atMs - lastMs)) + use.tokens)
+    lastMs = use.atMs
+  }
+  return level
 }
