@@ -30,7 +30,7 @@ export interface TableCounts {
   readonly oldestSlice: number
   readonly newestSlice: number
   readonly counts: readonly HeldCounts[]
-  /** By slice: those of the tokens that are marked as debts. Empty if there are none. */
+  /** By slice: those of the tokens that are marked as debts, and not given back. Empty if there are none. */
   readonly owed: readonly number[]
 }
 
@@ -202,9 +202,11 @@ function tableCounts(
     }
     if (known === undefined) counts.push({ ...writer, tokens })
   }
-  const debts = (row === NO_ROW ? undefined : store.rows(row).debts)?.taken ?? []
-  const length = debts.length === 0 ? 0 : limit.slices
-  const owed = Array.from({ length }, (_, age) => counters.sum(debts, oldestSlice + age))
+  const debts = row === NO_ROW ? undefined : store.rows(row).debts
+  const owed = Array.from({ length: debts === undefined ? 0 : limit.slices }, (_, age) => {
+    const sum = (rings: readonly number[] = []) => counters.sum(rings, oldestSlice + age)
+    return Math.max(0, sum(debts?.taken) - sum(debts?.returned))
+  })
   return { table: store.tableName, oldestSlice, newestSlice, counts, owed }
 }
 

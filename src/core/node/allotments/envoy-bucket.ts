@@ -110,7 +110,8 @@ export class EnvoyBucket {
       return Math.min(...allotments.map(tokensOf))
     }
     const whole = leastOf(({ burst, holders }) => burst / holders)
-    const portion = leastOf(({ free, holders, percent }) => (100 * free) / percent / holders)
+    const { smallest, lowered } = this.#bursts
+    const portion = leastOf(({ free, holders }) => (free * smallest) / lowered / holders)
     const isCounted = allotments.some((one) => one.isCounted)
     const isOutdated = allotments.some((one) => one.isOutdated)
     const size = this.#size
@@ -128,12 +129,18 @@ export class EnvoyBucket {
     return starts
   }
 
-  /** An adaptive limit lowers the burst of its own rule. */
   #burst(size: number): number {
-    const { allotments } = this
-    const smallest = Math.min(...allotments.map(({ burst }) => burst))
-    const lowered = Math.min(...allotments.map(({ burst, percent }) => (burst * percent) / 100))
+    const { smallest, lowered } = this.#bursts
     return Math.max(1, Math.floor((size * lowered) / smallest))
+  }
+
+  /** The smallest burst as it is written, and as it applies: an adaptive limit lowers only its rule. */
+  get #bursts(): { readonly smallest: number; readonly lowered: number } {
+    const { allotments } = this
+    return {
+      smallest: Math.min(...allotments.map(({ burst }) => burst)),
+      lowered: Math.min(...allotments.map(({ burst, percent }) => (burst * percent) / 100)),
+    }
   }
 
   /**
