@@ -3,6 +3,7 @@ import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { neededMs } from '../../../src/core/limiter/changes/use-elsewhere.ts'
 import type { Limit } from '../../../src/core/limiter/limit.ts'
 import { limitsOfRule } from '../../../src/core/limiter/local-mode.ts'
+import { readableBy } from '../../../src/core/limiter/permits.ts'
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import { limitsOfKey } from '../../../src/core/limiter/tables/key-limits.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
@@ -99,8 +100,8 @@ export class KeyMeters {
     this.inexactSinceMs = atMs
     this.meters = this.policies.map((policy, index) => {
       // Other tables may remember no more than this limit needs.
-      const knownMs = neededMs(counted[index] as Limit)
-      const isKnown = (use: Use) => atMs - use.atMs < knownMs && isKept(use, atMs)
+      const limit = counted[index] as Limit
+      const isKnown = (use: Use) => atMs - use.atMs < neededMs(limit) && isKept(use, limit, atMs)
       if (!opensOnFirstHit(policy)) return meterWith(policy, this.#uses.filter(isKnown))
       const open = former.findIndex((other) => continuesWindow(other, policy))
       if (open >= 0) return meters[open] as Meter
@@ -183,9 +184,14 @@ function continuesWindow(former: LimitPolicy, policy: LimitPolicy): boolean {
   return opensOnFirstHit(former) && haveEqualPeriods && former.burst >= policy.burst
 }
 
-/** The oldest slice may expire at any time. */
-function isKept({ limits, atMs }: Use, nowMs: number): boolean {
-  return limits.some((limit) => sliceAt(limit, nowMs) - sliceAt(limit, atMs) < limit.slices - 1)
+/**
+ * The oldest slice may expire at any time. The counts of permits lack those that were returned, so they
+ * cannot say what a rate has admitted.
+ */
+function isKept({ limits, atMs }: Use, reader: Limit, nowMs: number): boolean {
+  return readableBy(reader, limits).some(
+    (limit) => sliceAt(limit, nowMs) - sliceAt(limit, atMs) < limit.slices - 1,
+  )
 }
 
 /** A meter with the use of a time when other limits may have applied. */
