@@ -54,7 +54,7 @@ const TIMEOUTS_MS: readonly number[] = [20, 50, 200]
  */
 const LOADS: readonly number[] = [1, 0.3, 0.3, 0.1, 0.1, 0.1, 0.1, 0.03]
 
-/** Each of these draws one in `KINDS` experiments. */
+/** Each kind draws one in `KINDS` experiments. */
 const SPECIAL_DRAWS: readonly ((seed: number, nodes: number, safetyMs: number) => Experiment)[] = [
   drawRegionExperiment,
   drawQuotaExperiment,

@@ -99,7 +99,7 @@ export const RULES_FILE: Meanings = {
   block: 'block',
 }
 
-/** The routes that take a body, and the fields of these bodies. */
+/** The routes that take a body, and the fields of their bodies. */
 export const HTTP: Meanings = {
   '/v1/check': 'amount',
   '/v1/refund': 'debts',

@@ -37,7 +37,7 @@ interface LeaseSlot {
   windowStartMs: number
   demand: number
   previousDemand: number
-  /** The checks of these two windows. A quarter of earlier ones counts, so that a short gap is no pause. */
+  /** The checks of both windows. A quarter of earlier ones counts, so that a short gap is no pause. */
   checks: number
   previousChecks: number
   /** If the next lease stays mostly unused, no further one is requested for this time. */

@@ -20,7 +20,7 @@ export interface Request {
   readonly side?: number | undefined
 }
 
-/** Envoy's answers have only some of these fields. */
+/** Envoy's answers have only some of the fields. */
 export interface Outcome {
   readonly allowed: boolean
   readonly reason?: string
