@@ -1,7 +1,6 @@
 import type { Counts, CountsBlock, KeyRef } from '../../../../crdt/counts.ts'
 import type { Actor, NodeId } from '../../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
-import type { Limit } from '../limit.ts'
 import { SLOTS_RULE } from '../modifiers/slot-record.ts'
 import { type ActorTable, DEBT_CREDIT, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -143,7 +142,7 @@ export class CountsWriter {
     return this.#blocks.findLast(({ rule, sliceMs, base }) => {
       if (rule !== store.tableName || !store.hasSlices(sliceMs)) return false
       // A table that is being copied into another one has more or fewer slices.
-      return store.limits.every((limit, index) => base[index] === this.#baseOf(limit))
+      return store.counters.every((rings, index) => base[index] === this.#baseOf(rings))
     })
   }
 
@@ -153,15 +152,16 @@ export class CountsWriter {
     const block: OpenBlock = {
       rule: store.tableName,
       sliceMs: store.limits.map((limit) => limit.sliceMs),
-      base: store.limits.map((limit) => this.#baseOf(limit)),
+      base: store.counters.map((rings) => this.#baseOf(rings)),
       entries: [],
     }
     this.#blocks.push(block)
     return block
   }
 
-  #baseOf(limit: Limit): number {
-    return oldestLive(limit, sliceAt(limit, this.#nowMs))
+  /** By the rings, because the limits of a key may have more or fewer slices than their table. */
+  #baseOf({ slicing }: SlicedCounters): number {
+    return oldestLive(slicing, sliceAt(slicing, this.#nowMs))
   }
 
   #actorIndex(row: number, store: KeyStore): number {
