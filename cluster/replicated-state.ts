@@ -82,7 +82,7 @@ export interface ReplicatedState {
   /**
    * The buckets in which this node's digests, or the given scanned digests, differ from another
    * node's blocks. A joining node does not know all tables yet, so with `isForJoiner` the result
-   * includes those that are missing in `blocks`.
+   * includes those that are missing in `blocks`, also of rules that no check uses at present.
    */
   differingBuckets(
     blocks: readonly DigestBlock[],

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
+import { MemoryCluster } from '../support/memory-cluster.ts'
 import { play } from './ledger/play.ts'
 import { type Limits, PACE, type Properties, type Step } from './ledger/sequence.ts'
 
@@ -185,4 +186,55 @@ test('in local mode, use above the burst is not carried again beside a refund', 
     { action: 'check', node: 0, cost: 10 },
   ]
   expect(await differences('key-249', LOCAL, [slow(180)], steps)).toEqual([])
+})
+
+describe.each([0, 1, 2])(
+  'node %i restarts after a key in local mode has lost its override',
+  (node) => {
+    const LOSS: readonly Step[] = [
+      { action: 'override', limits: [slow(180)] },
+      { action: 'check', node: 1, cost: 10 },
+      { action: 'override' },
+      { action: 'restart', node },
+    ]
+    const USE_UP: Step = { action: 'use up', node: (node + 2) % 3 }
+
+    test.each([
+      ['a reset there lasts', LOCAL, { action: 'reset', node }],
+      ['the next override counts the use once', LOCAL, { action: 'override', limits: [slow(240)] }],
+      ['the use goes to its tier', { ...LOCAL, ...TIERS }, { action: 'use up', node }],
+    ] as const)('%s', async (_, rule, step) => {
+      expect(await differences('key-30', rule, [slow(240)], [...LOSS, step, USE_UP])).toEqual([])
+    })
+  },
+)
+
+test('use stays if all nodes restart in turn while the rule is off', async () => {
+  const rulesWith = (mode: string) => {
+    return { version: 1, rules: [{ name: 'main', mode, limits: [slow(60)] }] }
+  }
+  const cluster = await MemoryCluster.start(3, rulesWith('enforce'))
+  await cluster.check({ rule: 'main', key: 'key', cost: 45 })
+  await cluster.reload(rulesWith('off'))
+  for (const node of [0, 1, 2]) await cluster.restart(node)
+  await cluster.reload(rulesWith('enforce'))
+  expect((await cluster.check({ rule: 'main', key: 'key', cost: 1 })).remaining).toBe(14)
+})
+
+test('a refund is counted in full although earlier use does not fit into the bucket', async () => {
+  const wrong = await differences(
+    'key-588',
+    { limits_from_request: true },
+    [slow(240), slow(60)],
+    [
+      { action: 'send', limits: [slow(180)] },
+      { action: 'check', node: 0, cost: 6 },
+      { action: 'send' },
+      { action: 'penalty', node: 0, cost: 174 },
+      { action: 'file', limits: [slow(60), slow(90)] },
+      { action: 'refund', node: 1, cost: 120 },
+      { action: 'rollout', node: 1, limits: [slow(240)] },
+    ],
+  )
+  expect(wrong).toEqual([])
 })

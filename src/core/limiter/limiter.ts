@@ -7,7 +7,7 @@ import type {
 } from '../../../crdt/counts.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { LevelsBlock } from '../../../crdt/levels.ts'
-import type { Actor } from '../../../crdt/node-id.ts'
+import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import type { Rejection } from './check.ts'
 import { unknownRuleRejection } from './check-validation.ts'
 import { derivedKeys, SLOTS_RULE } from './modifiers/slot-record.ts'
@@ -75,6 +75,8 @@ export class Limiter {
   readonly localMode: LocalModeRules
   /** The table of `SLOTS_RULE`, if this is one of the rules. */
   slots: KeyStore | undefined
+  /** Set while the node joins: the rule for the counts of a peer's idle rule, if it needs them. */
+  findIdleRule: ((name: string) => Rule | undefined) | undefined
 
   constructor(rules: readonly Rule[], self: Actor, options: LimiterOptions) {
     this.actors = new ActorTable(self)
@@ -314,8 +316,21 @@ export class Limiter {
   }
 
   /** Arguments: see `CountsMerger.merge`. */
-  merge(...counts: Parameters<CountsMerger['merge']>): MergeResult {
-    return this.#countsMerger.merge(...counts)
+  merge(counts: Counts, author: NodeId | undefined, nowMs: number, mayExceed = false): MergeResult {
+    // A repair has no author. A peer with other rules may still use a rule that this node lacks.
+    if (this.findIdleRule !== undefined && author === undefined && !mayExceed)
+      this.#addIdleRules(counts)
+    return this.#countsMerger.merge(counts, author, nowMs, mayExceed)
+  }
+
+  #addIdleRules({ blocks }: Counts): void {
+    for (const block of blocks) {
+      const name = ruleOfSharedTable(block.rule) ?? block.rule
+      const rule = this.#rules.has(name) ? undefined : this.findIdleRule?.(name)
+      if (rule === undefined) continue
+      this.#rules.set(name, this.#createTables(rule))
+      this.#listTables()
+    }
   }
 
   /** See `ReplicatedState.digest`. */
@@ -362,8 +377,11 @@ export class Limiter {
     if (!isForJoiner) return differing
     const names = new Set(blocks.map(({ rule }) => rule))
     const equal = new Set([...names].filter((name) => hasEqualTable(blocks, name, this.#findStore)))
-    const rules = [...names].flatMap((rule) => this.#rules.get(rule) ?? [])
-    const others = rules.flatMap((tables) => tables.tablesBesides(equal))
+    // The joiner cannot name the idle rules. Exactly one of its messages names the table of slots.
+    const getsIdleRules = names.has(SLOTS_RULE.name)
+    const others = [...this.#rules]
+      .filter(([name, { own }]) => names.has(name) || (getsIdleRules && own.rule.isIdle))
+      .flatMap(([, tables]) => tables.tablesBesides(equal))
     const isOther = (name: string) => others.some(({ rule }) => rule === name)
     return [...differing.filter(({ rule }) => !isOther(rule)), ...others]
   }

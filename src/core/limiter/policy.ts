@@ -84,4 +84,6 @@ export interface Rule {
   readonly acceptsLimits?: boolean
   /** A rule that Weir itself uses. No request may name it. */
   readonly isInternal?: true
+  /** No check uses it at present. It keeps its counts, and passes them to nodes that join. */
+  readonly isIdle?: true
 }

@@ -13,7 +13,7 @@ import { isTiered } from '../../rules/definition.ts'
 import type { OwnLimits, RuleBook } from '../../rules/rule-book.ts'
 import { changeRulesOfNode } from '../overridden-keys.ts'
 import { FormerCounters } from './former-counters.ts'
-import { hasKeys } from './idle-counters.ts'
+import { hasKeys, idleCounterOfPeer } from './idle-counters.ts'
 import {
   carryUse,
   findKey,
@@ -66,6 +66,7 @@ export class CarriedUse {
   constructor(node: Node, book: RuleBook, nowMs: number) {
     this.#node = node
     this.formers = new FormerCounters(node)
+    this.#acceptIdleCounters(book)
     for (const override of book.overridesCountedApart()) this.#followExpiry(override, nowMs)
   }
 
@@ -80,6 +81,7 @@ export class CarriedUse {
     // A rule that is off, unlimited or blocked has only idle counters.
     const idle = this.#countersByRule(this.#node.limiter.rules.map(({ rule }) => rule))
     changeRulesOfNode(this.#node, previous, book, nowMs)
+    if (this.#isJoining) this.#acceptIdleCounters(book)
     // Peers report the version of their file. From the next tick on, it is compared with the new one.
     const untilMs = nowMs + (book.version === previous.version ? NEW_COUNTER_MS : 1)
     for (const [rule, after] of this.#countersByRule(book.coreRules)) {
@@ -145,13 +147,27 @@ export class CarriedUse {
     this.changeKeys(book, expired, nowMs)
   }
 
+  #acceptIdleCounters(book: RuleBook): void {
+    const { limiter } = this.#node
+    limiter.findIdleRule = (name) => idleCounterOfPeer(limiter, book, name)
+  }
+
   /**
-   * The node has the counts of its peers, but has missed their changes. So any use without a tier may be
-   * that of a key which has lost its own limits, and waits for its tier.
+   * The node has the counts of its peers, but has missed their changes. So any use without a tier, or
+   * under an idle override, may be that of a key which has lost its own limits and was not checked since.
    */
   #onJoined(book: RuleBook, nowMs: number): void {
     this.#isJoining = false
     const { limiter } = this.#node
+    limiter.findIdleRule = undefined
+    const overrides = limiter.rules.filter(
+      ({ rule }) => rule.isIdle && isOverrideCounter(rule.name),
+    )
+    const counters = this.#countersByRule(book.coreRules)
+    for (const override of overrides) {
+      const names = counters.get(ruleNameOf(override.rule.name))?.map(({ rule }) => rule.name)
+      this.#addFormers(names ?? [], [override], nowMs)
+    }
     let hasUnneeded = false
     for (const { name } of book.definitions) {
       const own = limiter.rule(name)
@@ -215,10 +231,11 @@ export class CarriedUse {
     this.#addFormers(names, counters, nowMs)
   }
 
-  #addFormers(tiers: readonly string[], counters: readonly RuleState[], nowMs: number): void {
-    for (const name of tiers) {
-      const tier = this.#node.limiter.rule(name)
-      if (tier !== undefined) this.formers.add(tier, this.#possibleSources(tier, counters), nowMs)
+  #addFormers(targets: readonly string[], counters: readonly RuleState[], nowMs: number): void {
+    for (const name of targets) {
+      const target = this.#node.limiter.rule(name)
+      if (target !== undefined)
+        this.formers.add(target, this.#possibleSources(target, counters), nowMs)
     }
   }
 

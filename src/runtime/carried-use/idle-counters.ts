@@ -62,13 +62,33 @@ export function idleCountersOfJoiner({ coreRules, definitions }: RuleBook): read
   return idle.slice(0, Math.max(0, RULES_MAX - used.size))
 }
 
+/** For a rule without counters. Counts with other slices get a table of their own. */
+const ANY_LIMITS = [{ rate: { count: 1, periodMs: 1_000 }, burst: 1 }]
+
+/**
+ * The counter in which a joining node keeps the counts of a peer's idle counter. Its former limits
+ * are unknown, so it has those of its rule.
+ */
+export function idleCounterOfPeer(
+  limiter: Limiter,
+  book: RuleBook,
+  name: string,
+): Rule | undefined {
+  const rule = ruleNameOf(name)
+  const isFull = limiter.rules.filter((one) => !one.rule.isInternal).length >= RULES_MAX
+  if (isFull || !book.definitions.some((one) => one.name === rule)) return undefined
+  const { limits = ANY_LIMITS, local = false } =
+    book.coreRules.find((one) => ruleNameOf(one.name) === rule) ?? {}
+  return asIdle({ name, limits }, local)
+}
+
 /**
  * An idle counter grants nothing in advance. Counting per region stays: it determines the hashes. The
  * others are in local mode if their rule is, because they answer for keys whose use waits for a tier.
  */
 function asIdle({ local: _, regions, ...rule }: Rule, isLocal: boolean): Rule {
-  if (regions === 'each') return { ...rule, leases: false, regions }
-  return { ...rule, leases: false, ...(isLocal && { local: true }) }
+  const idle = { ...rule, leases: false, isIdle: true } as const
+  return regions === 'each' ? { ...idle, regions } : { ...idle, ...(isLocal && { local: true }) }
 }
 
 export function hasKeys({ store }: RuleState): boolean {
