@@ -104,8 +104,8 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/adjustment.ts',
-        find: 'if (table.hasFlag(row, PARTITION_MULTIPLIED)) return 0',
-        replace: 'if (table.hasFlag(row, PARTITION_MULTIPLIED) && level < 0) return 0',
+        find: 'const uncounted = isMultiplied ? 0',
+        replace: 'const uncounted = isMultiplied && cost < 0 ? 0',
       },
       {
         file: 'src/core/limiter/store/credit.ts',

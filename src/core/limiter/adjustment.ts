@@ -2,7 +2,7 @@ import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { currentDecision, unusedKeyDecision } from './admission.ts'
 import { countedLevel } from './algorithms/counted-level.ts'
 import { isHistory } from './algorithms/history.ts'
-import { countedUnits } from './changes/derived-level.ts'
+import { countedUnits, uncountedTokens } from './changes/derived-level.ts'
 import { decideFromNowOn, isOverfilled, updateElsewhere } from './changes/limit-change.ts'
 import {
   isWindow,
@@ -78,7 +78,10 @@ function refund(
 ): void {
   const before = store.limits.map((_, index): UnitsInUse => {
     const counted = countedUnits(store, row, index, nowMs)
-    return { level: store.level(row, index, nowMs), counted }
+    // With a partition multiplier, the level is above the counts because of the extra charge.
+    const isMultiplied = store.table.hasFlag(row, PARTITION_MULTIPLIED)
+    const uncounted = isMultiplied ? 0 : uncountedTokens({ store, row }, index, others, nowMs)
+    return { level: store.level(row, index, nowMs), counted, uncounted }
   })
   const isInUse = store.limits.map((limit, index) => {
     if (!isRefunded(limit)) return false
@@ -102,8 +105,8 @@ function refund(
       return creditEndedWindow(store, row, index, left, nowMs, takenMs as number)
     }
     const left = Math.max(0, cost - (elsewhere.returned[index] ?? 0))
-    const uncounted = uncountedTokens(store, row, limit, before[index] as UnitsInUse)
-    const isEmptied = (before[index] as UnitsInUse).level <= cost * limit.tokenUnits
+    const { level, uncounted } = before[index] as UnitsInUse
+    const isEmptied = level <= cost * limit.tokenUnits
     // In a sliding window, the uncounted tokens of a penalty stay in use for a whole window.
     // Counted tokens from before the penalty are older, so they are given back first.
     const isOldestFirst = limit.algorithm.derivesLevelFromCounts && others.length === 0
@@ -267,23 +270,8 @@ function inOrder(
 interface UnitsInUse {
   readonly level: number
   readonly counted: number
-}
-
-/**
- * Tokens of a penalty that are in the level but did not fit into the counts. A refund usually gives
- * them back first, and needs no credit for them.
- *
- * 0 while the key has a partition multiplier. Then the level is above the counts because of the
- * extra charge, and a refund must credit all its tokens.
- */
-function uncountedTokens(
-  { table }: KeyStore,
-  row: number,
-  { tokenUnits }: Limit,
-  { level, counted }: UnitsInUse,
-): number {
-  if (table.hasFlag(row, PARTITION_MULTIPLIED)) return 0
-  return Math.max(0, Math.floor((level - counted) / tokenUnits))
+  /** In tokens. A refund usually gives them back first, and needs no credit for them. */
+  readonly uncounted: number
 }
 
 /** Sets the level after a refund. `level`: what was in use before. */

@@ -4,7 +4,7 @@ import { decideFromNowOn } from './changes/limit-change.ts'
 import type { Decision } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
-import { countsPermits, hasPermitsAndTokens } from './permits.ts'
+import { countsPenalties } from './permits.ts'
 import { DEBT_ACTORS, OWN_ACTORS, SELF } from './store/actor-table.ts'
 import { creditedTokens } from './store/credit.ts'
 import type { KeyStore } from './store/key-store.ts'
@@ -27,9 +27,8 @@ export function penalise(
   if (row === NO_ROW) return overloadedDecision()
   decideFromNowOn(store, row, nowMs)
   const weight = store.partitionMultiplier(row)
-  const sparesPermits = hasPermitsAndTokens(store.limits)
   for (const [index, limit] of store.limits.entries()) {
-    if (sparesPermits && countsPermits(limit)) continue
+    if (!countsPenalties(limit, store.limits)) continue
     const { tokenUnits, debtUnitsMax } = limit
     const level = store.level(row, index, nowMs)
     const owed = Math.min(level + Math.ceil(weight * cost * tokenUnits), debtUnitsMax)

@@ -29,6 +29,11 @@ export function hasPermitsAndTokens(limits: readonly Limit[]): boolean {
   return hasPermits(limits) && limits.some((limit) => !countsPermits(limit) && !isHistory(limit))
 }
 
+/** Whether this one of the `limits` counts all use. If not, it does not know when the last use was. */
+export function countsPenalties(limit: Limit, limits: readonly Limit[]): boolean {
+  return !countsPermits(limit) || !hasPermitsAndTokens(limits)
+}
+
 export function returnsOnlyPermits(
   limits: readonly Limit[],
   action: Adjustment,

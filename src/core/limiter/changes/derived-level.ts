@@ -3,7 +3,7 @@ import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { countedTokens } from '../algorithms/counted-level.ts'
 import { type Limit, limitOf } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import type { TableRow } from './use-elsewhere.ts'
+import { type TableRow, tokensInUse } from './use-elsewhere.ts'
 
 /** Levels that the counts of a key give under other conditions than those of its limits. */
 
@@ -16,6 +16,26 @@ export function countedUnits(store: KeyStore, row: number, index: number, nowMs:
   const limit = limitOf({ ...(store.limits[index] as Limit), sinceMs: 0 })
   const counters = store.counters[index] as SlicedCounters
   return limit.algorithm.fold(limit, counters, store.rows(row), nowMs)
+}
+
+/** Tokens of penalties that are in the level, but did not fit into the counts of any table. */
+export function uncountedTokens(
+  { store, row }: TableRow,
+  index: number,
+  others: readonly TableRow[],
+  nowMs: number,
+): number {
+  const limit = store.limits[index] as Limit
+  const level = store.level(row, index, nowMs)
+  const tokens = Math.round((level - countedUnits(store, row, index, nowMs)) / limit.tokenUnits)
+  if (tokens <= 0) return 0
+  // A limit may continue the level of another one. Then it contains more of other tables than fits.
+  const { here, elsewhere } = tokensInUse(store, row, index, others, nowMs)
+  if (limit.algorithm.opensOnFirstHit)
+    return Math.max(0, Math.min(tokens, Math.round(level - here - elsewhere)))
+  if (limit.drainPerMs === 0) return tokens
+  const copied = countedTokens(limit, store, row, index, nowMs) - here
+  return Math.max(0, tokens - Math.max(0, elsewhere - copied))
 }
 
 /**

@@ -1,15 +1,15 @@
 import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { tokensSince } from '../../../../crdt/window-fold.ts'
-import { countedTokens } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { hasExtendedHorizon, type Limit, limitOf } from '../limit.ts'
+import { countsPenalties } from '../permits.ts'
 import { ELSEWHERE, SELF } from '../store/actor-table.ts'
 import type { KeyShare } from '../store/key-memory.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
-import { countedUnits, levelUnder } from './derived-level.ts'
+import { countedUnits, levelUnder, uncountedTokens } from './derived-level.ts'
 import {
   bucketsOf,
   carryDebts,
@@ -27,7 +27,6 @@ import {
   rememberedMs,
   ringOfKey,
   type TableRow,
-  tokensInUse,
   usedElsewhere,
 } from './use-elsewhere.ts'
 
@@ -120,6 +119,7 @@ function lastUseOfBuckets(store: KeyStore, row: number, nowMs: number): number {
   let lastMs = nowMs
   for (let index = 0; index < store.limits.length; index++) {
     const limit = store.limits[index] as Limit
+    if (!countsPenalties(limit, store.limits)) continue
     const usedMs = limit.algorithm.lastUseMs(limit, store, row, index)
     if (usedMs > 0) lastMs = Math.min(lastMs, usedMs)
   }
@@ -253,16 +253,8 @@ function addUncounted(
   elsewhere: readonly SlicedTokens[],
   nowMs: number,
 ): void {
-  const uncounted = store.limits.map((limit, index) => {
-    const level = store.level(row, index, nowMs)
-    const tokens = Math.round((level - countedUnits(store, row, index, nowMs)) / limit.tokenUnits)
-    if (tokens <= 0) return 0
-    // A limit may continue the level of another one. Then it contains more of other tables than fits.
-    const { here, elsewhere: all } = tokensInUse(store, row, index, others, nowMs)
-    if (limit.algorithm.opensOnFirstHit) return Math.min(tokens, Math.round(level - here - all))
-    if (limit.drainPerMs === 0) return tokens
-    const copied = countedTokens(limit, store, row, index, nowMs) - here
-    return tokens - Math.max(0, all - copied)
+  const uncounted = store.limits.map((_, index) => {
+    return uncountedTokens({ store, row }, index, others, nowMs)
   })
   const usedMs = lastChargedMs(store, row, nowMs)
   for (const [index, used] of elsewhere.entries()) {

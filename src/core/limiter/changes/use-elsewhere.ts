@@ -9,7 +9,7 @@ import { newestSlice } from '../../../../crdt/window-fold.ts'
 import { isHistory } from '../algorithms/history.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
-import { countsPermits, readableBy } from '../permits.ts'
+import { countsPenalties, countsPermits, readableBy } from '../permits.ts'
 import { ELSEWHERE, SELF } from '../store/actor-table.ts'
 import { netCountHere } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -174,10 +174,15 @@ function forEachSlice(
 export function lastUseMs(store: KeyStore, row: number, nowMs: number): number {
   // Leased tokens may still be used.
   if (store.grantedLeases.tokens(row) > 0) return nowMs
+  const { limits } = store
+  const knowsAll = (limit: Limit) => countsPenalties(limit, limits)
   const known = store.table.hasFlag(row, ACTING)
-    ? store.limits.map((limit, index) => limit.algorithm.lastUseMs(limit, store, row, index))
+    ? limits.map((one, at) => (knowsAll(one) ? one.algorithm.lastUseMs(one, store, row, at) : 0))
     : [store.bucketTimeMs(row, 0)]
-  return earliestMs([...known, lastCountedMs(store, row, nowMs)], nowMs)
+  // Permits may continue the counts of a former window, which the other limits lack.
+  const countedMs =
+    lastCountedMs(store, row, knowsAll, nowMs) || lastCountedMs(store, row, countsPermits, nowMs)
+  return earliestMs([...known, countedMs], nowMs)
 }
 
 /**
@@ -186,6 +191,7 @@ export function lastUseMs(store: KeyStore, row: number, nowMs: number): number {
  */
 export function lastChargedMs(store: KeyStore, row: number, nowMs: number): number {
   const known = store.limits.map((limit, index) => {
+    if (!countsPenalties(limit, store.limits)) return 0
     const { derivesLevelFromCounts, lastUseMs: lastMs } = limit.algorithm
     return derivesLevelFromCounts
       ? store.bucketTimeMs(row, index)
@@ -201,14 +207,23 @@ function earliestMs(timesMs: readonly number[], nowMs: number): number {
 }
 
 /**
- * When the last token can have been counted, by the limit with the shortest slices. 0 without counts.
+ * When the last token can have been counted, by the selected limit with the shortest slices. 0
+ * without counts.
  */
-function lastCountedMs(store: KeyStore, key: number, nowMs: number): number {
+function lastCountedMs(
+  store: KeyStore,
+  key: number,
+  isSelected: (limit: Limit) => boolean,
+  nowMs: number,
+): number {
   const { counters, limits, table } = store
   const { debits } = store.rows(key)
-  let lastMs = limits.every(({ calendar }) => calendar !== undefined) ? nowMs : 0
-  for (const [index, { sliceMs, calendar }] of limits.entries()) {
-    if (calendar !== undefined) continue
+  const selected = limits.filter(isSelected)
+  const isUnknown = selected.length > 0 && selected.every(({ calendar }) => calendar !== undefined)
+  let lastMs = isUnknown ? nowMs : 0
+  for (const [index, limit] of limits.entries()) {
+    const { sliceMs, calendar } = limit
+    if (calendar !== undefined || !isSelected(limit)) continue
     const rings = counters[index] as SlicedCounters
     const current = sliceAt(rings.slicing, nowMs)
     // Counts of other nodes may have come after their slices had expired.

@@ -12,7 +12,14 @@ import {
   sendRepair,
   twoLimiters,
 } from '../../../support/limiters.ts'
-import { ALIGNED, FIRST_HIT, limitBy, policyOf, SLIDING } from '../../../support/policies.ts'
+import {
+  ALIGNED,
+  CONCURRENCY,
+  FIRST_HIT,
+  limitBy,
+  policyOf,
+  SLIDING,
+} from '../../../support/policies.ts'
 import { sampledRuns } from '../../../support/quick-sample.ts'
 import { stateFor, take } from '../own-limits.ts'
 
@@ -366,4 +373,14 @@ test('use above a lower limit for a while counts once', () => {
   take(limiter, undefined, 10, NOW_MS)
   expect(take(limiter, [limitBy(FIRST_HIT, 4, DAY_MS)], 1, NOW_MS + MINUTE_MS)).toBe(-1)
   expect(take(limiter, undefined, 0, NOW_MS + 2 * MINUTE_MS)).toBe(20)
+})
+
+test('a penalty beside permits counts from its own time, not from that of the last permit', () => {
+  const mixed = [policyOf(3, 4 * SECOND_MS, 3), limitBy(CONCURRENCY, 4, 30 * SECOND_MS)]
+  const limiter = limiterOf([ruleOf(...mixed)])
+  take(limiter, undefined, 1)
+  const laterMs = NOW_MS + 20 * SECOND_MS
+  const state = stateFor(limiter)
+  state.adjust('penalise', state.hash('key'), 5, laterMs)
+  expect(take(limiter, [policyOf(6, 2 * SECOND_MS, 6)], 0, laterMs)).toBe(1)
 })
