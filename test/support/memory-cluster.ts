@@ -159,9 +159,12 @@ export class MemoryCluster {
     const done = Promise.resolve(result).finally(() => {
       isDone = true
     })
-    await vi.advanceTimersByTimeAsync(0)
-    while (!isDone) await vi.advanceTimersToNextTimerAsync()
-    return done
+    for (;;) {
+      // Promises settle first. Otherwise the result would seem to come only with the next timer.
+      await vi.advanceTimersByTimeAsync(0)
+      if (isDone) return done
+      await vi.advanceTimersToNextTimerAsync()
+    }
   }
 
   /** Decides a check at a node. */
