@@ -1,3 +1,4 @@
+import { DEFAULT_ON_PARTITION } from '../core/limiter/policy.ts'
 import {
   isTiered,
   type LimitSet,
@@ -105,7 +106,7 @@ function describeRule(rule: RuleDefinition): Description {
     cost: `${rule.cost}`,
     headers: rule.headers,
     priority: rule.priority,
-    'policy for splits': rule.onPartition ?? 'majority',
+    'policy for splits': rule.onPartition ?? DEFAULT_ON_PARTITION,
     'weights in splits': rule.partitionWeights ?? 'nodes',
     leases: `${rule.leases ?? 'automatic'}`,
     regions: rule.regions === 'each' ? 'each by itself' : (rule.regions ?? 'owner'),

@@ -44,6 +44,8 @@ export interface LimitPolicy {
 /** What one side of a network partition may admit; see `cluster/partition/partition-policy.ts`. */
 export type OnPartition = 'majority' | 'share' | 'open' | 'closed'
 
+export const DEFAULT_ON_PARTITION = 'majority' satisfies OnPartition
+
 /**
  * How members are weighed in a partition: equally or by demand; see
  * `cluster/partition/weight-tables.ts`.

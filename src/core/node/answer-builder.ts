@@ -9,7 +9,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer, DecidedBy } from '../limiter/check.ts'
 import type { Decision } from '../limiter/decision.ts'
 import type { LocalModePeers } from '../limiter/local-mode.ts'
-import type { LimitPolicy } from '../limiter/policy.ts'
+import { DEFAULT_ON_PARTITION, type LimitPolicy } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { type LimitShare, limitShare } from './limit-share.ts'
 import type { RemoteCheck } from './remote-decision-cache.ts'
@@ -147,7 +147,7 @@ export class AnswerBuilder {
 
   /** Tokens above the limit that all sides of a split together may admit, by the rule's policy. */
   #partitionOvershoot({ rule }: RuleState, limit: LimitPolicy, nowMs: number): number {
-    const policy = rule.regions === 'each' ? 'open' : (rule.onPartition ?? 'majority')
+    const policy = rule.regions === 'each' ? 'open' : (rule.onPartition ?? DEFAULT_ON_PARTITION)
     const reachable = this.#replica.reachability.reachableAsOwner(nowMs, rule.partitionWeights)
     return overshootBound(policy, reachable, tokenRate(limit), this.#gossipIntervalMs)
   }

@@ -16,6 +16,7 @@ import type { LocalModePeers } from '../limiter/local-mode.ts'
 import { adjustLowered, capToLowered } from '../limiter/modifiers/lowered-limits.ts'
 import { decideWithModifiers, type Modifiers } from '../limiter/modifiers/modifiers.ts'
 import { endSlots } from '../limiter/modifiers/slots.ts'
+import { DEFAULT_ON_PARTITION } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 
 /** The part of a rule's limits that this node may admit for a key. */
@@ -57,7 +58,7 @@ export function limitShare(
   const { self } = membership
   const allMembersReachable = membership.unreachable(nowMs).size === 0
   if (allMembersReachable && owner === self.id && self.state !== 'joining') return FULL_SHARE
-  const { onPartition = 'majority', partitionWeights } = state.rule
+  const { onPartition = DEFAULT_ON_PARTITION, partitionWeights } = state.rule
   const reachable = reachability.reachableFor(owner, nowMs, partitionWeights)
   const limit = partitionLimit(onPartition, reachable)
   const isRecent = limit.type !== 'unpartitioned' && reachable.partitionedForMs < RECENT_MS

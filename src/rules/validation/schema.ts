@@ -1,5 +1,6 @@
 import { type TSchema, Type } from 'typebox'
 import { COST_MAX, RULE_NAME_BYTES_MAX, RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { DEFAULT_ON_PARTITION } from '../../core/limiter/policy.ts'
 import { HEADER_FAMILIES, MODES, RULE_PRIORITIES } from '../definition.ts'
 import { DURATION_PATTERN } from '../values/duration.ts'
 import { limitsSchema, PER_REGION, RateTextSchema, RateValueSchema } from './limit-schema.ts'
@@ -21,7 +22,7 @@ const OnPartitionSchema = Type.Enum(['majority', 'share', 'open', 'closed'], {
   title: 'one of majority, share, open and closed',
   description:
     'What each side of a network split allows. majority (the default): its share, and after 10 s the full limit on the side with the majority. share: its share. open: the full limit. closed: nothing without a majority.',
-  default: 'majority',
+  default: DEFAULT_ON_PARTITION,
 })
 
 const LeasesSchema = Type.Boolean({

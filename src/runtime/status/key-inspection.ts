@@ -2,7 +2,7 @@ import { limitFraction, partitionLimit } from '../../../cluster/partition/partit
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { inspectKey } from '../../core/limiter/inspect-key.ts'
 import { hashHex } from '../../core/limiter/key-hash.ts'
-import type { Rule } from '../../core/limiter/policy.ts'
+import { DEFAULT_ON_PARTITION, type Rule } from '../../core/limiter/policy.ts'
 import { ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
@@ -109,7 +109,7 @@ export function rolloutOfKey({ rollout, isCanary }: KeyGroup): RolloutOfKey {
 }
 
 function partitionInspection(
-  { onPartition = 'majority', partitionWeights = 'nodes' }: Rule,
+  { onPartition = DEFAULT_ON_PARTITION, partitionWeights = 'nodes' }: Rule,
   { reachability, membership }: Node['replica'],
   nowMs: number,
 ): NonNullable<KeyInspection['partition']> {

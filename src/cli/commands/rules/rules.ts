@@ -3,6 +3,7 @@ import { type PrintableError, renderError } from '../../../base/documents/diagno
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import { alignColumns } from '../../../base/terminal/table.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
+import { DEFAULT_ON_PARTITION } from '../../../core/limiter/policy.ts'
 import { configOptions, readEnvoySettings } from '../../../protocols/envoy/settings.ts'
 import { isTiered, type LimitSet, type RuleDefinition } from '../../../rules/definition.ts'
 import { addEnvoyRules, NO_RULES } from '../../../rules/envoy/envoy-rules.ts'
@@ -100,7 +101,11 @@ function printRules({ definitions, definition }: RuleBook, terminal: Terminal): 
   }
 }
 
-function partitionPolicyText({ local, regions, onPartition = 'majority' }: RuleDefinition): string {
+function partitionPolicyText({
+  local,
+  regions,
+  onPartition = DEFAULT_ON_PARTITION,
+}: RuleDefinition): string {
   return local === true || regions === 'each' ? 'does not apply' : onPartition
 }
 
