@@ -59,3 +59,33 @@ test.each(['override', 'set key'] as const)(
     expect(await finalAnswers(properties, steps)).toEqual(atEachNode(60))
   },
 )
+
+test.each([
+  ['ends', [], [TOGGLE]],
+  ['begins', [TOGGLE], [TOGGLE]],
+])('a key with an override keeps its debt when local mode %s', async (_, before, after) => {
+  const steps: Step[] = [
+    ...before,
+    { action: 'override', limits: [slow(90)] },
+    { action: 'penalty', node: 2, cost: 96 },
+    ...after,
+    { action: 'read', node: 0 },
+    { action: 'refund', node: 1, cost: 16 },
+  ]
+  for (const properties of [LOCAL, { ...LOCAL, tier: '{descriptor.plan}' }]) {
+    for (const answer of await finalAnswers(properties, steps)) expect(answer).toMatch(/, 10 left$/)
+  }
+})
+
+test('a key with an override keeps its use if local mode ends and begins at once', async () => {
+  const steps: Step[] = [
+    { action: 'check', node: 1, cost: 12 },
+    { action: 'override', limits: [slow(90)] },
+    TOGGLE,
+    { action: 'check', node: 0, cost: 68 },
+    TOGGLE,
+    TOGGLE,
+    TOGGLE,
+  ]
+  expect(await finalAnswers(LOCAL, steps)).toEqual(atEachNode(10))
+})

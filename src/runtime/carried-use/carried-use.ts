@@ -1,4 +1,5 @@
 import type { Rule } from '../../core/limiter/policy.ts'
+import { withInternalRules } from '../../core/limiter/settlement.ts'
 import { limitsName } from '../../core/limiter/tables/limits-name.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
@@ -11,9 +12,8 @@ import {
 } from '../../rules/counter-name.ts'
 import { isTiered } from '../../rules/definition.ts'
 import type { OwnLimits, RuleBook } from '../../rules/rule-book.ts'
-import { changeRulesOfNode } from '../overridden-keys.ts'
 import { FormerCounters } from './former-counters.ts'
-import { hasKeys, idleCounterOfPeer } from './idle-counters.ts'
+import { hasKeys, idleCounterOfPeer, idleCounters } from './idle-counters.ts'
 import {
   carryUse,
   findKey,
@@ -43,7 +43,8 @@ const DEBTS_INTERVAL_MS = 1_000
  *
  * - the rule gains or loses its tiers, or limits per region;
  * - a key of a rule with tiers gets or loses limits of its own, with which it has no tier;
- * - a key in local mode gets or loses an override, which has a counter of its own.
+ * - a key in local mode gets or loses an override, which has a counter of its own;
+ * - the rule of a key with an override gains or loses the local mode.
  *
  * The names of counters determine the owners of keys, so they are the same as in release 0.3.0. If a
  * change names the key, its former owner carries the use at once. `FormerCounters` does it for others.
@@ -80,7 +81,7 @@ export class CarriedUse {
     const before = this.#countersByRule(previous.coreRules)
     // A rule that is off, unlimited or blocked has only idle counters.
     const idle = this.#countersByRule(this.#node.limiter.rules.map(({ rule }) => rule))
-    changeRulesOfNode(this.#node, previous, book, nowMs)
+    this.#changeCounters(previous, book, nowMs)
     if (this.#isJoining) this.#acceptIdleCounters(book)
     // Peers report the version of their file. From the next tick on, it is compared with the new one.
     const untilMs = nowMs + (book.version === previous.version ? NEW_COUNTER_MS : 1)
@@ -100,10 +101,12 @@ export class CarriedUse {
     }
     if (previous.definition.overrides === book.definition.overrides) return
     const gone = new Map(previous.overridesCountedApart().map((one) => [idOf(one), one]))
+    const [wereLocal, areLocal] = [localRulesOf(previous), localRulesOf(book)]
     const changed = book.overridesCountedApart().filter((override) => {
       const former = gone.get(idOf(override))
       gone.delete(idOf(override))
-      return former === undefined || !isSameOverride(former, override)
+      const hasOtherCounter = wereLocal.has(override.rule) !== areLocal.has(override.rule)
+      return former === undefined || hasOtherCounter || !isSameOverride(former, override)
     })
     const removed = [...gone.values()].map((override) => ({ ...override, expiresMs: undefined }))
     this.changeKeys(book, [...changed, ...removed], nowMs)
@@ -147,6 +150,12 @@ export class CarriedUse {
     this.changeKeys(book, expired, nowMs)
   }
 
+  #changeCounters(previous: RuleBook, book: RuleBook, nowMs: number): void {
+    const { limiter, replica } = this.#node
+    const idle = idleCounters(limiter, previous, book, replica.membership.self.state === 'joining')
+    this.#node.changeRules(withInternalRules([...book.coreRules, ...idle]), nowMs)
+  }
+
   #acceptIdleCounters(book: RuleBook): void {
     const { limiter } = this.#node
     limiter.findIdleRule = (name) => idleCounterOfPeer(limiter, book, name)
@@ -176,7 +185,7 @@ export class CarriedUse {
       if (hasKeys(own)) this.#addFormers(tiers, [own], nowMs)
       else hasUnneeded ||= !book.coreRules.some((rule) => rule.name === name)
     }
-    if (hasUnneeded) changeRulesOfNode(this.#node, book, book, nowMs)
+    if (hasUnneeded) this.#changeCounters(book, book, nowMs)
   }
 
   #followExpiry(limits: OwnLimits, nowMs: number): void {
@@ -277,6 +286,10 @@ export class CarriedUse {
 function countsRequestsApart({ definitions }: RuleBook, name: string): boolean {
   const rule = definitions.find((one) => one.name === name)
   return rule?.limitsFromRequest !== undefined && isTiered(rule.limits)
+}
+
+function localRulesOf({ definitions }: RuleBook): ReadonlySet<string> {
+  return new Set(definitions.filter(({ local }) => local).map(({ name }) => name))
 }
 
 function isSameCounter(one: RuleState, other: RuleState): boolean {

@@ -1,6 +1,6 @@
 import { clusterFingerprint } from '../cluster/cluster-secret.ts'
 import type { Driver } from '../driver.ts'
-import { loadCountsOfOverrides } from '../overridden-keys.ts'
+import { loadCountsOfOverrides } from './override-counters.ts'
 import { SnapshotFile } from './snapshot-file.ts'
 import { SnapshotStore, type SnapshotStoreDependencies } from './snapshot-store.ts'
 

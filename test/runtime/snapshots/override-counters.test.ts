@@ -1,22 +1,21 @@
 import { describe, expect, test } from 'vitest'
-import { seededRandom } from '../../cluster/random.ts'
-import type { Counts } from '../../crdt/counts.ts'
-import { withInternalRules } from '../../src/core/limiter/settlement.ts'
-import { Node } from '../../src/core/node/node.ts'
-import { parseRulesValue } from '../../src/rules/load.ts'
-import type { RuleBook } from '../../src/rules/rule-book.ts'
-import { changeRulesOfNode, loadCountsOfOverrides } from '../../src/runtime/overridden-keys.ts'
-import { memberRecord, nodeOptions } from '../support/nodes.ts'
+import { seededRandom } from '../../../cluster/random.ts'
+import type { Counts } from '../../../crdt/counts.ts'
+import { withInternalRules } from '../../../src/core/limiter/settlement.ts'
+import { Node } from '../../../src/core/node/node.ts'
+import { parseRulesValue } from '../../../src/rules/load.ts'
+import type { RuleBook } from '../../../src/rules/rule-book.ts'
+import { loadCountsOfOverrides } from '../../../src/runtime/snapshots/override-counters.ts'
+import { memberRecord, nodeOptions } from '../../support/nodes.ts'
 
 const NOW_MS = 1_700_000_000_000
-const book = bookWith({})
-const localBook = bookWith({ decided_by: 'local' })
-const monthlyBook = bookWith({}, '100/month')
+const book = bookWith('100/h')
+const monthlyBook = bookWith('100/month')
 
-function bookWith(fields: object, rate = '100/h'): RuleBook {
+function bookWith(rate: string): RuleBook {
   const rules = {
     version: 1,
-    rules: [{ name: 'per-user', limits: [{ rate: '10/h' }], ...fields }],
+    rules: [{ name: 'per-user', limits: [{ rate: '10/h' }] }],
     overrides: [{ rule: 'per-user', key: 'acme', limits: [{ rate }] }],
   }
   return parseRulesValue(rules, { nowMs: NOW_MS, onWarning: () => undefined })
@@ -36,16 +35,6 @@ function take(node: Node, rules: RuleBook, cost: number): number {
   if (answer.type !== 'answer') throw new Error(`not answered: ${JSON.stringify(answer)}`)
   return answer.remaining
 }
-
-test.each([
-  ['begins', book, localBook],
-  ['ends', localBook, book],
-])('a key with an override keeps its tokens in use when the local mode %s', (_, before, after) => {
-  const node = nodeWith(before)
-  expect(take(node, before, 30)).toBe(70)
-  changeRulesOfNode(node, before, after, NOW_MS)
-  expect(take(node, after, 1)).toBe(69)
-})
 
 describe('a node with a snapshot', () => {
   /** The snapshot of a node that has taken 30 tokens of the key with the override. */
