@@ -258,6 +258,21 @@ describe.each(CLUSTERS)('with %s, held checks in a shared queue', (_, count) => 
     expect(await both).toMatchObject({ allowed: true })
   })
 
+  test('leave the tokens to an older one that is being decided', async () => {
+    const window = { algorithm: 'fixed-window', opens: 'first-hit' }
+    const { cluster, a, b, job, starts } = await start(
+      count,
+      rule('a', [{ rate: '4/2s', ...window }]),
+      rule('b', [{ rate: '3/2s', ...window }], { block: '10m' }),
+    )
+    const both = (cost: number) => ({ all: [a, b].map((step) => ({ ...step, cost })) })
+    await cluster.check({ ...a, cost: 4 })
+    await cluster.check({ ...b, cost: 3 })
+    const jobs = [job('x', both(2)), job('y', b), job('z', both(1))]
+    await cluster.until(Promise.all(jobs))
+    expect(starts()).toEqual(['x 2', 'y 2', 'z 4'])
+  })
+
   test('that arrive together keep their order', async () => {
     const { cluster, a, job, starts } = await start(count, rule('a', ['100/10s', '5000/d']))
     await cluster.check({ ...a, cost: 50 })

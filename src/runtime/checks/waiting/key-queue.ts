@@ -15,6 +15,8 @@ export interface Place {
 /** The checks of this node that wait for one key, in the order of their arrival. */
 export class KeyQueue {
   readonly #places: Place[] = []
+  /** The orders of the checks that are being decided together; see `release`. */
+  readonly #released = new Set<number>()
   /** When the first check has room, and which limit keeps it waiting. */
   #forecast:
     | { readonly first: Place; readonly readyMs: number; readonly limit: LimitPolicy }
@@ -37,29 +39,37 @@ export class KeyQueue {
     )
   }
 
-  has(place: Place): boolean {
-    return this.#places.includes(place)
+  /** Whether an earlier check keeps the one with this order waiting. */
+  isBehind(order: number): boolean {
+    const isReleased = this.#released.has(order)
+    const first = this.#places.find((place) => !isReleased || !this.#released.has(place.order))
+    return first !== undefined && first.order < order
+  }
+
+  /** The check has to wait again after its release. */
+  hold({ order }: Place): void {
+    this.#released.delete(order)
   }
 
   remove(place: Place): void {
     const at = this.#places.indexOf(place)
     if (at >= 0) this.#places.splice(at, 1)
+    this.#released.delete(place.order)
     if (at === 0) this.first?.wake()
   }
 
   /**
-   * Lets as many checks leave as fit into `tokens`, so that they are decided together. Otherwise each
-   * would wait for the round trip of the one before it. A check that is refused nevertheless returns to
-   * its rank.
+   * Lets as many checks be decided together as fit into `tokens`. Otherwise each would wait for the
+   * round trip of the one before it. They keep their places, so that no later check takes their tokens.
    */
   release(tokens: number): void {
     let left = tokens
-    const count = this.#places.findIndex(({ cost }) => {
+    for (const { order, cost, wake } of this.#places) {
       left -= cost
-      return left < 0
-    })
-    for (const place of this.#places.splice(0, count < 0 ? this.length : count)) place.wake()
-    this.first?.wake()
+      if (left < 0) return
+      if (!this.#released.has(order)) wake()
+      this.#released.add(order)
+    }
   }
 
   /** Call it when `limit` has refused the check at `place`. */

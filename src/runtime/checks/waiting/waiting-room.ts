@@ -323,9 +323,12 @@ export class WaitingRoom {
     for (const key of keys) {
       const queue = this.#queues.get(key.id) ?? new KeyQueue()
       const known = places.get(key.id)?.place
-      if (known !== undefined && queue.has(known)) continue
-      if (known === undefined && queue.length >= KEY_WAITERS_MAX) return false
-      const place = known ?? { order, sinceMs, cost: key.cost, wake: alarm.ring }
+      if (known !== undefined) {
+        queue.hold(known)
+        continue
+      }
+      if (queue.length >= KEY_WAITERS_MAX) return false
+      const place = { order, sinceMs, cost: key.cost, wake: alarm.ring }
       places.set(key.id, { key, place })
       this.#queues.set(key.id, queue)
       queue.add(place)
@@ -336,7 +339,7 @@ export class WaitingRoom {
 
   /** Whether an earlier check of this node waits for the key. */
   #isBehind({ id }: WaitKey, { order }: Waiter): boolean {
-    return (this.#queues.get(id)?.first?.order ?? order) < order
+    return this.#queues.get(id)?.isBehind(order) === true
   }
 
   /** The earliest time at which the check can pass, as far as its queues know. */
