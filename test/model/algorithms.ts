@@ -74,6 +74,7 @@ const bucket: Algorithm = (limit, log, nowMs, reading) => {
   const { count, periodMs } = rateOf(limit)
   let usage = UNUSED
   let lastMs = 0
+  let formerDebts = 0
   const drainUntil = (ms: number) => {
     const drained = (Math.max(0, ms - lastMs) * count) / periodMs
     usage = { ...usage, tokens: Math.max(0, usage.tokens - drained) }
@@ -81,7 +82,12 @@ const bucket: Algorithm = (limit, log, nowMs, reading) => {
   }
   for (const use of log) {
     drainUntil(use.atMs[reading.time])
-    usage = usageAfter(use, limit, usage, reading)
+    const isFormer = !appliedTo(use, limit) && use.tokens.max > 0
+    // Other use of former limits may fill the whole burst below their debts.
+    const apart = isFormer && reading.tokens === 'max' ? Math.min(formerDebts, usage.tokens) : 0
+    usage = usageAfter(use, limit, { ...usage, tokens: usage.tokens - apart }, reading)
+    usage = { ...usage, tokens: usage.tokens + apart }
+    if (isFormer) formerDebts += use.debt?.max ?? 0
   }
   drainUntil(nowMs)
   const { tokens } = usage
@@ -147,7 +153,10 @@ const firstHitWindow: Algorithm = (limit, log, nowMs, reading) => {
       const next = isReturned ? [undefined] : use.tokens.min === 0 ? [opened, undefined] : [opened]
       if (window === undefined || use.atMs.min >= window.openedMs.max + periodMs) return next
       const continued = continueWindow(window, use, limit, reading)
-      return use.atMs.max < window.openedMs.min + periodMs ? continued : [...continued, ...next]
+      const endMs = window.openedMs.min + periodMs
+      // Former limits had no such windows. So the first one may open with any use that it still counts.
+      const mayOpen = use.atMs.max >= endMs || (!appliedTo(use, limit) && nowMs >= endMs)
+      return mayOpen ? [...continued, ...next] : continued
     })
     windows = [...new Set(possible)]
   }

@@ -64,14 +64,17 @@ export function stateOf(limit: Limit, history: History, cost: number, atMs: Rang
 
 /**
  * A use may change only some limits of its time. Later limits may see it or not. A refund may also
- * return tokens that former limits have admitted, and all limits count those.
+ * return tokens that former limits have admitted, and all limits count those. As permits, these may
+ * count again after a further change.
  */
-function asSeenBy(limit: Limit, use: Use, { uses }: History): readonly Use[] {
+function asSeenBy(limit: Limit, use: Use, { uses, periods }: History): readonly Use[] {
   if (use.only === undefined) return [use]
   if (appliedTo(use, limit)) {
-    if (isPermits(limit) === (use.only === 'permits')) return [use]
     const isFormer = ({ id, limits }: Use) => id < use.id && !areSameLimits(limits, use.limits)
-    if (use.tokens.min >= 0 || !uses.some(isFormer)) return []
+    const mayReturnFormer = use.tokens.min < 0 && uses.some(isFormer)
+    const isChanged = isPermits(limit) === (use.only === 'permits')
+    if (!mayReturnFormer) return isChanged ? [use] : []
+    if (isChanged && periods.every(({ fromMs }) => fromMs.min <= use.atMs.min)) return [use]
   }
   const tokens = { min: Math.min(0, use.tokens.min), max: Math.max(0, use.tokens.max) }
   return [{ ...use, tokens, tokensElsewhere: tokens }]

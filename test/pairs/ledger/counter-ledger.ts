@@ -49,6 +49,7 @@ export class CounterLedger {
   #isLoweringOpen = false
   #hasSurcharge = false
   #paceIdleMs = 0
+  readonly #taken: { readonly tokens: number; readonly atMs: number }[] = []
 
   get owed(): number {
     return Math.max(0, ...this.#meters.map(({ owed }) => owed))
@@ -167,7 +168,13 @@ export class CounterLedger {
     return Math.max(0, ...waits)
   }
 
+  /** The most tokens that were taken or charged after this time. */
+  takenSince(sinceMs: number): number {
+    return this.#taken.reduce((sum, { tokens, atMs }) => (atMs > sinceMs ? sum + tokens : sum), 0)
+  }
+
   take(cost: Range, nowMs: number): void {
+    this.#taken.push({ tokens: cost.max, atMs: nowMs })
     for (const meter of this.#meters) add(meter, cost)
     // Permits do not lengthen the memory of rates, and the fast one forgets soon.
     const isForgotten = this.#hasPace && this.#meters.every(({ limit }) => isPermits(limit))
@@ -189,6 +196,7 @@ export class CounterLedger {
 
   /** Takes tokens even without room. Beside other limits, permits count `permits`. */
   charge(cost: Range, nowMs: number, permits = exactly(0), limits = this.limits): void {
+    this.#taken.push({ tokens: cost.max, atMs: nowMs })
     const isMixed = hasPermitsAndOthers(limits)
     this.#isUniform &&= !isMixed
     for (const meter of this.#meters) {

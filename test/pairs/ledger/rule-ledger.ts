@@ -20,7 +20,7 @@ export const FOLLOW_MS = 3_000
 const TRAVEL_MS = 30
 
 /** "From the `cache`, it is that of the refusal, up to half a second ago." */
-const CACHE_MS = 500
+export const CACHE_MS = 500
 
 interface Block {
   untilMs: Range

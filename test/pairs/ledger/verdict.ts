@@ -2,7 +2,7 @@ import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import { differenceOf } from '../../model/expected-answer.ts'
 import { hasPermitsAndOthers, isPermits } from '../../model/limit.ts'
 import { exactly } from '../../model/usage-log.ts'
-import { type Account, blockMsOf, costMaxOf, freeOf, remainingOf } from './rule-ledger.ts'
+import { type Account, blockMsOf, CACHE_MS, costMaxOf, freeOf, remainingOf } from './rule-ledger.ts'
 import { BLOCK_MS, NODES, WAIT_MS } from './sequence.ts'
 
 /** A request to the accounts of one or two rules. The first is `main`. */
@@ -89,11 +89,19 @@ export class Verdict {
     }
   }
 
-  /** Another node than the owner may not know the last use. A key with a debt has had none. */
+  /**
+   * Another node than the owner may not know the last use. A key with a debt has had none. A cached
+   * refusal is older than the last use, and an answer for two rules does not show whether one is cached.
+   */
   #retryAfterMsMin({ rule, counters }: Account): number {
     const known = counters.filter(({ owed }) => !rule.isShared || owed > 0)
     const cost = this.#request.cost - (rule.isShared ? rule.unfollowed(this.#nowMs) : 0)
-    return Math.max(0, ...known.map((counter) => counter.retryAfterMsMin(cost)))
+    const mayBeCached = this.#outcome.decidedBy === 'cache' || this.#request.accounts.length > 1
+    const waits = known.map((counter) => {
+      const unknown = mayBeCached ? counter.takenSince(this.#nowMs - CACHE_MS) : 0
+      return counter.retryAfterMsMin(cost - unknown)
+    })
+    return Math.max(0, ...waits)
   }
 
   #mustRefuse(account: Account): boolean {
