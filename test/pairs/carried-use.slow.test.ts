@@ -9,9 +9,15 @@ const LOCAL: Properties = { decided_by: 'local' }
 const TIERS: Properties = { tier: '{descriptor.plan}' }
 const READS = [0, 1, 2].map((node): Step => ({ action: 'read', node }))
 
-async function differences(key: string, properties: Properties, free: Limits, steps: Step[]) {
+async function differences(
+  key: string,
+  properties: Properties,
+  free: Limits,
+  steps: Step[],
+  seed = 650_054,
+) {
   const file = { properties, limits: { free, pro: [slow(180)] }, other: [slow(120)] }
-  return (await play({ key, file, steps: [...steps, ...READS] }, 650_054)).wrong
+  return (await play({ key, file, steps: [...steps, ...READS] }, seed)).wrong
 }
 
 test.each([LOCAL, TIERS])('a debt that moves to several limits counts once: %o', async (rule) => {
@@ -237,4 +243,82 @@ test('a refund is counted in full although earlier use does not fit into the buc
     ],
   )
   expect(wrong).toEqual([])
+})
+
+test('limits for all regions and per region do not carry use to each other', async () => {
+  const steps: Step[] = [
+    { action: 'check', node: 2, cost: 6 },
+    { action: 'suspend', what: 'rule', as: 'unlimited' },
+    { action: 'reserve', node: 0, cost: 11 },
+    { action: 'settle', node: 0, cost: 2 },
+  ]
+  const limits = [{ rate: '180/month' }, { rate: '120/month', per: 'region' }] as const
+  const free = limits.map((limit) => ({ algorithm: 'calendar-window', ...limit }) as const)
+  expect(await differences('key-910', {}, free, steps, 900_001_404)).toEqual([])
+})
+
+test('a refund counts once after a rule has gained a limit per region', async () => {
+  const rulesWith = (...limits: object[]) => ({ version: 1, rules: [{ name: 'main', limits }] })
+  const cluster = await MemoryCluster.start(1, rulesWith(slow(60)))
+  const check = { rule: 'main', key: 'key', cost: 40 }
+  await cluster.check(check)
+  await cluster.reload(rulesWith(slow(60), { ...slow(90), per: 'region' }))
+  await cluster.until(cluster.node().checks.adjust('refund', { ...check, cost: 10 }))
+  expect((await cluster.check({ ...check, cost: 0 })).remaining).toBe(30)
+})
+
+test('a suspension does not carry old use to a tier that the key has entered since', async () => {
+  const steps: Step[] = [
+    { action: 'set key', node: 2, limits: [permits(120)] },
+    { action: 'check', node: 2, cost: 11 },
+    { action: 'set key', node: 2 },
+    { action: 'check', node: 1, cost: 10 },
+    { action: 'tier', tier: 'pro' },
+    { action: 'check', node: 0, cost: 9 },
+    { action: 'suspend', what: 'key', as: 'blocked' },
+  ]
+  expect(await differences('key-235', TIERS, [slow(240)], steps)).toEqual([])
+})
+
+test('a debt under former limits outlasts a split', async () => {
+  const steps: Step[] = [
+    { action: 'penalty', node: 1, cost: 125 },
+    { action: 'rollout', node: 1, limits: [slow(90)] },
+    { action: 'check', node: 2, cost: 2, cut: 0 },
+  ]
+  expect(await differences('key-518', {}, [slow(120)], steps)).toEqual([])
+})
+
+test('use that moves in local mode reaches all nodes at once', async () => {
+  const steps: Step[] = [
+    ...[60, 60, 47].map((cost, node): Step => ({ action: 'check', node, cost })),
+    { action: 'override', limits: [slow(240)] },
+    { action: 'check', node: 2, cost: 7 },
+    { action: 'override' },
+    { action: 'check', node: 1, cost: 9 },
+  ]
+  expect(await differences('key-263', { ...LOCAL, ...TIERS }, [slow(180)], steps)).toEqual([])
+})
+
+test('a refund of permits returns no token that a window has admitted before', async () => {
+  const window = { algorithm: 'sliding-window', rate: '240/30d' } as const
+  const monthly = (count: number) =>
+    ({ algorithm: 'calendar-window', rate: `${count}/month` }) as const
+  const steps: Step[] = [
+    { action: 'rollout', node: 0, limits: [permits(90), window] },
+    { action: 'check', node: 2, cost: 2 },
+    { action: 'override', limits: [monthly(180)] },
+    { action: 'check', node: 2, cost: 1 },
+    { action: 'override' },
+    { action: 'check', node: 0, cost: 90 },
+    { action: 'refund', node: 0, cost: 240 },
+  ]
+  const free = [{ ...monthly(120), per: 'region' }] as const
+  const file = {
+    properties: { drain_on_deny: true },
+    limits: { free, pro: free },
+    other: [slow(60)],
+  } as const
+  const { lines } = await play({ key: 'key-761', file, steps }, 900_002_533)
+  expect(lines.at(-1)).toMatch(/, 0 left$/)
 })

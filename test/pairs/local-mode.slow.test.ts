@@ -89,3 +89,13 @@ test('a key with an override keeps its use if local mode ends and begins at once
   ]
   expect(await finalAnswers(LOCAL, steps)).toEqual(atEachNode(10))
 })
+
+test('a node takes a refund from the excess first, also after that of another node', async () => {
+  const steps: Step[] = [
+    ...[60, 60, 58].map((cost, node): Step => ({ action: 'check', node, cost })),
+    { action: 'file', limits: [slow(60), slow(120)] },
+    { action: 'refund', node: 2, cost: 100 },
+    { action: 'refund', node: 0, cost: 26 },
+  ]
+  expect(await finalAnswers(LOCAL, steps)).toEqual(atEachNode(8))
+})

@@ -93,7 +93,9 @@ function refund(
   }
   const copied = isInUse.map((mayBe, index) => (mayBe ? 0 : copiedTokens(index)))
   // A permit is not credited to limits without permits.
-  const alike = others.filter((other) => other.store.limits.some(isRefunded))
+  const alike = others.filter((other) => {
+    return other.store.limits.some((limit) => isRefunded(limit) && !isHistory(limit))
+  })
   const elsewhere =
     alike.length > 0
       ? returnElsewhere(store, row, alike, isInUse, cost, nowMs, takenMs, isRefunded)

@@ -25,7 +25,7 @@ import {
   ownerOf,
   type Target,
 } from './raise-use.ts'
-import { targetsOf, tiersInUse } from './tiers-in-use.ts'
+import { targetsOf, tiersInUse, tiersToRaise, usedLater } from './tiers-in-use.ts'
 
 /** Maximum number of limits that are followed until they expire. Further ones carry nothing back. */
 const EXPIRIES_MAX = 100_000
@@ -94,7 +94,7 @@ export class CarriedUse {
         if (isNew) this.#newCounterUntilMs = Math.max(this.#newCounterUntilMs, untilMs)
         // A counter for all regions already has the use of each.
         const sources = isNew
-          ? former
+          ? former.filter((one) => lost.includes(one) || one.rule.name !== regionCounterName(rule))
           : lost.filter((one) => one.isPerRegion === target.isPerRegion)
         this.formers.add(target, this.#possibleSources(target, sources), nowMs)
       }
@@ -229,7 +229,10 @@ export class CarriedUse {
       return
     }
     const addsRest = this.#owns(sources[0] as KeyInCounter)
-    for (const target of known) carryUse(node, target, sources, addsRest, nowMs)
+    // After a suspension, for example, the tiers have got the use of the sources before.
+    const isOld = known.length > 1 && usedLater(node, known, sources, nowMs)
+    const raised = isOld ? tiersToRaise(node, known, sources, nowMs) : known
+    for (const target of raised) carryUse(node, target, sources, addsRest, nowMs)
   }
 
   /** The first check with a cost names the tier, and carries the use there. Any node may get it. */

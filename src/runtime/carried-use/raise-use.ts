@@ -152,9 +152,11 @@ function mayHaveLowerLevel(
   if (present.counter.isLocalMode) return false
   const state = isBucket(limit) ? stateWith(node, present, limit) : undefined
   if (state === undefined || knowsLevel(node, present, state)) return false
-  const lastMs = (keys: readonly KeyInCounter[]) =>
-    Math.max(0, ...keys.flatMap(rowsOf).map(({ store, row }) => lastUseMs(store, row, nowMs)))
-  return lastMs(sources) > lastMs([present])
+  return lastUseOf(sources, nowMs) > lastUseOf([present], nowMs)
+}
+
+export function lastUseOf(keys: readonly KeyInCounter[], nowMs: number): number {
+  return Math.max(0, ...keys.flatMap(rowsOf).map(({ store, row }) => lastUseMs(store, row, nowMs)))
 }
 
 /** The limits of the target, and a longer one of the sources: if that returns, it needs all use. */

@@ -48,6 +48,8 @@ export function returnCopies(
     node.adjust(action, { rule: other, key, cost, limits: same, ageMs }, nowMs)
   }
   for (const { counter: former, hash } of formers.sourcesOf(request)) {
+    // The counter for all regions still counts the key, and gets the adjustment itself.
+    if (book.regionCounters.get(former.rule.name) === counter) continue
     if (copies.some((copy) => copy.hash.hi === hash.hi && copy.hash.lo === hash.lo)) continue
     node.execute(action, { rule: former.rule.name, key: hash, cost, ageMs }, nowMs)
   }

@@ -5,6 +5,7 @@ import {
   hasCounts,
   type KeyInCounter,
   lacksUse,
+  lastUseOf,
   type Target,
   takesUse,
 } from './raise-use.ts'
@@ -35,6 +36,20 @@ export function tiersToRaise(
   nowMs: number,
 ): readonly Target[] {
   if (tiers.length === 1) return tiers
-  const counted = tiers.flatMap(({ rule, key }) => findKey(node, rule, key) ?? [])
+  const counted = keysIn(node, tiers)
   return tiers.filter((tier) => lacksUse(node, tier, counted, sources, nowMs))
+}
+
+/** Whether the key was used in one of the `tiers` after its last use in the `sources`. */
+export function usedLater(
+  node: Node,
+  tiers: readonly Target[],
+  sources: readonly KeyInCounter[],
+  nowMs: number,
+): boolean {
+  return lastUseOf(keysIn(node, tiers), nowMs) > lastUseOf(sources, nowMs)
+}
+
+function keysIn(node: Node, tiers: readonly Target[]): readonly KeyInCounter[] {
+  return tiers.flatMap(({ rule, key }) => findKey(node, rule, key) ?? [])
 }

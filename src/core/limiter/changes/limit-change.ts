@@ -177,7 +177,7 @@ export function changeLimitsOfKey(
   if (sumOfAll(elsewhere) < tokensElsewhere || isOverfilled(store, row, nowMs)) {
     store.overfilledKeys.add(row, nowMs)
   }
-  noteExcessInLocalMode({ store, row }, lastMs, nowMs)
+  noteExcessInLocalMode({ store, row }, nowMs)
   if (share !== undefined) chargeAgain({ store, row }, share, lastMs || nowMs, nowMs)
   return row
 }
@@ -203,13 +203,12 @@ export function isOverfilled(store: KeyStore, row: number, nowMs: number): boole
 
 /**
  * In local mode the counts keep up to two bursts, so `isOverfilled` misses a smaller excess. It shows
- * when use from before the change gives a bucket that is below the counts, and matters for as long as
- * the counts are kept.
+ * when a full bucket is below the counts, and matters for as long as the counts are kept.
  */
-function noteExcessInLocalMode({ store, row }: TableRow, lastUseMs: number, nowMs: number): void {
+function noteExcessInLocalMode({ store, row }: TableRow, nowMs: number): void {
   for (let index = 0; index < store.limits.length; index++) {
     const limit = store.limits[index] as Limit
-    if (!hasExtendedHorizon(limit) || lastUseMs > (limit.sinceMs ?? 0)) continue
+    if (!hasExtendedHorizon(limit)) continue
     const fitting = Math.max(limit.capacityUnits, store.level(row, index, nowMs))
     // The counts have whole tokens, and a part of one may have drained.
     if (store.replicatedLevel(row, index, nowMs) > fitting + limit.tokenUnits / 2)
@@ -319,7 +318,7 @@ export function decideFromNowOn(store: KeyStore, row: number, nowMs: number): vo
   const share = store.partitionShare(row)
   const lastMs = store.bucketTimeMs(row, 0) || nowMs
   store.activateBucket(row, nowMs)
-  noteExcessInLocalMode({ store, row }, lastMs, nowMs)
+  noteExcessInLocalMode({ store, row }, nowMs)
   if (share !== undefined && share.weight !== 1) chargeAgain({ store, row }, share, lastMs, nowMs)
 }
 

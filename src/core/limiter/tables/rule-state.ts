@@ -226,7 +226,11 @@ export class RuleState {
     if (this.isLocalMode) this.#trackUnacknowledged(key, action === 'penalise' ? cost : 0, 1, nowMs)
     if (this.isLocalMode && action === 'refund')
       return refundInLocalMode(store, others, key, cost, nowMs)
-    return adjust(store, others, action, key, cost, nowMs, ageMs, isSettlement)
+    const decision = adjust(store, others, action, key, cost, nowMs, ageMs, isSettlement)
+    // Carried use is counted in a shared table, which local mode does not sync.
+    const row = this.isLocalMode && store.isShared ? store.table.find(key.hi, key.lo) : NO_ROW
+    if (row !== NO_ROW) store.markDirty(row)
+    return decision
   }
 
   /**
