@@ -34,8 +34,8 @@ function slicesMs(limits: readonly Limit[]): readonly number[] {
 /**
  * The uses as a limit may see them that did not apply from the beginning. Nodes store usage in slices
  * of time, so earlier uses may count up to a slice later than they happened, and those that the
- * limits before have forgotten may be missing. If these remember for too short, the slices are those
- * of the rule's limits.
+ * limits before have forgotten may be missing. If none of these is of the same kind and remembers long
+ * enough, the slices may be those of the rule's limits.
  */
 export function usesFor(
   limit: Limit,
@@ -48,7 +48,9 @@ export function usesFor(
   const begin = periods[since]
   if (since === 0 || begin === undefined) return uses
   const former = periods.slice(0, since).flatMap((period) => period.limits)
-  const isKnown = former.some((other) => memoryMs(other) >= refillMs(limit))
+  const isKnown = former.some(
+    (other) => isBucket(other) === isBucket(limit) && memoryMs(other) >= refillMs(limit),
+  )
   const lateMs = Math.max(...slicesMs([limit, ...former, ...(isKnown ? [] : ofRule)]))
   const isOldestFirst = reading.isStrict && !former.every(isBucket)
   return (isOldestFirst ? cancelOldest(uses, begin.fromMs.min) : uses).flatMap((use) => {

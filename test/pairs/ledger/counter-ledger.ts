@@ -48,6 +48,7 @@ export class CounterLedger {
   /** After a refund to a key that is above its lowered limit, only the written limit is certain. */
   #isLoweringOpen = false
   #hasSurcharge = false
+  #hadPermits = false
   #paceIdleMs = 0
   readonly #taken: { readonly tokens: number; readonly atMs: number }[] = []
 
@@ -78,6 +79,7 @@ export class CounterLedger {
     // What a window has counted above its limit is use, and no debt.
     const debts = this.#meters.map(({ limit, owed }) => (isBucket(limit) ? owed : 0))
     const owed = debts.length === 0 ? 0 : Math.min(...debts, this.#history.min)
+    this.#hadPermits ||= this.limits.some(isPermits)
     this.limits = limits
     this.#meters = limits
       .filter((limit) => limit.rate !== PACE.rate)
@@ -218,7 +220,11 @@ export class CounterLedger {
     this.#isLoweringOpen ||= this.#isLowered && this.free().min < 0
     this.#forgetExcess()
     for (const meter of this.#meters) {
-      if (isMixed && !isPermits(meter.limit)) continue
+      if (isMixed && !isPermits(meter.limit)) {
+        // A permit of former limits is one count for all present ones.
+        if (this.#hadPermits) add(meter, { min: -Math.min(cost, meter.inherited), max: 0 })
+        continue
+      }
       const kept = isMixed ? Math.min(meter.inherited, meter.max) : 0
       add(meter, exactly(-cost))
       meter.max = Math.max(meter.max, kept)
