@@ -356,7 +356,8 @@ export class Replica {
     this.localModeSync.tick(nowMs)
     this.entries.tick(nowMs)
     const ticks = this.#tickSchedule.endTick(nowMs)
-    this.#state.sweep(ticks * SWEEP_ROWS_PER_TICK, nowMs)
+    const reachesAll = this.membership.unreachable(nowMs).size === 0
+    this.#state.sweep(ticks * SWEEP_ROWS_PER_TICK, nowMs, reachesAll)
   }
 
   /** When `tick` must be called next. Every check and message can change it. */

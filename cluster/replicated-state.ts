@@ -106,7 +106,7 @@ export interface ReplicatedState {
     filter?: (hashHi: number, writer: NodeId) => boolean,
   ): RepairBatch
   /** Removes expired entries. Checks at most `rowsMax` rows. */
-  sweep(rowsMax: number, nowMs: number): void
+  sweep(rowsMax: number, nowMs: number, reachesAll?: boolean): void
 }
 
 /**

@@ -322,3 +322,27 @@ test('a refund of permits returns no token that a window has admitted before', a
   const { lines } = await play({ key: 'key-761', file, steps }, 900_002_533)
   expect(lines.at(-1)).toMatch(/, 0 left$/)
 })
+
+test('a slow debt moves completely although a fast limit has room', async () => {
+  const steps: Step[] = [
+    { action: 'override', limits: [slow(90), PACE] },
+    { action: 'penalty', node: 2, cost: 68 },
+    { action: 'pause', ms: 1_000 },
+    { action: 'penalty', node: 0, cost: 127 },
+    { action: 'toggle', property: 'decided_by' },
+    { action: 'check', node: 2, cost: 3 },
+    { action: 'refund', node: 2, cost: 150 },
+    { action: 'pause', ms: 10_000 },
+  ]
+  expect(await differences('key-528', LOCAL, [slow(60)], steps)).toEqual([])
+})
+
+test('no use moves to limits of a key that are only permits', async () => {
+  const steps: Step[] = [
+    { action: 'check', node: 2, cost: 53 },
+    { action: 'override', limits: [permits(120)] },
+    { action: 'refund', node: 1, cost: 120 },
+  ]
+  const free = [{ algorithm: 'sliding-window', rate: '90/30d' }] as const
+  expect(await differences('key-542', TIERS, free, steps, 900_004_581)).toEqual([])
+})

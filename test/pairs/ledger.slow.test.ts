@@ -64,3 +64,15 @@ test('a rollout ends when an operator gives its limits to all keys', async () =>
   const sequence = { ...SEQUENCE, file: { ...SEQUENCE.file, properties: {} }, steps }
   expect((await play(sequence, 1)).wrong).toEqual([])
 })
+
+test('a former fallback counts the use between two splits at its real cost', async () => {
+  const steps: Sequence['steps'] = [
+    { action: 'check', node: 1, cost: 1, cut: 1 },
+    { action: 'check', node: 2, cost: 20 },
+    { action: 'check', node: 1, cost: 9, cut: 1 },
+  ]
+  const sequence = { key: 'key-290', file: { ...SEQUENCE.file, properties: {} }, steps }
+  const { wrong, lines } = await play(sequence, 1)
+  expect(wrong).toEqual([])
+  expect(lines.at(-1)).toContain('under_limit by local')
+})

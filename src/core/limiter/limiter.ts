@@ -405,9 +405,13 @@ export class Limiter {
   }
 
   /** Sweeps one table per call; the tables take turns. */
-  sweep(rowsMax: number, nowMs: number): void {
-    this.#ruleStates[this.#sweepCount++ % this.#ruleStates.length]?.sweep(rowsMax, nowMs)
-    for (const tables of this.#rules.values()) tables.sweepFormer(rowsMax, nowMs)
+  sweep(rowsMax: number, nowMs: number, reachesAll?: boolean): void {
+    this.#ruleStates[this.#sweepCount++ % this.#ruleStates.length]?.sweep(
+      rowsMax,
+      nowMs,
+      reachesAll,
+    )
+    for (const tables of this.#rules.values()) tables.sweepFormer(rowsMax, nowMs, reachesAll)
     this.#removedTables.sweep(rowsMax, nowMs)
   }
 }

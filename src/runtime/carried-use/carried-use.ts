@@ -215,7 +215,7 @@ export class CarriedUse {
     const known = targets.length > 1 ? tiersInUse(node, targets) : targets
     if (known.length === 0) {
       if (!hasWaited) this.#awaitTier(targets, formers, nowMs)
-      const owes = isOwner && targets.some((one) => findRest(node, one, sources, nowMs).length > 0)
+      const owes = isOwner && targets.some((one) => findRest(node, one, sources, nowMs) > 0)
       if (owes && this.#debts.size < DEBTS_MAX) this.#debts.set(idOf(change), change)
       return
     }

@@ -166,6 +166,7 @@ function measuredLimits(
   sources: readonly KeyInCounter[],
 ): readonly LimitPolicy[] {
   const own = limitsOf(node, target).filter(countsTokens)
+  if (own.length === 0) return own
   const [longer] = sources
     .flatMap(({ counter }) => counter.rule.limits.filter(countsTokens))
     .filter((limit) => own.every((one) => spanMs(one) < spanMs(limit)))
@@ -183,35 +184,28 @@ function measureOf(limit: LimitPolicy): LimitPolicy {
 }
 
 /**
- * The penalties for what `raiseUse` leaves out: the debts of buckets, or all use if the name of the
- * counter is too long for other limits. Every limit counts each penalty. So the bucket with the largest
- * debt begins, and the next one continues when it is full.
+ * The penalty for what `raiseUse` leaves out: the largest debt of a bucket, or all use if the name of
+ * the counter is too long for other limits. Every limit counts the penalty. So it is at most what the
+ * slowest limit lacks, and `raiseUse` adds as much less.
  */
 export function findRest(
   node: Node,
   target: Target,
   sources: readonly KeyInCounter[],
   nowMs: number,
-): readonly CheckRequest[] {
+): number {
   const present = findKey(node, target.rule, target.key)
-  if (present === undefined) return []
-  const isRaised = canHaveOtherLimits(target.rule)
   const limits = limitsOf(node, target).filter(countsTokens)
-  const rests = (isRaised ? limits.filter(isBucket) : limits)
-    .map((limit) => {
-      const used = mostUsed(node, sources, limit, nowMs)
-      const counted = Math.max(isRaised ? limit.burst : 0, mostUsed(node, [present], limit, nowMs))
-      return { limit, cost: (isRaised ? used : Math.min(used, present.counter.costMax)) - counted }
-    })
-    .filter(({ cost }) => cost > 0)
-    .sort((a, b) => b.cost - a.cost)
-  if (!isRaised)
-    return rests.slice(0, 1).map(({ cost }) => ({ ...target, cost, limits: undefined }))
-  return rests
-    .map(({ limit, cost }, at) => {
-      return { ...target, cost: cost - (rests[at + 1]?.cost ?? 0), limits: [limit] }
-    })
-    .filter(({ cost }) => cost > 0)
+  const [slowest] = limits.toSorted((a, b) => tokenMs(b) - tokenMs(a))
+  if (present === undefined || slowest === undefined) return 0
+  const lacking = (limit: LimitPolicy, counted = 0, usedMax = Number.POSITIVE_INFINITY) => {
+    const used = Math.min(usedMax, mostUsed(node, sources, limit, nowMs))
+    return Math.max(0, used - Math.max(counted, mostUsed(node, [present], limit, nowMs)))
+  }
+  if (!canHaveOtherLimits(target.rule))
+    return Math.max(...limits.map((limit) => lacking(limit, 0, present.counter.costMax)))
+  const debt = Math.max(0, ...limits.filter(isBucket).map((limit) => lacking(limit, limit.burst)))
+  return debt === 0 ? 0 : Math.min(debt, lacking(measureOf(slowest)))
 }
 
 /** Like `raiseUse`, with the rest. Only one node may add it, because penalties add up. */
@@ -222,13 +216,9 @@ export function carryUse(
   addsRest: boolean,
   nowMs: number,
 ): void {
-  const penalties = findRest(node, target, sources, nowMs)
-  const rest = penalties.reduce((sum, { cost = 0 }) => sum + cost, 0)
-  raiseUse(node, target, sources, nowMs, rest)
-  if (!addsRest || rest === 0) return
-  for (const penalty of penalties) node.adjust('penalise', { ...penalty, needsOwner: true }, nowMs)
-  // The owner returns to all limits of the key. Otherwise the rate of one would pay the debts of all.
-  node.adjust('undo', { ...target, cost: 0, ageMs: 0, needsOwner: true }, nowMs)
+  const cost = findRest(node, target, sources, nowMs)
+  raiseUse(node, target, sources, nowMs, cost)
+  if (addsRest && cost > 0) node.adjust('penalise', { ...target, cost, needsOwner: true }, nowMs)
 }
 
 export function ownerOf({ replica }: Node, { counter, hash }: KeyInCounter): NodeId | undefined {
@@ -311,4 +301,8 @@ function isBucket({ algorithm }: LimitPolicy): boolean {
 /** How long an admission affects the limit. */
 export function spanMs({ rate, burst }: LimitPolicy): number {
   return (burst / rate.count) * rate.periodMs
+}
+
+function tokenMs({ rate }: LimitPolicy): number {
+  return rate.periodMs / rate.count
 }

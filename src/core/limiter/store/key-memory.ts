@@ -28,6 +28,8 @@ export interface KeyShare {
   readonly weight: number
   /** Only the checks of this node have the weight: see `PartitionLimit`. */
   readonly isExclusive: boolean
+  /** No check has had the share since this time, at which all members were reachable. */
+  readonly unusedSinceMs?: number
 }
 
 /** The memory of a key table. `row-layout.ts` describes a row. */

@@ -353,6 +353,19 @@ export class KeyStore implements Buckets {
     if (this.table.hasFlag(key, PARTITION_MULTIPLIED)) this.#removePartitionMultiplier(key, nowMs)
   }
 
+  /**
+   * Call it while all members are reachable. A former fallback gets no check that ends its share. It
+   * would go on charging all use of the owner extra, and refuse too early when it decides again.
+   */
+  endUnusedShare(key: number, nowMs: number): void {
+    const share = this.partitionShare(key)
+    if (share === undefined || share.isExclusive) return
+    if (share.unusedSinceMs === undefined)
+      this.#memory.partitionShares.set(key, { ...share, unusedSinceMs: nowMs })
+    else if (nowMs >= share.unusedSinceMs + SHARE_KEPT_MS)
+      this.#removePartitionMultiplier(key, nowMs)
+  }
+
   #removePartitionMultiplier(key: number, nowMs: number): void {
     this.table.clearFlag(key, PARTITION_MULTIPLIED)
     this.#memory.partitionShares.delete(key)
@@ -485,6 +498,9 @@ export class KeyStore implements Buckets {
     return key * this.#rowDoubles + BUCKETS_OFFSET + index * BUCKET_DOUBLES
   }
 }
+
+/** By then, gossip has brought the counts of all nodes that have decided the key. */
+const SHARE_KEPT_MS = 2_000
 
 const NO_ROWS: KeyRows = { debits: [], credits: [] }
 const NO_TABLES: readonly KeyStore[] = []

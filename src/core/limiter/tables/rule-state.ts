@@ -136,8 +136,8 @@ export class RuleState {
   }
 
   /** Removes expired entries. Checks at most `rowsMax` rows. */
-  sweep(rowsMax: number, nowMs: number): void {
-    removeExpired(this.store, rowsMax, nowMs)
+  sweep(rowsMax: number, nowMs: number, reachesAll?: boolean): void {
+    removeExpired(this.store, rowsMax, nowMs, reachesAll)
   }
 
   hash(key: string): KeyHash {

@@ -337,14 +337,14 @@ export class RuleTables implements KeyTables {
   }
 
   /** Removes expired entries of former limits, and their tables when they are empty. */
-  sweepFormer(rowsMax: number, nowMs: number): void {
+  sweepFormer(rowsMax: number, nowMs: number, reachesAll?: boolean): void {
     if (this.#copied.sweep(rowsMax, nowMs)) this.#listStores()
     if (this.#formerLimits.some(({ untilMs }) => nowMs >= untilMs)) {
       this.#formerLimits = this.#formerLimits.filter(({ untilMs }) => nowMs < untilMs)
       this.#listStores()
     }
     for (const [name, state] of this.#former) {
-      state.sweep(rowsMax, nowMs)
+      state.sweep(rowsMax, nowMs, reachesAll)
       if (state.store.table.keyCount > 0 || this.#copied.isTarget(state.store)) continue
       this.#former.delete(name)
       this.#listStores()
