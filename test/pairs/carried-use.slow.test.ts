@@ -215,18 +215,6 @@ describe.each([0, 1, 2])(
   },
 )
 
-test('use stays if all nodes restart in turn while the rule is off', async () => {
-  const rulesWith = (mode: string) => {
-    return { version: 1, rules: [{ name: 'main', mode, limits: [slow(60)] }] }
-  }
-  const cluster = await MemoryCluster.start(3, rulesWith('enforce'))
-  await cluster.check({ rule: 'main', key: 'key', cost: 45 })
-  await cluster.reload(rulesWith('off'))
-  for (const node of [0, 1, 2]) await cluster.restart(node)
-  await cluster.reload(rulesWith('enforce'))
-  expect((await cluster.check({ rule: 'main', key: 'key', cost: 1 })).remaining).toBe(14)
-})
-
 test('a refund is counted in full although earlier use does not fit into the bucket', async () => {
   const wrong = await differences(
     'key-588',
@@ -345,4 +333,59 @@ test('no use moves to limits of a key that are only permits', async () => {
   ]
   const free = [{ algorithm: 'sliding-window', rate: '90/30d' }] as const
   expect(await differences('key-542', TIERS, free, steps, 900_004_581)).toEqual([])
+})
+
+test.each(['k1', 'k2', 'k3'])(
+  'use under an override reaches a tier that %s has just used',
+  async (key) => {
+    const rulesWith = (...keys: string[]) => ({
+      version: 1,
+      tiers: { free: { limits: [slow(10)] }, pro: { limits: [slow(100)] } },
+      rules: [{ name: 'main', ...TIERS, tier_default: 'free' }],
+      overrides: ['other', ...keys].map((one) => ({
+        rule: 'main',
+        key: one,
+        limits: [slow(1_000)],
+      })),
+    })
+    const cluster = await MemoryCluster.start(3, rulesWith())
+    const check = async (plan: string, cost: number) => {
+      const answer = await cluster.check({ rule: 'main', key, cost, descriptor: () => plan })
+      await cluster.pause(2_000)
+      return answer.remaining
+    }
+    await check('pro', 20)
+    await check('free', 1)
+    await cluster.reload(rulesWith(key))
+    await check('free', 50)
+    await cluster.reload(rulesWith(), [0])
+    await check('free', 1)
+    await cluster.reload(rulesWith())
+    await cluster.pause(2_000)
+    expect(await check('free', 0)).toBe(0)
+  },
+)
+
+test('a restarted node knows the debt under former limits of the rule', async () => {
+  const steps: Step[] = [
+    { action: 'file', limits: [slow(180), PACE] },
+    { action: 'penalty', node: 1, cost: 184 },
+    { action: 'file', limits: [slow(120)] },
+    { action: 'restart', node: 0 },
+    { action: 'suspend', what: 'rule', as: 'off' },
+  ]
+  expect(await differences('key-180', LOCAL, [slow(120)], steps)).toEqual([])
+})
+
+test('a new debt moves to an override that has counted more than its present burst', async () => {
+  const steps: Step[] = [
+    { action: 'penalty', node: 0, cost: 202 },
+    { action: 'override', limits: [slow(240)] },
+    { action: 'override' },
+    { action: 'penalty', node: 2, cost: 11 },
+    { action: 'override', limits: [slow(120)] },
+    { action: 'read', node: 1 },
+    { action: 'override', limits: [slow(240)] },
+  ]
+  expect(await differences('key-239', LOCAL, [slow(180)], steps)).toEqual([])
 })

@@ -107,10 +107,11 @@ export class MemoryCluster {
     }
   }
 
-  /** Gives all nodes another rules file. */
-  async reload(rules: object): Promise<void> {
+  /** Gives all nodes another rules file. Those without their index read it at their next start. */
+  async reload(rules: object, indexes = [...this.nodes.keys()]): Promise<void> {
     this.#rules = rules
-    await this.until(Promise.all(this.nodes.map(({ control }) => control.reloader.reload(rules))))
+    const reloads = indexes.map((index) => this.node(index).control.reloader.reload(rules))
+    await this.until(Promise.all(reloads))
   }
 
   async pause(ms: number): Promise<void> {

@@ -317,9 +317,8 @@ export class Limiter {
 
   /** Arguments: see `CountsMerger.merge`. */
   merge(counts: Counts, author: NodeId | undefined, nowMs: number, mayExceed = false): MergeResult {
-    // A repair has no author. A peer with other rules may still use a rule that this node lacks.
-    if (this.findIdleRule !== undefined && author === undefined && !mayExceed)
-      this.#addIdleRules(counts)
+    // Idle rules come in a repair, which has no author.
+    if (this.findIdleRule !== undefined && author === undefined) this.#addIdleRules(counts)
     return this.#countsMerger.merge(counts, author, nowMs, mayExceed)
   }
 

@@ -88,4 +88,6 @@ export interface Rule {
   readonly isInternal?: true
   /** No check uses it at present. It keeps its counts, and passes them to nodes that join. */
   readonly isIdle?: true
+  /** The node has only the counts of this idle rule from its peers. `limits` are a placeholder. */
+  readonly hasUnknownLimits?: true
 }

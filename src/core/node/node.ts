@@ -376,6 +376,9 @@ export class Node {
     if (state === undefined || (action === 'check' && cost > state.costMax)) {
       return unknownRuleDecision(id)
     }
+    // A request that contains its limits has a shared table.
+    const lacksLimits = state.rule.hasUnknownLimits && !state.store.isShared
+    if (lacksLimits && forwardedBy !== undefined) return unknownRuleDecision(id)
     const key = { hi: check.hashHi, lo: check.hashLo }
 
     // With 0 hops, a peer asks this node as the holder of its region. If the allotment cannot

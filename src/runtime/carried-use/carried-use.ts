@@ -25,7 +25,7 @@ import {
   ownerOf,
   type Target,
 } from './raise-use.ts'
-import { targetsOf, tiersInUse, tiersToRaise, usedLater } from './tiers-in-use.ts'
+import { targetsOf, tiersInUse, usedLater } from './tiers-in-use.ts'
 
 /** Maximum number of limits that are followed until they expire. Further ones carry nothing back. */
 const EXPIRIES_MAX = 100_000
@@ -60,6 +60,8 @@ export class CarriedUse {
   /** Keys whose debt waits until a check has named their tier. */
   readonly #debts = new Map<string, OwnLimits>()
   #nextDebtsMs = 0
+  /** Unlimited or blocked keys that have use in several counters. */
+  readonly #suspended = new Set<string>()
   /** Until this time, other nodes may lack a new counter although they seem to have the same rules. */
   #newCounterUntilMs = Number.NEGATIVE_INFINITY
   #isJoining = true
@@ -213,6 +215,10 @@ export class CarriedUse {
     const sources = formers.filter(hasCounts)
     const isOwner = sources.some((source) => this.#owns(source))
     const known = targets.length > 1 ? tiersInUse(node, targets) : targets
+    const wasSuspended = this.#suspended.delete(idOf(change))
+    if (targets.length === 0 && sources.length > 1) this.#suspended.add(idOf(change))
+    // Its tiers have got the use of the sources before the suspension, and later ones start unused.
+    if (wasSuspended && known.length > 1 && usedLater(node, known, sources, nowMs)) return
     if (known.length === 0) {
       if (!hasWaited) this.#awaitTier(targets, formers, nowMs)
       const owes = isOwner && targets.some((one) => findRest(node, one, sources, nowMs) > 0)
@@ -229,10 +235,7 @@ export class CarriedUse {
       return
     }
     const addsRest = this.#owns(sources[0] as KeyInCounter)
-    // After a suspension, for example, the tiers have got the use of the sources before.
-    const isOld = known.length > 1 && usedLater(node, known, sources, nowMs)
-    const raised = isOld ? tiersToRaise(node, known, sources, nowMs) : known
-    for (const target of raised) carryUse(node, target, sources, addsRest, nowMs)
+    for (const target of known) carryUse(node, target, sources, addsRest, nowMs)
   }
 
   /** The first check with a cost names the tier, and carries the use there. Any node may get it. */

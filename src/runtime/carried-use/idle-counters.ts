@@ -48,7 +48,7 @@ export function idleCounters(
 
 /**
  * The idle counters with which a node joins a cluster: for each rule with tiers, the one for keys without
- * a tier. Keys may have had limits of their own, and a node gets only the counts of counters that it has.
+ * a tier. Its peers use it if keys have limits of their own, which the node may learn only later.
  */
 export function idleCountersOfJoiner({ coreRules, definitions }: RuleBook): readonly Rule[] {
   const used = new Map(coreRules.map((rule) => [rule.name, rule]))
@@ -79,7 +79,7 @@ export function idleCounterOfPeer(
   if (isFull || !book.definitions.some((one) => one.name === rule)) return undefined
   const { limits = ANY_LIMITS, local = false } =
     book.coreRules.find((one) => ruleNameOf(one.name) === rule) ?? {}
-  return asIdle({ name, limits }, local)
+  return asIdle({ name, limits, hasUnknownLimits: true }, local)
 }
 
 /**

@@ -205,7 +205,12 @@ export function findRest(
   if (!canHaveOtherLimits(target.rule))
     return Math.max(...limits.map((limit) => lacking(limit, 0, present.counter.costMax)))
   const debt = Math.max(0, ...limits.filter(isBucket).map((limit) => lacking(limit, limit.burst)))
-  return debt === 0 ? 0 : Math.min(debt, lacking(measureOf(slowest)))
+  if (debt === 0) return 0
+  const allUse = (keys: readonly KeyInCounter[]) => {
+    const excess = isBucket(slowest) ? recentUse(node, keys, slowest, nowMs) : 0
+    return Math.max(excess, mostUsed(node, keys, measureOf(slowest), nowMs))
+  }
+  return Math.max(0, Math.min(debt, allUse(sources) - allUse([present])))
 }
 
 /** Like `raiseUse`, with the rest. Only one node may add it, because penalties add up. */
@@ -256,7 +261,10 @@ function mostUsed(
     if (knowsLevel(node, key, state)) return state.useOf(hash, nowMs)
     const meter = state.store.limits[0] as Limit
     const used = usedElsewhere(meter, rowsOf(key), nowMs)
-    return Math.ceil(state.store.replicatedLevel(NO_ROW, 0, nowMs, used) / meter.tokenUnits)
+    const level = Math.ceil(state.store.replicatedLevel(NO_ROW, 0, nowMs, used) / meter.tokenUnits)
+    // The counts of local mode keep up to two bursts, but only a debt is above the burst.
+    const owed = used.owed?.reduce((sum, tokens) => sum + tokens, 0) ?? 0
+    return state.isLocalMode ? Math.min(level, limit.burst + owed) : level
   })
   return Math.max(0, ...levels)
 }

@@ -45,11 +45,12 @@ export class Status {
   /** See `RunningNode.rules`. */
   get rules(): readonly Rule[] {
     const states = [...this.#driver.core.limiter.rules]
-    return states.map((state) => state.rule).filter((rule) => rule.isInternal !== true)
+    return states.map((state) => state.rule).filter((rule) => !rule.isInternal && !rule.isIdle)
   }
 
   rule(name: string): Rule | undefined {
-    return this.#driver.core.limiter.rule(name)?.rule
+    const rule = this.#driver.core.limiter.rule(name)?.rule
+    return rule?.hasUnknownLimits ? undefined : rule
   }
 
   /** Records the result of a reload: why the rules cannot be used, or null. */

@@ -60,6 +60,11 @@ export class CounterLedger {
     return this.#meters.some(({ min }) => min > 0)
   }
 
+  /** Also if the tokens have returned since. */
+  get mayBeUsed(): boolean {
+    return this.#taken.some(({ tokens }) => tokens > 0) || this.#history.max > 0
+  }
+
   /** How many tokens can be charged before the debt is larger than nodes promise to know. */
   get chargeable(): number {
     const rooms = this.#meters.map(({ burst, max }) => USED_BURSTS_MAX * burst - max)
@@ -117,6 +122,14 @@ export class CounterLedger {
     this.#isUniform = false
     this.#hasSurcharge ||= other.#hasSurcharge
     this.#paceIdleMs = Math.max(this.#paceIdleMs, other.#paceIdleMs)
+  }
+
+  /** The use of `other` may have waited until the limits here count tokens. */
+  mayBeRaisedTo(other: CounterLedger): void {
+    if (other.#history.max <= this.#history.max) return
+    this.#history.max = other.#history.max
+    this.#isUniform = false
+    this.mayRecount()
   }
 
   /** The tokens that the slow limits have left. Below 0 if they are exceeded. */
@@ -279,6 +292,7 @@ export class CounterLedger {
     this.#isUniform = true
     this.#isLoweringOpen = false
     this.#hasSurcharge = false
+    this.#hadPermits = false
     this.#paceIdleMs = 0
   }
 

@@ -156,12 +156,21 @@ export class RuleLedger {
 
   /**
    * A refund to a key above its burst may count from that burst, but the counts keep all use. They
-   * apply again if other nodes begin to decide the key, or if its use is carried from its tier again.
+   * apply again if other nodes begin to decide the key, if its limits are lowered, or if its use is
+   * carried from its tier again. A refund of permits has not returned that use.
    */
   mayRecountAfter(change: Change): void {
     const hasOtherDeciders = change.action === 'toggle' && change.property === 'decided_by'
     const isOfKey = change.action === 'override' || change.action === 'set key'
-    if (!hasOtherDeciders && !(isOfKey && this.sources.tiers.length > 1)) return
+    const isCarried = isOfKey && this.sources.tiers.length > 1
+    if (this.sources.tiers.length > 1 && this.#hasHadPermits) {
+      const [own, tiers] = [this.#counter(OWN), TIERS.map((tier) => this.#counter(tier))]
+      for (const tier of tiers) {
+        if (this.sources.hasKeyLimits) own.mayBeRaisedTo(tier)
+        else tier.mayBeRaisedTo(own)
+      }
+    }
+    if (!hasOtherDeciders && !isCarried && change.action !== 'lower') return
     for (const counter of this.#counters.values()) counter.mayRecount()
   }
 

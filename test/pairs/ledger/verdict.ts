@@ -127,7 +127,7 @@ export class Verdict {
     const mayBeLate = isHeld && account.counters.some((counter) => counter.queued().max > 0)
     if (mayBeLate || account.counters.some((counter) => counter.mayLackRoom(cost))) return true
     // An allotment that a split has cut off counts as used, and may have had all that was left.
-    const isSplit = this.#request.side !== undefined
+    const isSplit = this.#request.side !== undefined && account.counters[0]?.mayBeUsed
     if (isSplit && cost > 0 && account.rule.properties.regions) return true
     const weight = this.#weightOf(account)
     return weight < 1 && weight * remainingOf(account, this.#nowMs).min < cost + 1

@@ -1,5 +1,6 @@
 import { owedTokens } from '../../../../crdt/fold.ts'
 import {
+  COUNT_MAX,
   oldestLive,
   type SlicedCounters,
   type SlicedTokens,
@@ -57,7 +58,7 @@ export function usedElsewhere(
       if (at >= 0) tokens[at] = (tokens[at] as number) + used
     })
     const bucket =
-      limit.drainPerMs > 0 && hasDebts(other) ? bucketFor(limit, other.store.limits) : undefined
+      limit.drainPerMs > 0 && hasDebts(other) ? debtRing(limit, other, ring) : undefined
     if (bucket === undefined) continue
     const debts = owed ?? new Array<number>(limit.slices).fill(0)
     owed = debts
@@ -67,6 +68,12 @@ export function usedElsewhere(
     })
   }
   return { first, tokens, owed }
+}
+
+/** Former limits that this node has not seen look like endless windows, but may have been buckets. */
+function debtRing(limit: Limit, { store: { limits } }: TableRow, ring: number): number | undefined {
+  const isUnknown = limits.every(({ policy }) => policy.burst === COUNT_MAX)
+  return bucketFor(limit, limits) ?? (isUnknown ? ring : undefined)
 }
 
 /** Whether the key has counts of debts, which may be paid by now. */

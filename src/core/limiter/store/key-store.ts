@@ -374,10 +374,11 @@ export class KeyStore implements Buckets {
     const others = otherRows(this.ruleTables, this, hash)
     for (const [index, limit] of this.#limits.entries()) {
       // The copy of the use in other tables does not say which tokens are debts.
-      const counted =
+      const withDebts =
         limit.drainPerMs > 0 && others.some(hasDebts)
           ? this.replicatedLevel(key, index, nowMs, usedElsewhere(limit, others, nowMs))
-          : countedLevel(limit, this, key, index, nowMs)
+          : 0
+      const counted = Math.max(withDebts, countedLevel(limit, this, key, index, nowMs))
       this.setLevel(key, index, Math.min(this.level(key, index, nowMs), counted), nowMs)
     }
   }

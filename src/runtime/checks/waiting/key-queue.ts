@@ -15,8 +15,9 @@ export interface Place {
 /** The checks of this node that wait for one key, in the order of their arrival. */
 export class KeyQueue {
   readonly #places: Place[] = []
-  /** The orders of the checks that are being decided together; see `release`. */
-  readonly #released = new Set<number>()
+  /** How many of the first checks are being decided together, and their cost; see `release`. */
+  #released = 0
+  #releasedCost = 0
   /** When the first check has room, and which limit keeps it waiting. */
   #forecast:
     | { readonly first: Place; readonly readyMs: number; readonly limit: LimitPolicy }
@@ -32,6 +33,7 @@ export class KeyQueue {
 
   /** A check keeps its rank if it had to wait for other keys first. */
   add(place: Place): void {
+    this.hold(place)
     this.#places.splice(
       this.#places.findLastIndex(({ order }) => order < place.order) + 1,
       0,
@@ -39,22 +41,24 @@ export class KeyQueue {
     )
   }
 
-  /** Whether an earlier check keeps the one with this order waiting. */
-  isBehind(order: number): boolean {
-    const isReleased = this.#released.has(order)
-    const first = this.#places.find((place) => !isReleased || !this.#released.has(place.order))
-    return first !== undefined && first.order < order
+  /** Whether the check at this place is being decided together with all before it. */
+  isReleased({ order }: Place): boolean {
+    return order <= (this.#places[this.#released - 1]?.order ?? Number.NEGATIVE_INFINITY)
   }
 
-  /** The check has to wait again after its release. */
-  hold({ order }: Place): void {
-    this.#released.delete(order)
+  /** The check has to wait, so the later ones are behind it again. */
+  hold(place: Place): void {
+    while (this.isReleased(place)) this.#releasedCost -= this.#places[--this.#released]?.cost ?? 0
   }
 
   remove(place: Place): void {
     const at = this.#places.indexOf(place)
-    if (at >= 0) this.#places.splice(at, 1)
-    this.#released.delete(place.order)
+    if (at < 0) return
+    if (at < this.#released) {
+      this.#released -= 1
+      this.#releasedCost -= place.cost
+    }
+    this.#places.splice(at, 1)
     if (at === 0) this.first?.wake()
   }
 
@@ -63,12 +67,12 @@ export class KeyQueue {
    * round trip of the one before it. They keep their places, so that no later check takes their tokens.
    */
   release(tokens: number): void {
-    let left = tokens
-    for (const { order, cost, wake } of this.#places) {
-      left -= cost
-      if (left < 0) return
-      if (!this.#released.has(order)) wake()
-      this.#released.add(order)
+    for (;;) {
+      const next = this.#places[this.#released]
+      if (next === undefined || this.#releasedCost + next.cost > tokens) return
+      this.#released += 1
+      this.#releasedCost += next.cost
+      next.wake()
     }
   }
 

@@ -56,7 +56,7 @@ interface Waiter {
   readonly order: number
   readonly sinceMs: number
   readonly endMs: number
-  /** Its places by the id of their key. A place that was released is no longer in its queue. */
+  /** Its places by the id of their key. */
   readonly places: Map<string, { readonly key: WaitKey; readonly place: Place }>
   /** The keys that have refused it, by id, and what has become of its place; see `PLACE_KEPT_MS_MAX`. */
   readonly refusedBy: Map<string, 'kept' | 'given-up' | 'kept-to-the-end'>
@@ -79,7 +79,7 @@ interface Obstacles {
  * Holds checks until their limits have room, and lets them pass in the order of their arrival.
  *
  * A check has a place in the queue of each key that keeps it waiting. It is decided again when no earlier
- * check has a place at any of its keys. All queues have the same order, so checks cannot wait for each
+ * check waits at any of its keys. All queues have the same order, so checks cannot wait for each
  * other in a circle. A check holds no tokens while it waits.
  */
 export class WaitingRoom {
@@ -338,8 +338,10 @@ export class WaitingRoom {
   }
 
   /** Whether an earlier check of this node waits for the key. */
-  #isBehind({ id }: WaitKey, { order }: Waiter): boolean {
-    return this.#queues.get(id)?.isBehind(order) === true
+  #isBehind({ id }: WaitKey, { order, places }: Waiter): boolean {
+    const queue = this.#queues.get(id)
+    const place = places.get(id)?.place
+    return (queue?.first?.order ?? order) < order && !(place && queue?.isReleased(place))
   }
 
   /** The earliest time at which the check can pass, as far as its queues know. */

@@ -384,3 +384,15 @@ test('a penalty beside permits counts from its own time, not from that of the la
   state.adjust('penalise', state.hash('key'), 5, laterMs)
   expect(take(limiter, [policyOf(6, 2 * SECOND_MS, 6)], 0, laterMs)).toBe(1)
 })
+
+test('the end of a split keeps use that the former limits have forgotten', () => {
+  const limiter = limiterOf([ruleOf(policyOf(10, MINUTE_MS, 10))])
+  const former = stateFor(limiter)
+  former.adjust('penalise', former.hash('key'), 22, NOW_MS)
+  const slow = [policyOf(1_000, 10 * DAY_MS, 1_000)]
+  expect(take(limiter, slow, 0)).toBe(978)
+  const state = stateFor(limiter, slow)
+  const laterMs = NOW_MS + 3 * MINUTE_MS
+  state.decide(state.hash('key'), 1, laterMs, { type: 'share', share: { reached: 2, members: 3 } })
+  expect(take(limiter, slow, 0, laterMs)).toBe(977)
+})
