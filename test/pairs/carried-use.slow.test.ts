@@ -389,3 +389,25 @@ test('a new debt moves to an override that has counted more than its present bur
   ]
   expect(await differences('key-239', LOCAL, [slow(180)], steps)).toEqual([])
 })
+
+test('use returns to a tier whose first counts were not gossiped yet', async () => {
+  const steps: Step[] = [
+    { action: 'check', node: 0, cost: 6 },
+    { action: 'set key', node: 0, limits: [slow(90)] },
+    { action: 'check', node: 1, cost: 6 },
+    { action: 'set key', node: 0 },
+    { action: 'check', node: 0, cost: 4 },
+  ]
+  expect(await differences('key-328', TIERS, [slow(60)], steps, 905_001_607)).toEqual([])
+})
+
+test('a key whose use waits for its tier has the lowered limits', async () => {
+  const steps: Step[] = [
+    { action: 'lower', node: 2 },
+    { action: 'override', limits: [slow(240)] },
+    { action: 'check', node: 2, cost: 5 },
+    { action: 'override' },
+  ]
+  const rule = { ...TIERS, adapt: { down_to: '50%', when: { errors: '5%' } } }
+  expect(await differences('key-832', rule, [slow(90)], steps)).toEqual([])
+})

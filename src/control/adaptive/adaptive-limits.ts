@@ -194,7 +194,8 @@ export class AdaptiveLimits {
       byRule.set(rule.name, adaptationOf(rule.adapt, rule.state, nowMs()))
       this.#record(rule, nowMs())
     }
-    const adaptations = new Map<string, Adaptation>()
+    // The counter with the name of a rule also answers while it is idle: see `FormerCounters.standIn`.
+    const adaptations = new Map(byRule)
     for (const { name } of book().coreRules) {
       const adaptation = byRule.get(ruleNameOf(name))
       if (adaptation !== undefined) adaptations.set(name, adaptation)

@@ -207,6 +207,8 @@ export class CarriedUse {
       (name) => findKey(node, name, key) ?? [],
     )
     const counted = all.filter(hasCounts)
+    // Any node may need them now or at the next change: they also show which tiers the key has used.
+    for (const one of counted) flushCounts(one)
     // The counts of a key that returns to its tiers may still be on their way.
     if (counted.length === 0 && (tiers.length <= 1 || countsRequestsApart(book, rule))) return
     const targets = targetsOf(book, rule, key, nowMs)
@@ -240,7 +242,6 @@ export class CarriedUse {
 
   /** The first check with a cost names the tier, and carries the use there. Any node may get it. */
   #awaitTier(tiers: readonly Target[], sources: readonly KeyInCounter[], nowMs: number): void {
-    for (const source of sources) flushCounts(source)
     const counters = sources.map(({ counter }) => counter)
     const names = tiers.map(({ rule }) => rule)
     this.#addFormers(names, counters, nowMs)

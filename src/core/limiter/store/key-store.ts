@@ -1,11 +1,15 @@
 import { owedTokens } from '../../../../crdt/fold.ts'
 import { areActorsOfOneProcess } from '../../../../crdt/node-id.ts'
 import type { SliceDigest } from '../../../../crdt/slice-digest.ts'
-import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import {
+  oldestLive,
+  type SlicedCounters,
+  type SlicedTokens,
+  sliceAt,
+} from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
 import { countedLevel } from '../algorithms/counted-level.ts'
 import type { Buckets, KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
-import { hasDebts, otherRows, usedElsewhere } from '../changes/use-elsewhere.ts'
 import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import { ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
@@ -36,6 +40,8 @@ export class KeyStore implements Buckets {
   readonly grantedLeases: GrantedLeases
   /** In local mode: own counts that other members may not have. */
   readonly acknowledgements: AcknowledgementTracker
+  /** All tables of the rule, if there are several. A key may have counts in each of them. */
+  ruleTables: readonly KeyStore[] = NO_TABLES
   readonly #memory: KeyMemory
   readonly #doubles: Float64Array
   readonly #rowDoubles: number
@@ -44,7 +50,6 @@ export class KeyStore implements Buckets {
   /** The limits of this store in the column. */
   readonly #limitWords: readonly number[]
   #limits: readonly Limit[]
-  #ruleTables = NO_TABLES
   /** A key with more unsent tokens requests an early flush. */
   #flushTokens: number
 
@@ -96,15 +101,6 @@ export class KeyStore implements Buckets {
   /** From now on the key has the limits of this store. Its levels must have been converted. */
   assignKey(key: number): void {
     this.#limitColumn?.set(key, this.#limitWords)
-  }
-
-  /** All tables of the rule. A key may have counts in each of them. */
-  get ruleTables(): readonly KeyStore[] {
-    return (this.#limitColumn?.unknownLimits ?? this).#ruleTables
-  }
-
-  set ruleTables(tables: readonly KeyStore[]) {
-    this.#ruleTables = tables
   }
 
   /** The name of the table in messages with counts. */
@@ -370,17 +366,21 @@ export class KeyStore implements Buckets {
     this.table.clearFlag(key, PARTITION_MULTIPLIED)
     this.#memory.partitionShares.delete(key)
     this.#memory.loweredLevels?.remove(key)
-    const hash = { hi: this.table.hi(key), lo: this.table.lo(key) }
-    const others = otherRows(this.ruleTables, this, hash)
-    for (const [index, limit] of this.#limits.entries()) {
-      // The copy of the use in other tables does not say which tokens are debts.
-      const withDebts =
-        limit.drainPerMs > 0 && others.some(hasDebts)
-          ? this.replicatedLevel(key, index, nowMs, usedElsewhere(limit, others, nowMs))
-          : 0
-      const counted = Math.max(withDebts, countedLevel(limit, this, key, index, nowMs))
+    for (let index = 0; index < this.limits.length; index++) {
+      const counted = this.#countedLevel(key, index, nowMs)
       this.setLevel(key, index, Math.min(this.level(key, index, nowMs), counted), nowMs)
     }
+  }
+
+  /** A bucket's copy of the use in other tables has only what fits, and debts. So all of it counts. */
+  #countedLevel(key: number, index: number, nowMs: number): number {
+    const limit = this.#limits[index] as Limit
+    const row = limit.drainPerMs > 0 ? this.table.findActorRow(key, ELSEWHERE) : NO_ROW
+    if (row === NO_ROW) return countedLevel(limit, this, key, index, nowMs)
+    const counters = this.counters[index] as SlicedCounters
+    const first = oldestLive(limit, sliceAt(limit, nowMs))
+    const tokens = Array.from({ length: limit.slices }, (_, at) => counters.count(row, first + at))
+    return this.replicatedLevel(key, index, nowMs, { first, tokens, owed: [...tokens] })
   }
 
   /** The maximum usage of the key that this node must assume, in units of the limit. */
