@@ -247,8 +247,9 @@ function creditOthers(
     const credited = store.limits.map((limit, index) => {
       const due = left.filter((_, at) => rings[at] === index)
       if (due.length === 0 && !isRefunded(limit)) return 0
-      const most = Math.max(...(due.length > 0 ? due : left))
-      return creditTokens(store, row, index, most, nowMs, takenMs, isNewestFirst, sinceMs)
+      // What one limit has found in other tables is returned, also if another one has forgotten it.
+      const rest = Math.max(0, Math.min(...(due.length > 0 ? due : left)))
+      return creditTokens(store, row, index, rest, nowMs, takenMs, isNewestFirst, sinceMs)
     })
     for (const [at, ring] of rings.entries()) {
       left[at] = (left[at] as number) - (credited[ring] as number)

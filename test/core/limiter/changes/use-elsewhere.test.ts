@@ -396,3 +396,15 @@ test('the end of a split keeps use that the former limits have forgotten', () =>
   state.decide(state.hash('key'), 1, laterMs, { type: 'share', share: { reached: 2, members: 3 } })
   expect(take(limiter, slow, 0, laterMs)).toBe(977)
 })
+
+test('a refund credits its tokens once, also if a fast limit finds none of them', () => {
+  const slow = (count: number) => policyOf(count, 30 * DAY_MS, count)
+  const [owner, successor] = twoLimiters(ruleOf(slow(60)))
+  take(owner, undefined, 11)
+  take(owner, [slow(180), policyOf(30, SECOND_MS, 30)], 5, NOW_MS + 1)
+  take(owner, undefined, 0, NOW_MS + 2)
+  const laterMs = NOW_MS + MINUTE_MS
+  adjust(owner, 'refund', 8, laterMs)
+  sendCounts(owner, successor, laterMs)
+  expect(take(successor, undefined, 0, laterMs)).toBe(52)
+})
