@@ -49,6 +49,8 @@ export class CounterLedger {
   #isLoweringOpen = false
   #hasSurcharge = false
   #hadPermits = false
+  /** The tokens that only the fast limit and permits have counted. */
+  #forgettable = 0
   #paceIdleMs = 0
   readonly #taken: { readonly tokens: number; readonly atMs: number }[] = []
 
@@ -194,6 +196,7 @@ export class CounterLedger {
     // Permits do not lengthen the memory of rates, and the fast one forgets soon.
     const isForgotten = this.#hasPace && this.#meters.every(({ limit }) => isPermits(limit))
     this.#isUniform &&= !isForgotten
+    if (isForgotten) this.#forgettable += cost.max
     add(this.#history, isForgotten ? { min: 0, max: cost.max } : cost)
     this.#usePace(cost.max, nowMs)
   }
@@ -280,9 +283,16 @@ export class CounterLedger {
     this.mayRecount()
   }
 
-  /** A level that comes from the counts again has at most what the key has really used. */
+  /**
+   * A level that comes from the counts again has at most what the key has really used. It lacks what a
+   * fast limit has forgotten meanwhile.
+   */
   mayRecount(): void {
-    for (const meter of this.#meters) meter.max = Math.max(meter.max, this.#history.max)
+    for (const meter of this.#meters) {
+      meter.max = Math.max(meter.max, this.#history.max)
+      if (!isPermits(meter.limit))
+        meter.min = Math.min(meter.min, Math.max(this.#history.min, meter.min - this.#forgettable))
+    }
   }
 
   reset(): void {
@@ -293,6 +303,7 @@ export class CounterLedger {
     this.#isLoweringOpen = false
     this.#hasSurcharge = false
     this.#hadPermits = false
+    this.#forgettable = 0
     this.#paceIdleMs = 0
   }
 

@@ -148,6 +148,7 @@ class Play {
   async #setCut(node: number, isCut: boolean): Promise<void> {
     await this.#cluster.pause(GOSSIP_MS)
     this.#cluster.setCut(node, isCut)
+    if (isCut) this.#main.mayRecount()
     // Allotments outlast a cut by some seconds.
     await this.#cluster.pause(this.#main.properties.regions ? 2.5 * NOTICE_MS : NOTICE_MS)
   }
@@ -275,7 +276,7 @@ class Play {
     const error = await this.#operator.change(change)
     if (error !== undefined) this.wrong.push(error)
     this.#main.applyLimits()
-    this.#main.mayRecountAfter(change)
+    this.#main.mayRecount()
   }
 
   #accountsOf(request: Check | Budget | Quota, asker?: Asker): Request['accounts'] {

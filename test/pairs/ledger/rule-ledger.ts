@@ -3,16 +3,7 @@ import { isPermits, type Limit } from '../../model/limit.ts'
 import { exactly, least, type Range } from '../../model/usage-log.ts'
 import { CounterLedger } from './counter-ledger.ts'
 import { type Asker, LimitSources, OWN } from './limit-sources.ts'
-import {
-  BLOCK_MS,
-  type Change,
-  type Limits,
-  NODES,
-  PACE,
-  type RulesFile,
-  regionOf,
-  TIERS,
-} from './sequence.ts'
+import { BLOCK_MS, type Limits, NODES, PACE, type RulesFile, regionOf, TIERS } from './sequence.ts'
 
 /** "Allotments follow within 3 s." */
 export const FOLLOW_MS = 3_000
@@ -155,14 +146,11 @@ export class RuleLedger {
   }
 
   /**
-   * A refund to a key above its burst may count from that burst, but the counts keep all use. They
-   * apply again if other nodes begin to decide the key, if its limits are lowered, or if its use is
-   * carried from its tier again. A refund of permits has not returned that use.
+   * A refund to a key above its burst may count from that burst, but the counts keep all use. They may
+   * apply again after any change, and at a fallback. A refund of permits has not returned the use that
+   * waits in another counter.
    */
-  mayRecountAfter(change: Change): void {
-    const hasOtherDeciders = change.action === 'toggle' && change.property === 'decided_by'
-    const isOfKey = change.action === 'override' || change.action === 'set key'
-    const isCarried = isOfKey && this.sources.tiers.length > 1
+  mayRecount(): void {
     if (this.sources.tiers.length > 1 && this.#hasHadPermits) {
       const [own, tiers] = [this.#counter(OWN), TIERS.map((tier) => this.#counter(tier))]
       for (const tier of tiers) {
@@ -170,7 +158,6 @@ export class RuleLedger {
         else tier.mayBeRaisedTo(own)
       }
     }
-    if (!hasOtherDeciders && !isCarried && change.action !== 'lower') return
     for (const counter of this.#counters.values()) counter.mayRecount()
   }
 
