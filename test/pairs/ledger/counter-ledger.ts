@@ -27,6 +27,8 @@ interface Meter extends Use {
   owed: number
   /** The most use under former limits. Beside other limits, a refund of permits may leave it. */
   inherited: number
+  /** By how much answers have raised `min`, where former limits had different counts. */
+  learned: number
 }
 
 /** A token of `PACE` returns within this time, also while the rule is lowered. */
@@ -49,8 +51,6 @@ export class CounterLedger {
   #isLoweringOpen = false
   #hasSurcharge = false
   #hadPermits = false
-  /** The tokens that only the fast limit and permits have counted. */
-  #forgettable = 0
   #paceIdleMs = 0
   readonly #taken: { readonly tokens: number; readonly atMs: number }[] = []
 
@@ -99,6 +99,7 @@ export class CounterLedger {
           burst,
           owed: Math.max(0, left),
           inherited: this.#history.max,
+          learned: 0,
         }
       })
     this.#usePace(this.#hasPace ? owed : 0, nowMs)
@@ -196,7 +197,6 @@ export class CounterLedger {
     // Permits do not lengthen the memory of rates, and the fast one forgets soon.
     const isForgotten = this.#hasPace && this.#meters.every(({ limit }) => isPermits(limit))
     this.#isUniform &&= !isForgotten
-    if (isForgotten) this.#forgettable += cost.max
     add(this.#history, isForgotten ? { min: 0, max: cost.max } : cost)
     this.#usePace(cost.max, nowMs)
   }
@@ -284,26 +284,25 @@ export class CounterLedger {
   }
 
   /**
-   * A level that comes from the counts again has at most what the key has really used. It lacks what a
-   * fast limit has forgotten meanwhile.
+   * A level that comes from the counts again has at most what the key has really used. It may read the
+   * counts of another former limit than before, or those of a fast one that has forgotten meanwhile.
    */
   mayRecount(): void {
     for (const meter of this.#meters) {
       meter.max = Math.max(meter.max, this.#history.max)
-      if (!isPermits(meter.limit))
-        meter.min = Math.min(meter.min, Math.max(this.#history.min, meter.min - this.#forgettable))
+      meter.min = Math.max(0, meter.min - meter.learned)
+      meter.learned = 0
     }
   }
 
   reset(): void {
     for (const meter of this.#meters)
-      Object.assign(meter, { min: 0, max: 0, owed: 0, inherited: 0 })
+      Object.assign(meter, { min: 0, max: 0, owed: 0, inherited: 0, learned: 0 })
     this.#history = { min: 0, max: 0 }
     this.#isUniform = true
     this.#isLoweringOpen = false
     this.#hasSurcharge = false
     this.#hadPermits = false
-    this.#forgettable = 0
     this.#paceIdleMs = 0
   }
 
@@ -314,6 +313,7 @@ export class CounterLedger {
     for (const meter of this.#meters) {
       const used = meter.burst - remaining
       const isOnly = isTightest && tightest.length === 1 && tightest[0] === meter
+      if (isOnly && !this.#isUniform) meter.learned += Math.max(0, used - meter.min)
       for (const use of this.#isUniform ? [...this.#meters, this.#history] : [meter]) {
         if (remaining > 0) use.max = Math.min(use.max, used)
         if (isOnly) use.min = Math.max(use.min, used)

@@ -401,7 +401,7 @@ test('a refund credits its tokens once, also if a fast limit finds none of them'
   const slow = (count: number) => policyOf(count, 30 * DAY_MS, count)
   const [owner, successor] = twoLimiters(ruleOf(slow(60)))
   take(owner, undefined, 11)
-  take(owner, [slow(180), policyOf(30, SECOND_MS, 30)], 5, NOW_MS + 1)
+  take(owner, [slow(180), slow(240), policyOf(30, SECOND_MS, 30)], 5, NOW_MS + 1)
   take(owner, undefined, 0, NOW_MS + 2)
   const laterMs = NOW_MS + MINUTE_MS
   adjust(owner, 'refund', 8, laterMs)
