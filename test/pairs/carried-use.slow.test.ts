@@ -411,3 +411,34 @@ test('a key whose use waits for its tier has the lowered limits', async () => {
   const rule = { ...TIERS, adapt: { down_to: '50%', when: { errors: '5%' } } }
   expect(await differences('key-832', rule, [slow(90)], steps)).toEqual([])
 })
+
+test('more use moves to a tier that has the debt of its key already', async () => {
+  const steps: Step[] = [
+    { action: 'check', node: 0, cost: 6 },
+    { action: 'override', limits: [slow(60)] },
+    { action: 'suspend', what: 'key', as: 'unlimited' },
+    { action: 'penalty', node: 2, cost: 182 },
+    { action: 'refund', node: 2, cost: 60 },
+    { action: 'override' },
+    { action: 'set key', node: 0, limits: [slow(180)] },
+    { action: 'check', node: 2, cost: 15 },
+    { action: 'set key', node: 0 },
+    { action: 'set rule', node: 1, limits: [slow(240)] },
+    { action: 'penalty', node: 2, cost: 91 },
+  ]
+  expect(await differences('key-502', TIERS, [slow(60)], steps, 908_001_020)).toEqual([])
+})
+
+test('use that only a fast limit lacks does not count twice for later slow ones', async () => {
+  const window = (count: number) => ({ algorithm: 'fixed-window', ...slow(count) }) as const
+  const steps: Step[] = [
+    { action: 'check', node: 0, cost: 11 },
+    { action: 'file', limits: [window(180), window(180), PACE] },
+    { action: 'restart', node: 1 },
+    { action: 'set key', node: 2, limits: [slow(90)] },
+    { action: 'set key', node: 2 },
+    { action: 'file', limits: [window(90)] },
+    { action: 'check', node: 0, cost: 9 },
+  ]
+  expect(await differences('key-995', TIERS, [slow(180)], steps, 908_001_741)).toEqual([])
+})

@@ -84,9 +84,9 @@ export function raiseUse(
   const present = findKey(node, rule, key)
   if (present === undefined || !canHaveOtherLimits(rule)) return
   const uses = measuredLimits(node, target, sources).map((limit) => {
-    const used = useToCarry(node, sources, limit, nowMs, rest)
     const measure = measureOf(limit)
     const counted = mostUsed(node, [present], measure, nowMs)
+    const used = useToCarry(node, sources, limit, nowMs, { rest, counted })
     const excess = used > measure.burst ? recentUse(node, [present], limit, nowMs) : 0
     const isMissing =
       used > Math.max(counted, excess) ||
@@ -107,22 +107,23 @@ export function raiseUse(
 }
 
 /**
- * The tokens in use without debts, and without the `rest` that penalties add. It includes those for
- * which the limit has no room, because it may be raised later: of 100 used tokens, all move to a burst of 90.
+ * The tokens in use, without the `rest` that a penalty adds, and without debts beyond the level that
+ * the target has `counted`. It includes those for which the limit has no room, because it may be
+ * raised later: of 100 used tokens, all move to a burst of 90.
  */
 function useToCarry(
   node: Node,
   keys: readonly KeyInCounter[],
   limit: LimitPolicy,
   nowMs: number,
-  rest: number,
+  { rest, counted }: { readonly rest: number; readonly counted: number },
 ): number {
   const measure = measureOf(limit)
   const level = mostUsed(node, keys, measure, nowMs)
   const fitting = Math.min(measure.burst, Math.max(0, level - rest))
   if (!isBucket(limit) || level < limit.burst) return fitting
   const recent = recentUse(node, keys, limit, nowMs)
-  return Math.max(fitting, recent - Math.max(rest, level - limit.burst))
+  return Math.max(fitting, recent - Math.max(rest, level - Math.max(limit.burst, counted)))
 }
 
 /** All tokens in the present slice of a bucket. The largest one refills so fast that it has only these. */

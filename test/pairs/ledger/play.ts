@@ -98,6 +98,7 @@ class Play {
     const atMs = String(Date.now() - this.#startMs).padStart(6)
     const cut = 'cut' in step ? step.cut : undefined
     this.#answers = []
+    if (this.#main.mayCarryAgain) this.#main.mayRecount()
     try {
       if (cut !== undefined) await this.#setCut(cut, true)
       await this.#send(step)

@@ -60,6 +60,11 @@ export class RuleLedger {
     return (leases ?? regions ?? decided_by) !== undefined
   }
 
+  /** Each node carries the use between a tier and the key's own limits at its first request. */
+  get mayCarryAgain(): boolean {
+    return this.sources.tiers.length > 1 && this.#counter(OWN).limits.length > 0
+  }
+
   account(node: number, asker: Asker = this.sources, applied = this.sources.find(asker)): Account {
     const { counter, everywhere, inRegion } = applied
     const parts = [
