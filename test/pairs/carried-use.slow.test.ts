@@ -442,3 +442,16 @@ test('use that only a fast limit lacks does not count twice for later slow ones'
   ]
   expect(await differences('key-995', TIERS, [slow(180)], steps, 908_001_741)).toEqual([])
 })
+
+test('a refund returns in full to a slow limit, although a fast one has other tokens', async () => {
+  const steps: Step[] = [
+    { action: 'penalty', node: 0, cost: 189 },
+    { action: 'file', limits: [slow(120), PACE] },
+    { action: 'refund', node: 0, cost: 120 },
+    { action: 'override', limits: [slow(90)] },
+    { action: 'override' },
+    { action: 'refund', node: 2, cost: 60 },
+    { action: 'use up', node: 0 },
+  ]
+  expect(await differences('key-798', TIERS, [slow(240)], steps, 905_003_926)).toEqual([])
+})

@@ -7,6 +7,7 @@ import { decideFromNowOn, isOverfilled, updateElsewhere } from './changes/limit-
 import {
   isWindow,
   lastUseMs,
+  neededMs,
   ringOfKey,
   type TableRow,
   tokensInUse,
@@ -239,7 +240,7 @@ function creditOthers(
   sinceMs = 0,
 ): number {
   if (tokens <= 0) return 0
-  const limits = present.limits.filter(isRefunded)
+  const limits = present.limits.filter(isRefunded).sort((a, b) => neededMs(b) - neededMs(a))
   const left = limits.map(() => tokens)
   const isNewestFirst = !limits.some((limit) => isWindow(limit) && !isHistory(limit))
   for (const { store, row } of inOrder(others, isNewestFirst, nowMs)) {
@@ -247,8 +248,8 @@ function creditOthers(
     const credited = store.limits.map((limit, index) => {
       const due = left.filter((_, at) => rings[at] === index)
       if (due.length === 0 && !isRefunded(limit)) return 0
-      // What one limit has found in other tables is returned, also if another one has forgotten it.
-      const rest = Math.max(0, Math.min(...(due.length > 0 ? due : left)))
+      // Of several limits that read these counts, the longest knows best what is still to return.
+      const rest = Math.max(0, due[0] ?? left[0] ?? 0)
       return creditTokens(store, row, index, rest, nowMs, takenMs, isNewestFirst, sinceMs)
     })
     for (const [at, ring] of rings.entries()) {
