@@ -88,10 +88,11 @@ export function raiseUse(
     const counted = mostUsed(node, [present], measure, nowMs)
     const used = useToCarry(node, sources, limit, nowMs, { rest, counted })
     const excess = used > measure.burst ? recentUse(node, [present], limit, nowMs) : 0
-    const isMissing =
-      used > Math.max(counted, excess) ||
-      (used > 0 && mayHaveLowerLevel(node, present, sources, limit, nowMs))
-    return { limit, used, isMissing }
+    if (used > Math.max(counted, excess)) return { limit, used, isMissing: true }
+    // Under a burst with room for its debt, the token that the key holds meanwhile would pay that debt.
+    const fitting = Math.min(used, measure.burst)
+    const isMissing = used > 0 && mayHaveLowerLevel(node, present, sources, limit, nowMs)
+    return { limit, used: counted > measure.burst ? fitting : used, isMissing }
   })
   if (!uses.some(({ isMissing }) => isMissing)) return
   // An unused key is never drained. So it holds one more token meanwhile.
