@@ -40,9 +40,11 @@ function usageAfter(use: Use, limit: Limit, before: Usage, reading: Reading): Us
   if (tokens < 0) {
     // The tokens that are returned first may be those that this limit does not count.
     const uncounted = reading.isStrict ? Math.min(before.aboveBurst, -tokens) : 0
+    // A refund to a bucket returns the newest tokens, so a settlement may still find these.
+    const stays = isBucket(limit) && use.reservedId === undefined
     return {
       tokens: Math.max(0, before.tokens + tokens + uncounted),
-      aboveBurst: before.aboveBurst - uncounted,
+      aboveBurst: before.aboveBurst - (stays ? 0 : uncounted),
     }
   }
   const added = counted(use, limit, before.tokens, tokens, reading)
