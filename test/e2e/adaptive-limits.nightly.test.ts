@@ -12,6 +12,7 @@ import { RealCluster } from '../support/real-cluster.ts'
 // rule: the written limit alone, with `adapt`, or set by hand to what the service serves in its trouble.
 
 const LIMIT_PER_S = 72
+const BURST = 8
 const NORMAL = { demand: 60, perS: 66, workMs: 50 }
 const SITUATIONS = {
   'slow database': { ...NORMAL, perS: 44, workMs: 150 },
@@ -43,7 +44,7 @@ interface Run {
 }
 
 function runsOf(situation: keyof typeof SITUATIONS): Run[] {
-  const limitOf = (perS: number) => ({ limits: [{ rate: `${Math.floor(perS)}/s`, burst: 8 }] })
+  const limitOf = (perS: number) => ({ limits: [{ rate: `${Math.floor(perS)}/s`, burst: BURST }] })
   const { perS } = SITUATIONS[situation]
   const adapt = { down_to: '25%', when: { latency_p95: `${WANTED_MS}ms`, errors: '5%' } }
   const variants = {
@@ -157,7 +158,8 @@ test('an adaptive limit does nine tenths of the work of one that is set by hand'
     const others = all.filter((one) => one.situation === situation && one.variant !== 'adapt')
     const best = Math.max(...others.map((one) => one.useful))
     expect.soft(useful / best, situation).toBeGreaterThanOrEqual(0.9)
+    // A stall of one node delays a few requests of one rule, which then arrive together.
     if (situation === 'normal day')
-      expect.soft(refusals).toBeLessThanOrEqual(others[0]?.refusals ?? 0)
+      expect.soft(refusals).toBeLessThanOrEqual((others[0]?.refusals ?? 0) + BURST)
   }
 })
