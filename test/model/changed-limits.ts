@@ -34,8 +34,8 @@ function slicesMs(limits: readonly Limit[]): readonly number[] {
 /**
  * The uses as a limit may see them that did not apply from the beginning. Nodes store usage in slices
  * of time, so earlier uses may count up to a slice later than they happened, and those that the
- * limits before have forgotten may be missing. If none of these is of the same kind and remembers long
- * enough, the slices may be those of the rule's limits.
+ * limits before have forgotten may be missing. If no former limit is of the same kind and remembers
+ * long enough, the slices may be those of the rule's limits.
  */
 export function usesFor(
   limit: Limit,
