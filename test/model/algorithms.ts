@@ -169,7 +169,7 @@ const firstHitWindow: Algorithm = (limit, log, nowMs, reading) => {
   })
 }
 
-/** A window may end when all its tokens were returned. */
+/** A window may end when all its tokens were returned. A drain may have added none to them. */
 function continueWindow(
   window: OpenWindow,
   use: Use,
@@ -180,7 +180,10 @@ function continueWindow(
   if (withoutLateReturns(uses).length < uses.length) return [window]
   const usage = usageAfter(use, limit, window.usage, reading)
   const continued = { ...window, uses, usage }
-  return use.tokens.min < 0 && usage.tokens === 0 ? [continued, undefined] : [continued]
+  if (use.tokens.min >= 0) return [continued]
+  const fewest: Reading = { ...reading, tokens: 'min' }
+  const left = uses.reduce((before, one) => usageAfter(one, limit, before, fewest), UNUSED)
+  return left.tokens === 0 ? [continued, undefined] : [continued]
 }
 
 /** Tokens that were taken together, and return together unless some are returned earlier. */

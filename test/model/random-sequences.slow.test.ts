@@ -41,6 +41,12 @@ test('checks with several steps have one verdict, with each pair of features', a
   )
 })
 
+test('a refund may close a window after a refusal that may have drained it', async () => {
+  const run = { nodes: VIRTUAL_NODES, draw: severalKeysSequence, sequences: 1 }
+  const { failures } = await playRandomSequences({ ...run, firstSeed: 798_381_117 })
+  expect(failures.join('\n\n')).toBe('')
+})
+
 /** Takes one token too few for a cost of 3. */
 class WrongClient extends MemoryClient {
   override ask(action: string, body: { readonly cost?: number }): Promise<Reply> {
