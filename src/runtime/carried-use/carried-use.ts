@@ -36,6 +36,8 @@ const WAIT_MS_MAX = 300_000
 /** Maximum number of debts that wait for the tier of their key. Further keys start empty, without debt. */
 const DEBTS_MAX = 1_000
 const DEBTS_INTERVAL_MS = 1_000
+/** Maximum number of suspended keys that are remembered. Further keys may get their use in more tiers. */
+const SUSPENDED_MAX = 100_000
 
 /**
  * What a key has used stays used when another counter of its rule begins to count it. That happens
@@ -218,7 +220,8 @@ export class CarriedUse {
     const isOwner = sources.some((source) => this.#owns(source))
     const known = targets.length > 1 ? tiersInUse(node, targets) : targets
     const wasSuspended = this.#suspended.delete(idOf(change))
-    if (targets.length === 0 && sources.length > 1) this.#suspended.add(idOf(change))
+    const isSuspended = targets.length === 0 && sources.length > 1
+    if (isSuspended && this.#suspended.size < SUSPENDED_MAX) this.#suspended.add(idOf(change))
     // Its tiers have got the use of the sources before the suspension, and later ones start unused.
     if (wasSuspended && known.length > 1 && usedLater(node, known, sources, nowMs)) return
     if (known.length === 0) {
