@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { ChannelCredentials, ServerCredentials } from '@grpc/grpc-js'
+import { ServerCredentials } from '@grpc/grpc-js'
 import { afterAll, expect, test } from 'vitest'
 import { isRunning, WEIR_COMMAND, withoutOptions } from '../../bench/harness/weir-process.ts'
 import { freePorts } from '../chaos/free-ports.ts'
@@ -90,10 +90,7 @@ async function startReplica(
   const log: string[] = []
   node.stderr.on('data', (text) => log.push(`${text}`))
   return {
-    client: new RateLimitClient(
-      `127.0.0.1:${grpc}`,
-      ChannelCredentials.createSsl(readFileSync(authority.cert)),
-    ),
+    client: RateLimitClient.secure(`127.0.0.1:${grpc}`, readFileSync(authority.cert)),
     http: `http://127.0.0.1:${http}`,
     metrics: `http://127.0.0.1:${metrics}`,
     log,

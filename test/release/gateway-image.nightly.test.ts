@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ChannelCredentials, ServerCredentials } from '@grpc/grpc-js'
+import { ServerCredentials } from '@grpc/grpc-js'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
 import { Docker } from '../deploy/docker.ts'
@@ -145,8 +145,7 @@ test('two replicas of Envoy Gateway have its limits, and share them', async ({ s
       }
       await isHealthy(http)
       expect(await (await fetch(`http://${metrics}/metrics`)).text()).toContain('ratelimit_')
-      const trust = ChannelCredentials.createSsl(readFileSync(authority.cert))
-      clients.push(new RateLimitClient(grpc, trust))
+      clients.push(RateLimitClient.secure(grpc, readFileSync(authority.cert), 'envoy-ratelimit'))
     }
     const call = async (at: number) =>
       (await clients[at % 2]?.call({ domain: 'eg', descriptors }))?.overallCode

@@ -26,6 +26,12 @@ export class RateLimitClient {
     this.#client = new Client(url.replace(/^https?:\/\//, ''), credentials, options)
   }
 
+  /** With TLS. Without a `name` of the certificate, it would send the address, which Node 26 refuses. */
+  static secure(url: string, authority: Buffer, name = 'localhost'): RateLimitClient {
+    const options = { 'grpc.ssl_target_name_override': name }
+    return new RateLimitClient(url, ChannelCredentials.createSsl(authority), options)
+  }
+
   /** One call with a single descriptor, or with the given request in its JSON form. */
   call(
     request: object,

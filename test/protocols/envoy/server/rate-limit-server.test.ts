@@ -4,7 +4,7 @@ import { connect as connectHttp2 } from 'node:http2'
 import { get } from 'node:https'
 import { connect } from 'node:net'
 import { promisify } from 'node:util'
-import { ChannelCredentials, compressionAlgorithms } from '@grpc/grpc-js'
+import { compressionAlgorithms } from '@grpc/grpc-js'
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
 import {
   DESCRIPTORS_MAX,
@@ -328,10 +328,7 @@ describe('a server with a certificate', () => {
     const secure = await startRateLimitServer(await readCertificate(files))
     expect(secure.url).toMatch(/^https:/)
     const ca = readFileSync(authority.cert)
-    const trust = ChannelCredentials.createSsl(ca)
-    // Without it the client sends the address as server name, which Node 26 refuses.
-    const options = { 'grpc.ssl_target_name_override': 'localhost' }
-    const secureClient = new RateLimitClient(secure.url, trust, options)
+    const secureClient = RateLimitClient.secure(secure.url, ca)
     expect(await secureClient.call({ domain: 'shop' })).toEqual({ overallCode: 'OK' })
     const plainClient = new RateLimitClient(secure.url)
     expect(await plainClient.call({ domain: 'shop' })).toMatchObject({ error: 'UNAVAILABLE' })
