@@ -197,6 +197,7 @@ export class ChangingLimits {
   /** Finds a key with the new limits for each customer, when all nodes know the rollout. */
   async #selectKeys(name: string): Promise<void> {
     const rule = this.#rules.find((candidate) => candidate.name === name) as ChangingRule
+    const newCounts = rule.after.map(countOf)
     for (const customer of this.#keys) {
       const keys = await this.#rolloutKeys(rule, customer)
       const checks = keys.map((key) => ({ rule: name, key, cost: 0 }))
@@ -204,8 +205,8 @@ export class ChangingLimits {
         const selected = await Promise.all(
           this.#cluster.live.map(async (node) => {
             const { answers } = await this.#post<{ readonly answers: Answer[] }>(node, { checks })
-            const limits = answers.map(({ limit }) => limit)
-            return keys[limits.findIndex((limit) => limit !== median(limits))]
+            // The other keys may differ too: an answer shows the limit with the fewest tokens left.
+            return keys[answers.findIndex(({ limit }) => newCounts.includes(limit))]
           }),
         )
         const [key] = selected
@@ -243,6 +244,12 @@ function weirLimits({ admin }: RealNode, ...words: readonly string[]): Promise<u
   return run(process.execPath, [WEIR_COMMAND, 'limits', ...words, '--admin', admin])
 }
 
-function median(values: readonly number[]): number | undefined {
-  return values.toSorted((a, b) => a - b)[values.length >> 1]
+function countOf({
+  rate = '',
+  count,
+}: {
+  readonly rate?: string
+  readonly count?: number
+}): number {
+  return count ?? Number.parseInt(rate, 10)
 }
