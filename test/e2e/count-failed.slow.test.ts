@@ -15,6 +15,8 @@ rules:
 `
 const USERS = 10
 const REQUESTS = 5
+/** A request waits 500 ms at most for the settlement before it. */
+const LATE_SETTLEMENT_MS = 450
 
 const cluster = temporaryCluster(3, RULES, PATIENT_FORWARDS)
 
@@ -38,11 +40,12 @@ async function startExpress(source: Source): Promise<string> {
 
 /**
  * A client that notes the keys which another node than the owner has decided, or none. On a busy
- * machine an owner may be late, and its tokens come back later.
+ * machine an owner or a settlement may be late, and the tokens come back later.
  */
 function watchedClient(url: string | string[], lateKeys: Set<string>): Source {
   const client = openClient(url)
   const keys = new Map<string | undefined, string>()
+  const settlingSinceMs = new Map<string, number>()
   const note = (user: string, answer: { failure?: unknown; decidedBy?: string } | undefined) => {
     if (answer?.failure !== undefined || answer?.decidedBy === 'replica') lateKeys.add(user)
   }
@@ -50,14 +53,19 @@ function watchedClient(url: string | string[], lateKeys: Set<string>): Source {
     client: {
       check: (check) => client.check(check),
       async reserve(check) {
+        const waitedMs = performance.now() - (settlingSinceMs.get(check.key) ?? Infinity)
+        if (waitedMs >= LATE_SETTLEMENT_MS) lateKeys.add(check.key)
         const answer = await client.reserve(check)
         keys.set(answer.reservation, check.key)
         note(check.key, answer)
         return answer
       },
       async settle(settlement) {
+        const user = keys.get(settlement.reservation) ?? ''
+        settlingSinceMs.set(user, performance.now())
         const answer = await client.settle(settlement)
-        note(keys.get(settlement.reservation) ?? '', answer)
+        settlingSinceMs.delete(user)
+        note(user, answer)
         return answer
       },
     },
