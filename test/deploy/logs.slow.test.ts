@@ -17,8 +17,10 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 test('syslog-ng sends the log as docs/reference/operation/logs.md says', async ({ skip }) => {
   // Installing it would replace the log service of this machine.
-  const { status } = spawnSync('syslog-ng', ['--version'])
+  const { status, stdout } = spawnSync('syslog-ng', ['--version'], { encoding: 'utf8' })
   if (status !== 0) return skip('syslog-ng is not on the path')
+  if (!/^Available-Modules:.*[ ,]http(,|$)/m.test(stdout))
+    return skip('syslog-ng lacks its HTTP module; install syslog-ng-mod-http')
   const received = new Map<string | undefined, string>()
   const server = createServer(async (request, response) => {
     received.set(request.url, Buffer.concat(await request.toArray()).toString())
