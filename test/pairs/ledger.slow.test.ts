@@ -53,6 +53,27 @@ test('a refund right after a reload gives tokens back to a lowered bucket', asyn
   expect((await play(sequence, 290)).wrong).toEqual([])
 })
 
+test.each([
+  ['120/30d', '90/30d'],
+  ['90/30d', '120/30d'],
+  ['90/30d', '120/20d'],
+  ['120/20d', '90/30d'],
+])('the debt of one of the buckets %s and %s lasts through a restart', async (...rates) => {
+  const steps: Sequence['steps'] = [
+    { action: 'check', node: 1, cost: 49 },
+    { action: 'file', limits: [{ rate: '240/30d' }, { rate: '180/30d' }] },
+    { action: 'check', node: 1, cost: 15 },
+    { action: 'set key', node: 1, limits: rates.map((rate) => ({ rate })) },
+    { action: 'penalty', node: 2, cost: 40 },
+    { action: 'restart', node: 2 },
+    { action: 'check', node: 2, cost: 70 },
+  ]
+  const file = { ...SEQUENCE.file, properties: {} }
+  const { wrong, lines } = await play({ key: 'key-746', file, steps }, 798_404_982)
+  expect(wrong).toEqual([])
+  expect(lines.at(-1)).toContain('over_limit by owner')
+})
+
 test('a rollout ends when an operator gives its limits to all keys', async () => {
   const [tried, next] = [[{ rate: '90/30d' }], [{ rate: '120/30d' }]]
   const steps: Sequence['steps'] = [

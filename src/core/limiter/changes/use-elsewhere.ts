@@ -58,7 +58,7 @@ export function usedElsewhere(
       if (at >= 0) tokens[at] = (tokens[at] as number) + used
     })
     const bucket =
-      limit.drainPerMs > 0 && hasDebts(other) ? debtRing(limit, other, ring) : undefined
+      limit.drainPerMs > 0 && hasDebts(other) ? debtRing(limit, other, ring, nowMs) : undefined
     if (bucket === undefined) continue
     const debts = owed ?? new Array<number>(limit.slices).fill(0)
     owed = debts
@@ -70,10 +70,22 @@ export function usedElsewhere(
   return { first, tokens, owed }
 }
 
-/** Former limits that this node has not seen look like endless windows, but may have been buckets. */
-function debtRing(limit: Limit, { store: { limits } }: TableRow, ring: number): number | undefined {
+/**
+ * Former limits that this node has not seen look like endless windows, but may have been buckets. Any
+ * of them may be `limit` itself, so the largest debt counts.
+ */
+function debtRing(
+  limit: Limit,
+  { store, row }: TableRow,
+  ring: number,
+  nowMs: number,
+): number | undefined {
+  const { limits } = store
   const isUnknown = limits.every(({ policy }) => policy.burst === COUNT_MAX)
-  return bucketFor(limit, limits) ?? (isUnknown ? ring : undefined)
+  if (!isUnknown) return bucketFor(limit, limits)
+  const debts = limits.map((_, index) => store.owedCount(row, index, nowMs))
+  const largest = Math.max(...debts)
+  return debts[ring] === largest ? ring : debts.indexOf(largest)
 }
 
 /** Whether the key has counts of debts, which may be paid by now. */
