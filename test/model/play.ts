@@ -162,7 +162,9 @@ class Play {
     const waitMs = exactly(maxWaitMs ?? 0)
     const patience =
       maxWaitMs === undefined ? undefined : { maxWaitMs, delayMs: waitMs, slotMs: waitMs }
-    const judgement = this.#isRepeated(reply) ? { wrong: [] } : judgeCheck(steps, reply, patience)
+    const isTimed = this.#client.forwards && !this.#client.hasVirtualTime
+    const judged = isTimed ? this.#remembered.withEarlyTimes(reply, steps, node) : reply
+    const judgement = this.#isRepeated(reply) ? { wrong: [] } : judgeCheck(steps, judged, patience)
     this.#concludeCheck(check, steps, reply, judgement, [])
     if (reply.allowed === false) {
       this.#refused = { check, untilMs: reply.atMs.max + reply.retryAfterMs + 5 }
@@ -348,9 +350,13 @@ class Play {
   async #awaitOwners(node: number): Promise<void> {
     const client = this.#client
     if (this.#keys.count === 1) return
+    const sentMs = client.nowMs
     const refused = await client.awaitOwners(this.#keys.subjects, node)
     const parts = refused.map((key) => ({ key, cost: 0 }))
-    this.#remembered.noteRefusal(this.#stepsOf(parts, node), node, client.nowMs)
+    this.#remembered.noteRefusal(this.#stepsOf(parts, node), node, {
+      min: sentMs,
+      max: client.nowMs,
+    })
   }
 
   #conclude(

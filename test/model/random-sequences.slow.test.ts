@@ -47,6 +47,12 @@ test('a refund may close a window after a refusal that may have drained it', asy
   expect(failures.join('\n\n')).toBe('')
 })
 
+test('a settlement is drawn for the limits of its reservation', async () => {
+  const run = { nodes: VIRTUAL_NODES, draw: oneKeySequence, sequences: 1 }
+  const { failures } = await playRandomSequences({ ...run, firstSeed: 798_411_472 })
+  expect(failures.join('\n\n')).toBe('')
+})
+
 /** Takes one token too few for a cost of 3. */
 class WrongClient extends MemoryClient {
   override ask(action: string, body: { readonly cost?: number }): Promise<Reply> {

@@ -82,6 +82,8 @@ export function oneKeySequence(random: Random, nodes: number): Sequence {
   let set: readonly Limit[] | undefined
   let sent: readonly Limit[] | undefined
   let forced = 0
+  // A settlement counts under the limits that its reservation has sent.
+  let reservedBurst = Number.POSITIVE_INFINITY
   const change = () => {
     const node = random.nextInt(nodes)
     if (rule.limits_from_request === true && random.nextInt(2) === 0) {
@@ -96,14 +98,21 @@ export function oneKeySequence(random: Random, nodes: number): Sequence {
   const count = 4 + random.nextInt(10)
   while (steps.length < count) {
     if (random.nextInt(6) === 0) change()
-    const burst = Math.max(1, Math.min(...(set ?? sent ?? rule.limits).map(burstOf)))
+    const burst = burstToDraw(set ?? sent ?? rule.limits)
     const step = randomStep(random, burst, random.nextInt(nodes))
     const more = step.action === 'penalty' || step.action === 'settle' ? Number(step.cost) : 0
-    if (forced + more > burst * FORCED_BURSTS) continue
+    const charged = step.action === 'settle' ? Math.min(burst, reservedBurst) : burst
+    if (forced + more > charged * FORCED_BURSTS) continue
     forced += more
+    if (step.action === 'reserve')
+      reservedBurst = Math.min(reservedBurst, burstToDraw(sent ?? rule.limits))
     steps.push(step)
   }
   return { rules: [rule], steps }
+}
+
+function burstToDraw(limits: readonly Limit[]): number {
+  return Math.max(1, Math.min(...limits.map(burstOf)))
 }
 
 function randomStep(random: Random, burst: number, node: number): Step {
