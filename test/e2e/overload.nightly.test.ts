@@ -1,5 +1,9 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { ClosedLoopClients, type Outcomes } from '../support/closed-loop-clients.ts'
+import {
+  type ClientLoad,
+  ClosedLoopClients,
+  type Outcomes,
+} from '../support/closed-loop-clients.ts'
 import { within } from '../support/real-node.ts'
 import { emptyCluster } from '../support/test-clusters.ts'
 
@@ -13,11 +17,16 @@ const REJECTED = 250
 /** So many checks of each other kind have an outcome by then: a single one says nothing. */
 const OUTCOMES = 100
 const DEADLINE_MS = 60_000
+/**
+ * Just above `Retry-After`. A node queues earlier retries of a greedy tenant, and may then answer all
+ * of them without being overloaded: see `early-retries.nightly.test.ts`.
+ */
+const TENANT_RETRY_MS = 1_050
 
 /** Sends more batches than the node can answer in time, and single checks of others. */
 async function overload(
   flags: readonly string[],
-  batchHeaders: Record<string, string>,
+  batchLoad: Pick<ClientLoad, 'headers' | 'retryMs'>,
   checkHeaders: readonly Record<string, string>[],
 ): Promise<{ batches: Outcomes; checks: readonly Outcomes[] }> {
   const { url } = await (await emptyCluster()).launch('n1', [], flags)
@@ -28,7 +37,7 @@ async function overload(
   const checks = checkHeaders.map((headers) => {
     return clients.start({ headers, connections: 10, keys: 1, pauseMs: 10 })
   })
-  const batches = clients.start({ headers: batchHeaders, connections, keys: BATCH_KEYS })
+  const batches = clients.start({ ...batchLoad, connections, keys: BATCH_KEYS })
   await within(DEADLINE_MS, async () => batches.rejected >= REJECTED_FIRST)
   for (const outcomes of [batches, ...checks]) outcomes.reset()
   await within(DEADLINE_MS, async () => {
@@ -39,7 +48,7 @@ async function overload(
 
 describe('an overloaded node', () => {
   test('rejects low priorities, and answers the others', async () => {
-    const { batches, checks } = await overload([], { 'weir-priority': 'low' }, [
+    const { batches, checks } = await overload([], { headers: { 'weir-priority': 'low' } }, [
       { 'weir-priority': 'high' },
       {},
     ])
@@ -51,7 +60,8 @@ describe('an overloaded node', () => {
 
   test('rejects a greedy tenant, and answers the others', async () => {
     const flags = ['--tenant-key', '{header.x-tenant}']
-    const { batches, checks } = await overload(flags, { 'x-tenant': 'greedy' }, [
+    const greedy = { headers: { 'x-tenant': 'greedy' }, retryMs: TENANT_RETRY_MS }
+    const { batches, checks } = await overload(flags, greedy, [
       { 'x-tenant': 'a' },
       { 'x-tenant': 'b' },
     ])

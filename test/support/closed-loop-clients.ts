@@ -13,6 +13,8 @@ export interface ClientLoad {
   readonly keys: number
   /** Pause of a client after an answer. Default: none. */
   readonly pauseMs?: number
+  /** Pause of a client after a rejection. Default: `RETRY_MS`. */
+  readonly retryMs?: number | undefined
 }
 
 /** What clients have seen so far. */
@@ -56,7 +58,7 @@ export class ClosedLoopClients {
     return (performance.now() - startMs) / CALIBRATION_REQUESTS
   }
 
-  start({ connections, headers, keys, pauseMs = 0 }: ClientLoad): Outcomes {
+  start({ connections, headers, keys, pauseMs = 0, retryMs = RETRY_MS }: ClientLoad): Outcomes {
     const outcomes = new Outcomes()
     const pool = this.#openPool(connections)
     const request = checkOf(keys, headers)
@@ -66,7 +68,7 @@ export class ClosedLoopClients {
         if (statusCode === 503) {
           outcomes.rejected += 1
           outcomes.retryAfter.add(headers['retry-after'])
-          await after(RETRY_MS)
+          await after(retryMs)
         } else {
           outcomes.answered += 1
           if (pauseMs > 0) await after(pauseMs)
