@@ -1,11 +1,11 @@
 import { join } from 'node:path'
 import type { Browser, Page } from 'playwright-core'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { launchBrowser, NO_BROWSER, openPage } from '../support/browser.ts'
 import { RealCluster } from '../support/real-cluster.ts'
-import { endNode, within } from '../support/real-node.ts'
+import { endNode } from '../support/real-node.ts'
 
 // The table in docs/operation/who-is-limited.md. With PICTURES=FOLDER, the test stores a picture of each page.
 
@@ -77,7 +77,13 @@ const SCREENS = [1440, 390].flatMap((width) => {
   return (['light', 'dark'] as const).map((colorScheme) => ({ width, colorScheme }))
 })
 
-describe.each([5, 20])('%i nodes, of which one has failed', (count) => {
+const CLUSTERS = [
+  { count: 5, flags: [] },
+  // After a join, all nodes gossip in each round. At 500 ms, twenty need more than two cores.
+  { count: 20, flags: ['--gossip-interval-ms', '2000'] },
+]
+
+describe.each(CLUSTERS)('$count nodes, of which one has failed', ({ count, flags }) => {
   const cluster = new RealCluster()
   let browser: Browser | undefined
 
@@ -105,12 +111,12 @@ describe.each([5, 20])('%i nodes, of which one has failed', (count) => {
   beforeAll(async () => {
     await cluster.prepare()
     for (let number = 1; number <= count; number++) {
-      const flags = ['--data-dir', join(cluster.folder, `n${number}`)]
-      await cluster.launch(`n${number}`, cluster.nodes[0]?.peer, flags)
+      const name = `n${number}`
+      await cluster.launch(name, cluster.nodes[0]?.peer, [...cluster.dataFlags(name), ...flags])
     }
     // Twenty nodes that start keep two cores busy for a while.
-    const isHealthy = async () => !(await weir('doctor')).includes('FAIL')
-    await within(60_000, isHealthy, 2_000)
+    const expectHealth = async () => expect((await weir('doctor')).match(/FAIL.*/g)).toBeNull()
+    await vi.waitFor(expectHealth, { timeout: 60_000, interval: 2_000 })
     await cluster.settled(count)
     await weir('limits', 'set', ...KEY, '--limits', '5/h', '--reason', 'plan has ended')
     const refused = await send('acme', 90)
@@ -118,7 +124,8 @@ describe.each([5, 20])('%i nodes, of which one has failed', (count) => {
     await endNode(cluster.named('n2'), 'SIGKILL')
     // Usage is stored when its minute has ended.
     const sums = new RegExp(`all +5 +${refused}\n`)
-    await within(90_000, async () => sums.test(await weir('usage', ...KEY)), 2_000)
+    const expectSums = async () => expect(await weir('usage', ...KEY)).toMatch(sums)
+    await vi.waitFor(expectSums, { timeout: 90_000, interval: 2_000 })
     if (NO_BROWSER === undefined) browser = await launchBrowser()
   }, 300_000)
   afterAll(async () => {
