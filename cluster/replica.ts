@@ -165,9 +165,10 @@ export class Replica {
       replicaSets,
       outbox,
     )
+    const hasOtherRules = (peer: NodeId) => this.peerMetadata.hasOtherRules(peer)
     const antiEntropy = new AntiEntropy(
       self.id,
-      { membership, state, replicaSets, random, outbox, isCongested },
+      { membership, state, replicaSets, random, outbox, isCongested, hasOtherRules },
       nowMs,
     )
     this.#antiEntropy = antiEntropy

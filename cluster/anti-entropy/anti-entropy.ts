@@ -50,6 +50,8 @@ export interface AntiEntropyDependencies {
   readonly outbox: Outbox
   /** Whether earlier messages still wait to be sent to this peer. Default: never. */
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined
+  /** Whether this peer has other rules, for example during a reload. Default: never. */
+  readonly hasOtherRules?: ((peer: NodeId) => boolean) | undefined
 }
 
 /**
@@ -67,10 +69,14 @@ export interface AntiEntropyDependencies {
  *
  * If a peer's answers make no progress for `ANTI_ENTROPY_INTERVAL_MS`, the same digests are sent
  * again. Counts that then arrive twice change nothing.
+ *
+ * Nodes with different rules cannot compare the tables of those rules. So a sync with such a peer is
+ * repeated when both have the same rules.
  */
 export class AntiEntropy {
   readonly #membership: AntiEntropyDependencies['membership']
   readonly #isCongested: (peer: NodeId) => boolean
+  readonly #hasOtherRules: (peer: NodeId) => boolean
   readonly #state: ReplicatedState
   readonly #random: Random
   readonly #outbox: Outbox
@@ -80,6 +86,10 @@ export class AntiEntropy {
   readonly #pendingDigests = new Map<NodeId, PendingDigests>()
   /** Linked peers that have answered all digests at least once. */
   readonly #answeredPeers = new Set<NodeId>()
+  /** Peers with which this node compares everything at present. */
+  readonly #syncingPeers = new Set<NodeId>()
+  /** Peers that had other rules during a sync. */
+  readonly #peersToSyncAgain = new Set<NodeId>()
   #round = 0
   /** The peer of the last periodic round. */
   #lastPeer: NodeId | undefined
@@ -90,6 +100,7 @@ export class AntiEntropy {
     const { membership, state, replicaSets, random, outbox } = dependencies
     this.#membership = membership
     this.#isCongested = dependencies.isCongested ?? (() => false)
+    this.#hasOtherRules = dependencies.hasOtherRules ?? (() => false)
     this.#state = state
     this.#replicaSets = replicaSets
     this.#digestScan = new DigestScan(self, state, replicaSets)
@@ -123,6 +134,8 @@ export class AntiEntropy {
 
   /** Compares everything with a peer, for example because its link has just opened. */
   startSync(peer: NodeId, nowMs: number): void {
+    this.#syncingPeers.add(peer)
+    if (this.#hasOtherRules(peer)) this.#peersToSyncAgain.add(peer)
     this.#compareWith(peer, Number.POSITIVE_INFINITY, nowMs)
   }
 
@@ -133,6 +146,8 @@ export class AntiEntropy {
   onLinkDown(peer: NodeId): void {
     this.#pendingDigests.delete(peer)
     this.#answeredPeers.delete(peer)
+    this.#syncingPeers.delete(peer)
+    this.#peersToSyncAgain.delete(peer)
     this.#digestScan.forget(peer)
     if (this.#repairJobs.length === 0) return
     const kept = this.#repairJobs.filter((job) => job.peer !== peer)
@@ -185,6 +200,7 @@ export class AntiEntropy {
   tick(replicas: () => readonly NodeId[], nowMs: number): void {
     this.#continueRepair(nowMs)
     this.#resendDigests(nowMs)
+    if (this.#peersToSyncAgain.size > 0) this.#syncAgain(nowMs)
     for (const comparison of this.#digestScan.tick(nowMs)) this.#onScanned(comparison, nowMs)
     if (this.#replicaSets.takeRingChanged(nowMs)) this.#compareAll(replicas(), nowMs)
     if (nowMs < this.#nextSyncMs) return
@@ -193,6 +209,14 @@ export class AntiEntropy {
     // A peer that still has to answer gets the same digests again, but no further ones.
     if (peer !== undefined && this.isSynced(peer))
       this.#compareWith(peer, nowMs - SLICE_SEALED_AFTER_MS, nowMs)
+  }
+
+  #syncAgain(nowMs: number): void {
+    for (const peer of this.#peersToSyncAgain) {
+      if (this.#hasOtherRules(peer) || !this.isSynced(peer)) continue
+      this.#peersToSyncAgain.delete(peer)
+      this.startSync(peer, nowMs)
+    }
   }
 
   /** Of two nodes, the one with the lower id sends the digest. The repair goes both ways. */
@@ -371,6 +395,9 @@ export class AntiEntropy {
     if (pending.digests.length > 0) return
     this.#pendingDigests.delete(from)
     this.#answeredPeers.add(from)
+    // On a new link, the rules of the peer are unknown when the sync starts.
+    if (this.#syncingPeers.delete(from) && this.#hasOtherRules(from))
+      this.#peersToSyncAgain.add(from)
   }
 }
 

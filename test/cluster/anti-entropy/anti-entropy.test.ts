@@ -48,6 +48,7 @@ function replica(
   replicaSets.takeRingChanged(NOW_MS + 500)
   /** Peers that read more slowly than this node sends. */
   const congested = new Set<NodeId>()
+  const withOtherRules = new Set<NodeId>()
   const dependencies = {
     membership,
     state: limiter,
@@ -55,9 +56,10 @@ function replica(
     random: seededRandom(1),
     outbox,
     isCongested: (peer: NodeId) => congested.has(peer),
+    hasOtherRules: (peer: NodeId) => withOtherRules.has(peer),
   }
   const antiEntropy = new AntiEntropy(id, dependencies, NOW_MS)
-  return { id, limiter, outbox, antiEntropy, replicaSets, membership, congested }
+  return { id, limiter, outbox, antiEntropy, replicaSets, membership, congested, withOtherRules }
 }
 
 function admit({ limiter }: Replica, admitted: readonly string[]): void {
@@ -102,6 +104,25 @@ describe('anti-entropy', () => {
     expect(a.antiEntropy.isSynced(b.id)).toBe(true)
     expect(liveCounts(a.limiter, keys, NOW_MS)).toHaveLength(40)
     expect(liveCounts(b.limiter, keys, NOW_MS)).toEqual(liveCounts(a.limiter, keys, NOW_MS))
+  })
+
+  it.each([
+    { known: 'before the sync', isKnownAtStart: true },
+    { known: 'with the answer, as on a new link', isKnownAtStart: false },
+  ])('syncs once more when other rules, known $known, become equal', ({ isKnownAtStart }) => {
+    const [a, b] = [replica('n1', [ruleOf(policyOf(50, 1_000, 20))]), replica('n2')]
+    admit(b, keys)
+    if (isKnownAtStart) a.withOtherRules.add(b.id)
+    a.antiEntropy.startSync(b.id, NOW_MS)
+    a.withOtherRules.add(b.id)
+    exchange(a, b)
+    expect(exchange(a, b)).toEqual([])
+    a.limiter.changeRules([SLOW], NOW_MS)
+    expect(liveCounts(a.limiter, keys, NOW_MS)).toEqual([])
+    a.withOtherRules.clear()
+    exchange(a, b)
+    expect(liveCounts(a.limiter, keys, NOW_MS)).toEqual(liveCounts(b.limiter, keys, NOW_MS))
+    expect(exchange(a, b)).toEqual([])
   })
 
   it('sends no counts if nothing differs, but still answers', () => {
