@@ -11,6 +11,8 @@ const OTHER_CONNECTIONS = 10
 const OTHER_INTERVAL_MS = 10
 const SETTLE_MS = 2_500
 const MEASURE_MS = 4_000
+/** One in twenty checks of the others. */
+const REJECTED_MAX = MEASURE_MS / OTHER_INTERVAL_MS / 20
 
 function requestOf(tenant: string, keyCount: number): string {
   const keys = Array.from({ length: keyCount }, (_, index) => `user-${index}`)
@@ -67,7 +69,8 @@ async function measure(connections: number, keys: number, isQueued: boolean): Pr
     process.stdout.write(
       `${connections} connections, ${keys} keys, ${isQueued ? 'queued' : 'not queued'}: others p99 ${p99Ms.toFixed(1)} ms, ${rejected} rejected; greedy ${answers} answers/s, ${rejections} rejections/s\n`,
     )
-    if (!isQueued) expect(rejections, 'the load must overload the node').toBeGreaterThan(0)
+    if (isQueued) expect(rejected, 'rejected checks of others').toBeLessThan(REJECTED_MAX)
+    else expect(rejections, 'the load must overload the node').toBeGreaterThan(0)
     return p99Ms
   } finally {
     await worker.terminate()

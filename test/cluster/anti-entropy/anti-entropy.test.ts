@@ -125,6 +125,24 @@ describe('anti-entropy', () => {
     expect(exchange(a, b)).toEqual([])
   })
 
+  it('syncs once more if the rules become equal before the answer arrives', () => {
+    const [a, b] = [replica('n1'), replica('n2')]
+    a.withOtherRules.add(b.id)
+    a.antiEntropy.startSync(b.id, NOW_MS)
+    a.withOtherRules.clear()
+    expect(exchange(a, b).filter(({ type }) => type === 'digest')).toHaveLength(2)
+  })
+
+  it('does not sync again with a peer whose link has closed', () => {
+    const [a, b] = [replica('n1'), replica('n2')]
+    a.withOtherRules.add(b.id)
+    a.antiEntropy.startSync(b.id, NOW_MS)
+    exchange(a, b)
+    a.antiEntropy.onLinkDown(b.id)
+    a.withOtherRules.clear()
+    expect(exchange(a, b)).toEqual([])
+  })
+
   it('sends no counts if nothing differs, but still answers', () => {
     const [a, b] = [replica('n1'), replica('n2')]
     a.antiEntropy.startSync(b.id, NOW_MS)
