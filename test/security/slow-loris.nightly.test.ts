@@ -40,7 +40,10 @@ function slow(url: string, beginning: string): { socket: Socket; lastedMs: Promi
   sockets.add(socket)
   socket.on('error', () => undefined)
   if (beginning !== '') socket.write(beginning)
-  const lastedMs = once(socket, 'close').then(() => performance.now() - startMs)
+  // `once` would reject if the node closes the connection with a reset.
+  const lastedMs = new Promise<number>((resolve) => {
+    socket.once('close', () => resolve(performance.now() - startMs))
+  })
   return { socket, lastedMs }
 }
 

@@ -106,43 +106,6 @@ describe('anti-entropy', () => {
     expect(liveCounts(b.limiter, keys, NOW_MS)).toEqual(liveCounts(a.limiter, keys, NOW_MS))
   })
 
-  it.each([
-    { known: 'before the sync', isKnownAtStart: true },
-    { known: 'with the answer, as on a new link', isKnownAtStart: false },
-  ])('syncs once more when other rules, known $known, become equal', ({ isKnownAtStart }) => {
-    const [a, b] = [replica('n1', [ruleOf(policyOf(50, 1_000, 20))]), replica('n2')]
-    admit(b, keys)
-    if (isKnownAtStart) a.withOtherRules.add(b.id)
-    a.antiEntropy.startSync(b.id, NOW_MS)
-    a.withOtherRules.add(b.id)
-    exchange(a, b)
-    expect(exchange(a, b)).toEqual([])
-    a.limiter.changeRules([SLOW], NOW_MS)
-    expect(liveCounts(a.limiter, keys, NOW_MS)).toEqual([])
-    a.withOtherRules.clear()
-    exchange(a, b)
-    expect(liveCounts(a.limiter, keys, NOW_MS)).toEqual(liveCounts(b.limiter, keys, NOW_MS))
-    expect(exchange(a, b)).toEqual([])
-  })
-
-  it('syncs once more if the rules become equal before the answer arrives', () => {
-    const [a, b] = [replica('n1'), replica('n2')]
-    a.withOtherRules.add(b.id)
-    a.antiEntropy.startSync(b.id, NOW_MS)
-    a.withOtherRules.clear()
-    expect(exchange(a, b).filter(({ type }) => type === 'digest')).toHaveLength(2)
-  })
-
-  it('does not sync again with a peer whose link has closed', () => {
-    const [a, b] = [replica('n1'), replica('n2')]
-    a.withOtherRules.add(b.id)
-    a.antiEntropy.startSync(b.id, NOW_MS)
-    exchange(a, b)
-    a.antiEntropy.onLinkDown(b.id)
-    a.withOtherRules.clear()
-    expect(exchange(a, b)).toEqual([])
-  })
-
   it('sends no counts if nothing differs, but still answers', () => {
     const [a, b] = [replica('n1'), replica('n2')]
     a.antiEntropy.startSync(b.id, NOW_MS)
@@ -208,6 +171,45 @@ describe('anti-entropy', () => {
     for (const { name } of rules) {
       expect(liveCounts(a.limiter, ['key'], NOW_MS, name)).toHaveLength(1)
     }
+  })
+})
+
+describe('anti-entropy with a peer that has other rules', () => {
+  it.each([
+    { known: 'before the sync', isKnownAtStart: true },
+    { known: 'with the answer, as on a new link', isKnownAtStart: false },
+  ])('syncs once more when other rules, known $known, become equal', ({ isKnownAtStart }) => {
+    const [a, b] = [replica('n1', [ruleOf(policyOf(50, 1_000, 20))]), replica('n2')]
+    admit(b, keys)
+    if (isKnownAtStart) a.withOtherRules.add(b.id)
+    a.antiEntropy.startSync(b.id, NOW_MS)
+    a.withOtherRules.add(b.id)
+    exchange(a, b)
+    expect(exchange(a, b)).toEqual([])
+    a.limiter.changeRules([SLOW], NOW_MS)
+    expect(liveCounts(a.limiter, keys, NOW_MS)).toEqual([])
+    a.withOtherRules.clear()
+    exchange(a, b)
+    expect(liveCounts(a.limiter, keys, NOW_MS)).toEqual(liveCounts(b.limiter, keys, NOW_MS))
+    expect(exchange(a, b)).toEqual([])
+  })
+
+  it('syncs once more if the rules become equal before the answer arrives', () => {
+    const [a, b] = [replica('n1'), replica('n2')]
+    a.withOtherRules.add(b.id)
+    a.antiEntropy.startSync(b.id, NOW_MS)
+    a.withOtherRules.clear()
+    expect(exchange(a, b).filter(({ type }) => type === 'digest')).toHaveLength(2)
+  })
+
+  it('does not sync again with a peer whose link has closed', () => {
+    const [a, b] = [replica('n1'), replica('n2')]
+    a.withOtherRules.add(b.id)
+    a.antiEntropy.startSync(b.id, NOW_MS)
+    exchange(a, b)
+    a.antiEntropy.onLinkDown(b.id)
+    a.withOtherRules.clear()
+    expect(exchange(a, b)).toEqual([])
   })
 })
 
