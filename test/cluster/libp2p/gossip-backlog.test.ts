@@ -3,6 +3,7 @@ import { Libp2pTransports, until } from '../../support/libp2p-transports.ts'
 import { Recorder } from '../../support/transport-recorder.ts'
 
 const FRAMES = 200
+const PROBE = 0
 const GOSSIP_INTERVAL_MS = 100
 const transports = new Libp2pTransports()
 afterEach(() => transports.stopAll())
@@ -56,25 +57,30 @@ test('a node does other work between the frames of a backlog', async () => {
   new Recorder(sender)
   const receiver = await transports.start('receiver', { seeds: sender.addresses })
   let turn = 0
+  let hasGossip = false
+  /** The turn of the event loop in which each frame of the backlog arrived. */
   const turns: number[] = []
   receiver.attach({
-    onFrame: () => turns.push(turn),
+    onFrame: (_from, frame) => {
+      hasGossip = true
+      // A probe may still be on its way when the backlog starts.
+      if (frame[0] !== PROBE) turns.push(turn)
+    },
     onLinkUp: () => undefined,
     onLinkDown: () => undefined,
     onConnectionRefused: () => undefined,
   })
   await until('gossip arrives', () => {
-    sender.broadcast(Uint8Array.of(0))
-    return turns.length > 0
+    sender.broadcast(Uint8Array.of(PROBE))
+    return hasGossip
   })
 
-  turns.length = 0
   const countTurns = () => {
     turn += 1
     if (turns.length < FRAMES) setImmediate(countTurns)
   }
   countTurns()
-  for (let number = 0; number < FRAMES; number++) sender.broadcast(Uint8Array.of(number))
+  for (let number = 1; number <= FRAMES; number++) sender.broadcast(Uint8Array.of(number))
   await until('all frames have arrived', () => turns.length >= FRAMES)
-  expect(new Set(turns).size).toBe(turns.length)
+  expect(new Set(turns).size).toBe(FRAMES)
 })
