@@ -33,6 +33,8 @@ function weir(line: string): string {
 const PER_S = 10
 const LIMIT = bucket(PER_S, 20)
 const SPLIT_S = 20
+/** The real split is one more sample. It often lies outside the range of a few seeds, by chance. */
+const SEEDS = 100
 const POLICIES = ['majority', 'share', 'closed', 'open'] as const
 const RULES = `version: 1\nrules:\n${POLICIES.map(
   (name) => `  - { name: ${name}, on_partition: ${name}, limits: [${limitText(LIMIT)}] }\n`,
@@ -78,7 +80,7 @@ test('real nodes in a split stay within the range of the forecast', async ({ ski
     expect.soft(mean(ofKeys), text).toBeLessThanOrEqual(highest)
     expect.soft(mean(ofKeys), text).toBeGreaterThanOrEqual(lowest)
   }
-}, 300_000)
+}, 600_000)
 
 test('the examples of docs/tasks/simulations.md work, and print what the page shows', () => {
   const page = 'docs/tasks/simulations.md'
@@ -131,7 +133,9 @@ function sendDemand(
 
 function forecastRange(rulesFile: string, { policy, factor, measure }: Case): [number, number] {
   const options = `--rule ${policy} --policy ${policy} --split 2,1 --for ${SPLIT_S}s --demand ${factor}x`
-  const report = JSON.parse(weir(`sim partition --rules ${rulesFile} ${options} --seeds 12 --json`))
+  const report = JSON.parse(
+    weir(`sim partition --rules ${rulesFile} ${options} --seeds ${SEEDS} --json`),
+  )
   const column = measure === 'aboveLimit' ? 'range above' : 'range refused'
   const [range] = columnOf(report, 'Requests of the demand during the split', column)
   return `${range}`.split(' to ').map(Number) as [number, number]
