@@ -1,7 +1,7 @@
 import type { Rejection } from '../../core/limiter/check.ts'
 import type { MetadataValue } from '../../rules/envoy/descriptor-tree.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
-import type { CallVerdict } from '../../runtime/checks/checks.ts'
+import type { CallVerdict } from '../../runtime/checks/envoy-calls.ts'
 import type { EnvoyMetrics } from '../../telemetry/metrics/envoy-metrics.ts'
 import type { DescriptorCheck } from './descriptor-check.ts'
 

@@ -12,7 +12,8 @@ import { factsFromDescriptors, type RequestFacts } from '../../rules/matching/re
 import type { Priority } from '../../rules/priority.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 import { renderRate } from '../../rules/values/rate.ts'
-import type { CallItem, CallVerdict, Checks } from '../../runtime/checks/checks.ts'
+import type { Checks } from '../../runtime/checks/checks.ts'
+import type { CallItem, CallVerdict } from '../../runtime/checks/envoy-calls.ts'
 import type { Driver } from '../../runtime/driver.ts'
 import type { Status } from '../../runtime/status/status.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
@@ -107,7 +108,7 @@ export class EnvoyLimits implements RateLimitService {
       !isShadow && (settings.STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT ?? checks.some(isOfRulesFile))
     const isRefused = (refused: readonly boolean[]) =>
       isExceeded(checks, refused, settings.QUOTA_MODE)
-    const verdict = this.#checks.checkCall(
+    const verdict = this.#checks.envoyCalls.check(
       checks.map((check) => this.#toItem(check, timeoutMs, priority)),
       { undoesAll: isAllOrNothing ? isRefused : undefined, isShadow },
     )

@@ -1,15 +1,9 @@
 import type { Adjustment, Rejection } from '../../core/limiter/check.ts'
 import { validateWait } from '../../core/limiter/check-validation.ts'
 import { blockCounterName } from '../../rules/counter-name.ts'
-import type { CheckObserver, ObservedCosts } from '../../rules/evaluation/check-observer.ts'
-import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
+import type { CheckObserver } from '../../rules/evaluation/check-observer.ts'
 import { isBlocked } from '../../rules/evaluation/deny-actions.ts'
-import type {
-  CheckGroup,
-  PreparedCheck,
-  Verdict,
-  VerdictOptions,
-} from '../../rules/evaluation/evaluator.ts'
+import type { CheckGroup, Verdict, VerdictOptions } from '../../rules/evaluation/evaluator.ts'
 import { reportToGroups } from '../../rules/evaluation/observed-groups.ts'
 import { priorityByRules } from '../../rules/evaluation/priority-by-rules.ts'
 import {
@@ -20,20 +14,14 @@ import {
   type RuleCheck,
   type RuleCheckResult,
 } from '../../rules/evaluation/rule-answer.ts'
-import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
-import type {
-  AdjustmentLabel,
-  CheckCounters,
-  DecisionPath,
-  RequestStrategy,
-  Strategy,
-} from '../../telemetry/metrics/check-counters.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { CheckResult, Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import type { Driver } from '../driver.ts'
+import { CheckRecorder } from './check-recorder.ts'
 import { type CheckShedding, OVERLOADED_REJECTION } from './check-shedding.ts'
+import { EnvoyCalls } from './envoy-calls.ts'
 import { KeyResets } from './key-resets.ts'
 import { RegionResets } from './region-resets.ts'
 import type { ReservationIds } from './reservation-ids.ts'
@@ -45,7 +33,7 @@ import {
   type Unsettled,
   type UsedTokens,
 } from './reservations.ts'
-import { type CheckInput, onlyResult, RuleEvaluator } from './rule-evaluator.ts'
+import { type CheckInput, isHeld, onlyResult, RuleEvaluator, subjectOf } from './rule-evaluator.ts'
 import { withSlotRetries } from './slot-retries.ts'
 import { WaitingRoom } from './waiting/waiting-room.ts'
 
@@ -80,47 +68,24 @@ export interface IndexedRejection {
 }
 
 /**
- * One item of a call: a check, or refunds under all rules of a descriptor. Undefined if no limit
- * applies to the item.
- */
-export type CallItem =
-  | ({ readonly check: CheckInput } & Pick<CheckGroup, 'countsExcess'>)
-  | { readonly refunds: readonly ConfiguredCheck[] }
-  | undefined
-
-export interface CallOptions {
-  /** See `VerdictOptions`. It gets one value for each item. */
-  readonly undoesAll: VerdictOptions['undoesAll']
-  /** Whether the call passes even if checks are refused. */
-  readonly isShadow: boolean
-}
-
-export interface CallVerdict {
-  /** One for each item. Undefined if no limit applies to it. */
-  readonly results: readonly (RuleCheckResult | undefined)[]
-  /** Whether the checks that were allowed have given their tokens back. */
-  readonly isUndone: boolean
-}
-
-/**
  * The one entrance for checks. HTTP, Envoy, Redis, the library and the middleware all use it, so
  * each check takes the same steps:
  *
  * 1. An overloaded node rejects it if its priority is too low.
  * 2. `RuleEvaluator` decides it, within a span if it is traced. If it asks to wait, `WaitingRoom` holds
  *    it and has it decided again.
- * 3. Its last result is counted in the metrics and shown to the observer.
+ * 3. `CheckRecorder` counts its last result in the metrics, and shows it to the observer.
  *
  * A check that this node decides itself never passes through a promise. There is a promise only for
  * a check that waits for another node, or for a batch that contains such a check.
  */
 export class Checks {
+  readonly envoyCalls: EnvoyCalls
   readonly regionResets: RegionResets
   readonly #driver: Driver
-  readonly #counters: CheckCounters
+  readonly #recorder: CheckRecorder
   readonly #tracing: Tracing | undefined
   readonly #shedding: CheckShedding | undefined
-  readonly #observer: CheckObserver | undefined
   readonly #resets: KeyResets
   readonly #reservations: Reservations
   readonly #waitingRoom: WaitingRoom
@@ -129,25 +94,33 @@ export class Checks {
   constructor(dependencies: ChecksDependencies) {
     const { driver, reservationIds, queries, metrics, tracing, shedding, observer } = dependencies
     this.#driver = driver
-    this.#counters = metrics.checks
     this.#tracing = tracing
     this.#shedding = shedding
-    this.#observer = observer
     this.#resets = new KeyResets(driver)
     this.#reservations = new Reservations(reservationIds, driver, this.#resets, queries, observer)
     this.regionResets = new RegionResets(driver, queries, () => this.#evaluator)
     this.#waitingRoom = new WaitingRoom(driver, queries)
+    this.#recorder = new CheckRecorder(driver, metrics.checks, this.#waitingRoom, observer)
+    this.envoyCalls = new EnvoyCalls({
+      driver,
+      tracing,
+      counters: metrics.checks,
+      recorder: this.#recorder,
+      evaluator: () => this.#evaluator,
+      isShed: (input) => this.#isShed(input),
+      refund: (check) => this.adjust('refund', check),
+    })
     this.#lastEvaluator = this.#createEvaluator(driver.book)
   }
 
   check(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
     const startMs = performance.now()
     const result = this.#shedOrDecide(input)
-    if (!(result instanceof Promise)) return this.#finish('local', startMs, input, result)
+    if (!(result instanceof Promise)) return this.#recorder.finish('local', startMs, input, result)
     return result.then((answer) => {
-      if (!isHeld(input)) return this.#finish('forwarded', startMs, input, answer)
+      if (!isHeld(input)) return this.#recorder.finish('forwarded', startMs, input, answer)
       // The time that it has waited is not the latency of the node.
-      this.#record(input, answer)
+      this.#recorder.record(input, answer)
       return answer
     })
   }
@@ -176,54 +149,15 @@ export class Checks {
     return this.#driver.atOnce(() => {
       const [first, ...more] = this.#findRejections(checks)
       if (first === undefined) return this.#checkAll(startMs, checks)
-      for (const { rule } of checks) this.#counters.countRejection(rule)
-      this.#counters.observeLatency('none', 'local', secondsSince(startMs))
+      this.#recorder.finishRejected(startMs, checks)
       return { type: 'rejected-batch', rejections: [first, ...more] }
     })
   }
 
-  /**
-   * Decides the items of a call that gets one reply, as Envoy makes them. Returns undefined if the node
-   * is too busy for one of them: then none is decided.
-   */
-  checkCall(
-    items: readonly CallItem[],
-    { undoesAll, isShadow }: CallOptions,
-  ): CallVerdict | Promise<CallVerdict> | undefined {
-    if (items.some((item) => isCheck(item) && this.#isShed(item.check))) return undefined
-    const startMs = performance.now()
-    const finish = (path: DecisionPath, verdict: CallVerdict) => {
-      const seconds = secondsSince(startMs)
-      const strategies = items.map((item, at) => {
-        const result = verdict.results[at]
-        if (result === undefined) return this.#counters.countUnlimited()
-        if (!isCheck(item)) return 'none'
-        if (this.#driver.book.hasCanaries) reportToGroups(result, startMs)
-        const isUndone = verdict.isUndone && item.countsExcess !== 'always'
-        return this.#recordItem(item.check, result, isShadow, isUndone)
-      })
-      this.#counters.observeLatency(commonStrategy(strategies), path, seconds)
-      return verdict
-    }
-    const verdict = this.#driver.atOnce(() =>
-      this.#traceCall(items, () => this.#decideCall(items, undoesAll)),
-    )
-    return verdict instanceof Promise
-      ? verdict.then((one) => finish('forwarded', one))
-      : finish('local', verdict)
-  }
-
   /** See `RunningNode.adjust`. */
   adjust(action: Adjustment, check: ConfiguredCheck): RuleCheckResult | Promise<RuleAnswer> {
-    const count = (result: RuleCheckResult) => {
-      if (result.type !== 'answer') return result
-      this.#counters.countAdjustment(LABELS[action], result.rule)
-      const { matched } = result
-      if (action === 'penalise' && matched?.counter !== undefined) {
-        this.#observer?.observeCharge?.(matched, check.cost ?? matched.rule.cost)
-      }
-      return result
-    }
+    const count = (result: RuleCheckResult) =>
+      this.#recorder.finishAdjustment(action, check, result)
     const result = this.#evaluator.adjust(action, check)
     // An adjustment is rejected at once or not at all.
     return result instanceof Promise ? (result.then(count) as Promise<RuleAnswer>) : count(result)
@@ -242,15 +176,16 @@ export class Checks {
       () => this.#reserve(check, forMs),
       check.traceparent,
     )
-    this.#record(check, result.type === 'reserved' ? result.answer : result)
-    if ('id' in result) this.#countAdjustments('reserve', result.answer)
+    this.#recorder.record(check, result.type === 'reserved' ? result.answer : result)
+    if ('id' in result) this.#recorder.countAdjustments('reserve', result.answer)
     return result
   }
 
   /** See `RunningNode.settle`. */
   async settle(id: string, used: UsedTokens): Promise<Settled<RuleAnswer> | Unsettled | Rejection> {
     const result = await this.#reservations.settle(id, used, () => this.#evaluator)
-    if (result.type === 'settled' && !result.again) this.#countAdjustments('settle', result.answer)
+    if (result.type === 'settled' && !result.again)
+      this.#recorder.countAdjustments('settle', result.answer)
     return result
   }
 
@@ -308,9 +243,11 @@ export class Checks {
   ): RuleCheckResult[] | Promise<RuleCheckResult[]> {
     const results = inputs.map((input) => this.#shedOrDecide(input))
     if (results.some((result) => result instanceof Promise)) {
-      return Promise.all(results).then((all) => this.#finishAll('forwarded', startMs, inputs, all))
+      return Promise.all(results).then((all) =>
+        this.#recorder.finishAll('forwarded', startMs, inputs, all),
+      )
     }
-    return this.#finishAll('local', startMs, inputs, results as RuleCheckResult[])
+    return this.#recorder.finishAll('local', startMs, inputs, results as RuleCheckResult[])
   }
 
   #findRejections(checks: readonly RuleCheck[]): IndexedRejection[] {
@@ -410,187 +347,14 @@ export class Checks {
     return held
   }
 
-  /** Refunds are sent first, so the checks of the same call find their tokens. */
-  #decideCall(
-    items: readonly CallItem[],
-    undoesAll: CallOptions['undoesAll'],
-  ): CallVerdict | Promise<CallVerdict> {
-    const evaluator = this.#evaluator
-    const groups: CheckGroup[] = []
-    // For each item, the index of its group, or its result if it needs no verdict.
-    const outcomes = items.map((item) => {
-      const group = isCheck(item)
-        ? evaluator.prepare(item.check)
-        : this.#refund(item?.refunds ?? [])
-      if (group === undefined || 'code' in group) return group
-      const countsExcess = isCheck(item) ? item.countsExcess : undefined
-      return groups.push({ checks: group.checks, countsExcess }) - 1
-    })
-    const byItem = (refused: readonly boolean[]) => {
-      return outcomes.map((one) =>
-        typeof one === 'number' ? refused[one] === true : one !== undefined,
-      )
-    }
-    const verdict = evaluator.verdicts.decide(groups, {
-      undoesAll: undoesAll && ((refused) => undoesAll(byItem(refused))),
-    })
-    const combine = ({ results, isUndone }: Verdict) => {
-      return {
-        results: outcomes.map((one) => (typeof one === 'number' ? results[one] : one)),
-        isUndone,
-      }
-    }
-    return verdict instanceof Promise ? verdict.then(combine) : combine(verdict)
-  }
-
-  /**
-   * Sends the refunds. Returns the check with cost 0 that answers for them. It is a part of the verdict,
-   * because a key that still owes tokens refuses the call.
-   */
-  #refund(refunds: readonly ConfiguredCheck[]): CheckGroup | Rejection | undefined {
-    const checks: PreparedCheck[] = []
-    for (const refund of refunds) {
-      const refunded = this.adjust('refund', refund)
-      if ('code' in refunded) return refunded
-      const question = this.#evaluator.prepare({ ...refund, cost: 0 })
-      if ('code' in question) return question
-      checks.push(...question.checks)
-    }
-    return checks.length === 0 ? undefined : { checks }
-  }
-
-  /** Each item gets a span. They are decided together, so their forwards belong to the first span. */
-  #traceCall(
-    items: readonly CallItem[],
-    decide: () => CallVerdict | Promise<CallVerdict>,
-  ): CallVerdict | Promise<CallVerdict> {
-    if (this.#tracing === undefined) return decide()
-    let verdict: CallVerdict | Promise<CallVerdict> | undefined
-    for (const at of items.keys()) {
-      void this.#traced(() => {
-        verdict ??= decide()
-        return verdict instanceof Promise
-          ? verdict.then(({ results }) => results[at])
-          : verdict.results[at]
-      }, undefined)
-    }
-    return verdict ?? decide()
-  }
-
   #traced<Now extends CheckResult, Later extends CheckResult>(
     decide: () => Now | Promise<Later>,
     traceparent: string | undefined,
   ): Now | Promise<Later> {
     return this.#tracing === undefined ? decide() : this.#tracing.traceCheck(decide, traceparent)
   }
-
-  #finish(
-    path: DecisionPath,
-    startMs: number,
-    input: CheckInput,
-    result: RuleCheckResult,
-  ): RuleCheckResult {
-    const seconds = secondsSince(startMs)
-    this.#counters.observeLatency(this.#record(input, result), path, seconds)
-    return result
-  }
-
-  #finishAll(
-    path: DecisionPath,
-    startMs: number,
-    inputs: readonly CheckInput[],
-    results: RuleCheckResult[],
-  ): RuleCheckResult[] {
-    const seconds = secondsSince(startMs)
-    const strategies = inputs.map((input, at) =>
-      this.#record(input, results[at] as RuleCheckResult),
-    )
-    this.#counters.observeLatency(commonStrategy(strategies), path, seconds)
-    return results
-  }
-
-  /** Counts one check and shows it to the observer. Returns the strategy that decided it. */
-  #record(input: CheckInput, result: RuleCheckResult): Strategy {
-    const subject = subjectOf(input)
-    if (result.type === 'answer') {
-      // Its limits have not refused a check whose caller has given up, or whose node closes.
-      const hasLeft = subject.signal?.aborted || (this.#waitingRoom.isClosed && isHeld(input))
-      if (!result.allowed && hasLeft) return 'none'
-      this.#observer?.observe(result, subject, this.#costsOf(input, result))
-      return this.#counters.countAnswer(result)
-    }
-    // The shedding has counted it, like requests that are rejected unread.
-    if (result.code === 'overloaded') return 'none'
-    return this.#counters.countRejection('rule' in input ? input.rule : '')
-  }
-
-  /** See `CheckObserver`. */
-  #costsOf(input: CheckInput, { matched, each, rule }: RuleAnswer): ObservedCosts {
-    if (isJoint(input)) return input.all.map(({ cost }) => cost)
-    if (input.cost !== undefined || (matched ?? each) !== undefined) return input.cost
-    return this.#driver.book.simpleCost(rule)
-  }
-
-  #recordItem(
-    check: CheckInput,
-    result: RuleCheckResult,
-    isShadow: boolean,
-    isUndone: boolean,
-  ): Strategy {
-    if (result.type === 'rejected') return this.#record(check, result)
-    if (!result.allowed) return this.#record(check, isShadow ? inShadowMode(result) : result)
-    // The key has used nothing, so operators do not see it.
-    const hasUsedNothing = isUndone && result.reason !== 'shadow'
-    return hasUsedNothing ? this.#counters.countAnswer(result) : this.#record(check, result)
-  }
-
-  #countAdjustments(label: AdjustmentLabel, answer: RuleAnswer): void {
-    for (const { rule, matched, reason } of answer.each ?? [answer]) {
-      const isUncounted =
-        label === 'reserve' && (matched?.counter === undefined || reason === 'shadow')
-      if (!isUncounted) this.#counters.countAdjustment(label, rule)
-    }
-  }
-}
-
-/** Labels of the adjustments: the names of their HTTP routes. */
-const LABELS: Readonly<Record<Adjustment, AdjustmentLabel>> = {
-  refund: 'refund',
-  undo: 'refund',
-  penalise: 'penalty',
-  reset: 'reset',
 }
 
 function isOnlyShadow({ checks }: CheckGroup): boolean {
   return checks.every((check) => check.type !== 'counted' || check.matched.rule.mode === 'shadow')
-}
-
-function isCheck(item: CallItem): item is Extract<CallItem, { check: CheckInput }> {
-  return item !== undefined && 'check' in item
-}
-
-function isHeld(input: CheckInput): boolean {
-  const { wait, maxWaitMs } = subjectOf(input)
-  return wait === true && maxWaitMs !== undefined && maxWaitMs !== 0
-}
-
-/** Turns a refusal into a shadow answer, and also the refusals of its single rules. */
-function inShadowMode(answer: RuleAnswer): RuleAnswer {
-  if (answer.allowed) return answer
-  const shadowed = applyShadowMode(answer)
-  return answer.each === undefined ? shadowed : { ...shadowed, each: answer.each.map(inShadowMode) }
-}
-
-/** What says the priority and the trace of a check. */
-function subjectOf(input: CheckInput): ConfiguredCheck | JointCheck | RequestFacts {
-  return 'facts' in input ? input.facts : input
-}
-
-function commonStrategy(strategies: readonly Strategy[]): RequestStrategy {
-  const [first = 'none'] = strategies
-  return strategies.every((strategy) => strategy === first) ? first : 'mixed'
-}
-
-function secondsSince(startMs: number): number {
-  return (performance.now() - startMs) / 1_000
 }

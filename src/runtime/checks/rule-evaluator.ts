@@ -345,3 +345,14 @@ function findJointMistake(check: JointCheck): string | undefined {
 function invalidSteps(detail: string): Rejection {
   return { type: 'rejected', code: 'invalid_steps', detail }
 }
+
+/** Whether the check asks the node to hold it until its turn. */
+export function isHeld(input: CheckInput): boolean {
+  const { wait, maxWaitMs } = subjectOf(input)
+  return wait === true && maxWaitMs !== undefined && maxWaitMs !== 0
+}
+
+/** The part of a check that has its priority, its trace and its wait. */
+export function subjectOf(input: CheckInput): ConfiguredCheck | JointCheck | RequestFacts {
+  return 'facts' in input ? input.facts : input
+}
