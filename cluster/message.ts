@@ -104,9 +104,13 @@ export interface MembershipSyncMessage {
   readonly members: readonly MemberRecord[]
 }
 
-/** What to do with a key: check its limits, or an adjustment, which the limits never refuse. */
+/** The actions that have a number on the wire. */
 export const ACTIONS = ['check', 'refund', 'undo', 'penalise', 'reset'] as const
-export type Action = (typeof ACTIONS)[number]
+/**
+ * What to do with a key: check its limits, or an adjustment, which the limits never refuse. The cost
+ * of a `drain` is that of the refused check.
+ */
+export type Action = (typeof ACTIONS)[number] | 'drain'
 
 /** A span of an OpenTelemetry trace, as hexadecimal ids of 16 and 8 bytes. */
 export interface TraceContext {
@@ -135,10 +139,11 @@ export interface ForwardedCheck extends KeyRef {
   readonly isSettlement?: true | undefined
   /**
    * How often the check has been forwarded already. At the hop limit, the node that it has reached
-   * decides it. A received check with 0 hops is addressed to the holder in the sender's region,
-   * which never forwards it.
+   * decides it.
    */
   readonly hops: number
+  /** The receiver is asked as the key's holder in the sender's region, and never forwards the check. */
+  readonly isForHolder?: true | undefined
   /** Number of tokens that the sender would accept as a lease. */
   readonly requestedLeaseTokens?: number | undefined
   /** The span that waits for the decision. Undefined if the check is not traced. */

@@ -155,7 +155,8 @@ export class Forwarder {
     this.nextHedgeMs = Math.min(this.nextHedgeMs, hedgeMs)
     const hops = hopsAtTarget(check)
     const { rule, hashHi, hashLo, action, cost, ageMs, isSettlement, modifiers } = check
-    const requestedLeaseTokens = hops === 1 ? check.requestedLeaseTokens : undefined
+    const isForHolder = check.inRegion === undefined ? undefined : true
+    const requestedLeaseTokens = hops === 1 && !isForHolder ? check.requestedLeaseTokens : undefined
     this.#batches.addCheck(
       target,
       {
@@ -168,6 +169,7 @@ export class Forwarder {
         ageMs,
         isSettlement,
         hops,
+        isForHolder,
         requestedLeaseTokens,
         trace,
         modifiers,
@@ -361,7 +363,7 @@ export class Forwarder {
 
 /** After a failed attempt the next node decides as a fallback and does not forward. */
 function hopsAtTarget({ inRegion, triedNodes, hops }: InFlightCheck): number {
-  if (inRegion !== undefined) return 0
+  if (inRegion !== undefined) return 1
   return triedNodes.length > 0 ? HOPS_MAX : hops + 1
 }
 

@@ -75,7 +75,7 @@ export class RequestRouter {
   onForward(from: NodeId, { view, checks }: ForwardMessage, nowMs: number): void {
     const { self } = this.#membership
     for (const forwarded of checks) {
-      const { id, action, rule, hashHi, hashLo, cost, ageMs, hops } = forwarded
+      const { id, action, rule, hashHi, hashLo, cost, ageMs, hops, isForHolder } = forwarded
       const { isSettlement, requestedLeaseTokens, trace, modifiers } = forwarded
       const check: InFlightCheck = {
         rule,
@@ -87,6 +87,7 @@ export class RequestRouter {
         ageMs,
         isSettlement,
         hops,
+        isForHolder,
         requestedLeaseTokens,
         trace,
         modifiers,
@@ -95,7 +96,7 @@ export class RequestRouter {
         deadline: undefined,
         inRegion: undefined,
       }
-      if (hops === 0) this.#decideLocally(check, nowMs)
+      if (isForHolder) this.#decideLocally(check, nowMs)
       else if (this.#hasMoved(check, from, view, nowMs))
         this.#complete(check, movedDecision(id), self.id, nowMs)
       else this.#routeAndDispatch(check, nowMs)

@@ -13,9 +13,14 @@ import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
 
 /** Encodes and decodes forwarded checks and their decisions for `message-codec.ts`. */
 
+/** A drain is sent as an `undo` with cost 0 and an impossible age: this one plus the drain's cost. */
+const DRAIN_AGE_MS = 2 ** 40
+/** A check for a holder has made one hop. It is sent with this number, which no other check has. */
+const HOLDER_HOPS = 0
+
 /**
  * Encodes checks into a flat array that has its final size from the start, because most frames
- * contain a single check. Only an `undo` adds one more number.
+ * contain a single check. Only an `undo` or a `drain` adds one more number.
  */
 export function encodeChecks(checks: readonly ForwardedCheck[]): {
   rules: string[]
@@ -24,17 +29,19 @@ export function encodeChecks(checks: readonly ForwardedCheck[]): {
   const rules: string[] = []
   const flat = new Array<number>(checks.length * 7)
   let at = 0
-  for (const { id, action, rule, hashHi, hashLo, cost, ageMs = 0, hops } of checks) {
+  for (const { id, action, rule, hashHi, hashLo, cost, ageMs = 0, hops, isForHolder } of checks) {
+    const isDrain = action === 'drain'
     let number = rules.indexOf(rule)
     if (number < 0) number = rules.push(rule) - 1
     flat[at++] = id
     flat[at++] = number
     flat[at++] = hashHi
     flat[at++] = hashLo
-    flat[at++] = cost
-    flat[at++] = hops
-    flat[at++] = ACTIONS.indexOf(action)
-    if (action === 'undo') flat[at++] = ageMs
+    flat[at++] = isDrain ? 0 : cost
+    flat[at++] = isForHolder ? HOLDER_HOPS : hops
+    flat[at++] = ACTIONS.indexOf(isDrain ? 'undo' : action)
+    if (isDrain) flat[at++] = DRAIN_AGE_MS + cost
+    else if (action === 'undo') flat[at++] = ageMs
   }
   return { rules, flat }
 }
@@ -63,13 +70,21 @@ export function decodeCheck(item: FrameReader, rules: readonly string[]): Forwar
     cost: item.uint(COST_MAX),
     hops: item.uint(HOPS_MAX),
     action: ACTIONS[item.uint(ACTIONS.length - 1)] as ForwardedCheck['action'],
+    isForHolder: undefined as true | undefined,
     ageMs: undefined,
     isSettlement: undefined,
     requestedLeaseTokens: undefined,
     trace: undefined,
     modifiers: undefined,
   }
-  return check.action === 'undo' ? { ...check, ageMs: item.uint() } : check
+  if (check.hops === HOLDER_HOPS) {
+    check.hops = 1
+    check.isForHolder = true
+  }
+  if (check.action !== 'undo') return check
+  const ageMs = item.uint()
+  if (check.cost > 0 || ageMs < DRAIN_AGE_MS) return { ...check, ageMs }
+  return { ...check, action: 'drain', cost: Math.min(COST_MAX, ageMs - DRAIN_AGE_MS) }
 }
 
 export function decodeDecision(item: FrameReader): ForwardedDecision {

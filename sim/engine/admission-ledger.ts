@@ -37,11 +37,11 @@ export interface Admission {
   readonly lease?: LeaseAdmission | undefined
 }
 
-export type EntryAction = Action | 'claim' | 'drain'
+export type EntryAction = Action | 'claim'
 
-/** A drain is sent as an `undo` without tokens. */
-export function actionOf(action: Action, cost: number): EntryAction {
-  return action === 'undo' && cost === 0 ? 'drain' : action
+/** The cost of an entry. A drain does not take the cost that it names. */
+export function entryCost(action: Action, cost: number): number {
+  return action === 'drain' ? 0 : cost
 }
 
 /** Whether an entry can change the tokens of its key. */
@@ -183,18 +183,17 @@ export class AdmissionLedger {
   }
 
   #entryOf(check: ForwardedCheck, node: NodeId, atMs: number, delayMs = 0): Admission {
-    const { cost, rule: limitsName, hashHi, hashLo, modifiers } = check
+    const { action, cost, rule: limitsName, hashHi, hashLo, modifiers } = check
     const rule = ruleOfLimitsName(limitsName)
     const limits = this.#individualLimits.named(limitsName)
     // A node undoes a check of its own that two nodes have decided.
-    const action = actionOf(check.action, cost)
     const isUndo = action === 'undo'
     return {
       atMs,
       node,
       rule,
       key: keyHashHex(hashHi, hashLo),
-      cost,
+      cost: entryCost(action, cost),
       action: isUndo ? 'refund' : action,
       isUndo,
       limits,
@@ -243,8 +242,8 @@ export class AdmissionLedger {
     if (!hasEffect(action, decision.verdict)) return
     const relayedKey = relayedDecisionKey(
       node,
-      actionOf(action, cost),
-      cost,
+      action,
+      entryCost(action, cost),
       keyHashHex(hashHi, hashLo),
     )
     this.#relayedDecisions.set(relayedKey, (this.#relayedDecisions.get(relayedKey) ?? 0) + 1)

@@ -12,7 +12,7 @@ import { Node } from '../../src/core/node/node.ts'
 import {
   type Admission,
   AdmissionLedger,
-  actionOf,
+  entryCost,
   isAdmittedCheck,
   keyHashHex,
 } from './admission-ledger.ts'
@@ -276,8 +276,8 @@ export class Simulation implements HostObserver, FaultTarget {
         node,
         rule,
         key: keyHashHex(hi, lo),
-        cost,
-        action: actionOf(action, cost),
+        cost: entryCost(action, cost),
+        action,
         isUndo: false,
         limits,
         ruleLimits: this.individualLimits.ofRule(node, rule),

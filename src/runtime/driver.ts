@@ -7,9 +7,9 @@ import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type {
-  Adjustment,
   Answer,
   CheckRequest,
+  CounterAdjustment,
   HashedCheckRequest,
   Rejection,
 } from '../core/limiter/check.ts'
@@ -191,7 +191,7 @@ export class Driver implements LimiterBackend {
     return this.#awaitAnswer(this.core.check(request, nowMs, this.#tracing?.checkSpan))
   }
 
-  adjust(action: Adjustment, request: CheckRequest): Answer | Rejection | Promise<Answer> {
+  adjust(action: CounterAdjustment, request: CheckRequest): Answer | Rejection | Promise<Answer> {
     if (action !== 'reset') this.carryUse(request, action === 'penalise' && request.cost > 0)
     if (action === 'reset' || action === 'refund') this.returnCopies(action, request)
     const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))

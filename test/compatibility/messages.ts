@@ -79,13 +79,14 @@ const CHECKS: readonly ForwardedCheck[] = [
     rule: 'per-user',
     action: 'check',
     cost: 44,
-    hops: 0,
+    hops: 1,
+    isForHolder: true,
     requestedLeaseTokens: 45,
   },
   { ...KEY, id: 46, rule: 'größe', action: 'refund', cost: 47, hops: 1 },
   { ...KEY, id: 48, rule: 'größe', action: 'undo', cost: 49, hops: 2, ageMs: 50 },
-  { ...KEY, id: 51, rule: 'per-user', action: 'penalise', cost: 52, hops: 0 },
-  { ...KEY, id: 53, rule: 'per-user', action: 'reset', cost: 0, hops: 0 },
+  { ...KEY, id: 51, rule: 'per-user', action: 'penalise', cost: 52, hops: 1, isForHolder: true },
+  { ...KEY, id: 53, rule: 'per-user', action: 'reset', cost: 0, hops: 1, isForHolder: true },
 ]
 
 function decision(
@@ -342,12 +343,12 @@ const CHECK: ForwardedCheck = {
   cost: 221,
   hops: 1,
 }
-/** Checks with modifiers, and the `undo` that drains a key after a refusal of 224 tokens. */
+/** Checks with modifiers, and the drain of a key after a refusal of 224 tokens. */
 const MODIFIED_CHECKS: readonly ForwardedCheck[] = [
   { ...CHECK, modifiers: { maxWaitMs: 222, isLowPriority: false } },
   { ...CHECK, modifiers: { maxWaitMs: 0, isLowPriority: true } },
   { ...CHECK, modifiers: { maxWaitMs: undefined, isLowPriority: true } },
-  { ...CHECK, action: 'undo', cost: 0, ageMs: 2 ** 40 + 224 },
+  { ...CHECK, action: 'drain', cost: 224 },
 ]
 
 /** The fields that release 0.3.0 adds. */

@@ -133,15 +133,16 @@ const check: fc.Arbitrary<ForwardedCheck> = fc
     rule,
     hashHi: word,
     hashLo: word,
-    action: fc.constantFrom(...ACTIONS),
+    action: fc.constantFrom(...ACTIONS, 'drain' as const),
     cost: fc.nat(COST_MAX),
-    ageMs: whole,
+    ageMs: word,
     hops: fc.nat(HOPS_MAX),
     requestedLeaseTokens: fc.option(fc.nat(LEASE_TOKENS_MAX), { nil: undefined }),
     trace: fc.option(trace, { nil: undefined }),
   })
   .map(({ ageMs, requestedLeaseTokens, trace, ...others }) => ({
     ...others,
+    ...(others.hops === 0 && { hops: 1, isForHolder: true as const }),
     ...(others.action === 'undo' && { ageMs }),
     ...(requestedLeaseTokens !== undefined && { requestedLeaseTokens }),
     ...(trace !== undefined && { trace }),

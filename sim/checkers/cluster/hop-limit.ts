@@ -17,8 +17,6 @@ export const hopLimit: Oracle = {
   invariant: 12,
   name: 'hop limit and no circles',
   watch({ world, experiment, report }) {
-    // A check for the holder in a region is sent with 0 hops.
-    const hopsMin = experiment.regions === undefined ? 1 : 0
     const inFlight = new InFlightChecks()
     const clientChecks = new Map<number, { readonly node: NodeId; readonly key: string }>()
     const isLoop = (from: NodeId, to: NodeId, check: ForwardedCheck) => {
@@ -56,7 +54,9 @@ export const hopLimit: Oracle = {
           const { action, hops, rule } = check
           const description = `${from} forwards a check of ${rule} to ${to}`
           if (to === from) report(`${description}, itself`)
-          if (hops < hopsMin || hops > HOPS_MAX) report(`${description} as hop ${hops}`)
+          if (check.isForHolder && experiment.regions === undefined)
+            report(`${description} as a holder`)
+          if (hops < 1 || hops > HOPS_MAX) report(`${description} as hop ${hops}`)
           // Only the node that forwarded a check undoes it, without another hop.
           if (action !== 'undo' && hops > 1 && isLoop(from, to, check))
             report(`${description}, which had forwarded it`)

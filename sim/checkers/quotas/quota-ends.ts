@@ -42,7 +42,7 @@ function watchEnds(key: QuotaKey, { world, report }: OracleContext): void {
     onAnswer({ request, action = 'check', answer, requestedMs }) {
       if (!key.has(request) || action === 'check' || answer.type !== 'answer') return
       if (action === 'reset') expectEnd('a reset', requestedMs, FOLLOW_MS, staysSteady)
-      else if (action !== 'undo' && request.cost > 0 && key.steady(FOLLOW_MS)?.isCounted)
+      else if (action !== 'drain' && request.cost > 0 && key.steady(FOLLOW_MS)?.isCounted)
         expectEnd(`a ${action} of ${request.cost}`, requestedMs, RESTART_MS, staysCounted)
     },
     onInterval() {

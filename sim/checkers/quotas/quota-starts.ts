@@ -90,7 +90,7 @@ class UsedTokens {
   adjust({ action, request: { cost } }: ClientRequest): void {
     if (action === 'penalise') this.most += cost
     // A drain takes all tokens.
-    if (action === 'undo' && cost === 0) this.most = Number.POSITIVE_INFINITY
+    if (action === 'drain') this.most = Number.POSITIVE_INFINITY
     if (action === 'refund' || action === 'undo') this.#refunded += cost
     if (action !== 'reset') return
     const [resetMs, before] = [this.#world.nowMs, this.most]

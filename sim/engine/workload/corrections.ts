@@ -2,7 +2,6 @@ import type { Action } from '../../../cluster/message.ts'
 import type { Random } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { CheckRequest } from '../../../src/core/limiter/check.ts'
-import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
 import { SETTLEMENT_RULE, settlementKey } from '../../../src/core/limiter/settlement.ts'
 import type { ClientAnswer } from '../observer.ts'
 import type { Simulation } from '../simulation.ts'
@@ -120,8 +119,8 @@ export class CorrectionClient {
       }
       case 'drain':
         this.#scheduleAfter(IMMEDIATELY, () => {
-          const request = { ...clientAnswer.request, cost: 0, ageMs: DRAIN_AGE_MS + cost }
-          const action = { action: 'undo', correctedAnswer: clientAnswer } as const
+          const request = { ...clientAnswer.request }
+          const action = { action: 'drain', correctedAnswer: clientAnswer } as const
           this.#world.sendRequest(clientAnswer.node, request, action)
         })
         break

@@ -12,9 +12,9 @@ import {
   type TableRow,
   tokensInUse,
 } from './changes/use-elsewhere.ts'
-import type { Adjustment } from './check.ts'
+import type { CounterAdjustment } from './check.ts'
 import type { Decision } from './decision.ts'
-import { DRAIN_AGE_MS, drain } from './drain.ts'
+import { drain } from './drain.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
 import { penalise } from './penalty.ts'
@@ -38,7 +38,7 @@ import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
 export function adjust(
   store: KeyStore,
   others: readonly TableRow[],
-  action: Adjustment,
+  action: CounterAdjustment,
   key: KeyHash,
   cost: number,
   nowMs: number,
@@ -50,11 +50,12 @@ export function adjust(
   if (row === NO_ROW) return unusedKeyDecision(store.limits)
   decideFromNowOn(store, row, nowMs)
   if (action === 'reset') reset(store, row, others, nowMs)
+  else if (action === 'drain') drain(store, row, cost, nowMs)
   else if (cost > 0) {
     const takenMs = action === 'undo' ? nowMs - ageMs : undefined
     const isForPermits = returnsOnlyPermits(store.limits, action, isSettlement)
     refund(store, row, others, cost, nowMs, takenMs, isForPermits ? countsPermits : anyLimit)
-  } else if (ageMs >= DRAIN_AGE_MS) drain(store, row, ageMs - DRAIN_AGE_MS, nowMs)
+  }
   return currentDecision(store, row, nowMs)
 }
 

@@ -10,6 +10,12 @@ import type { LimitPolicy } from './policy.ts'
 export const ADJUSTMENTS = ['refund', 'undo', 'penalise', 'reset'] as const
 export type Adjustment = (typeof ADJUSTMENTS)[number]
 
+/**
+ * Rules can also `drain` a key: take the tokens that are left after a refusal. The cost of a drain is
+ * that of the refused check.
+ */
+export type CounterAdjustment = Adjustment | 'drain'
+
 /** A request to the limiter. */
 export interface CheckRequest {
   readonly rule: string

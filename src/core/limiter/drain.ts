@@ -7,12 +7,6 @@ import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW } from './store/key-table.ts'
 
 /**
- * A drain has no action of its own on the wire. It is sent as an `undo` with cost 0 and an
- * impossible age: `DRAIN_AGE_MS` plus the cost of the check that was refused.
- */
-export const DRAIN_AGE_MS = 2 ** 40
-
-/**
  * Takes the whole tokens that are left in each limit, however many these are. Does nothing if the
  * check is possible by now, for example in a new window.
  */

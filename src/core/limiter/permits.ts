@@ -1,6 +1,6 @@
 import { isHistory } from './algorithms/history.ts'
 import type { Limit } from './algorithms/limit-algorithm.ts'
-import type { Adjustment } from './check.ts'
+import type { CounterAdjustment } from './check.ts'
 
 /**
  * A job holds a permit of a `concurrency` limit while it runs, and uses up the tokens of other
@@ -36,7 +36,7 @@ export function countsPenalties(limit: Limit, limits: readonly Limit[]): boolean
 
 export function returnsOnlyPermits(
   limits: readonly Limit[],
-  action: Adjustment,
+  action: CounterAdjustment,
   isSettlement = false,
 ): boolean {
   return (action === 'refund' || (action === 'undo' && isSettlement)) && hasPermitsAndTokens(limits)

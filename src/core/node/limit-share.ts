@@ -9,7 +9,7 @@ import {
 import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { partitionClosedDecision } from '../limiter/admission.ts'
-import type { Adjustment, CheckRequest } from '../limiter/check.ts'
+import type { CheckRequest, CounterAdjustment } from '../limiter/check.ts'
 import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { LocalModePeers } from '../limiter/local-mode.ts'
@@ -87,7 +87,7 @@ export function decideWithShare(
  */
 export function adjustWithShare(
   state: RuleState,
-  action: Adjustment,
+  action: CounterAdjustment,
   key: KeyHash,
   request: Pick<CheckRequest, 'cost' | 'ageMs' | 'isSettlement'>,
   share: LimitShare,

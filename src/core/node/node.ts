@@ -29,9 +29,9 @@ import {
 import { movedDecision } from '../../../cluster/routing/request-router.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type {
-  Adjustment,
   Answer,
   BackendCheck,
+  CounterAdjustment,
   DecidedBy,
   HashedCheckRequest,
   Rejection,
@@ -216,7 +216,7 @@ export class Node {
    * change. If the owner has applied it as well, it counts twice.
    */
   adjust(
-    action: Adjustment,
+    action: CounterAdjustment,
     request: BackendCheck,
     nowMs: number,
   ): Answer | PendingAnswer | Rejection {
@@ -381,9 +381,8 @@ export class Node {
     if (lacksLimits && forwardedBy !== undefined) return unknownRuleDecision(id)
     const key = { hi: check.hashHi, lo: check.hashLo }
 
-    // With 0 hops, a peer asks this node as the holder of its region. If the allotment cannot
-    // decide, `moved` makes the peer ask the owner.
-    if (forwardedBy !== undefined && check.hops === 0 && !state.isPerRegion) {
+    // If the region's allotment cannot decide, `moved` makes the peer ask the owner.
+    if (check.isForHolder && !state.isPerRegion) {
       const byAllotment =
         this.allotments.isForRegion(state, check) && this.allotments.decide(state, key, cost, nowMs)
       return byAllotment ? toForwardedDecision(id, byAllotment) : movedDecision(id)

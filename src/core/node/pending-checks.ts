@@ -34,6 +34,7 @@ export function toInFlightCheck(
     ageMs,
     isSettlement,
     hops: 0,
+    isForHolder: undefined,
     requestedLeaseTokens: leaseTokens,
     trace,
     modifiers,

@@ -1,8 +1,8 @@
 import type {
-  Adjustment,
   Answer,
   BackendCheck,
   CheckRequest,
+  CounterAdjustment,
   Rejection,
 } from '../../core/limiter/check.ts'
 
@@ -12,7 +12,7 @@ export type BackendResult = CounterResult | Promise<Answer>
 /** Decides checks whose `rule` is the name of a counter. A node implements it. */
 export interface LimiterBackend {
   check(request: BackendCheck): BackendResult
-  adjust(action: Adjustment, request: CheckRequest): BackendResult
+  adjust(action: CounterAdjustment, request: CheckRequest): BackendResult
 }
 
 /**

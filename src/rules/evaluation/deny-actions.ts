@@ -1,5 +1,4 @@
 import type { Answer, BackendCheck, CheckRequest } from '../../core/limiter/check.ts'
-import { DRAIN_AGE_MS } from '../../core/limiter/drain.ts'
 import { allOf, type CounterResult, type Flow } from './backend.ts'
 import type { RuleSteps, Step, StepRunner } from './steps.ts'
 
@@ -87,8 +86,7 @@ export function* punish(
   const drains = rule.consequence?.drains === true && !decidedBy.includes('cache')
   for (const { request } of drains ? refused : []) {
     const { rule: counter, key, cost, limits } = request
-    const ageMs = DRAIN_AGE_MS + cost
-    void runner.backend.adjust('undo', { rule: counter, key, cost: 0, limits, ageMs })
+    void runner.backend.adjust('drain', { rule: counter, key, cost, limits })
   }
   // A fallback may not know yet that the key was reset.
   const block = decidedBy.includes('replica') ? undefined : blockRequest(rule)

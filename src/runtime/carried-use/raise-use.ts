@@ -7,7 +7,6 @@ import {
   usedElsewhere,
 } from '../../core/limiter/changes/use-elsewhere.ts'
 import type { CheckRequest } from '../../core/limiter/check.ts'
-import { DRAIN_AGE_MS } from '../../core/limiter/drain.ts'
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
 import type { Limit } from '../../core/limiter/limit.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
@@ -103,7 +102,7 @@ export function raiseUse(
   // In local mode, each node that is asked would add the same use.
   const request = { rule, key, limits, needsOwner: true }
   node.adjust('penalise', { ...request, cost: 1 }, nowMs)
-  node.adjust('undo', { ...request, cost: 0, ageMs: DRAIN_AGE_MS + refusedCost }, nowMs)
+  node.adjust('drain', { ...request, cost: refusedCost }, nowMs)
   node.adjust('undo', { ...request, cost: 1, ageMs: 0 }, nowMs)
 }
 

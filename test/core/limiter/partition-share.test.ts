@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
 import type { PartitionLimit } from '../../../src/core/limiter/admission.ts'
-import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import {
   applyRemoteAdmissions,
@@ -120,7 +119,7 @@ test('a refusal just before a window ends takes nothing from the next one', () =
   const hash = state.hash('key')
   state.decide(hash, 3, NOW_MS + 990, THIRD)
   expect(state.decide(hash, 5, NOW_MS + 999, THIRD).type).toBe('refused')
-  state.adjust('undo', hash, 0, NOW_MS + 1_001, DRAIN_AGE_MS + 5)
+  state.adjust('drain', hash, 5, NOW_MS + 1_001)
   expect(state.decide(hash, 5, NOW_MS + 1_001, THIRD).type).toBe('allowed')
 })
 

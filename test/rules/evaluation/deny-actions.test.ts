@@ -1,7 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
-import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
 import { CounterEvaluator } from '../../support/counter-evaluator.ts'
@@ -242,8 +241,7 @@ test('a rule that drains creates no debt, however many checks are refused at onc
   const checks = new CounterEvaluator(
     {
       check: ({ cost }) => remote(() => take(cost, cost <= left)),
-      adjust: (_, { cost, ageMs = 0 }) =>
-        remote(() => take(ageMs >= DRAIN_AGE_MS ? left : cost, true)),
+      adjust: (action, { cost }) => remote(() => take(action === 'drain' ? left : cost, true)),
     },
     new Map([['login', { drains: true }]]),
   )

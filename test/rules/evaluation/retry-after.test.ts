@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { Adjustment, Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
-import { DRAIN_AGE_MS } from '../../../src/core/limiter/drain.ts'
+import type { Answer, CheckRequest, CounterAdjustment } from '../../../src/core/limiter/check.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
 import { CounterEvaluator } from '../../support/counter-evaluator.ts'
@@ -72,8 +71,8 @@ test.each([
   /** Decides in the order in which it is asked. */
   const remote = {
     check: async (request: CheckRequest) => node.check({ ...request, limits: undefined }) as Answer,
-    adjust: async (action: Adjustment, { rule, key, cost, ageMs = 0 }: CheckRequest) => {
-      if (ageMs < DRAIN_AGE_MS) return node.adjust(action, { rule, key, cost }) as Answer
+    adjust: async (action: CounterAdjustment, { rule, key, cost }: CheckRequest) => {
+      if (action !== 'drain') return node.adjust(action, { rule, key, cost }) as Answer
       const { remaining } = node.check({ rule, key, cost: 0 }) as Answer
       return node.check({ rule, key, cost: remaining }) as Answer
     },

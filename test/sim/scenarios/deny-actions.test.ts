@@ -3,7 +3,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'
 import type { ClientAction } from '../../../sim/engine/observer.ts'
 import { Simulation } from '../../../sim/engine/simulation.ts'
-import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
+import type { Answer, CheckRequest, CounterAdjustment } from '../../../src/core/limiter/check.ts'
 import { parseRulesValue } from '../../../src/rules/load.ts'
 import { CounterEvaluator } from '../../support/counter-evaluator.ts'
 
@@ -25,8 +25,7 @@ function startCluster(rule: object) {
   const clients = world.nodeIds.map((node) => {
     const backend = {
       check: (request: CheckRequest) => send(node, request),
-      adjust: (action: 'undo' | 'refund' | 'penalise' | 'reset', request: CheckRequest) =>
-        send(node, request, { action }),
+      adjust: (action: CounterAdjustment, request: CheckRequest) => send(node, request, { action }),
     }
     return new CounterEvaluator(backend, book.consequences)
   })

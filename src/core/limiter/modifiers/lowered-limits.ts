@@ -1,7 +1,7 @@
 import { type Meters, unusedKeyDecision } from '../admission.ts'
 import { levelUnder } from '../changes/derived-level.ts'
 import type { TableRow } from '../changes/use-elsewhere.ts'
-import type { Adjustment, CheckRequest } from '../check.ts'
+import type { CheckRequest, CounterAdjustment } from '../check.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { type Limit, limitOf } from '../limit.ts'
@@ -204,7 +204,7 @@ export function capToLowered(store: KeyStore, decision: Decision, percent: numbe
 /** Like `RuleState.adjust`, but also takes tokens from lowered buckets, or returns them. */
 export function adjustLowered(
   state: RuleState,
-  action: Adjustment,
+  action: CounterAdjustment,
   key: KeyHash,
   { cost, ageMs, isSettlement }: Pick<CheckRequest, 'cost' | 'ageMs' | 'isSettlement'>,
   percent: number,
@@ -225,7 +225,7 @@ export function adjustLowered(
   const decision = adjust()
   // Levels that come from the counts afterwards already contain the adjustment.
   if (prepared === undefined) prepare(true)
-  else if (!returnsOnlyPermits(state.store.limits, action, isSettlement)) {
+  else if (action !== 'drain' && !returnsOnlyPermits(state.store.limits, action, isSettlement)) {
     const { store, row } = prepared
     const tokens = (action === 'penalise' ? cost : -cost) * store.partitionMultiplier(row)
     for (const [index, limit] of store.limits.entries()) {

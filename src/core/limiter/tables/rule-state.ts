@@ -3,7 +3,7 @@ import { decide, type PartitionLimit, UNPARTITIONED } from '../admission.ts'
 import type { CalendarSource } from '../calendars.ts'
 import { copyCounts, haveEqualSlices, moveTokens } from '../changes/inherited-counts.ts'
 import { type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
-import type { Adjustment, CheckRequest, Rejection } from '../check.ts'
+import type { CheckRequest, CounterAdjustment, Rejection } from '../check.ts'
 import { validateCheck, validateQuota } from '../check-validation.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash, KeyHasher } from '../key-hash.ts'
@@ -213,7 +213,7 @@ export class RuleState {
    * ignored.
    */
   adjust(
-    action: Adjustment,
+    action: CounterAdjustment,
     key: KeyHash,
     cost: number,
     nowMs: number,

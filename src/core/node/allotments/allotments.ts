@@ -275,7 +275,8 @@ export class Allotments implements AllotmentHandler {
     const { ledger } = this
     if (ledger.keyCount === 0 || state.rule.isInternal) return
     if (state.isDeciding(key)) ledger.followLimits(state, key)
-    if (action !== 'check' && action !== 'undo') this.#chargeEnvoys(action, key, cost, nowMs)
+    if (action === 'check' || action === 'undo' || action === 'drain') return
+    this.#chargeEnvoys(action, key, cost, nowMs)
     const isLarge = cost > slowestRate(state.rule.limits) * ALLOTMENT_RENEWAL_MS
     if (action === 'reset') ledger.recallAll(key, 'end', nowMs)
     else if (action === 'penalise' && isLarge) ledger.recallAll(key, 'renew', nowMs)

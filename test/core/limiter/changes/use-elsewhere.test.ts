@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { INCARNATION_RANDOM_BITS } from '../../../../crdt/node-id.ts'
-import { DRAIN_AGE_MS } from '../../../../src/core/limiter/drain.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import type { LimitPolicy, Rule } from '../../../../src/core/limiter/policy.ts'
 import {
@@ -345,7 +344,7 @@ test('a refund returns use under other limits, also if a full window has no room
   take(limiter, limits, 2, NOW_MS)
   const state = stateFor(limiter, limits)
   const hash = state.hash('key')
-  state.adjust('undo', hash, 0, NOW_MS, DRAIN_AGE_MS + 2)
+  state.adjust('drain', hash, 2, NOW_MS)
   take(limiter, [limitBy(ALIGNED, 7, SECOND_MS)], 1, NOW_MS)
   expect(state.adjust('refund', hash, 3, NOW_MS)).toMatchObject({ remaining: 2 })
 })
@@ -356,7 +355,7 @@ test('a refund returns all its tokens to a window, also if another limit counts 
   const state = stateFor(limiter, [limitBy(ALIGNED, 8, 2 * SECOND_MS), policyOf(1, MINUTE_MS, 6)])
   const hash = state.hash('key')
   state.decide(hash, 2, NOW_MS - 50)
-  state.adjust('undo', hash, 0, NOW_MS, DRAIN_AGE_MS + 4)
+  state.adjust('drain', hash, 4, NOW_MS)
   expect(state.adjust('refund', hash, 7, NOW_MS)).toMatchObject({ remaining: 6, limit: 1 })
 })
 
