@@ -118,7 +118,11 @@ function compileRule(
     ...(rule.tier === undefined
       ? compileOwnLimits(required(rule.limits), compile)
       : {
-          limits: { template: compileTemplate(rule.tier), fallback: required(rule.tier_default) },
+          limits: {
+            template: compileTemplate(rule.tier),
+            fallback: required(rule.tier_default),
+            ...(rule.tiers_count === 'together' && { countsTogether: true }),
+          },
         }),
   }
 }

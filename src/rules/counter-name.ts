@@ -6,7 +6,7 @@ import { RULE_NAME_BYTES_MAX } from '../../cluster/resource-limits.ts'
  * and a `RuleState` while it is in use. A rule of the rules file has one or more counters:
  *
  *     login               the rule itself
- *     login@gold          one of its tiers
+ *     login@gold          one of its tiers, unless they count together
  *     login!3f2a9c0d1e4b  an override, unless the counter of the rule counts it
  *     login@              its limits per region
  *

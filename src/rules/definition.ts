@@ -35,6 +35,8 @@ export interface TierChoice {
   readonly template: KeyTemplate
   /** The tier of requests for which the template gives no defined tier. */
   readonly fallback: string
+  /** Whether all tiers share the counter of the rule. Absent: each tier has its own. */
+  readonly countsTogether?: true
 }
 
 /** When the limits of a rule are lowered, and how far. */
@@ -125,6 +127,16 @@ export interface DescriptorLimits {
 
 export function isTiered(limits: RuleDefinition['limits']): limits is TierChoice {
   return typeof limits === 'object' && 'template' in limits
+}
+
+/** Whether the rule has tiers that only choose the limits: a key keeps its use in another tier. */
+export function countsTiersTogether({ limits }: RuleDefinition): boolean {
+  return isTiered(limits) && limits.countsTogether === true
+}
+
+/** Whether the rule has a counter for each tier. */
+export function countsTiersApart(rule: RuleDefinition): boolean {
+  return isTiered(rule.limits) && !countsTiersTogether(rule)
 }
 
 /** Whether the rule applies to requests by the address of their client. */

@@ -1,6 +1,6 @@
 /**
- * The rules of `weir dev`, also a first example of the format: one high limit, and one that is easy
- * to reach.
+ * The rules of `weir dev`, also a first example of the format: one high limit, one that is easy
+ * to reach, and plans.
  */
 export const DEMO_RULES = `version: 1
 rules:
@@ -10,4 +10,12 @@ rules:
   # Five tries, then one every twelve minutes.
   - name: login
     limits: [{ rate: 5/h, burst: 5 }]
+  # The check names the plan. A customer's use stays when the plan changes.
+  - name: plans
+    tier: '{descriptor.plan}'
+    tier_default: free
+    tiers_count: together
+tiers:
+  free: { limits: [{ rate: 100/month }] }
+  premium: { limits: [{ rate: 10000/month }] }
 `

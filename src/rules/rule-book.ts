@@ -1,7 +1,7 @@
 import type { Rejection } from '../core/limiter/check.ts'
 import { unknownRuleRejection } from '../core/limiter/check-validation.ts'
 import type { Rule } from '../core/limiter/policy.ts'
-import { isOverrideCounter, isTierCounter, tierCounterName } from './counter-name.ts'
+import { isOverrideCounter, isTierCounter } from './counter-name.ts'
 import {
   type Consequence,
   hasDenyActions,
@@ -27,6 +27,7 @@ import {
   areTooLongForName,
   type CountedRule,
   canCountOverridesAsRules,
+  counterOfTier,
   createDenyActions,
   createRegionCounters,
   createRuleEntries,
@@ -255,9 +256,9 @@ export class RuleBook {
 
   /** The counters of the keys that have no limits of their own: one for each tier, or that of the rule. */
   countersOfTiers(rule: string): readonly string[] {
-    return [...(this.#entries.get(rule)?.tiers.keys() ?? [])].map((tier) => {
-      return tier === NO_TIER ? rule : tierCounterName(rule, tier)
-    })
+    const entry = this.#entries.get(rule)
+    if (entry === undefined) return []
+    return [...new Set([...entry.tiers.keys()].map((tier) => counterOfTier(entry.rule, tier)))]
   }
 
   /** The limits of a key in each tier of its rule. It has only one entry if they depend on no tier. */

@@ -14,6 +14,8 @@ import {
   BLOCKED,
   type Consequence,
   type Counting,
+  countsTiersApart,
+  countsTiersTogether,
   hasDenyActions,
   isTiered,
   type LimitSet,
@@ -79,7 +81,10 @@ export function createRuleEntries(
     const add = (name: string, limits: LimitSet) => addCoreRule(coreRules, rule, name, limits)
     const countings = isTiered(rule.limits)
       ? tiers.map(({ name, limits }) => {
-          return [name, add(tierCounterName(rule.name, name), limits)] as const
+          const counting = countsTiersTogether(rule)
+            ? individualCounting(rule, limits)
+            : add(tierCounterName(rule.name, name), limits)
+          return [name, counting] as const
         })
       : [[NO_TIER, add(rule.name, rule.limits)] as const]
     const individual = sharedCountings(rule)
@@ -92,17 +97,23 @@ export function createRuleEntries(
       return { override, counting, expiresMs }
     })
     const runTimeKeys = rule.local ? undefined : runTimeLimits?.keysOf(rule.name)
+    const acceptsLimits = [rule.limitsFromRequest, runTimeKeys].some(isDefined)
+    const all = [...countings.map(([, one]) => one), ...entries.map(({ counting }) => counting)]
+    addIndividualLimits(coreRules, rule, all, tiers, acceptsLimits)
     const canaries = createCanaries(
       rule,
       countings.map(([tier]) => tier),
       runTimeLimits,
       coreRules,
     )
-    const acceptsLimits = [rule.limitsFromRequest, runTimeKeys].some(isDefined)
-    addIndividualLimits(coreRules, rule, entries, tiers, acceptsLimits)
     const table = entries.length === 0 ? undefined : new OverrideTable(rule, entries)
     return { rule, tiers: new Map(countings), overrides: table, runTimeKeys, canaries }
   })
+}
+
+/** The counter of the keys that have the limits of this tier, or of a rule without tiers. */
+export function counterOfTier(rule: RuleDefinition, tier: string): string {
+  return countsTiersApart(rule) ? tierCounterName(rule.name, tier) : rule.name
 }
 
 function isDefined(value: unknown): boolean {
@@ -125,7 +136,7 @@ function createCanaries(
     )
     if (changed === undefined) continue
     const { limits, countsInTiers } = changed
-    const name = tier !== NO_TIER && countsInTiers ? tierCounterName(rule.name, tier) : rule.name
+    const name = countsInTiers ? counterOfTier(rule, tier) : rule.name
     if (!canHaveOtherLimits(name) || areTooLongForName(name, limits)) continue
     const counting = individualCounting(rule, limits, name)
     if (counting.counter !== undefined) {
@@ -180,14 +191,12 @@ function sharedCountings(rule: RuleDefinition): (limits: LimitSet) => Counting {
 function addIndividualLimits(
   coreRules: CoreRules,
   rule: RuleDefinition,
-  overrides: readonly OverrideEntry[],
+  countings: readonly Counting[],
   tiers: RulesDefinition['tiers'],
   acceptsLimits: boolean,
 ): void {
   const { name } = rule
-  const sets = new Set(
-    overrides.flatMap(({ counting }) => (counting.limits ? [counting.limits] : [])),
-  )
+  const sets = new Set(countings.flatMap(({ limits }) => (limits ? [limits] : [])))
   if (rule.mode === 'off' || (sets.size === 0 && !acceptsLimits)) return
   if (!coreRules.has(name)) {
     // A rule with tiers has no counter with its own name yet. The new counter needs some limits,

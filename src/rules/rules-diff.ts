@@ -1,5 +1,6 @@
 import { DEFAULT_ON_PARTITION } from '../core/limiter/policy.ts'
 import {
+  countsTiersTogether,
   isTiered,
   type LimitSet,
   type OverrideDefinition,
@@ -93,6 +94,7 @@ function describeRule(rule: RuleDefinition): Description {
     limits: isTiered(limits)
       ? `of tier ${limits.template.text}, otherwise ${limits.fallback}`
       : renderLimits(limits),
+    'tiers count': countsTiersTogether(rule) ? 'together' : undefined,
     mode: rule.mode,
     methods: match?.methods?.join(', '),
     path: match?.path?.text,

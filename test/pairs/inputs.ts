@@ -61,6 +61,7 @@ export const RULES_FILE: Meanings = {
   tiers: 'tiers',
   tier: 'tiers',
   tier_default: 'tiers',
+  tiers_count: 'tiers_together',
   overrides: 'overrides',
   'overrides.rule': 'overrides',
   'overrides.key': 'overrides',

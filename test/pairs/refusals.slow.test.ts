@@ -23,6 +23,7 @@ type Pair = (typeof PAIRS)[number]
 
 const SETTINGS: Partial<Record<Feature, object>> = {
   ...PROPERTIES,
+  tiers_together: { ...PROPERTIES.tiers, tiers_count: 'together' },
   on_partition: { on_partition: 'closed' },
   envoy_budgets: { match: { domain: 'edge' } },
 }
@@ -41,7 +42,7 @@ function rulesWith({ feature, other, only }: Pair): object {
   const selection = { match: { descriptor: { user: '*' } }, key: '{descriptor.user}' }
   const rule = { name: 'main', ...selection, ...SETTINGS[feature], ...SETTINGS[other] }
   const more = has('several_rules') ? [{ name: 'other', ...selection, limits: [SHORT] }] : []
-  return has('tiers')
+  return has('tiers') || has('tiers_together')
     ? { version: 1, tiers: { free: { limits } }, rules: [{ ...rule, tier_default: 'free' }] }
     : { version: 1, rules: [{ ...rule, limits }, ...more] }
 }

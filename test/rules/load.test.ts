@@ -86,6 +86,7 @@ describe('a rules file', () => {
     expect(parseRules(DEMO_RULES, 'demo').definitions.map((rule) => rule.name)).toEqual([
       'demo',
       'login',
+      'plans',
     ])
   })
 })
@@ -215,13 +216,13 @@ describe('a rules file on disk', () => {
 
   it('is loaded', async () => {
     const path = write('rules.yaml', DEMO_RULES)
-    expect((await loadRules(path)).coreRules).toHaveLength(2)
+    expect((await loadRules(path)).coreRules).toHaveLength(3)
   })
 
   it('can have a line break in its path', async () => {
     const path = write('two\nlines.yaml', DEMO_RULES)
     const book = await loadTextOrFile(path, { nowMs: 0, onWarning: () => undefined })
-    expect(book.coreRules).toHaveLength(2)
+    expect(book.coreRules).toHaveLength(3)
   })
 
   it('is rejected with its path if it is missing, a folder, too long, or not UTF-8', async () => {

@@ -26,7 +26,12 @@ const WINDOW_END_FACTOR = 100
  * Undefined if no rule denies anything, or if each node decides for itself.
  */
 export function findExampleLimit(book: RuleBook, nowMs: number): ExampleLimit | undefined {
-  const [slowest] = sharedLimits(book, nowMs).sort((a, b) => refillMs(b.limit) - refillMs(a.limit))
+  const limits = sharedLimits(book, nowMs).sort((a, b) => refillMs(b.limit) - refillMs(a.limit))
+  // The examples name no tier, so a slow rule without tiers is easier to understand.
+  const plain = limits.find(({ rule, limit }) => {
+    return book.tierOf(rule) === undefined && refillMs(limit) >= SLOW_MS_MIN
+  })
+  const slowest = plain ?? limits[0]
   return slowest && { ...slowest, isSlow: refillMs(slowest.limit) >= SLOW_MS_MIN }
 }
 

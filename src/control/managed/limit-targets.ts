@@ -3,6 +3,7 @@ import { isTiered, type LimitSet, type RuleDefinition } from '../../rules/defini
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import { writtenLimits } from '../../rules/render-limit.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
+import { counterOfTier, NO_TIER } from '../../rules/rule-counters.ts'
 import { defaultAlgorithm } from './limit-index.ts'
 
 /** Limits that one command changes: those of a rule, or of one tier. */
@@ -43,12 +44,12 @@ function targetOf(
     rules: rules.map(({ name }) => name),
     cost: Math.max(...rules.map(({ cost }) => cost)),
     canRollOut: rules.every(
-      ({ name, local }) => !local && canHaveOtherLimits(counterOf(name, tier)),
+      (rule) => !rule.local && canHaveOtherLimits(counterOfTier(rule, tier ?? NO_TIER)),
     ),
   }
 }
 
-/** The counter of the keys that have the limits of the rule or tier. */
+/** The name under which the usage of a rule or tier is stored. */
 export function counterOf(rule: string, tier: string | undefined): string {
   return tier === undefined ? rule : tierCounterName(rule, tier)
 }

@@ -108,7 +108,7 @@ export const NEEDS_TEXT =
  * replace them and count per region, too.
  */
 export function withLimits(
-  { tier: _tier, tier_default: _default, ...rule }: RuleShape,
+  { tier: _tier, tier_default: _default, tiers_count: _count, ...rule }: RuleShape,
   { limits }: RuleLimitsEntry,
 ): RuleShape {
   const { everywhere, perRegion } = byReach(rule.limits)

@@ -1,12 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { errorAt, type UnlocatedError } from '../../base/documents/diagnostic.ts'
-import {
-  canHaveOtherLimits,
-  SHARED_NAME_LENGTH_MAX,
-  tierCounterName,
-} from '../../rules/counter-name.ts'
+import { canHaveOtherLimits, SHARED_NAME_LENGTH_MAX } from '../../rules/counter-name.ts'
 import { isTiered } from '../../rules/definition.ts'
-import { areTooLongForName } from '../../rules/rule-counters.ts'
+import { areTooLongForName, counterOfTier } from '../../rules/rule-counters.ts'
 import { FEATURES, findRefusal, refusalAt } from '../../rules/validation/feature-pairs.ts'
 import { parseDuration } from '../../rules/values/duration.ts'
 import { type ValidatedEntry, validateEntries } from '../managed/entry-validation.ts'
@@ -181,10 +177,10 @@ export class RolloutEditor {
     const refusal = findRefusal('local', 'rollouts')
     if (local !== undefined && refusal !== undefined)
       return [refusalAt(refusal, [], 'value', refusal.message(FEATURES.rollouts, local.name))]
-    const counters = rules.flatMap(({ name }) => {
+    const counters = rules.flatMap((rule) => {
       return 'tier' in entry && !('name' in entry)
-        ? tierCounterName(name, entry.tier)
-        : this.#limits.book.countersOfTiers(name)
+        ? counterOfTier(rule, entry.tier)
+        : this.#limits.book.countersOfTiers(rule.name)
     })
     const long = counters.find((counter) => !canHaveOtherLimits(counter))
     if (long !== undefined) {

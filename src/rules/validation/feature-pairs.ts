@@ -17,6 +17,7 @@ export const FEATURES = {
   several_limits: 'several limits',
   several_rules: 'several rules',
   tiers: 'tier',
+  tiers_together: 'tiers_count: together',
   overrides: 'overrides',
   request_limits: 'limits_from_request',
   run_time_limits: 'limits at run time',
@@ -63,6 +64,7 @@ export const CONDITIONS = {
   small_burst: `with a burst below ${ALLOTMENT_BURST_MIN}`,
   all_per_region: 'if all limits of the rule are per region',
   some_per_region: 'beside limits for all regions',
+  tiers_apart: 'unless the tiers count together',
   no_strictest: 'unless one limit has both the lowest rate and the smallest burst',
 } as const
 
@@ -88,7 +90,16 @@ export const REFUSALS: readonly Refusal[] = [
   },
   {
     feature: 'local',
-    others: ['leases', 'regions', 'per_region', 'adapt', 'drain', 'block', 'request_limits'],
+    others: [
+      'leases',
+      'regions',
+      'per_region',
+      'adapt',
+      'drain',
+      'block',
+      'request_limits',
+      'tiers_together',
+    ],
     code: 'needs_an_owner',
     reason: 'they need an owner, and local mode has none',
     message: needsOwner,
@@ -122,7 +133,7 @@ export const REFUSALS: readonly Refusal[] = [
   },
   {
     feature: 'per_region',
-    others: ['tiers'],
+    others: ['tiers', 'tiers_together'],
     code: 'per_region_misplaced',
     reason: 'only the limits of a rule itself can be per region',
     message: () =>
@@ -140,11 +151,12 @@ export const REFUSALS: readonly Refusal[] = [
   {
     feature: 'request_limits',
     others: ['tiers'],
+    only: 'tiers_apart',
     code: 'limits_beside_tiers',
     reason: 'a check that contains its limits has no tier',
     instead: 'such checks count apart from those of the tiers',
     message: () =>
-      'checks that contain their limits have no tier, so they count apart from the other checks of their key: remove limits_from_request, or send limits with every check and remove the tier',
+      'checks that contain their limits have no tier, so they count apart from the other checks of their key: set tiers_count: together, or remove limits_from_request, or send limits with every check and remove the tier',
   },
   {
     feature: 'leases',

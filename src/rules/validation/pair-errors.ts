@@ -3,6 +3,8 @@ import { ALLOTMENT_BURST_MIN } from '../../core/limiter/lease-grant.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import { compileLimits } from '../compile.ts'
 import {
+  countsTiersApart,
+  countsTiersTogether,
   isTiered,
   type LimitSet,
   type RuleDefinition,
@@ -127,6 +129,7 @@ const HOLDS: Readonly<
   small_burst: ({ limit }) => limit !== undefined && limit.burst < ALLOTMENT_BURST_MIN,
   all_per_region: (_, { rule }) => rule.regions === 'each',
   some_per_region: ({ isPerRegion }, { rule }) => isPerRegion === true && rule.regions !== 'each',
+  tiers_apart: (_, { rule }) => countsTiersApart(rule),
   // Only pairs with quotas have this condition.
   no_strictest: () => false,
 }
@@ -146,6 +149,7 @@ function settingsOf({ rule, written, path }: Pick<RuleInFile, 'rule' | 'written'
     ['block', 'block', rule.blockMs !== undefined],
     ['request_limits', 'limits_from_request', rule.limitsFromRequest !== undefined],
     ['tiers', 'tier', isTiered(rule.limits)],
+    ['tiers_together', 'tiers_count', countsTiersTogether(rule)],
     ['envoy_budgets', 'match', rule.match?.domain !== undefined],
     ['on_partition', 'on_partition', hasPolicy && !isPolicyInForce],
     ['on_partition', 'partition_weights', written.partition_weights === 'demand'],

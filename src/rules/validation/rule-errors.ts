@@ -147,10 +147,11 @@ function validateTierChoice(
 ): UnlocatedError[] {
   const errors: UnlocatedError[] = []
   if (rule.tier === undefined) {
-    if (rule.tier_default === undefined) return []
-    const message =
-      'tier_default without tier: add a tier such as "{descriptor.plan}", or remove it'
-    return [errorAt('property_alone', [...path, 'tier_default'], 'key', message)]
+    return ['tier_default', 'tiers_count'].flatMap((property) => {
+      if (rule[property] === undefined) return []
+      const message = `${property} without tier: add a tier such as "{descriptor.plan}", or remove it`
+      return errorAt('property_alone', [...path, property], 'key', message)
+    })
   }
   if (rule.limits !== undefined) {
     const message = 'a rule cannot have both tier and limits: remove one of them'
@@ -289,6 +290,7 @@ function validateTableCount(
       return sum + own.length + (rule.tier === undefined ? 1 : tiers)
     }
     if (rule.tier === undefined) return sum + (hasLimitPerRegion(rule) ? 2 : 1)
+    if (rule.tiers_count === 'together') return sum + 1
     const hasIndividualLimits = overridden.has(rule.name) || rule.limits_from_request === true
     return sum + tiers + (hasIndividualLimits ? 1 : 0)
   }, 0)

@@ -47,6 +47,14 @@ const DecidedBySchema = Type.Enum(['owner', 'local'], {
   default: 'owner',
 })
 
+const TiersCountSchema = Type.Enum(['apart', 'together'], {
+  type: 'string',
+  title: 'one of apart and together',
+  description:
+    'What happens when the tier of a key changes. apart (the default): each tier has its own counts. together: the key keeps what it has used.',
+  default: 'apart',
+})
+
 const PartitionWeightsSchema = Type.Enum(['nodes', 'demand'], {
   type: 'string',
   title: 'one of nodes and demand',
@@ -267,6 +275,7 @@ function ruleSchema<L extends TSchema>(limits: L) {
           examples: ['free'],
         }),
       ),
+      tiers_count: Type.Optional(TiersCountSchema),
       limits_from_request: Type.Optional(
         Type.Boolean({
           title: 'true or false',

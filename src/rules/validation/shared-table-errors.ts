@@ -4,29 +4,52 @@ import { SHARED_TABLES_MAX } from '../../core/limiter/check-validation.ts'
 import { createLimit } from '../../core/limiter/limit.ts'
 import { sharedTableName } from '../../core/limiter/tables/shared-table.ts'
 import { canHaveOtherLimits, SHARED_NAME_LENGTH_MAX } from '../counter-name.ts'
-import type { LimitSet, RulesDefinition } from '../definition.ts'
+import { countsTiersTogether, type LimitSet, type RulesDefinition } from '../definition.ts'
+import { areTooLongForName } from '../rule-counters.ts'
 
 /** Finds rules whose names are too long for individual limits. */
 export function validateNameLengths({ rules, overrides }: RulesDefinition): UnlocatedError[] {
   const overridden = new Set(overrides.map(({ rule }) => rule))
-  return rules.flatMap(({ name, limitsFromRequest }, index): UnlocatedError[] => {
-    const hasIndividualLimits = overridden.has(name) || limitsFromRequest !== undefined
+  return rules.flatMap((rule, index): UnlocatedError[] => {
+    const { name, limitsFromRequest } = rule
+    const isTogether = countsTiersTogether(rule)
+    const hasIndividualLimits =
+      isTogether || overridden.has(name) || limitsFromRequest !== undefined
     if (!hasIndividualLimits || canHaveOtherLimits(name)) return []
-    const message = `the name of a rule with overrides or limits_from_request has at most ${SHARED_NAME_LENGTH_MAX} characters: shorten it`
+    const cause = isTogether ? 'tiers_count: together' : 'overrides or limits_from_request'
+    const message = `the name of a rule with ${cause} has at most ${SHARED_NAME_LENGTH_MAX} characters: shorten it`
     const path = ['rules', String(index), 'name']
     return [{ path, at: 'value', code: 'rule_name_too_long', message }]
   })
 }
 
-/** Finds rules whose overrides need more shared key tables than a rule can have. */
-export function validateSharedTables({ rules, overrides }: RulesDefinition): UnlocatedError[] {
+/** Finds tiers whose limits a check cannot carry, as it must if the tiers count together. */
+export function validateTierLengths({ rules, tiers }: RulesDefinition): UnlocatedError[] {
+  const together = rules.filter(countsTiersTogether)
+  return tiers.flatMap(({ name, limits }): UnlocatedError[] => {
+    const rule = together.find((one) => areTooLongForName(one.name, limits))
+    if (rule === undefined) return []
+    const message = `tier "${name}" has too many limits for rule "${rule.name}" with tiers_count: together: use fewer`
+    return [{ path: ['tiers', name, 'limits'], at: 'key', code: 'malformed_value', message }]
+  })
+}
+
+/** Finds rules whose overrides and tiers need more shared key tables than a rule can have. */
+export function validateSharedTables({
+  rules,
+  tiers,
+  overrides,
+}: RulesDefinition): UnlocatedError[] {
   const limitsByRule = new Map<string, Set<LimitSet>>(rules.map(({ name }) => [name, new Set()]))
   for (const { rule, limits } of overrides) limitsByRule.get(rule)?.add(limits)
-  return [...limitsByRule].flatMap(([rule, limits]): UnlocatedError[] => {
-    const names = new Set([...limits].map(sharedTableOf))
+  return rules.flatMap((rule): UnlocatedError[] => {
+    const isTogether = countsTiersTogether(rule)
+    const ofTiers = isTogether ? tiers.map(({ limits }) => limits) : []
+    const names = new Set([...ofTiers, ...(limitsByRule.get(rule.name) ?? [])].map(sharedTableOf))
     if (names.size <= SHARED_TABLES_MAX) return []
-    const message = `the overrides of rule "${rule}" have ${names.size} different periods or refill times, and at most ${SHARED_TABLES_MAX} are possible: use fewer`
-    return [{ path: ['overrides'], at: 'key', code: 'too_many_tables', message }]
+    const message = `the ${isTogether ? 'tiers and ' : ''}overrides of rule "${rule.name}" have ${names.size} different periods or refill times, and at most ${SHARED_TABLES_MAX} are possible: use fewer`
+    const path = [isTogether ? 'tiers' : 'overrides']
+    return [{ path, at: 'key', code: 'too_many_tables', message }]
   })
 }
 

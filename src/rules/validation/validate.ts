@@ -5,7 +5,11 @@ import type { RulesDefinition } from '../definition.ts'
 import { findPairErrors, withPairReason } from './pair-errors.ts'
 import { validateCosts, validateLimitList, validateSemantics } from './rule-errors.ts'
 import type { RulesShape } from './schema.ts'
-import { validateNameLengths, validateSharedTables } from './shared-table-errors.ts'
+import {
+  validateNameLengths,
+  validateSharedTables,
+  validateTierLengths,
+} from './shared-table-errors.ts'
 import { type SCHEMAS, validatorOf } from './validators.ts'
 
 /** The rules, or all errors in them. */
@@ -37,6 +41,7 @@ export function validateRules(
     ...validateCosts(definition),
     ...findPairErrors(definition, value as RulesShape),
     ...validateNameLengths(definition),
+    ...validateTierLengths(definition),
     ...validateSharedTables(definition),
   ]
   return limitErrors.length > 0

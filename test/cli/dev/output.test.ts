@@ -27,6 +27,7 @@ describe('the output of weir dev', () => {
       rules: [
         { name: 'demo', rate: 100, burst: 100 },
         { name: 'login', rate: 5 / 3600, burst: 5 },
+        { name: 'plans', rate: 100 / (31 * 86_400), burst: 100 },
       ],
     })
   })

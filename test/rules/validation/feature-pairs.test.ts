@@ -25,6 +25,7 @@ const LIMITS = {
 
 const SETTINGS = {
   tiers: {},
+  tiers_together: { tiers_count: 'together' },
   per_region: {},
   request_limits: { limits_from_request: true },
   shadow: { mode: 'shadow' },
@@ -44,7 +45,7 @@ function rulesWith(...features: readonly Feature[]) {
   const per = features.includes('per_region') && { per: 'region' }
   const limits = (own.length > 0 ? own : [LIMITS.token_bucket]).map((one) => ({ ...one, ...per }))
   const rule = Object.assign({ name: 'a' }, ...features.map((one) => Reflect.get(SETTINGS, one)))
-  return features.includes('tiers')
+  return features.includes('tiers') || features.includes('tiers_together')
     ? { tiers: { free: { limits } }, rules: [{ ...rule, tier: 'free', tier_default: 'free' }] }
     : { rules: [{ ...rule, limits }] }
 }
@@ -69,7 +70,7 @@ test('a file is refused for exactly the pairs of the list', () => {
       const expected = REFUSALS.filter(({ feature, others, only }) => {
         const isPair =
           feature === one ? others.includes(other) : feature === other && others.includes(one)
-        return isPair && (only === undefined || only === 'all_per_region')
+        return isPair && [undefined, 'all_per_region', 'tiers_apart'].includes(only)
       })
       expect(codesOf(rulesWith(one, other)), `${one} with ${other}`).toEqual(
         expected.map(({ code }) => code),

@@ -83,7 +83,9 @@ function printRules({ definitions, definition }: RuleBook, terminal: Terminal): 
     const { name, mode, limits, regions, regionLimits } = rule
     const settings = showsPolicies ? [mode, partitionPolicyText(rule)] : [mode]
     const texts = isTiered(limits)
-      ? [`tier ${limits.template.text}, otherwise ${limits.fallback}`]
+      ? [
+          `tier ${limits.template.text}, otherwise ${limits.fallback}${limits.countsTogether ? ', counted together' : ''}`,
+        ]
       : limitTexts(limits, regions === 'each' ? ' per region' : '')
     if (regionLimits !== undefined) texts.push(...limitTexts(regionLimits, ' per region'))
     return texts.map((text, index) => (index === 0 ? [name, text, ...settings] : ['', text]))

@@ -35,12 +35,12 @@ export class LimitDemand {
   /** Counts tokens, whether they were admitted or refused. `checks`: 1 prevents sampling. */
   add(found: Matched, tokens: number, checks?: 1): void {
     const matched = found.everywhere ?? found
-    const { rule, key, tier, counter, group } = matched
+    const { rule, key, tier, counter } = matched
     if (tokens === 0 || rule.mode === 'off') return
     if (hasOwnLimits(matched)) this.#own.add(rule.name, key, tokens, checks)
     else if (tier !== undefined && counter !== undefined) {
-      // The keys of a rollout can have another counter. Building the name takes longer.
-      const name = group === undefined ? counter : tierCounterName(rule.name, tier)
+      // The counter of the rule can also count keys of a tier. Building the name takes longer.
+      const name = counter === rule.name ? tierCounterName(rule.name, tier) : counter
       this.#extra.add(name, key, tokens, checks)
     }
   }
