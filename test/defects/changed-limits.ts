@@ -20,8 +20,8 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/changes/use-elsewhere.ts',
-        find: 'sliceAt(limit, usedMs) - first\n      if (at >= 0) tokens',
-        replace: 'sliceAt(limit, Math.max(usedMs, nowMs)) - first\n      if (at >= 0) tokens',
+        find: 'sliceAt(limit, usedMs) - first\n    if (at >= 0) tokens',
+        replace: 'sliceAt(limit, Math.max(usedMs, nowMs)) - first\n    if (at >= 0) tokens',
       },
       {
         file: 'src/core/limiter/tables/rule-tables.ts',
@@ -79,8 +79,8 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/changes/use-elsewhere.ts',
-        find: 'const ring = ringOfKey(limit, other, nowMs)',
-        replace: 'const ring = 0',
+        find: 'const source = sourceIndexOfKey(limit, other, nowMs)',
+        replace: 'const source = 0',
       },
     ],
     scenarios: ['1-1.json'],
@@ -103,9 +103,9 @@ export const CHANGED_LIMITS: readonly Defect[] = [
       'in a split, a refund returns the additional charge first, and the counts keep the tokens',
     edits: [
       {
-        file: 'src/core/limiter/adjustment.ts',
+        file: 'src/core/limiter/refunds/refund.ts',
         find: 'const uncounted = isMultiplied ? 0',
-        replace: 'const uncounted = isMultiplied && cost < 0 ? 0',
+        replace: 'const uncounted = isMultiplied && nowMs < 0 ? 0',
       },
       {
         file: 'src/core/limiter/store/credit.ts',

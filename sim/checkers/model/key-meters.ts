@@ -1,6 +1,6 @@
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
-import { neededMs } from '../../../src/core/limiter/changes/use-elsewhere.ts'
+import { neededMs } from '../../../src/core/limiter/changes/source-limit.ts'
 import type { Limit } from '../../../src/core/limiter/limit.ts'
 import { limitsOfRule } from '../../../src/core/limiter/local-mode.ts'
 import { readableBy } from '../../../src/core/limiter/permits.ts'

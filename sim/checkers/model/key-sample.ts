@@ -1,6 +1,7 @@
 import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
-import { rememberedMs, type TableRow } from '../../../src/core/limiter/changes/use-elsewhere.ts'
+import { rememberedMs } from '../../../src/core/limiter/changes/source-limit.ts'
+import type { TableRow } from '../../../src/core/limiter/changes/use-elsewhere.ts'
 import type { Limit } from '../../../src/core/limiter/limit.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import { ELSEWHERE } from '../../../src/core/limiter/store/actor-table.ts'

@@ -1,7 +1,7 @@
 import { type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
 import { hasRoom } from './admission.ts'
 import { isHistory } from './algorithms/history.ts'
-import { neededMs } from './changes/use-elsewhere.ts'
+import { neededMs } from './changes/source-limit.ts'
 import { SELF } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW } from './store/key-table.ts'

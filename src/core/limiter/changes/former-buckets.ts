@@ -2,7 +2,8 @@ import type { SlicedTokens } from '../../../../crdt/sliced-counter.ts'
 import { countedTokens } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import type { Limit } from '../limit.ts'
-import { bucketFor, hasDebts, type TableRow, unpaidTokens } from './use-elsewhere.ts'
+import { isBucket, sourceIndexAmong } from './source-limit.ts'
+import { hasDebts, type TableRow, unpaidTokens } from './use-elsewhere.ts'
 
 /**
  * When the limits of a key change, its new buckets come from the counts. The counts know times only by
@@ -111,10 +112,8 @@ function limitDebt(
   const limit = store.limits[index] as Limit
   const level = store.level(row, index, nowMs)
   if (level <= limit.capacityUnits) return
-  const at = bucketFor(
-    limit,
-    buckets.map((bucket) => bucket.limit),
-  )
+  const formerLimits = buckets.map((bucket) => bucket.limit)
+  const at = sourceIndexAmong(limit, formerLimits, isBucket)
   if (at === undefined) return
   const { owed } = buckets[at] as FormerBucket
   const levelMax = limit.capacityUnits + Math.ceil(owed * limit.tokenUnits)

@@ -20,12 +20,12 @@ import {
   needsFormerBuckets,
 } from './former-buckets.ts'
 import { dropReturnedPermits, type HeldPermits } from './returned-permits.ts'
+import { rememberedMs } from './source-limit.ts'
 import {
   lastChargedMs,
   lastUseMs,
   otherRows,
-  rememberedMs,
-  ringOfKey,
+  sourceIndexOfKey,
   type TableRow,
   usedElsewhere,
 } from './use-elsewhere.ts'
@@ -59,18 +59,18 @@ export function changeLimits(
 ): FormerKey[] {
   const formerKeys: FormerKey[] = []
   const { limits: previous, table } = store
-  const isEqual = previous.every((limit, index) => {
+  const keepsLevels = previous.every((limit, index) => {
     const next = limits[index] as Limit
     // In local mode all nodes start from the counts, also the former owner.
     if (hasExtendedHorizon(next) && !hasExtendedHorizon(limit)) return false
     return countsLike(limit, next) && (limit.drainPerMs === 0 || haveEqualBursts(limit, next))
   })
   const isSameBurst = previous.every((limit, at) => haveEqualBursts(limit, limits[at] as Limit))
-  for (let row = 0; !(isEqual && isSameBurst) && row < table.highWaterRow; row++) {
+  for (let row = 0; !(keepsLevels && isSameBurst) && row < table.highWaterRow; row++) {
     if (!table.hasFlag(row, ACTING)) continue
     // A key keeps its level if only the burst has changed. The exception is a key with use in other
     // tables: that was copied only up to the former burst, and must be read again.
-    if (isEqual && table.findActorRow(row, ELSEWHERE) === NO_ROW) continue
+    if (keepsLevels && table.findActorRow(row, ELSEWHERE) === NO_ROW) continue
     const share = store.partitionShare(row)
     const usedMs = lastUseOfBuckets(store, row, nowMs)
     if (share === undefined && needsFormerBuckets({ store, row }, nowMs)) {
@@ -86,7 +86,7 @@ export function changeLimits(
       const { sliceCountMax, sinceMs = 0 } = previous[index] as Limit
       return limitOf({
         ...limit,
-        sinceMs: isEqual ? sinceMs : (limit.sinceMs ?? 0),
+        sinceMs: keepsLevels ? sinceMs : (limit.sinceMs ?? 0),
         sliceCountMax: Math.max(limit.sliceCountMax, sliceCountMax),
       })
     }),
@@ -127,9 +127,17 @@ function lastUseOfBuckets(store: KeyStore, row: number, nowMs: number): number {
 }
 
 /**
- * From now on this node decides the key by the limits of `store`. Their buckets start with what the
- * key has used, also by its counts in `others`. Returns the row of the key, or NO_ROW if there is no
- * room for it.
+ * From now on this node decides the key by the limits of `store`. `others`: the key in the other
+ * tables of its rule. Returns the row of the key, or NO_ROW if there is no room for it.
+ *
+ * The result, which `test/core/limiter/changes/key-change.test.ts` asserts:
+ *
+ * 1. This node decides the key in this row, and in no other table.
+ * 2. No replicated count has changed.
+ * 3. A window contains all that the key has used in it, in any table, even above its count.
+ * 4. A bucket contains that use up to its burst. Only a debt goes beyond the burst.
+ * 5. A limit that the key had until now keeps its exact level.
+ * 6. During a partition, the key keeps its share, and its use counts with the weight of the share.
  */
 export function changeLimitsOfKey(
   store: KeyStore,
@@ -139,14 +147,41 @@ export function changeLimitsOfKey(
 ): number {
   const row = store.ensureKey(hi, lo, SELF, nowMs)
   if (row === NO_ROW) return NO_ROW
+  const { elsewhere, buckets, lastMs, share } = endFormerLimits({ store, row }, others, nowMs)
+  store.assignKey(row)
+  startFromCounts({ store, row }, elsewhere, lastMs, nowMs)
+  continueBuckets({ store, row }, buckets, lastMs, nowMs)
+  markOverfilledInLocalMode({ store, row }, nowMs)
+  if (share !== undefined) applyShare({ store, row }, share, lastMs || nowMs, nowMs)
+  return row
+}
+
+/** What new limits take over from the former limits of a key. */
+interface FormerUse {
+  /** For each new limit, the use that its own counts lack. */
+  readonly elsewhere: readonly SlicedTokens[]
+  /** The exact levels, if this node has decided the key by the full limits. */
+  readonly buckets: readonly FormerBucket[]
+  /** The time of the last use in any table, or 0. */
+  readonly lastMs: number
+  readonly share: KeyShare | undefined
+}
+
+/** Reads what the key has used, and stops deciding it in all tables. `store` has the new limits. */
+function endFormerLimits(
+  { store, row }: TableRow,
+  others: readonly TableRow[],
+  nowMs: number,
+): FormerUse {
   const places = [...others, { store: store.ofKey(row), row }]
   const former = places.find((place) => place.store.table.hasFlag(place.row, ACTING))
   const usedMs = places.map((place) => lastUseMs(place.store, place.row, nowMs))
   const share = smallestShare(places)
-  const buckets =
-    former === undefined || share !== undefined ? [] : bucketsOf(former, places, nowMs)
+  // Levels under a share contain extra charges, so they say nothing exact about the use.
+  const isExact = former !== undefined && share === undefined
+  const buckets = isExact ? bucketsOf(former, places, nowMs) : []
   const elsewhere = store.limits.map((limit) => usedElsewhere(limit, others, nowMs))
-  if (former !== undefined && share === undefined) {
+  if (isExact) {
     const formerOthers = places.filter((place) => place !== former)
     addUncounted(former, formerOthers, store.limits, elsewhere, nowMs)
   }
@@ -159,13 +194,21 @@ export function changeLimitsOfKey(
   for (const [index, other] of others.entries()) {
     other.store.setLastUse(other.row, usedMs[index] as number)
   }
-  store.assignKey(row)
+  return { elsewhere, buckets, lastMs: Math.max(...usedMs), share }
+}
+
+/** Gives each limit the level that follows from its own counts and from `elsewhere`. */
+function startFromCounts(
+  { store, row }: TableRow,
+  elsewhere: readonly SlicedTokens[],
+  lastMs: number,
+  nowMs: number,
+): void {
   const firstUsesMs = elsewhere.map((used, index) => {
     return firstUseMs(store.limits[index] as Limit, used, nowMs)
   })
   const tokensElsewhere = sumOfAll(elsewhere)
   const levelsMax = writeElsewhere(store, row, elsewhere, nowMs)
-  const lastMs = Math.max(...usedMs)
   store.setLastUse(row, lastMs)
   store.activateBucket(row, nowMs)
   carryDebts({ store, row }, elsewhere, lastMs, nowMs)
@@ -173,13 +216,10 @@ export function changeLimitsOfKey(
     if (store.level(row, index, nowMs) > levelMax) store.setLevel(row, index, levelMax, nowMs)
   }
   openEarlier(store, row, firstUsesMs, lastMs)
-  continueBuckets({ store, row }, buckets, lastMs, nowMs)
+  // `writeElsewhere` has removed the tokens that do not fit into a bucket.
   if (sumOfAll(elsewhere) < tokensElsewhere || isOverfilled(store, row, nowMs)) {
     store.overfilledKeys.add(row, nowMs)
   }
-  noteExcessInLocalMode({ store, row }, nowMs)
-  if (share !== undefined) chargeAgain({ store, row }, share, lastMs || nowMs, nowMs)
-  return row
 }
 
 /** The share with the highest weight that the key has in any of its tables. */
@@ -205,7 +245,7 @@ export function isOverfilled(store: KeyStore, row: number, nowMs: number): boole
  * In local mode the counts keep up to two bursts, so `isOverfilled` misses a smaller excess. It shows
  * when a full bucket is below the counts, and matters for as long as the counts are kept.
  */
-function noteExcessInLocalMode({ store, row }: TableRow, nowMs: number): void {
+function markOverfilledInLocalMode({ store, row }: TableRow, nowMs: number): void {
   for (let index = 0; index < store.limits.length; index++) {
     const limit = store.limits[index] as Limit
     if (!hasExtendedHorizon(limit)) continue
@@ -258,7 +298,7 @@ function addUncounted(
   const usedMs = lastChargedMs(store, row, nowMs)
   for (const [index, used] of elsewhere.entries()) {
     const limit = limits[index] as Limit
-    const tokens = uncounted[ringOfKey(limit, { store, row }, nowMs)] as number
+    const tokens = uncounted[sourceIndexOfKey(limit, { store, row }, nowMs)] as number
     const at = sliceAt(limit, usedMs) - used.first
     if (at >= 0 && tokens > 0) used.tokens[at] = (used.tokens[at] as number) + tokens
   }
@@ -267,26 +307,29 @@ function addUncounted(
 /**
  * Writes what the key has used in other tables into its row of the actor `ELSEWHERE`.
  *
- * A window keeps all tokens: 50 that were used of 100 are 10 above a count of 40. A bucket keeps those
- * that fit, and the result is the highest level that it may start with: the counts have whole tokens,
- * but the last one may fit only partly.
+ * A window keeps all tokens: 50 that were used of 100 are 10 above a count of 40. A bucket keeps the
+ * tokens that fit, and the others are removed from `elsewhere`.
+ *
+ * Returns the highest level with which each limit may start. The counts have whole tokens, but the
+ * last one may fit only partly.
  */
 function writeElsewhere(
   store: KeyStore,
-  key: number,
+  row: number,
   elsewhere: readonly SlicedTokens[],
   nowMs: number,
 ): readonly number[] {
   const isUsed = elsewhere.some(({ tokens }) => tokens.some((used) => used > 0))
-  const row = isUsed ? store.ensureActorRow(key, ELSEWHERE, nowMs) : NO_ROW
-  if (row === NO_ROW) return []
+  const copyRow = isUsed ? store.ensureActorRow(row, ELSEWHERE, nowMs) : NO_ROW
+  if (copyRow === NO_ROW) return []
   return elsewhere.map((used, index) => {
     const isDraining = (store.limits[index] as Limit).drainPerMs > 0
     const levelMax = isDraining
-      ? store.replicatedLevel(key, index, nowMs, used)
+      ? store.replicatedLevel(row, index, nowMs, used)
       : Number.POSITIVE_INFINITY
     const counters = store.counters[index] as SlicedCounters
-    for (const [at, tokens] of used.tokens.entries()) counters.raise(row, used.first + at, tokens)
+    for (const [at, tokens] of used.tokens.entries())
+      counters.raise(copyRow, used.first + at, tokens)
     return levelMax
   })
 }
@@ -318,15 +361,15 @@ export function decideFromNowOn(store: KeyStore, row: number, nowMs: number): vo
   const share = store.partitionShare(row)
   const lastMs = store.bucketTimeMs(row, 0) || nowMs
   store.activateBucket(row, nowMs)
-  noteExcessInLocalMode({ store, row }, nowMs)
-  if (share !== undefined && share.weight !== 1) chargeAgain({ store, row }, share, lastMs, nowMs)
+  markOverfilledInLocalMode({ store, row }, nowMs)
+  if (share !== undefined && share.weight !== 1) applyShare({ store, row }, share, lastMs, nowMs)
 }
 
 /**
  * During a partition, tokens count with the weight of the share: see `decide`. So a bucket that is
  * used at a third of its rate is full on a side with a third of the limit.
  */
-function chargeAgain(place: TableRow, share: KeyShare, lastMs: number, nowMs: number): void {
+function applyShare(place: TableRow, share: KeyShare, lastMs: number, nowMs: number): void {
   const { store, row } = place
   const { weight, isExclusive } = share
   store.setPartitionMultiplier(row, weight, isExclusive)

@@ -7,14 +7,14 @@ import {
   sliceAt,
 } from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
-import { isHistory } from '../algorithms/history.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
-import { countsPenalties, countsPermits, readableBy } from '../permits.ts'
+import { countsPenalties, countsPermits } from '../permits.ts'
 import { ELSEWHERE, SELF } from '../store/actor-table.ts'
 import { netCountHere } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
+import { isBucket, neededMs, rememberedMs, sourceIndex, sourceIndexAmong } from './source-limit.ts'
 
 /**
  * A limit counts everything that a key has used under its rule, whatever limits applied at that
@@ -42,50 +42,79 @@ export function otherRows(
   return rows
 }
 
-/** What a key has used by its counts in other tables, in the slices of `limit`. */
+/**
+ * What a key has used by its counts in other tables, in the slices of `limit`. Each token counts at
+ * the latest time at which it can have been used. For a bucket, the result also has the debts.
+ */
 export function usedElsewhere(
   limit: Limit,
   others: readonly TableRow[],
   nowMs: number,
 ): SlicedTokens {
   const first = oldestLive(limit, sliceAt(limit, nowMs))
-  const tokens = new Array<number>(limit.slices).fill(0)
+  const emptySlices = () => new Array<number>(limit.slices).fill(0)
+  const addTo = (tokens: number[]) => (used: number, usedMs: number) => {
+    const at = sliceAt(limit, usedMs) - first
+    if (at >= 0) tokens[at] = (tokens[at] as number) + used
+  }
+  const all = emptySlices()
   let owed: number[] | undefined
   for (const other of others) {
-    const ring = ringOfKey(limit, other, nowMs)
-    forEachSlice(other, ring, nowMs, (used, usedMs) => {
-      const at = sliceAt(limit, usedMs) - first
-      if (at >= 0) tokens[at] = (tokens[at] as number) + used
-    })
-    const bucket =
-      limit.drainPerMs > 0 && hasDebts(other) ? debtRing(limit, other, ring, nowMs) : undefined
-    if (bucket === undefined) continue
-    const debts = owed ?? new Array<number>(limit.slices).fill(0)
-    owed = debts
-    forEachDebt(other, bucket, nowMs, (used, usedMs) => {
-      const at = sliceAt(limit, usedMs) - first
-      if (at >= 0) debts[at] = (debts[at] as number) + used
-    })
+    const source = sourceIndexOfKey(limit, other, nowMs)
+    forEachSlice(other, source, nowMs, addTo(all))
+    const debtSource = debtSourceIndex(limit, other, source, nowMs)
+    if (debtSource === undefined) continue
+    owed ??= emptySlices()
+    forEachDebt(other, debtSource, nowMs, addTo(owed))
   }
-  return { first, tokens, owed }
+  return { first, tokens: all, owed }
 }
 
 /**
- * Former limits that this node has not seen look like endless windows, but may have been buckets. Any
- * of them may be `limit` itself, so the largest debt counts.
+ * The index of the limit in `place` whose counts `reader` takes: see `sourceIndex`. If that limit
+ * forgets too soon, permits that remember more tokens take its place. Each permit was an admission,
+ * and permits also continue the counts of a former window with equal slices.
  */
-function debtRing(
-  limit: Limit,
-  { store, row }: TableRow,
-  ring: number,
+export function sourceIndexOfKey(reader: Limit, place: TableRow, nowMs: number): number {
+  const { limits } = place.store
+  const index = sourceIndex(reader, limits)
+  const source = limits[index] as Limit
+  if (countsPermits(source) || rememberedMs(source) >= neededMs(reader)) return index
+  const ofPermits = sourceIndexAmong(reader, limits, (limit) => {
+    return countsPermits(limit) && rememberedMs(limit) > rememberedMs(source)
+  })
+  if (ofPermits === undefined) return index
+  return liveTokens(place, ofPermits, nowMs) > liveTokens(place, index, nowMs) ? ofPermits : index
+}
+
+function liveTokens(place: TableRow, index: number, nowMs: number): number {
+  let sum = 0
+  forEachSlice(place, index, nowMs, (tokens) => {
+    sum += tokens
+  })
+  return sum
+}
+
+/**
+ * The index of the bucket in `place` whose debts `reader` takes, if there is one.
+ *
+ * A node that got the counts from a peer or a snapshot may not know their limits: see `unknownLimit`.
+ * It cannot tell which of them were buckets, so it takes the largest debt. Of equal debts it takes
+ * that of `source`.
+ */
+function debtSourceIndex(
+  reader: Limit,
+  place: TableRow,
+  source: number,
   nowMs: number,
 ): number | undefined {
-  const { limits } = store
-  const isUnknown = limits.every(({ policy }) => policy.burst === COUNT_MAX)
-  if (!isUnknown) return bucketFor(limit, limits)
-  const debts = limits.map((_, index) => store.owedCount(row, index, nowMs))
+  if (reader.drainPerMs === 0 || !hasDebts(place)) return undefined
+  const { store, row } = place
+  const areLimitsUnknown = store.limits.every(({ policy }) => policy.burst === COUNT_MAX)
+  if (!areLimitsUnknown) return sourceIndexAmong(reader, store.limits, isBucket)
+  const debts = store.limits.map((_, index) => store.owedCount(row, index, nowMs))
   const largest = Math.max(...debts)
-  return debts[ring] === largest ? ring : debts.indexOf(largest)
+  return debts[source] === largest ? source : debts.indexOf(largest)
 }
 
 /** Whether the key has counts of debts, which may be paid by now. */
@@ -98,9 +127,9 @@ export function unpaidTokens(limit: Limit, places: readonly TableRow[], nowMs: n
   const debts: { readonly tokens: number; readonly atMs: number }[] = []
   for (const place of places.filter(hasDebts)) {
     const { store, row } = place
-    // Limits that come back need the debt of each of their buckets.
+    // Any bucket of this table may apply again, so the largest debt counts.
     const byLimit = store.limits.map((one, index) => {
-      return isWindow(one) || isHistory(one) ? 0 : store.owedCount(row, index, nowMs)
+      return isBucket(one) ? store.owedCount(row, index, nowMs) : 0
     })
     forEachDebt(place, byLimit.indexOf(Math.max(...byLimit)), nowMs, (tokens, atMs) =>
       debts.push({ tokens, atMs }),
@@ -130,14 +159,6 @@ function forEachDebt(
   forEachSlice(other, index, nowMs, (tokens, usedMs, slice) => {
     visit(owedTokens(counters, store.rows(row).debts, slice, tokens), usedMs)
   })
-}
-
-/** Like `ringFor`, among the buckets. Undefined if there is none. */
-export function bucketFor(limit: Limit, limits: readonly Limit[]): number | undefined {
-  const buckets = limits.filter((one) => !isWindow(one) && !isHistory(one))
-  return buckets.length === 0
-    ? undefined
-    : limits.indexOf(buckets[ringFor(limit, buckets)] as Limit)
 }
 
 /** Tokens of a key that may be in use, by where they were counted. */
@@ -178,8 +199,8 @@ function forEachSlice(
   let endMs = calendar === undefined ? (slice + 1) * sliceMs - 1 : nowMs
   for (const oldest = oldestLive(limit, slice); slice >= Math.max(0, oldest); slice--) {
     const tokens = netCountHere(store, row, index, slice)
-    const isBeforeEnd = sliceAt(limit, lastMs) <= slice
-    if (tokens > 0) visit(tokens, isBeforeEnd ? lastMs : endMs, slice)
+    const hasLastUse = sliceAt(limit, lastMs) <= slice
+    if (tokens > 0) visit(tokens, hasLastUse ? lastMs : endMs, slice)
     if (calendar === undefined) endMs -= sliceMs
     else if (slice <= current) endMs = calendar.at(endMs).startMs - 1
   }
@@ -194,13 +215,16 @@ export function lastUseMs(store: KeyStore, row: number, nowMs: number): number {
   // Leased tokens may still be used.
   if (store.grantedLeases.tokens(row) > 0) return nowMs
   const { limits } = store
-  const knowsAll = (limit: Limit) => countsPenalties(limit, limits)
+  const countsAllUse = (limit: Limit) => countsPenalties(limit, limits)
   const known = store.table.hasFlag(row, ACTING)
-    ? limits.map((one, at) => (knowsAll(one) ? one.algorithm.lastUseMs(one, store, row, at) : 0))
+    ? limits.map((one, at) =>
+        countsAllUse(one) ? one.algorithm.lastUseMs(one, store, row, at) : 0,
+      )
     : [store.bucketTimeMs(row, 0)]
   // Permits may continue the counts of a former window, which the other limits lack.
   const countedMs =
-    lastCountedMs(store, row, knowsAll, nowMs) || lastCountedMs(store, row, countsPermits, nowMs)
+    lastCountedMs(store, row, countsAllUse, nowMs) ||
+    lastCountedMs(store, row, countsPermits, nowMs)
   return earliestMs([...known, countedMs], nowMs)
 }
 
@@ -231,105 +255,33 @@ function earliestMs(timesMs: readonly number[], nowMs: number): number {
  */
 function lastCountedMs(
   store: KeyStore,
-  key: number,
+  row: number,
   isSelected: (limit: Limit) => boolean,
   nowMs: number,
 ): number {
   const { counters, limits, table } = store
-  const { debits } = store.rows(key)
+  const { debits } = store.rows(row)
   const selected = limits.filter(isSelected)
-  const isUnknown = selected.length > 0 && selected.every(({ calendar }) => calendar !== undefined)
-  let lastMs = isUnknown ? nowMs : 0
+  // The slice of a calendar is too long to say when its tokens were used.
+  const hasOnlyCalendars =
+    selected.length > 0 && selected.every(({ calendar }) => calendar !== undefined)
+  let lastMs = hasOnlyCalendars ? nowMs : 0
   for (const [index, limit] of limits.entries()) {
     const { sliceMs, calendar } = limit
     if (calendar !== undefined || !isSelected(limit)) continue
     const rings = counters[index] as SlicedCounters
     const current = sliceAt(rings.slicing, nowMs)
-    // Counts of other nodes may have come after their slices had expired.
     let newest = 0
-    for (const row of debits) {
-      if (table.actor(row) === ELSEWHERE) continue
-      const head = rings.newest(row, current)
-      if (rings.count(row, head) > 0) newest = Math.max(newest, head)
-      if (table.actor(row) !== SELF)
+    for (const actorRow of debits) {
+      if (table.actor(actorRow) === ELSEWHERE) continue
+      const head = rings.newest(actorRow, current)
+      if (rings.count(actorRow, head) > 0) newest = Math.max(newest, head)
+      // Counts of another node may have arrived after their slices had expired.
+      if (table.actor(actorRow) !== SELF)
         newest = Math.max(newest, oldestLive(rings.slicing, current) - 1)
     }
     const endMs = (newest + 1) * sliceMs - 1
     if (newest > 0) lastMs = lastMs === 0 ? endMs : Math.min(lastMs, endMs)
   }
   return lastMs
-}
-
-/**
- * Like `ringFor`, for one key. If the limits beside its permits forget too soon for `limit`, the permits
- * may know more: each was an admission. They also continue the counts of a former window with equal slices.
- */
-export function ringOfKey(limit: Limit, place: TableRow, nowMs: number): number {
-  const { limits } = place.store
-  const ring = ringFor(limit, limits)
-  const readable = limits[ring] as Limit
-  if (countsPermits(readable) || rememberedMs(readable) >= neededMs(limit)) return ring
-  const longer = limits.filter((one) => {
-    return countsPermits(one) && rememberedMs(one) > rememberedMs(readable)
-  })
-  if (longer.length === 0) return ring
-  const ofPermits = limits.indexOf(longer[ringFor(limit, longer)] as Limit)
-  const tokensIn = (index: number) => {
-    let sum = 0
-    forEachSlice(place, index, nowMs, (tokens) => {
-      sum += tokens
-    })
-    return sum
-  }
-  return tokensIn(ofPermits) > tokensIn(ring) ? ofPermits : ring
-}
-
-/**
- * Selects which of another table's `limits` to read counts from, on behalf of `limit`. Returns its
- * index.
- *
- * It must remember as long as `limit` needs, or else as long as possible. Shorter slices are
- * better, because they give more exact times. A limit of the same kind is preferred unless its
- * slices are over 8 times as long, because refunds cancel the newest tokens of a bucket but the
- * oldest of a window. Among equal ones it is the bucket with the same rate: buckets have different
- * debts, and the node that has decided the key continues that one.
- */
-function ringFor(limit: Limit, limits: readonly Limit[]): number {
-  const penaltyOf = (one: Limit) => {
-    const lengthMs = sliceLengthMs(one)
-    return isWindow(one) === isWindow(limit) ? lengthMs : lengthMs * 8
-  }
-  const isSame = ({ drainPerMs, tokenUnits }: Limit) =>
-    drainPerMs > 0 && drainPerMs === limit.drainPerMs && tokenUnits === limit.tokenUnits
-  const order = readableBy(limit, limits).map((readable) => limits.indexOf(readable))
-  order.sort((at, other) => {
-    const [a, b] = [limits[at] as Limit, limits[other] as Limit]
-    const isShort = Math.min(rememberedMs(a), rememberedMs(b)) < neededMs(limit)
-    const byTime = isShort ? rememberedMs(b) - rememberedMs(a) : penaltyOf(a) - penaltyOf(b)
-    return byTime || Number(isSame(b)) - Number(isSame(a))
-  })
-  return order[0] as number
-}
-
-/** Whether tokens of this limit are free at the end of a window. */
-export function isWindow({ policy }: Limit): boolean {
-  return policy.algorithm?.type.endsWith('bucket') === false
-}
-
-/** How long an admission affects a limit: its refill time or its window. */
-export function neededMs(limit: Limit): number {
-  return limit.drainPerMs > 0 ? limit.capacityUnits / limit.drainPerMs : periodMs(limit)
-}
-
-/** How long the counts of a limit are kept at least: the newest slice has just begun. */
-export function rememberedMs(limit: Limit): number {
-  return (limit.slices - 1) * sliceLengthMs(limit)
-}
-
-export function sliceLengthMs(limit: Limit): number {
-  return limit.calendar === undefined ? limit.sliceMs : periodMs(limit)
-}
-
-function periodMs({ policy }: Limit): number {
-  return policy.rate.periodMs
 }

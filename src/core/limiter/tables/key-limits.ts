@@ -1,6 +1,6 @@
 import { BLOCK_LIMITS_MAX } from '../../../../crdt/counts.ts'
 import { historyOf, isHistory } from '../algorithms/history.ts'
-import { neededMs, rememberedMs, sliceLengthMs } from '../changes/use-elsewhere.ts'
+import { neededMs, rememberedMs, sliceLengthMs } from '../changes/source-limit.ts'
 import { createLimit, type Limit, SLICES_PER_REFILL } from '../limit.ts'
 import { readableBy } from '../permits.ts'
 import type { LimitPolicy } from '../policy.ts'

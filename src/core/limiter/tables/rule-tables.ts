@@ -10,7 +10,8 @@ import {
   continueKey,
   haveEqualSlicing,
 } from '../changes/limit-change.ts'
-import { neededMs, otherRows, type TableRow } from '../changes/use-elsewhere.ts'
+import { neededMs } from '../changes/source-limit.ts'
+import { otherRows, type TableRow } from '../changes/use-elsewhere.ts'
 import { SHARED_TABLES_MAX } from '../check-validation.ts'
 import { createRuleHasher, type KeyHash, type KeyHasher } from '../key-hash.ts'
 import { type Limit, policiesOf } from '../limit.ts'

@@ -1,0 +1,131 @@
+import { sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { countedLevel } from '../algorithms/counted-level.ts'
+import { isHistory } from '../algorithms/history.ts'
+import { uncountedTokens } from '../changes/derived-level.ts'
+import { isOverfilled } from '../changes/limit-change.ts'
+import type { TableRow } from '../changes/use-elsewhere.ts'
+import type { Limit } from '../limit.ts'
+import { creditEndedWindow, creditTokens, levelAfterReturn, mayBeInUse } from '../store/credit.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { PARTITION_MULTIPLIED } from '../store/key-table.ts'
+
+/**
+ * A refund does two things for each limit. It writes credits into the counts, from which other nodes
+ * learn of it, and it lowers the level by which this node decides. It returns at most the tokens in
+ * use, so never more than the burst is available.
+ */
+export interface Refund {
+  readonly cost: number
+  readonly nowMs: number
+  /** When the tokens were requested, if that is known. */
+  readonly takenMs: number | undefined
+  /** Selects the limits that get tokens back. */
+  readonly appliesTo: (limit: Limit) => boolean
+}
+
+/** One limit of a key, as it is before a refund. */
+export interface LimitUse {
+  readonly limit: Limit
+  readonly index: number
+  /** Units in use. */
+  readonly level: number
+  /** Tokens of penalties that are in the level, but did not fit into the counts. */
+  readonly uncounted: number
+  /** Whether the tokens were taken in a window that has ended. Then they are free already. */
+  readonly hasWindowEnded: boolean
+  /** Whether the limit is a bucket, and the tokens are among those that have overfilled the key. */
+  readonly isOverfilledBucket: boolean
+}
+
+/** The usual case: all counts of the key are in the table of its present limits. */
+export function refundInOneTable(place: TableRow, refund: Refund): void {
+  const { store, row } = place
+  const { cost, nowMs, takenMs } = refund
+  for (const use of refundedLimits(place, [], refund)) {
+    if (use.hasWindowEnded) {
+      creditEndedWindow(store, row, use.index, cost, nowMs, takenMs as number)
+      continue
+    }
+    const tokens = Math.max(tokensToCredit(use, cost), tokensBeforePenalty(place, use, nowMs))
+    creditTokens(store, row, use.index, Math.min(cost, tokens), nowMs, takenMs)
+    lowerLevel(place, use, refund)
+  }
+}
+
+/** The limits to which the refund applies. `others`: the key in the other tables of its rule. */
+export function refundedLimits(
+  place: TableRow,
+  others: readonly TableRow[],
+  { nowMs, takenMs, appliesTo }: Refund,
+): readonly LimitUse[] {
+  const { store, row } = place
+  // With a partition multiplier, the level is above the counts because of the extra charge.
+  const isMultiplied = store.table.hasFlag(row, PARTITION_MULTIPLIED)
+  const wasOverfilled = takenMs !== undefined && wasOverfilledSince(store, row, takenMs, nowMs)
+  const uses = store.limits.map((limit, index): LimitUse => {
+    const uncounted = isMultiplied ? 0 : uncountedTokens(place, index, others, nowMs)
+    return {
+      limit,
+      index,
+      level: store.level(row, index, nowMs),
+      uncounted,
+      hasWindowEnded: takenMs !== undefined && !mayBeInUse(store, row, index, takenMs, nowMs),
+      isOverfilledBucket: wasOverfilled && limit.drainPerMs > 0,
+    }
+  })
+  return uses.filter(({ limit }) => appliesTo(limit))
+}
+
+/**
+ * A refund returns uncounted tokens first, and these need no credit. But a refund that empties the
+ * limit is credited in full. Otherwise the counts would keep tokens that a longer limit still sees.
+ */
+export function tokensToCredit({ limit, level, uncounted }: LimitUse, cost: number): number {
+  const isEmptied = level <= cost * limit.tokenUnits
+  return isEmptied || isHistory(limit) ? cost : Math.max(0, cost - uncounted)
+}
+
+/**
+ * A sliding window returns its oldest tokens first. So the tokens that it has counted up to a penalty
+ * come before the uncounted ones of that penalty. 0 for other limits.
+ */
+function tokensBeforePenalty(
+  { store, row }: TableRow,
+  { limit, index, uncounted }: LimitUse,
+  nowMs: number,
+): number {
+  if (uncounted === 0 || !limit.algorithm.derivesLevelFromCounts) return 0
+  const last = sliceAt(limit, store.bucketTimeMs(row, index))
+  let tokens = 0
+  let slice = limit.algorithm.oldestActiveSlice(limit, store, row, index, nowMs)
+  for (; slice <= last; slice++) tokens += store.netCount(row, index, slice)
+  return tokens
+}
+
+/** Sets the level after a refund. The credits must have been written. */
+export function lowerLevel(
+  { store, row }: TableRow,
+  { limit, index, level, isOverfilledBucket }: LimitUse,
+  { cost, nowMs }: Refund,
+): void {
+  if (isHistory(limit)) return
+  const units = cost * limit.tokenUnits
+  const weight = store.partitionMultiplier(row)
+  const left = Math.min(countedLevel(limit, store, row, index, nowMs), level - units)
+  store.setLevel(row, index, levelAfterReturn(limit, weight, level, units, left), nowMs)
+  if (!isOverfilledBucket) return
+  // The tokens that did not fit into the bucket are returned first, and make no room. If 11,000 were
+  // reserved and the burst was lowered to 5,000, then 500 remain after 4,500 are settled.
+  const levelMin = Math.min(level, store.replicatedLevel(row, index, nowMs))
+  if (levelMin > store.level(row, index, nowMs)) store.setLevel(row, index, levelMin, nowMs)
+}
+
+/** Whether the key got limits after `takenMs` whose buckets had no room for all of its use. */
+function wasOverfilledSince(store: KeyStore, row: number, takenMs: number, nowMs: number): boolean {
+  const changedMs = store.overfilledKeys.changedMs(row)
+  if (changedMs > 0) return takenMs < changedMs
+  const isEarlier = store.limits.some(
+    ({ sinceMs = 0 }) => takenMs < sinceMs && Number.isFinite(sinceMs),
+  )
+  return isEarlier && isOverfilled(store, row, nowMs)
+}
