@@ -1,3 +1,4 @@
+import { goFacts, pythonFacts } from './client-facts.ts'
 import { exportedNames, libraryFacts } from './library-facts.ts'
 
 /** The facts of a list that users depend on. Some have a size, which can grow but not shrink. */
@@ -43,9 +44,11 @@ const FACTS: Readonly<Record<string, (lines: readonly string[]) => readonly stri
   cli: (lines) => lines.flatMap(commandFacts),
   // The lists of older releases begin with the page of each code.
   codes: (lines) => lines.flatMap((line) => line.match(/`.*/)?.[0] ?? []),
+  go: goFacts,
   'log-events': (lines) => lines.flatMap(eventFacts),
   metrics: metricFacts,
   options: (lines) => lines.flatMap(optionFacts),
+  python: pythonFacts,
 }
 
 const wholeLines = (lines: readonly string[]) => lines

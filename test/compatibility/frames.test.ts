@@ -5,6 +5,7 @@ import {
   digestFrame,
   frameOf,
   KEEPALIVE,
+  limitsIdsOf,
   MEMBER_STATES,
   type MemberState,
   messageOf,
@@ -16,7 +17,7 @@ import {
   type Verdict,
 } from './frozen.ts'
 import { messagesOf, SENDER } from './messages.ts'
-import { RELEASES, samplesOf } from './samples.ts'
+import { RELEASES, releasesSince, samplesOf } from './samples.ts'
 
 // Nodes of neighbouring releases form one cluster, so each reads what the other writes.
 
@@ -62,6 +63,16 @@ describe.each(RELEASES)('a frame of release %s', (release) => {
     expect(digestFrame(protocolVersion)).toBe(digest)
   })
 })
+
+test.each(releasesSince('0.4.0'))(
+  'equal limits have the same id as in release %s',
+  async (release) => {
+    const { json, pathOf } = samplesOf(release)
+    expect(await limitsIdsOf(pathOf('rules.yaml'))).toEqual(
+      expect.arrayContaining(json<unknown[]>('limits-ids.json')),
+    )
+  },
+)
 
 function hex(byte: number): string {
   return byte.toString(16).padStart(2, '0')

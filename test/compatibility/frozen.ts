@@ -12,6 +12,8 @@ import { decodeMessage, encodeMessage } from '../../cluster/wire/message-codec.t
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { createRuleHasher, hashHex } from '../../src/core/limiter/key-hash.ts'
+import { limitsIdOf } from '../../src/core/node/allotments/held-allotment.ts'
+import { createNode } from '../../src/index.ts'
 import { type Reservation, ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
 import { loadOrCreateIdentity } from '../../src/runtime/cluster/identity-file.ts'
 import { limiterOf, NOW_MS, stateOf } from '../support/limiters.ts'
@@ -39,7 +41,7 @@ export type {
   WeightReport,
 } from '../../cluster/message.ts'
 export { ACTIONS, MEMBER_STATES, SYNC_STATES, VERDICTS } from '../../cluster/message.ts'
-export type { AllotmentReport } from '../../cluster/regions/allotment-messages.ts'
+export type { AllotmentGrant, AllotmentReport } from '../../cluster/regions/allotment-messages.ts'
 export {
   ADDRESS_BYTES_MAX,
   COST_MAX,
@@ -143,6 +145,15 @@ export function digestFrame(version: number): string {
   }
   const blocks = limiter.digest(Number.POSITIVE_INFINITY, NOW_MS)
   return frameOf({ type: 'digest', round: 1, blocks, isPairwise: false }, version)
+}
+
+/** For each counter of a rules file, the number by which holders and owners compare its limits. */
+export async function limitsIdsOf(
+  rulesFile: string,
+): Promise<(readonly [counter: string, id: number])[]> {
+  const node = await createNode({ rules: rulesFile, keysMax: 10_000 })
+  await node.close()
+  return node.book.coreRules.map(({ name, limits }) => [name, limitsIdOf(limits)])
 }
 
 /** What the id of a reservation says; undefined if nodes with this secret did not write it. */

@@ -1,4 +1,5 @@
 import type {
+  AllotmentGrant,
   AllotmentReport,
   Counts,
   DigestBlock,
@@ -308,6 +309,16 @@ const ALLOTMENT: AllotmentReport = {
   shareMin: 196,
 }
 
+const GRANT: AllotmentGrant = {
+  share: 202,
+  target: 203,
+  forMs: 204,
+  added: [205, 206],
+  left: [207, 208],
+  spare: 209,
+  holders: 210,
+}
+
 /** The kinds of messages that release 0.3.0 adds. */
 const ALLOTMENT_MESSAGES: readonly Message[] = [
   {
@@ -319,18 +330,7 @@ const ALLOTMENT_MESSAGES: readonly Message[] = [
   {
     type: 'allotment-grant',
     id: 201,
-    grants: [
-      {
-        share: 202,
-        target: 203,
-        forMs: 204,
-        added: [205, 206],
-        left: [207, 208],
-        spare: 209,
-        holders: 210,
-      },
-      undefined,
-    ],
+    grants: [GRANT, undefined],
   },
   { type: 'allotment-transfer', allotments: [{ ...ALLOTMENT, node: OTHER, forMs: 211 }] },
 ]
@@ -368,6 +368,36 @@ const WITHOUT_REGION: Message = {
   capacity: 1,
 }
 
+/** The fields that release 0.4.0 adds. */
+function withSettlementsAndLimitsIds(message: Message): Message {
+  if (message.type === 'forward') {
+    const settlement: ForwardedCheck = { ...CHECK, action: 'undo', ageMs: 231, isSettlement: true }
+    return { ...message, checks: [...message.checks, settlement] }
+  }
+  if (message.type === 'allotment-request') {
+    return { ...message, reports: [...message.reports, { ...ALLOTMENT, limitsId: 0x8000_0232 }] }
+  }
+  if (message.type !== 'allotment-grant') return message
+  const grant: AllotmentGrant = {
+    ...GRANT,
+    limitsId: 0x8000_0233,
+    used: [234, 235],
+    limits: [{ rate: { count: 236, periodMs: 237 }, burst: 238 }],
+    adjustments: { sinceMs: 239, resets: 240, penalised: 241, refunded: 242, owed: 243 },
+  }
+  return { ...message, grants: [...message.grants, grant] }
+}
+
+const RECALLS: Message = {
+  type: 'allotment-grant',
+  id: 0,
+  grants: [],
+  recalls: [
+    { hashHi: 0x8000_0244, hashLo: 245, isEnd: true },
+    { hashHi: 246, hashLo: 247, isEnd: false },
+  ],
+}
+
 /** The messages of a release, and others without their optional fields. */
 export function messagesOf(release: string): {
   readonly full: readonly Message[]
@@ -377,8 +407,10 @@ export function messagesOf(release: string): {
   const full = [...MESSAGES.map(withAdditions), ...ADDITIONS]
   const lean = [...LEAN_MESSAGES, ...LEAN_ADDITIONS]
   if (release === '0.2.0') return { full, lean }
+  const withRegions = [...full.map(withRegionsAndModifiers), ...ALLOTMENT_MESSAGES]
+  if (release === '0.3.0') return { full: withRegions, lean: [...lean, WITHOUT_REGION] }
   return {
-    full: [...full.map(withRegionsAndModifiers), ...ALLOTMENT_MESSAGES],
-    lean: [...lean, WITHOUT_REGION],
+    full: withRegions.map(withSettlementsAndLimitsIds),
+    lean: [...lean, WITHOUT_REGION, RECALLS],
   }
 }

@@ -2,11 +2,12 @@ import { copyFileSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { SMALL_TABLES } from '../support/nodes.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 import { createNode, type NodeOptions, OLDEST_PROTOCOL_VERSION, offersOf } from './frozen.ts'
-import { RELEASES, samplesOf } from './samples.ts'
+import { RELEASES, releasesSince, samplesOf } from './samples.ts'
 import { CLUSTER_NAME, FIRST_MS, SECOND_MS } from './scenario.ts'
 
 // Nodes that start with the files of a release are the same members and know the same counts.
@@ -23,6 +24,10 @@ const LOADED: Readonly<Record<string, readonly object[]>> = {
     { event: 'snapshot_loaded', ageMs: AGE_MS, counts: 19 },
   ],
   '0.3.0': [
+    { event: 'limits_loaded', changes: 7 },
+    { event: 'snapshot_loaded', ageMs: AGE_MS, counts: 19 },
+  ],
+  '0.4.0': [
     { event: 'limits_loaded', changes: 7 },
     { event: 'snapshot_loaded', ageMs: AGE_MS, counts: 19 },
   ],
@@ -154,3 +159,29 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
     expect(coreRules.map(({ name }) => name)).toEqual(ruleNames)
   })
 })
+
+test.each(releasesSince('0.4.0'))(
+  'debts, permits and carried use of release %s count once',
+  async (release) => {
+    const { folder } = folderOfTest()
+    const copyOf = (name: string) => {
+      copyFileSync(samplesOf(release).pathOf(name), join(folder, name))
+      return join(folder, name)
+    }
+    const node = await start(release, {
+      snapshotFile: copyOf('adjusted-snapshot.bin'),
+      limitsFile: copyOf('adjusted-limits.log'),
+    })
+    onTestFinished(() => node.close())
+    expect(await node.check({ rule: 'plans', key: 'acme', cost: 1 })).toMatchObject({
+      remaining: 120 - 90 - 5 - 1,
+    })
+    expect(await node.check({ rule: 'exports', key: 'alice', cost: 1 })).toMatchObject({
+      remaining: 100 - 70 - 1,
+    })
+    // The key owed 100 tokens five minutes ago, and gets one a minute. Slices round the time up.
+    expect(await node.check({ rule: 'hourly', key: 'alice', cost: 1 })).toMatchObject({
+      retryAfterMs: expect.toSatisfy((ms: number) => ms >= 96 * 60_000 && ms < 120 * 60_000),
+    })
+  },
+)

@@ -62,6 +62,7 @@ export async function recordQuestions(
     }
     while (clock.nowMs() < START_MS + forMs && !isEnough([...exchanges.values()])) {
       for (const node of nodes) await use(node)
+      await settleElsewhere(nodes)
       await setTimeout(PAUSE_MS)
     }
     return [...exchanges.values()]
@@ -80,7 +81,17 @@ async function use(node: WeirNode): Promise<void> {
   await post('/api/v1/cluster/forget', { node: 'gone' })
   // This key has no counts, so the node looks for similar ones.
   await post('/v1/reset', { rule: 'hourly', key: 'lic' })
+  await post('/v1/reset', { rule: 'regional', key: 'alice' })
   for (const url of URLS) await node.admin.inject(url)
+  // This check is held, because earlier ones have taken all permits.
+  await node.check({ rule: 'jobs', key: 'alice', cost: 5, wait: true, maxWaitMs: PAUSE_MS })
+}
+
+/** The second region sends the correction to the first one. */
+async function settleElsewhere([first, second]: readonly WeirNode[]): Promise<void> {
+  const reserved = await first?.reserve({ rule: 'nested', key: 'alice', cost: 2 })
+  if (reserved?.type === 'reserved' && reserved.id !== undefined)
+    await second?.settle(reserved.id, 0)
 }
 
 /** The type of each value, by its place: for example, `usage: question.rule is a string`. */

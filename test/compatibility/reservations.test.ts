@@ -38,3 +38,21 @@ test.each(releasesSince('0.3.0'))(
     ])
   },
 )
+
+test.each(releasesSince('0.4.0'))(
+  'an id of release %s names several rules, and a region',
+  (release) => {
+    const { json, pathOf } = samplesOf(release)
+    const id = json<string>('joint-reservation.json')
+    expect(Buffer.from(id, 'base64url')[0]).toBe(4)
+    const reservation = readReservation(readFileSync(pathOf('secret.key')), id)
+    expect(reservation).toMatchObject({
+      rule: 'daily',
+      cost: 3,
+      source: { key: 'alice' },
+      more: [{ rule: 'nested', cost: 4, source: { key: 'bob' } }],
+      uncounted: [['hourly', 5]],
+    })
+    expect(reservation?.more?.[0]?.source?.region?.[0]).toBe('eu')
+  },
+)

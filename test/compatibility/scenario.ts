@@ -58,6 +58,7 @@ export const RULES = `version: 1
 defaults: { algorithm: token-bucket, mode: enforce, on_partition: majority, partition_weights: nodes, headers: both, loose_paths: true }
 tiers:
   suspended: { limits: [{ rate: 0/s }] }
+  trial: { limits: [{ rate: 100/month }] }
   free: { limits: [{ rate: 100/m, burst: 20 }] }
   premium: { limits: [{ rate: 1000/m, burst: 200 }, { rate: 100000/d }] }
 rules:
@@ -123,6 +124,13 @@ rules:
     headers: draft-12
   - name: regional
     limits: [{ rate: 100/m, per: region }]
+  - name: nested
+    limits: [{ rate: 1000/h }, { rate: 500/h, per: region }]
+  - name: plans
+    tier: trial
+    tier_default: trial
+  - name: exports
+    limits: [{ rate: 100/month }, { algorithm: concurrency, count: 100, expires: 2h }]
   - name: shop
     limits: [{ rate: 2000/s, burst: 200 }]
     adapt: { down_to: 40%, when: { latency_p95: 500ms, errors: 5% }, mode: shadow }
@@ -150,6 +158,8 @@ export const SET_LIMITS = [
 ] as const
 /** Replaces the first one, at the second node. */
 export const CHANGED_LIMIT = { ...SET_LIMITS[0], limits: [{ rate: '5000/month' }], reason: 'plan' }
+/** Set for a key that has used its tier before. */
+export const LIMIT_BESIDE_TIER = { rule: 'plans', key: 'acme', limits: [{ rate: '120/month' }] }
 /** Applies to some keys first. */
 export const ROLLOUT = { rule: 'leased', limits: [{ rate: '2000/s' }], observe: '1h' } as const
 /** Set at a node that stores only hashes of keys. */

@@ -1,9 +1,10 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { missingFacts } from './facts.ts'
 import { clientProgramErrors, releasedTypesErrors } from './released-programs.ts'
-import { LISTS } from './surface/lists.ts'
+import { RELEASES, releasesSince } from './samples.ts'
+import { LISTS, MISSING_TOOLS } from './surface/lists.ts'
 
 // `surface/` lists the current public surface, so that reviews show each change. `released/` lists
 // the surface of each release. These lists do not change, and later versions keep everything in
@@ -12,10 +13,13 @@ import { LISTS } from './surface/lists.ts'
 const released = join(import.meta.dirname, 'released')
 
 describe.each(Object.entries(LISTS))('the public surface: %s', (name, list) => {
+  const missingTool = MISSING_TOOLS[name]
+  const releases = name === 'go' || name === 'python' ? releasesSince('0.4.0') : RELEASES
   let lines: readonly string[] = []
   beforeAll(async () => {
-    lines = await list()
+    if (missingTool === undefined) lines = await list()
   })
+  beforeEach(({ skip }) => skip(missingTool !== undefined, missingTool))
 
   test('is as committed', async () => {
     const file = `test/compatibility/surface/${name}.txt`
@@ -23,7 +27,7 @@ describe.each(Object.entries(LISTS))('the public surface: %s', (name, list) => {
     await expect(`${lines.join('\n')}\n`, advice).toMatchFileSnapshot(`surface/${name}.txt`)
   })
 
-  test.each(readdirSync(released))('has everything that %s has', (version) => {
+  test.each(releases)('has everything that %s has', (version) => {
     const before = readFileSync(join(released, version, `${name}.txt`), 'utf8').trimEnd()
     const missing = missingFacts(name, before.split('\n'), lines)
     expect(missing, `Programs written for ${version} can depend on this`).toEqual([])
@@ -39,7 +43,7 @@ const ADDED_TO_CLIENT: Readonly<Record<string, readonly string[]>> = {
   '0.2.0': ['report', 'slot'],
 }
 
-describe.each(readdirSync(released))('a program for the `Client` of %s', (version) => {
+describe.each(RELEASES)('a program for the `Client` of %s', (version) => {
   const library = readFileSync(join(released, version, 'library.txt'), 'utf8')
 
   test('can call its methods, and give its own implementation to the middleware', () => {
@@ -58,7 +62,7 @@ describe.each(readdirSync(released))('a program for the `Client` of %s', (versio
   })
 })
 
-/** The same for `WeirNode`. Further methods belong to `JointNode`, which `createNode` returns. */
+/** The same for `WeirNode`. Further methods belong to a subtype that `createNode` returns. */
 const ADDED_TO_NODE: Readonly<Record<string, readonly string[]>> = {
   '0.1.0': ['drain', 'listenRedis', 'listenRls', 'report'],
   '0.2.0': ['report'],
@@ -70,7 +74,7 @@ function implementing(type: string, members: readonly string[] = []): string {
   return `export const as${type} = (own: Released.${type}): Omit<${type}, ${omitted}> => own\n`
 }
 
-test.each(readdirSync(released))(
+test.each(RELEASES)(
   'a `Client` and a `WeirNode` that return the values of %s still compile',
   (version) => {
     const library = readFileSync(join(released, version, 'library.txt'), 'utf8')
@@ -78,6 +82,15 @@ test.each(readdirSync(released))(
     const program =
       implementing('Client', ADDED_TO_CLIENT[version]) +
       implementing('WeirNode', [...(ADDED_TO_NODE[version] ?? []), 'book'])
+    expect(releasedTypesErrors(library, program)).toEqual([])
+  },
+)
+
+test.each(releasesSince('0.4.0'))(
+  'a `JointClient` and a `JointNode` of %s still compile',
+  (version) => {
+    const library = readFileSync(join(released, version, 'library.txt'), 'utf8')
+    const program = implementing('JointClient') + implementing('JointNode', ['book'])
     expect(releasedTypesErrors(library, program)).toEqual([])
   },
 )

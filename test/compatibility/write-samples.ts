@@ -3,11 +3,13 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { askOnStream, STREAM_LINES } from './check-stream.ts'
 import {
   createNode,
   digestFrame,
   frameOf,
   keyHashOf,
+  limitsIdsOf,
   newPeerId,
   OLDEST_PROTOCOL_VERSION,
   PROTOCOL_VERSION,
@@ -28,6 +30,7 @@ import {
   FIRST_MS,
   HASHED_LIMIT,
   KEYS,
+  LIMIT_BESIDE_TIER,
   PREFERENCE_COUNT,
   RING_SIZES,
   ROLLOUT,
@@ -47,7 +50,7 @@ const QUESTIONS_MS = 20_000
  * Writes samples of everything that a release freezes:
  *
  *     npx tsc -b test
- *     node dist/test/compatibility/write-samples.js 0.4.0
+ *     node dist/test/compatibility/write-samples.js 0.5.0
  *     npm run format
  *
  * Run it once for a release, on the commit of that release. The samples of a release never change
@@ -57,7 +60,7 @@ const QUESTIONS_MS = 20_000
  */
 const [release = ''] = process.argv.slice(2)
 if (!/^\d+\.\d+\.\d+$/.test(release)) {
-  throw new Error('name the release, as in: write-samples.js 0.4.0')
+  throw new Error('name the release, as in: write-samples.js 0.5.0')
 }
 const folder = join('test/compatibility/released', release)
 await mkdir(folder, { recursive: true })
@@ -79,6 +82,12 @@ async function writeAll(): Promise<void> {
   const { version, ruleNames, reservations } = await runSingleNodes()
   await writeJson('identifiers.json', [peerId, version, ruleNames, [reservation, ...reservations]])
   await writeJson('questions.json', await recordQuestions(join(folder, 'rules.yaml'), QUESTIONS_MS))
+  await writeJson('limits-ids.json', await limitsIdsOf(join(folder, 'rules.yaml')))
+  await writeJson('check-stream.json', [
+    STREAM_LINES,
+    await askOnStream(join(folder, 'rules.yaml'), STREAM_LINES),
+  ])
+  await writeAdjustedCounts()
   await writeHistory()
   await writeJson('history.json', await readHistory(folder))
 }
@@ -145,7 +154,7 @@ async function runClusterNode(): Promise<{ peerId: string; reservation: string }
     limitsFile,
     limitKeys: 'hash',
     clock: { nowMs: () => SECOND_MS },
-    cluster: { name: CLUSTER_NAME, secretFile, identityFile, listen: [] },
+    cluster: { name: CLUSTER_NAME, secretFile, identityFile, listen: [], region: 'eu' },
   })
   try {
     const reservation = await reserve(node, { rule: 'hourly', key: 'alice' })
@@ -155,6 +164,12 @@ async function runClusterNode(): Promise<{ peerId: string; reservation: string }
       await reserve(node, { rule: 'per-plan', key: 'alice', limits: SENT_LIMITS }),
       await reserve(node, { rule: 'per-api-key', key: 'bob', descriptor: () => 'premium' }),
     ])
+    const all = [
+      { rule: 'daily', key: 'alice', cost: 3 },
+      { rule: 'nested', key: 'bob', cost: 4 },
+      { rule: 'hourly', key: 'partner', cost: 5 },
+    ]
+    await writeJson('joint-reservation.json', idOf(await node.reserve({ all }, 3_600_000)))
     await send(node, '/api/v1/rate-limits', HASHED_LIMIT)
     await write('identity.key', await readFile(identityFile))
     await write('hashed-limits.log', await readFile(limitsFile))
@@ -209,6 +224,28 @@ async function runSingleNodes() {
   return { version, ruleNames: coreRules.map(({ name }) => name), reservations }
 }
 
+/** A node stores a debt, returned permits, and the use of a key that has left its tier. */
+async function writeAdjustedCounts(): Promise<void> {
+  const files = {
+    snapshotFile: join(scratch, 'adjusted'),
+    limitsFile: join(scratch, 'adjusted.log'),
+  }
+  const node = await createNode({
+    ...files,
+    rules: join(folder, 'rules.yaml'),
+    clock: { nowMs: () => SECOND_MS },
+  })
+  await node.adjust('penalise', { rule: 'hourly', key: 'alice', cost: 160 })
+  await node.check({ rule: 'exports', key: 'alice', cost: 70 })
+  await node.adjust('refund', { rule: 'exports', key: 'alice', cost: 50 })
+  await node.check({ rule: 'plans', key: 'acme', cost: 90 })
+  await send(node, '/api/v1/rate-limits', LIMIT_BESIDE_TIER)
+  await node.check({ rule: 'plans', key: 'acme', cost: 5 })
+  await node.close()
+  await write('adjusted-snapshot.bin', await readFile(files.snapshotFile))
+  await write('adjusted-limits.log', await readFile(files.limitsFile))
+}
+
 /**
  * A node stores its timeline and its usage on two days, the first time with texts of keys and then
  * with hashes. Each time it meets another node, and copies the events of that one.
@@ -246,7 +283,10 @@ async function writeHistory(): Promise<void> {
 }
 
 async function reserve(node: WeirNode, check: Parameters<WeirNode['reserve']>[0]): Promise<string> {
-  const reserved = await node.reserve({ ...check, cost: 10 }, 3_600_000)
+  return idOf(await node.reserve({ ...check, cost: 10 }, 3_600_000))
+}
+
+function idOf(reserved: Awaited<ReturnType<WeirNode['reserve']>>): string {
   if (reserved.type === 'rejected' || reserved.id === undefined) throw new Error('not reserved')
   return reserved.id
 }

@@ -1,3 +1,6 @@
+import { WITHOUT_GO } from '../../clients/go-module.ts'
+import { noPython } from '../../clients/python-package.ts'
+import { go, python } from './clients.ts'
 import { codes } from './codes.ts'
 import { commandLine } from './command-line.ts'
 import { http } from './http.ts'
@@ -13,12 +16,20 @@ export const LISTS: Readonly<Record<string, () => readonly string[] | Promise<re
   {
     cli: commandLine,
     codes,
+    go,
     http,
     library,
     'log-events': logEvents,
     metrics,
     options,
+    python,
     rules: async () => [
       ...new Set(schemaLines(JSON.parse(await weir('rules', 'schema')), 'rules')),
     ],
   }
+
+/** Why a list cannot be generated on this machine. */
+export const MISSING_TOOLS: Readonly<Record<string, string | undefined>> = {
+  go: WITHOUT_GO,
+  python: noPython,
+}
