@@ -37,7 +37,7 @@ export interface AllotmentReport extends KeyRef {
   readonly demand: number
   /** The smallest share that the holder can use. */
   readonly shareMin: number
-  /** A hash of the limits that the share applies to. Release 0.3.0 sends none. */
+  /** A hash of the limits that the share applies to. A region always sends it. */
   readonly limitsId?: number | undefined
 }
 
@@ -66,7 +66,7 @@ export interface AllotmentGrant {
   readonly spare: number
   /** Number of allotments of the key. */
   readonly holders: number
-  /** That of the report, or `OTHER_LIMITS`. Release 0.3.0 sends none, and does not compare limits. */
+  /** That of the report, or `OTHER_LIMITS`. Absent for an Envoy. */
   readonly limitsId?: number | undefined
   /**
    * For each limit, the tokens that the whole key has in use, in `MICROTOKENS_PER_TOKEN`. Absent if
@@ -75,7 +75,7 @@ export interface AllotmentGrant {
   readonly used?: readonly number[] | undefined
   /** For an Envoy whose node has other limits than the owner: those that the grant applies to. */
   readonly limits?: readonly GrantedLimit[] | undefined
-  /** For an Envoy. Absent if the key has had none, and owes nothing. Release 0.3.0 sends none. */
+  /** For an Envoy. Absent if the key has had none, and owes nothing. */
   readonly adjustments?: KeyAdjustments | undefined
 }
 
@@ -95,7 +95,7 @@ export interface KeyAdjustments {
   readonly owed: number
 }
 
-/** The owner asks a holder to report at once. Release 0.3.0 ignores it. */
+/** The owner asks a holder to report at once. */
 export interface AllotmentRecall extends Pick<KeyRef, 'hashHi' | 'hashLo'> {
   /** If true, the holder first gives up its share and its tokens. */
   readonly isEnd: boolean

@@ -85,7 +85,7 @@ function withoutEmptyEnd(required: number, fields: readonly (number | readonly u
 }
 
 /**
- * Release 0.3.0 accepts no further field in a report or a grant. So such a field follows at the end
+ * Readers accept no further field in a report or a grant. So such a field follows at the end
  * of the message, in a list of the index of each record and its value.
  */
 function addFields<Item extends object>(

@@ -18,9 +18,9 @@ export const OLDEST_PROTOCOL_VERSION = 2
 
 /**
  * The oldest release whose nodes may be members. The protocol version alone does not keep older ones
- * out: release 0.2.0 has version 2, too, but ignores capacities and so finds other owners for keys.
+ * out: releases 0.2.0 and 0.3.0 have version 2, too, but ignore capacities or recalls of allotments.
  */
-export const OLDEST_MEMBER_RELEASE = '0.3.0'
+export const OLDEST_MEMBER_RELEASE = '0.4.0'
 
 /**
  * Snapshots always have frames of this version, and every release can read it. An older release can

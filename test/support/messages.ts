@@ -254,7 +254,7 @@ const grantedLimit = fc.record({
   rate: fc.record({ count: positive, periodMs: positive }),
   burst: positive,
 })
-/** Release 0.3.0 sends the first form of each. */
+/** The first form of each has no optional fields. */
 const grant = fc.oneof(
   fc.record(grantFields),
   fc.record({ ...grantFields, limitsId: word, used: tokens }),

@@ -69,8 +69,7 @@ export interface QuotaList {
 
 interface QuotaReport extends Pick<QuotaList, 'more' | 'streams' | 'unlimited'> {
   readonly quotas: readonly Quota[]
-  /** Release 0.3.0 sends none. */
-  readonly warnings?: readonly string[] | undefined
+  readonly warnings: readonly string[]
 }
 
 const isQuota = withFields<Quota>({
@@ -92,7 +91,7 @@ const QUOTAS = defineQuery({
     more: isBoolean,
     streams: Number.isInteger,
     unlimited: listOf(isText),
-    warnings: optional(listOf(isText)),
+    warnings: listOf(isText),
   }),
 })
 
@@ -126,7 +125,7 @@ export class ClusterQuotas {
       .slice(0, length)
       .flatMap((ofKey) => ofKey.sort((a, b) => b.share - a.share))
       .map(({ key, ...quota }) => ({ ...quota, ...(isHash(key) ? { key_hash: key } : { key }) }))
-    const warnings = someWarnings(ofNodes.flatMap((report) => report.warnings ?? []))
+    const warnings = someWarnings(ofNodes.flatMap((report) => report.warnings))
     return {
       quotas,
       more: keys.length > length || ofNodes.some(({ more }) => more),

@@ -15,7 +15,7 @@ const RESET = defineQuery({
   isReport: isBoolean,
 })
 
-/** How many more nodes of a region are asked if the first is silent, as those of release 0.3.0 are. */
+/** How many more nodes of a region are asked if the first is silent, for example because it lacks the rule. */
 const SUBSTITUTES_MAX = 15
 
 export interface ResetElsewhere {

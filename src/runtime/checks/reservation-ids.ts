@@ -58,7 +58,7 @@ export interface NewReservation extends Pick<Reservation, 'askedMs' | 'expiresMs
  * - 2: the name of the counter. It is only read. Releases up to 0.2.0 write it, and so does 0.3.0 while
  *   its cluster has another release.
  * - 3: a `SourceTuple` as JSON.
- * - 4: a `JointTuple` as JSON, for several rules. Release 0.3.0 refuses it.
+ * - 4: a `JointTuple` as JSON, for several rules.
  */
 const VERSIONS = { counter: 2, source: 3, joint: 4 }
 const SIGNATURE_BYTES = 12
@@ -121,7 +121,7 @@ export class ReservationIds {
   }
 }
 
-/** Release 0.3.0 ignores `region`, and reads a `tier` of null as none. */
+/** `tier` is null if there is none, and a region follows. */
 type SourceTuple = readonly [
   rule: string,
   key: string,

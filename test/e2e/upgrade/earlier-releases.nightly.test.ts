@@ -27,12 +27,12 @@ async function expectRefused(joining: RealNode, active: RealNode): Promise<void>
   expect((await clusterOf(active)).members.map(({ name }) => name)).not.toContain(joining.name)
 }
 
-describe('release 0.2.0 and this build refuse each other', { timeout: 600_000 }, () => {
-  const missing = releaseMissing('0.2.0') ?? releaseMissing('0.3.0')
+describe('release 0.3.0 and this build refuse each other', { timeout: 600_000 }, () => {
+  const missing = releaseMissing('0.3.0') ?? releaseMissing()
 
   test.for(['old', 'new'])('if the %s node is the first', async (first, { skip }) => {
     skip(missing !== undefined, missing)
-    const programs = [releasedCommand('0.2.0'), undefined]
+    const programs = [releasedCommand('0.3.0'), undefined]
     if (first === 'new') programs.reverse()
     const cluster = await emptyCluster()
     const active = await cluster.launch('n1', [], [], programs[0])
@@ -40,11 +40,11 @@ describe('release 0.2.0 and this build refuse each other', { timeout: 600_000 },
     await expectRefused(await cluster.launch('n2', active.peer, [], programs[1]), active)
   })
 
-  test('beside a node of 0.3.0, until the old node has left', async ({ skip }) => {
+  test('beside a node of the previous release, until the old node has left', async ({ skip }) => {
     skip(missing !== undefined, missing)
     const cluster = await emptyCluster()
-    const old = await cluster.launch('n1', [], [], releasedCommand('0.2.0'))
-    const between = await cluster.launch('n2', old.peer, [], releasedCommand('0.3.0'))
+    const old = await cluster.launch('n1', [], [], releasedCommand('0.3.0'))
+    const between = await cluster.launch('n2', old.peer, [], releasedCommand())
     await cluster.settled(2)
     const joining = await cluster.launch('n3', between.peer)
     await expectRefused(joining, old)

@@ -123,13 +123,12 @@ test('debts, allotments and a rollout last through an upgrade and a rollback', a
   await clients.useTier()
 
   await clients.replaceAll('new')
-  // A debt of 200 takes 48 hours. Release 0.3.0 counts up to 13 of its tokens like admissions.
+  // A debt of 200 takes 48 hours.
   const upgraded = await clients.waitHours('old ')
-  expect(upgraded).toBeGreaterThan(45)
+  expect(upgraded).toBeGreaterThan(48)
   await clients.owe('new ')
   await clients.replaceAll('old')
-  // A node of 0.3.0 that starts after a debt sees only a bucket that is used up.
-  expect(await clients.waitHours('new ')).toBeGreaterThan(0.2)
+  expect(await clients.waitHours('new ')).toBeGreaterThan(48)
   await clients.replaceAll('new')
   const again = await clients.waitHours('new ')
   expect(again).toBeGreaterThan(48)

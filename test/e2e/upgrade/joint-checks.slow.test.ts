@@ -16,8 +16,8 @@ import type { RealNode } from '../../support/real-node.ts'
 import { complaintsOf, DEADLINE_MS, MixedCluster, type Version } from './mixed-cluster.ts'
 import { releaseMissing } from './released-build.ts'
 
-// Several rules in one check, waiting, and their reservations, with one node of each release. They work or
-// are refused, and never count twice. An attempt that a late node spoils is repeated with new keys.
+// Several rules in one check, waiting, and their reservations, with one node of each release. They never
+// count twice. An attempt that a late node spoils is repeated with new keys.
 
 const RULES = `version: 1
 rules:
@@ -39,12 +39,9 @@ interface Step {
   readonly cost: number
 }
 
-/** An answer or a problem, with the status of its response. */
 interface Reply {
-  readonly status: number
   readonly allowed?: boolean
   readonly again?: boolean
-  readonly code?: string
   readonly remaining?: number
   readonly reservation?: string
 }
@@ -73,7 +70,7 @@ async function stepOf(owner: Version, rule: string, cost = 1): Promise<Step> {
 
 async function post(at: Version, path: string, body: object, headers = {}): Promise<Reply> {
   const response = await unlessShed(() => sendJson(`${nodeOf(at).url}/v1/${path}`, body, headers))
-  return { ...((await response.json()) as object), status: response.status }
+  return (await response.json()) as Reply
 }
 
 /** The tokens that each step has left. A key must have the same number at both nodes. */
@@ -103,92 +100,67 @@ function expectAttempt(attempt: () => Promise<unknown>) {
   return expect.poll(attempt, POLL)
 }
 
-describe.each([
-  ['old', 'old'],
-  ['old', 'new'],
-  ['new', 'old'],
-  ['new', 'new'],
-] as const)('with requests at the %s owner and tokens at the %s one,', (first, second) => {
-  const steps = async (): Promise<[Step, Step]> => {
-    return [await stepOf(first, 'requests'), await stepOf(second, 'tokens', 60)]
-  }
+const VERSIONS = ['old', 'new'] as const
+const PAIRS = VERSIONS.flatMap((one) => VERSIONS.map((other) => [one, other] as const))
+const TRIPLES = VERSIONS.flatMap((one) => PAIRS.map((pair) => [one, ...pair] as const))
 
-  test('a joint check takes all or nothing', async () => {
-    await expectAttempt(async () => {
-      const all = await steps()
-      const answers = [await post('new', 'check', { all }), await post('new', 'check', { all })]
-      return [...answers.map(({ allowed }) => allowed), ...(await leftOf(...all))]
-    }).toEqual([true, false, 9, 40])
-  })
-
-  test('the old node rejects a joint check, and counts nothing', async () => {
-    const all = await steps()
-    for (const path of ['check', 'reserve']) {
-      const rejected = { status: 400, code: 'invalid_request' }
-      expect(await post('old', path, { all })).toMatchObject(rejected)
-      expect(await post('old', path, { ...all[0], all })).toMatchObject(rejected)
+describe.each(TRIPLES)(
+  'at the %s node, with requests of the %s owner and tokens of the %s one,',
+  (at, first, second) => {
+    const steps = async (): Promise<[Step, Step]> => {
+      return [await stepOf(first, 'requests'), await stepOf(second, 'tokens', 60)]
     }
-    expect(await leftOf(...all)).toEqual([10, 100])
-  })
 
-  test('only the new node settles a joint reservation, and only once', async () => {
-    await expectAttempt(async () => {
-      const all = await steps()
-      const { reservation } = await post('new', 'reserve', { all })
-      const settlement = { reservation, costs: { tokens: 25 } }
-      return [
-        (await post('old', 'settle', { reservation, cost: 0 })).code,
-        (await post('old', 'settle', settlement)).code,
-        await leftOf(...all),
-        (await post('new', 'settle', settlement)).again,
-        (await post('new', 'settle', settlement)).again,
-        await leftOf(...all),
-      ]
-    }).toEqual(['invalid_reservation', 'invalid_request', [9, 40], false, true, [9, 75]])
-  })
+    test('a joint check takes all or nothing', async () => {
+      await expectAttempt(async () => {
+        const all = await steps()
+        const answers = [await post(at, 'check', { all }), await post(at, 'check', { all })]
+        return [...answers.map(({ allowed }) => allowed), ...(await leftOf(...all))]
+      }).toEqual([true, false, 9, 40])
+    })
 
-  test('a held reservation passes when tokens return, and counts once', async () => {
-    await expectAttempt(async () => {
-      const [requests] = await steps()
-      const all = [requests, await stepOf(second, 'permit')]
-      let { reservation } = await post('new', 'reserve', { all })
-      const held = post('new', 'reserve', { all, maxWaitMs }, WAIT)
-      await leftOf(...all)
-      await post('new', 'settle', { reservation, costs: {} })
-      reservation = (await held).reservation
-      const during = await leftOf(...all)
-      await post('new', 'settle', { reservation, costs: {} })
-      return [during, await leftOf(...all)]
-    }).toEqual([
-      [8, 0],
-      [8, 1],
-    ])
-  })
-})
+    test('the other node settles a joint reservation, and it counts once', async () => {
+      await expectAttempt(async () => {
+        const all = await steps()
+        const { reservation } = await post(at, 'reserve', { all })
+        const settlement = { reservation, costs: { tokens: 25 } }
+        return [
+          await leftOf(...all),
+          (await post(at === 'old' ? 'new' : 'old', 'settle', settlement)).again,
+          (await post(at, 'settle', settlement)).again,
+          await leftOf(...all),
+        ]
+      }).toEqual([[9, 40], false, true, [9, 75]])
+    })
 
-describe.each(['old', 'new'] as const)('for a key of the %s node,', (owner) => {
-  test('the new node holds checks, and counts each once', async () => {
+    test('a held reservation passes when tokens return, and counts once', async () => {
+      await expectAttempt(async () => {
+        const [requests] = await steps()
+        const all = [requests, await stepOf(second, 'permit')]
+        let { reservation } = await post(at, 'reserve', { all })
+        const held = post(at, 'reserve', { all, maxWaitMs }, WAIT)
+        await leftOf(...all)
+        await post(at, 'settle', { reservation, costs: {} })
+        reservation = (await held).reservation
+        const during = await leftOf(...all)
+        await post(at, 'settle', { reservation, costs: {} })
+        return [during, await leftOf(...all)]
+      }).toEqual([
+        [8, 0],
+        [8, 1],
+      ])
+    })
+  },
+)
+
+describe.each(VERSIONS)('for a key of the %s node,', (owner) => {
+  test.each(VERSIONS)('the %s node holds checks, and counts each once', async (at) => {
     await expectAttempt(async () => {
       const all = [await stepOf(owner, 'bucket'), await stepOf(owner, 'requests')]
-      const held = [1, 2, 3].map(() => post('new', 'check', { all, maxWaitMs }, WAIT))
+      const held = [1, 2, 3].map(() => post(at, 'check', { all, maxWaitMs }, WAIT))
       const answers = await Promise.all(held)
       return [...answers.map(({ allowed }) => allowed), ...(await leftOf(all[1] as Step))]
     }).toEqual([true, true, true, 7])
-  })
-
-  test('the old node answers at once instead of holding a check', async () => {
-    await expectAttempt(async () => {
-      const step = await stepOf(owner, 'permit')
-      const ask = async () => (await post('old', 'check', { ...step, maxWaitMs }, WAIT)).allowed
-      return [await ask(), await ask()]
-    }).toEqual([true, false])
-  })
-
-  test('the old node rejects a reservation that waits, and counts nothing', async () => {
-    const step = await stepOf(owner, 'tokens', 60)
-    const reply = await post('old', 'reserve', { ...step, maxWaitMs }, WAIT)
-    expect(reply).toMatchObject({ status: 400, code: 'invalid_request' })
-    expect(await leftOf(step)).toEqual([100])
   })
 
   test.each([
@@ -199,8 +171,7 @@ describe.each(['old', 'new'] as const)('for a key of the %s node,', (owner) => {
     async (from, to) => {
       await expectAttempt(async () => {
         const step = await stepOf(owner, 'tokens', 60)
-        const waiting = from === 'new' && { maxWaitMs }
-        const { reservation } = await post(from, 'reserve', { ...step, ...waiting }, WAIT)
+        const { reservation } = await post(from, 'reserve', { ...step, maxWaitMs }, WAIT)
         const settle = async (at: Version) =>
           (await post(at, 'settle', { reservation, cost: 25 })).again
         return [await settle(to), await settle(from), ...(await leftOf(step))]
@@ -209,13 +180,9 @@ describe.each(['old', 'new'] as const)('for a key of the %s node,', (owner) => {
   )
 
   // The limit per region has 50 tokens, and the other 100.
-  test.each([
-    ['new', 'new', 40],
-    ['new', 'old', 20],
-    ['old', 'new', 20],
-  ] as const)(
-    '30 tokens of the %s node, settled as 10 by the %s one, leave %i in the region',
-    async (from, to, left) => {
+  test.each(PAIRS)(
+    '30 tokens of the %s node, settled as 10 by the %s one, leave 40 in the region',
+    async (from, to) => {
       await expectAttempt(async () => {
         const step = await stepOf(owner, 'regional', 30)
         const { reservation } = await post(from, 'reserve', step)
@@ -223,30 +190,31 @@ describe.each(['old', 'new'] as const)('for a key of the %s node,', (owner) => {
           (await post(at, 'settle', { reservation, cost: 10 })).again
         const again = [await settle(to), await settle('old'), await settle('new')]
         return [...again, ...(await leftOf(step)), await levelOf(owner, step, 0)]
-      }).toEqual([false, true, true, left, 10])
+      }).toEqual([false, true, true, 40, 10])
     },
   )
 
-  test.each(['old', 'new'] as const)('the %s node returns a permit beside a rate', async (at) => {
-    // Release 0.3.0 returns the token of the day with the permit.
-    const keepsToken = owner === 'new' && at === 'new'
+  test.each(VERSIONS)('the %s node returns a permit beside a rate', async (at) => {
     await expectAttempt(async () => {
       const step = await stepOf(owner, 'jobs')
-      const { reservation } = await post('new', 'reserve', step)
+      const { reservation } = await post(at, 'reserve', step)
       const second = await post(at, 'reserve', step)
       await post(at, 'settle', { reservation, cost: 0 })
       return [second.allowed, await levelOf(owner, step, 0), await levelOf(owner, step, 1)]
-    }).toEqual([false, 0, keepsToken ? 1 : 0])
+    }).toEqual([false, 0, 1])
   })
 
-  test('a refused joint check returns the permit and the token beside it', async () => {
-    await expectAttempt(async () => {
-      const [jobs, tokens] = [await stepOf(owner, 'jobs'), await stepOf(owner, 'tokens', 60)]
-      await post('new', 'check', tokens)
-      const { allowed } = await post('new', 'check', { all: [jobs, tokens] })
-      return [allowed, await leftOf(jobs), await levelOf(owner, jobs, 1)]
-    }).toEqual([false, [1], 0])
-  })
+  test.each(VERSIONS)(
+    'a joint check that the %s node refuses returns a permit and its token',
+    async (at) => {
+      await expectAttempt(async () => {
+        const [jobs, tokens] = [await stepOf(owner, 'jobs'), await stepOf(owner, 'tokens', 60)]
+        await post(at, 'check', tokens)
+        const { allowed } = await post(at, 'check', { all: [jobs, tokens] })
+        return [allowed, await leftOf(jobs), await levelOf(owner, jobs, 1)]
+      }).toEqual([false, [1], 0])
+    },
+  )
 
   test.each(['slot', 'reserve'] as const)('client.%s waits at the old node', async (method) => {
     const client: Client = clientOf('old')
@@ -261,22 +229,11 @@ describe.each(['old', 'new'] as const)('for a key of the %s node,', (owner) => {
 
 describe('the client', () => {
   const steps = async () => [await stepOf('old', 'requests'), await stepOf('old', 'tokens', 60)]
-  const tooOld = { code: 'node_too_old' }
-
-  test('throws if only the old node could decide several rules', async () => {
-    const client = clientOf('old')
-    const all = await steps()
-    await expect(client.check({ all })).rejects.toMatchObject(tooOld)
-    await expect(client.checkAll([all[0] as Step, { all }])).rejects.toMatchObject(tooOld)
-    await expect(client.slot({ all, maxWaitMs })).rejects.toMatchObject(tooOld)
-    await expect(client.reserve({ all, maxWaitMs })).rejects.toMatchObject(tooOld)
-    expect(await leftOf(...all)).toEqual([10, 100])
-  })
 
   test.each([
     [{ costs: { tokens: 25 } }, [9, 75]],
     [{ cost: 0 }, [10, 100]],
-  ])('goes on to the new node to reserve, and to settle with %j', async (used, left) => {
+  ])('reserves, and settles at both nodes with %j', async (used, left) => {
     const client = clientOf('old', 'new')
     const all = await steps()
     const { reservation } = await client.reserve({ all, maxWaitMs })

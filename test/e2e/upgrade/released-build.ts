@@ -9,6 +9,7 @@ const COMMITS = {
   '0.1.0': 'af174473dff4dd8de5d53424df506f76fccb0861',
   '0.2.0': '5a7a0d5a3b097deac5994db9312e6439ad6fcd80',
   '0.3.0': '9402b7a09b1990f9e10f0fb380df19b29aea8190',
+  '0.4.0': '826ab46f6f52fdda648b9b13517d2325231284b7',
 } as const
 
 export type Release = keyof typeof COMMITS
@@ -16,7 +17,7 @@ export type Release = keyof typeof COMMITS
 export const RELEASES = Object.keys(COMMITS) as readonly Release[]
 
 /** The only release whose nodes run in one cluster with nodes of this build. */
-export const PREVIOUS_RELEASE: Release = '0.3.0'
+export const PREVIOUS_RELEASE: Release = '0.4.0'
 
 const COMMAND = 'dist/bin/main.js'
 

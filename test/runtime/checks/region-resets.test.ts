@@ -11,7 +11,7 @@ test('a reset passes a silent node, and names a region in which all are silent',
     name === 'n1' ? 'us' : 'eu',
   )
   const reset = () => cluster.until(cluster.node().checks.regionResets.elsewhere(KEY))
-  // Like a node of release 0.3.0, a node without the rule does not answer.
+  // A node without the rule does not answer.
   const silence = (index: number) =>
     cluster.until(cluster.node(index).control.reloader.reload(rulesOf('other')))
   expect(await reset()).toEqual({ counted: false, missingRegions: [] })

@@ -11,7 +11,7 @@ import { highestCounts, RisingValue, raiseOwnCount, VALUE_MAX } from './rising-v
  * which they were granted. The table of `SLOTS_RULE` has four keys for it, all with the same owner:
  *
  * - The key itself has the latest slot that was ever granted, in milliseconds since the start of
- *   the slice. It never falls. Release 0.3.0 reads and writes only this one.
+ *   the slice. It never falls. Snapshots of release 0.3.0 have only this one.
  * - Three keys that are derived from it have the time, the interval and the burst. They can fall:
  *   see `rising-values.ts`.
  */
@@ -35,11 +35,10 @@ export const SLOTS_RULE: Rule = {
 }
 
 /**
- * The actors under which a node repeats slots that other nodes have reserved: those with a full
- * record, and those of release 0.3.0. `SELF` has only the slots that this node's own bucket contains.
+ * The actor under which a node repeats slots that other nodes have reserved. `SELF` has only the
+ * slots that this node's own bucket contains.
  */
 const REPEATER = OWN_ACTORS[1] as number
-const TIME_REPEATER = OWN_ACTORS[2] as number
 
 /** The limit under which slots are granted. Both numbers have passed `rounded`. */
 export interface Pace {
@@ -64,7 +63,7 @@ export class SlotRecord {
   readonly #burst: RisingValue
   /** The time of the last slot. 0 if there is none. */
   readonly lastMs: number
-  /** Undefined if there is no slot, or if a node of release 0.3.0 has granted the last one. */
+  /** Undefined if there is no slot, or if only the time of the last one is known. */
   readonly pace: Pace | undefined
 
   constructor(slots: KeyStore, key: KeyHash, nowMs: number) {
@@ -111,10 +110,6 @@ export class SlotRecord {
 export function repeatLastSlot(slots: KeyStore, key: KeyHash, nowMs: number): void {
   const latestMs = latestSlotMs(slots, key, nowMs)
   if (latestMs <= nowMs) return
-  if (slotWithoutRecordMs(slots, key, nowMs) > 0) {
-    writeLatestSlot(slots, key, TIME_REPEATER, latestMs, nowMs)
-    return
-  }
   writeLatestSlot(slots, key, REPEATER, latestMs, nowMs)
   for (const derived of derivedKeys(key)) {
     for (const [slice, count] of highestCounts(slots, derived, nowMs)) {

@@ -15,7 +15,6 @@ import type { Replica } from '../../../../cluster/replica.ts'
 import {
   ALLOTMENT_IDLE_MS,
   ALLOTMENT_MS,
-  ALLOTMENT_RENEWAL_MS,
   ALLOTMENT_TRANSIT_MS,
   ALLOTMENTS_MAX,
   KEY_ALLOTMENTS_MAX,
@@ -49,8 +48,6 @@ export interface GrantedAllotment extends AllotmentReport {
   readonly node: NodeId
   readonly reportedMs: number
   readonly untilMs: number
-  /** True if the holder may run release 0.3.0. */
-  readonly ignoresRecalls: boolean
   /** What the holder was asked since its report. */
   recall?: RecallKind
 }
@@ -202,16 +199,6 @@ export class AllotmentLedger {
     return cost <= leastWholeTokens(room)
   }
 
-  /**
-   * The retry delay of a check that is refused only because the tokens are allotted. Tokens come
-   * back with the next renewal. Idle holders renew less often, which matters if they ignore recalls.
-   */
-  retryAfterMs(key: KeyHash, nowMs: number): number {
-    const isRecalled = nowMs < (this.#keys.get(keyNumber(key))?.recalledUntilMs ?? 0)
-    const isLate = this.allotmentsOf(key, nowMs).some(({ ignoresRecalls }) => ignoresRecalls)
-    return ALLOTMENT_RENEWAL_MS + (isRecalled && isLate ? IDLE_RENEWAL_MS : 0)
-  }
-
   /** Removes this node's own allotment, which it has stopped using. */
   remove(key: KeyHash, own: GrantedAllotment): void {
     const known = this.#keys.get(keyNumber(key))
@@ -241,7 +228,7 @@ export class AllotmentLedger {
       (allotment) => !this.#yieldsTo(allotment, node, report, nowMs),
     )
     if (known === undefined || others.length >= KEY_ALLOTMENTS_MAX) return undefined
-    if (!this.#hasLimitsOfKey(node, report, state)) {
+    if (!this.#hasLimitsOfKey(report, state)) {
       known.allotments = others
       return NO_GRANT
     }
@@ -269,7 +256,6 @@ export class AllotmentLedger {
       node,
       share: Math.max(report.share, share),
       limitsId: limitsIdOf(limits),
-      ignoresRecalls: !isEnvoy && report.limitsId === undefined,
     }
     // The holder gets tokens up to its share of what the key has left, as far as the other
     // allotments and the owner's reserve leave room. An Envoy gets none: it only accepts a rate and
@@ -297,11 +283,10 @@ export class AllotmentLedger {
    * Whether the holder divides the limits that the key has at this node. Only a check changes these:
    * a holder without checks reports the former limits of a key for some time.
    */
-  #hasLimitsOfKey(node: NodeId, report: AllotmentReport, state: RuleState): boolean {
+  #hasLimitsOfKey(report: AllotmentReport, state: RuleState): boolean {
     const { limitsId, proxy, hashHi: hi, hashLo: lo } = report
-    if (limitsId !== undefined && limitsId !== limitsIdOf(state.rule.limits)) return false
     if (proxy !== NO_PROXY) return true
-    if (limitsId === undefined && this.#replica.peerMetadata.hasOtherRules(node)) return false
+    if (limitsId !== limitsIdOf(state.rule.limits)) return false
     if (this.#dependencies.dividedLimitsId(state) === OTHER_LIMITS) return false
     return state.isDeciding({ hi, lo }) || state.tables?.storeOf({ hi, lo }) === undefined
   }
@@ -409,7 +394,6 @@ export class AllotmentLedger {
       reportedMs: nowMs - ALLOTMENT_TRANSIT_MS,
       untilMs: nowMs + forMs,
       limitsId: this.#limitsIdOfRule(transferred.rule),
-      ignoresRecalls: transferred.proxy === NO_PROXY,
     }
     const same = known.allotments.find(
       ({ node, proxy }) => node === allotment.node && proxy === allotment.proxy,

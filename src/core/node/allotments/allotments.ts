@@ -227,7 +227,7 @@ export class Allotments implements AllotmentHandler {
     const { limit, remaining, resetMs } = decideWithShare(state, key, 0, share, nowMs)
     const isUsedUp = remaining < cost && share.limit.type !== 'share'
     if (isUsedUp) return decideWithShare(state, key, cost, share, nowMs)
-    return refusal({ limit, remaining, resetMs }, ledger.retryAfterMs(key, nowMs))
+    return refusal({ limit, remaining, resetMs }, ALLOTMENT_RENEWAL_MS)
   }
 
   /**
@@ -510,10 +510,6 @@ export class Allotments implements AllotmentHandler {
       const grant = grants[at]
       if (allotment.requestId !== id || grant === undefined) continue
       allotment.requestId = undefined
-      if (allotment instanceof RegionAllotment) {
-        const isCompared = grant.limitsId !== undefined
-        allotment.isPaused = !isCompared && this.#replica.peerMetadata.hasOtherRules(from)
-      }
       allotment.onGrant(grant, request.askedMs, nowMs)
     }
   }

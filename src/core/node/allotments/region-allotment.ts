@@ -55,8 +55,6 @@ export class RegionAllotment implements HeldAllotment {
   readonly proxy: number
   /** If true, the next report returns the allotment, and is the last one. */
   isClosed = false
-  /** If true, reports ask for nothing, because the owner has other rules and does not compare limits. */
-  isPaused = false
   readonly #wholeKey: WholeKey
   #unsentTokens = 0
   readonly #unsentTokensMax: number
@@ -229,14 +227,13 @@ export class RegionAllotment implements HeldAllotment {
     const idleMs = nowMs - this.#checkedMs
     if (this.#isReturned) return undefined
     this.#isReturned = this.isClosed ||= idleMs > ALLOTMENT_IDLE_MS
-    const isEnding = this.isClosed || this.isPaused
-    if (isEnding) this.end()
+    if (this.isClosed) this.end()
     this.#refill(nowMs)
     this.#wholeKey.onReport()
     this.onCountsSent()
     this.#askedMs = nowMs
     const { rule, costMax } = this.state
-    const cost = isEnding || idleMs > ALLOTMENT_MS ? 0 : Math.max(this.#cost, this.#formerCost)
+    const cost = this.isClosed || idleMs > ALLOTMENT_MS ? 0 : Math.max(this.#cost, this.#formerCost)
     this.#formerCost = this.#cost || this.#formerCost
     this.#cost = 0
     return {
@@ -246,7 +243,7 @@ export class RegionAllotment implements HeldAllotment {
       proxy: this.proxy,
       share: this.share(nowMs),
       tokens: this.#tokens.map((tokens) => Math.ceil(tokens * MILLITOKENS_PER_TOKEN)),
-      demand: isEnding ? 0 : demandShare(this.#demandAt(nowMs) / DEMAND_DECAY_MS, rule.limits),
+      demand: this.isClosed ? 0 : demandShare(this.#demandAt(nowMs) / DEMAND_DECAY_MS, rule.limits),
       // Among Envoys, large checks need no share of their own: the Envoys pay for them afterwards.
       shareMin: Math.ceil(
         ((this.proxy === NO_PROXY ? cost : Math.min(1, cost)) * WHOLE_SHARE) / costMax,
@@ -257,7 +254,7 @@ export class RegionAllotment implements HeldAllotment {
 
   onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void {
     const { share, forMs, added, left, spare } = grant
-    if (this.isClosed || this.isPaused || grant.limitsId === OTHER_LIMITS) {
+    if (this.isClosed || grant.limitsId === OTHER_LIMITS) {
       this.end()
       return
     }

@@ -14,7 +14,6 @@ import {
   isTimeMs,
   listOf,
   oneOf,
-  optional,
   orNull,
   withFields,
 } from '../../../runtime/cluster/node-reports.ts'
@@ -53,7 +52,7 @@ interface Question {
   /** A rule, or the counter of one of its tiers. */
   readonly rule: string
   /** Whether the use of a key's own limits is left out. */
-  readonly withoutOwn?: boolean
+  readonly withoutOwn: boolean
   readonly sinceMs: number
   readonly period: PeakPeriod
 }
@@ -74,7 +73,7 @@ const USAGE_PEAKS = defineQuery({
   subject: 'usage peaks',
   isQuestion: withFields<Question>({
     rule: isText,
-    withoutOwn: optional(isBoolean),
+    withoutOwn: isBoolean,
     sinceMs: isNumber,
     period: oneOf(Object.keys(PERIODS_MS)),
   }),

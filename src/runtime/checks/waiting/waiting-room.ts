@@ -405,9 +405,7 @@ export class WaitingRoom {
     const { hi, lo } = state.hash(key)
     const { self } = replica.membership
     const owner = (state.isPerRegion ? replica.regions : replica.membership).placement.owner(hi)
-    // An owner of release 0.3.0 would not answer. Then this node keeps only its own order.
-    const isSilent = owner === undefined || replica.peerMetadata.release(owner)?.startsWith('0.3.')
-    return { id: `${rule} ${hi} ${lo}`, owner: isSilent ? self.id : owner, cost }
+    return { id: `${rule} ${hi} ${lo}`, owner: owner ?? self.id, cost }
   }
 
   readonly #awaitsPermits = (step: CheckRequest, refusal: Answer): boolean =>
