@@ -8,11 +8,12 @@ test('a list says that a node has more, and names silent nodes and malformed rep
   const streams = { streams: 1, unlimited: ['domain shop with plan'] }
   const network = new QueryNetwork()
   const queries = network.join('n0')
-  network.joinReporting('n1', 'quotas', { quotas: [quota], more: true, ...streams })
+  network.joinReporting('n1', 'quotas', { quotas: [quota], more: true, ...streams, warnings: [] })
   network.joinReporting('n2', 'quotas', {
     quotas: [{ ...quota, rate: '5' }],
     more: false,
     ...streams,
+    warnings: [],
   })
   network.joinUnlinked('n3')
   const quotas = new ClusterQuotas({
