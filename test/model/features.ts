@@ -113,6 +113,8 @@ function pairsOf(some: readonly string[], others: readonly string[]): readonly s
 export class Coverage {
   readonly #counts = new Map<string, number>()
   requests = 0
+  /** The requests whose answer was compared with one exact value. */
+  judged = 0
 
   /** `earlier`: the features that have acted on the same key before. Each meets those of the request. */
   add(features: readonly string[], earlier: Iterable<string> = [], requests = 1): void {

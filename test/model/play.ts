@@ -18,6 +18,8 @@ export interface Result {
   readonly played: number
   /** The features of each request whose answer was compared. */
   readonly features: readonly (readonly string[])[]
+  /** How many of these answers were compared with one exact value. Absent if they are not counted. */
+  readonly judged?: number
   /** What is wrong with the last answer; empty if all are right. */
   readonly wrong: readonly string[]
   /** Whether a node was unreachable or late, so that answers need not be exact. */

@@ -22,6 +22,8 @@ export interface RunOptions {
   readonly sequences: number
   /** Sequences that are played at the same time. Most of them pause. Default: 1, as virtual time needs. */
   readonly parallel?: number
+  /** Whether a failure is only named in one line, because it takes long to shorten. Default: false. */
+  readonly isBrief?: boolean
 }
 
 /** A kind of sequences, and how their answers are judged. */
@@ -70,7 +72,7 @@ export function playRandomSequences({ nodes, draw, ...run }: RunOptions): Promis
 
 export async function playModel<Played extends HasSteps>(
   model: Model<Played>,
-  { firstSeed, sequences, parallel = 1 }: Omit<RunOptions, 'nodes' | 'draw'>,
+  { firstSeed, sequences, parallel = 1, isBrief = false }: Omit<RunOptions, 'nodes' | 'draw'>,
   coverage = new Coverage(),
 ): Promise<RunResult> {
   const failures: string[] = []
@@ -85,6 +87,7 @@ export async function playModel<Played extends HasSteps>(
       const result = await playOnce(sequence)
       // In virtual time nothing else may. Without this, no memory is freed.
       await afterOtherEvents()
+      coverage.judged += result.judged ?? 0
       const earlier = new Set<string>()
       for (const features of result.features) {
         coverage.add(features, earlier)
@@ -95,6 +98,10 @@ export async function playModel<Played extends HasSteps>(
         await delay(RECOVERY_MS)
       }
       if (result.wrong.length === 0) continue
+      if (isBrief) {
+        failures.push(`seed ${current}, ${model.describe(sequence)}: ${result.wrong.join('; ')}`)
+        continue
+      }
       const search = { play: playOnce, simplify: model.simplify, isParallel: parallel > 1 }
       const shortest = await shortestFailure({ sequence, result }, search)
       const { lines, wrong } = shortest.result

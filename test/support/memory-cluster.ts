@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises'
 import { pino } from 'pino'
 import { onTestFinished, vi } from 'vitest'
 import type { Transport, TransportListener } from '../../cluster/transport.ts'
@@ -15,8 +16,10 @@ import { Checks } from '../../src/runtime/checks/checks.ts'
 import { ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
 import { createCoreNode } from '../../src/runtime/create-core.ts'
 import { openRuntime } from '../../src/runtime/open-runtime.ts'
+import { openSnapshots } from '../../src/runtime/snapshots/open-snapshots.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
 import { Timeline } from '../../src/telemetry/timeline/timeline.ts'
+import { MEMORY_DISK, useMemoryDisk } from './memory-disk.ts'
 import { useVirtualProcess } from './virtual-process.ts'
 
 const log = pino({ level: 'silent' })
@@ -26,6 +29,8 @@ const LATENCY_MS = 1
 const READY_MS = 3_000
 /** Between the leave of a node and its end, and between its end and its next start. */
 const RESTART_STEP_MS = 500
+const READY_POLL_MS = 100
+const READY_MS_MAX = 30_000
 
 export type ClusterNode = Awaited<ReturnType<typeof openNode>>
 
@@ -42,11 +47,15 @@ export class MemoryCluster {
   readonly #regionOf: RegionOf | undefined
   #rules: object
   #restoreProcess: (() => void) | undefined
+  /** Absent if the nodes have no data directories. */
+  #restoreDisk: (() => void) | undefined
+  #replacements = 0
 
   private constructor(rules: object, regionOf: RegionOf | undefined, seed: number) {
     this.#rules = rules
     this.#regionOf = regionOf
     this.#restoreProcess = useVirtualProcess(START_MS, seed)
+    onTestFinished(() => this.stop())
   }
 
   /** Starts the nodes `n1`, `n2` and so on. They stop at the end of the test. */
@@ -57,11 +66,17 @@ export class MemoryCluster {
     seed = 1,
   ): Promise<MemoryCluster> {
     const cluster = new MemoryCluster(rules, regionOf, seed)
-    onTestFinished(() => cluster.stop())
-    const indexes = Array.from({ length: count }, (_, index) => index)
-    for (const index of indexes) await cluster.#open(index, index === 0 ? [] : ['n1'])
-    for (const index of indexes) cluster.#join(index)
+    await cluster.#openAll(namesOf(count))
     await cluster.pause(READY_MS)
+    return cluster
+  }
+
+  /** Each node keeps its counts and limits in a data directory. Resolves as soon as all are ready. */
+  static async startWithDisks(count: number, rules: object, seed = 1): Promise<MemoryCluster> {
+    const cluster = new MemoryCluster(rules, undefined, seed)
+    cluster.#restoreDisk = useMemoryDisk()
+    await cluster.#openAll(namesOf(count))
+    await cluster.#untilReady()
     return cluster
   }
 
@@ -72,22 +87,42 @@ export class MemoryCluster {
     }
     this.#links.clear()
     this.#restoreProcess?.()
+    this.#restoreDisk?.()
     this.#restoreProcess = undefined
+    this.#restoreDisk = undefined
   }
 
   /** The node leaves in order, and starts again without any data. */
   async restart(index: number): Promise<void> {
-    const { checks, driver, control } = this.node(index)
-    checks.endWaiting()
-    driver.leave()
+    await this.#close([index])
     await this.pause(RESTART_STEP_MS)
-    driver.stop()
-    await this.until(control.close())
-    this.kill(index)
-    await this.pause(RESTART_STEP_MS)
-    await this.#open(index, [...this.#links.keys()])
-    this.#join(index)
+    await this.#openAgain(index, false)
     await this.pause(READY_MS)
+  }
+
+  /** One step of a rolling restart. Resolves as soon as the node is ready. */
+  async roll(index: number, { keepsDisk }: { readonly keepsDisk: boolean }): Promise<void> {
+    await this.#close([index])
+    await this.#openAgain(index, keepsDisk)
+    await this.#untilReady()
+  }
+
+  /** A node with a new name and no data joins. When it is ready, the node with the index leaves. */
+  async replace(index: number): Promise<void> {
+    const last = this.nodes.length
+    this.#replacements += 1
+    await this.#open(last, `n${last + this.#replacements}`, [...this.#links.keys()])
+    this.#join(last)
+    await this.#untilReady()
+    await this.#close([index])
+    this.nodes[index] = this.nodes.pop() as ClusterNode
+  }
+
+  /** All nodes stop at the same time, and start with what their disks have. */
+  async restartAll(): Promise<void> {
+    await this.#close([...this.nodes.keys()])
+    await this.#openAll(this.nodes.map(({ driver }) => driver.name))
+    await this.#untilReady()
   }
 
   /** Cuts the node off from all others, or links it again. */
@@ -118,13 +153,55 @@ export class MemoryCluster {
     await vi.advanceTimersByTimeAsync(ms)
   }
 
-  async #open(index: number, seeds: string[]): Promise<void> {
-    const id = `n${index + 1}` as NodeId
-    const region = this.#regionOf?.(id)
+  async #openAll(names: readonly string[]): Promise<void> {
+    for (const [index, name] of names.entries()) {
+      await this.#open(index, name, index === 0 ? [] : names.slice(0, 1))
+    }
+    for (const index of names.keys()) this.#join(index)
+  }
+
+  async #openAgain(index: number, keepsDisk: boolean): Promise<void> {
+    const { name } = this.node(index).driver
+    if (!keepsDisk) for (const path of Object.values(this.#filesOf(name))) await rm(path)
+    await this.#open(index, name, [...this.#links.keys()])
+    this.#join(index)
+  }
+
+  async #open(index: number, name: string, seeds: string[]): Promise<void> {
+    const region = this.#regionOf?.(name)
     const options = { seeds, ...(region && { region }) }
+    const transport = transportOf(name as NodeId, this.#links)
     this.nodes[index] = await this.until(
-      openNode(this.#rules, transportOf(id, this.#links), options),
+      openNode(this.#rules, transport, options, this.#filesOf(name)),
     )
+  }
+
+  #filesOf(name: string): DataFiles {
+    if (this.#restoreDisk === undefined) return {}
+    const folder = `${MEMORY_DISK}/${name}`
+    return { snapshotFile: `${folder}/counts.snapshot`, limitsFile: `${folder}/limits.log` }
+  }
+
+  async #close(indexes: readonly number[]): Promise<void> {
+    for (const { checks, driver } of indexes.map((index) => this.node(index))) {
+      checks.endWaiting()
+      driver.leave()
+    }
+    await this.pause(RESTART_STEP_MS)
+    for (const index of indexes) {
+      const { driver, control, snapshots } = this.node(index)
+      driver.stop()
+      await this.until(Promise.all([control.close(), snapshots?.close()]))
+      this.kill(index)
+    }
+  }
+
+  async #untilReady(): Promise<void> {
+    for (let waitedMs = 0; waitedMs < READY_MS_MAX; waitedMs += READY_POLL_MS) {
+      await this.pause(READY_POLL_MS)
+      if (this.nodes.every(({ status }) => status.readiness().ready)) return
+    }
+    throw new Error(`a node is not ready after ${READY_MS_MAX} ms`)
   }
 
   #join(index: number): void {
@@ -176,6 +253,15 @@ export class MemoryCluster {
   }
 }
 
+function namesOf(count: number): readonly string[] {
+  return Array.from({ length: count }, (_, index) => `n${index + 1}`)
+}
+
+interface DataFiles {
+  readonly snapshotFile?: string
+  readonly limitsFile?: string
+}
+
 interface Link {
   readonly listener: TransportListener
   isCut: boolean
@@ -207,6 +293,7 @@ async function openNode(
   rules: object,
   transport: ReturnType<typeof transportOf>,
   cluster: { readonly seeds: string[]; readonly region?: string },
+  files: DataFiles,
 ) {
   const name = transport.self
   const book = parseRulesValue(rules)
@@ -225,8 +312,10 @@ async function openNode(
   const joinsCluster = cluster.seeds.length > 0
   const control = await openControl(
     { runtime, recorders, rules: first, clusterSecret, joinsCluster, log },
-    { rules },
+    { rules, ...files },
   )
+  const storing = { driver, clock, metrics, log, clusterSecret, joinsCluster }
+  const snapshots = await openSnapshots(files.snapshotFile, storing)
   /** The answers that operators see. */
   const observed: RuleAnswer[] = []
   const checks = new Checks({
@@ -258,5 +347,16 @@ async function openNode(
     new Set(),
   )
   driver.onTick((nowMs) => quotas.tick(nowMs))
-  return { driver, status, control, checks, envoy, quotas, quotaWarnings, observed, deciders }
+  return {
+    driver,
+    status,
+    control,
+    snapshots,
+    checks,
+    envoy,
+    quotas,
+    quotaWarnings,
+    observed,
+    deciders,
+  }
 }

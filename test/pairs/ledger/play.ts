@@ -67,14 +67,15 @@ export async function play(sequence: Sequence, seed: number): Promise<Result> {
   } finally {
     cluster.stop()
   }
-  const { lines, features, wrong } = play
-  return { lines, played, features, wrong, isDegraded: false }
+  const { lines, features, judged, wrong } = play
+  return { lines, played, features, judged, wrong, isDegraded: false }
 }
 
 class Play {
   readonly lines: string[] = []
   readonly features: (readonly Feature[])[] = []
   readonly wrong: string[] = []
+  judged = 0
   readonly #cluster: MemoryCluster
   readonly #main: RuleLedger
   readonly #other: RuleLedger
@@ -302,6 +303,7 @@ class Play {
     const verdict = new Verdict(request, outcome)
     this.#note(`${request.cost}: ${describeAnswer(outcome)}`)
     this.wrong.push(...verdict.wrong)
+    if (verdict.isExact) this.judged += 1
     this.features.push([...verdict.features, ...acted])
   }
 

@@ -37,6 +37,8 @@ export class Verdict {
   readonly wrong: string[] = []
   /** The features that have acted on the key of `main`. */
   readonly features: Feature[]
+  /** Whether `remaining` was compared with one number. */
+  isExact = false
   readonly #request: Request
   readonly #outcome: Outcome
   readonly #nowMs = Date.now()
@@ -223,7 +225,9 @@ export class Verdict {
     const isCached = decidedBy === 'cache'
     if (accounts.length > 1 || side !== undefined || (rule.isShared && !isQuiet)) return
     if ((isRefused && counters.length > 1) || (rule.isShadow && reason === undefined)) return
-    const differences = differenceOf('remaining', remaining, isCached ? recent : present)
+    const expected = isCached ? recent : present
+    this.isExact = expected.min === expected.max
+    const differences = differenceOf('remaining', remaining, expected)
     this.wrong.push(...differences.map((text) => `${text}: ${this.#describe(account)}`))
     if (differences.length > 0 || isCached || blockMsOf(account, this.#nowMs).max > 0) return
     const isOnlyLimit = account.limits.length === 1 && remaining < costMaxOf(account)

@@ -1,0 +1,89 @@
+import type { Result } from '../../model/play.ts'
+import { describe } from '../../pairs/ledger/sequence.ts'
+import { MemoryCluster } from '../../support/memory-cluster.ts'
+import { Operator } from './operator.ts'
+import { type Action, type Question, scriptOf } from './oracle.ts'
+import { RESTARTS, type Sequence } from './sequence.ts'
+import { firstSettings } from './settings.ts'
+
+/** "From the `cache`, it is that of the refusal, up to half a second ago." */
+const CACHE_MS = 510
+/** In local mode, "nodes inform each other within 50 ms", and then reply. */
+const LOCAL_MS = 150
+/** In local mode, a new node "refuses checks until all members were connected once". */
+const CONNECT_MS = 1_500
+
+/** Plays a sequence until an answer differs from the sum. */
+export async function play(sequence: Sequence, seed: number): Promise<Result> {
+  const script = scriptOf(sequence)
+  const operator = new Operator(sequence.algorithm, script.flat())
+  const rules = operator.rulesOf(firstSettings(sequence))
+  const cluster = await MemoryCluster.startWithDisks(sequence.nodes, rules, seed)
+  const startMs = Date.now()
+  const lines: string[] = []
+  const wrong: string[] = []
+  const asked: Question[] = []
+  let played = 0
+  let isNew = true
+  try {
+    for (const actions of script) {
+      played += 1
+      for (const action of actions) {
+        if (sequence.isLocal) await cluster.pause(isNew ? CONNECT_MS : LOCAL_MS)
+        isNew = action.action === 'deliver' && RESTARTS.includes(action.arrival)
+        lines.push(`${String(Date.now() - startMs).padStart(6)} ms  ${describeAction(action)}`)
+        if (action.action === 'deliver') await operator.deliver(cluster, action)
+        else if (action.action === 'expire') await operator.expire(cluster, action.expiry)
+        else {
+          asked.push(action)
+          await ask(cluster, action)
+        }
+      }
+    }
+  } catch (error) {
+    wrong.push((error as Error).message)
+  } finally {
+    cluster.stop()
+  }
+  const judged = asked.filter(showsSum).length
+  return { lines, played, features: asked.map(() => []), judged, wrong, isDegraded: false }
+}
+
+/** @throws Error if the answer is wrong. */
+async function ask(cluster: MemoryCluster, question: Question): Promise<void> {
+  const { action, key, tier, cost, node, allowed, limit, remaining } = question
+  const { checks } = cluster.node(node)
+  const check = { rule: 'main', key, cost, descriptor: () => tier }
+  const answer = await cluster.until(
+    action === 'check' ? checks.check(check) : checks.adjust(action, check),
+  )
+  if (answer.type === 'rejected') throw new Error(answer.detail)
+  const actual = describeAnswer(answer.allowed, answer.remaining, answer.limit)
+  const expected = remaining.map((left) => describeAnswer(allowed, left, limit))
+  if (!expected.includes(actual)) {
+    throw new Error(
+      `${actual} (${answer.reason} by ${answer.decidedBy}), expected ${expected.join(' or ')}`,
+    )
+  }
+  if (!allowed) await cluster.pause(CACHE_MS)
+}
+
+/** Whether only one answer is right, and no quota of local mode hides the sum. */
+function showsSum({ limit, remaining, sum }: Question): boolean {
+  return remaining.every((left) => left === limit - sum)
+}
+
+function describeAnswer(allowed: boolean, remaining: number, limit: number): string {
+  return `${allowed ? 'allowed' : 'refused'}, ${remaining} of ${limit} left`
+}
+
+function describeAction(action: Action): string {
+  if (action.action === 'expire') return 'limits expire'
+  if (action.action === 'deliver') {
+    const { arrival, node, edit } = action
+    const where = arrival === 'at-once' || arrival === 'disk' ? 'all nodes' : `node ${node}`
+    return `${where}: ${edit ? describe(edit) : 'the same file'} arrives: ${arrival}`
+  }
+  const { key, tier, cost, node, sum } = action
+  return `node ${node}: ${action.action} ${cost} for ${key} in ${tier}, sum ${sum}`
+}
