@@ -64,8 +64,9 @@ class Oracle {
     const limits = [...new Set(inForce.map((settings) => limitOf(settings, request)))]
     const before = this.#sumOf(request)
     const action = request.action === 'refund' ? 'refund' : 'check'
-    // In local mode, a refund to an unknown key shows the limit, and to a known one the quota.
-    if (action === 'refund' && before === 0 && this.#settings.isLocal) return []
+    // In local mode, a key that a node does not know shows the limit, and an unused one the quota.
+    const staysUnused = before === 0 && (action === 'refund' || request.cost === 0)
+    if (staysUnused && this.#settings.isLocal) return []
     let cost = Math.min(request.cost, ...limits.map((limit) => this.#quotaOf(limit)))
     const allowed = action === 'refund' || before + cost <= Math.max(...limits)
     if (action === 'check' && allowed)
