@@ -1,9 +1,11 @@
 // `npm run release:test`: installs each file in `release/`, or in the folder in WEIR_RELEASE, and uses
-// it. Prints a table of their sizes and start times. Arguments choose files with tests.
+// it. Also runs the other tests of the release suite. Prints a table of the files' sizes and start
+// times. Arguments choose files with tests.
 
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { startVitest } from 'vitest/node'
+import { timeLines } from './test-times.mjs'
 
 /** Compressed, in MB. */
 const GOALS = [
@@ -28,25 +30,15 @@ const sizes = readdirSync(folder).map((name) => {
   return { artefact: name, bytes: statSync(join(folder, name)).size }
 })
 
-/** Also those in other folders that read the variable. */
-const files = readdirSync(join(root, 'test'), { recursive: true })
-  .filter((file) => file.endsWith('.nightly.test.ts'))
-  .map((file) => join('test', file))
-  .filter((file) => {
-    const isOfRelease = file.startsWith('test/release/')
-    return isOfRelease || readFileSync(join(root, file), 'utf8').includes('WEIR_RELEASE')
-  })
-  .filter((file) => chosen.length === 0 || chosen.some((part) => file.includes(part)))
-
-if (files.length === 0) throw new Error(`no file with tests contains ${chosen.join(' or ')}`)
-
-const options = { config: join(root, 'test/vitest.config.ts'), mode: 'nightly', watch: false }
-const vitest = await startVitest('test', files, { root, ...options })
+const options = { config: join(root, 'test/vitest.config.ts'), mode: 'release', watch: false }
+const vitest = await startVitest('test', chosen, { root, ...options })
 const tests = vitest.state.getTestModules().flatMap((file) => [...file.children.allTests()])
 const measured = tests.flatMap((test) => test.meta().figures ?? [])
 const skipped = tests.filter((test) => test.result().note !== undefined)
 const hasFailed =
+  tests.length === 0 ||
   vitest.state.getCountOfFailedTests() + vitest.state.getUnhandledErrors().length > 0
+console.log(timeLines(vitest.state.getTestModules()).join('\n'))
 await vitest.close()
 
 const rows = sizes

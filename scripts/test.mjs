@@ -1,8 +1,9 @@
 // `npm test`: install, build, the quick tests and the lint; then one line that says how it went.
 // Arguments after `--` go to vitest. `npm test -- test/crdt` runs the quick and the slow tests of one
-// folder, and `--mode` selects one of the suites in `test/vitest.config.ts`.
+// folder, a named file runs whatever its suite is, and `--mode` selects a suite of `test/suites.ts`.
 
 import { bundle, compile, declare, install, StepFailed, step, tool } from './prepare.mjs'
+import { timeLines } from './test-times.mjs'
 
 /** What failed besides single tests: a step, or an error that no test caught. */
 const failures = []
@@ -43,10 +44,10 @@ async function runTests(args) {
     failures.push(`unhandled: ${message}`)
   if (tally.passed + tally.failed + tally.skipped.length === 0) {
     const hint = `; \`npm run test:all -- ${filter.join(' ')}\` looks in all suites`
-    failures.push(
-      `no test was found${filter.length === 0 || options.mode === 'nightly' ? '' : hint}`,
-    )
+    failures.push(`no test was found${filter.length === 0 || options.mode === 'all' ? '' : hint}`)
   }
+  const suite = filter.length === 0 ? options.mode : undefined
+  console.log(timeLines(vitest.state.getTestModules(), suite).join('\n'))
   await vitest.close()
   return tally
 }

@@ -11,7 +11,8 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 240
+    # The suite takes at most 45 minutes. A new machine first builds Helm and other programs.
+    timeout-minutes: 75
     strategy:
       fail-fast: false
       matrix:
@@ -32,7 +33,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.x"
-      - run: npm run test:all
+      - run: npm run test:nightly
 
   # All libraries are in the bundle, so `npm audit` of a user sees none of them.
   advisories:

@@ -59,7 +59,7 @@ jobs:
   test:
     needs: build
     runs-on: ${{ matrix.machine }}
-    timeout-minutes: 90
+    timeout-minutes: 150
     strategy:
       fail-fast: false
       matrix:

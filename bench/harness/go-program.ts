@@ -4,7 +4,7 @@ import { homedir } from 'node:os'
 import { basename, join } from 'node:path'
 
 /** Programs stay here, so that each version is built only once. */
-const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'weir-bench')
+export const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'weir-bench')
 
 interface GoProgramOptions {
   /** The version of Go that builds it, such as `go1.27.3`. Default: the installed one. */

@@ -9,15 +9,21 @@ const GIB = 2 ** 30
 export function reportHeading(
   command: string,
   args: readonly string[],
-  { rounds, roundMs }: Rounds,
+  /** Undefined if the subjects have their own durations, and give no process its own core. */
+  turns: Rounds | undefined,
 ): string {
   const words = args.length === 0 ? '' : ` -- ${args.join(' ')}`
   const load = loadavg().map((average) => average.toFixed(2))
   return [
     `npm run ${command}${words}`,
     `${machineText()}; kernel ${release()}; ${new Date().toISOString()}`,
-    `${cores().description}; load average before: ${load.join(' ')}`,
-    `medians of ${rounds} interleaved rounds of ${roundMs / 1_000} s`,
+    `load average before: ${load.join(' ')}`,
+    ...(turns === undefined
+      ? []
+      : [
+          cores().description,
+          `medians of ${turns.rounds} interleaved rounds of ${turns.roundMs / 1_000} s`,
+        ]),
   ].join('\n')
 }
 

@@ -4,7 +4,8 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 
-const root = dirname(createRequire(import.meta.url).resolve('weir/package.json'))
+/** The top folder of the checkout, also for code that runs from `dist/`. */
+export const root = dirname(createRequire(import.meta.url).resolve('weir/package.json'))
 
 /** The command `weir` as it ships. */
 export const WEIR_COMMAND = join(root, 'dist/bin/main.js')

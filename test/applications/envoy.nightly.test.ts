@@ -1,4 +1,4 @@
-import { afterAll, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { freePorts } from '../chaos/free-ports.ts'
 import { envoyPackage, startEnvoy } from '../support/envoy/envoy.ts'
@@ -14,7 +14,6 @@ beforeEach(({ skip }) => {
   const found = envoyPackage.install()
   if (found !== true) skip(found)
 })
-afterAll(() => envoyPackage.remove())
 
 async function expectLimitOf300(shell: PageShell): Promise<void> {
   const [clients = 0, upstream = 0] = await freePorts(2)

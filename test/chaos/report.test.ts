@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { FAULTS } from './faults/all.ts'
 import type { Outcome } from './inject.ts'
-import { rowOf, tableOf, withTable } from './report.ts'
+import { rowOf, tableOf } from './report.ts'
 
 const outcome: Outcome = {
   fault: 'kill-owner',
@@ -51,18 +51,5 @@ describe('a row', () => {
       '- `kill-owner`, in 3 injections: B + R·Δ for each of 2 missed ownership transfers; 7 tokens that fallbacks admitted for a late owner.',
     )
     expect(tableOf([rowOf(fault, [outcome])], []).join()).not.toContain('Added')
-  })
-
-  test('comes with how soon others noticed', () => {
-    const noticed = [40, 130, 60].map((tookMs) => {
-      return { what: 'killed' as const, observer: 'b', subject: 'a', tookMs }
-    })
-    const lines = tableOf([], [{ ...outcome, noticed }]).join('\n')
-    expect(lines).toContain('| 100 ms | 40 ms | 60 ms | 130 ms | 3 | 1 |')
-  })
-
-  test('is written between its marks', () => {
-    const around = 'a\n<!-- chaos:begin -->\nold\n<!-- chaos:end -->\nb'
-    expect(withTable(around, ['new'])).toBe(around.replace('old', 'new'))
   })
 })

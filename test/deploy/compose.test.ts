@@ -7,7 +7,7 @@ import { createLimit } from '../../src/core/limiter/limit.ts'
 import { parseRules } from '../../src/rules/load.ts'
 import { readRepositoryFile } from './read-file.ts'
 
-// Quick checks of the files for Docker. test/e2e/compose.nightly.test.ts builds the image and runs
+// Quick checks of the files for Docker. test/e2e/compose.release.test.ts builds the image and runs
 // it.
 
 interface Service {

@@ -52,7 +52,6 @@ beforeAll(() => {
   if (installed !== true) missing ??= installed
 }, HELM_MS_MAX)
 afterAll(() => {
-  validator.remove()
   rmSync(folder, { recursive: true })
 }, 120_000)
 beforeEach(({ skip }) => {

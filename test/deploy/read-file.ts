@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { root } from '../../bench/harness/weir-process.ts'
 
 /** A text file of the repository, by its path from the top. */
 export function readRepositoryFile(path: string): string {
-  return readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
+  return readFileSync(join(root, path), 'utf8')
 }

@@ -1,165 +1,46 @@
-import { Agent, createServer, get, type IncomingMessage, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { setTimeout as after } from 'node:timers/promises'
+import { createServer } from 'node:http'
 import { expect, onTestFinished, test } from 'vitest'
-import { markdownTable } from '../../bench/results/markdown-table.ts'
-import { ToyService } from '../../sim/engine/workload/toy-service.ts'
 import { createClient } from '../../src/sdk/client/index.ts'
 import { rateLimit } from '../../src/sdk/middleware/express.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import { fetchJson } from '../support/json-requests.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
+import { clusterOfTest } from '../support/test-clusters.ts'
+import { listenLocally } from '../support/test-servers.ts'
 
-// Toy services behind the middleware and three real nodes, all at the same time. Each has its own
-// rule: the written limit alone, with `adapt`, or set by hand to what the service serves in its trouble.
+// `npm run bench:scenarios -- --only adaptive` measures how well the limit fits a service in trouble.
 
-const LIMIT_PER_S = 72
-const BURST = 8
-const NORMAL = { demand: 60, perS: 66, workMs: 50 }
-const SITUATIONS = {
-  'slow database': { ...NORMAL, perS: 44, workMs: 150 },
-  'half of the instances gone': { ...NORMAL, perS: 33 },
-  'noisy neighbour': { ...NORMAL, perS: 50 },
-  'twice the load': { ...NORMAL, demand: 120 },
-  'normal day': NORMAL,
-}
-const WANTED_MS = 500
-const [BEFORE_MS, TROUBLE_MS, AFTER_MS] = [8_000, 120_000, 40_000]
-/** Clients give up after this time, so the queue of a service ends there. */
-const PATIENCE_MS = 5_000
-const TURN_MS = 10
+const RULES = `version: 1
+rules:
+  - name: shop
+    limits: [{ rate: 1000/s }]
+    adapt: { down_to: 80%, when: { errors: 5% } }
+`
 
-interface Outcome {
-  /** Since the trouble began. */
-  readonly sentMs: number
-  readonly latencyMs: number
-  readonly status: number
-}
-
-interface Run {
-  readonly situation: keyof typeof SITUATIONS
-  readonly variant: string
-  readonly rule: object
-  readonly service: ToyService
-  readonly outcomes: Outcome[]
-  due: number
-}
-
-function runsOf(situation: keyof typeof SITUATIONS): Run[] {
-  const limitOf = (perS: number) => ({ limits: [{ rate: `${Math.floor(perS)}/s`, burst: BURST }] })
-  const { perS } = SITUATIONS[situation]
-  const adapt = { down_to: '25%', when: { latency_p95: `${WANTED_MS}ms`, errors: '5%' } }
-  const variants = {
-    'limit alone': limitOf(LIMIT_PER_S),
-    adapt: { ...limitOf(LIMIT_PER_S), adapt },
-    ...(situation !== 'normal day' && { 'by hand': limitOf(perS) }),
-  }
-  return Object.entries(variants).map(([variant, rule]) => {
-    const service = new ToyService(NORMAL.perS, NORMAL.workMs)
-    return { situation, variant, rule, service, outcomes: [], due: 0 }
+test('errors behind the middleware lower the limit on all nodes, until they end', async () => {
+  const cluster = await clusterOfTest(3, RULES)
+  const client = createClient({
+    url: cluster.named('n1').url,
+    onFailure: 'closed',
+    deadlineMs: PATIENCE_MS,
   })
-}
-
-/** Serves `/0` by the first run, and so on. Requests take turns among the nodes. */
-async function serve(runs: readonly Run[], cluster: RealCluster): Promise<number> {
-  const clients = cluster.nodes.map(({ url }) => createClient({ url, onFailure: 'closed' }))
-  const limits = runs.map((_, at) => {
-    return clients.map((client) => rateLimit({ client, rule: `run-${at}`, key: () => 'shop' }))
+  onTestFinished(() => client.close())
+  const limit = rateLimit({ client, rule: 'shop', key: () => 'all' })
+  let status = 500
+  const server = createServer((request, response) => {
+    limit(request, response, () => response.writeHead(status).end())
   })
-  let turn = 0
-  const server = createServer((request: IncomingMessage, response: ServerResponse) => {
-    const at = Number(request.url?.slice(1))
-    limits[at]?.[Math.floor(turn++ / 7) % clients.length]?.(request, response, () => {
-      const { service } = runs[at] as Run
-      const isFull = service.queueMs(performance.now()) > PATIENCE_MS
-      response.statusCode = isFull ? 504 : 200
-      setTimeout(() => response.end(), isFull ? PATIENCE_MS : service.take(performance.now()))
+  const shop = `http://127.0.0.1:${await listenLocally(server)}`
+  let probes = 0
+  /** Sends traffic, and returns the tokens that each node has for a new key. */
+  const bursts = async () => {
+    for (let sent = 0; sent < 10; sent++) await (await fetch(shop)).arrayBuffer()
+    const answers = cluster.nodes.map(({ url }) => {
+      const check = { rule: 'shop', key: `new-${probes++}`, cost: 0 }
+      return fetchJson<{ remaining: number }>(`${url}/v1/check`, check)
     })
-  })
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  onTestFinished(async () => {
-    await Promise.all(clients.map((client) => client.close()))
-    server.close().closeAllConnections()
-  })
-  return (server.address() as AddressInfo).port
-}
-
-async function sendLoad(runs: readonly Run[], port: number): Promise<void> {
-  const troubleMs = performance.now() + BEFORE_MS
-  const agent = new Agent({ keepAlive: true })
-  const send = ({ outcomes }: Run, at: number) => {
-    const startMs = performance.now()
-    const record = (status = 0) => {
-      outcomes.push({ sentMs: startMs - troubleMs, latencyMs: performance.now() - startMs, status })
-    }
-    const target = { agent, host: '127.0.0.1', port, path: `/${at}` }
-    get(target, (response) => record(response.resume().statusCode)).on('error', () => record())
+    return (await Promise.all(answers)).map(({ remaining }) => remaining)
   }
-  for (let lastMs = -BEFORE_MS; lastMs < TROUBLE_MS + AFTER_MS; await after(TURN_MS)) {
-    const nowMs = performance.now() - troubleMs
-    for (const [at, run] of runs.entries()) {
-      const { demand, ...service } =
-        nowMs >= 0 && nowMs < TROUBLE_MS ? SITUATIONS[run.situation] : NORMAL
-      Object.assign(run.service, service)
-      // After a stall of the machine, delayed requests are not sent at once.
-      run.due += (Math.min(5 * TURN_MS, nowMs - lastMs) * demand) / 1_000
-      for (; run.due >= 1; run.due--) send(run, at)
-    }
-    lastMs = nowMs
-  }
-  await after(PATIENCE_MS + 1_000)
-}
-
-const isUseful = ({ status, latencyMs }: Outcome) => status === 200 && latencyMs <= WANTED_MS
-
-function figuresOf({ outcomes }: Run) {
-  const during = outcomes.filter(({ sentMs }) => sentMs >= 0 && sentMs < TROUBLE_MS)
-  const admitted = during.filter(({ status }) => status !== 429)
-  const answered = admitted.filter(
-    (one) => one.status === 200 && one.sentMs + one.latencyMs < TROUBLE_MS,
-  )
-  const latencies = admitted.map(({ latencyMs }) => latencyMs).sort((a, b) => a - b)
-  const lastBadMs = outcomes.reduce(
-    (last, one) => (isUseful(one) ? last : Math.max(last, one.sentMs)),
-    0,
-  )
-  return {
-    answered: (1_000 * answered.length) / TROUBLE_MS,
-    useful: (1_000 * during.filter(isUseful).length) / TROUBLE_MS,
-    p95Ms: latencies[Math.floor(0.95 * latencies.length)] ?? 0,
-    refusals: during.length - admitted.length,
-    recoveryS: Math.max(0, lastBadMs - TROUBLE_MS) / 1_000,
-  }
-}
-
-test('an adaptive limit does nine tenths of the work of one that is set by hand', {
-  timeout: 300_000,
-}, async () => {
-  const runs = (Object.keys(SITUATIONS) as (keyof typeof SITUATIONS)[]).flatMap(runsOf)
-  const rules = runs.map(({ rule }, at) => ({ name: `run-${at}`, ...rule }))
-  const cluster = await RealCluster.start(3, JSON.stringify({ version: 1, rules }))
-  onTestFinished(() => cluster.stop())
-  await sendLoad(runs, await serve(runs, cluster))
-
-  const all = runs.map((run) => ({ ...run, ...figuresOf(run) }))
-  const rows = all.map((one) => {
-    const recovery =
-      one.recoveryS > AFTER_MS / 1_000 - 1 ? 'never' : `${one.recoveryS.toFixed(0)} s`
-    const rates = [one.answered, one.useful].map((perS) => perS.toFixed(1))
-    return [
-      `${one.situation}, ${one.variant}`,
-      ...rates,
-      `${Math.round(one.p95Ms)} ms`,
-      `${one.refusals}`,
-      recovery,
-    ]
-  })
-  const head = ['', 'answered/s', 'within 500 ms', 'p95', 'refusals', 'normal after']
-  console.log(markdownTable(head, rows).join('\n'))
-  for (const { situation, useful, refusals } of all.filter(({ variant }) => variant === 'adapt')) {
-    const others = all.filter((one) => one.situation === situation && one.variant !== 'adapt')
-    const best = Math.max(...others.map((one) => one.useful))
-    expect.soft(useful / best, situation).toBeGreaterThanOrEqual(0.9)
-    // A stall of one node delays a few requests of one rule, which then arrive together.
-    if (situation === 'normal day')
-      expect.soft(refusals).toBeLessThanOrEqual((others[0]?.refusals ?? 0) + BURST)
-  }
+  await expect.poll(bursts, { interval: 200 }).toEqual([800, 800, 800])
+  status = 200
+  await expect.poll(bursts, { interval: 200 }).toEqual([1_000, 1_000, 1_000])
 })

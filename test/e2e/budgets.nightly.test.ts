@@ -1,5 +1,5 @@
 import { setTimeout as after } from 'node:timers/promises'
-import { afterAll, afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import { envoyPackage } from '../support/envoy/envoy.ts'
 import { GatewayCluster } from '../support/envoy/gateway-cluster.ts'
 import { endNode, within } from '../support/real-node.ts'
@@ -18,7 +18,6 @@ const REPORT_MS = 500
 const USERS = ['ann', 'bob', 'eve', 'joe', 'kim', 'lee']
 
 const found = envoyPackage.install()
-afterAll(() => envoyPackage.remove())
 
 let cluster: GatewayCluster
 beforeEach(() => {

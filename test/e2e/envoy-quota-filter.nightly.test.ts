@@ -30,7 +30,6 @@ beforeEach(({ skip }) => {
 afterAll(async () => {
   await envoy?.kill()
   await Promise.all([node.server.close(), other.server.close()])
-  envoyPackage.remove()
 })
 
 /** A bucket that gains no whole token during a test. */

@@ -1,12 +1,10 @@
-import { Agent } from 'node:http'
 import { setTimeout as after } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { median } from '../../bench/results/interleave.ts'
 import { ALLOTMENT_MS } from '../../cluster/resource-limits.ts'
 import { overshootOf } from '../../sim/checkers/model/overshoot.ts'
-import { Envoy, envoyPackage } from '../support/envoy/envoy.ts'
+import { envoyPackage } from '../support/envoy/envoy.ts'
 import { QuotaEnvoy } from '../support/envoy/quota-envoy.ts'
-import { QuotaLoad, requestStatus, startRelay } from '../support/envoy/quota-load.ts'
+import { QuotaLoad, startRelay } from '../support/envoy/quota-load.ts'
 import { inspectionOf, RealCluster } from '../support/real-cluster.ts'
 
 // Three nodes and four Envoys. One user asks two of them, another one all four.
@@ -20,7 +18,6 @@ rules:
     key: "{descriptor.user}"
     limits: [{ rate: ${R}/s, burst: ${B} }]
 overrides:
-  - { rule: per-user, key: fast, limits: [{ rate: 100000/s }] }
   - { rule: per-user, key: slow, limits: [{ rate: 2/m }] }
 `
 const PHASE_MS = 60_000
@@ -60,7 +57,6 @@ afterAll(async () => {
   await Promise.all(envoys.map((envoy) => envoy.kill()))
   relay?.stop()
   await cluster?.stop()
-  envoyPackage.remove()
   envoys = []
 })
 
@@ -107,43 +103,6 @@ describe.skipIf(found !== true)(
   `Envoys with quotas${found === true ? '' : `: ${found}`}`,
   { timeout: 120_000 },
   () => {
-    test('answer sooner than with a call for each request', async () => {
-      const calling = await Envoy.start(
-        cluster.folder,
-        cluster.nodes.map(({ rls }) => portOf(rls)),
-        '1s',
-      )
-      const agent = new Agent({ keepAlive: true })
-      const kinds = [envoys[0]?.url ?? '', calling.url].flatMap((url) => {
-        return [undefined, 'fast'].map((user) => ({ url, user, timesMs: [] as number[] }))
-      })
-      try {
-        for (let round = 0; round < 3_000; round++) {
-          for (const { url, user, timesMs } of kinds) {
-            const startMs = performance.now()
-            // The key of the calls has no quota.
-            const status = await requestStatus(
-              url,
-              agent,
-              user && url === calling.url ? `user-${round}` : user,
-            )
-            if (round >= 1_000 && status === 200) timesMs.push(performance.now() - startMs)
-          }
-        }
-      } finally {
-        agent.destroy()
-        await calling.stop()
-      }
-      for (const { timesMs } of kinds) expect(timesMs.length).toBe(2_000)
-      const [plain = 0, quota = 0, uncalled = 0, called = 0] = kinds.map(
-        ({ timesMs }) => 1_000 * median(timesMs),
-      )
-      console.log(
-        `added to the median of a request: quota ${Math.round(quota - plain)} µs, call ${Math.round(called - uncalled)} µs`,
-      )
-      expect(quota - plain).toBeLessThan((called - uncalled) / 2)
-    })
-
     test('use the limit with equal demand, and divide one of 2 per minute', async () => {
       const urls = envoys.map(({ url }) => url)
       const slow = new QuotaLoad('slow', urls)

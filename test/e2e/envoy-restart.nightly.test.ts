@@ -15,7 +15,6 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await cluster.stop()
-  envoyPackage.remove()
 })
 
 test('a rolling restart behind Envoy loses no call', async ({ skip }) => {

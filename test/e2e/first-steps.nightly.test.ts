@@ -1,32 +1,20 @@
-import { execFileSync, spawn } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { expectPromisedAnswers, type FirstSteps, startFirstSteps } from '../support/first-steps.ts'
 import { followReadme } from '../support/page-examples.ts'
 
-// The first steps of a new user, while other processes keep two cores busy.
+// The first steps of a new user, on a busy machine: the nightly suite runs them beside the simulator.
 
 const repository = resolve(import.meta.dirname, '../..')
 const folder = mkdtempSync(join(tmpdir(), 'weir-first-steps-'))
-const README_RUNS = 3
-const BUSY_PROCESSES = 2
-/** Ends by itself if the test cannot end it. */
-const BUSY_LOOP = 'const end = Date.now() + 600_000; while (Date.now() < end);'
-
-let busy: ReturnType<typeof spawn>[] = []
 let cluster: FirstSteps | undefined
 
-beforeEach(() => {
-  busy = Array.from({ length: BUSY_PROCESSES }, () =>
-    spawn(process.execPath, ['--eval', BUSY_LOOP], { stdio: 'ignore' }),
-  )
-})
 afterEach(async () => {
-  for (const child of busy) child.kill('SIGKILL')
   if (cluster === undefined || cluster.process.exitCode !== null) return
   cluster.process.kill('SIGTERM')
   await once(cluster.process, 'exit')
@@ -68,18 +56,16 @@ describe('README.md in a fresh clone', () => {
     execFileSync('git', ['clone', '--quiet', repository, clone])
   })
 
-  test(`is right ${README_RUNS} times`, { timeout: 1_200_000 }, async () => {
-    for (let run = 0; run < README_RUNS; run += 1) {
-      cluster = await startFirstSteps('npm', ['start', '--', '--port=0'], clone)
-      expect(await expectPromisedAnswers(cluster.text)).toBe(3)
-      const rows = cluster.text.matchAll(/^(n\d) +(\S+) +(\S+) +(\d+)$/gm)
-      const nodes = Array.from(rows, ([, name = '', http = '', admin = '', pid]) => {
-        return { name, http, admin, pid: Number(pid) }
-      })
-      await followReadme(nodes, clone)
-      cluster.process.kill('SIGTERM')
-      const [code] = await once(cluster.process, 'exit')
-      expect(code).toBe(0)
-    }
+  test('is right', { timeout: 1_200_000 }, async () => {
+    cluster = await startFirstSteps('npm', ['start', '--', '--port=0'], clone)
+    expect(await expectPromisedAnswers(cluster.text)).toBe(3)
+    const rows = cluster.text.matchAll(/^(n\d) +(\S+) +(\S+) +(\d+)$/gm)
+    const nodes = Array.from(rows, ([, name = '', http = '', admin = '', pid]) => {
+      return { name, http, admin, pid: Number(pid) }
+    })
+    await followReadme(nodes, clone)
+    cluster.process.kill('SIGTERM')
+    const [code] = await once(cluster.process, 'exit')
+    expect(code).toBe(0)
   })
 })

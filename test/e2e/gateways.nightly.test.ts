@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { freePort } from '../../bench/harness/program.ts'
 import { envoyCommand, envoyPackage } from '../support/envoy/envoy.ts'
 import {
@@ -25,7 +25,6 @@ rules:
 `
 
 const found = envoyPackage.install()
-afterAll(() => envoyPackage.remove())
 
 describe.each(['istio', 'envoy-gateway'])('the recipe for %s', (name) => {
   let cluster: RealCluster

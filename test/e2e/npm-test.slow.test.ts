@@ -8,6 +8,7 @@ import { readSource, SMALLEST_SOURCES } from '../support/smallest-sources.ts'
 
 const CONFIGURATION = [
   'vitest.config',
+  'suites',
   'support/compiled-sources',
   'support/fixed-seed',
   'support/patience',
@@ -48,6 +49,7 @@ test('waits for root', ({ skip }) => skip('not root'))`
   const { status, lines } = runInTree({ 'test/good.test.ts': good }, command.split(' '))
   expect(lines.at(-1)).toBe('1 passed, 0 failed, 1 skipped')
   expect(lines).toContain('skipped: test/good.test.ts > waits for root: not root')
+  expect(lines.join('\n')).toMatch(/ s {2}test\/good\.test\.ts\ntotal time: .* budget of 3 min$/m)
   expect(lines.join('\n')).not.toContain('installing')
   expect(status).toBe(0)
 })
@@ -93,22 +95,46 @@ test('no tests at all is not a success', () => {
 })
 
 test.each([
-  [[], ['plain', 'sampled']],
+  [[], ['plain', 'random', 'sampled']],
   [
     ['--mode', 'slow'],
     ['long.slow', 'sampled'],
   ],
   [
     ['--mode', 'nightly'],
-    ['long.slow', 'plain', 'sampled', 'timed.nightly'],
+    ['partly.nightly', 'random', 'timed.nightly'],
   ],
-  [['test/part'], ['long.slow', 'plain', 'sampled']],
+  [
+    ['--mode', 'release'],
+    ['install.release', 'partly.nightly'],
+  ],
+  [
+    ['--mode', 'all'],
+    [
+      'install.release',
+      'long.slow',
+      'partly.nightly',
+      'plain',
+      'random',
+      'sampled',
+      'timed.nightly',
+    ],
+  ],
+  [
+    ['test/part/timed.nightly.test.ts', 'install.release'],
+    ['install.release', 'timed.nightly'],
+  ],
+  [['test/part'], ['long.slow', 'plain', 'random', 'sampled']],
 ])('the arguments %j run %j', (args, expected) => {
   const skipped = "import { test } from 'vitest'\n\ntest('is listed', ({ skip }) => skip())"
   const sources = {
     'test/support/quick-sample.ts': readSource('test/support/quick-sample.ts'),
     'test/part/plain.test.ts': skipped,
     'test/part/sampled.test.ts': `import '../support/quick-sample.ts'\n${skipped}`,
+    'test/part/random.test.ts': `import 'fast-check'\n${skipped}`,
+    'test/part/nightly-sample.ts': 'export {}',
+    'test/part/partly.nightly.test.ts': `import './nightly-sample.ts'\n${skipped}`,
+    'test/part/install.release.test.ts': skipped,
     'test/part/long.slow.test.ts': skipped,
     'test/part/timed.nightly.test.ts': skipped,
   }

@@ -19,7 +19,7 @@ const OUTCOMES = 100
 const DEADLINE_MS = 60_000
 /**
  * Just above `Retry-After`. A node queues earlier retries of a greedy tenant, and may then answer all
- * of them without being overloaded: see `early-retries.nightly.test.ts`.
+ * of them without being overloaded: see `bench/scenarios/early-retries.ts`.
  */
 const TENANT_RETRY_MS = 1_050
 

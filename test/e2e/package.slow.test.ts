@@ -8,10 +8,10 @@ import { repository } from '../support/repository-copy.ts'
 import { folderOfTest, temporaryFolder } from '../support/temporary-folder.ts'
 
 // What `npm pack` makes, installed into an empty project. The other ways to install Weir are in
-// installations.nightly.test.ts.
+// installations.release.test.ts.
 
 const PACKAGE_IMPORT = /(?<=^(?:import|export) .*from ')(?!\.|node:)[^']+/gm
-/** installations.nightly.test.ts compiles them with the oldest compiler. */
+/** installations.release.test.ts compiles them with the oldest compiler. */
 const TYPED_PACKAGES = [
   'express',
   'fastify',

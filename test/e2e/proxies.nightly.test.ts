@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { example } from '../support/page-examples.ts'
-import { PROXIES, removeProxies } from '../support/proxies.ts'
+import { PROXIES } from '../support/proxies.ts'
 import { ProxyStand } from '../support/proxy-stand.ts'
 import { rawExchange } from '../support/raw-exchange.ts'
 import { within } from '../support/real-node.ts'
@@ -19,8 +19,6 @@ rules:
     key: "{ip}"
     limits: [{ rate: 2/m }]
 `
-
-afterAll(removeProxies)
 
 describe.each(PROXIES)('$name in front of an app', (proxy) => {
   let stand: ProxyStand

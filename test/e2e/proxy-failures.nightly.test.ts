@@ -1,10 +1,10 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { setTimeout as after } from 'node:timers/promises'
-import { afterAll, afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, test } from 'vitest'
 import { KEEP_ALIVE_MS } from '../../src/protocols/server/resource-limits.ts'
 import { BlackHole } from '../support/black-hole.ts'
-import { PROXIES, type ProxyProgram, removeProxies } from '../support/proxies.ts'
+import { PROXIES, type ProxyProgram } from '../support/proxies.ts'
 import { type Choice, ProxyStand } from '../support/proxy-stand.ts'
 import { endNode, within } from '../support/real-node.ts'
 
@@ -61,8 +61,6 @@ async function expectUnavailable(stand: ProxyStand, proxy: ProxyProgram, choice:
     expect(stand.reached.length).toBe(passes ? 1 : 0)
   }
 }
-
-afterAll(removeProxies)
 
 describe.each(PROXIES)('$name answers within a second', (proxy) => {
   const found = proxy.find()

@@ -1,13 +1,11 @@
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
-import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
-import { NGINX_TRIAL, PROXIES, removeProxies } from '../support/proxies.ts'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { NGINX_TRIAL, PROXIES } from '../support/proxies.ts'
 import { ProxyStand } from '../support/proxy-stand.ts'
 import { within } from '../support/real-node.ts'
 
 const RULES = 'version: 1\nrules: [{ name: per-client, key: "{ip}", limits: [{ rate: 9/s }] }]\n'
-
-afterAll(removeProxies)
 
 const CLAIMED = { 'weir-priority': 'high', 'weir-compare': 'denied' }
 

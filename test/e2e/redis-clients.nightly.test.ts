@@ -31,7 +31,7 @@ afterAll(() => cluster.stop())
 
 describe.each(REDIS_PROGRAMS)('$name', (program) => {
   const found = program.install()
-  afterAll(() => program.remove())
+  afterAll(() => program.remove?.())
 
   test('authenticates, checks a key, and sends pipelines and transactions', ({ skip }) => {
     if (found !== true) return skip(found)

@@ -1,24 +1,23 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import { interleave, median } from '../../bench/results/interleave.ts'
 import { allotmentsOvershoot, overshootBound } from '../../cluster/partition/partition-policy.ts'
-import { ALLOTMENT_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import { overshootOf } from '../../sim/checkers/model/overshoot.ts'
 import { missingForLongLink } from '../support/regions/long-link.ts'
+import {
+  LIMIT,
+  offer,
+  RATE,
+  ROUND_TRIP_MS,
+  RULES,
+  usedShare,
+  warmUp,
+} from '../support/regions/region-load.ts'
 import { GROUPS, NAMES, type TimedAnswer, TwoRegions } from '../support/regions/two-regions.ts'
 
 // Six real nodes in two regions. Select a test with `-t` and its first word.
+// `npm run bench:scenarios -- --only regions` measures latency, accuracy and traffic.
 
-/** Too slow for automatic leases, so that only parts save forwards. */
-const LIMIT = { rate: { count: 100, periodMs: 1_000 }, burst: 100 }
-const RATE = { tokensPerMs: LIMIT.rate.count / LIMIT.rate.periodMs, burst: LIMIT.burst }
-const LIMITS = `[{ rate: ${LIMIT.rate.count}/s, burst: ${LIMIT.burst} }]`
-const RULES = `version: 1
-rules:
-  - { name: lease, regions: lease, limits: ${LIMITS} }
-  - { name: owner, regions: owner, limits: ${LIMITS} }
-`
-const ROUND_TRIP_MS = 80
 const CUT_MS = 30_000
 
 let missing: string | undefined
@@ -34,49 +33,16 @@ afterEach(async () => {
   for (const cluster of clusters.splice(0)) await cluster.stop()
 })
 
-test('latency: a check with parts takes at most 1.5 times as long as in one place', async () => {
-  const [near, far] = [await start(0), await start(ROUND_TRIP_MS)]
-  await warmUp(far)
-  const load = { keys: 100, perSecond: 200 }
-  // The first check of a key in a region asks for its part.
-  await offer(far, { ...load, rule: 'lease', forMs: 3_000 })
-  const turns = await interleave(
-    { rounds: 10, roundMs: 500, warmUpMs: 6_000 },
-    {
-      near: (forMs) => oneByOne(near, { ...load, rule: 'owner', forMs }),
-      lease: (forMs) => oneByOne(far, { ...load, rule: 'lease', forMs }),
-    },
-  )
-  const [nearMs, leaseMs] = [medianMs(turns.near.flat()), medianMs(turns.lease.flat())]
-  const owner = await offer(far, { ...load, rule: 'owner', forMs: 3_000 })
-  const waited = owner.filter(hasWaited)
-  console.log(
-    `median in one place ${nearMs.toFixed(2)} ms; regions: lease ${leaseMs.toFixed(2)} ms`,
-    `(${(leaseMs / nearMs).toFixed(2)} times, ${waitedText(turns.lease.flat())});`,
-    `regions: owner ${medianMs(owner).toFixed(2)} ms`,
-    `(${waitedText(owner)}, these ${medianMs(waited).toFixed(1)} ms)`,
-  )
-  // About half of the owners are in the other region. This proves that the link has its delay.
-  expect(waited.length / owner.length).toBeGreaterThan(0.4)
-  expect(nearMs, 'the machine is too busy to show a delay').toBeLessThan(ROUND_TRIP_MS / 8)
-  expect(leaseMs / nearMs).toBeLessThanOrEqual(1.5)
-})
-
-test('accuracy: both regions together admit 97 to 100 % of the limit', async () => {
+test('parts: both regions decide checks of one key, and keep its limit together', async () => {
   const cluster = await start(ROUND_TRIP_MS)
   await warmUp(cluster)
-  // More than half of the burst stays in reserve. A short run would mostly measure that.
-  const answers = await offer(cluster, { rule: 'lease', keys: 1, perSecond: 400, forMs: 60_000 })
-  const spanMs =
-    Math.max(...answers.map(({ doneMs }) => doneMs)) - (answers[0] as TimedAnswer).sentMs
-  const limit = RATE.burst + RATE.tokensPerMs * spanMs
+  const answers = await offer(cluster, { rule: 'lease', keys: 1, perSecond: 400, forMs: 10_000 })
   const { eu, us } = admittedByGroup(answers)
-  console.log(
-    `admitted ${eu} (eu) + ${us} (us) of ${limit.toFixed(0)}: ${((eu + us) / limit).toFixed(4)};`,
-    `${waitedText(answers)}; decided by ${tally(answers, 'decidedBy')}`,
-  )
-  expect((eu + us) / limit).toBeGreaterThanOrEqual(0.97)
-  expect((eu + us) / limit).toBeLessThanOrEqual(1)
+  console.log(`admitted ${eu} (eu) + ${us} (us); decided by ${tally(answers, 'decidedBy')}`)
+  expect(usedShare(answers)).toBeLessThanOrEqual(1)
+  // Each region gets more than a burst, so its part refills.
+  expect(Math.min(eu, us)).toBeGreaterThan(LIMIT.burst)
+  expect(answers.some(({ decidedBy, allowed }) => allowed && decidedBy === 'region')).toBe(true)
 })
 
 test('cut: both regions admit for 30 s within the bound, and join again', async () => {
@@ -124,26 +90,6 @@ test('cut: both regions admit for 30 s within the bound, and join again', async 
     .toBe(`exact ${NAMES.length}`)
 })
 
-test('traffic: the link between the regions carries more with 100 busy keys', async () => {
-  const cluster = await start(ROUND_TRIP_MS)
-  await delay(ALLOTMENT_MS)
-  const bytesPerSecond = async (activity: () => Promise<unknown>) => {
-    const [bytes, startMs] = [cluster.link.bytes(), performance.now()]
-    await activity()
-    return Math.round((1_000 * (cluster.link.bytes() - bytes)) / (performance.now() - startMs))
-  }
-  const idle = await bytesPerSecond(() => delay(10_000))
-  const load = { rule: 'lease', keys: 100, perSecond: 1_000 }
-  await offer(cluster, { ...load, forMs: 3_000 })
-  const busy = await bytesPerSecond(() => offer(cluster, { ...load, forMs: 10_000 }))
-  console.log(
-    `both directions with all headers: idle ${idle} B/s;`,
-    `${load.keys} keys with ${load.perSecond} checks/s in total ${busy} B/s`,
-  )
-  expect(idle).toBeGreaterThan(0)
-  expect(busy).toBeGreaterThan(idle)
-})
-
 test('distance: nodes 300 ms apart join, suspect no member, and answer exactly', async () => {
   const cluster = await start(300)
   const restartMs = performance.now()
@@ -173,47 +119,6 @@ async function start(roundTripMs: number): Promise<TwoRegions> {
   return cluster
 }
 
-/** Owners grant no parts for `ALLOTMENT_MS` after a change of the ring. Nodes compile meanwhile. */
-async function warmUp(cluster: TwoRegions): Promise<void> {
-  const forMs = ALLOTMENT_MS + GOSSIP_INTERVAL_MS
-  await offer(cluster, { rule: 'owner', keys: 50, perSecond: 400, forMs })
-}
-
-interface Offer {
-  readonly rule: string
-  readonly keys: number
-  /** Checks at all nodes together. */
-  readonly perSecond: number
-  readonly forMs: number
-}
-
-/** Sends checks by the clock. */
-async function offer(cluster: TwoRegions, load: Offer): Promise<TimedAnswer[]> {
-  const answers: Promise<TimedAnswer>[] = []
-  const startMs = performance.now()
-  for (let sent = 0; sent < (load.perSecond * load.forMs) / 1_000; sent++) {
-    const waitMs = startMs + (1_000 * sent) / load.perSecond - performance.now()
-    if (waitMs > 0) await delay(waitMs)
-    answers.push(send(cluster, load, sent))
-  }
-  return Promise.all(answers)
-}
-
-/** Sends each check after the answer to the last one, so that none waits in a queue. */
-async function oneByOne(cluster: TwoRegions, load: Omit<Offer, 'perSecond'>) {
-  const answers: TimedAnswer[] = []
-  const endMs = performance.now() + load.forMs
-  while (performance.now() < endMs) answers.push(await send(cluster, load, answers.length))
-  return answers
-}
-
-/** Each key goes to all nodes in turn. */
-function send(cluster: TwoRegions, { rule, keys }: Pick<Offer, 'rule' | 'keys'>, number: number) {
-  const key = number % keys
-  const name = NAMES[(key + Math.floor(number / keys)) % NAMES.length] as string
-  return cluster.check(name, rule, `key-${key}`)
-}
-
 /** A suspicion between two polls is visible, too: its refutation raises the incarnation. */
 async function memberChanges(cluster: TwoRegions, forMs: number): Promise<string[]> {
   const read = async () =>
@@ -234,20 +139,6 @@ function admittedByGroup(answers: readonly TimedAnswer[]): { eu: number; us: num
   const at = (names: readonly string[]) =>
     answers.filter(({ name, allowed }) => allowed && names.includes(name)).length
   return { eu: at(GROUPS.eu), us: at(GROUPS.us) }
-}
-
-function medianMs(answers: readonly TimedAnswer[]): number {
-  const decided = answers.filter(({ status }) => status === 200)
-  return median(decided.map(({ sentMs, doneMs }) => doneMs - sentMs))
-}
-
-function hasWaited({ sentMs, doneMs }: TimedAnswer): boolean {
-  return doneMs - sentMs >= ROUND_TRIP_MS
-}
-
-function waitedText(answers: readonly TimedAnswer[]): string {
-  const percent = (100 * answers.filter(hasWaited).length) / answers.length
-  return `${percent.toFixed(1)} % took ${ROUND_TRIP_MS} ms or more`
 }
 
 /** How often each value occurs, as in `exact 98, degraded 2`. */

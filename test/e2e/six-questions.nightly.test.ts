@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { launchBrowser, NO_BROWSER, openPage } from '../support/browser.ts'
+import { runsAllCases } from '../support/nightly-sample.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import { endNode } from '../support/real-node.ts'
 
@@ -80,7 +81,7 @@ const SCREENS = [1440, 390].flatMap((width) => {
 const CLUSTERS = [
   { count: 5, flags: [] },
   // After a join, all nodes gossip in each round. At 500 ms, twenty need more than two cores.
-  { count: 20, flags: ['--gossip-interval-ms', '2000'] },
+  ...(runsAllCases ? [{ count: 20, flags: ['--gossip-interval-ms', '2000'] }] : []),
 ]
 
 describe.each(CLUSTERS)('$count nodes, of which one has failed', ({ count, flags }) => {

@@ -1,22 +1,16 @@
 import { beforeAll, describe, expect, test } from 'vitest'
-import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/resource-limits.ts'
 import { admitted, askedSeconds, load, type Seen, spanSeconds } from '../support/load.ts'
 import { admittedBy } from '../support/node-requests.ts'
-import { clusterOf, inspectionOf } from '../support/real-cluster.ts'
-import { endNode, type RealNode } from '../support/real-node.ts'
+import { inspectionOf } from '../support/real-cluster.ts'
+import type { RealNode } from '../support/real-node.ts'
 import { temporaryCluster } from '../support/test-clusters.ts'
 
 // Three real processes under real load. What clients saw is the only evidence.
+// `faults.nightly.test.ts` kills and stops nodes under load.
 
 const RATE = 100
 const BURST = 100
 const DURATION_MS = 3_000
-/**
- * How late a client may learn that a connection is lost: the forward timeout, and its own share of
- * a busy machine.
- */
-const FAILED_MS_MAX = FORWARD_TIMEOUT_MS_MAX + 500
-
 const hot = { rule: 'demo', durationMs: DURATION_MS, workers: 5, connections: 20 }
 
 const cluster = temporaryCluster(3)
@@ -29,11 +23,6 @@ beforeAll(async () => {
 
 function urls(): string[] {
   return cluster.nodes.map((node) => node.url)
-}
-
-async function ownerOf(key: string): Promise<RealNode> {
-  const { owners } = await inspectionOf(cluster.nodes[0] as RealNode, 'demo', key)
-  return cluster.named(owners[0] as string)
 }
 
 function freshKey(): string {
@@ -71,58 +60,6 @@ describe('three nodes', () => {
     expect(total(held[0] as (typeof held)[number])).toBe(30)
     expect(held[1]).toEqual(held[0])
     expect(held[2]).toEqual(held[0])
-  })
-})
-
-describe('a node that goes', () => {
-  test('by SIGKILL, owning the key, half-way: every check is answered, within the bound of a crash', async () => {
-    const key = freshKey()
-    const owner = await ownerOf(key)
-    const loading = load({ ...hot, urls: urls(), key })
-    await new Promise((resume) => setTimeout(resume, DURATION_MS / 2))
-    const killedMs = performance.timeOrigin + performance.now()
-    owner.process.kill('SIGKILL')
-    const log = await loading
-    report('owner killed', log)
-    expect(admitted(log)).toBeLessThanOrEqual(BURST + RATE * spanSeconds(log) + BURST + 1)
-    // Connections to the killed process fail; whatever was asked of a live node is answered.
-    const failed = log.filter((seen) => seen.status !== 200)
-    expect(failed.every((seen) => seen.status === 0)).toBe(true)
-    for (const seen of failed) {
-      expect(seen.doneMs).toBeGreaterThanOrEqual(killedMs - 50)
-      expect(seen.doneMs - Math.max(seen.sentMs, killedMs)).toBeLessThan(FAILED_MS_MAX)
-    }
-    const survivors = log.filter((seen) => seen.status === 200 && seen.sentMs > killedMs)
-    expect(survivors.length).toBeGreaterThan(100)
-    await cluster.settled(2)
-  })
-
-  test('by SIGTERM under load: no answer is lost, and it exits with 0 within 20 s', async () => {
-    const replacement = await cluster.launch('n4', (cluster.live[0] as RealNode).peer)
-    await cluster.settled(3)
-    const live = cluster.live
-    const loading = load({
-      ...hot,
-      durationMs: 4_000,
-      urls: live.map(({ url }) => url),
-      key: freshKey(),
-    })
-    await new Promise((resume) => setTimeout(resume, 1_000))
-    const askedMs = performance.now()
-    expect(await endNode(replacement, 'SIGTERM')).toBe(0)
-    expect(performance.now() - askedMs).toBeLessThan(20_000)
-    const log = await loading
-    report('stopped under load', log)
-    // A refused connection, or a 503 from a closing server, means: retry elsewhere. Nothing else is
-    // lost.
-    const lost = log.filter((seen) => ![0, 200, 503].includes(seen.status))
-    expect(lost).toEqual([])
-    expect(log.filter((seen) => seen.status === 200).length).toBeGreaterThan(100)
-    expect(admitted(log)).toBeLessThanOrEqual(BURST + RATE * spanSeconds(log) + 1)
-    const [left] = (await clusterOf(live[0] as RealNode)).members.filter(
-      ({ name }) => name === 'n4',
-    )
-    expect(left?.state).toBe('left')
   })
 })
 

@@ -44,7 +44,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await envoy?.stop()
   await Promise.all([clusters.weir.stop(), clusters.present.stop()])
-  envoyPackage.remove()
 })
 
 /** With the filter in the manual before the present one. */

@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { CACHE } from '../../bench/harness/go-program.ts'
 
-/** A package of PyPI that a test installs into a temporary folder. */
+/** A package of PyPI. It is installed once, into a folder that all later tests use. */
 export class PipPackage {
   readonly #requirement: string
   #folder: string | undefined
@@ -21,18 +21,30 @@ export class PipPackage {
   /** Returns true, or why it cannot be installed. */
   install(): true | string {
     if (this.#folder !== undefined) return true
-    const folder = mkdtempSync(join(tmpdir(), 'weir-pip-'))
-    const args = ['-m', 'pip', 'install', '--quiet', '--target', folder, this.#requirement]
-    const { status, error, stderr } = spawnSync('python3', args, { encoding: 'utf8' })
+    // Compiled modules only work with one version of Python.
+    const python = spawnSync('python3', ['--version'], { encoding: 'utf8' }).stdout?.trim()
+    const folder = join(CACHE, `${this.#requirement} ${python}`.replace(/==| /g, '-'))
+    const reason = existsSync(folder) ? undefined : this.#download(folder)
+    if (reason !== undefined) return `pip could not install ${this.#requirement}: ${reason}`
     this.#folder = folder
-    if (status === 0) return true
-    this.remove()
-    const reason = error?.message ?? stderr.trim().split('\n').at(-1)
-    return `pip could not install ${this.#requirement}: ${reason}`
+    return true
   }
 
-  remove(): void {
-    if (this.#folder !== undefined) rmSync(this.#folder, { recursive: true, force: true })
-    this.#folder = undefined
+  /** Returns why it failed. The folder appears only when it is complete. */
+  #download(folder: string): string | undefined {
+    mkdirSync(CACHE, { recursive: true })
+    const unfinished = mkdtempSync(`${folder}-unfinished-`)
+    try {
+      const args = ['-m', 'pip', 'install', '--quiet', '--target', unfinished, this.#requirement]
+      const { status, error, stderr } = spawnSync('python3', args, { encoding: 'utf8' })
+      if (status !== 0) return error?.message ?? stderr.trim().split('\n').at(-1)
+      renameSync(unfinished, folder)
+    } catch (error) {
+      // Another process may have been faster.
+      if (!existsSync(folder)) throw error
+    } finally {
+      rmSync(unfinished, { recursive: true, force: true })
+    }
+    return undefined
   }
 }

@@ -1,5 +1,5 @@
-/** Whether `npm run test:all` runs, and not only the short suite. */
-export const isNightly = process.env.TEST_SUITE === 'nightly'
+/** Whether the nightly suite runs, alone or with all others. */
+export const isNightly = ['nightly', 'all'].includes(process.env.TEST_SUITE ?? '')
 
 /** Reduces the runs of a property in the short suite. The nightly suite makes all of them. */
 export function propertyRuns(nightly: number): number {

@@ -18,7 +18,7 @@ export interface RedisProgram {
   run(port: number, password: string): string
   /** Runs the example of the page for this client, and prints the first number of the reply. */
   runExample(port: number): string
-  remove(): void
+  remove?(): void
 }
 
 const PAGE = 'docs/applications/redis.md'
@@ -172,10 +172,6 @@ class RedisPy implements RedisProgram {
     const start = `import sys; sys.path.insert(0, sys.argv.pop(1))\n`
     return outputOf('python3', ['-c', start + source, this.#package.folder, ...words])
   }
-
-  remove(): void {
-    this.#package.remove()
-  }
 }
 
 const GO_MODULES = ['github.com/redis/go-redis/v9 v9.24.0']
@@ -218,7 +214,11 @@ const ioredis: RedisProgram = {
   install: () => true,
   run: (port, password) => runNode(IOREDIS, 'ioredis', port, password),
   runExample: (port) => runNodeExample('Redis', 'ioredis', example(PAGE, 'js', '// ioredis'), port),
-  remove: () => undefined,
 }
 
-export const REDIS_PROGRAMS = [ioredis, new NodeRedis(), new RedisPy(), new GoRedis()]
+export const REDIS_PROGRAMS: readonly RedisProgram[] = [
+  ioredis,
+  new NodeRedis(),
+  new RedisPy(),
+  new GoRedis(),
+]

@@ -1,11 +1,21 @@
 import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
+import {
+  afterAll,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  type TestOptions,
+  test,
+  vi,
+} from 'vitest'
 import { parse } from 'yaml'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { manifestsIn } from '../../deploy/chart.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
 import { Authority } from '../../support/certificates.ts'
+import { runsAllCases } from '../../support/nightly-sample.ts'
 import { example } from '../../support/page-examples.ts'
 import { repository } from '../../support/repository-copy.ts'
 import { releasedFile, releaseMissing } from '../upgrade/released-build.ts'
@@ -51,9 +61,13 @@ beforeEach(({ skip }) => {
 
 const failuresIn = (replies: readonly Reply[]) => replies.filter(({ status }) => status !== 200)
 
-// These tests run alone: they disturb the whole cluster, or count on answers that are not late.
-describe('nodes', LONG, () => {
-  test.for(['daemonset', 'cluster'])(
+function describeBeforeRelease(name: string, options: TestOptions, tests: () => void): void {
+  if (runsAllCases) describe(name, options, tests)
+}
+
+// The first two groups run alone: they disturb the cluster, or count on answers that are not late.
+describe('restarts', LONG, () => {
+  test.for(runsAllCases ? ['daemonset', 'cluster'] : ['cluster'])(
     'a rolling restart in mode %s fails no check and keeps the counts',
     async (mode, context) => {
       const release = await Release.prepare(cluster, context)
@@ -74,7 +88,9 @@ describe('nodes', LONG, () => {
       expect(await release.admitted('a')).toBe(0)
     },
   )
+})
 
+describeBeforeRelease('nodes', LONG, () => {
   test('scaling, evictions and a new installation keep the counts', async (context) => {
     const release = await Release.prepare(cluster, context)
     const evict = async (name: string) => {
@@ -152,7 +168,7 @@ describe('nodes', LONG, () => {
 })
 
 // Concurrent tests need the `expect` of their context.
-describe.concurrent('values', LONG, () => {
+describeBeforeRelease('values', { ...LONG, concurrent: true }, () => {
   test('`mode: off` works, and invalid rules fail the upgrade', async (context) => {
     const { expect } = context
     const release = await Release.prepare(cluster, context)
@@ -257,7 +273,7 @@ describe.concurrent('the manual', LONG, () => {
   })
 })
 
-describe.concurrent('installations', LONG, () => {
+describeBeforeRelease('installations', { ...LONG, concurrent: true }, () => {
   test('Helm 4 takes over the manifest of 0.2.0 as the manual says', async (context) => {
     context.skip(releaseMissing('0.2.0') !== undefined, releaseMissing('0.2.0'))
     const { expect } = context

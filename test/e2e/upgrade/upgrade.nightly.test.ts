@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { runsAllCases } from '../../support/nightly-sample.ts'
 import { PREVIOUS_RELEASE, releaseMissing } from './released-build.ts'
-import { SCENARIOS } from './scenarios.ts'
+import { SCENARIOS, scenariosNamed } from './scenarios.ts'
 import type { Summary } from './summary.ts'
 
 // Each scenario once. `npm run upgrade -- --repeat 5` runs them more often.
@@ -13,6 +14,7 @@ const DEADLINE_MS = 20 * 60_000
 const repository = resolve(import.meta.dirname, '../../..')
 const missing = releaseMissing()
 
+const scenarios = runsAllCases ? SCENARIOS : scenariosNamed(['upgrade-data', 'rollback-data'])
 let summaries: readonly Summary[] = []
 
 beforeAll(async () => {
@@ -21,7 +23,8 @@ beforeAll(async () => {
 
 /** The exit code is 1 if a scenario fails. The tests below say why. */
 function upgrade(): Promise<readonly Summary[]> {
-  const words = ['dist/test/e2e/upgrade/main.js', '--json']
+  const only = scenarios.flatMap(({ name }) => ['--only', name])
+  const words = ['dist/test/e2e/upgrade/main.js', '--json', ...only]
   return new Promise((settle, reject) => {
     execFile(process.execPath, words, { cwd: repository }, (error, stdout, stderr) => {
       console.log(stderr)
@@ -32,7 +35,7 @@ function upgrade(): Promise<readonly Summary[]> {
 }
 
 describe(`release ${PREVIOUS_RELEASE} and the current build`, () => {
-  test.for(SCENARIOS)('$name: no answer is lost, and limits hold', ({ name }, { skip }) => {
+  test.for(scenarios)('$name: no answer is lost, and limits hold', ({ name }, { skip }) => {
     skip(missing !== undefined, missing)
     const summary = summaries.find(({ scenario }) => scenario === name)
     expect(summary).toMatchObject({ runs: 1, problems: [] })

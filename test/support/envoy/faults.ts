@@ -10,6 +10,8 @@ const DEAD_MS = 5_000
 
 /** A fault of one node, or of all nodes in turn, while Envoy asks them. */
 export interface Fault {
+  /** Names the rows of the benchmark. */
+  readonly id: string
   readonly name: string
   /** Whether the goals for lost requests apply. */
   readonly hasGoal: boolean
@@ -19,6 +21,7 @@ export interface Fault {
 }
 
 export const NO_FAULT: Fault = {
+  id: 'healthy',
   name: 'no fault',
   hasGoal: true,
   bound: noOvershoot.bound,
@@ -27,12 +30,14 @@ export const NO_FAULT: Fault = {
 
 export const FAULTS: readonly Fault[] = [
   {
+    id: 'restart',
     name: 'rolling restart',
     hasGoal: true,
     bound: gossipDelayBound.bound,
     inject: (cluster) => cluster.restartAll(),
   },
   {
+    id: 'kill',
     name: 'node killed, and started again',
     hasGoal: true,
     bound: gossipDelayBound.bound,
@@ -43,6 +48,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
+    id: 'cut',
     name: 'node cut off from the others for 4 s',
     hasGoal: true,
     bound: () => boundOfSplit(splitInTwo(1), CUT_MS / 1_000)(threeNodes),
@@ -54,6 +60,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
+    id: 'pause',
     name: 'node paused for 1 s',
     // Envoy asks it until a health check fails.
     hasGoal: false,

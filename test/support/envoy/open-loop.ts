@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { Worker } from 'node:worker_threads'
+import { root } from '../../../bench/harness/weir-process.ts'
 
 /** One request as its client saw it. Times are milliseconds since 1970. */
 export interface RequestRecord {
@@ -30,7 +31,9 @@ export class OpenLoop {
   readonly #worker: Worker
 
   constructor(plan: LoadPlan) {
-    const script = resolve(import.meta.dirname, 'open-loop-worker.mjs')
+    // Benchmarks run this file from `dist/`, which does not have the script.
+    const sources = import.meta.dirname.replace(resolve(root, 'dist'), root)
+    const script = resolve(sources, 'open-loop-worker.mjs')
     this.#worker = new Worker(script, { workerData: plan })
   }
 

@@ -1,12 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parse } from 'yaml'
+import { root } from '../../../bench/harness/weir-process.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
 import type { Program } from '../proxy-program.ts'
 import { startEnvoy } from './envoy.ts'
 import { answerWith200 } from './envoy-config.ts'
 
-const RECIPE = resolve(import.meta.dirname, '../../../deploy/proxies/envoy-quota.yaml')
+const RECIPE = resolve(root, 'deploy/proxies/envoy-quota.yaml')
 
 export interface QuotaEnvoyOptions {
   /** The `--rls` listeners of the nodes, as `host:port` or as URLs. */

@@ -27,7 +27,6 @@ const TEST_MS_MAX = 1_800_000
 const gateway = new EnvoyGateway()
 afterAll(async () => {
   await gateway.stop()
-  envoyPackage.remove()
 })
 
 function startNode({ grpc, http, debug, peer }: (typeof NODES)[number]): Program {

@@ -1,9 +1,19 @@
 import { once } from 'node:events'
+import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { Pool } from 'undici'
-import { expect, test } from 'vitest'
-import { RealCluster } from '../support/real-cluster.ts'
+import { RealCluster } from '../../test/support/real-cluster.ts'
+import { root } from '../harness/weir-process.ts'
+import {
+  type Benchmark,
+  countText,
+  createFigure,
+  numberText,
+  type Results,
+  type Row,
+  skipped,
+} from '../results/row.ts'
 
 /** Each of the other tenants has one connection for every 50 of the greedy one, or fewer. */
 const OTHERS = 4
@@ -11,8 +21,6 @@ const OTHER_CONNECTIONS = 10
 const OTHER_INTERVAL_MS = 10
 const SETTLE_MS = 2_500
 const MEASURE_MS = 4_000
-/** One in twenty checks of the others. */
-const REJECTED_MAX = MEASURE_MS / OTHER_INTERVAL_MS / 20
 
 function requestOf(tenant: string, keyCount: number): string {
   const keys = Array.from({ length: keyCount }, (_, index) => `user-${index}`)
@@ -38,11 +46,14 @@ async function askAsOthers(pool: Pool, forMs: number) {
     await after(OTHER_INTERVAL_MS)
   }
   const timesMs = (await Promise.all(sent)).sort((a, b) => a - b)
-  return { p99Ms: timesMs[Math.floor(timesMs.length * 0.99)] ?? Number.NaN, rejected }
+  return {
+    p99Ms: timesMs[Math.floor(timesMs.length * 0.99)] ?? Number.NaN,
+    rejectedPercent: (100 * rejected) / sent.length,
+  }
 }
 
 /** Without `isQueued`, the greedy connections carry another tenant first, and so are not queued. */
-async function measure(connections: number, keys: number, isQueued: boolean): Promise<number> {
+async function overload(connections: number, keys: number, isQueued: boolean) {
   const cluster = new RealCluster()
   await cluster.prepare()
   const { url } = await cluster.launch('n1', [], ['--tenant-key', '{header.x-tenant}'])
@@ -55,7 +66,7 @@ async function measure(connections: number, keys: number, isQueued: boolean): Pr
     first: requestOf(isQueued ? 'greedy' : 'first', 1),
     request: requestOf('greedy', keys),
   }
-  const worker = new Worker(new URL('../support/greedy-worker.mjs', import.meta.url), {
+  const worker = new Worker(join(root, 'bench/scenarios/greedy-worker.mjs'), {
     workerData,
   })
   try {
@@ -63,15 +74,11 @@ async function measure(connections: number, keys: number, isQueued: boolean): Pr
     await askAsOthers(pool, SETTLE_MS)
     counts.fill(0)
     const startMs = performance.now()
-    const { p99Ms, rejected } = await askAsOthers(pool, MEASURE_MS)
+    const { p99Ms, rejectedPercent } = await askAsOthers(pool, MEASURE_MS)
     const seconds = (performance.now() - startMs) / 1_000
     const [answers, rejections] = [...counts].map((count) => Math.round(count / seconds))
-    process.stdout.write(
-      `${connections} connections, ${keys} keys, ${isQueued ? 'queued' : 'not queued'}: others p99 ${p99Ms.toFixed(1)} ms, ${rejected} rejected; greedy ${answers} answers/s, ${rejections} rejections/s\n`,
-    )
-    if (isQueued) expect(rejected, 'rejected checks of others').toBeLessThan(REJECTED_MAX)
-    else expect(rejections, 'the load must overload the node').toBeGreaterThan(0)
-    return p99Ms
+    const note = `p99 ${numberText(p99Ms)} ms, greedy ${answers} answers/s and ${rejections} rejections/s`
+    return { p99Ms, rejectedPercent, rejections, note }
   } finally {
     await worker.terminate()
     await pool.destroy()
@@ -79,10 +86,46 @@ async function measure(connections: number, keys: number, isQueued: boolean): Pr
   }
 }
 
-test.each([
-  [1_500, 200],
-  [3_000, 1],
-])('%i connections that ignore Retry-After (%i keys) delay others less', async (count, keys) => {
-  const beforeMs = await measure(count, keys, false)
-  expect(await measure(count, keys, true)).toBeLessThan(beforeMs / 3)
+const CASES = [
+  { name: 'batches', connections: 1_500, keys: 200 },
+  { name: 'checks', connections: 3_000, keys: 1 },
+].map(({ name, connections, keys }) => {
+  const delay: Row = {
+    name: `retries-${name}-delay`,
+    measures: `p99 of other tenants while ${countText(connections)} connections with ${name} ignore Retry-After: queued ÷ not queued`,
+    unit: '×',
+    target: { atMost: 0.33 },
+  }
+  const rejected: Row = {
+    name: `retries-${name}-rejected`,
+    measures: 'rejected checks of the other tenants while these connections are queued',
+    unit: '%',
+    target: { atMost: 5 },
+  }
+  return { connections, keys, delay, rejected }
 })
+
+export const earlyRetries: Benchmark = {
+  name: 'retries',
+  rows: CASES.flatMap(({ delay, rejected }) => [delay, rejected]),
+  async measure(_stand, _scale, wanted) {
+    const results: Results = {}
+    for (const { connections, keys, delay, rejected } of CASES) {
+      if (!wanted(delay) && !wanted(rejected)) continue
+      const plain = await overload(connections, keys, false)
+      const queued = await overload(connections, keys, true)
+      const idle =
+        plain.rejections === 0 ? skipped('the load does not overload the node') : undefined
+      results[delay.name] =
+        idle ??
+        createFigure(
+          [queued.p99Ms / plain.p99Ms],
+          `queued: ${queued.note}; not queued: ${plain.note}`,
+        )
+      results[rejected.name] =
+        idle ??
+        createFigure([queued.rejectedPercent], `not queued: ${numberText(plain.rejectedPercent)} %`)
+    }
+    return results
+  },
+}

@@ -1,10 +1,7 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
 import type { Pool } from 'undici'
-import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { seededRandom } from '../../cluster/random.ts'
 import { bucket } from '../../sim/scenarios/scenario.ts'
@@ -20,14 +17,10 @@ import { environmentMissing } from '../chaos/environment.ts'
 import { poolTo } from '../chaos/node-client.ts'
 import { limitText } from '../chaos/rules.ts'
 import { columnOf } from '../sim/studies/study-samples.ts'
-import { examplesOf } from '../support/page-examples.ts'
-
-const folder = mkdtempSync(join(tmpdir(), 'weir-forecast-'))
-afterAll(() => rmSync(folder, { recursive: true }))
 
 function weir(line: string): string {
   const words = [WEIR_COMMAND, ...line.trim().split(' ')]
-  return execFileSync(process.execPath, words, { cwd: folder, encoding: 'utf8', stdio: 'pipe' })
+  return execFileSync(process.execPath, words, { encoding: 'utf8', stdio: 'pipe' })
 }
 
 const PER_S = 10
@@ -81,23 +74,6 @@ test('real nodes in a split stay within the range of the forecast', async ({ ski
     expect.soft(mean(ofKeys), text).toBeGreaterThanOrEqual(lowest)
   }
 }, 600_000)
-
-test('the examples of docs/tasks/simulations.md work, and print what the page shows', () => {
-  const page = 'docs/tasks/simulations.md'
-  writeFileSync(join(folder, 'rules.yaml'), examplesOf(page, 'yaml').join(''))
-  const request = '203.0.113.7 - - [10/Mar/2026:13:00:00 +0000] "GET / HTTP/1.1" 200 1\n'
-  writeFileSync(join(folder, 'access.log'), request.repeat(50))
-  const [partition = '', logged, convergence] = examplesOf(page, 'sh').map((line) => {
-    return weir(line.replace(/^weir /, ''))
-  })
-  const inOneLine = (text: string) => text.replace(/\s+/g, ' ').trim()
-  for (const shown of examplesOf(page, 'text').join('').split('…')) {
-    expect(inOneLine(partition)).toContain(inOneLine(shown))
-  }
-  expect(logged).toContain('50 requests of 1 key')
-  expect(convergence).toContain('--gossip-interval-ms')
-  expect(existsSync(join(folder, 'report/index.html'))).toBe(true)
-}, 300_000)
 
 /** The result depends on the side of the owner, so each node owns one of the keys. */
 async function keyOfEachOwner(cluster: ChaosCluster, { policy, factor }: Case): Promise<string[]> {

@@ -1,0 +1,39 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { basename, join, normalize } from 'node:path'
+
+// The name of a test file selects its suite. CONTRIBUTING.md describes the suites.
+
+type Suite = 'quick' | 'slow' | 'nightly' | 'release'
+
+/** A suite also runs files of other suites, if their imports show that it gives them other cases. */
+const OTHER_CASES: Readonly<Partial<Record<string, { of: readonly Suite[]; imports: RegExp }>>> = {
+  slow: { of: ['quick'], imports: /\/quick-sample\.ts'$/m },
+  nightly: {
+    of: ['quick', 'slow'],
+    imports: /('fast-check|\/(lattice-laws|property-runs)\.ts)'$/m,
+  },
+  release: { of: ['nightly'], imports: /\/nightly-sample\.ts'$/m },
+}
+
+/** The test files that a `--mode` leaves out. A file that one of the arguments names always runs. */
+export function filesOutside(mode: string, args: readonly string[]): string[] {
+  const named = args
+    .filter((word) => /\.(slow|nightly|release|test)\b/.test(basename(word)))
+    .map((word) => normalize(word).replace(/:\d+$/, ''))
+  return readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('.test.ts'))
+    .filter((path) => {
+      const file = join(import.meta.dirname, path)
+      return !runsIn(mode, file) && !named.some((name) => file.includes(name))
+    })
+    .map((path) => `test/${path}`)
+}
+
+function runsIn(mode: string, file: string): boolean {
+  const suite = (/\.(slow|nightly|release)\.test\.ts$/.exec(file)?.[1] ?? 'quick') as Suite
+  if (mode === 'all' || mode === suite) return true
+  // The mode that Vitest has without the flag.
+  if (mode === 'test') return suite === 'quick' || suite === 'slow'
+  const other = OTHER_CASES[mode]
+  return other?.of.includes(suite) === true && other.imports.test(readFileSync(file, 'utf8'))
+}

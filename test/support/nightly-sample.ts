@@ -1,0 +1,4 @@
+// `npm run test:nightly` runs only the main cases of a test file that imports this module. The file is
+// also a part of `npm run release:test`, which runs all of them.
+
+export const runsAllCases = process.env.TEST_SUITE !== 'nightly'
