@@ -19,6 +19,22 @@ export interface CountsBlock {
   readonly sliceMs: readonly number[]
   readonly base: readonly number[]
   readonly entries: readonly number[]
+  /**
+   * One for each limit, if their slices do not tell the limits apart. Without roles, the receiver
+   * assumes the order of its own limits.
+   */
+  readonly roles?: readonly LimitRole[]
+}
+
+/** `rolling`: a window that may begin at any time. The order is on the wire. */
+export const LIMIT_KINDS = ['bucket', 'aligned', 'rolling', 'calendar', 'permits'] as const
+export type LimitKind = (typeof LIMIT_KINDS)[number]
+
+/** Identifies a limit among those with equal slices, whatever its position in the list is. */
+export interface LimitRole {
+  readonly kind: LimitKind
+  /** 0 for the smallest burst among the limits with these slices and this kind, 1 for the next. */
+  readonly rank: number
 }
 
 export interface Counts {

@@ -3,6 +3,8 @@ import {
   type CountsBlock,
   type DigestBlock,
   KEY_RULE_BYTES_MAX,
+  LIMIT_KINDS,
+  type LimitRole,
   NO_COUNTS,
   type RequestedBuckets,
 } from '../../crdt/counts.ts'
@@ -34,10 +36,46 @@ export function encodeCounts(
       credit === true ? 1 : 0,
     )
   }
-  return [
-    encodedActors,
-    blocks.map(({ rule, sliceMs, base, entries }) => [rule, sliceMs, base, entries]),
-  ]
+  const encodedBlocks: unknown[] = []
+  for (const { rule, sliceMs, base, entries, roles } of blocks) {
+    encodedBlocks.push([rule, sliceMs, base, entries])
+    if (roles !== undefined) encodedBlocks.push(encodeRoles(roles))
+  }
+  return [encodedActors, encodedBlocks]
+}
+
+/**
+ * Earlier releases refuse a block with a further field, but ignore a block of an unknown rule. So the
+ * roles of a block follow it as a block with this name, which no rule can have, and without entries.
+ */
+const ROLES_NAME = '^'
+
+function encodeRoles(roles: readonly LimitRole[]): unknown[] {
+  const kinds = roles.map(({ kind }) => LIMIT_KINDS.indexOf(kind))
+  return [ROLES_NAME, kinds, roles.map(({ rank }) => rank), []]
+}
+
+function decodeRoles({ sliceMs: kinds, base: ranks }: CountsBlock): readonly LimitRole[] {
+  return ranks.map((rank, index) => {
+    const kind = LIMIT_KINDS[kinds[index] as number]
+    if (kind === undefined || rank >= ranks.length) throw new MalformedFrameError()
+    return { kind, rank }
+  })
+}
+
+/** Moves each block of roles into the block before it. */
+function attachRoles(decoded: readonly CountsBlock[]): readonly CountsBlock[] {
+  const blocks: CountsBlock[] = []
+  for (const block of decoded) {
+    if (block.rule !== ROLES_NAME || block.entries.length > 0) {
+      blocks.push(block)
+      continue
+    }
+    const previous = blocks.pop()
+    if (previous?.sliceMs.length !== block.sliceMs.length) throw new MalformedFrameError()
+    blocks.push({ roles: decodeRoles(block), ...previous })
+  }
+  return blocks
 }
 
 /** Replaces the sender's id in the list of actors. */
@@ -54,7 +92,9 @@ function decodeActor(item: FrameReader, sender: NodeId | undefined): Actor {
 export function decodeCounts(item: FrameReader, sender: NodeId | undefined): Counts {
   const actors = item.tuples(FRAME_ACTORS_MAX, (actor) => decodeActor(actor, sender))
   const blocks = item.list(MESSAGE_RULES_MAX, (block) => decodeCountsBlock(block, actors.length))
-  return actors.length === 0 && blocks.length === 0 ? NO_COUNTS : { actors, blocks }
+  return actors.length === 0 && blocks.length === 0
+    ? NO_COUNTS
+    : { actors, blocks: attachRoles(blocks) }
 }
 
 const ENCODED_NO_COUNTS: readonly unknown[] = [[], []]

@@ -46,6 +46,7 @@ import {
   WEIGHTED_MEMBERS_MAX,
 } from '../../cluster/resource-limits.ts'
 import type { Counts, CountsBlock, DigestBlock, RequestedBuckets } from '../../crdt/counts.ts'
+import { LIMIT_KINDS } from '../../crdt/counts.ts'
 import { LOGICAL_MAX } from '../../crdt/hybrid-logical-clock.ts'
 import type { LevelsBlock } from '../../crdt/levels.ts'
 import type { Stamp } from '../../crdt/lww-map.ts'
@@ -102,12 +103,18 @@ function block(actors: number): fc.Arbitrary<CountsBlock> {
         ...counts.flatMap(([offset, n]) => [offset, n.length, ...n]),
       ])
     const exact = { minLength: limits, maxLength: limits }
-    return fc.record({
-      rule,
-      sliceMs: fc.array(whole, exact),
-      base: fc.array(whole, exact),
-      entries: fc.array(entry, { maxLength: actors === 0 ? 0 : 5 }).map((all) => all.flat()),
-    })
+    const role = fc.record({ kind: fc.constantFrom(...LIMIT_KINDS), rank: fc.nat(limits - 1) })
+    return fc.record(
+      {
+        // The codec reserves this name for roles.
+        rule: rule.filter((name) => name !== '^'),
+        roles: fc.array(role, exact),
+        sliceMs: fc.array(whole, exact),
+        base: fc.array(whole, exact),
+        entries: fc.array(entry, { maxLength: actors === 0 ? 0 : 5 }).map((all) => all.flat()),
+      },
+      { requiredKeys: ['rule', 'sliceMs', 'base', 'entries'] },
+    )
   })
 }
 

@@ -153,6 +153,7 @@ export function limitOf(limit: Limit): Limit {
     isShaping: limit.isShaping,
     debtUnitsMax: limit.debtUnitsMax,
     sliceCountMax: limit.sliceCountMax,
+    receivedRole: limit.receivedRole,
   } as Limit
 }
 

@@ -1,5 +1,6 @@
 import type {
   Counts,
+  CountsBlock,
   DigestBlock,
   KeyRef,
   MergeResult,
@@ -89,7 +90,7 @@ export class Limiter {
     )
     this.#countsMerger = new CountsMerger(
       this.actors,
-      (name, sliceMs) => this.#tableForCounts(name, sliceMs),
+      (block) => this.#tableForCounts(block),
       options.aheadMsMax,
       (name, hi, lo, nowMs) => options.onCredit?.(ruleOfSharedTable(name) ?? name, hi, lo, nowMs),
       (name) => this.rule(ruleOfSharedTable(name) ?? name)?.rule.regions === 'lease',
@@ -136,10 +137,10 @@ export class Limiter {
     this.#localModeStates = this.#ruleStates.filter(({ isLocalMode }) => isLocalMode)
   }
 
-  #tableForCounts(name: string, sliceMs: readonly number[]): KeyStore | undefined {
+  #tableForCounts({ rule: name, sliceMs, roles }: CountsBlock): KeyStore | undefined {
     const known = this.#findStore(name)
     if (known?.hasSlices(sliceMs)) return known
-    return this.#rules.get(ruleOfSharedTable(name) ?? name)?.tableForCounts(name, sliceMs)
+    return this.#rules.get(ruleOfSharedTable(name) ?? name)?.tableForCounts(name, sliceMs, roles)
   }
 
   /** The state of a rule, or of a rule together with individual limits. */

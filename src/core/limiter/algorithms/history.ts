@@ -22,7 +22,7 @@ const history: LimitAlgorithm = {
 
 /** A history with the slices of `limit`, which accepts any count. */
 export function historyOf(limit: Limit): Limit {
-  return { ...limit, algorithm: history }
+  return { ...limit, algorithm: history, receivedRole: undefined }
 }
 
 export function isHistory({ algorithm }: Limit): boolean {

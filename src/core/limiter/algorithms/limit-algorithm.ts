@@ -1,3 +1,4 @@
+import type { LimitRole } from '../../../../crdt/counts.ts'
 import type { DebtRings, Meter } from '../../../../crdt/fold.ts'
 import type { SlicedCounters, SlicedTokens, Slicing } from '../../../../crdt/sliced-counter.ts'
 import type { LimitPolicy } from '../policy.ts'
@@ -12,6 +13,8 @@ export interface Limit extends Meter, Slicing {
   readonly debtUnitsMax: number
   /** Maximum number of tokens that a correct decider may admit in one slice. */
   readonly sliceCountMax: number
+  /** Only if this node knows the counts but not the limit: the role that came with the counts. */
+  readonly receivedRole?: LimitRole | 'none' | undefined
 }
 
 /** The rows of a key: admissions (`debits`) and tokens given back (`credits`). */

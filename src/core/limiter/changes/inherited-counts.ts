@@ -5,6 +5,7 @@ import { ELSEWHERE, OWN_ACTORS, SELF } from '../store/actor-table.ts'
 import { creditAll } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
+import { orderBetween } from '../tables/limit-roles.ts'
 
 /**
  * Copies the counts of a key to another table with equally long slices. They stay the counts of their
@@ -18,6 +19,7 @@ export function copyCounts(
   nowMs: number,
 ): void {
   let row = source.table.find(sourceKey.hi, sourceKey.lo)
+  const order = orderBetween(target, source.roles, target.roles)
   for (; row !== NO_ROW; row = source.table.next(row)) {
     const actor = source.table.actor(row)
     if (actor === ELSEWHERE) continue
@@ -25,7 +27,7 @@ export function copyCounts(
     const targetRow = key === NO_ROW ? NO_ROW : target.ensureActorRowIfRoom(key, actor)
     if (targetRow === NO_ROW) return
     for (const [index, limit] of target.limits.entries()) {
-      const counters = source.counters[index] as SlicedCounters
+      const counters = source.counters[order?.[index] ?? index] as SlicedCounters
       const current = sliceAt(limit, nowMs)
       for (let slice = oldestLive(limit, current); slice <= current; slice++) {
         target.raiseCount(targetRow, index, slice, counters.count(row, slice))

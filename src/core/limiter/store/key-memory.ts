@@ -39,8 +39,8 @@ export class KeyMemory {
   readonly actors: ActorTable
   readonly table: KeyTable
   /** One for each limit. */
-  readonly counters: readonly SlicedCounters[]
-  readonly digests: readonly SliceDigest[]
+  readonly counters: SlicedCounters[]
+  readonly digests: SliceDigest[]
   /** The rows as doubles. The table uses the same memory as words. */
   readonly doubles: Float64Array
   readonly rowDoubles: number

@@ -10,6 +10,7 @@ import {
 import { newestSlice } from '../../../../crdt/window-fold.ts'
 import { countedLevel } from '../algorithms/counted-level.ts'
 import type { Buckets, KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
+import { inOrder, type Order, type Roles, rolesOf } from '../tables/limit-roles.ts'
 import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import { ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
@@ -50,6 +51,7 @@ export class KeyStore implements Buckets {
   /** The limits of this store in the column. */
   readonly #limitWords: readonly number[]
   #limits: readonly Limit[]
+  #roles: Roles
   /** A key with more unsent tokens requests an early flush. */
   #flushTokens: number
 
@@ -65,6 +67,7 @@ export class KeyStore implements Buckets {
     this.#doubles = memory.doubles
     this.#rowDoubles = memory.rowDoubles
     this.#limits = limits
+    this.#roles = rolesOf(limits)
     this.#flushTokens = memory.flushTokens(limits)
     const { limitWords, gossipIntervalMs } = memory
     this.#limitWords = limitColumn === undefined ? UNKNOWN_LIMITS : wordsOfLimits(limits)
@@ -93,9 +96,9 @@ export class KeyStore implements Buckets {
     return this.#limitColumn !== undefined
   }
 
-  /** Whether this is the store for keys of which this node knows the counts, but not the limits. */
+  /** Whether this is a store for keys of which this node knows the counts, but not the limits. */
   get hasUnknownLimits(): boolean {
-    return this.#limitColumn?.unknownLimits === this
+    return this.#limits[0]?.receivedRole !== undefined
   }
 
   /** From now on the key has the limits of this store. Its levels must have been converted. */
@@ -115,7 +118,34 @@ export class KeyStore implements Buckets {
   /** Sets other limits with equal slices; see `limit-change.ts`. */
   changeLimits(limits: readonly Limit[]): void {
     this.#limits = limits
+    this.#roles = rolesOf(limits)
     this.#flushTokens = this.#memory.flushTokens(limits)
+  }
+
+  get roles(): Roles {
+    return this.#roles
+  }
+
+  /** Moves each limit with its rings and digests. Not for shared tables: see `reorder-counts.ts`. */
+  reorderLimits(order: Order): void {
+    const { counters, digests } = this.#memory
+    counters.splice(0, order.length, ...inOrder(counters, order))
+    digests.splice(0, order.length, ...inOrder(digests, order))
+    this.changeLimits(inOrder(this.#limits, order))
+  }
+
+  /** Moves the counts of one row between rings of the same size. */
+  reorderRings(row: number, order: Order, nowMs: number): void {
+    const rings = inOrder(this.counters, order).map((counters): SlicedTokens => {
+      const { slicing } = counters
+      const first = oldestLive(slicing, counters.newest(row, sliceAt(slicing, nowMs)))
+      const countAt = (_: unknown, at: number) => counters.count(row, first + at)
+      return { first, tokens: Array.from({ length: slicing.slices }, countAt) }
+    })
+    this.#clearRings(row, nowMs)
+    for (const [index, { first, tokens }] of rings.entries()) {
+      for (const [at, count] of tokens.entries()) this.raiseCount(row, index, first + at, count)
+    }
   }
 
   /** Whether the counts of each limit have slices of these lengths. */
@@ -459,8 +489,14 @@ export class KeyStore implements Buckets {
     this.table.removeNextRow(row)
   }
 
-  /** Clears the rings of a row that is about to be freed, and removes them from the digests. */
+  /** Clears a row that is about to be freed. */
   #clearCounts(row: number, nowMs: number): void {
+    this.#clearRings(row, nowMs)
+    this.#memory.actors.release(this.table.actor(row))
+  }
+
+  /** Clears the rings of a row, and removes their counts from the digests. */
+  #clearRings(row: number, nowMs: number): void {
     for (let index = 0; index < this.limits.length; index++) {
       const counters = this.counters[index] as SlicedCounters
       const newest = counters.newest(row, sliceAt(this.limits[index] as Limit, nowMs))
@@ -470,7 +506,6 @@ export class KeyStore implements Buckets {
       }
       counters.clear(row)
     }
-    this.#memory.actors.release(this.table.actor(row))
   }
 
   #updateDigest(row: number, index: number, slice: number, change: number): void {

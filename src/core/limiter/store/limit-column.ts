@@ -1,8 +1,10 @@
+import { LIMIT_KINDS, type LimitKind, type LimitRole } from '../../../../crdt/counts.ts'
 import { mix } from '../../../../crdt/slice-digest.ts'
 import type { Column } from '../../../../crdt/sliced-counter.ts'
 import { historyOf, isHistory } from '../algorithms/history.ts'
 import { createLimit, type Limit } from '../limit.ts'
 import type { LimitPolicy } from '../policy.ts'
+import { withRoles } from '../tables/limit-roles.ts'
 import { algorithmLetter, policyOf } from '../tables/limits-name.ts'
 
 /**
@@ -10,7 +12,7 @@ import { algorithmLetter, policyOf } from '../tables/limits-name.ts'
  * algorithm is above the upper half of the count.
  */
 export const LIMIT_WORDS = 5
-/** Marks a key whose limits this node does not know. */
+/** Marks a key whose limits this node does not know, and neither their roles. */
 export const UNKNOWN_LIMITS: readonly number[] = []
 /** Marks a history, where other limits have the letter of their algorithm. */
 const HISTORY_LETTER = 'h'
@@ -30,7 +32,8 @@ interface LimitedStore<Store> {
 
 /**
  * The limits of the keys of a shared table, as numbers in their rows. So a million keys with different
- * limits need no objects. The first word is 0 if this node does not know the limits of the key.
+ * limits need no objects. The first word is 0 if this node does not know the limits of the key. Then
+ * the next two words of each limit may have its role: the kind, counted from 1, and the rank.
  */
 export class LimitColumn<Store extends LimitedStore<Store>> {
   /** For keys of which this node knows only the counts. */
@@ -50,7 +53,7 @@ export class LimitColumn<Store extends LimitedStore<Store>> {
   has(key: number, limitWords: readonly number[]): boolean {
     const { words, offset, stride } = this.#column
     const at = offset + key * stride
-    if (limitWords === UNKNOWN_LIMITS) return words[at] === 0
+    if (limitWords === UNKNOWN_LIMITS) return words[at] === 0 && words[at + 1] === 0
     for (let index = 0; index < limitWords.length; index++) {
       if (((words[at + index] as number) | 0) !== limitWords[index]) return false
     }
@@ -60,7 +63,7 @@ export class LimitColumn<Store extends LimitedStore<Store>> {
   set(key: number, limitWords: readonly number[]): void {
     const { words, offset, stride } = this.#column
     const at = offset + key * stride
-    if (limitWords === UNKNOWN_LIMITS) words[at] = 0
+    if (limitWords === UNKNOWN_LIMITS) words.fill(0, at, at + 2)
     else words.set(limitWords, at)
   }
 
@@ -69,21 +72,30 @@ export class LimitColumn<Store extends LimitedStore<Store>> {
     const { words, offset, stride } = this.#column
     const at = offset + key * stride
     const burst = words[at] as number
-    if (burst === 0) return this.unknownLimits
+    if (this.has(key, UNKNOWN_LIMITS)) return this.unknownLimits
     // Its last bit is always 1.
     const hash = mix(burst, words[at + 1] as number, words[at + 2] as number, 0) >>> 1
     const slot = hash & (RECENT_STORES - 1)
     const recent = this.#recentStores[slot]
     if (recent?.hasLimitsOf(key)) return recent
-    const limits = this.unknownLimits.limits.map((limit, index) => {
+    const store = this.unknownLimits.withLimits(this.#limitsAt(at))
+    this.#recentStores[slot] = store
+    return store
+  }
+
+  #limitsAt(at: number): readonly Limit[] {
+    const { words } = this.#column
+    const { limits } = this.unknownLimits
+    if (words[at] === 0) {
+      const roles = limits.map((_, index) => roleAt(words, at + index * LIMIT_WORDS))
+      return withRoles(limits, roles)
+    }
+    return limits.map((limit, index) => {
       const { calendar } = limit
       const limitAt = at + index * LIMIT_WORDS
       if (letterAt(words, limitAt) === HISTORY_LETTER) return historyOf(limit)
       return createLimit(policyAt(words, limitAt, calendar), this.#gossipIntervalMs, true)
     })
-    const store = this.unknownLimits.withLimits(limits)
-    this.#recentStores[slot] = store
-    return store
   }
 }
 
@@ -91,6 +103,11 @@ export class LimitColumn<Store extends LimitedStore<Store>> {
 export function wordsOfLimits(limits: readonly Limit[]): readonly number[] {
   const words: number[] = []
   for (const limit of limits) {
+    const role = limit.receivedRole
+    if (typeof role === 'object') {
+      words.push(0, LIMIT_KINDS.indexOf(role.kind) + 1, role.rank, 0, 0)
+      continue
+    }
     const { rate, burst, algorithm } = limit.policy
     const letter = (isHistory(limit) ? HISTORY_LETTER : algorithmLetter(algorithm)).charCodeAt(0)
     words.push(burst | 0, rate.count | 0, rate.periodMs | 0, (rate.periodMs / WORD) | 0)
@@ -106,6 +123,11 @@ function policyAt(words: Uint32Array, at: number, calendar: Limit['calendar']): 
     periodMs: (words[at + 3] as number) * WORD + (words[at + 2] as number),
   }
   return policyOf(letterAt(words, at), rate, words[at] as number, calendar) as LimitPolicy
+}
+
+function roleAt(words: Uint32Array, at: number): LimitRole {
+  const kind = LIMIT_KINDS[(words[at + 1] as number) - 1] as LimitKind
+  return { kind, rank: words[at + 2] as number }
 }
 
 function letterAt(words: Uint32Array, at: number): string {

@@ -5,6 +5,7 @@ import { SLOTS_RULE } from '../modifiers/slot-record.ts'
 import { type ActorTable, DEBT_CREDIT, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
+import { areEqualRoles, mayHaveRoles, type Roles } from '../tables/limit-roles.ts'
 
 export type CountsAuthor =
   | { readonly type: 'self' }
@@ -35,6 +36,7 @@ export class CountsWriter {
   /** This node's numbers of the actors in the message. */
   #actorNumbers: number[] = []
   #numbersWritten = 0
+  #encodedBlocks = 0
 
   constructor(actors: ActorTable, bounds: CountsMessageBounds, nowMs: number) {
     this.#actors = actors
@@ -57,8 +59,9 @@ export class CountsWriter {
     }
     if (!hasAny) return
     const size = 3 + counts.length
-    if (this.#isFull(store, size)) this.#finishMessage()
-    const { entries } = this.#blockFor(store)
+    const roles = rolesOfRow(store, row)
+    if (this.#isFull(store, roles, size)) this.#finishMessage()
+    const { entries } = this.#blockFor(store, roles)
     entries.push(store.table.hi(row), store.table.lo(row), this.#actorIndex(row, store))
     for (const count of counts) entries.push(count)
     this.#numbersWritten += size
@@ -129,33 +132,37 @@ export class CountsWriter {
     return true
   }
 
-  #isFull(store: KeyStore, size: number): boolean {
+  #isFull(store: KeyStore, roles: Roles, size: number): boolean {
     const { numbersMax, actorsMax, rulesMax } = this.#bounds
     return (
       this.#numbersWritten + size > numbersMax ||
       this.#messageActors.length >= actorsMax ||
-      (this.#blocks.length >= rulesMax && this.#findBlock(store) === undefined)
+      (this.#encodedBlocks + encodedBlocks(roles) > rulesMax &&
+        this.#findBlock(store, roles) === undefined)
     )
   }
 
-  #findBlock(store: KeyStore): OpenBlock | undefined {
-    return this.#blocks.findLast(({ rule, sliceMs, base }) => {
+  #findBlock(store: KeyStore, roles: Roles): OpenBlock | undefined {
+    return this.#blocks.findLast(({ rule, sliceMs, base, roles: rolesOfBlock }) => {
       if (rule !== store.tableName || !store.hasSlices(sliceMs)) return false
+      if (!areEqualRoles(rolesOfBlock, roles)) return false
       // A table that is being copied into another one has more or fewer slices.
       return store.counters.every((rings, index) => base[index] === this.#baseOf(rings))
     })
   }
 
-  #blockFor(store: KeyStore): OpenBlock {
-    const known = this.#findBlock(store)
+  #blockFor(store: KeyStore, roles: Roles): OpenBlock {
+    const known = this.#findBlock(store, roles)
     if (known !== undefined) return known
     const block: OpenBlock = {
       rule: store.tableName,
       sliceMs: store.limits.map((limit) => limit.sliceMs),
       base: store.counters.map((rings) => this.#baseOf(rings)),
       entries: [],
+      ...(roles && { roles }),
     }
     this.#blocks.push(block)
+    this.#encodedBlocks += encodedBlocks(roles)
     return block
   }
 
@@ -176,10 +183,23 @@ export class CountsWriter {
     if (this.#blocks.length > 0)
       this.#messages.push({ actors: this.#messageActors, blocks: this.#blocks })
     this.#blocks = []
+    this.#encodedBlocks = 0
     this.#messageActors = []
     this.#actorNumbers = []
     this.#numbersWritten = 0
   }
+}
+
+/** In a frame, the roles of a block take the room of a second block. */
+function encodedBlocks(roles: Roles): number {
+  return roles === undefined ? 1 : 2
+}
+
+/** In a shared table, each key has its own order of limits. */
+function rolesOfRow(store: KeyStore, row: number): Roles {
+  const { table } = store
+  if (!store.isShared || !mayHaveRoles(store.limits)) return store.roles
+  return store.ofKey(table.find(table.hi(row), table.lo(row))).roles
 }
 
 /** The rows of a key, credits first: without them, the admissions may exceed the valid maximum. */

@@ -28,6 +28,8 @@ type FindTable = (name: string) => KeyStore | 'empty' | undefined
  * The buckets, by table, in which this node's digests, or the given scanned digests, differ from
  * these blocks. A table that this node lacks differs completely: its counts may be in slices that the
  * blocks leave out.
+ *
+ * Two nodes may have limits with equal slices in different orders, so the sum of their digests is compared.
  */
 export function differingBuckets(
   blocks: readonly DigestBlock[],
@@ -35,20 +37,34 @@ export function differingBuckets(
   findTable: FindTable,
 ): RequestedBuckets[] {
   const differing = new Map<string, Uint8Array>()
+  const differences = new Map<string, { readonly rule: string; readonly sums: Uint32Array }>()
   for (const [index, block] of blocks.entries()) {
     const table = findTable(block.rule)
     if (table === 'empty') differing.set(block.rule, ALL_BUCKETS)
     if (table === undefined || table === 'empty' || !hasSlicesOf(table, block)) continue
     const own = scanned?.[index]?.buckets ?? ownDigest(table, block)
     if (own === block.buckets) continue
+    const { rule, sliceMs, from, to, buckets } = block
+    const slices = `${rule} ${sliceMs} ${from} ${to}`
+    const sums = differences.get(slices)?.sums ?? new Uint32Array(DIGEST_BUCKETS)
+    differences.set(slices, { rule, sums })
     for (let bucket = 0; bucket < DIGEST_BUCKETS; bucket++) {
-      if (own[bucket] === block.buckets[bucket]) continue
-      const bits = differing.get(block.rule) ?? new Uint8Array(DIGEST_BUCKETS / 8)
-      bits[bucket >> 3] = (bits[bucket >> 3] as number) | (1 << (bucket & 7))
-      differing.set(block.rule, bits)
+      sums[bucket] =
+        (sums[bucket] as number) + (own[bucket] as number) - (buckets[bucket] as number)
     }
   }
-  return [...differing].map(([rule, bits]) => ({ rule, bits }))
+  for (const { rule, sums } of differences.values()) {
+    for (let bucket = 0; bucket < DIGEST_BUCKETS; bucket++) {
+      if (sums[bucket] === 0) continue
+      const bits = differing.get(rule) ?? new Uint8Array(DIGEST_BUCKETS / 8)
+      bits[bucket >> 3] = (bits[bucket >> 3] as number) | (1 << (bucket & 7))
+      differing.set(rule, bits)
+    }
+  }
+  return [...new Set(blocks.map(({ rule }) => rule))].flatMap((rule) => {
+    const bits = differing.get(rule)
+    return bits === undefined ? [] : { rule, bits }
+  })
 }
 
 /**

@@ -8,6 +8,8 @@ import type { ActorTable } from '../store/actor-table.ts'
 import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
+import { reorderKey } from '../store/reorder-counts.ts'
+import { inOrder, type Order, orderBetween } from '../tables/limit-roles.ts'
 import {
   applyAdmissionsOfHolders,
   applyRemoteAdmissions,
@@ -16,8 +18,8 @@ import {
   levelsBeforeMerge,
 } from './bucket-correction.ts'
 
-/** The table for counts with this name and these slices, if this node can have it. */
-type FindTable = (name: string, sliceMs: readonly number[]) => KeyStore | undefined
+/** The table for these counts, if this node can have it. */
+type FindTable = (block: CountsBlock) => KeyStore | undefined
 
 /** Called for each key for which another node has given tokens back. */
 export type OnCredit = (rule: string, hashHi: number, hashLo: number, nowMs: number) => void
@@ -35,6 +37,7 @@ export class CountsMerger {
   readonly #hasAllotments: (table: string) => boolean
   #result: MutableMergeResult = emptyResult()
   #mayExceedLimits = false
+  #hasAuthor = false
 
   constructor(
     actors: ActorTable,
@@ -63,6 +66,7 @@ export class CountsMerger {
   ): MergeResult {
     this.#result = emptyResult()
     this.#mayExceedLimits = mayExceedLimits
+    this.#hasAuthor = author !== undefined
     const numbers = this.#retainActors(counts, author)
     for (const block of counts.blocks) this.#mergeBlock(block, numbers, nowMs)
     for (const number of numbers) if (number >= 0) this.#actors.release(number)
@@ -87,15 +91,36 @@ export class CountsMerger {
   }
 
   #mergeBlock(block: CountsBlock, numbers: readonly number[], nowMs: number): void {
-    const table = this.#findTable(block.rule, block.sliceMs)
+    const table = this.#findTable(block)
     const store = table?.hasSlices(block.sliceMs) ? table : undefined
     const limits = block.sliceMs.length
     for (let at = 0; at < block.entries.length; ) {
       const end = entryEnd(block.entries, at, limits)
       if (store === undefined) this.#result.foreign += 1
-      else this.#mergeEntry(store, block, at, numbers, nowMs)
+      else {
+        const order = this.#orderOfEntry(store, block, at)
+        if (order === undefined) this.#mergeEntry(store, block, at, numbers, nowMs)
+        else this.#mergeEntry(store, reorderedEntry(block, at, order), 0, numbers, nowMs)
+      }
       at = end
     }
+  }
+
+  /** How an entry must be reordered to fit the counts that this node has of its key. */
+  #orderOfEntry(store: KeyStore, { entries, roles }: CountsBlock, at: number): Order | undefined {
+    if (roles === undefined) return undefined
+    const key = store.table.find(entries[at] as number, entries[at + 1] as number)
+    if (key !== NO_ROW && this.#adoptsOrder(store, key)) return undefined
+    return orderBetween(store, roles, (key === NO_ROW ? store : store.ofKey(key)).roles)
+  }
+
+  /**
+   * Whether a key of a shared table takes the order of the message. A replica follows the node that
+   * counts, so that it passes the counts on in the present order: release 0.4.0 reads them by position.
+   */
+  #adoptsOrder(store: KeyStore, key: number): boolean {
+    if (!store.isShared || store.table.hasFlag(key, ACTING)) return false
+    return this.#hasAuthor || store.ofKey(key).roles === undefined
   }
 
   #mergeEntry(
@@ -115,6 +140,7 @@ export class CountsMerger {
       const row = key === NO_ROW ? NO_ROW : store.ensureActorRowIfRoom(key, actor)
       if (row === NO_ROW) this.#result.foreign += 1
       else {
+        if (block.roles && this.#adoptsOrder(store, key)) reorderKey(store, key, block.roles, nowMs)
         // The limits matter only for the bucket of a key that this node decides.
         const isActing = store.table.hasFlag(key, ACTING)
         const place = { store: isActing ? store.ofKey(key) : store, row: key }
@@ -324,6 +350,23 @@ function creditedIn(store: KeyStore, key: number, limit: number, slice: number, 
 const FORGED = -1
 const UNTRACKED = -2
 const OWN = -3
+
+/** A block with only the entry that starts at `at`, and with its limits in this order. */
+function reorderedEntry(
+  { rule, sliceMs, base, entries }: CountsBlock,
+  at: number,
+  order: Order,
+): CountsBlock {
+  const counts = order.flatMap((from) =>
+    entries.slice(entryEnd(entries, at, from), entryEnd(entries, at, from + 1)),
+  )
+  return {
+    rule,
+    sliceMs,
+    base: inOrder(base, order),
+    entries: [...entries.slice(at, at + 3), ...counts],
+  }
+}
 
 /** Where the entry that starts at `at` ends. The decoder has checked that it is complete. */
 function entryEnd(entries: readonly number[], at: number, limits: number): number {

@@ -29,6 +29,7 @@ import { removeExpired } from '../store/expiry.ts'
 import type { KeyMemoryOptions } from '../store/key-memory.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
+import { inOrder, orderBetween } from './limit-roles.ts'
 
 export interface RuleStateOptions extends KeyMemoryOptions, CalendarSource {
   /** Secret key of the key hashes; the same on all nodes of a cluster. */
@@ -246,11 +247,22 @@ export class RuleState {
     const store = present ?? this.store
     const row = store.table.find(key.hi, key.lo)
     const others = present === undefined ? (this.tables?.otherRows(store, key) ?? []) : []
+    // The counts stay in the order of former limits until this node decides the key.
+    const order =
+      row === NO_ROW || store.roles === undefined
+        ? undefined
+        : orderBetween(store, store.roles, store.ofKey(row).roles)
+    const counted = order === undefined ? store : store.withLimits(inOrder(store.limits, order))
     return this.rule.limits.map((_, index) => {
       const limit = store.limits[index] as Limit
       const level =
         present === undefined
-          ? store.replicatedLevel(row, index, nowMs, usedElsewhere(limit, others, nowMs))
+          ? counted.replicatedLevel(
+              row,
+              order?.indexOf(index) ?? index,
+              nowMs,
+              usedElsewhere(limit, others, nowMs),
+            )
           : present.level(row, index, nowMs)
       return level / limit.tokenUnits
     })

@@ -1,6 +1,7 @@
 import { KEY_RULE_BYTES_MAX, type RequestedBuckets } from '../../../../crdt/counts.ts'
 import { startOfIncarnation } from '../../../../crdt/node-id.ts'
 import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
+import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
 import { findCalendar, findCalendarPolicy } from '../calendars.ts'
 import { CopiedTables } from '../changes/copied-tables.ts'
 import { haveEqualSlices } from '../changes/inherited-counts.ts'
@@ -14,13 +15,14 @@ import { neededMs } from '../changes/source-limit.ts'
 import { otherRows, type TableRow } from '../changes/use-elsewhere.ts'
 import { SHARED_TABLES_MAX } from '../check-validation.ts'
 import { createRuleHasher, type KeyHash, type KeyHasher } from '../key-hash.ts'
-import { type Limit, policiesOf } from '../limit.ts'
+import { type Limit, limitOf, policiesOf } from '../limit.ts'
 import { limitsOfRule } from '../local-mode.ts'
 import type { LimitPolicy, Rule } from '../policy.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import { KeyMemory } from '../store/key-memory.ts'
 import { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
+import { reorderKey, reorderTable } from '../store/reorder-counts.ts'
 import {
   addsHistories,
   forgetTooSoon,
@@ -29,6 +31,7 @@ import {
   limitsWithHistories,
   longestOf,
 } from './key-limits.ts'
+import { limitsInOrderOf, type Roles, rolesOf, withRoles } from './limit-roles.ts'
 import { limitsName, limitsOfName } from './limits-name.ts'
 import { type KeyTables, RuleState, type RuleStateOptions } from './rule-state.ts'
 import {
@@ -141,6 +144,7 @@ export class RuleTables implements KeyTables {
     // Messages name a table by the lengths of its slices, so a rule has only one table for them.
     const hasEqualSlices = haveEqualSlices(store.limits, limits)
     const reused = hasEqualSlices ? store : this.#takeFormerStore(rule, limits)
+    if (reused !== undefined) reorderTable(reused, rolesOf(limits))
     const isReused = reused !== undefined && haveEqualSlicing(reused.limits, limits)
     const formerKeys = isReused ? changeLimits(reused, limits, nowMs) : []
     this.own = this.#stateWith(rule, isReused ? reused : this.#createStore(rule, limits))
@@ -241,9 +245,9 @@ export class RuleTables implements KeyTables {
 
   /**
    * The table for counts of other nodes that do not fit into the rule's own table. Their message has
-   * this name and these lengths of slices. Undefined if this node cannot create the table.
+   * this name, these slices and these roles. Undefined if this node cannot create the table.
    */
-  tableForCounts(name: string, sliceMs: readonly number[]): KeyStore | undefined {
+  tableForCounts(name: string, sliceMs: readonly number[], roles: Roles): KeyStore | undefined {
     const isFormer = name === this.own.rule.name
     const tableName = isFormer ? formerTableName(name, sliceMs) : name
     const known = (isFormer ? this.#former : this.#shared).get(tableName)
@@ -253,11 +257,27 @@ export class RuleTables implements KeyTables {
     }
     if (isFormer) {
       const policies = policiesOfFormerTable(sliceMs, findPolicy)
-      return policies && this.#createTable('former', tableName, policies)?.store
+      if (policies === undefined) return undefined
+      const limits =
+        this.#reorderedLimits(sliceMs, roles) ?? withRoles(this.#unknownLimits(policies), roles)
+      return this.#createTable('former', tableName, limits)?.store
     }
     const { gossipIntervalMs } = this.#options
     const policies = policiesOfSharedTable(name, sliceMs, gossipIntervalMs, findPolicy)
-    return policies && this.#createTable('replica', name, policies)?.store
+    return policies && this.#createTable('replica', name, this.#unknownLimits(policies))?.store
+  }
+
+  /**
+   * The limits of counts that differ from the rule's own only in their order. They accept any count,
+   * because the bursts may have changed, too.
+   */
+  #reorderedLimits(sliceMs: readonly number[], roles: Roles): readonly Limit[] | undefined {
+    const limits = limitsInOrderOf(this.own.store.limits, sliceMs, roles)
+    return limits?.map((limit) => limitOf({ ...limit, sliceCountMax: COUNT_MAX }))
+  }
+
+  #unknownLimits(policies: readonly LimitPolicy[]): readonly Limit[] {
+    return policies.map((policy) => unknownLimit(policy, this.#options.gossipIntervalMs))
   }
 
   claim(store: KeyStore, key: KeyHash, nowMs: number): KeyStore {
@@ -266,6 +286,7 @@ export class RuleTables implements KeyTables {
     if (this.#copied.size > 0) this.#copied.copyKey(key, nowMs)
     const target = this.#withHistory(store, this.otherRows(store, key), nowMs)
     const row = target.table.find(key.hi, key.lo)
+    reorderKey(target, row, target.roles, nowMs)
     const others = this.otherRows(target, key)
     const isActing = row !== NO_ROW && target.table.hasFlag(row, ACTING)
     if (others.length > 0 || isActing) changeLimitsOfKey(target, key, others, nowMs)
@@ -358,13 +379,16 @@ export class RuleTables implements KeyTables {
 
   #tableFor(limits: readonly Limit[], purpose: TablePurpose = 'limits'): RuleState | undefined {
     const name = sharedTableName(this.own.rule.name, limits)
-    return this.#shared.get(name) ?? this.#createTable(purpose, name, policiesOf(limits))
+    return (
+      this.#shared.get(name) ??
+      this.#createTable(purpose, name, this.#unknownLimits(policiesOf(limits)))
+    )
   }
 
   #createTable(
     purpose: TablePurpose,
     name: string,
-    policies: readonly LimitPolicy[],
+    limits: readonly Limit[],
   ): RuleState | undefined {
     const isShared = purpose !== 'former'
     const tables = isShared ? this.#shared : this.#former
@@ -377,7 +401,6 @@ export class RuleTables implements KeyTables {
       tables.delete(empty)
       this.#clearStates()
     }
-    const limits = policies.map((policy) => unknownLimit(policy, this.#options.gossipIntervalMs))
     const tableName = isShared ? name : this.own.rule.name
     const memory = new KeyMemory(tableName, limits, this.#actors, this.#options, isShared)
     const table = this.#internalState(name, new KeyStore(memory, limits))

@@ -26,7 +26,7 @@ const SUFFIX_LENGTH = 12
 /** What determines the number of slices, besides their length. */
 type SlicingLetter = 'b' | 'a' | 'r' | 'c'
 
-function slicingLetter({ policy }: Limit): SlicingLetter {
+export function slicingLetter({ policy }: Limit): SlicingLetter {
   const { algorithm } = policy
   switch (algorithm?.type) {
     case undefined:
@@ -150,5 +150,6 @@ export function unknownLimit(policy: LimitPolicy, gossipIntervalMs: number): Lim
     isShaping: false,
     debtUnitsMax: Number.MAX_SAFE_INTEGER,
     sliceCountMax: COUNT_MAX,
+    receivedRole: 'none',
   })
 }

@@ -1,0 +1,52 @@
+import {
+  areEqualRoles,
+  inOrder,
+  type Order,
+  orderBetween,
+  type Roles,
+  rolesOf,
+  withRoles,
+} from '../tables/limit-roles.ts'
+import type { KeyStore } from './key-store.ts'
+import { ACTING, NO_ROW } from './key-table.ts'
+
+/** Moves limits to other positions together with their counts and levels: see `limit-roles.ts`. */
+
+/** Brings a table whose keys all have the same limits into the order of `roles`. O(rows). */
+export function reorderTable(store: KeyStore, roles: Roles): void {
+  const order = orderBetween(store, store.roles, roles)
+  if (order === undefined) return
+  for (let row = 0; row < store.table.highWaterRow; row++) reorderBuckets(store, row, order)
+  store.discardLoweredLevels()
+  store.reorderLimits(order)
+}
+
+/**
+ * Brings one key of a shared table into the order of `roles`. For counts of a peer, `shared` is the
+ * store of unknown limits. Then the key remembers the roles.
+ */
+export function reorderKey(shared: KeyStore, row: number, roles: Roles, nowMs: number): void {
+  if (roles === undefined || row === NO_ROW || !shared.isShared) return
+  const store = shared.ofKey(row)
+  if (areEqualRoles(store.roles, roles)) return
+  const order = orderBetween(store, store.roles, roles)
+  if (order !== undefined) {
+    for (let next = row; next !== NO_ROW; next = store.table.next(next))
+      store.reorderRings(next, order, nowMs)
+    reorderBuckets(store, row, order)
+    store.loweredLevels?.remove(row)
+  }
+  const limits = order === undefined ? store.limits : inOrder(store.limits, order)
+  // Other roles show that the key no longer has the limits that this node remembers.
+  const isOutdated = !areEqualRoles(rolesOf(limits), roles)
+  const present = isOutdated && shared.hasUnknownLimits ? withRoles(shared.limits, roles) : limits
+  if (present !== store.limits) store.withLimits(present).assignKey(row)
+}
+
+function reorderBuckets(store: KeyStore, row: number, order: Order): void {
+  if (!store.table.hasFlag(row, ACTING)) return
+  const buckets = order.map(
+    (from) => [store.bucketLevel(row, from), store.bucketTimeMs(row, from)] as const,
+  )
+  for (const [index, [level, atMs]] of buckets.entries()) store.setBucket(row, index, level, atMs)
+}
