@@ -271,6 +271,15 @@ export interface NodeDescription extends Settings {
   /** How many times the usual number of keys it owns. Default: 1. */
   readonly capacity?: number | undefined
   readonly region?: string | undefined
+  /** Absent in release 0.4.0. */
+  readonly counters?: NodeCounters | undefined
+}
+
+/** The names of a node's counters. */
+export interface NodeCounters {
+  readonly used: readonly string[]
+  /** Those that its rules do not use, and in which it has keys. */
+  readonly idle: readonly string[]
 }
 
 /** The sender's description. Sent first on a new link, and when a setting changes. */

@@ -82,12 +82,14 @@ export interface ReplicatedState {
   /**
    * The buckets in which this node's digests, or the given scanned digests, differ from another
    * node's blocks. A joining node does not know all tables yet, so with `isForJoiner` the result
-   * includes those that are missing in `blocks`, also of rules that no check uses at present.
+   * includes those that are missing in `blocks`, also of rules that no check uses at present. If the
+   * joiner `hasOtherRules`, it includes all rules that are missing there.
    */
   differingBuckets(
     blocks: readonly DigestBlock[],
     scanned?: readonly DigestBlock[],
     isForJoiner?: boolean,
+    hasOtherRules?: boolean,
   ): RequestedBuckets[]
   /**
    * Starts a repair of the requested buckets. The repair covers only rows that are used at this time.

@@ -39,6 +39,8 @@ export const FRAME_MEMBERS_MAX = 24
 export const FRAME_ACTORS_MAX = 64
 /** Rules of one node, and limits of one rule. */
 export const RULES_MAX = 256
+/** Each rule can have a further counter for its blocks, and one for the limits that are set at run time. */
+export const COUNTERS_MAX = 3 * RULES_MAX
 export const RULE_LIMITS_MAX = BLOCK_LIMITS_MAX
 /** Rules listed in one message; the rest go into the next. */
 export const MESSAGE_RULES_MAX = 64
@@ -48,8 +50,8 @@ export const MESSAGE_RULES_MAX = 64
  * them in addition to the checks and their counts.
  */
 export const FRAME_RULE_NAMES_LENGTH_MAX = 3_840
+export { RULE_NAME_BYTES_MAX } from '../crdt/counts.ts'
 /** Bytes of names and addresses on the wire. */
-export const RULE_NAME_BYTES_MAX = 64
 export const RULES_VERSION_BYTES_MAX = 64
 export const RELEASE_BYTES_MAX = 64
 export const KEY_PLACEMENT_BYTES_MAX = 64

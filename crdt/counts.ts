@@ -95,3 +95,6 @@ export interface RequestedBuckets {
   readonly rule: string
   readonly bits: Uint8Array
 }
+
+/** Maximum length of the name of a counter or key table. */
+export const RULE_NAME_BYTES_MAX = 64

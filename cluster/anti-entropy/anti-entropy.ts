@@ -164,7 +164,12 @@ export class AntiEntropy {
       this.#digestScan.compareRequested(from, { round, blocks })
       return
     }
-    const differing = this.#state.differingBuckets(blocks, undefined, this.#isJoiner(from))
+    const differing = this.#state.differingBuckets(
+      blocks,
+      undefined,
+      this.#isJoiner(from),
+      this.#hasOtherRules(from),
+    )
     // A joining node that knows no ring yet asks for everything, and gets the keys that it will
     // replicate.
     this.#answerDigest(from, round, blocks, differing, this.#replicaSets.isJoining(from))

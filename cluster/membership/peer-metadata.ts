@@ -1,5 +1,5 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { MemberState, NodeDescription } from '../message.ts'
+import type { MemberState, NodeCounters, NodeDescription } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import { OLDEST_MEMBER_RELEASE, OLDEST_PROTOCOL_VERSION } from '../wire/protocol-version.ts'
 import type { Membership } from './membership.ts'
@@ -77,6 +77,12 @@ export class PeerMetadataTable {
     return theirs !== undefined && this.#own !== undefined && theirs !== this.#own.rules
   }
 
+  /** Whether the peer has other rules, which do not use this counter. */
+  lacksCounter(peer: NodeId, counter: string): boolean {
+    if (!this.hasOtherRules(peer)) return false
+    return this.#entries.get(peer)?.description?.counters?.used.includes(counter) === false
+  }
+
   /** Whether any linked peer has other rules: they are being rolled out. */
   get areRulesDiffering(): boolean {
     return this.#membership.linkedPeers().some((peer) => this.hasOtherRules(peer))
@@ -133,10 +139,10 @@ export class PeerMetadataTable {
     if (entry !== undefined) entry.protocolVersion = undefined
   }
 
-  /** The rules of this node have changed. */
-  setRulesVersion(rules: string): void {
+  /** The rules or the counters of this node have changed. */
+  setRulesVersion(rules: string, counters?: NodeCounters): void {
     if (this.#own === undefined) return
-    this.#own = { ...this.#own, rules }
+    this.#own = { ...this.#own, rules, ...(counters && { counters }) }
     for (const peer of this.#membership.linkedPeers()) this.onLinkUp(peer)
   }
 

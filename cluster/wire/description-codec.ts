@@ -2,17 +2,22 @@ import type { NodeDescription } from '../message.ts'
 import {
   CAPACITY_MAX,
   COPIES_BYTES_MAX,
+  COUNTERS_MAX,
   KEY_PLACEMENT_BYTES_MAX,
   REGION_BYTES_MAX,
   RELEASE_BYTES_MAX,
+  RULE_NAME_BYTES_MAX,
   RULES_VERSION_BYTES_MAX,
 } from '../resource-limits.ts'
 import type { FrameReader } from './frame-reader.ts'
 
 export function encodeDescription(description: NodeDescription): unknown[] {
   const { rules, gossipIntervalMs, fanout } = description
-  const { release, keyPlacement, copies, forgetAfterMs, capacity, region } = description
-  const later = capacity === undefined ? [] : [capacity, region]
+  const { release, keyPlacement, copies, forgetAfterMs, capacity, region, counters } = description
+  const later =
+    capacity === undefined
+      ? []
+      : [capacity, region, ...(counters ? [counters.used, counters.idle] : [])]
   const optional = [release, keyPlacement, copies, forgetAfterMs, ...later]
   return [rules, gossipIntervalMs, fanout, ...optional.map((field) => field ?? null)]
 }
@@ -28,5 +33,10 @@ export function decodeDescription(frame: FrameReader): NodeDescription {
     forgetAfterMs: frame.optional((item) => item.uint()),
     capacity: frame.optional((item) => item.uint(CAPACITY_MAX)),
     region: frame.optional((item) => item.string(REGION_BYTES_MAX)),
+    counters: frame.optional((item) => ({ used: names(item), idle: names(item) })),
   }
+}
+
+function names(frame: FrameReader): readonly string[] {
+  return frame.strings(COUNTERS_MAX, RULE_NAME_BYTES_MAX)
 }

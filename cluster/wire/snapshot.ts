@@ -80,8 +80,8 @@ export class SnapshotWriter {
       nowMs,
     )
     this.#cursor = step.next
-    const frames = step.counts.map((counts) => encodeRepairFrame(counts, false))
-    if (step.next === undefined) frames.push(encodeRepairFrame(NO_COUNTS, true))
+    const frames = step.counts.map((counts) => encodeCountsFrame(counts, false))
+    if (step.next === undefined) frames.push(encodeCountsFrame(NO_COUNTS, true))
     const bytes = withLengthPrefixes(frames)
     this.#checksum.update(bytes)
     this.#bodyBytes += bytes.length
@@ -251,7 +251,8 @@ export function mergeSnapshotFrame(
   return state.merge(decoded.message.counts, undefined, nowMs, mayExceedLimits).raised
 }
 
-function encodeRepairFrame(counts: typeof NO_COUNTS, isLast: boolean): Uint8Array {
+/** A frame for `mergeSnapshotFrame`. */
+export function encodeCountsFrame(counts: typeof NO_COUNTS, isLast = false): Uint8Array {
   const message = { type: 'repair', round: 0, counts, requestedBuckets: [], isLast } as const
   return encodeMessage(message, undefined, SNAPSHOT_PROTOCOL_VERSION)
 }

@@ -95,7 +95,7 @@ async function composeNode(
   const control = opened.add(
     await openControl({ runtime, recorders, rules, clusterSecret, joinsCluster, log }, options),
   )
-  const snapshots = { driver, clock, metrics, log, clusterSecret, joinsCluster }
+  const snapshots = { driver, clock, metrics, log, clusterSecret }
   opened.add(await openSnapshots(options.snapshotFile, snapshots))
   const insight = opened.add(openInsight({ runtime, recorders, control, log }, options))
 

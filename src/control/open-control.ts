@@ -4,7 +4,7 @@ import { registerAdaptiveMetrics } from '../telemetry/metrics/adaptive-metrics.t
 import { registerRolloutMetrics } from '../telemetry/metrics/rollout-metrics.ts'
 import type { Recorders } from '../telemetry/open-recorders.ts'
 import { AdaptiveLimits } from './adaptive/adaptive-limits.ts'
-import { changedKeysOfTiers, expiringWrites } from './managed/changed-keys.ts'
+import { changedKeysOfTiers } from './managed/changed-keys.ts'
 import { convertEntries } from './managed/converted-entries.ts'
 import { parseEntry } from './managed/limit-entry.ts'
 import { LimitIds } from './managed/limit-ids.ts'
@@ -73,7 +73,6 @@ export async function openControl(
   const limits = new ManagedLimits(file, { store, log, nowMs, ids, hashesKeys })
   limits.start((book) => driver.changeRules(book))
   await limits.load()
-  driver.changeKeys(changedKeysOfTiers(expiringWrites(store.list()), limits))
   store.subscribe((writes) => driver.changeKeys(changedKeysOfTiers(writes, limits)))
 
   const rollouts = new Rollouts({ limits, replica, log })

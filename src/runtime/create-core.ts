@@ -16,7 +16,6 @@ import { withInternalRules } from '../core/limiter/settlement.ts'
 import { Node } from '../core/node/node.ts'
 import type { RuleBook } from '../rules/rule-book.ts'
 import { calendarNamed, calendarNames } from '../rules/values/calendar.ts'
-import { idleCountersOfJoiner } from './carried-use/idle-counters.ts'
 import { describeNode } from './cluster/node-description.ts'
 
 interface CoreNodeOptions {
@@ -35,7 +34,6 @@ export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
   const { name, book, transport, cluster, hashKey, keysMax } = options
   const { gossipIntervalMs = GOSSIP_INTERVAL_MS, fanout = FANOUT } = cluster
   const joinsCluster = (cluster.seeds ?? []).length > 0
-  const idle = joinsCluster ? idleCountersOfJoiner(book) : []
   return new Node(
     {
       self: {
@@ -46,7 +44,7 @@ export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
         state: 'joining',
         addresses: (transport?.addresses ?? []).map(assertAddressLength),
       },
-      rules: withInternalRules([...book.coreRules, ...idle]),
+      rules: withInternalRules(book.coreRules),
       hashKey,
       keysMax,
       gossipIntervalMs,

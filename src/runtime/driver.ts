@@ -13,14 +13,13 @@ import type {
   HashedCheckRequest,
   Rejection,
 } from '../core/limiter/check.ts'
+import { validateAdjustment } from '../core/limiter/check-validation.ts'
 import type { Node, PendingAnswer } from '../core/node/node.ts'
-import type { LimiterBackend } from '../rules/evaluation/backend.ts'
+import type { BackendResult, LimiterBackend } from '../rules/evaluation/backend.ts'
 import type { OwnLimits, RuleBook } from '../rules/rule-book.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../telemetry/tracing/tracing.ts'
-import { CarriedUse } from './carried-use/carried-use.ts'
-import type { Target } from './carried-use/raise-use.ts'
-import { returnCopies } from './carried-use/return-copies.ts'
+import { CarriedUse, type Target } from './carried-use/carried-use.ts'
 import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
 import { maintainLinks } from './cluster/member-links.ts'
@@ -81,7 +80,7 @@ export class Driver implements LimiterBackend {
     this.core = core
     this.#book = book
     this.#clock = clock
-    this.#carriedUse = new CarriedUse(core, book, this.timeMs())
+    this.#carriedUse = new CarriedUse(this, queries)
     this.#clockFollower = new ClockFollower(clock, core, log)
     this.#metrics = metrics
     this.#log = log
@@ -140,10 +139,10 @@ export class Driver implements LimiterBackend {
 
   /** Replaces the rules and keeps the counts; see `Node.changeRules`. */
   changeRules(book: RuleBook): void {
-    this.#carriedUse.changeRules(this.#book, book, this.timeMs())
+    const previous = this.#book
     this.#book = book
+    this.#carriedUse.changeRules(previous)
     this.#metrics.setRules(book)
-    this.core.replica.peerMetadata.setRulesVersion(book.version)
     // Stored limits change the rules while the node is put together. Its first events have to wait
     // until all listeners are there.
     if (this.#phase !== 'created') this.flushSoon()
@@ -151,8 +150,7 @@ export class Driver implements LimiterBackend {
 
   /** Call it when keys have got or lost limits of their own, without a change of the rules. */
   changeKeys(keys: Iterable<OwnLimits>): void {
-    this.#carriedUse.changeKeys(this.#book, keys, this.timeMs())
-    if (this.#phase !== 'created') this.flushSoon()
+    this.#carriedUse.changeKeys(keys)
   }
 
   /** The time by which the node decides, in milliseconds since 1970. */
@@ -181,49 +179,73 @@ export class Driver implements LimiterBackend {
     return this.#clockFollower.errorMs
   }
 
-  check(request: CheckRequest): Answer | Rejection | Promise<Answer> {
-    const nowMs = this.timeMs()
-    if (this.#carriedUse.formers.isDue(request) && this.core.validate(request) === undefined) {
-      const standIn = request.cost === 0 ? this.#askStandIn(request) : undefined
-      if (standIn !== undefined) return standIn
-      this.carryUse(request, request.cost > 0)
+  check(request: CheckRequest): BackendResult {
+    const span = this.#tracing?.checkSpan
+    if (!this.#carriedUse.hasFormerCounters(request.rule))
+      return this.#awaitAnswer(this.core.check(request, this.timeMs(), span))
+    return (
+      this.core.validate(request) ??
+      this.#afterCarrying(request, request.cost > 0, (inTime) => {
+        const withoutTier = request.cost === 0 ? this.#checkWithoutTier(request) : undefined
+        return withoutTier ?? this.#awaitAnswer(this.core.check(inTime, this.timeMs(), span))
+      })
+    )
+  }
+
+  adjust(action: CounterAdjustment, request: CheckRequest): BackendResult {
+    const apply = () => {
+      const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
+      if ('code' in answer) return answer
+      if (action === 'reset' || action === 'refund') this.returnCopies(action, request)
+      // Peers may need the new counts immediately, as after an admission.
+      this.flushSoon()
+      return (action === 'refund' && this.#checkWithoutTier(request)) || answer
     }
-    return this.#awaitAnswer(this.core.check(request, nowMs, this.#tracing?.checkSpan))
+    if (action !== 'refund' && action !== 'penalise') return apply()
+    return (
+      validateAdjustment(request) ??
+      this.#afterCarrying(request, action === 'penalise' && request.cost > 0, apply)
+    )
   }
 
-  adjust(action: CounterAdjustment, request: CheckRequest): Answer | Rejection | Promise<Answer> {
-    if (action !== 'reset') this.carryUse(request, action === 'penalise' && request.cost > 0)
-    if (action === 'reset' || action === 'refund') this.returnCopies(action, request)
-    const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
-    // Peers may need the new counts immediately, as after an admission.
-    this.flushSoon()
-    return action === 'refund' && !('code' in answer)
-      ? (this.#askStandIn(request) ?? answer)
-      : answer
+  /** Calls `ask` when the key has its use from former counters, with the time that the request has left. */
+  #afterCarrying(
+    request: CheckRequest,
+    hasCost: boolean,
+    ask: (request: CheckRequest) => BackendResult,
+  ): BackendResult {
+    const carrying = this.#carriedUse.carry(request, hasCost)
+    if (carrying === true) return ask(request)
+    const endMs = request.timeoutMs && this.timeMs() + request.timeoutMs
+    return Promise.resolve(carrying).then(async (isComplete) => {
+      const answer = await ask({
+        ...request,
+        timeoutMs: endMs && Math.max(1, endMs - this.timeMs()),
+      })
+      if (isComplete || answer.type !== 'answer' || answer.consistency !== 'exact') return answer
+      const overshootBound = answer.overshootBound + answer.limit
+      return Object.assign(answer, { consistency: 'degraded', overshootBound })
+    })
   }
 
-  /** Call it for a key that gets tokens without a check: see `FormerCounters`. */
-  carryUse(target: Target, hasCost = true): void {
-    const { formers } = this.#carriedUse
-    if (!formers.isDue(target)) return
-    formers.carry(this.#book, target, hasCost, this.timeMs())
-    this.flushSoon()
+  /** Call it for a key that gets tokens without a check: see `CarriedUse.carry`. */
+  carryUse(target: Target): boolean | Promise<boolean> {
+    return this.#carriedUse.carry(target, true)
   }
 
   /** Whether the key has use from former limits, which waits until a check names its tier. */
   awaitsTier(target: Target): boolean {
-    return this.#carriedUse.formers.standIn(this.#book, target, this.timeMs()) !== undefined
+    return this.#carriedUse.checkWithoutTier(target) !== undefined
   }
 
-  #askStandIn(target: Target): Answer | Rejection | Promise<Answer> | undefined {
-    const question = this.#carriedUse.formers.standIn(this.#book, target, this.timeMs())
+  #checkWithoutTier(target: Target): BackendResult | undefined {
+    const question = this.#carriedUse.checkWithoutTier(target)
     return question && this.execute('check', question)
   }
 
-  /** See `returnCopies`. `adjust` calls it for resets and refunds. */
+  /** See `CarriedUse.returnCopies`. `adjust` calls it for resets and refunds. */
   returnCopies(action: 'reset' | 'refund' | 'undo', request: CheckRequest): void {
-    const counters = { node: this.core, book: this.#book, formers: this.#carriedUse.formers }
-    returnCopies(counters, action, request, this.timeMs())
+    this.#carriedUse.returnCopies(action, request)
   }
 
   /** Checks or adjusts a key that is given by its hash. */
@@ -260,7 +282,11 @@ export class Driver implements LimiterBackend {
   #onFrame(from: NodeId, frame: Uint8Array): void {
     const message = this.#peerMessages?.decode(from, frame)
     if (message === undefined) return
+    const { peerMetadata } = this.core.replica
+    const hadOtherRules = message.type === 'settings' && peerMetadata.hasOtherRules(from)
     this.core.receive(from, message, this.timeMs())
+    if (message.type === 'settings')
+      this.#carriedUse.onPeerDescribed(hadOtherRules || peerMetadata.hasOtherRules(from))
     this.flushSoon()
   }
 
@@ -276,7 +302,7 @@ export class Driver implements LimiterBackend {
     this.#eventLoopLag.record(lateMs, nowMs)
     this.#metrics.observeTick(lateMs / 1_000, nowMs)
     for (const listener of this.#tickListeners) listener(nowMs, lateMs)
-    this.#carriedUse.tick(this.#book, nowMs)
+    this.#carriedUse.tick(nowMs)
     this.core.tick(nowMs)
     this.#flushEffects()
     this.#countEvictions()
@@ -291,7 +317,7 @@ export class Driver implements LimiterBackend {
     for (const { id, answer } of effects.answers) this.#pendingAnswers.take(id)?.(answer)
     if (this.#tickTimer.isAsleep) this.#planTick()
     else if (effects.answers.length > 0 && this.#pendingAnswers.size === 0) {
-      this.#tickTimer.postpone(() => this.#nextTickMs(nowMs), nowMs)
+      this.#tickTimer.postpone(() => this.core.replica.nextTickMs(nowMs), nowMs)
     }
     // Each tick ends with a flush, so a later deadline needs no timer of its own yet.
     const withinMs = Math.max(1, Math.ceil(this.core.nextDeadlineMs - nowMs))
@@ -301,12 +327,7 @@ export class Driver implements LimiterBackend {
 
   #planTick(): void {
     const nowMs = this.timeMs()
-    this.#tickTimer.plan(this.#nextTickMs(nowMs), nowMs)
-  }
-
-  #nextTickMs(nowMs: number): number {
-    const nextMs = this.core.replica.nextTickMs(nowMs)
-    return this.#carriedUse.isWaiting ? Math.min(nextMs, nowMs + TICK_MS) : nextMs
+    this.#tickTimer.plan(this.core.replica.nextTickMs(nowMs), nowMs)
   }
 
   #onClusterEvent(event: ClusterEvent): void {

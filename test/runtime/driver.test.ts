@@ -72,7 +72,7 @@ test('a rule that only other nodes may have is not called unknown', () => {
   expect(checks.check(check)).toMatchObject({ code: 'unknown_rule' })
   receive({ type: 'settings', ...DESCRIPTION, rules: 'changed' })
   expect(checks.check(check)).toMatchObject({ code: 'rule_not_loaded' })
-  receive({ type: 'settings', ...DESCRIPTION })
+  receive({ type: 'settings', ...DESCRIPTION, rules: driver.book.version })
   expect(checks.check(check)).toMatchObject({ code: 'unknown_rule' })
   driver.stop()
 })

@@ -1,7 +1,6 @@
-import { isTiered } from '../../rules/definition.ts'
+import { countsTiersApart } from '../../rules/definition.ts'
 import { canonicalKey } from '../../rules/override-table.ts'
 import type { OwnLimits } from '../../rules/rule-book.ts'
-import { parseExpiry } from '../../rules/values/timestamp.ts'
 import type { EntryWrite } from '../store/entry-store.ts'
 import { isOfOneKey, parseEntry } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'
@@ -14,7 +13,7 @@ export function* changedKeysOfTiers(
   writes: Iterable<EntryWrite>,
   limits: ManagedLimits,
 ): Generator<OwnLimits, void> {
-  const tiered = limits.book.definitions.filter((rule) => !rule.local && isTiered(rule.limits))
+  const tiered = limits.book.definitions.filter((rule) => !rule.local && countsTiersApart(rule))
   // Compares the start of the text, because most of a million entries may belong to other rules.
   const starts = tiered.map(({ name }) => `{"rule":${JSON.stringify(name)},"key`)
   if (starts.length === 0) return
@@ -22,15 +21,9 @@ export function* changedKeysOfTiers(
     const text = value ?? limits.formerValue(id)
     const entry = starts.some((start) => text?.startsWith(start)) ? parseEntry(text) : undefined
     if (entry === undefined || !isOfOneKey(entry) || limits.changes.has(id)) continue
-    const { rule, expires } = entry
-    const expiresMs = value === null || expires === undefined ? undefined : parseExpiry(expires)
+    const { rule } = entry
     yield 'key' in entry
-      ? { rule, key: canonicalKey(limits.rule(rule), entry.key), isExact: true, expiresMs }
-      : { rule, key: entry.key_hash, isExact: false, expiresMs }
+      ? { rule, key: canonicalKey(limits.rule(rule), entry.key), isExact: true }
+      : { rule, key: entry.key_hash, isExact: false }
   }
-}
-
-/** The stored limits that will change without a further write. */
-export function* expiringWrites(writes: Iterable<EntryWrite>): Generator<EntryWrite, void> {
-  for (const write of writes) if (write.value?.includes('"expires":')) yield write
 }

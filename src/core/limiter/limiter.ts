@@ -9,6 +9,7 @@ import type {
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { LevelsBlock } from '../../../crdt/levels.ts'
 import type { Actor, NodeId } from '../../../crdt/node-id.ts'
+import type { TableRow } from './changes/use-elsewhere.ts'
 import type { Rejection } from './check.ts'
 import { unknownRuleRejection } from './check-validation.ts'
 import { derivedKeys, SLOTS_RULE } from './modifiers/slot-record.ts'
@@ -17,7 +18,7 @@ import { ActorTable } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { HEAD, NO_ROW } from './store/key-table.ts'
 import { RemovedTables } from './store/removed-tables.ts'
-import { type CountsAuthor, CountsWriter } from './sync/counts-writer.ts'
+import { type CountsAuthor, CountsWriter, creditRowsFirst } from './sync/counts-writer.ts'
 import {
   differingBuckets,
   hasEqualTable,
@@ -76,7 +77,7 @@ export class Limiter {
   readonly localMode: LocalModeRules
   /** The table of `SLOTS_RULE`, if this is one of the rules. */
   slots: KeyStore | undefined
-  /** Set while the node joins: the rule for the counts of a peer's idle rule, if it needs them. */
+  /** The idle rule that keeps counts for which the node has no rule, if it needs them. */
   findIdleRule: ((name: string) => Rule | undefined) | undefined
 
   constructor(rules: readonly Rule[], self: Actor, options: LimiterOptions) {
@@ -151,6 +152,11 @@ export class Limiter {
   /** The state of a rule for a key with these limits. */
   ruleWithLimits(name: string, limits: readonly LimitPolicy[]): RuleState | undefined {
     return this.#rules.get(name)?.state(limits)
+  }
+
+  /** The tables of a rule. Its name may include individual limits. */
+  tablesOf(name: string): RuleTables | undefined {
+    return this.#rules.get(ruleOfLimitsName(name))
   }
 
   /** A rule that a request may name. */
@@ -316,10 +322,17 @@ export class Limiter {
     return writer.finish()
   }
 
+  /** The counts of all actors for these keys, in messages that each fit into a frame. */
+  countsOfRows(keys: readonly TableRow[], nowMs: number): Counts[] {
+    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    for (const { store, row: key } of keys)
+      for (const row of creditRowsFirst(store, key)) writer.addRow(store, row, 0)
+    return writer.finish()
+  }
+
   /** Arguments: see `CountsMerger.merge`. */
   merge(counts: Counts, author: NodeId | undefined, nowMs: number, mayExceed = false): MergeResult {
-    // Idle rules come in a repair, which has no author.
-    if (this.findIdleRule !== undefined && author === undefined) this.#addIdleRules(counts)
+    if (this.findIdleRule !== undefined) this.#addIdleRules(counts)
     return this.#countsMerger.merge(counts, author, nowMs, mayExceed)
   }
 
@@ -368,6 +381,7 @@ export class Limiter {
     blocks: readonly DigestBlock[],
     scanned?: readonly DigestBlock[],
     isForJoiner = false,
+    hasOtherRules = false,
   ): RequestedBuckets[] {
     const differing = differingBuckets(blocks, scanned, (name) => {
       const rule = ruleOfSharedTable(name)
@@ -377,10 +391,10 @@ export class Limiter {
     if (!isForJoiner) return differing
     const names = new Set(blocks.map(({ rule }) => rule))
     const equal = new Set([...names].filter((name) => hasEqualTable(blocks, name, this.#findStore)))
-    // The joiner cannot name the idle rules. Exactly one of its messages names the table of slots.
-    const getsIdleRules = names.has(SLOTS_RULE.name)
+    // The joiner cannot name the rules that it lacks. Exactly one of its messages names the table of slots.
+    const mayLack = ({ isIdle }: Rule) => names.has(SLOTS_RULE.name) && (isIdle || hasOtherRules)
     const others = [...this.#rules]
-      .filter(([name, { own }]) => names.has(name) || (getsIdleRules && own.rule.isIdle))
+      .filter(([name, { own }]) => names.has(name) || mayLack(own.rule))
       .flatMap(([, tables]) => tables.tablesBesides(equal))
     const isOther = (name: string) => others.some(({ rule }) => rule === name)
     return [...differing.filter(({ rule }) => !isOther(rule)), ...others]

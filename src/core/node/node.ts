@@ -357,6 +357,8 @@ export class Node {
     const id = ++this.#lastCheckId
     const leaseTokens = this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
     const inFlight = toInFlightCheck(id, check, leaseTokens, triedNodes, inRegion)
+    if (route !== 'wait' && this.#replica.peerMetadata.lacksCounter(route, inFlight.rule))
+      Object.assign(inFlight, { rule: check.state.nameWithLimits() })
     this.#replica.forward(route, inFlight, check.askedMs)
     this.#pendingChecks.add(id, check)
     return { type: 'pending', id }

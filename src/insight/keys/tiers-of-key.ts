@@ -3,7 +3,7 @@ import type { Checks } from '../../runtime/checks/checks.ts'
 import { type ExplainableNode, explain, type TierOfKey } from './explanation.ts'
 
 interface AskedNode {
-  readonly checks: Pick<Checks, 'peek' | 'awaitsTier'>
+  readonly checks: Pick<Checks, 'peek' | 'awaitsTier' | 'lastTiers'>
   readonly status: ExplainableNode
 }
 
@@ -12,20 +12,23 @@ interface AskedNode {
  * knows only the key of a customer. Empty if the check names its tier, or if the key has none.
  *
  * If its use has no tier yet, no tier has refused it. Then only the one with the most left is assumed.
+ * If the tiers count together, that of its last check is assumed.
  *
  * It asks the owner in each tier, because in a large cluster this node lacks most counts.
  */
 export async function findTiersOfKey(node: AskedNode, check: RuleCheck): Promise<TierOfKey[]> {
+  const possible = node.status.book.possibleTiers(check.rule, check.descriptor)
+  const last =
+    possible.length === 0 ? undefined : await node.checks.lastTiers.find(check.rule, check.key)
   const found = await Promise.all(
-    node.status.book
-      .possibleTiers(check.rule, check.descriptor)
-      .map(async (tier): Promise<TierOfKey[]> => {
-        const answer = await node.checks.peek({ ...check, tier })
-        if (answer.type === 'rejected' || answer.matched?.tier !== tier) return []
-        const { limit, remaining } = answer
-        if (node.checks.awaitsTier(answer)) return [{ tier, limit, remaining, assumed: true }]
-        return isInUse(node.status, check, answer) ? [{ tier, limit, remaining }] : []
-      }),
+    (last === undefined ? possible : [last]).map(async (tier): Promise<TierOfKey[]> => {
+      const answer = await node.checks.peek({ ...check, tier })
+      if (answer.type === 'rejected' || answer.matched?.tier !== tier) return []
+      const { limit, remaining } = answer
+      if (node.checks.awaitsTier(answer)) return [{ tier, limit, remaining, assumed: true }]
+      if (!isInUse(node.status, check, answer)) return []
+      return [{ tier, limit, remaining, ...(last !== undefined && { assumed: true }) }]
+    }),
   )
   const tiers = found.flat().sort((a, b) => a.remaining - b.remaining || a.limit - b.limit)
   const counted = tiers.filter(({ assumed }) => !assumed)

@@ -7,7 +7,7 @@ import type {
 } from '../../core/limiter/check.ts'
 
 export type CounterResult = Answer | Rejection
-export type BackendResult = CounterResult | Promise<Answer>
+export type BackendResult = CounterResult | Promise<CounterResult>
 
 /** Decides checks whose `rule` is the name of a counter. A node implements it. */
 export interface LimiterBackend {

@@ -1,10 +1,12 @@
-import { RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { COUNTERS_MAX, RULES_MAX } from '../../../cluster/resource-limits.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
+import { withInternalRules } from '../../core/limiter/settlement.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
+import type { Node } from '../../core/node/node.ts'
 import {
   blockCounterName,
-  isTierCounter,
+  regionCounterName,
   ruleNameOf,
   tierCounterName,
 } from '../../rules/counter-name.ts'
@@ -12,83 +14,92 @@ import { isTiered } from '../../rules/definition.ts'
 import type { RuleBook } from '../../rules/rule-book.ts'
 
 /**
- * The counters that `book` does not use, although they have counts and their rule still exists: it is
- * off, unlimited or blocked, for example. The node keeps them, so that their keys have used as much as
- * before when they count again. The first change of the rules after their counts have expired
- * removes them. The counter for keys without a tier also stays if only `previous` has used it, or while
- * the node joins: its first counts may still be on their way.
+ * Gives a node the counters of its rules, and the idle ones. A counter is idle if the rules do not use it
+ * although its rule still exists: it is off, or has lost its tiers, for example. A node keeps an idle
+ * counter while it has keys there or a peer lists it, and creates one when counts for it arrive.
  */
-export function idleCounters(
-  limiter: Limiter,
-  previous: RuleBook,
-  book: RuleBook,
-  isJoining: boolean,
-): readonly Rule[] {
-  const used = new Set(book.coreRules.map(({ name }) => name))
-  const owners = new Set(
-    book.definitions.flatMap(({ name, blockMs }) => {
-      return blockMs === undefined ? [name] : [name, blockCounterName(name)]
-    }),
-  )
-  const idle = limiter.rules.filter((counter) => {
-    const { name, isInternal } = counter.rule
-    if (isInternal || used.has(name)) return false
-    const hasTiers = owners.has(name) && book.countersOfTiers(name).some(isTierCounter)
-    if (hasTiers && (isJoining || previous.coreRules.some((rule) => rule.name === name)))
-      return true
-    return hasKeys(counter) && (owners.has(name) || owners.has(ruleNameOf(name)))
-  })
-  const localRules = new Set(
-    book.coreRules.filter(({ local }) => local).map(({ name }) => ruleNameOf(name)),
-  )
-  return idle
-    .slice(0, Math.max(0, RULES_MAX - used.size))
-    .map(({ rule }) => asIdle(rule, localRules.has(ruleNameOf(rule.name))))
+export class IdleCounters {
+  readonly #node: Node
+  /** The counters that linked peers use or have keys in. */
+  ofPeers: ReadonlySet<string> = new Set()
+
+  constructor(node: Node, book: () => RuleBook) {
+    const { limiter } = node
+    this.#node = node
+    limiter.findIdleRule = (name) => {
+      return countersOf(limiter).length < RULES_MAX ? idleCounter(limiter, book(), name) : undefined
+    }
+  }
+
+  /** Adds and removes idle counters, and lists the counters for peers. `isNew`: the node lacks `book`. */
+  update(book: RuleBook, nowMs: number, isNew = false): void {
+    const { limiter, replica } = this.#node
+    const { membership, peerMetadata } = replica
+    const lists = membership
+      .linkedPeers()
+      .map((peer) => peerMetadata.get(peer)?.description?.counters)
+    this.ofPeers = new Set(lists.flatMap((list) => (list ? [...list.used, ...list.idle] : [])))
+    // Release 0.4.0 lists no counters, and sends a joining node only those that it asks for.
+    const isUnsure = membership.self.state === 'joining' || lists.includes(undefined)
+    const present = countersOf(limiter)
+    const used = new Set(book.coreRules.map(({ name }) => name))
+    const withKeys = new Set(present.filter(hasKeys).map(({ rule }) => rule.name))
+    const idle = [
+      ...new Set([...withKeys, ...this.ofPeers, ...(isUnsure ? possibleCounters(book) : [])]),
+    ]
+      .flatMap((name) => (used.has(name) ? [] : (idleCounter(limiter, book, name) ?? [])))
+      .slice(0, Math.max(0, RULES_MAX - used.size))
+    const all = [...book.coreRules, ...idle]
+    if (isNew || all.length !== present.length || idle.some(({ name }) => !limiter.rule(name)))
+      this.#node.changeRules(withInternalRules(all), nowMs)
+    const listed = idle
+      .map(({ name }) => name)
+      .filter((name) => withKeys.has(name))
+      .sort()
+    if (isNew || listed.join() !== peerMetadata.own?.counters?.idle.join())
+      peerMetadata.setRulesVersion(book.version, {
+        used: [...used].slice(0, COUNTERS_MAX),
+        idle: listed,
+      })
+  }
 }
 
-/**
- * The idle counters with which a node joins a cluster: for each rule with tiers, the one for keys without
- * a tier. Its peers use it if keys have limits of their own, which the node may learn only later.
- */
-export function idleCountersOfJoiner({ coreRules, definitions }: RuleBook): readonly Rule[] {
-  const used = new Map(coreRules.map((rule) => [rule.name, rule]))
-  const idle = definitions.flatMap(({ name, limits }) => {
-    if (used.has(name) || !isTiered(limits)) return []
-    const tier =
-      used.get(tierCounterName(name, limits.fallback ?? '')) ??
-      coreRules.find((one) => isTierCounter(one.name) && ruleNameOf(one.name) === name)
-    return tier === undefined ? [] : [asIdle({ ...tier, name }, tier.local === true)]
-  })
-  return idle.slice(0, Math.max(0, RULES_MAX - used.size))
+/** The counters that rules with tiers can have, however their tiers count. */
+function possibleCounters({ definition: { rules, tiers } }: RuleBook): string[] {
+  return rules
+    .filter(({ limits }) => isTiered(limits))
+    .flatMap(({ name }) => [name, ...tiers.map((tier) => tierCounterName(name, tier.name))])
 }
 
 /** For a rule without counters. Counts with other slices get a table of their own. */
 const ANY_LIMITS = [{ rate: { count: 1, periodMs: 1_000 }, burst: 1 }]
 
 /**
- * The counter in which a joining node keeps the counts of a peer's idle counter. Its former limits
- * are unknown, so it has those of its rule.
+ * An idle counter grants nothing in advance. If the node has never used it, it gets the limits of its
+ * rule as a placeholder. Undefined if `book` lacks the rule.
  */
-export function idleCounterOfPeer(
-  limiter: Limiter,
-  book: RuleBook,
-  name: string,
-): Rule | undefined {
-  const rule = ruleNameOf(name)
-  const isFull = limiter.rules.filter((one) => !one.rule.isInternal).length >= RULES_MAX
-  if (isFull || !book.definitions.some((one) => one.name === rule)) return undefined
-  const { limits = ANY_LIMITS, local = false } =
-    book.coreRules.find((one) => ruleNameOf(one.name) === rule) ?? {}
-  return asIdle({ name, limits, hasUnknownLimits: true }, local)
+function idleCounter(limiter: Limiter, book: RuleBook, name: string): Rule | undefined {
+  const rule = book.definitions.find((one) => {
+    return (
+      one.name === ruleNameOf(name) ||
+      (one.blockMs !== undefined && blockCounterName(one.name) === name)
+    )
+  })
+  if (rule === undefined) return undefined
+  const { limits = ANY_LIMITS } =
+    book.coreRules.find((one) => ruleNameOf(one.name) === rule.name) ?? {}
+  const placeholder: Rule = { name, limits, hasUnknownLimits: true }
+  const { local: _, regions, ...former } = limiter.rule(name)?.rule ?? placeholder
+  const idle = { ...former, leases: false, isIdle: true } as const
+  // Counting per region determines the hashes of the keys.
+  const isPerRegion = regions === 'each' || name === regionCounterName(rule.name)
+  if (isPerRegion) return { ...idle, regions: 'each' }
+  // It answers for keys that have no tier yet, and does so like the tiers.
+  return rule.local ? { ...idle, local: true } : idle
 }
 
-/**
- * An idle counter grants nothing in advance. Counting per region stays: it determines the hashes. The
- * others are in local mode if their rule is, because they answer for keys whose use waits for a tier.
- */
-function asIdle({ local: _, regions, ...rule }: Rule, isLocal: boolean): Rule {
-  const idle = { ...rule, leases: false, isIdle: true } as const
-  return regions === 'each' ? { ...idle, regions } : { ...idle, ...(isLocal && { local: true }) }
+export function countersOf(limiter: Limiter): RuleState[] {
+  return limiter.rules.filter(({ rule }) => !rule.isInternal)
 }
 
 export function hasKeys({ store }: RuleState): boolean {

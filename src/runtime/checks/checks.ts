@@ -23,6 +23,7 @@ import { CheckRecorder } from './check-recorder.ts'
 import { type CheckShedding, OVERLOADED_REJECTION } from './check-shedding.ts'
 import { EnvoyCalls } from './envoy-calls.ts'
 import { KeyResets } from './key-resets.ts'
+import { LastTiers } from './last-tiers.ts'
 import { RegionResets } from './region-resets.ts'
 import type { ReservationIds } from './reservation-ids.ts'
 import {
@@ -81,6 +82,7 @@ export interface IndexedRejection {
  */
 export class Checks {
   readonly envoyCalls: EnvoyCalls
+  readonly lastTiers: LastTiers
   readonly regionResets: RegionResets
   readonly #driver: Driver
   readonly #recorder: CheckRecorder
@@ -98,6 +100,7 @@ export class Checks {
     this.#shedding = shedding
     this.#resets = new KeyResets(driver)
     this.#reservations = new Reservations(reservationIds, driver, this.#resets, queries, observer)
+    this.lastTiers = new LastTiers(driver, queries)
     this.regionResets = new RegionResets(driver, queries, () => this.#evaluator)
     this.#waitingRoom = new WaitingRoom(driver, queries)
     this.#recorder = new CheckRecorder(driver, metrics.checks, this.#waitingRoom, observer)
@@ -159,7 +162,7 @@ export class Checks {
     const count = (result: RuleCheckResult) =>
       this.#recorder.finishAdjustment(action, check, result)
     const result = this.#evaluator.adjust(action, check)
-    // An adjustment is rejected at once or not at all.
+    // An adjustment is rejected at once, unless its counter is removed while it waits for former use.
     return result instanceof Promise ? (result.then(count) as Promise<RuleAnswer>) : count(result)
   }
 

@@ -1,7 +1,7 @@
 import type { HashedCheckRequest } from '../../core/limiter/check.ts'
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
 import { type ClusterQueries, defineQuery } from '../cluster/cluster-queries.ts'
-import { isBoolean, isText, oneOf, withFields } from '../cluster/node-reports.ts'
+import { isBoolean, isText, isUint32, oneOf, withFields } from '../cluster/node-reports.ts'
 import type { Driver } from '../driver.ts'
 
 /** The change that a settlement makes to one counter. */
@@ -10,8 +10,6 @@ export interface Correction extends Pick<HashedCheckRequest, 'rule' | 'key' | 'c
   /** How long ago the tokens were taken. */
   readonly ageMs: number
 }
-
-const isUint32 = (value: unknown) => value === (value as number) >>> 0
 
 const CORRECT = defineQuery({
   subject: 'correct in region',

@@ -297,7 +297,8 @@ export class Reservations {
     // Without a tier in the reservation, the present one is only the default.
     const hasMoved = !isSameCounter && present?.type === 'counted'
     if (excess > 0 && hasMoved && [undefined, source?.tier].includes(present.matched.tier))
-      void this.#driver.adjust('penalise', { ...present.request, cost: excess })
+      // This comes first, because the key would otherwise carry the other penalty here as well.
+      await this.#driver.adjust('penalise', { ...present.request, cost: excess })
     const inRegion = isReturnedInRegion ? unused : 0
     const returning = this.#adjust(counted, 'undo', isReturned ? unused : 0, ageMs, inRegion)
     const state = await (excess > 0 ? this.#adjust(counted, 'penalise', excess, ageMs) : returning)

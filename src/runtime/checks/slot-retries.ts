@@ -2,7 +2,11 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { ALLOTMENT_RENEWAL_MS } from '../../../cluster/resource-limits.ts'
 import type { Answer, BackendCheck } from '../../core/limiter/check.ts'
 import { UNSURE_RETRY_MS } from '../../core/limiter/modifiers/slots.ts'
-import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
+import type {
+  BackendResult,
+  CounterResult,
+  LimiterBackend,
+} from '../../rules/evaluation/backend.ts'
 
 const RETRIES_MAX = 10
 
@@ -19,9 +23,7 @@ export function withSlotRetries(backend: LimiterBackend): LimiterBackend {
       const result = backend.check(request)
       const isFinal =
         !(result instanceof Promise) && (result.type !== 'answer' || !isProvisional(result))
-      return isFinal
-        ? result
-        : askAgain(backend, request, result as Answer | Promise<Answer>, startMs)
+      return isFinal ? result : askAgain(backend, request, result, startMs)
     },
   }
 }
@@ -29,12 +31,13 @@ export function withSlotRetries(backend: LimiterBackend): LimiterBackend {
 async function askAgain(
   backend: LimiterBackend,
   request: BackendCheck,
-  first: Answer | Promise<Answer>,
+  first: BackendResult,
   startMs: number,
-): Promise<Answer> {
+): Promise<CounterResult> {
   const { maxWaitMs = 0, timeoutMs } = request
   const leftOf = (ms: number) => Math.floor(startMs + ms - performance.now())
   let answer = await first
+  if (answer.type === 'rejected') return answer
   for (let retries = 0; retries < RETRIES_MAX && isProvisional(answer); retries++) {
     if (leftOf(Math.min(maxWaitMs, timeoutMs ?? maxWaitMs)) < 2 * UNSURE_RETRY_MS) break
     await delay(UNSURE_RETRY_MS)

@@ -39,6 +39,8 @@ export function oneOf(values: readonly unknown[]): Test {
 export const isText = (value: unknown): value is string => typeof value === 'string'
 export const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean'
 export const isNumber = (value: unknown): value is number => Number.isFinite(value)
+export const isUint32 = (value: unknown): value is number =>
+  isNumber(value) && value === value >>> 0
 export const isCount = (value: unknown): value is number => typeof value === 'number' && value >= 0
 
 /** Milliseconds since 1970 that a `Date` can hold. With other numbers, `toISOString` throws. */

@@ -112,7 +112,7 @@ function memberReport(
 
 function settingsOf(description: NodeDescription | undefined): Settings | null {
   if (description === undefined) return null
-  const { release, keyPlacement, region, capacity, ...settings } = description
+  const { release, keyPlacement, region, capacity, counters, ...settings } = description
   return settings
 }
 

@@ -1,7 +1,7 @@
+import { KEY_RULE_BYTES_MAX } from '../../../../crdt/counts.ts'
 import { adjust } from '../adjustment.ts'
 import { decide, type PartitionLimit, UNPARTITIONED } from '../admission.ts'
 import type { CalendarSource } from '../calendars.ts'
-import { copyCounts, haveEqualSlices, moveTokens } from '../changes/inherited-counts.ts'
 import { type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
 import type { CheckRequest, CounterAdjustment, Rejection } from '../check.ts'
 import { validateCheck, validateQuota } from '../check-validation.ts'
@@ -30,7 +30,8 @@ import type { KeyMemoryOptions } from '../store/key-memory.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
 import { inOrder, orderBetween } from './limit-roles.ts'
-
+import { limitsName } from './limits-name.ts'
+import { canHaveSharedTables } from './shared-table.ts'
 export interface RuleStateOptions extends KeyMemoryOptions, CalendarSource {
   /** Secret key of the key hashes; the same on all nodes of a cluster. */
   readonly hashKey: KeyHash
@@ -122,23 +123,17 @@ export class RuleState {
     return this.#presentStore(key) !== undefined
   }
 
-  /**
-   * Takes over the usage of a key that another rule has counted until now. If the slices are equal,
-   * as for most windows, all nodes copy its counts. Otherwise its owner moves the tokens in use.
-   */
-  inheritKey(previous: RuleState, key: string, isOwner: boolean, nowMs: number): void {
-    const previousKey = previous.hash(key)
-    const source = previous.tables?.storeOf(previousKey) ?? previous.store
-    if (haveEqualSlices(source.limits, this.store.limits)) {
-      copyCounts(source, previousKey, this.store, this.hash(key), nowMs)
-    } else if (isOwner) {
-      moveTokens(source, previousKey, this.store, this.hash(key), nowMs)
-    }
-  }
-
   /** Removes expired entries. Checks at most `rowsMax` rows. */
   sweep(rowsMax: number, nowMs: number, reachesAll?: boolean): void {
     removeExpired(this.store, rowsMax, nowMs, reachesAll)
+  }
+
+  /** The name for a node that does not know the limits of the counter. It includes them if they fit. */
+  nameWithLimits(): string {
+    const { name, limits, isInternal } = this.rule
+    if (isInternal || this.store.isShared || !canHaveSharedTables(name)) return name
+    const longer = limitsName(name, limits)
+    return longer.length <= KEY_RULE_BYTES_MAX ? longer : name
   }
 
   hash(key: string): KeyHash {
@@ -228,7 +223,7 @@ export class RuleState {
     if (this.isLocalMode && action === 'refund')
       return refundInLocalMode(store, others, key, cost, nowMs)
     const decision = adjust(store, others, action, key, cost, nowMs, ageMs, isSettlement)
-    // Carried use is counted in a shared table, which local mode does not sync.
+    // The copy of a refund is counted in a shared table, which local mode does not sync.
     const row = this.isLocalMode && store.isShared ? store.table.find(key.hi, key.lo) : NO_ROW
     if (row !== NO_ROW) store.markDirty(row)
     return decision

@@ -35,6 +35,7 @@ import { limitsInOrderOf, type Roles, rolesOf, withRoles } from './limit-roles.t
 import { limitsName, limitsOfName } from './limits-name.ts'
 import { type KeyTables, RuleState, type RuleStateOptions } from './rule-state.ts'
 import {
+  canHaveSharedTables,
   formerTableName,
   policiesOfFormerTable,
   policiesOfSharedTable,
@@ -220,7 +221,8 @@ export class RuleTables implements KeyTables {
     const known = this.#states.get(name)
     if (known !== undefined || name.length > KEY_RULE_BYTES_MAX) return known
     const { rule } = this.own
-    if (name === limitsName(rule.name, rule.limits)) return this.own
+    // Other nodes may have other limits in an idle counter, so its checks always name theirs.
+    if (!rule.isIdle && name === limitsName(rule.name, rule.limits)) return this.own
     const shared = this.#createLimits(limits)
     const store = this.#tableFor(shared)?.store.withLimits(shared)
     if (store === undefined) return undefined
@@ -229,6 +231,25 @@ export class RuleTables implements KeyTables {
     state.tables = this
     this.#states.set(name, state)
     return state
+  }
+
+  /**
+   * A store with these limits that accepts any count, and remembers as long as `longest` needs.
+   * Undefined if the name of the rule is too long for it, or if there are too many tables.
+   */
+  sharedStore(policies: readonly LimitPolicy[], longest?: Limit): KeyStore | undefined {
+    const own = this.#createLimits(policies)
+    const histories = longest !== undefined && forgetTooSoon(own, longest) ? [longest] : []
+    const limits = limitsWithHistories(own, histories, this.#options.gossipIntervalMs)
+    if (!canHaveSharedTables(this.own.rule.name)) return undefined
+    return this.#tableFor(limits, 'history')?.store.withLimits(limits)
+  }
+
+  /** The rule as it hashes keys with `regions: each` if it lacks that, and without it otherwise. */
+  withOtherReach(): RuleState {
+    const { regions, ...rule } = this.own.rule
+    const other: Rule = regions === 'each' ? rule : { ...rule, regions: 'each' }
+    return Object.assign(this.#stateWith(other, this.own.store), { tables: this })
   }
 
   #clearStates(): void {

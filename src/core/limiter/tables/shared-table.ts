@@ -1,3 +1,4 @@
+import { RULE_NAME_BYTES_MAX } from '../../../../crdt/counts.ts'
 import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
 import { slidingWindow } from '../algorithms/sliding-window.ts'
 import { hashHex, KeyHasher } from '../key-hash.ts'
@@ -47,6 +48,11 @@ export function sharedTableName(rule: string, limits: readonly Limit[]): string 
   const letters = limits.map(slicingLetter).join('')
   const hash = hashHex(UNKEYED_HASHER.hash(limits.map(({ sliceMs }) => sliceMs).join()))
   return `${rule}${SEPARATOR}${letters}${hash.slice(0, SUFFIX_LENGTH - letters.length)}`
+}
+
+/** Whether the name of the rule leaves room for the names of its shared tables. */
+export function canHaveSharedTables(rule: string): boolean {
+  return rule.length + SEPARATOR.length + SUFFIX_LENGTH <= RULE_NAME_BYTES_MAX
 }
 
 const UNKEYED_HASHER = new KeyHasher({ hi: 0, lo: 0 })

@@ -38,6 +38,8 @@ interface KnownBucket {
   /** Its limits, and when and in which book they were found. */
   found: BucketLimits
   foundMs: number
+  /** The keys get their use from former counters. A grant before that would be too large. */
+  carrying?: Promise<unknown> | undefined
   book: RuleBook
   warnings: readonly string[]
   /** Requests per second in the last report. */
@@ -125,7 +127,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
   }
 
   #onUsage(domain: string, usage: BucketUsage, nowMs: number): BucketAction[] {
-    const { bucket: id, allowed, denied } = usage
+    const { bucket: id } = usage
     const raw = id.find(({ value }) => hasRawBytes(value))
     if (raw !== undefined) {
       // An action repeats the id. Envoy cannot read such a message, and would close the stream.
@@ -140,8 +142,15 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
       this.#dependencies.metrics.countDropped()
       return [{ type: 'abandon', bucket: id }]
     }
-    const { quota } = known
     this.#findLimits(known, nowMs)
+    if (known.carrying === undefined) return this.#recordUsage(known, usage, nowMs)
+    this.#afterCarrying(known, (laterMs) => this.#send(this.#recordUsage(known, usage, laterMs)))
+    return []
+  }
+
+  #recordUsage(known: KnownBucket, usage: BucketUsage, nowMs: number): BucketAction[] {
+    const { quota } = known
+    const { allowed, denied } = usage
     const elapsedMs = quota.recordUsage(usage, nowMs) || REPORT_MS
     known.allowed = (allowed * SECOND_MS) / elapsedMs
     known.denied = (denied * SECOND_MS) / elapsedMs
@@ -181,8 +190,20 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
     known.foundMs = nowMs
     known.found = findBucketLimits(driver.book, known.domain, known.id, isShadow, nowMs)
     const { limits } = known.found
-    if (typeof limits !== 'string') for (const key of limits) driver.carryUse(key)
-    known.quota.setLimits(limits, nowMs)
+    const outcomes = typeof limits === 'string' ? [] : limits.map((key) => driver.carryUse(key))
+    known.carrying = outcomes.some((one) => one instanceof Promise)
+      ? Promise.all(outcomes)
+      : undefined
+    if (known.carrying === undefined) known.quota.setLimits(limits, nowMs)
+    else this.#afterCarrying(known, (laterMs) => known.quota.setLimits(known.found.limits, laterMs))
+  }
+
+  #afterCarrying(known: KnownBucket, act: (nowMs: number) => void): void {
+    const { driver } = this.#dependencies
+    void known.carrying?.then(() => {
+      if (this.#buckets.get(known.name) === known) act(driver.timeMs())
+      driver.flushSoon()
+    })
   }
 
   /**

@@ -1,0 +1,141 @@
+import { type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { alignedWindow } from '../algorithms/aligned-window.ts'
+import { neededMs } from '../changes/source-limit.ts'
+import { lastUseMs, type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
+import type { KeyHash } from '../key-hash.ts'
+import type { Limit } from '../limit.ts'
+import type { Limiter } from '../limiter.ts'
+import { countsPermits } from '../permits.ts'
+import { DEBT_ACTORS, SELF } from '../store/actor-table.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, BACKDATED, NO_ROW } from '../store/key-table.ts'
+import { reorderKey } from '../store/reorder-counts.ts'
+import { longestOf } from './key-limits.ts'
+import type { RuleState } from './rule-state.ts'
+
+/** A key in a counter. Each counter hashes the text of a key differently. */
+export interface KeyInCounter {
+  readonly counter: RuleState
+  readonly hash: KeyHash
+}
+
+/** The rows of the key in all tables of its counter. */
+export function rowsOf({ counter: { store, tables }, hash }: KeyInCounter): readonly TableRow[] {
+  const row = store.table.find(hash.hi, hash.lo)
+  const others = tables?.otherRows(store, hash) ?? []
+  return row === NO_ROW ? others : [{ store: store.ofKey(row), row }, ...others]
+}
+
+/** Whether this node has counts of the key. They stay after its tokens were returned. */
+export function hasCounts(key: KeyInCounter): boolean {
+  return rowsOf(key).length > 0
+}
+
+/**
+ * Whether one of the `sources` has counted more tokens of the key than `target`. Only the longest limit
+ * can say that. For example, a daily limit would take a month's count for today's use on every day.
+ */
+export function lacksUse(
+  limiter: Limiter,
+  target: KeyInCounter,
+  sources: readonly KeyInCounter[],
+  nowMs: number,
+): boolean {
+  const limit = longestOfTokens(storeFor(limiter, target, sources).limits)
+  return limit !== undefined && missingUse(limit, target, sources, nowMs).tokens.some(Boolean)
+}
+
+/**
+ * Raises the use of a key in `target` to the most that one of the `sources` has counted. The missing
+ * tokens become counts of this node, in the slices in which they were used.
+ * The sources stay unchanged, and a second call adds nothing. Permits do not move.
+ */
+export function raiseUse(
+  limiter: Limiter,
+  target: KeyInCounter,
+  sources: readonly KeyInCounter[],
+  nowMs: number,
+): void {
+  // After a change of the rule, this completes the copy of the key into its new table.
+  target.counter.claim(target.hash, nowMs)
+  if (!lacksUse(limiter, target, sources, nowMs)) return
+  const store = storeFor(limiter, target, sources)
+  const missing = store.limits.map((limit) => missingUse(limit, target, sources, nowMs))
+  const usedMs = [target, ...sources]
+    .flatMap(rowsOf)
+    .map((one) => lastUseMs(one.store, one.row, nowMs))
+  // The next check derives the levels from the counts, as a new owner does.
+  for (const { store: other, row } of rowsOf(target)) {
+    if (other.table.hasFlag(row, ACTING))
+      other.deactivateBucket(row, nowMs, lastUseMs(other, row, nowMs))
+  }
+  const key = store.ensureKey(target.hash.hi, target.hash.lo, SELF, nowMs)
+  if (key === NO_ROW) return
+  reorderKey(store, key, store.roles, nowMs)
+  for (const [index, { first, tokens, owed }] of missing.entries()) {
+    const limit = store.limits[index] as Limit
+    if (countsPermits(limit)) continue
+    const add = (actor: number, slice: number, count: number) => {
+      const row = count > 0 ? store.ensureActorRow(key, actor, nowMs) : NO_ROW
+      if (row === NO_ROW) return
+      const counted = (store.counters[index] as SlicedCounters).count(row, slice)
+      store.raiseCount(row, index, slice, Math.min(limit.sliceCountMax, counted + count))
+    }
+    for (const [at, count] of tokens.entries()) {
+      const debt = Math.min(count, owed[at] ?? 0)
+      add(SELF, first + at, count - debt)
+      add(DEBT_ACTORS[0] as number, first + at, debt)
+    }
+  }
+  store.setLastUse(key, Math.max(...usedMs))
+  store.table.setFlag(key, BACKDATED)
+  store.markDirty(key)
+}
+
+/** The table of the target that gets the missing tokens. It remembers them as long as the sources do. */
+function storeFor(
+  limiter: Limiter,
+  { counter }: KeyInCounter,
+  sources: readonly KeyInCounter[],
+): KeyStore {
+  const longest = longestOfTokens(sources.flatMap(rowsOf).flatMap(({ store }) => store.limits))
+  return (
+    limiter.tablesOf(counter.rule.name)?.sharedStore(counter.rule.limits, longest) ?? counter.store
+  )
+}
+
+function longestOfTokens(limits: readonly Limit[]): Limit | undefined {
+  return longestOf(limits.filter((limit) => !countsPermits(limit)))
+}
+
+/** What `target` lacks in each slice of `limit` from `first` on, and how much of that is a debt. */
+function missingUse(
+  limit: Limit,
+  target: KeyInCounter,
+  sources: readonly KeyInCounter[],
+  nowMs: number,
+) {
+  const present = usedElsewhere(limit, rowsOf(target), nowMs)
+  const former = sources.map((source) => usedElsewhere(limit, rowsOf(source), nowMs))
+  const sinceMs = limit.algorithm === alignedWindow ? nowMs : nowMs - neededMs(limit)
+  const firstInUse = Math.max(0, sliceAt(limit, sinceMs) - present.first)
+  const missing = (kind: 'tokens' | 'owed') => {
+    const since = (used: typeof present, at: number) => sum(used[kind]?.slice(at) ?? [])
+    const lackingSince = (at: number) =>
+      Math.max(0, ...former.map((used) => since(used, at))) - since(present, at)
+    const added = present.tokens.map(() => 0)
+    for (let at = added.length - 1, total = 0; at >= 0; at--) {
+      // A copy in longer slices makes tokens look newer than they are. The sum over the whole period of
+      // the limit shows whether they are really missing.
+      const inPeriod = lackingSince(at >= firstInUse ? firstInUse : 0)
+      added[at] = Math.max(0, Math.min(lackingSince(at), inPeriod) - total)
+      total += added[at] as number
+    }
+    return added
+  }
+  return { first: present.first, tokens: missing('tokens'), owed: missing('owed') }
+}
+
+function sum(counts: readonly number[]): number {
+  return counts.reduce((total, count) => total + count, 0)
+}

@@ -1,0 +1,160 @@
+import { describe, expect, test } from 'vitest'
+import { MemoryCluster } from '../support/memory-cluster.ts'
+
+// A key gets another counter, and no running node sees the change.
+
+const KEYS = ['a', 'b', 'c', 'd']
+const GOSSIP_MS = 600
+const MONTHLY = [{ rate: '100/month' }]
+const RAISED = [{ rate: '120/month' }]
+
+const overridesOf = (limits?: object[], rule = 'api') =>
+  limits ? KEYS.map((key) => ({ rule, key, limits })) : []
+const plain = (limits: object[], more: object = {}, own?: object[]) => ({
+  rules: [{ name: 'api', limits, ...more }],
+  overrides: overridesOf(own),
+})
+const tiered = (limits: object[], more: object = {}, own?: object[]) => ({
+  tiers: { free: { limits: [{ rate: '5/month' }] }, pro: { limits } },
+  rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free', ...more }],
+  overrides: overridesOf(own),
+})
+
+function checkOf(cluster: MemoryCluster, key: string, cost: number) {
+  const rule = cluster.node().driver.book.definitions[0]?.name ?? ''
+  return { rule, key, cost, descriptor: () => 'pro' }
+}
+
+/** Each key takes tokens. Returns the different numbers that the keys have left. */
+async function take(cluster: MemoryCluster, cost: number, node = 1): Promise<number[]> {
+  const left = new Set<number>()
+  for (const key of KEYS)
+    left.add((await cluster.check(checkOf(cluster, key, cost), node)).remaining)
+  await cluster.pause(GOSSIP_MS)
+  return [...left]
+}
+
+async function rollAll(cluster: MemoryCluster): Promise<void> {
+  for (const index of cluster.nodes.keys()) await cluster.roll(index, { keepsDisk: false })
+}
+
+describe.each([
+  ['a restart from disk', (cluster: MemoryCluster) => cluster.restartAll()],
+  ['a rolling restart', rollAll],
+])('after %s, 30 of 120 remain if a key has used 90', (_, restart) => {
+  const local = { decided_by: 'local' }
+  const slow = [{ rate: '100/30d' }]
+  test.each([
+    ['and gets an override in a rule with tiers', tiered(MONTHLY), tiered(MONTHLY, {}, RAISED)],
+    ['and its rule gains tiers', plain(MONTHLY), tiered(RAISED)],
+    ['and its rule loses its tiers', tiered(MONTHLY), plain(RAISED)],
+    [
+      'and its tiers begin to count together',
+      tiered(MONTHLY),
+      tiered(RAISED, { tiers_count: 'together' }),
+    ],
+    [
+      'and gets an override in local mode',
+      plain(slow, local),
+      plain(slow, local, [{ rate: '120/30d' }]),
+    ],
+    [
+      'and its limit begins to count per region',
+      plain(MONTHLY),
+      plain([{ ...RAISED[0], per: 'region' }]),
+    ],
+  ])('%s', async (__, before, after) => {
+    const cluster = await MemoryCluster.startWithDisks(3, before)
+    for (const cost of [30, 30, 30]) await take(cluster, cost)
+    await cluster.reload(after, [])
+    await restart(cluster)
+    expect(await take(cluster, 0)).toEqual([30])
+    expect(await take(cluster, 10, 2)).toEqual([20])
+  })
+})
+
+test('a node without a copy of the key finds its use among 18 nodes', async () => {
+  const cluster = await MemoryCluster.start(18, plain(MONTHLY))
+  await take(cluster, 90)
+  await cluster.reload(tiered(RAISED))
+  await cluster.pause(3_000)
+  expect(await take(cluster, 10, 7)).toEqual([20])
+})
+
+test('use is carried into a tier whose name is too long for further tables', async () => {
+  const name = 'a'.repeat(56)
+  const cluster = await MemoryCluster.start(3, plain(MONTHLY, { name }))
+  await take(cluster, 90)
+  await cluster.reload(tiered(RAISED, { name }))
+  expect(await take(cluster, 10)).toEqual([20])
+  expect(await take(cluster, 10, 2)).toEqual([10])
+})
+
+test('carried tokens keep their time, also at the other nodes', async () => {
+  const window = (rate: string) => [{ rate, algorithm: 'sliding-window' }]
+  const cluster = await MemoryCluster.start(3, tiered(window('100/16s')))
+  await take(cluster, 90)
+  await cluster.pause(8_000)
+  await cluster.reload(tiered(window('100/16s'), {}, window('120/16s')))
+  expect(await take(cluster, 0)).toEqual([30])
+  for (const { status } of cluster.nodes)
+    for (const key of KEYS)
+      expect(status.inspect('api', key)).toMatchObject({ limits: [{ level: 90 }] })
+  await cluster.pause(8_000)
+  expect(await take(cluster, 0)).toEqual([120])
+})
+
+test('the use of a month does not fill a fast limit again when another node is asked', async () => {
+  const cluster = await MemoryCluster.start(3, tiered(MONTHLY))
+  await take(cluster, 90)
+  await cluster.reload(tiered(MONTHLY, {}, [{ rate: '10/s' }]))
+  await take(cluster, 0)
+  await cluster.pause(5_000)
+  expect(await take(cluster, 1, 2)).toEqual([9])
+})
+
+test('carried tokens take no permits', async () => {
+  const permits = { algorithm: 'concurrency', count: 50, expires: '1h' }
+  const cluster = await MemoryCluster.start(3, tiered(MONTHLY))
+  await take(cluster, 90)
+  await cluster.reload(tiered(MONTHLY, {}, [permits, ...RAISED]))
+  expect(await take(cluster, 10)).toEqual([20])
+})
+
+test('a replica gives the former counts if their owner has died', async () => {
+  const cluster = await MemoryCluster.start(3, tiered(MONTHLY, { on_partition: 'open' }))
+  await take(cluster, 90)
+  await cluster.reload(tiered(MONTHLY, { on_partition: 'open' }, RAISED))
+  cluster.kill(2)
+  expect(await take(cluster, 10)).toEqual([20])
+})
+
+test('a check that cannot wait for the former counts is not exact, and the next one has them', async () => {
+  const cluster = await MemoryCluster.start(3, tiered(MONTHLY))
+  await take(cluster, 90)
+  await cluster.reload(tiered(MONTHLY, {}, RAISED))
+  const owner = cluster.nodes.find(({ status, driver }) => {
+    const inspection = status.inspect('api', 'a')
+    return 'owners' in inspection && inspection.owners[0] === driver.name
+  })
+  const limits = owner?.driver.book.inEachTier('api', 'a', 0)[0]?.limits
+  const answer = await cluster.until(
+    owner?.driver.check({ rule: 'api', key: 'a', cost: 0, limits, timeoutMs: 2 }),
+  )
+  expect(answer).toMatchObject({ decidedBy: 'owner', consistency: 'degraded', overshootBound: 120 })
+  await cluster.pause(10)
+  expect(await take(cluster, 0)).toEqual([30])
+})
+
+test.each(['100/month', '100/30d'])(
+  'an override of %s keeps what release 0.1.0 has counted',
+  async (rate) => {
+    const cluster = await MemoryCluster.startWithDisks(3, plain([{ rate: '10/h' }], {}, [{ rate }]))
+    for (const { driver } of cluster.nodes)
+      driver.changeRules(driver.book.withOverridesAsRules(true))
+    await take(cluster, 30)
+    await cluster.restartAll()
+    expect(await take(cluster, 1)).toEqual([69])
+    expect(await take(cluster, 1, 2)).toEqual([68])
+  },
+)
