@@ -28,6 +28,11 @@ export interface OracleContext {
   readonly timeline: FaultTimeline
   readonly model: ReferenceModel
   readonly sample: KeySample
+  /**
+   * Counts one case, such as an answer or a sample, and returns `isJudged`. An oracle that abstains, or
+   * allows a whole burst for faults, does not judge the case. Each `kind` of cases has its own share.
+   */
+  judges(isJudged: boolean, kind?: string): boolean
   /** Reports a violation. With a `subject`, only its first violation is reported. */
   report(what: string, subject?: string): void
 }

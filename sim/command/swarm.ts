@@ -3,6 +3,8 @@ import { join } from 'node:path'
 import { CommandError, type ExitCode } from '../../src/base/terminal/exit-code.ts'
 import { alignColumns } from '../../src/base/terminal/table.ts'
 import { formatBoundShare } from '../charts/format-number.ts'
+import { boundedOracles, ORACLES } from '../checkers/all.ts'
+import { type JudgedShare, sumShares } from '../checkers/judged-shares.ts'
 import type { Violation } from '../checkers/oracle.ts'
 import { COVERAGE_POINTS, type CoverageCounts, sumCoverage } from '../engine/coverage.ts'
 import { errorMessage } from '../report/write-error.ts'
@@ -53,13 +55,16 @@ export async function runSwarm(
     }
     const rows = await runSeeds(options, context, pool, progress, onRow)
     const coverage = sumCoverage(rows.map((row) => row.coverage))
+    const judged = sumShares(rows.flatMap((row) => row.judged))
     if (options.json) {
       const worst = worstRun(rows)
       const violations = rows.flatMap((row) => row.violations)
       const verdict = runSummaryOf(worst, repeat(worst))
-      terminal.print(JSON.stringify({ ...verdict, seeds: rows.length, coverage, violations }))
+      terminal.print(
+        JSON.stringify({ ...verdict, seeds: rows.length, coverage, judged, violations }),
+      )
     } else {
-      for (const line of summaryLines(rows, coverage, progress)) terminal.print(line)
+      for (const line of summaryLines(rows, coverage, judged, progress)) terminal.print(line)
     }
     const violating = rows.filter(({ violations }) => violations.length > 0)
     await shrinkAndSave(violating, options, context, pool)
@@ -159,9 +164,23 @@ function missingCoverage(seeds: number, coverage: CoverageCounts): string[] {
   return COVERAGE_POINTS.filter((point) => coverage[point] === 0)
 }
 
+function judgedLines(shares: readonly JudgedShare[]): string[] {
+  const idle = [...ORACLES, ...boundedOracles(() => 0)].filter(({ name }) => {
+    return !shares.some(({ oracle }) => oracle.startsWith(name))
+  })
+  return alignColumns([
+    ['invariant', 'oracle', 'cases', 'judged'],
+    ...shares.map(({ invariant, oracle, cases, judged }) => {
+      return [`${invariant}`, oracle, formatCount(cases), `${Math.floor((100 * judged) / cases)} %`]
+    }),
+    ...idle.map(({ invariant, name }) => [`${invariant}`, name, '0', '-']),
+  ])
+}
+
 function summaryLines(
   rows: readonly RunRow[],
   coverage: CoverageCounts,
+  judged: readonly JudgedShare[],
   progress: ProgressReporter,
 ): string[] {
   const bounded = rows.filter(({ bound }) => bound > 0)
@@ -170,6 +189,8 @@ function summaryLines(
   const seeds = `seeds ${rows[0]?.seed} to ${rows.at(-1)?.seed}`
   return [
     ...alignColumns(COVERAGE_POINTS.map((point) => [point, formatCount(coverage[point])])),
+    '',
+    ...judgedLines(judged),
     '',
     seeds,
     `${formatCount(rows.filter(({ violations }) => violations.length > 0).length)} of ${formatCount(rows.length)} seeds violated an invariant`,

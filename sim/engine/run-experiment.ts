@@ -1,4 +1,5 @@
 import type { NodeId } from '../../crdt/node-id.ts'
+import type { JudgedShare } from '../checkers/judged-shares.ts'
 import { idealAdmissions } from '../checkers/model/ideal-admissions.ts'
 import { overshootsOf } from '../checkers/model/overshoot.ts'
 import type { Oracle, Violation } from '../checkers/oracle.ts'
@@ -24,6 +25,7 @@ export interface ExperimentResult {
   readonly worst: KeyResult
   readonly keys: readonly KeyResult[]
   readonly violations: readonly Violation[]
+  readonly judged: readonly JudgedShare[]
   /**
    * Time from the end of the fault phase until all replicas were equal. Undefined if they did not
    * converge.
@@ -73,7 +75,7 @@ export function runExperiment(
   const features = new FeatureMeetings(world, experiment.rules)
   world.addObserver(features.observer)
   world.runUntil(READY_MS)
-  const violations = collectViolations(world, experiment, oracles)
+  const { violations, judged } = collectVerdicts(world, experiment, oracles)
   startFaultsAndLoad(world, experiment)
   world.runUntil(READY_MS + experiment.safetyMs)
   endFaults(world, experiment)
@@ -88,6 +90,7 @@ export function runExperiment(
     worst: keys.reduce((a, b) => (b.overshoot > a.overshoot ? b : a), keys[0] ?? EMPTY_RESULT),
     keys,
     violations,
+    judged,
     convergedMs,
     coverage: coverage.counts,
     meetings: features.meetings,
@@ -167,20 +170,22 @@ const EMPTY_RESULT: KeyResult = {
  */
 const VIOLATIONS_PER_ORACLE_MAX = 10
 
-/** Returns a list that grows during the run. */
-function collectViolations(
+/** Returns lists that grow during the run. */
+function collectVerdicts(
   world: Simulation,
   experiment: Experiment,
   oracles: readonly Oracle[],
-): Violation[] {
+): Pick<ExperimentResult, 'violations' | 'judged'> {
+  const judged: JudgedShare[] = []
   const violations: Violation[] = []
-  watch(world, experiment, oracles, ({ invariant, name }, what) => {
+  const onViolation = ({ invariant, name }: Oracle, what: string) => {
     const atMs = Math.round(world.nowMs - START_MS - READY_MS)
     const reported = violations.filter(({ oracle }) => oracle === name).length
     if (reported < VIOLATIONS_PER_ORACLE_MAX)
       violations.push({ invariant, oracle: name, atMs, what })
-  })
-  return violations
+  }
+  watch(world, experiment, oracles, onViolation, judged)
+  return { violations, judged }
 }
 
 /** Runs the whole recovery phase. Returns when the replicas became equal for good. */

@@ -12,10 +12,11 @@ export const entryConvergence: Oracle = {
   invariant: 28,
   name: 'entries converge',
   watch(context) {
-    const { world, report } = context
+    const { world, judges, report } = context
     if (!hasEntries(context)) return {}
     return afterRecovery(context, () => {
       const [first, ...others] = world.liveNodes.map((id) => world.host(id).node.replica)
+      judges(first !== undefined)
       if (first === undefined) return
       const text = (replica: Replica) =>
         JSON.stringify([...replica.entries.versions.table.writes()])
@@ -40,7 +41,7 @@ export const entryHistory: Oracle = {
   invariant: 29,
   name: 'replaced entries are in the history',
   watch(context) {
-    const { world, report } = context
+    const { world, judges, report } = context
     if (!hasEntries(context)) return {}
     return afterRecovery(context, () => {
       // Also nodes that were rolled back: their disks still have the changes.
@@ -51,6 +52,7 @@ export const entryHistory: Oracle = {
           return history.some((item) => compareStamps(item.write.stamp, write.stamp) === 0)
         })
       for (const write of world.confirmedEntryWrites) {
+        judges(true)
         if (!isKnown(write)) report(`no history has the confirmed change to ${write.value}`)
       }
     })

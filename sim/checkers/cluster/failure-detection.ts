@@ -28,7 +28,7 @@ export const failureDetection: Oracle = {
   invariant: 17,
   name: 'failure detection is accurate',
   watch(context) {
-    const { world, gossipIntervalMs, timeline, report } = context
+    const { world, gossipIntervalMs, timeline, judges, report } = context
     const refutationMs = REFUTATION_INTERVALS * gossipIntervalMs
     const deadMs = (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs + SUSPICION_TIMEOUT_MS
     const falseSinceMs = new Map<string, number>()
@@ -41,7 +41,8 @@ export const failureDetection: Oracle = {
           else if (!silentSinceMs.has(id)) silentSinceMs.set(id, nowMs - OBSERVER_INTERVAL_MS)
         }
         for (const observer of liveNodes) {
-          if (isStalled(timeline, observer, nowMs) || timeline.wasByzantine(observer)) continue
+          if (!judges(!isStalled(timeline, observer, nowMs) && !timeline.wasByzantine(observer)))
+            continue
           for (const id of nodeIds) {
             if (id === observer) continue
             const pair = `${observer} ${id} ${world.startCount(observer)} ${world.startCount(id)}`

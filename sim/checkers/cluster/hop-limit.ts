@@ -16,7 +16,7 @@ import type { Oracle } from '../oracle.ts'
 export const hopLimit: Oracle = {
   invariant: 12,
   name: 'hop limit and no circles',
-  watch({ world, experiment, report }) {
+  watch({ world, experiment, judges, report }) {
     const inFlight = new InFlightChecks()
     const clientChecks = new Map<number, { readonly node: NodeId; readonly key: string }>()
     const isLoop = (from: NodeId, to: NodeId, check: ForwardedCheck) => {
@@ -53,6 +53,7 @@ export const hopLimit: Oracle = {
         for (const check of message.checks) {
           const { action, hops, rule } = check
           const description = `${from} forwards a check of ${rule} to ${to}`
+          judges(true)
           if (to === from) report(`${description}, itself`)
           if (check.isForHolder && experiment.regions === undefined)
             report(`${description} as a holder`)

@@ -10,14 +10,14 @@ import type { Oracle } from '../oracle.ts'
 export const incarnationOrder: Oracle = {
   invariant: 22,
   name: 'incarnations increase',
-  watch({ world, report }) {
+  watch({ world, judges, report }) {
     const last = new Map<NodeId, { readonly incarnation: number; readonly startedMs: number }>()
     const onNodeStart = (node: NodeId) => {
       const { incarnation } = currentActorOf(world, node)
       const startedMs = world.host(node).nowMs
       const previous = last.get(node)
       last.set(node, { incarnation, startedMs })
-      if (previous === undefined || startedMs <= previous.startedMs) return
+      if (previous === undefined || !judges(startedMs > previous.startedMs)) return
       if (incarnation > previous.incarnation) return
       report(`${node} started with incarnation ${incarnation} after ${previous.incarnation}`)
     }

@@ -16,7 +16,7 @@ export function localModeChanges(boundOf: BoundOf): Oracle {
   return {
     invariant: 1,
     name: 'changes of limits add nothing',
-    watch({ experiment, model, report }) {
+    watch({ experiment, model, judges, report }) {
       const envelopes = new Map<string, LimitPolicy>()
       for (const { name, local, limits } of experiment.rules) {
         const others = individualPolicies(experiment, name)
@@ -39,6 +39,7 @@ export function localModeChanges(boundOf: BoundOf): Oracle {
           const meter = getOrCreate(meters, key, () => meterOf(envelope))
           const excess = meter.admit(entry.atMs, entry.cost) - envelope.burst - ratePerMs(envelope)
           const bound = Math.max(...key.policies.map((_, at) => boundOf(key.rule, key.hashHex, at)))
+          judges(bound < envelope.burst)
           if (excess <= bound) return
           report(
             `${entry.node} raised ${key.name} ${excess.toFixed(2)} tokens above all its limits; the bound is ${bound}`,

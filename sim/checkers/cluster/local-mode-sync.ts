@@ -24,7 +24,7 @@ const UNKNOWN_MS = LOCAL_SYNC_INTERVAL_MS + LOCAL_SYNC_VALID_MS
 export const localModeSync: Oracle = {
   invariant: 27,
   name: 'local mode nodes are in sync',
-  watch({ world, experiment, timeline, sample, report }) {
+  watch({ world, experiment, timeline, sample, judges, report }) {
     const local = new Set(experiment.rules.filter((rule) => rule.local).map(({ name }) => name))
     if (local.size === 0) return {}
     const statusOf = (id: NodeId) => {
@@ -34,7 +34,8 @@ export const localModeSync: Oracle = {
     return {
       onInterval() {
         const { key, held } = sample
-        if (timeline.clocksDiffer || timeline.rulesDiffer || timeline.hasInflatedCounts) return
+        if (!judges(!timeline.clocksDiffer && !timeline.rulesDiffer && !timeline.hasInflatedCounts))
+          return
         const activeNodes = world.liveNodes.filter((id) => !world.host(id).isPaused)
         const isolated = activeNodes.filter((id) => statusOf(id)?.type === 'isolated')
         const synced = activeNodes.filter((id) => isSyncedWithPeers(statusOf(id)))

@@ -24,7 +24,7 @@ const RULES_KNOWN_MS = 1_000
 export const malformedFrames: Oracle = {
   invariant: 23,
   name: 'malformed frames change nothing',
-  watch({ world, experiment, timeline, report }) {
+  watch({ world, experiment, timeline, judges, report }) {
     const { limitChanges = [], rollouts = [], ruleChanges = [] } = experiment
     const changed = [...limitChanges, ...rollouts].map(({ rule }) => rule)
     const changedRules = new Set([...changed, ...ruleChanges.map(({ rule }) => rule.name)])
@@ -50,8 +50,8 @@ export const malformedFrames: Oracle = {
         }
         dropped += 1
         // A slow node reports its decisions later than it makes them.
-        if (timeline.wasSlow(node)) return
-        if (digests.has(node) || dropped % FRAMES_PER_CHECK !== 0) return
+        const isComparable = !timeline.wasSlow(node) && !digests.has(node)
+        if (!judges(isComparable && dropped % FRAMES_PER_CHECK === 0)) return
         digests.set(node, nodeStateText(world, node))
         // The turn that the frame started is scheduled after this event, and its results after
         // that.

@@ -23,7 +23,7 @@ export const partitionWeightSum: Oracle = {
   invariant: 14,
   name: 'weights sum to 1',
   watch(context) {
-    const { world, gossipIntervalMs, timeline, report } = context
+    const { world, gossipIntervalMs, timeline, judges, report } = context
     const detectionMs =
       (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs * (1 + GOSSIP_JITTER) + gossipIntervalMs
     let wasValid = true
@@ -45,7 +45,7 @@ export const partitionWeightSum: Oracle = {
           return
         }
         const splitMs = Math.max(connectedMs, timeline.lastFaultMs)
-        if (hasJoined || world.nowMs - splitMs <= detectionMs) return
+        if (!judges(!hasJoined && world.nowMs - splitMs > detectionMs)) return
         const sumOf = (policy: PartitionWeights) =>
           sides.reduce((sum, side) => sum + weightOf(context, side, policy), 0)
         const policy = WEIGHT_POLICIES.find((one) => sumOf(one) > 1 + ROUNDING)

@@ -16,10 +16,11 @@ import type { Oracle } from '../oracle.ts'
 export const resourceLimits: Oracle = {
   invariant: 18,
   name: 'resource limits hold',
-  watch({ world, experiment, report }) {
+  watch({ world, experiment, judges, report }) {
     const rowsMax = experiment.keysMax ?? 1_024
     return every(300, () => {
       for (const id of world.liveNodes) {
+        judges(true)
         checkSizes(world.host(id).node, rowsMax, world.nodeIds, (table, size, max) => {
           if (size > max) report(`${id} ${table}: ${size} of at most ${max}`, `${id} ${table}`)
         })

@@ -13,7 +13,7 @@ import type { Oracle } from '../oracle.ts'
 export const canarySelection: Oracle = {
   invariant: 30,
   name: 'rollouts select the same keys',
-  watch({ world, experiment, report }) {
+  watch({ world, experiment, judges, report }) {
     if (experiment.rollouts === undefined) return {}
     /** By rollout and key: the first node that was asked, and whether the key had the new limits. */
     const selections = new Map<string, { readonly node: NodeId; readonly isSelected: boolean }>()
@@ -21,7 +21,7 @@ export const canarySelection: Oracle = {
       onRequest(check) {
         const { node, request } = check
         const rollout = rolloutAt(world, node, request.rule)
-        if (rollout?.state !== 'running' || !isInTrial(world, check)) return
+        if (rollout?.state !== 'running' || !judges(isInTrial(world, check))) return
         const isSelected = hasLimits(check, rollout)
         const name = `${rollout.seed} ${request.key}`
         const first = getOrCreate(selections, name, () => ({ node, isSelected }))
@@ -44,7 +44,7 @@ export const rolloutResult: Oracle = {
   invariant: 31,
   name: 'rollouts end as they should',
   watch(context) {
-    const { world, experiment, report } = context
+    const { world, experiment, judges, report } = context
     if (experiment.rollouts === undefined) return {}
     /** By rollout: its keys, and whether they have had the new limits. */
     const keysOf = new Map<Rollout['seed'], Map<string, boolean>>()
@@ -72,7 +72,7 @@ export const rolloutResult: Oracle = {
         for (const { rule, expects } of lastRollouts(experiment)) {
           for (const node of world.liveNodes) {
             const state = rolloutAt(world, node, rule)?.state ?? 'running'
-            if (expects !== undefined && state !== 'running' && state !== expects)
+            if (judges(expects !== undefined && state !== 'running') && state !== expects)
               report(`the rollout was ${state} on ${node}, and should have been ${expects}`)
           }
         }
@@ -91,7 +91,7 @@ const END_DELAY_MS = 7_000
 export const rolloutProgress: Oracle = {
   invariant: 32,
   name: 'rollouts end',
-  watch({ world, experiment, timeline, report }) {
+  watch({ world, experiment, timeline, judges, report }) {
     const starts = experiment.rollouts?.filter(({ expects }) => expects !== undefined) ?? []
     if (starts.length === 0) return {}
     return {
@@ -100,6 +100,7 @@ export const rolloutProgress: Oracle = {
           const dueMs = START_MS + READY_MS + atMs + observeMs + END_DELAY_MS
           if (world.nowMs < dueMs || world.nowMs >= dueMs + OBSERVER_INTERVAL_MS) continue
           const majority = timeline.sides().find((side) => 2 * side.length > world.nodeIds.length)
+          judges(majority !== undefined)
           for (const node of majority ?? []) {
             const state = rolloutAt(world, node, rule)?.state ?? 'running'
             if (state === 'running') report(`the rollout still runs on ${node}`)
@@ -118,7 +119,7 @@ export const singleOutcome: Oracle = {
   invariant: 33,
   name: 'rollouts end in one way',
   watch(context) {
-    const { world, experiment, report } = context
+    const { world, experiment, judges, report } = context
     if (experiment.rollouts === undefined) return {}
     const outcomes = new Map<string, Rollout['state']>()
     const rules = new Set(experiment.rollouts.map(({ rule }) => rule))
@@ -127,6 +128,7 @@ export const singleOutcome: Oracle = {
       if (rollout === undefined || rollout.state === 'running') return
       const { seed, state } = rollout
       const first = getOrCreate(outcomes, seed, () => state)
+      judges(true)
       if (state !== first) report(`the rollout was ${first}, and then ${state} on ${node}`, seed)
     }
     const { onInterval } = afterRecovery(context, () => {

@@ -17,7 +17,7 @@ const RING_SIZE = 2 ** 32
 export const singleOwner: Oracle = {
   invariant: 11,
   name: 'one owner for a key and a view',
-  watch({ world, report }) {
+  watch({ world, judges, report }) {
     const compared = new WeakSet<Placement>()
     const views = new Map<number, { readonly node: NodeId; readonly owners: readonly string[] }>()
     return {
@@ -29,7 +29,7 @@ export const singleOwner: Oracle = {
           const owners = sampledOwners(placement)
           const other = getOrCreate(views, placement.view, () => ({ node, owners }))
           const at = owners.findIndex((owner, place) => owner !== other.owners[place])
-          if (at < 0) continue
+          if (!judges(other.owners !== owners) || at < 0) continue
           report(
             `in view ${placement.view} position ${at} belongs to ${owners[at]} on ${node}, but to ${other.owners[at]} on ${other.node}`,
           )

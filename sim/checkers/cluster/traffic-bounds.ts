@@ -67,7 +67,7 @@ type NodeTraffic = typeof EMPTY_WINDOW & typeof NO_CHECKS
 export const trafficBounds: Oracle = {
   invariant: 19,
   name: 'traffic within formula',
-  watch({ world, experiment, gossipIntervalMs, timeline, report }) {
+  watch({ world, experiment, gossipIntervalMs, timeline, judges, report }) {
     const { gossipLoss = 0, copyLoss = 0, gossipLate, delay } = experiment.network ?? {}
     const losesGossip =
       gossipLoss + copyLoss > 0 || gossipLate !== undefined || delay?.tail !== undefined
@@ -130,6 +130,7 @@ export const trafficBounds: Oracle = {
       onSend(from, outbound, frameBytes) {
         const { message } = outbound
         const max = messageBytesMax(message)
+        judges(true)
         if (frameBytes > max) {
           report(`${from} sent a ${message.type} of ${frameBytes} bytes, more than ${max}`)
         }

@@ -24,26 +24,19 @@ export const bucketSafety: Oracle = {
   invariant: 5,
   name: 'bucket is safe',
   watch(context) {
-    const { world, timeline, sample, report } = context
-    const hasRestarts = () => world.nodeIds.some((id) => world.startCount(id) > 1)
+    const { sample, judges, report } = context
     return {
       onInterval() {
         const { key, held } = sample
-        const isApplicable =
-          !timeline.clocksDiffer && !timeline.rulesDiffer && !timeline.hasInflatedCounts
-        if (key === undefined || sample.isNew || !isApplicable) return
+        if (key === undefined || sample.isNew) return
         const heldKey = held[(sample.intervals >> 1) % Math.max(1, held.length)]
         const bucket = heldKey === undefined ? undefined : bucketOf(context, key, heldKey)
-        if (heldKey === undefined || bucket === undefined || heldKey.mayHaveEvicted) return
-        const events = heldEvents(key, heldKey)
-        const levelMax = hasRestarts() ? heldKey.limit.policy.burst : debtTokensMax(heldKey)
-        if (events === undefined || events.peakLevel > levelMax) return
-        if (opensOnFirstHit(heldKey.limit.policy)) return
-        if (heldKey.counts.some(({ node }) => timeline.wasSlow(node))) return
-        const { slices, sliceMs } = heldKey.limit
-        const retainedSinceMs = heldKey.nowMs - slices * sliceMs
-        if (key.limitsChangedMs > retainedSinceMs) return
-        const { trueLevel } = events
+        if (heldKey === undefined || bucket === undefined) return
+        const retainedSinceMs = heldKey.nowMs - heldKey.limit.slices * heldKey.limit.sliceMs
+        const trueLevel =
+          key.limitsChangedMs > retainedSinceMs ? undefined : trueLevelOf(context, key, heldKey)
+        judges(trueLevel !== undefined)
+        if (trueLevel === undefined) return
         const isRounded =
           key.inexactRefundMs > retainedSinceMs ||
           heldKey.counts.some(({ credit }) => credit === true)
@@ -55,6 +48,21 @@ export const bucketSafety: Oracle = {
       },
     }
   },
+}
+
+/** Undefined if the bucket may differ from the events that the node holds. */
+function trueLevelOf(
+  { world, timeline }: OracleContext,
+  key: ReferenceKey,
+  held: HeldKey,
+): number | undefined {
+  if (timeline.clocksDiffer || timeline.rulesDiffer || timeline.hasInflatedCounts) return undefined
+  if (held.mayHaveEvicted || opensOnFirstHit(held.limit.policy)) return undefined
+  if (held.counts.some(({ node }) => timeline.wasSlow(node))) return undefined
+  const events = heldEvents(key, held)
+  const hasRestarts = world.nodeIds.some((id) => world.startCount(id) > 1)
+  const levelMax = hasRestarts ? held.limit.policy.burst : debtTokensMax(held)
+  return events === undefined || events.peakLevel > levelMax ? undefined : events.trueLevel
 }
 
 /**
@@ -75,31 +83,20 @@ export const bucketTightness: Oracle = {
   invariant: 6,
   name: 'bucket is tight',
   watch(context) {
-    const { experiment, timeline, sample, report } = context
+    const { experiment, sample, judges, report } = context
     const leaseRules = leasedRulesOf(experiment)
     let before: readonly BucketSample[] = []
     return {
       onInterval() {
         const { key, held } = sample
-        if (key === undefined || timeline.clocksDiffer || timeline.rulesDiffer) return
-        if (key.mayCountElsewhere && hasQuotas(experiment, key.rule)) return
-        if (timeline.hasInflatedCounts && waitMsMaxOf(experiment, key.rule) > 0) return
+        if (key === undefined) return
         const samples = held.flatMap((heldKey) => bucketOf(context, key, heldKey) ?? [])
         for (const now of samples) {
           const then = before.find((heldKey) => isSameBucket(heldKey, now))
-          if (
-            then === undefined ||
-            timeline.lastDisturbanceMs >= then.heldKey.nowMs ||
-            key.limitsChangedMs >= then.heldKey.nowMs ||
-            now.hasPartitionMultiplier
-          )
-            continue
-          // The ledger does not know what a lying node has claimed for slices that have expired since.
-          if (timeline.hasInflatedCounts && takenInExpiredSlices(then, now) > 0) continue
+          if (then === undefined || !judges(areComparable(context, then, now))) continue
           const drained = leaseRules.has(key.rule) ? drainedInLease(now.heldKey.limit.policy) : 0
           const rise = unexplainedRise(then, now) - drained - slotTokens(context, key, now.heldKey)
-          if (rise <= ROUNDING || then.hasPartitionMultiplier || now.heldKey.mayHaveEvicted)
-            continue
+          if (rise <= ROUNDING) continue
           report(
             `${now.heldKey.node} raised its bucket of ${key.name} (limit ${now.heldKey.limitIndex}) by ${rise.toFixed(3)} more than it admitted and received`,
           )
@@ -108,6 +105,21 @@ export const bucketTightness: Oracle = {
       },
     }
   },
+}
+
+function areComparable(
+  { experiment, timeline }: OracleContext,
+  then: BucketSample,
+  now: BucketSample,
+): boolean {
+  const { key } = now
+  if (timeline.clocksDiffer || timeline.rulesDiffer || now.heldKey.mayHaveEvicted) return false
+  if (then.hasPartitionMultiplier || now.hasPartitionMultiplier) return false
+  if (key.mayCountElsewhere && hasQuotas(experiment, key.rule)) return false
+  if (Math.max(timeline.lastDisturbanceMs, key.limitsChangedMs) >= then.heldKey.nowMs) return false
+  if (!timeline.hasInflatedCounts) return true
+  // The ledger does not know what a lying node has claimed for slices that have expired since.
+  return waitMsMaxOf(experiment, key.rule) === 0 && takenInExpiredSlices(then, now) === 0
 }
 
 /**

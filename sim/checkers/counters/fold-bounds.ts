@@ -41,14 +41,15 @@ function foldOracle(invariant: number, name: string, check: FoldCheck): Oracle {
   return {
     invariant,
     name,
-    watch({ timeline, sample, report }) {
+    watch({ timeline, sample, judges, report }) {
       return every(EVERY_MS, (turn) => {
-        if (timeline.hasInflatedCounts || timeline.rulesDiffer) return
         const { key, held } = sample
         const heldKey = held[turn % Math.max(1, held.length)]
         const level = heldKey?.levelAt(heldKey.nowMs)
         if (key === undefined || heldKey === undefined || level === undefined) return
-        const events = heldEvents(key, heldKey)
+        const isApplicable = !timeline.hasInflatedCounts && !timeline.rulesDiffer
+        const events = isApplicable ? heldEvents(key, heldKey) : undefined
+        judges(events !== undefined)
         const what = events && check(level, events)
         if (what === undefined) return
         const { node, limitIndex } = heldKey

@@ -6,7 +6,7 @@ import type { Oracle } from '../oracle.ts'
 export const foldDeterminism: Oracle = {
   invariant: 7,
   name: 'equal state, equal level',
-  watch({ sample, report }) {
+  watch({ sample, judges, report }) {
     return every(500, () => {
       // The time of the clock that is furthest ahead. Slices that its node has dropped no longer
       // count.
@@ -17,6 +17,7 @@ export const foldDeterminism: Oracle = {
         if (level === undefined) continue
         const state = stateText(held)
         const same = levels.get(state)
+        judges(same !== undefined)
         if (same === undefined) levels.set(state, { held, level })
         else if (same.level !== level) {
           report(

@@ -32,7 +32,7 @@ export const gossipRedundancy: Oracle = {
   invariant: 10,
   name: 'gossip repeats recent counts',
   watch(context) {
-    const { world, timeline, report } = context
+    const { world, timeline, judges, report } = context
     /** The times of each process's latest gossip, by its own clock. */
     const gossipTimes = new Map<string, number[]>()
     return {
@@ -49,7 +49,7 @@ export const gossipRedundancy: Oracle = {
         if (type !== 'broadcast') return
         const [sinceMs] = previous
         if (sinceMs === undefined || previous.length < 2) return
-        if (inputMs > 0 || byzantineBehaviour !== undefined) return
+        if (!judges(inputMs === 0 && byzantineBehaviour === undefined)) return
         const judgedFromMs = timeline.stalledUntilMs(from) + SEND_DELAY_MS_MAX
         const duty = { from, sinceMs, judgedFromMs }
         for (const what of missingCounts(context, duty, message)) report(what)

@@ -19,9 +19,10 @@ export const mergeLaws: Oracle = {
   invariant: 3,
   name: 'merge laws',
   watch(context) {
-    const { sample, report } = context
+    const { sample, judges, report } = context
     return every(5_000, (turn) => {
       const { key } = sample
+      judges(key !== undefined)
       const what = key && violatedLaw(context, key, turn)
       if (what !== undefined) report(`merging ${key?.name} ${what}`)
     })

@@ -10,7 +10,7 @@ import type { Oracle } from '../oracle.ts'
 export const monotonicCounts: Oracle = {
   invariant: 9,
   name: 'no live count decreases',
-  watch({ world, sample, report }) {
+  watch({ world, sample, judges, report }) {
     let previous: readonly HeldKey[] = []
     let previousKey: ReferenceKey | undefined
     const startCounts = new Map<string, number>()
@@ -23,6 +23,7 @@ export const monotonicCounts: Oracle = {
             const now = held.find(
               ({ node, limitIndex }) => node === then.node && limitIndex === then.limitIndex,
             )
+            judges(now !== undefined)
             const what = now === undefined ? undefined : decreasedCount(then, now)
             if (what !== undefined) report(`${what} of ${key.name}`)
           }

@@ -47,12 +47,12 @@ export const ownCounts: Oracle = {
 }
 
 function wrongCounts(
-  { world, timeline }: OracleContext,
+  { world, timeline, judges }: OracleContext,
   key: ReferenceKey,
   heldKeys: readonly HeldKey[],
 ): string[] {
   return heldKeys.flatMap((held) => {
-    if (held.mayHaveEvicted || timeline.wasSlow(held.node)) return []
+    if (!judges(!held.mayHaveEvicted && !timeline.wasSlow(held.node))) return []
     const self = currentActorOf(world, held.node)
     return [
       ...wrongAdmissions(timeline, key, self, held),

@@ -29,13 +29,13 @@ import type { Oracle } from '../oracle.ts'
 export const plausibleCounts: Oracle = {
   invariant: 23,
   name: 'counts are plausible',
-  watch({ world, experiment, timeline, sample, report }) {
+  watch({ world, experiment, timeline, sample, judges, report }) {
     let cutMs = Number.NEGATIVE_INFINITY
     return {
       onInterval() {
         if (timeline.hasClosedPaths) cutMs = world.nowMs
         const { key, held } = sample
-        if (key === undefined || key.limits !== undefined || timeline.rulesDiffer) return
+        if (key === undefined || !judges(key.limits === undefined && !timeline.rulesDiffer)) return
         const differedMs = experiment.rules.map(({ name }) => timeline.differedUntilMs(name))
         const lastMs = Math.max(...differedMs)
         const changedMs =

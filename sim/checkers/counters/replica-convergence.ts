@@ -19,10 +19,11 @@ export const replicaConvergence: Oracle = {
   invariant: 4,
   name: 'replicas converge',
   watch(context) {
-    const { world, experiment, timeline, report } = context
+    const { world, experiment, timeline, judges, report } = context
     const hasLateFrames = experiment.faults.some(({ type }) => BLOCKING_FAULTS.has(type))
     return afterRecovery(context, () => {
-      if (timeline.rulesDiffer || timeline.hasInflatedCounts || !canConverge(context)) return
+      if (!judges(!timeline.rulesDiffer && !timeline.hasInflatedCounts && canConverge(context)))
+        return
       if (!hasConverged(world) && !(hasLateFrames && areLiveCountsEqual(world)))
         report(`replicas still differ ${RECOVERY_MS} ms after recovery began`)
     })

@@ -17,15 +17,15 @@ import type { Oracle } from '../oracle.ts'
 export const singleWriter: Oracle = {
   invariant: 8,
   name: 'single writer',
-  watch({ world, timeline, sample, report }) {
+  watch({ world, timeline, sample, judges, report }) {
     const excessCounts = (key: ReferenceKey, held: readonly HeldKey[]) =>
       held.flatMap((heldKey) =>
         heldKey.counts.flatMap((actorCounts) => {
           const isOwn =
             actorCounts.node === heldKey.node &&
             actorCounts.incarnation === currentActorOf(world, heldKey.node).incarnation
-          if (!isOwn && timeline.hasInflatedCounts) return []
-          if (timeline.wasSlow(actorCounts.node)) return []
+          const isHonest = isOwn || !timeline.hasInflatedCounts
+          if (!judges(isHonest && !timeline.wasSlow(actorCounts.node))) return []
           return describeExcess(key, heldKey, actorCounts, timeline) ?? []
         }),
       )

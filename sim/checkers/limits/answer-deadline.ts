@@ -34,7 +34,7 @@ const REGIONS_WAIT_MS = (FORWARD_ATTEMPTS_MAX + 1) * REGION_WAIT_MS + FORWARD_TI
 export const answerDeadline: Oracle = {
   invariant: 13,
   name: 'answered in time',
-  watch({ world, experiment, timeline, report }) {
+  watch({ world, experiment, timeline, judges, report }) {
     const pending = new Map<number, ClientRequest>()
     const startCounts = new Map<number, number>()
     const askedWhileJoining = new Set<number>()
@@ -57,7 +57,7 @@ export const answerDeadline: Oracle = {
       onAnswer(clientAnswer) {
         pending.delete(clientAnswer.id)
         const durationMs = clientAnswer.answeredMs - clientAnswer.requestedMs
-        if (durationMs <= allowedMs(clientAnswer) || isExcused(clientAnswer)) return
+        if (!judges(!isExcused(clientAnswer)) || durationMs <= allowedMs(clientAnswer)) return
         report(
           `${clientAnswer.node} took ${durationMs.toFixed(1)} ms for a check of ${clientAnswer.request.key}`,
         )

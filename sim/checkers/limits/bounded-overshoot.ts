@@ -15,7 +15,7 @@ export function boundedOvershoot(boundOf: BoundOf): Oracle {
   return {
     invariant: 1,
     name: 'bounded overshoot',
-    watch({ world, model, report }) {
+    watch({ world, model, judges, report }) {
       /** Tokens above the burst. 0 within the bound. */
       const excessOf = (key: ReferenceKey, index: number, admission: Admission): number => {
         const atMs = admission.atMs + key.slotMs(admission)
@@ -38,6 +38,7 @@ export function boundedOvershoot(boundOf: BoundOf): Oracle {
       return {
         onAdmission(admission) {
           const key = model.keyOf(admission)
+          judges(key.policies.every(({ burst }, at) => boundOf(key.rule, key.hashHex, at) < burst))
           key.policies.forEach((_, index) => {
             if (excessOf(key, index, admission) === 0) return
             // A refund of the same turn may have come first, and be reported last.

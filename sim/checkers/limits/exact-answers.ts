@@ -7,13 +7,13 @@ import type { Oracle } from '../oracle.ts'
 export const exactAnswers: Oracle = {
   invariant: 2,
   name: 'exact answers ignore partitions',
-  watch({ report }) {
+  watch({ judges, report }) {
     return {
       onAnswer({ node, decider, answer, request }) {
         if (answer.type !== 'answer' || decider !== node || answer.decidedBy !== 'owner') return
         const isPartition =
           answer.reason === 'partition_share' || answer.reason === 'partition_closed'
-        if (answer.consistency !== 'exact' || !isPartition) return
+        if (!judges(answer.consistency === 'exact') || !isPartition) return
         report(`${node} refused ${request.key} with ${answer.reason} in an exact answer`)
       },
     }

@@ -52,7 +52,7 @@ export const healthyExactness: Oracle = {
   invariant: 2,
   name: 'exact while healthy',
   watch(context) {
-    const { world, experiment, gossipIntervalMs, timeline, model, report } = context
+    const { world, experiment, gossipIntervalMs, timeline, model, judges, report } = context
     const steady = new SteadyPeriod(context)
     const sliceMeters = new SliceMeters(gossipIntervalMs, leasedRulesOf(experiment))
     let longestMs = 0
@@ -70,7 +70,7 @@ export const healthyExactness: Oracle = {
         const { cost, node, lease } = entry
         const key = model.keyOf(entry)
         if (lease === undefined) sliceMeters.admit(key, world.nowMs, cost)
-        if (!steady.isExact(key, cost) || !canBeExact) return
+        if (!judges(steady.isExact(key, cost) && canBeExact, 'admissions')) return
         const excess = excessTokens(key, world.nowMs + key.slotMs(entry))
         if (excess <= ROUNDING || !steady.isApplicable) return
         steady.reportIfUndisturbed(() => {
@@ -94,9 +94,10 @@ export const healthyExactness: Oracle = {
         const durationMs = clientAnswer.answeredMs - clientAnswer.requestedMs
         if (durationMs > longestMs) longestMs = durationMs
         const { answer, request, action = 'check' } = clientAnswer
-        if (answer.type !== 'answer' || answer.allowed || !canBeExact) return
+        if (answer.type !== 'answer' || answer.allowed) return
         const key = model.findByText(request.rule, request.key)
-        if (key === undefined || !steady.isExact(key, 0)) return
+        if (key === undefined) return
+        const isExact = canBeExact && steady.isExact(key, 0)
         const isCached = answer.decidedBy === 'cache'
         const lateMs = isCached ? longestMs + 1 : durationMs
         const refundsMs = lateMs + (isCached ? gossipIntervalMs : 0)
@@ -105,7 +106,7 @@ export const healthyExactness: Oracle = {
           steady.exactSinceMs(key),
           timeline.loweredUntilMs(key.rule),
         )
-        if (sinceMs >= world.nowMs - refundsMs - 1) return
+        if (!judges(isExact && sinceMs < world.nowMs - refundsMs - 1, 'refusals')) return
         const room = sliceMeters.leastRoom(key, world.nowMs, lateMs, refundsMs)
         const needed = action === 'check' ? tokensNeededNow(key, request) : request.cost
         if (room < needed || !steady.isApplicable) return

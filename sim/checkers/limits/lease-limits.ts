@@ -32,7 +32,7 @@ export const leaseLimits: Oracle = {
   invariant: 26,
   name: 'leases are respected',
   watch(context) {
-    const { world, timeline, model, report } = context
+    const { world, timeline, model, judges, report } = context
     const granted = new Map<NodeId, Map<string, GrantedLease[]>>()
     /** When a node has given a key other limits. */
     const claimedMs = new Map<string, number>()
@@ -59,7 +59,7 @@ export const leaseLimits: Oracle = {
         })
         const sum = leased.reduce((all, one) => all + one.tokens, 0)
         const burst = Math.min(...policies.map((one) => one.burst))
-        if (sum > burst / 2 && !timeline.rulesDiffer && !timeline.wasSlow(granter)) {
+        if (judges(!timeline.rulesDiffer && !timeline.wasSlow(granter)) && sum > burst / 2) {
           report(`${granter} has leased ${sum} of ${name}, more than half of ${burst}`)
         }
       },

@@ -42,7 +42,8 @@ export const noStarvation: Oracle = {
   invariant: 15,
   name: 'every side admits',
   watch(context) {
-    const { world, timeline, model, report } = context
+    const { world, timeline, model, judges, report } = context
+    const startMs = world.nowMs
     const limitsMs = starvationLimitsMs(context)
     const demands = new Map<ReferenceKey, Map<NodeId, Demand>>()
     const noDemand = (): Demand => ({ sinceMs: 0, lastRequestMs: 0, lastAdmissionMs: 0 })
@@ -71,6 +72,7 @@ export const noStarvation: Oracle = {
               timeline.loweredUntilMs(key.rule),
             )
             const forMs = unservedMs(ofSide, stableMs, world.nowMs)
+            judges(world.nowMs - Math.max(stableMs, startMs) > (limitsMs.get(key.rule) as number))
             if (forMs <= (limitsMs.get(key.rule) as number)) continue
             demands.delete(key)
             report(

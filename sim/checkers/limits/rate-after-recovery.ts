@@ -57,7 +57,7 @@ interface KeyTally {
 export const rateAfterRecovery: Oracle = {
   invariant: 16,
   name: 'full rate after healing',
-  watch({ world, experiment, gossipIntervalMs, timeline, model, report }) {
+  watch({ world, experiment, gossipIntervalMs, timeline, model, judges, report }) {
     const measurableRules = new Set(
       experiment.rules.filter((rule) => isMeasurable(rule, experiment)).map(({ name }) => name),
     )
@@ -82,7 +82,7 @@ export const rateAfterRecovery: Oracle = {
         waitMsMaxOf(experiment, key.rule) +
         RECOVERED_MS +
         countRetentionMs(policy, gossipIntervalMs)
-      if (
+      const isExcused =
         key.policies.length > 1 ||
         (timeline.hasInflatedCounts && localRules.has(key.rule)) ||
         share * policy.burst < BURST_MIN * (share < 1 ? 2 : 1) ||
@@ -90,8 +90,7 @@ export const rateAfterRecovery: Oracle = {
         areSharesMoving(experiment, key, sinceMs, world.nowMs) ||
         busyIntervals < Math.floor(durationMs / OBSERVER_INTERVAL_MS) ||
         expected < EXPECTED_TOKENS_MIN
-      )
-        return
+      if (!judges(!isExcused)) return
       if (admitted >= expected * RATE_SHARE_MIN - 1) return
       report(`${admitted} of ${key.name} were admitted in ${durationMs} ms instead of ${expected}`)
     }
@@ -118,6 +117,7 @@ export const rateAfterRecovery: Oracle = {
           tally.requested = 0
           if (world.nowMs - tally.sinceMs < measuredMs(policy)) continue
           if (isUndisturbed) checkRate(key, policy, tally)
+          else judges(false)
           tallies.delete(key)
         }
       },

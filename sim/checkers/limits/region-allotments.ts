@@ -18,12 +18,13 @@ const CONNECTED_FAULTS: readonly Fault['type'][] = ['kill', 'start', 'leave', 'r
 export const allotmentShares: Oracle = {
   invariant: 34,
   name: 'allotments sum to at most the limit',
-  watch({ world, experiment, report }) {
+  watch({ world, experiment, judges, report }) {
     const isConnected = experiment.faults.every(({ type }) => CONNECTED_FAULTS.includes(type))
-    const keys = isConnected ? leasedKeys(experiment) : []
+    const keys = leasedKeys(experiment)
     return {
       onInterval() {
         for (const { rule, key } of keys) {
+          if (!judges(isConnected)) continue
           const hash = world.keyHash(rule.name, key)
           const shares = world.liveNodes.map((id) => {
             const { node, nowMs } = world.host(id)
@@ -73,12 +74,15 @@ export function areSharesMoving(
 export const allotmentUse: Oracle = {
   invariant: 35,
   name: 'regions use the limit',
-  watch({ world, experiment, report }) {
+  watch({ world, experiment, judges, report }) {
     for (const { rule, key } of leasedKeys(experiment)) {
       const [limit] = rule.limits
-      if (isOperated(experiment, rule.name)) continue
-      if (rule.limits.length > 1 || !limit || !isDraining(limit) || limit.burst < BURST_MIN)
-        continue
+      if (limit === undefined) continue
+      const isLargeBucket =
+        rule.limits.length === 1 && isDraining(limit) && limit.burst >= BURST_MIN
+      const isMeasurable = isLargeBucket && !isOperated(experiment, rule.name)
+      const periods = isMeasurable ? overloads(experiment, rule.name, key, limit) : []
+      if (!judges(periods.length > 0)) continue
       const perMs = limit.rate.count / limit.rate.periodMs
       const hashHex = world.keyHashHex(rule.name, key)
       const expectUse = (fromMs: number, untilMs: number, least: number) => {
@@ -94,7 +98,7 @@ export const allotmentUse: Oracle = {
           report(`${rule.name}/${key} has used ${used.toFixed(3)} of its rate`)
         })
       }
-      for (const { fromMs, untilMs } of overloads(experiment, rule.name, key, limit)) {
+      for (const { fromMs, untilMs } of periods) {
         expectUse(fromMs - FOLLOW_WINDOW_MS, fromMs, FOLLOWED_USE)
         if (untilMs - fromMs >= STEADY_MS_MIN) expectUse(fromMs, untilMs, STEADY_USE)
       }

@@ -33,7 +33,7 @@ export const wholeKeyAnswers: Oracle = {
   invariant: 21,
   name: 'answers of regions describe the whole key',
   watch(context) {
-    const { world, experiment, timeline, model, report } = context
+    const { world, experiment, timeline, model, judges, report } = context
     if (experiment.regions === undefined) return {}
     const steady = new SteadyPeriod(context, 'divided')
     const delayMs = experiment.regions.delay.maxMs
@@ -53,7 +53,8 @@ export const wholeKeyAnswers: Oracle = {
       onLeaseGrant: onUse,
       onAdmission(entry) {
         const key = onUse(entry)
-        if (!steady.isExact(key, entry.cost) || historyOf(key).hasPenalties) return
+        const isExact = steady.isExact(key, entry.cost) && !historyOf(key).hasPenalties
+        if (!hasRegionLease(context, key) || !judges(isExact && steady.isApplicable)) return
         const excess = -Math.min(...roomsOf(key, world.nowMs + key.slotMs(entry)))
         if (excess <= ROUNDING + Math.max(...key.policies.map(ratePerMs))) return
         check(key, `${entry.node} admitted ${excess.toFixed(3)} above the burst`)
@@ -196,7 +197,7 @@ export const retryAfterInRegions: Oracle = {
   invariant: 20,
   name: 'a retry passes in each region',
   watch(context) {
-    const { world, experiment, timeline, model, report } = context
+    const { world, experiment, timeline, model, judges, report } = context
     if (experiment.regions === undefined || timeline.clocksDiffer) return {}
     /** By key and node: when tokens were taken last. */
     const takenMs = new Map<ReferenceKey, Map<string, number>>()
@@ -235,7 +236,7 @@ export const retryAfterInRegions: Oracle = {
         if (key === undefined || !hasRegionLease(context, key)) return
         getOrCreate(checkedMs, key, () => new Map()).set(regionOf(node), world.nowMs)
         const isRefusal = answer.type === 'answer' && answer.reason === 'over_limit'
-        if (!isRefusal || !isPlainCheck(seen) || !timeline.isSteady) return
+        if (!isRefusal || !judges(isPlainCheck(seen) && timeline.isSteady)) return
         const name = `${key.name} ${node} ${request.cost}`
         const first = refusals.get(name)
         const isSame = first !== undefined && first.request.limits === request.limits
@@ -272,7 +273,7 @@ export const allotmentLimits: Oracle = {
   invariant: 41,
   name: 'allotments end with their limits',
   watch(context) {
-    const { world, experiment, timeline, model, report } = context
+    const { world, experiment, timeline, model, judges, report } = context
     if (experiment.regions === undefined) return {}
     /** The limits of the owner's admissions, and the time of the first and the last of them. */
     const atOwner = new Map<ReferenceKey, { name: string; firstMs: number; lastMs: number }>()
@@ -302,7 +303,7 @@ export const allotmentLimits: Oracle = {
         const firstMs = last?.name === decided ? last.firstMs : nowMs
         atOwner.set(key, { name: decided, firstMs, lastMs: nowMs })
       }
-      if (node === owner || action !== 'check' || !timeline.isSteady) return
+      if (node === owner || action !== 'check' || !judges(timeline.isSteady)) return
       const ofFile = nameOf(rule, world.individualLimits.ofRule(owner, rule))
       const isSettled = nowMs - (changedMs.get(owner) ?? 0) > RECALL_MS
       const isCurrent = last && nowMs - last.lastMs < RECALL_MS && nowMs - last.firstMs > RECALL_MS

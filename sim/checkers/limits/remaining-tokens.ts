@@ -21,10 +21,11 @@ export const remainingTokens: Oracle = {
   invariant: 21,
   name: 'remaining is available',
   watch(context) {
-    const { world, timeline, model, report } = context
+    const { world, timeline, model, judges, report } = context
     const steady = new SteadyPeriod(context)
     const inFlight = new InFlightChecks()
     const admissions = new InstantAdmissions()
+    let canBeExact = true
     const checkRemaining = (
       node: NodeId,
       key: ReferenceKey,
@@ -46,8 +47,11 @@ export const remainingTokens: Oracle = {
     return {
       onAdmission(entry) {
         const key = model.keyOf(entry)
-        steady.isExact(key, entry.cost)
+        judges(steady.isExact(key, entry.cost) && canBeExact)
         admissions.add(entry.node, key, entry.cost, world.nowMs)
+      },
+      onInterval() {
+        canBeExact &&= steady.isApplicable
       },
       onClaim: (entry) => steady.onClaim(model.keyOf(entry)),
       onAdjustment(entry) {

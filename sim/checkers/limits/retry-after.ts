@@ -19,7 +19,7 @@ export const retryAfter: Oracle = {
   invariant: 20,
   name: 'retryAfter is exact',
   watch(context) {
-    const { world, experiment, timeline, model } = context
+    const { world, experiment, timeline, model, judges } = context
     const probe = recoveryProbeOf(experiment)
     const handlers = new Map<number, (clientAnswer: ClientAnswer) => void>()
     if (probe !== undefined && !timeline.clocksDiffer && !timeline.rulesDiffer) {
@@ -29,11 +29,11 @@ export const retryAfter: Oracle = {
         // given the key other limits than those of the probe.
         const { rule, keys } = probe.flow
         const limits = model.findByText(rule, keys.name)?.policies ?? [probe.limit]
-        if (isDivided(experiment, rule, limits)) return
-        if (timeline.isSteady && world.liveNodes.length > 0)
+        const isWhole = !isDivided(experiment, rule, limits)
+        if (judges(isWhole && timeline.isSteady && world.liveNodes.length > 0))
           probeRetryAfter(context, probe, handlers)
       })
-    }
+    } else judges(false)
     return {
       onAnswer(clientAnswer) {
         const handle = handlers.get(clientAnswer.id)

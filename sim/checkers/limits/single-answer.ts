@@ -7,11 +7,12 @@ import type { Oracle } from '../oracle.ts'
 export const singleAnswer: Oracle = {
   invariant: 25,
   name: 'answered once',
-  watch({ report }) {
+  watch({ judges, report }) {
     const waiting = new Set<number>()
     return {
       onRequest: ({ id }) => waiting.add(id),
       onAnswer({ id, node, request }) {
+        judges(true)
         if (!waiting.delete(id))
           report(`${node} sent an unexpected answer to check ${id} of ${request.key}`)
       },

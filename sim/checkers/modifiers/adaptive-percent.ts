@@ -13,7 +13,7 @@ const DIFFERENT_MS_MAX = 2 * ROUND_MS
 export const adaptivePercent: Oracle = {
   invariant: 40,
   name: 'percents agree and return',
-  watch({ world, experiment: { services = [] }, timeline, report }) {
+  watch({ world, experiment: { services = [] }, timeline, judges, report }) {
     if (services.length === 0) return {}
     const agreedMs = new Map<string, number>()
     const returnedMs = timeline.recoveryStartMs + RETURN_MS - OBSERVER_INTERVAL_MS
@@ -27,7 +27,7 @@ export const adaptivePercent: Oracle = {
         const { nowMs } = world
         for (const { rule } of services) {
           const percents = timeline.percentsOf(rule)
-          if (new Set(percents).size <= 1 || !timeline.isSteady) agreedMs.set(rule, nowMs)
+          if (!judges(timeline.isSteady) || new Set(percents).size <= 1) agreedMs.set(rule, nowMs)
           if (nowMs - (agreedMs.get(rule) ?? nowMs) > DIFFERENT_MS_MAX) {
             report(`nodes apply ${percents.join(', ')} % of ${rule} for two rounds`, rule)
           }

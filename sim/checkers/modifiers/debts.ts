@@ -37,7 +37,7 @@ export function debtsStay(boundOf: BoundOf): Oracle {
   return {
     invariant: 39,
     name: 'debts stay',
-    watch({ world, experiment, gossipIntervalMs, timeline, model, report }) {
+    watch({ world, experiment, gossipIntervalMs, timeline, model, judges, report }) {
       const owned = experiment.rules.filter(({ local, regions }) => !local && regions !== 'lease')
       const rules = new Set(owned.map(({ name }) => name))
       const debts = new Map<ReferenceKey, Debt>()
@@ -58,7 +58,9 @@ export function debtsStay(boundOf: BoundOf): Oracle {
       const check = (key: ReferenceKey, debt: Debt, entry: Admission) => {
         const { policy } = debt
         const owed = levelAt(debt, entry.atMs + key.slotMs(entry)) - policy.burst
-        if (owed <= boundOf(key.rule, key.hashHex, 0) + ratePerMs(policy)) return
+        const bound = boundOf(key.rule, key.hashHex, 0)
+        judges(bound < policy.burst)
+        if (owed <= bound + ratePerMs(policy)) return
         // A refund of the same turn may have come first, and be reported last.
         world.scheduleAt(entry.atMs, () => {
           if (debts.get(key) !== debt) return

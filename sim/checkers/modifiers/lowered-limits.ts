@@ -31,7 +31,7 @@ export function loweredLimits(boundOf: BoundOf): Oracle {
   return {
     invariant: 36,
     name: 'lowered limits hold',
-    watch({ world, timeline, model, report }) {
+    watch({ world, timeline, model, judges, report }) {
       const states = new Map<ReferenceKey, LoweredLevels>()
       const levelsOf = (key: ReferenceKey, atMs: number): number[] => {
         const state = states.get(key)
@@ -54,7 +54,9 @@ export function loweredLimits(boundOf: BoundOf): Oracle {
           : (key.meters[index] as Meter).admittedAt(Math.floor(entry.atMs))
         const burst = Math.max(entry.cost, share * policy.burst * (entry.isLowPriority ? 0.5 : 1))
         const excess = level - burst - ratePerMs(policy) - ROUNDING
-        if (excess <= 0 || excess <= boundOf(key.rule, key.hashHex, index)) return
+        const bound = boundOf(key.rule, key.hashHex, index)
+        judges(bound < burst)
+        if (excess <= bound) return
         // A refund of the same turn may have come first, and be reported last.
         world.scheduleAt(entry.atMs, () => {
           if (key.refundedSince(entry.atMs) > 0) return

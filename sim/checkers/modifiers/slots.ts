@@ -10,9 +10,10 @@ import type { BoundOf, Oracle } from '../oracle.ts'
 export const slotDeadline: Oracle = {
   invariant: 37,
   name: 'slots are in time',
-  watch: ({ report }) => ({
+  watch: ({ judges, report }) => ({
     onAnswer({ node, request: { key, maxWaitMs }, action = 'check', answer }) {
       if (maxWaitMs === undefined || action !== 'check' || answer.type !== 'answer') return
+      judges(true)
       if (!answer.allowed || (answer.delayMs ?? 0) <= maxWaitMs) return
       report(`${node} gave ${key} a slot in ${answer.delayMs} ms, but it may wait ${maxWaitMs} ms`)
     },
@@ -33,7 +34,7 @@ export function slotRate(boundOf: BoundOf): Oracle {
   return {
     invariant: 38,
     name: 'slots keep the rate',
-    watch({ world, experiment, model, report }) {
+    watch({ world, experiment, model, judges, report }) {
       const rules = waitingRulesOf(experiment)
       if (rules.size === 0) return {}
       const meters = new Map<ReferenceKey, Meter>()
@@ -45,6 +46,7 @@ export function slotRate(boundOf: BoundOf): Oracle {
         const policy = key.policies[0] as LimitPolicy
         const excess = meter.admit(world.nowMs, cost) - policy.burst
         const bound = boundOf(key.rule, key.hashHex, 0)
+        judges(bound < policy.burst)
         if (excess <= bound + ROUNDED_MS * ratePerMs(policy) + ROUNDING) return
         report(
           `work of ${key.name} that ${node} admitted starts ${excess.toFixed(2)} tokens above the burst; the bound is ${bound}`,

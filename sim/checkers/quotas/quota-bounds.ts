@@ -15,7 +15,7 @@ const ROUNDING = 1e-9
 export const quotaRates: Oracle = {
   invariant: 42,
   name: 'quotas sum to at most the rate',
-  watch({ world, experiment, report }) {
+  watch({ world, experiment, judges, report }) {
     const keys = quotaKeysOf(world, experiment)
     const regionOf = (node: NodeId) => experiment.regions?.names[world.nodeIds.indexOf(node)] ?? ''
     const check = (key: QuotaKey) => {
@@ -27,6 +27,7 @@ export const quotaRates: Oracle = {
         if (!key.isConnected && !key.isHealthy) return name
         return key.counters > 1 ? regionOf(node) : ''
       })
+      if (held.length > 0) judges(key.isConnected || key.isHealthy)
       for (const group of groups.values()) {
         const rates = group.map(({ limit }) => 1_000 * ratePerMs(limit))
         const most = 1_000 * key.rateMax
@@ -51,7 +52,10 @@ export const quotaAdmissions: Oracle = {
   },
 }
 
-function watchAdmissions(key: QuotaKey, { world, experiment, report }: OracleContext): void {
+function watchAdmissions(
+  key: QuotaKey,
+  { world, experiment, judges, report }: OracleContext,
+): void {
   /** An ideal meter of all admissions, and the tokens that buckets have got without a refill. */
   const meter = { level: 0, atMs: world.nowMs, rate: key.rateMax, given: 0 }
   const add = (tokens: number) => {
@@ -64,6 +68,7 @@ function watchAdmissions(key: QuotaKey, { world, experiment, report }: OracleCon
     add(0)
     meter.rate = key.rateMax
     const bound = meter.given + key.counters * tokensBeside(key, experiment)
+    judges(key.isHealthy)
     if (meter.level <= bound) return
     const excess = `${meter.level.toFixed(1)} tokens above its rate`
     report(`${key.name} has admitted ${excess}; the bound is ${bound.toFixed(1)}`, key.name)

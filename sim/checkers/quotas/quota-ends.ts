@@ -22,11 +22,11 @@ export const quotaEnds: Oracle = {
   },
 }
 
-function watchEnds(key: QuotaKey, { world, report }: OracleContext): void {
+function watchEnds(key: QuotaKey, { world, judges, report }: OracleContext): void {
   /** No bucket from before `sinceMs` remains after `withinMs`. A new stream keeps the Envoy's bucket. */
   const expectEnd = (what: string, sinceMs: number, withinMs: number, applies: () => boolean) => {
     world.scheduleAt(world.nowMs + withinMs, () => {
-      if (!key.isHealthy || !applies()) return
+      if (!judges(key.isHealthy && applies())) return
       for (const { name, filter, connectedMs } of key.envoys) {
         const isBucketKept = typeof filter.assignment(world.nowMs)?.limit === 'object'
         if (isBucketKept && connectedMs < sinceMs - KNOWN_MS && filter.startedMs < sinceMs)
@@ -59,7 +59,7 @@ function watchEnds(key: QuotaKey, { world, report }: OracleContext): void {
   })
 }
 
-function watchDebts(key: QuotaKey, { world, report }: OracleContext): void {
+function watchDebts(key: QuotaKey, { world, judges, report }: OracleContext): void {
   /** The time in which the key owes a penalty, unless it gets tokens back or other limits. */
   let debt = { fromMs: 0, untilMs: 0 }
   let givenBackMs = Number.NEGATIVE_INFINITY
@@ -77,7 +77,7 @@ function watchDebts(key: QuotaKey, { world, report }: OracleContext): void {
       if (nowMs < debt.fromMs + FOLLOW_MS || nowMs > debt.untilMs - KNOWN_MS) return
       const terms = key.steady(nowMs - debt.fromMs + FOLLOW_MS)
       const isOwed = terms?.fraction === 1 && givenBackMs < debt.fromMs - FOLLOW_MS
-      if (!key.isHealthy || !isOwed || !terms.limits.every(isBucket)) return
+      if (!judges(key.isHealthy && isOwed && terms.limits.every(isBucket))) return
       for (const { name, filter, connectedMs } of key.envoys) {
         if (ratePerMs(filter.assignment(nowMs)?.limit) > 0 && connectedMs < nowMs - FOLLOW_MS)
           report(`${name} refills while its key owes tokens`, key.name)

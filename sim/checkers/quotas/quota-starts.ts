@@ -15,7 +15,7 @@ export const quotaStarts: Oracle = {
   watch: (context) => watchWholeKeys(context, watchStarts),
 }
 
-function watchStarts(key: QuotaKey, { world, experiment, report }: OracleContext): void {
+function watchStarts(key: QuotaKey, { world, experiment, judges, report }: OracleContext): void {
   const used = new UsedTokens(key, world)
   // The stream of a restarted Envoy is a holder until its last assignment has ended.
   const { envoyChanges = [], nodes } = experiment
@@ -24,7 +24,9 @@ function watchStarts(key: QuotaKey, { world, experiment, report }: OracleContext
   const holdersMax = streams + ended + (key.hasOtherChecks ? nodes : 0)
   const check = (envoy: Envoy, tokens: number) => {
     const terms = key.steady(FOLLOW_MS)
-    if (!key.isHealthy || !terms?.isCounted || terms.limits.length > 1) return
+    const isKnown = key.isHealthy && terms?.isCounted === true && terms.limits.length === 1
+    judges(isKnown)
+    if (!isKnown) return
     const burst = terms.burst * terms.fraction
     const most = Math.ceil(Math.max(1, burst - used.least))
     const least = Math.floor((burst - used.most) / holdersMax) - 1

@@ -19,7 +19,7 @@ export const quotaUse: Oracle = {
   watch: (context) => watchWholeKeys(context, watchUse),
 }
 
-function watchUse(key: QuotaKey, { world, report }: OracleContext): void {
+function watchUse(key: QuotaKey, { world, judges, report }: OracleContext): void {
   let demands = ''
   let measured = { fromMs: world.nowMs + SETTLED_MS, tokens: 0 }
   const measureAfter = (waitMs: number) => {
@@ -48,11 +48,14 @@ function watchUse(key: QuotaKey, { world, report }: OracleContext): void {
       const { tokens } = measured
       measureAfter(0)
       const terms = key.steady(SETTLED_MS + forMs)
-      if (!key.isHealthy || terms?.fraction !== 1) return
+      if (!key.isHealthy || terms?.fraction !== 1) {
+        judges(false)
+        return
+      }
       const demand = envoys.reduce((sum, { perSecond }) => sum + perSecond / 1_000, 0)
       const isLarge = terms.rate >= RATE_MIN && terms.burst >= BURST_MIN
       const used = tokens / (terms.rate * forMs)
-      if (isLarge && demand >= DEMAND_PER_RATE_MIN * terms.rate && used < USE_MIN)
+      if (judges(isLarge && demand >= DEMAND_PER_RATE_MIN * terms.rate) && used < USE_MIN)
         report(`${key.name} has used ${used.toFixed(3)} of its rate`, key.name)
     },
   })

@@ -1,4 +1,5 @@
 import { ORACLES, scenarioOracles } from '../../checkers/all.ts'
+import type { JudgedShare } from '../../checkers/judged-shares.ts'
 import { isWithinBound } from '../../checkers/model/within-bound.ts'
 import type { Oracle, Violation } from '../../checkers/oracle.ts'
 import type { CoverageCounts } from '../../engine/coverage.ts'
@@ -42,6 +43,7 @@ export interface RunRow {
   readonly convergedMs: number | null
   readonly traceHash: string
   readonly violations: readonly Violation[]
+  readonly judged: readonly JudgedShare[]
   readonly coverage: CoverageCounts
   readonly events: number
   readonly virtualMs: number
@@ -112,6 +114,7 @@ function rowOf(
     convergedMs: convergedMs ?? null,
     traceHash,
     violations,
+    judged: result.judged,
     coverage,
     events,
     virtualMs,
