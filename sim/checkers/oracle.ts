@@ -17,8 +17,16 @@ export interface Oracle {
 
 /**
  * The maximum overshoot of a key under one limit of its rule, in tokens. `key` is its hash in hex.
+ * It applies to a meter that is empty at `fromMs` and is read at `untilMs`, by the simulation's clock.
+ * By default the meter covers the whole run.
  */
-export type BoundOf = (rule: string, key: string, limit: number) => number
+export type BoundOf = (
+  rule: string,
+  key: string,
+  limit: number,
+  fromMs?: number,
+  untilMs?: number,
+) => number
 
 export interface OracleContext {
   readonly world: Simulation

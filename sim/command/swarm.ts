@@ -32,7 +32,7 @@ export interface SwarmCommandOptions extends SwarmSize {
 }
 
 /** With fewer seeds some states may not occur by chance. */
-const FULL_COVERAGE_SEEDS = 500
+const FULL_COVERAGE_SEEDS = 2_000
 const REGRESSIONS_FOLDER = 'test/sim/regressions'
 /** Maximum kinds of violations to shrink, with one experiment each. */
 const VIOLATION_KINDS_SHRUNK_MAX = 5

@@ -1,7 +1,7 @@
-import { overshootBound } from '../../cluster/partition/partition-policy.ts'
 import { ALLOTMENT_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { LimitPolicy, OnPartition, Rule } from '../../src/core/limiter/policy.ts'
+import { splitOvershoot } from '../checkers/model/documented-bounds.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { groupBy } from '../engine/maps.ts'
@@ -112,7 +112,7 @@ function cutBound(cutMs: number): Bound {
       }
       const rate = { tokensPerMs: R / 1_000, burst: B }
       return (
-        overshootBound(onPartition, side, rate, GOSSIP_INTERVAL_MS) + B + (R * ALLOTMENT_MS) / 1_000
+        splitOvershoot(onPartition, side, rate, GOSSIP_INTERVAL_MS) + B + (R * ALLOTMENT_MS) / 1_000
       )
     },
   }

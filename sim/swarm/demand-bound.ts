@@ -1,8 +1,11 @@
 import { SETTLEMENT_RULE } from '../../src/core/limiter/settlement.ts'
-import { answerDeadline } from '../../src/core/node/pending-checks.ts'
 import { type Experiment, isHashOf } from '../engine/experiment.ts'
 import { SETTLE_ATTEMPTS_MAX } from '../engine/workload/corrections.ts'
 import { type Flow, keyNames } from '../engine/workload/workload.ts'
+
+/** A node leaves this part of a timeout for the way back to the client. */
+const RETURN_SHARE = 0.4
+const RETURN_MS_MAX = 20
 
 /** An upper bound of the tokens that clients of an experiment can request for one key. */
 export class DemandBound {
@@ -30,7 +33,7 @@ export class DemandBound {
    */
   get hedgeMsMin(): number {
     const deadlinesMs = this.#flows.map(({ timeoutMs = Number.POSITIVE_INFINITY }) => {
-      return answerDeadline(timeoutMs, 0).atMs
+      return timeoutMs - Math.min(RETURN_MS_MAX, timeoutMs * RETURN_SHARE)
     })
     return Math.min(...deadlinesMs) / 2
   }

@@ -24,6 +24,7 @@ import { drawEntryChanges, drawLimitChanges, withIndividualLimits } from './draw
 import { drawQuotaExperiment } from './draw-quotas.ts'
 import { drawRegionExperiment } from './draw-regions.ts'
 import { drawRules } from './draw-rules.ts'
+import { drawSaturatedExperiment, SATURATED_MS_MIN } from './draw-saturated.ts'
 import { drawWorkload } from './draw-workload.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
@@ -39,6 +40,8 @@ export interface DrawOptions {
 const DEFAULT_NODES = 5
 /** The runs of the first seeds are recorded, so these draw only rules, load and faults. */
 const RECORDED_SEEDS = 100
+/** Every fourth seed mixes many faults and features. The others draw one saturated key. */
+const MIXED_EVERY = 4
 const RUN_MS = 60_000
 const DEFAULT_SAFETY_MS = safetyMsIn(RUN_MS)
 /**
@@ -54,7 +57,7 @@ const TIMEOUTS_MS: readonly number[] = [20, 50, 200]
  */
 const LOADS: readonly number[] = [1, 0.3, 0.3, 0.1, 0.1, 0.1, 0.1, 0.03]
 
-/** Each kind draws one in `KINDS` experiments. */
+/** Each kind draws one in `KINDS` mixed experiments. */
 const SPECIAL_DRAWS: readonly ((seed: number, nodes: number, safetyMs: number) => Experiment)[] = [
   drawRegionExperiment,
   drawQuotaExperiment,
@@ -84,6 +87,9 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
   const { nodes = DEFAULT_NODES, safetyMs = DEFAULT_SAFETY_MS } = options
   if (options.regions) return drawRegionExperiment(seed, nodes, safetyMs)
   const isRecorded = seed <= RECORDED_SEEDS
+  if (!isRecorded && seed % MIXED_EVERY !== 0 && safetyMs >= SATURATED_MS_MIN) {
+    return drawSaturatedExperiment(seed, nodes, safetyMs)
+  }
   const kindRandom = mixedStream(seed, 'draw kind')
   const drawSpecial = isRecorded ? undefined : SPECIAL_DRAWS[kindRandom.nextInt(KINDS)]
   if (drawSpecial !== undefined) return drawSpecial(seed, nodes, safetyMs)

@@ -37,6 +37,8 @@ const INCIDENTS = [
   'byzantine',
 ] as const
 
+type Incident = (typeof INCIDENTS)[number]
+
 /**
  * Draws up to eight incidents, each with one or a few faults. Every stopped node starts again, and
  * every cut heals. A node has only one incident at a time, and at least two nodes usually stay
@@ -49,6 +51,20 @@ export function drawFaults(
 ): Fault[] {
   const planner = new FaultPlanner(context, workload, random)
   for (let left = randomInt(0, INCIDENTS_MAX, random); left > 0; left--) planner.addIncident()
+  return planner.faults
+}
+
+/** These incidents consist of two faults: the node is also killed. */
+const DOUBLE_INCIDENTS: readonly Incident[] = ['clock-step', 'byzantine']
+
+/** Draws one fault, and the start or heal that ends it. */
+export function drawSingleFault(
+  context: DrawContext,
+  workload: readonly Flow[],
+  random: Random,
+): Fault[] {
+  const planner = new FaultPlanner(context, workload, random)
+  planner.addIncident(INCIDENTS.filter((type) => !DOUBLE_INCIDENTS.includes(type)))
   return planner.faults
 }
 
@@ -81,10 +97,10 @@ class FaultPlanner {
     return [...this.#faults].sort((a, b) => a.atMs - b.atMs)
   }
 
-  addIncident(): void {
+  addIncident(types: readonly Incident[] = INCIDENTS): void {
     const random = this.#random
     const atMs = randomInt(MARGIN_MS, this.#context.safetyMs - MARGIN_MS, random)
-    const type = pick(INCIDENTS, random)
+    const type = pick(types, random)
     switch (type) {
       case 'split':
         this.#faults.push({ atMs, type, sides: this.#drawSides() })

@@ -123,7 +123,7 @@ function drawOtherChecks(rule: Rule, safetyMs: number, random: Random): Flow {
     { type: 'penalty', oneIn: 30, cost: { min: burst, max: 10 * burst } },
     { type: 'settle', oneIn: 10, afterMs, lapsesMs: 3_000 },
   ]
-  const cost = pick([1, 1, 8], random)
+  const cost = Math.min(pick([1, 1, 8], random), ...rule.limits.map((limit) => limit.burst))
   return {
     rule: RULE,
     keys: { name: KEY, count: 1 },

@@ -56,6 +56,18 @@ export function drawLimit(random: Random): LimitPolicy {
   return { rate, burst, algorithm: drawWindow(type, rate, random) }
 }
 
+/** A limit of any algorithm that gives `burst` tokens in `periodMs`. */
+export function drawAlgorithm(burst: number, periodMs: number, random: Random): LimitPolicy {
+  const type = pick(ALGORITHMS, random)
+  const rate = { count: burst, periodMs }
+  if (type === 'token-bucket') return { rate, burst }
+  return {
+    rate,
+    burst,
+    algorithm: type === 'leaky-bucket' ? { type } : drawWindow(type, rate, random),
+  }
+}
+
 export function drawBucket(random: Random): LimitPolicy {
   const rate = pick(RATES, random)
   const fitting = BURSTS.filter((burst) => (burst * rate.periodMs) / rate.count <= FILL_MS_MAX)

@@ -129,7 +129,7 @@ function drawArrivals(everyMs: number, random: Random): ArrivalPattern {
 /** Checks of a burst, or clients. */
 const ARRIVAL_SIZES = { bursts: [5, 50, 200], clients: [1, 5, 20], polite: [2, 10, 50] }
 
-function drawOrigins({ nodes }: DrawContext, random: Random): Flow['origins'] {
+export function drawOrigins({ nodes }: DrawContext, random: Random): Flow['origins'] {
   if (chanceOneIn(4, random)) return 'sticky'
   if (!chanceOneIn(4, random)) return 'anywhere'
   return shuffled(nodesOf({ nodes }), random).slice(0, randomInt(1, 2, random))

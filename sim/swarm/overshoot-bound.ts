@@ -1,10 +1,13 @@
-import { allotmentsOvershoot, overshootBound } from '../../cluster/partition/partition-policy.ts'
 import { GOSSIP_INTERVAL_MS, GOSSIP_JITTER, TICK_MS } from '../../cluster/resource-limits.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { localModeQuota } from '../../src/core/limiter/local-mode.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { drainedInLease } from '../checkers/limits/lease-limits.ts'
+import {
+  ALLOTMENT_LIFE_MS,
+  localQuota,
+  splitOvershoot,
+} from '../checkers/model/documented-bounds.ts'
 import {
   hasSlots,
   isDraining,
@@ -13,9 +16,17 @@ import {
   ratePerMs,
 } from '../checkers/model/meter.ts'
 import type { BoundOf } from '../checkers/oracle.ts'
-import { type Experiment, hasQuotas, isHashOf, nodesOf, waitMsMaxOf } from '../engine/experiment.ts'
+import {
+  type Experiment,
+  hasQuotas,
+  isHashOf,
+  nodesOf,
+  READY_MS,
+  waitMsMaxOf,
+} from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { getOrCreate } from '../engine/maps.ts'
+import { START_MS } from '../engine/simulation.ts'
 import { versionsOf } from '../engine/workload/operator-changes.ts'
 import type { RepeatingCalendar } from '../engine/workload/repeating-calendar.ts'
 import { DemandBound } from './demand-bound.ts'
@@ -42,7 +53,8 @@ import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
  *       + (N - 1)(B + R·Δ) if a healthy owner may answer too late: with some slow packets, or if a
  *         client has a short timeout
  *
- * Costs add up: admissions that a dead node did not send are missing in every later level. A cut
+ * The allowance of a fault begins with the fault, and ends when all nodes agree again and the slots and
+ * allotments of that time are over. A meter gets the sum of the allowances that overlap its time. A cut
  * between the only two nodes, or one that overlaps another fault, may isolate a node completely, and
  * counts as a split.
  *
@@ -82,51 +94,95 @@ import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
  */
 export function overshootBoundOf(experiment: Experiment): BoundOf {
   const windows = faultWindowsOf(experiment)
-  const nodes = nodesOf(experiment)
-  const placement = new Placement(nodes)
-  const bounds = new Map<string, number>()
-  return (ruleName, key, limit) => {
-    return getOrCreate(bounds, `${ruleName}/${key}/${limit}`, () => {
+  const placement = new Placement(nodesOf(experiment))
+  const byLimit = new Map<string, readonly Allowance[]>()
+  const readyMs = START_MS + READY_MS
+  return (ruleName, key, limit, fromMs = ALWAYS.fromMs, untilMs = ALWAYS.untilMs) => {
+    const allowances = getOrCreate(byLimit, `${ruleName}/${key}/${limit}`, () => {
       const rule = experiment.rules.find((one) => one.name === ruleName) as Rule
-      const order = placement.preferenceList(Number.parseInt(key.slice(0, 8), 16), nodes.length)
-      const demand = new DemandBound(experiment, ruleName, key)
-      const allLimits = limitsOfKey(experiment, rule, key)
-      const isLocal = isLocalMode(rule, allLimits, nodes.length)
-      const costs = allLimits.map((limits) => {
-        const policy = limits[Math.min(limit, limits.length - 1)] as LimitPolicy
-        return new FaultCost(experiment, rule, policy, demand)
-      })
-      const highest = (tokensOf: (cost: FaultCost) => number) => Math.max(...costs.map(tokensOf))
-      const faultTokens = windows
-        .filter((window) => {
-          if (isLocal) return changesMembers(window.fault)
-          return rule.regions !== undefined || rule.local || affectsKey(window, order, windows)
-        })
-        .reduce(
-          (sum, window) => sum + highest((cost) => cost.tokensMax(window, windows)),
-          isLocal ? 0 : highest((cost) => cost.lateAnswerTokens),
-        )
-      const windowPhaseTokens = faultTokens > 0 ? highest((cost) => cost.windowPhaseTokens) : 0
-      const lateGrantTokens = costs.length > 1 ? highest((cost) => cost.lateGrantTokens) : 0
-      const clockWindowTokens = highest(
-        (cost) => cost.clockWindowTokens + cost.clockAllotmentTokens,
-      )
-      const localTokens = rule.local ? highest((cost) => cost.localModeTokens) : 0
-      // The owner admits other checks by its own allotment, and beside it up to the burst.
-      const burstsOf = (limits: readonly LimitPolicy[]) => limits.map(({ burst }) => burst)
-      const quotaTokens = hasQuotas(experiment, ruleName)
-        ? Math.max(...allLimits.flatMap(burstsOf))
-        : 0
-      return (
-        quotaTokens +
-        localTokens +
-        faultTokens +
-        clockWindowTokens +
-        windowPhaseTokens +
-        lateGrantTokens
-      )
+      const order = placement.preferenceList(Number.parseInt(key.slice(0, 8), 16), experiment.nodes)
+      return allowancesOf(experiment, windows, { rule, key, limit, order })
     })
+    return allowances.reduce((sum, one) => {
+      const applies = readyMs + one.fromMs <= untilMs && readyMs + one.untilMs >= fromMs
+      return applies ? sum + one.tokens : sum
+    }, 0)
   }
+}
+
+/** Tokens that may be admitted above a limit in a period. Times count from when the cluster is ready. */
+interface Allowance {
+  readonly tokens: number
+  readonly fromMs: number
+  readonly untilMs: number
+}
+
+const ALWAYS = { fromMs: Number.NEGATIVE_INFINITY, untilMs: Number.POSITIVE_INFINITY }
+
+interface LimitOfKey {
+  readonly rule: Rule
+  readonly key: string
+  readonly limit: number
+  /** The preference list of the key. */
+  readonly order: readonly NodeId[]
+}
+
+function allowancesOf(
+  experiment: Experiment,
+  windows: readonly FaultWindow[],
+  { rule, key, limit, order }: LimitOfKey,
+): Allowance[] {
+  const demand = new DemandBound(experiment, rule.name, key)
+  const allLimits = limitsOfKey(experiment, rule, key)
+  const isLocal = isLocalMode(rule, allLimits, experiment.nodes)
+  const policies = allLimits.map(
+    (limits) => limits[Math.min(limit, limits.length - 1)] as LimitPolicy,
+  )
+  const highest = (tokensOf: (cost: FaultCost) => number, of = experiment) =>
+    Math.max(...policies.map((policy) => tokensOf(new FaultCost(of, rule, policy, demand))))
+  const ofFaults = windows
+    .filter((window) => {
+      if (isLocal) return changesMembers(window.fault)
+      return rule.regions !== undefined || rule.local || affectsKey(window, order, windows)
+    })
+    .map((window) => ({
+      tokens: highest((cost) => cost.tokensMax(window, windows)),
+      fromMs: window.fromMs,
+      untilMs: window.untilMs + aftermathMs(experiment, rule),
+    }))
+  const ofLateAnswers = {
+    ...ALWAYS,
+    tokens: isLocal ? 0 : highest((cost) => cost.lateAnswerTokens),
+  }
+  const ofDeciders = [...ofFaults, ofLateAnswers].filter(({ tokens }) => tokens > 0)
+  const from = (timesMs: readonly number[], tokens: number): Allowance[] =>
+    timesMs.length === 0 ? [] : [{ ...ALWAYS, fromMs: Math.min(...timesMs), tokens }]
+  const clockTokens = (cost: FaultCost) =>
+    cost.clockWindowTokens + cost.clockAllotmentTokens + (rule.local ? cost.localModeTokens : 0)
+  const tokensBeforeSteps = highest(clockTokens, { ...experiment, faults: [] })
+  // A clock that was stepped stays wrong.
+  const stepsMs = experiment.faults.flatMap(({ type, atMs }) => (type === 'clock-step' ? atMs : []))
+  const lateGrantTokens = policies.length > 1 ? highest((cost) => cost.lateGrantTokens) : 0
+  // The owner admits other checks by its own allotment, and beside it up to the burst.
+  const quotaTokens = hasQuotas(experiment, rule.name)
+    ? Math.max(...allLimits.flat().map(({ burst }) => burst))
+    : 0
+  return [
+    ...ofDeciders,
+    ...from(
+      ofDeciders.map(({ fromMs }) => fromMs),
+      highest((cost) => cost.windowPhaseTokens),
+    ),
+    ...from(stepsMs, highest(clockTokens) - tokensBeforeSteps),
+    { ...ALWAYS, tokens: tokensBeforeSteps + lateGrantTokens + quotaTokens },
+  ]
+}
+
+/** The time from the end of a fault until the end of its allowance. */
+function aftermathMs(experiment: Experiment, { name, regions }: Rule): number {
+  const hasAllotments = regions !== undefined || hasQuotas(experiment, name)
+  const grantedMs = waitMsMaxOf(experiment, name) + (hasAllotments ? ALLOTMENT_LIFE_MS : 0)
+  return RECOVERY_GRACE_MS + propagationMsMax(experiment) + grantedMs
 }
 
 /** Whether every node decides the key, under all limits that it has. */
@@ -230,7 +286,7 @@ class FaultCost {
   /** (N - 1)·q + 2·e·R. */
   get localModeTokens(): number {
     const { nodes } = this.#experiment
-    const quotas = (nodes - 1) * localModeQuota(this.#policy.burst, nodes)
+    const quotas = (nodes - 1) * localQuota(this.#policy.burst, nodes)
     return quotas + 2 * this.#perMs * clockSpreadMs(this.#experiment)
   }
 
@@ -253,7 +309,7 @@ class FaultCost {
   #allotmentTokens({ type }: Fault): number {
     if (this.#rule.regions === undefined || type === 'leave' || type === 'start') return 0
     if (type === 'kill' || type === 'power-off') return this.#burst + this.#unreplicatedTokens
-    return allotmentsOvershoot({ tokensPerMs: this.#perMs, burst: this.#burst })
+    return Math.ceil(this.#burst + this.#perMs * ALLOTMENT_LIFE_MS)
   }
 
   /** The cost of clock differences for windows that start at fixed times. */
@@ -358,14 +414,13 @@ class FaultCost {
     const { nodes, gossipIntervalMs = GOSSIP_INTERVAL_MS } = this.#experiment
     const { partitionWeights, regions } = this.#rule
     const onPartition = regions === 'each' ? 'open' : (this.#rule.onPartition ?? 'majority')
-    const side = { reached: smallest, members: nodes }
-    const splitBound = overshootBound(
+    const splitBound = splitOvershoot(
       onPartition,
       {
-        ...side,
+        reached: smallest,
+        members: nodes,
         partitionedForMs: window.untilMs - window.fromMs,
-        // The weight by demand is not known, and the bound does not depend on it.
-        ...(partitionWeights === 'demand' && { demandShare: side }),
+        isWeightedByDemand: partitionWeights === 'demand',
       },
       { tokensPerMs: this.#perMs, burst: this.#burst },
       gossipIntervalMs,

@@ -1,6 +1,6 @@
 import { LOCAL_SYNC_INTERVAL_MS, LOCAL_SYNC_VALID_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { localModeQuota } from '../../../src/core/limiter/local-mode.ts'
+import { localQuota } from '../model/documented-bounds.ts'
 import { countsOfActor, type HeldCounts, type HeldKey } from '../model/key-sample.ts'
 import { currentActorOf, type ReferenceActor } from '../model/reference-model.ts'
 import type { Oracle } from '../oracle.ts'
@@ -47,8 +47,8 @@ export const localModeSync: Oracle = {
         for (const heldKey of held.filter(({ node }) => synced.includes(node))) {
           const members = statusOf(heldKey.node)?.members ?? 1
           const burst = Math.min(...key.policies.map((policy) => policy.burst))
-          const quota = localModeQuota(burst, Math.max(1, members - 1))
-          if (localModeQuota(burst, members) === 0) continue
+          const quota = localQuota(burst, Math.max(1, members - 1))
+          if (localQuota(burst, members) === 0) continue
           const own = countsOfActor(heldKey.counts, currentActorOf(world, heldKey.node))
           for (const other of held) {
             const isDecider = other.limitIndex === heldKey.limitIndex && synced.includes(other.node)

@@ -1,9 +1,11 @@
 import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from '../../../src/core/limiter/store/key-table.ts'
 import { hasQuotas, leasedRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
 import { drainedInLease } from '../limits/lease-limits.ts'
+import { countRetentionMs, refillMs } from '../model/count-retention.ts'
+import { STEADY_AFTER_MS } from '../model/fault-timeline.ts'
 import { heldEvents } from '../model/held-events.ts'
 import { countsOfActor, type HeldKey, storeOf, type TableCounts } from '../model/key-sample.ts'
-import { opensOnFirstHit, ROUNDING, ratePerMs } from '../model/meter.ts'
+import { isDraining, opensOnFirstHit, ROUNDING, ratePerMs } from '../model/meter.ts'
 import { currentActorOf, type ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
@@ -52,7 +54,7 @@ export const bucketSafety: Oracle = {
 
 /** Undefined if the bucket may differ from the events that the node holds. */
 function trueLevelOf(
-  { world, timeline }: OracleContext,
+  { world, timeline, gossipIntervalMs }: OracleContext,
   key: ReferenceKey,
   held: HeldKey,
 ): number | undefined {
@@ -61,7 +63,7 @@ function trueLevelOf(
   if (held.counts.some(({ node }) => timeline.wasSlow(node))) return undefined
   const events = heldEvents(key, held)
   const hasRestarts = world.nodeIds.some((id) => world.startCount(id) > 1)
-  const levelMax = hasRestarts ? held.limit.policy.burst : debtTokensMax(held)
+  const levelMax = hasRestarts ? held.limit.policy.burst : debtTokensMax(held, gossipIntervalMs)
   return events === undefined || events.peakLevel > levelMax ? undefined : events.trueLevel
 }
 
@@ -95,7 +97,7 @@ export const bucketTightness: Oracle = {
           const then = before.find((heldKey) => isSameBucket(heldKey, now))
           if (then === undefined || !judges(areComparable(context, then, now))) continue
           const drained = leaseRules.has(key.rule) ? drainedInLease(now.heldKey.limit.policy) : 0
-          const rise = unexplainedRise(then, now) - drained - slotTokens(context, key, now.heldKey)
+          const rise = unexplainedRise(then, now) - drained - slotTokens(context, key, then.heldKey)
           if (rise <= ROUNDING) continue
           report(
             `${now.heldKey.node} raised its bucket of ${key.name} (limit ${now.heldKey.limitIndex}) by ${rise.toFixed(3)} more than it admitted and received`,
@@ -125,17 +127,18 @@ function areComparable(
 /**
  * A written bucket drains the tokens of slots that wait for a lowered one. It gets them again when the
  * percent rises, because their work has not started. A new owner may take over only a full bucket. It adds
- * the slots beyond that at the key's next check, which can come at any later time. So each sample after a
- * disturbance has this tolerance.
+ * the slots beyond that at the key's next check. So the tolerance ends when the last slot from the
+ * time of a disturbance has started and its tokens have drained.
  */
 function slotTokens(
   { experiment, timeline }: OracleContext,
   { rule }: ReferenceKey,
-  { limit }: HeldKey,
+  { limit: { policy }, nowMs }: HeldKey,
 ): number {
-  const wasLowered = timeline.percentChangedMs(rule) > Number.NEGATIVE_INFINITY
-  const mayLackSlots = wasLowered || timeline.lastDisturbanceMs > Number.NEGATIVE_INFINITY
-  return mayLackSlots ? ratePerMs(limit.policy) * waitMsMaxOf(experiment, rule) : 0
+  const waitMs = waitMsMaxOf(experiment, rule)
+  const steadyMs = timeline.isFaultFree ? timeline.lastDisturbanceMs + STEADY_AFTER_MS : nowMs
+  const lastSlotMs = Math.max(steadyMs, timeline.loweredUntilMs(rule)) + waitMs
+  return nowMs <= lastSlotMs + refillMs(policy) ? ratePerMs(policy) * waitMs : 0
 }
 
 interface BucketSample {
@@ -182,8 +185,10 @@ function isSameBucket(then: BucketSample, now: BucketSample): boolean {
 
 /** The part of the level's rise that neither admissions, received counts nor penalties explain. */
 function unexplainedRise(then: BucketSample, now: BucketSample): number {
-  const { drainPerMs, tokenUnits } = now.heldKey.limit
-  const drained = ((now.heldKey.nowMs - then.heldKey.nowMs) * drainPerMs) / tokenUnits
+  const { policy } = now.heldKey.limit
+  const drained = isDraining(policy)
+    ? (now.heldKey.nowMs - then.heldKey.nowMs) * ratePerMs(policy)
+    : 0
   const received = receivedTokens(then.heldKey, now.heldKey) + expiredTokens(then, now)
   const explained = received + penaltiesBetween(then, now)
   return now.level - Math.max(0, then.level - drained) - explained
@@ -243,6 +248,7 @@ function penaltiesBetween(then: BucketSample, now: BucketSample): number {
 }
 
 /** The maximum debt that a bucket keeps, in tokens. */
-function debtTokensMax({ limit }: HeldKey): number {
-  return limit.debtUnitsMax / limit.tokenUnits
+function debtTokensMax({ limit: { policy } }: HeldKey, gossipIntervalMs: number): number {
+  if (!isDraining(policy)) return Number.POSITIVE_INFINITY
+  return policy.burst + ratePerMs(policy) * countRetentionMs(policy, gossipIntervalMs)
 }

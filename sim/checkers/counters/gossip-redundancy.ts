@@ -5,7 +5,7 @@ import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { ruleOfSharedTable } from '../../../src/core/limiter/tables/shared-table.ts'
 import { hasQuotas } from '../../engine/experiment.ts'
 import { type CountEntry, countEntriesOf } from '../../engine/network/count-entries.ts'
-import { findTable } from '../model/key-sample.ts'
+import { findTable, tableNameOf } from '../model/key-sample.ts'
 import { currentActorOf, penaltiesBySlice, tokensBySlice } from '../model/reference-model.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
@@ -88,7 +88,7 @@ function describeMissing(
   const actor = key?.actor(currentActorOf(world, from))
   if (key === undefined || actor === undefined || key.mayCountElsewhere) return []
   // A decision by new limits is made just before the ledger records it, in the same instant.
-  if (key.table !== table) return []
+  if (tableNameOf(key) !== table) return []
   const slicing = findTable(world.host(from).node.limiter, table)?.limits[limit]
   if (slicing === undefined || slicing.sliceMs !== sliceMs[limit]) return []
   const newest = sliceAt(slicing, world.host(from).nowMs)

@@ -4,6 +4,7 @@ import { DIGEST_BUCKETS, digestBucketOf } from '../../../crdt/slice-digest.ts'
 import { Limiter } from '../../../src/core/limiter/limiter.ts'
 import { countEntriesOf } from '../../engine/network/count-entries.ts'
 import { every } from '../model/check-times.ts'
+import { tableNameOf } from '../model/key-sample.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
@@ -72,11 +73,11 @@ function scratchLimiter({ experiment, gossipIntervalMs }: OracleContext): Limite
 }
 
 /** Everything that a limiter holds in this key's digest bucket. Reading changes nothing. */
-function countsOf(limiter: Limiter, { table, hash }: ReferenceKey, nowMs: number): Counts[] {
+function countsOf(limiter: Limiter, key: ReferenceKey, nowMs: number): Counts[] {
   const bits = new Uint8Array(DIGEST_BUCKETS / 8)
-  const bucket = digestBucketOf(hash.hi)
+  const bucket = digestBucketOf(key.hash.hi)
   bits[bucket >> 3] = 1 << (bucket & 7)
-  const wanted: RequestedBuckets[] = [{ rule: table, bits }]
+  const wanted: RequestedBuckets[] = [{ rule: tableNameOf(key), bits }]
   return limiter.nextRepairBatch(wanted, { rule: 0, row: 0 }, UNLIMITED, nowMs).counts
 }
 

@@ -2,6 +2,7 @@ import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
 import { startOfIncarnation } from '../../../crdt/node-id.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { OWN_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'
+import { sliceTokensMax } from '../model/count-retention.ts'
 import type { HeldKey } from '../model/key-sample.ts'
 import { opensOnFirstHit } from '../model/meter.ts'
 import { currentActorOf, type ReferenceKey } from '../model/reference-model.ts'
@@ -61,14 +62,14 @@ function implausibleCount(held: HeldKey, key: ReferenceKey, sinceMs: number): st
     key.mayCountElsewhere || opensOnFirstHit(limit.policy)
       ? key.refundedSince(Number.NEGATIVE_INFINITY)
       : credits.reduce((sum, { tokens }) => sum + (tokens[slice] as number), 0)
-  const maxIn = (slice: number) => limit.sliceCountMax + refundedIn(slice)
+  const maxIn = (slice: number) => sliceTokensMax(limit.policy) + refundedIn(slice)
   for (const actorCounts of counts) {
     const { node, tokens, credit } = actorCounts
     if (credit === true) continue
     const actors = key.actor(actorCounts)?.penalties.size ? OWN_ACTORS.length : 1
     const at = tokens.findIndex(
       (count, slice) =>
-        count > limit.sliceCountMax &&
+        count > sliceTokensMax(limit.policy) &&
         count > actors * maxIn(slice) &&
         oldestSlice + slice > sliceAt(limit, sinceMs),
     )

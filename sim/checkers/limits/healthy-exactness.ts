@@ -1,11 +1,11 @@
 import type { CheckRequest } from '../../../src/core/limiter/check.ts'
-import { createLimit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import { leasedRulesOf } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
 import { START_MS } from '../../engine/simulation.ts'
+import { sliceMsOf } from '../model/count-retention.ts'
 import {
   appliesTo,
   hasSlots,
@@ -54,7 +54,7 @@ export const healthyExactness: Oracle = {
   watch(context) {
     const { world, experiment, gossipIntervalMs, timeline, model, judges, report } = context
     const steady = new SteadyPeriod(context)
-    const sliceMeters = new SliceMeters(gossipIntervalMs, leasedRulesOf(experiment))
+    const sliceMeters = new SliceMeters(leasedRulesOf(experiment))
     let longestMs = 0
     let canBeExact = true
     return {
@@ -143,14 +143,12 @@ function excessTokens(key: ReferenceKey, startMs: number): number {
  * computed by whole slices.
  */
 class SliceMeters {
-  readonly #gossipIntervalMs: number
   readonly #meters = new Map<ReferenceKey, readonly (Meter | undefined)[]>()
   /** The key's own meters to which these belong. */
   readonly #keyMeters = new Map<ReferenceKey, readonly Meter[]>()
   readonly #leaseRules: ReadonlySet<string>
 
-  constructor(gossipIntervalMs: number, leaseRules: ReadonlySet<string>) {
-    this.#gossipIntervalMs = gossipIntervalMs
+  constructor(leaseRules: ReadonlySet<string>) {
     this.#leaseRules = leaseRules
   }
 
@@ -227,7 +225,7 @@ class SliceMeters {
   /** Undefined if the level is that of the key's own meter. */
   #createMeter(policy: LimitPolicy, rule: string): Meter | undefined {
     if (isSliding(policy)) {
-      return slicedMeterOf(policy, createLimit(policy, this.#gossipIntervalMs).sliceMs)
+      return slicedMeterOf(policy, sliceMsOf(policy))
     }
     return this.#leaseRules.has(rule) ? meterOf(policy) : undefined
   }

@@ -1,9 +1,8 @@
 import { LEASE_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { sliceAt } from '../../../crdt/sliced-counter.ts'
-import { createLimit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
+import { sliceStartMs } from '../model/count-retention.ts'
 import { isDraining } from '../model/meter.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
@@ -94,7 +93,7 @@ export function drainedInLease(policy: LimitPolicy): number {
 const EXPIRY_STEP_MS = 11
 
 function isLeaseUsable(
-  { experiment, timeline, gossipIntervalMs }: OracleContext,
+  { experiment, timeline }: OracleContext,
   { atMs, untilMs }: GrantedLease,
   entry: Admission,
   policies: readonly LimitPolicy[],
@@ -107,7 +106,6 @@ function isLeaseUsable(
   if (timeline.clocksDiffer) return true
   return policies.every((policy) => {
     if (isDraining(policy)) return true
-    const limit = createLimit(policy, gossipIntervalMs)
-    return sliceAt(limit, Math.floor(atMs)) === sliceAt(limit, Math.floor(entry.atMs))
+    return sliceStartMs(policy, Math.floor(atMs)) === sliceStartMs(policy, Math.floor(entry.atMs))
   })
 }

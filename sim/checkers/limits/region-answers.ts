@@ -2,7 +2,6 @@ import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../cluster/resource-li
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
-import { isSlow } from '../../../src/core/node/allotments/held-allotment.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
@@ -255,6 +254,13 @@ export const retryAfterInRegions: Oracle = {
       },
     }
   },
+}
+
+/** A limit that refills fewer tokens while counts are on their way is slow. So is every window. */
+const FAST_TOKENS_MIN = 5
+
+function isSlow(policy: LimitPolicy): boolean {
+  return !isDraining(policy) || ratePerMs(policy) * LATE_MS < FAST_TOKENS_MIN
 }
 
 function hasRegionLease({ experiment }: OracleContext, { rule }: ReferenceKey): boolean {

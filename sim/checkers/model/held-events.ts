@@ -1,5 +1,4 @@
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
-import type { Limit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { HeldKey } from './key-sample.ts'
 import { isDraining, isSliding, meterOf, opensOnFirstHit, slicedMeterOf } from './meter.ts'
@@ -63,7 +62,7 @@ function findEvents(key: ReferenceKey, held: HeldKey): HeldEvents | undefined {
   for (const { atMs, actorMs, cost, owed = 0 } of events) {
     const counted = isDebt(held, policy, actorMs)
       ? cost
-      : owed + Math.min(cost - owed, Math.max(0, horizonTokens(held.limit) - meter.levelAt(atMs)))
+      : owed + Math.min(cost - owed, Math.max(0, held.horizonTokens - meter.levelAt(atMs)))
     peakLevel = Math.max(peakLevel, meter.admit(atMs, counted))
   }
   const trueLevel = meter.levelAt(held.nowMs)
@@ -171,7 +170,7 @@ function foldTolerance(
     const { rate } = policy
     return hasDrainedEmpty(held, policy, refunded)
       ? (rate.count / rate.periodMs) * limit.sliceMs
-      : horizonTokens(limit)
+      : held.horizonTokens
   }
   if (!isSliding(policy) && !opensOnFirstHit(policy)) return 0
   const sliced = slicedMeterOf(policy, limit.sliceMs)
@@ -179,18 +178,13 @@ function foldTolerance(
   return sliced.levelAt(nowMs) - trueLevel
 }
 
-/** B, or 2·B where that much may have been in use, in tokens. */
-function horizonTokens({ horizonUnits, capacityUnits, tokenUnits }: Limit): number {
-  return (horizonUnits ?? capacityUnits) / tokenUnits
-}
-
 function hasDrainedEmpty(
-  { limit, oldestSlice, newestSlice, nowMs, counts }: HeldKey,
+  { limit, oldestSlice, newestSlice, nowMs, counts, horizonTokens }: HeldKey,
   policy: LimitPolicy,
   refunded: readonly number[],
 ): boolean {
   const perMs = policy.rate.count / policy.rate.periodMs
-  let level = horizonTokens(limit)
+  let level = horizonTokens
   let cursorMs = Math.min(oldestSlice * limit.sliceMs, nowMs)
   for (let slice = oldestSlice; slice <= newestSlice; slice++) {
     const endMs = Math.min((slice + 1) * limit.sliceMs, nowMs)

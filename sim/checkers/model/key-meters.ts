@@ -1,14 +1,7 @@
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
-import { sliceAt } from '../../../crdt/sliced-counter.ts'
-import { neededMs } from '../../../src/core/limiter/changes/source-limit.ts'
-import type { Limit } from '../../../src/core/limiter/limit.ts'
-import { limitsOfRule } from '../../../src/core/limiter/local-mode.ts'
-import { readableBy } from '../../../src/core/limiter/permits.ts'
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
-import { limitsOfKey } from '../../../src/core/limiter/tables/key-limits.ts'
-import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
-import { sharedTableName } from '../../../src/core/limiter/tables/shared-table.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
+import { countRetentionMs, refillMs, sliceMsOf, sliceStartMs } from './count-retention.ts'
 import {
   appliesTo,
   type Change,
@@ -21,7 +14,7 @@ import {
   opensOnFirstHit,
 } from './meter.ts'
 
-type DecidedLimits = Pick<Admission, 'limits' | 'ruleLimits'>
+export type DecidedLimits = Pick<Admission, 'limits' | 'ruleLimits'>
 
 /** Tokens that a key has taken. */
 interface Use {
@@ -31,8 +24,9 @@ interface Use {
   cost: number
   /** The same for limits of permits. It differs if the key has had both kinds of limits. */
   permits: number
-  /** The limits that applied then. Nodes know of the use until their slices expire. */
-  readonly limits: readonly Limit[]
+  /** The limits that applied then, and those that the rule had. */
+  readonly policies: readonly LimitPolicy[]
+  readonly ofRule: readonly LimitPolicy[]
 }
 
 /**
@@ -42,14 +36,11 @@ interface Use {
  */
 export class KeyMeters {
   readonly #rule: Pick<Rule, 'name' | 'limits'>
-  #ruleLimits: readonly Limit[]
   readonly #uses: Use[] = []
   /** The key's own limits. Undefined if it has those of the rule. */
   limits: readonly LimitPolicy[] | undefined
   /** The limits of the rule at the key's decider. Undefined if the rule has not changed there. */
   ruleLimits: readonly LimitPolicy[] | undefined
-  /** The name of the table with the counts of keys that have these limits. */
-  table: string
   policies: readonly LimitPolicy[]
   meters: readonly Meter[]
   /**
@@ -57,7 +48,6 @@ export class KeyMeters {
    * its slices.
    */
   inexactSinceMs = Number.NEGATIVE_INFINITY
-  #counted: readonly Limit[]
   /**
    * By meter of a limit whose windows open on the first use, if it began while the key was in use. Its
    * window may have opened at any earlier use. So nothing is counted until the key was idle for the
@@ -69,11 +59,13 @@ export class KeyMeters {
 
   constructor(rule: Pick<Rule, 'name' | 'limits'>) {
     this.#rule = rule
-    this.#ruleLimits = limitsOfRule(rule, GOSSIP_INTERVAL_MS, 0)
-    this.table = rule.name
     this.policies = rule.limits
     this.meters = rule.limits.map((policy) => meterOf(policy))
-    this.#counted = this.#ruleLimits
+  }
+
+  /** The limits of the rule at the key's decider. */
+  get policiesOfRule(): readonly LimitPolicy[] {
+    return this.ruleLimits ?? this.#rule.limits
   }
 
   /** Whether a decision used the present limits. */
@@ -81,27 +73,15 @@ export class KeyMeters {
     return limits === this.limits && ruleLimits === this.ruleLimits
   }
 
-  change({ limits, ruleLimits: changed }: DecidedLimits, atMs: number): void {
-    const { name } = this.#rule
-    const ruleLimits = changed ?? this.#rule.limits
-    if (changed !== this.ruleLimits) {
-      this.#ruleLimits = limitsOfRule({ name, limits: ruleLimits }, GOSSIP_INTERVAL_MS, 0)
-    }
-    this.ruleLimits = changed
+  change({ limits, ruleLimits }: DecidedLimits, atMs: number): void {
     const { policies: former, meters } = this
     this.limits = limits
-    this.policies = limits ?? ruleLimits
-    const isOfRule = limitsName(name, this.policies) === limitsName(name, ruleLimits)
-    const counted = isOfRule
-      ? this.#ruleLimits
-      : limitsOfKey(this.policies, this.#ruleLimits, GOSSIP_INTERVAL_MS)
-    this.table = isOfRule ? name : sharedTableName(name, counted)
-    this.#counted = counted
+    this.ruleLimits = ruleLimits
+    this.policies = limits ?? this.policiesOfRule
     this.inexactSinceMs = atMs
-    this.meters = this.policies.map((policy, index) => {
+    this.meters = this.policies.map((policy) => {
       // Other tables may remember no more than this limit needs.
-      const limit = counted[index] as Limit
-      const isKnown = (use: Use) => atMs - use.atMs < neededMs(limit) && isKept(use, limit, atMs)
+      const isKnown = (use: Use) => atMs - use.atMs < refillMs(policy) && isKept(use, policy, atMs)
       if (!opensOnFirstHit(policy)) return meterWith(policy, this.#uses.filter(isKnown))
       const open = former.findIndex((other) => continuesWindow(other, policy))
       if (open >= 0) return meters[open] as Meter
@@ -129,7 +109,14 @@ export class KeyMeters {
       if (type === 'undo' || !hasBoth) this.#refund('cost', cost)
     } else {
       const permits = type === 'penalty' && hasBoth ? 0 : cost
-      this.#uses.push({ type, atMs, cost, permits, limits: this.#counted })
+      this.#uses.push({
+        type,
+        atMs,
+        cost,
+        permits,
+        policies: this.policies,
+        ofRule: this.policiesOfRule,
+      })
       this.#usedMs = atMs
     }
     for (const [index, meter] of this.meters.entries()) {
@@ -185,13 +172,25 @@ function continuesWindow(former: LimitPolicy, policy: LimitPolicy): boolean {
 }
 
 /**
- * The oldest slice may expire at any time. The counts of permits lack those that were returned, so they
- * cannot say what a rate has admitted.
+ * Whether nodes must still know a use: as long as the limits of its time keep counts, and as long as the
+ * longest limit of its rule needs it. The counts of permits lack those that were returned, so among limits
+ * of both kinds, `reader` learns only from its own kind.
  */
-function isKept({ limits, atMs }: Use, reader: Limit, nowMs: number): boolean {
-  return readableBy(reader, limits).some(
-    (limit) => sliceAt(limit, nowMs) - sliceAt(limit, atMs) < limit.slices - 1,
-  )
+function isKept({ policies, ofRule, atMs }: Use, reader: LimitPolicy, nowMs: number): boolean {
+  const longest = ofRule.reduce((a, b) => (refillMs(b) > refillMs(a) ? b : a))
+  const hasBoth = hasBothKinds([...policies, longest])
+  const isReadable = (policy: LimitPolicy) => !hasBoth || isPermits(policy) === isPermits(reader)
+  if (isReadable(longest) && nowMs - atMs < refillMs(longest) && keeps(longest, atMs, nowMs))
+    return true
+  return policies.some((policy) => isReadable(policy) && keeps(policy, atMs, nowMs))
+}
+
+/** The newest slice may have just begun, and the oldest one may expire at any time. */
+function keeps(policy: LimitPolicy, usedMs: number, nowMs: number): boolean {
+  if (policy.algorithm?.type === 'calendar-window') {
+    return usedMs >= sliceStartMs(policy, sliceStartMs(policy, nowMs) - 1)
+  }
+  return nowMs - usedMs < countRetentionMs(policy, GOSSIP_INTERVAL_MS) - 2 * sliceMsOf(policy)
 }
 
 /** A meter with the use of a time when other limits may have applied. */

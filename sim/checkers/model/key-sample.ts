@@ -1,14 +1,19 @@
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
 import { rememberedMs } from '../../../src/core/limiter/changes/source-limit.ts'
 import type { TableRow } from '../../../src/core/limiter/changes/use-elsewhere.ts'
 import type { Limit } from '../../../src/core/limiter/limit.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
+import { limitsOfRule } from '../../../src/core/limiter/local-mode.ts'
 import { ELSEWHERE } from '../../../src/core/limiter/store/actor-table.ts'
 import type { KeyStore } from '../../../src/core/limiter/store/key-store.ts'
 import { CREDIT, NO_ROW } from '../../../src/core/limiter/store/key-table.ts'
+import { limitsOfKey } from '../../../src/core/limiter/tables/key-limits.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
+import { sharedTableName } from '../../../src/core/limiter/tables/shared-table.ts'
 import type { Simulation } from '../../engine/simulation.ts'
+import { hasSlots, type Meter } from './meter.ts'
 import type { ReferenceKey, ReferenceModel } from './reference-model.ts'
 
 /**
@@ -40,6 +45,8 @@ export interface HeldKey extends TableCounts {
   readonly node: NodeId
   readonly limit: Limit
   readonly limitIndex: number
+  /** What a fold may assume to be in use before its oldest slice: B, or 2·B in local mode. */
+  readonly horizonTokens: number
   /** All limits of the table. A rule with other slices has another table of the same name. */
   readonly tableLimits: readonly Limit[]
   /** The time of the sample, by the node's clock. */
@@ -118,10 +125,28 @@ export function heldByLiveNodes(world: Simulation, key: ReferenceKey): HeldKey[]
  * The store of a node with the present limits of a key. Undefined if the node has no table for them
  * yet: reading must not create one.
  */
-export function storeOf(limiter: Limiter, { rule, table, limits, hash }: ReferenceKey) {
-  if (findTable(limiter, table) === undefined) return undefined
+export function storeOf(limiter: Limiter, key: ReferenceKey) {
+  const { rule, limits, hash } = key
+  if (findTable(limiter, tableNameOf(key)) === undefined) return undefined
   const state = limiter.rule(limits === undefined ? rule : limitsName(rule, limits))
   return state && (state.tables?.presentStore(state.store, hash) ?? state.store)
+}
+
+/** By the meters of a key, which it replaces when its limits change. */
+const TABLE_NAMES = new WeakMap<readonly Meter[], string>()
+
+/** Where nodes store the counts of a key under its present limits. No expected value depends on it. */
+export function tableNameOf({ rule, limits, policiesOfRule, meters }: ReferenceKey): string {
+  if (limits === undefined) return rule
+  const known = TABLE_NAMES.get(meters)
+  if (known !== undefined) return known
+  const ofRule = limitsOfRule({ name: rule, limits: policiesOfRule }, GOSSIP_INTERVAL_MS, 0)
+  const isOfRule = limitsName(rule, limits) === limitsName(rule, policiesOfRule)
+  const name = isOfRule
+    ? rule
+    : sharedTableName(rule, limitsOfKey(limits, ofRule, GOSSIP_INTERVAL_MS))
+  TABLE_NAMES.set(meters, name)
+  return name
 }
 
 /** The key table with this name, as in messages with counts. */
@@ -147,7 +172,11 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
     const remembered = other.store.limits.map(rememberedMs)
     return tableCounts(limiter, key, other, remembered.indexOf(Math.max(...remembered)), nowMs)
   })
-  return key.policies.map((_, limitIndex) => {
+  const isLocal =
+    limiter.rule(key.rule)?.rule.local === true &&
+    tableNameOf(key) === key.rule &&
+    key.policies.every((policy) => hasSlots([policy]))
+  return key.policies.map(({ burst }, limitIndex) => {
     const limit = store.limits[limitIndex] as Limit
     const counters = store.counters[limitIndex] as SlicedCounters
     const levelAt = (atMs: number) => {
@@ -163,6 +192,7 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
       node,
       limit,
       limitIndex,
+      horizonTokens: isLocal ? 2 * burst : burst,
       tableLimits: store.limits,
       nowMs,
       ...tableCounts(limiter, key, { store, row }, limitIndex, nowMs),

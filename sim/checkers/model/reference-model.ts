@@ -7,7 +7,8 @@ import { ruleOfLimitsName } from '../../../src/core/limiter/tables/limits-name.t
 import { type Admission, isAdmittedCheck, keyHashHex } from '../../engine/admission-ledger.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import type { Simulation } from '../../engine/simulation.ts'
-import { KeyMeters } from './key-meters.ts'
+import { type DecidedLimits, KeyMeters } from './key-meters.ts'
+import type { Change } from './meter.ts'
 
 /** What one process of a node took of one key, in order: admissions and penalties. */
 export interface ReferenceActor extends Actor {
@@ -42,11 +43,18 @@ export class ReferenceKey extends KeyMeters {
   inexactRefundMs = Number.NEGATIVE_INFINITY
   /** The last drain. */
   drainedMs = Number.NEGATIVE_INFINITY
+  /** Meters with only the use since `fromMs`: see `allowances.ts`. */
+  recent: { readonly fromMs: number; readonly use: KeyMeters } = {
+    fromMs: Number.NEGATIVE_INFINITY,
+    use: this,
+  }
+  readonly #firstRule: Pick<Rule, 'name' | 'limits'>
   #hasLeases = false
   readonly #refunds: { readonly atMs: number; readonly cost: number }[] = []
 
   constructor(rule: Pick<Rule, 'name' | 'limits'>, name: string) {
     super(rule)
+    this.#firstRule = rule
     this.rule = rule.name
     this.hashHex = name
     this.name = `${rule.name}/${name}`
@@ -54,6 +62,27 @@ export class ReferenceKey extends KeyMeters {
       hi: Number.parseInt(name.slice(0, 8), 16),
       lo: Number.parseInt(name.slice(8), 16),
     }
+  }
+
+  restartRecent(fromMs: number): void {
+    const use = new KeyMeters(this.#firstRule)
+    use.change(this, fromMs)
+    this.recent = { fromMs, use }
+  }
+
+  override use(type: Change, atMs: number, cost: number): void {
+    super.use(type, atMs, cost)
+    if (this.recent.use !== this) this.recent.use.use(type, atMs, cost)
+  }
+
+  override change(limits: DecidedLimits, atMs: number): void {
+    super.change(limits, atMs)
+    if (this.recent.use !== this) this.recent.use.change(limits, atMs)
+  }
+
+  override reset(): void {
+    super.reset()
+    if (this.recent.use !== this) this.recent.use.reset()
   }
 
   get hasRefunds(): boolean {

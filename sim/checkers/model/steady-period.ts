@@ -1,9 +1,8 @@
-import { createLimit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { hasQuotas, leasedRulesOf, waitingRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
 import { isDivided } from '../../engine/regions.ts'
 import type { OracleContext } from '../oracle.ts'
-import { countRetentionMs } from './count-retention.ts'
+import { countRetentionMs, sliceMsOf } from './count-retention.ts'
 import { STEADY_AFTER_MS } from './fault-timeline.ts'
 import { hasFullTable } from './full-tables.ts'
 import {
@@ -204,7 +203,7 @@ export class SteadyPeriod {
 
   /** A period and the slice in which it began. */
   #windowMs(policy: LimitPolicy): number {
-    return policy.rate.periodMs + createLimit(policy, this.#context.gossipIntervalMs).sliceMs
+    return policy.rate.periodMs + sliceMsOf(policy)
   }
 }
 

@@ -1,6 +1,7 @@
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import type { Fault } from '../../engine/faults/fault.ts'
+import { Allowances } from '../model/allowances.ts'
 import { countRetentionMs } from '../model/count-retention.ts'
 import { isDraining, ratePerMs } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
@@ -22,6 +23,8 @@ interface Debt {
   readonly policy: LimitPolicy
   readonly level: number
   readonly atMs: number
+  /** The level contains no use from before this time, so earlier faults do not excuse an admission. */
+  readonly fromMs: number
 }
 
 /**
@@ -41,25 +44,25 @@ export function debtsStay(boundOf: BoundOf): Oracle {
       const owned = experiment.rules.filter(({ local, regions }) => !local && regions !== 'lease')
       const rules = new Set(owned.map(({ name }) => name))
       const debts = new Map<ReferenceKey, Debt>()
+      const allowances = new Allowances(world, boundOf)
       let mayLoseCounts = false
-      const keep = (key: ReferenceKey, policy: LimitPolicy, level: number) => {
+      const keep = (key: ReferenceKey, policy: LimitPolicy, level: number, fromMs: number) => {
         const drained = countRetentionMs(policy, gossipIntervalMs) * ratePerMs(policy)
         const levelMax = policy.burst + Math.min(drained, DEBT_BURSTS_MAX * policy.burst)
         if (level <= policy.burst) debts.delete(key)
-        else debts.set(key, { policy, level: Math.min(level, levelMax), atMs: world.nowMs })
+        else debts.set(key, { policy, level: Math.min(level, levelMax), atMs: world.nowMs, fromMs })
       }
       const changeLimits = (key: ReferenceKey, policies: readonly LimitPolicy[]) => {
         const [debt, policy] = [debts.get(key), bucketOf(policies)]
         debts.delete(key)
         if (!debt || !policy || ratePerMs(policy) > ratePerMs(debt.policy)) return
         const level = levelAt(debt, world.nowMs)
-        keep(key, policy, Math.min(level, policy.burst + level - debt.policy.burst))
+        keep(key, policy, Math.min(level, policy.burst + level - debt.policy.burst), debt.fromMs)
       }
       const check = (key: ReferenceKey, debt: Debt, entry: Admission) => {
         const { policy } = debt
         const owed = levelAt(debt, entry.atMs + key.slotMs(entry)) - policy.burst
-        const bound = boundOf(key.rule, key.hashHex, 0)
-        judges(bound < policy.burst)
+        const bound = allowances.since(debt.fromMs, key)
         if (owed <= bound + ratePerMs(policy)) return
         // A refund of the same turn may have come first, and be reported last.
         world.scheduleAt(entry.atMs, () => {
@@ -87,12 +90,21 @@ export function debtsStay(boundOf: BoundOf): Oracle {
         },
         onAdjustment(entry) {
           const key = model.keyOf(entry)
-          const [debt, policy] = [debts.get(key), bucketOf(key.policies)]
-          if (policy === undefined || mayLoseCounts || !rules.has(key.rule)) return
-          const admitted = Math.min(policy.burst, key.meters[0]?.admittedAt(entry.atMs) ?? 0)
-          const level = debt === undefined ? admitted : levelAt(debt, entry.atMs)
-          if (entry.action === 'penalise') keep(key, policy, level + entry.cost)
-          else if (entry.action === 'refund') keep(key, policy, level - entry.cost)
+          const policy = bucketOf(key.policies)
+          if (policy === undefined) return
+          const isKnown = !mayLoseCounts && rules.has(key.rule)
+          if (entry.action === 'penalise')
+            judges(isKnown && allowances.since(entry.atMs, key) < policy.burst)
+          if (!isKnown) return
+          const recent = allowances.recentOf(key)
+          const debt = debts.get(key)
+          const admitted = Math.min(policy.burst, recent.use.meters[0]?.admittedAt(entry.atMs) ?? 0)
+          const isNew =
+            debt === undefined || (entry.action === 'penalise' && debt.fromMs < recent.fromMs)
+          const level = isNew ? admitted : levelAt(debt, entry.atMs)
+          const { fromMs } = isNew ? recent : debt
+          if (entry.action === 'penalise') keep(key, policy, level + entry.cost, fromMs)
+          else if (entry.action === 'refund') keep(key, policy, level - entry.cost, fromMs)
           else if (entry.action === 'reset') debts.delete(key)
         },
         onAdmission(entry) {

@@ -1,5 +1,6 @@
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
+import { Allowances } from '../model/allowances.ts'
 import { isDraining, type Meter, ROUNDING, ratePerMs } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import type { BoundOf, Oracle } from '../oracle.ts'
@@ -9,6 +10,8 @@ interface LoweredLevels {
   /** By limit, in tokens. */
   readonly levels: number[]
   atMs: number
+  /** When the meters began. */
+  readonly fromMs: number
   /** The shares of the limits that nodes have applied since `atMs`, from 0 to 1. */
   lowest: number
   highest: number
@@ -32,6 +35,7 @@ export function loweredLimits(boundOf: BoundOf): Oracle {
     invariant: 36,
     name: 'lowered limits hold',
     watch({ world, timeline, model, judges, report }) {
+      const allowances = new Allowances(world, boundOf)
       const states = new Map<ReferenceKey, LoweredLevels>()
       const levelsOf = (key: ReferenceKey, atMs: number): number[] => {
         const state = states.get(key)
@@ -41,6 +45,7 @@ export function loweredLimits(boundOf: BoundOf): Oracle {
         states.set(key, {
           levels,
           atMs,
+          fromMs: state?.fromMs ?? atMs,
           lowest: Math.min(...shares),
           highest: Math.max(...shares),
           uses,
@@ -49,12 +54,14 @@ export function loweredLimits(boundOf: BoundOf): Oracle {
       }
       const check = (key: ReferenceKey, entry: Admission, share: number, index: number) => {
         const policy = key.policies[index] as LimitPolicy
+        const recent = allowances.recentOf(key)
+        const { fromMs } = isDraining(policy) ? (states.get(key) as LoweredLevels) : recent
         const level = isDraining(policy)
           ? (states.get(key)?.levels[index] ?? 0) - share * ratePerMs(policy) * key.slotMs(entry)
-          : (key.meters[index] as Meter).admittedAt(Math.floor(entry.atMs))
+          : (recent.use.meters[index] as Meter).admittedAt(Math.floor(entry.atMs))
         const burst = Math.max(entry.cost, share * policy.burst * (entry.isLowPriority ? 0.5 : 1))
         const excess = level - burst - ratePerMs(policy) - ROUNDING
-        const bound = boundOf(key.rule, key.hashHex, index)
+        const bound = allowances.since(fromMs, key, index)
         judges(bound < burst)
         if (excess <= bound) return
         // A refund of the same turn may have come first, and be reported last.
@@ -95,6 +102,8 @@ export function loweredLimits(boundOf: BoundOf): Oracle {
           const share = world.host(entry.node).percentOf(entry.rule) / 100
           if (share === 1 || entry.lease !== undefined) return
           const key = model.keyOf(entry)
+          if (allowances.hasEndedSince(states.get(key)?.fromMs ?? entry.atMs, key))
+            states.delete(key)
           const levels = levelsOf(key, entry.atMs)
           states.get(key)?.uses.push({ atMs: entry.atMs, tokens: entry.cost })
           for (const [index, level] of levels.entries()) {

@@ -2,6 +2,7 @@ import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import { waitingRulesOf } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
+import { Allowances } from '../model/allowances.ts'
 import { hasSlots, type Meter, meterOf, ROUNDING, ratePerMs } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
 import type { BoundOf, Oracle } from '../oracle.ts'
@@ -18,6 +19,12 @@ export const slotDeadline: Oracle = {
       report(`${node} gave ${key} a slot in ${answer.delayMs} ms, but it may wait ${maxWaitMs} ms`)
     },
   }),
+}
+
+/** The meter of the work that was admitted since `fromMs`. */
+interface StartedWork {
+  readonly meter: Meter
+  readonly fromMs: number
 }
 
 /** The decision and the slot are each rounded to whole milliseconds. */
@@ -37,15 +44,20 @@ export function slotRate(boundOf: BoundOf): Oracle {
     watch({ world, experiment, model, judges, report }) {
       const rules = waitingRulesOf(experiment)
       if (rules.size === 0) return {}
-      const meters = new Map<ReferenceKey, Meter>()
+      const allowances = new Allowances(world, boundOf)
+      const meters = new Map<ReferenceKey, StartedWork>()
       const forgetRule = (rule: string) => {
         for (const key of meters.keys()) if (key.rule === rule) meters.delete(key)
       }
-      const start = (key: ReferenceKey, meter: Meter, { node, cost }: Admission) => {
-        if (meters.get(key) !== meter) return
+      const start = (
+        key: ReferenceKey,
+        { meter, fromMs }: StartedWork,
+        { node, cost }: Admission,
+      ) => {
+        if (meters.get(key)?.meter !== meter) return
         const policy = key.policies[0] as LimitPolicy
         const excess = meter.admit(world.nowMs, cost) - policy.burst
-        const bound = boundOf(key.rule, key.hashHex, 0)
+        const bound = allowances.since(fromMs, key)
         judges(bound < policy.burst)
         if (excess <= bound + ROUNDED_MS * ratePerMs(policy) + ROUNDING) return
         report(
@@ -68,8 +80,12 @@ export function slotRate(boundOf: BoundOf): Oracle {
         onAdmission(entry) {
           const key = rules.has(entry.rule) ? model.keyOf(entry) : undefined
           if (key === undefined || !hasSlots(key.policies)) return
-          const meter = getOrCreate(meters, key, () => meterOf(key.policies[0] as LimitPolicy))
-          world.scheduleAt(entry.atMs + key.slotMs(entry), () => start(key, meter, entry))
+          if (allowances.hasEndedSince(meters.get(key)?.fromMs ?? entry.atMs, key))
+            meters.delete(key)
+          const work = getOrCreate(meters, key, () => {
+            return { meter: meterOf(key.policies[0] as LimitPolicy), fromMs: entry.atMs }
+          })
+          world.scheduleAt(entry.atMs + key.slotMs(entry), () => start(key, work, entry))
         },
       }
     },

@@ -3,10 +3,13 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { ratePerMs } from '../../engine/envoys/envoy-filter.ts'
 import { type Experiment, waitMsMaxOf } from '../../engine/experiment.ts'
 import { groupBy } from '../../engine/maps.ts'
+import { STEADY_AFTER_MS } from '../model/fault-timeline.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 import { FOLLOW_MS, type QuotaKey, quotaKeysOf } from './quota-key.ts'
 
 const ROUNDING = 1e-9
+/** By then nodes agree again, and the allotments from the time of a fault have ended. */
+const RECOVERED_MS = STEADY_AFTER_MS + ALLOTMENT_MS
 
 /**
  * Invariant 42: the rates of the Envoys of a key sum to at most the rate that the key has now, or had
@@ -54,10 +57,12 @@ export const quotaAdmissions: Oracle = {
 
 function watchAdmissions(
   key: QuotaKey,
-  { world, experiment, judges, report }: OracleContext,
+  { world, experiment, timeline, judges, report }: OracleContext,
 ): void {
   /** An ideal meter of all admissions, and the tokens that buckets have got without a refill. */
   const meter = { level: 0, atMs: world.nowMs, rate: key.rateMax, given: 0 }
+  /** The times of the faults whose allowances have not ended. */
+  let faultsMs: number[] = []
   const add = (tokens: number) => {
     const drained = (world.nowMs - meter.atMs) * meter.rate * key.counters
     meter.level = Math.max(0, Math.max(0, meter.level - drained) + tokens)
@@ -67,8 +72,14 @@ function watchAdmissions(
     meter.rate = Math.max(meter.rate, key.rateMax)
     add(0)
     meter.rate = key.rateMax
-    const bound = meter.given + key.counters * tokensBeside(key, experiment)
-    judges(key.isHealthy)
+    const isRecovered = timeline.isFaultFree && world.nowMs - timeline.lastFaultMs > RECOVERED_MS
+    if (isRecovered && faultsMs.length > 0) {
+      faultsMs = []
+      meter.level = 0
+    }
+    const faults = { count: faultsMs.length, forMs: world.nowMs - (faultsMs[0] ?? world.nowMs) }
+    const bound = meter.given + key.counters * tokensBeside(key, experiment, faults)
+    judges(faults.count === 0)
     if (meter.level <= bound) return
     const excess = `${meter.level.toFixed(1)} tokens above its rate`
     report(`${key.name} has admitted ${excess}; the bound is ${bound.toFixed(1)}`, key.name)
@@ -89,6 +100,7 @@ function watchAdmissions(
       if (!key.hashes.has(hashHex)) return
       if (action === 'refund' || action === 'reset') add(action === 'reset' ? -meter.level : -cost)
     },
+    onFault: ({ type }) => type !== 'reload' && faultsMs.push(world.nowMs),
     onInterval: follow,
   })
 }
@@ -98,7 +110,11 @@ function watchAdmissions(
  * under other limits, and the slots that they wait for. Envoys pay for them with the next renewal.
  * A fault costs what it costs for allotments, and a cut the whole rate of each further side.
  */
-function tokensBeside(key: QuotaKey, experiment: Experiment): number {
+function tokensBeside(
+  key: QuotaKey,
+  experiment: Experiment,
+  faults: { readonly count: number; readonly forMs: number },
+): number {
   const all = key.recent(Number.POSITIVE_INFINITY)
   const rate = Math.max(...all.map((terms) => terms.rate))
   const burst = Math.max(...all.flatMap(({ limits }) => limits.map((one) => one.burst)))
@@ -110,8 +126,6 @@ function tokensBeside(key: QuotaKey, experiment: Experiment): number {
   const ofChecks = burst * (versions + (hasWindow ? 1 : 0)) + rate * (waitMs + FOLLOW_MS / 2)
   // Clocks have whole milliseconds, and a larger share can arrive before the smaller one.
   const healthy = 1 + rate * 10 + (key.hasOtherChecks ? ofChecks : 0)
-  if (key.isHealthy) return healthy
-  const faults = experiment.faults.filter(({ type }) => type !== 'reload')
-  const cutMs = key.isConnected ? 0 : experiment.safetyMs * (experiment.nodes - 1)
-  return healthy + faults.length * (burst + rate * ALLOTMENT_MS) + rate * cutMs
+  const cutMs = key.isConnected ? 0 : faults.forMs * (experiment.nodes - 1)
+  return healthy + faults.count * (burst + rate * ALLOTMENT_MS) + rate * cutMs
 }

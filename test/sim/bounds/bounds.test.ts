@@ -4,7 +4,7 @@ import { sampled } from '../../support/quick-sample.ts'
 import { expectWithinBound } from './expect-within-bound.ts'
 
 // One scenario for each kind of fault, with a seed that shows a mistake in its protection. The
-// nightly suite runs all scenarios.
+// nightly suite runs all scenarios, and `swarm.slow.test.ts` runs some others.
 
 const RUNS: readonly (readonly [scenario: string, seed: number])[] = [
   // No fault, and limits of each kind.
@@ -25,17 +25,13 @@ const RUNS: readonly (readonly [scenario: string, seed: number])[] = [
   ['leave-saturated', 2],
   ['inflating-stand-in', 1],
   // Other nodes than the owner decide.
-  ['leases-steady', 1],
   ['leases-late', 1],
-  ['regions-demand-moves', 1],
   ['regions-restart', 1],
   ['local-bursts', 1],
   ['local-split-2-1', 1],
-  // Limits are lowered, and keys owe tokens.
+  // Limits are lowered.
   ['adapt-owner-restarts', 1],
-  ['debt-other-limits', 1],
   // The node that ends a rollout fails.
-  ['rollout-harmless', 1],
   ['rollout-harmful', 1],
 ]
 

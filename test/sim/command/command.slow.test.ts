@@ -96,6 +96,7 @@ describe('the swarm', () => {
     await sim('swarm', '--seeds', '1', '--seed', '4', '--threads', '1', '--save', folder)
     const text = terminal.printed.join('\n')
     expect(text).toMatch(/^cached refusal +[\d,]+$/m)
+    expect(text).toMatch(/^ *1 +bounded overshoot +[\d,]+ +\d+ %$/m)
     expect(text).toContain('of 1 seeds violated an invariant')
   })
 

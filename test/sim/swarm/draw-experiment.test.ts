@@ -1,10 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { findExperimentErrors } from '../../../sim/command/experiment-errors.ts'
-import { type Experiment, nodesOf } from '../../../sim/engine/experiment.ts'
+import { type Experiment, keyHashHexOf, nodesOf } from '../../../sim/engine/experiment.ts'
+import { individualPolicies } from '../../../sim/engine/workload/individual-limits.ts'
 import { drawExperiment } from '../../../sim/swarm/draw-experiment.ts'
+import { overshootBoundOf } from '../../../sim/swarm/overshoot-bound.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 
-const SEEDS = Array.from({ length: 300 }, (_, index) => index + 1)
+/** The recorded seeds, 100 others in a row, and 100 that mix many faults and features. */
+const SEEDS = Array.from({ length: 300 }, (_, index) => (index < 200 ? index + 1 : 4 * index))
 const drawn = SEEDS.map((seed) => drawExperiment(seed))
 
 describe('a random experiment', () => {
@@ -96,12 +99,41 @@ describe('a random experiment', () => {
     expect(namesIn(drawn.slice(0, 100))).toEqual(new Set())
   })
 
+  test('has at most one fault and twice the demand of limit plus allowance with half of all seeds', () => {
+    const inRow = drawn.slice(100, 200)
+    const sharp = inRow.filter((experiment) => {
+      const faults = experiment.faults.filter(({ type }) => type !== 'start' && type !== 'heal')
+      return faults.length <= 1 && demandPerAllowed(experiment) >= 2
+    })
+    expect(sharp.length).toBeGreaterThanOrEqual(inRow.length / 2)
+  })
+
   test('is a valid file', () => {
     for (const experiment of drawn) {
       expect(findExperimentErrors(JSON.parse(JSON.stringify(experiment)))).toEqual([])
     }
   })
 })
+
+/** The mean demand of open loops for the first key, as a multiple of its highest limit plus its allowance. */
+function demandPerAllowed(experiment: Experiment): number {
+  const { seed, rules, workload, safetyMs } = experiment
+  const [first] = workload
+  if (first?.keys.count !== 1) return 0
+  const demand = workload.reduce((sum, { rule, keys, arrivals, cost, fromMs, untilMs }) => {
+    if (rule !== first.rule || keys.name !== first.keys.name || !('everyMs' in arrivals)) return sum
+    const checks =
+      (('checks' in arrivals ? arrivals.checks : 1) * (untilMs - fromMs)) / arrivals.everyMs
+    return sum + checks * (cost === undefined ? 1 : (cost.min + cost.max) / 2)
+  }, 0)
+  const policies = [
+    ...rules.flatMap(({ limits }) => limits),
+    ...individualPolicies(experiment, first.rule),
+  ]
+  const limits = policies.map(({ rate, burst }) => burst + (rate.count * safetyMs) / rate.periodMs)
+  const key = keyHashHexOf(seed, first.rule, first.keys.name)
+  return demand / (Math.max(...limits) + overshootBoundOf(experiment)(first.rule, key, 0))
+}
 
 /** Calendars have random units, so only their type is compared. */
 function kindOf(algorithm: LimitPolicy['algorithm']): unknown {
