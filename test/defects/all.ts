@@ -2,6 +2,7 @@ import { CHANGED_LIMITS } from './changed-limits.ts'
 import { COUNTING } from './counting.ts'
 import { DECIDING } from './deciding.ts'
 import type { Defect } from './defect.ts'
+import { GROSS_ERRORS } from './gross-errors.ts'
 import { MODIFIERS } from './modifiers.ts'
 import { QUOTAS } from './quotas.ts'
 import { REGIONS } from './regions.ts'
@@ -16,4 +17,5 @@ export const DEFECTS: readonly Defect[] = [
   ...REGIONS,
   ...QUOTAS,
   ...MODIFIERS,
+  ...GROSS_ERRORS,
 ]

@@ -6,11 +6,13 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { type Defect, planted } from './defect.ts'
 import type { Hunt, Hunted } from './hunt.ts'
+import type { SeedResult, SeedsToRun } from './rates/run-seeds.ts'
 
 const SOURCES = ['crdt', 'cluster', 'src', 'sim', 'test/defects'] as const
 const CONFIGURATION = ['package.json', 'tsconfig.json'] as const
 const BUILD = 'tsconfig.build.json'
-const ENTRY = 'test/defects/hunt'
+const HUNT = 'test/defects/hunt'
+const RUN_SEEDS = 'test/defects/rates/run-seeds'
 
 const run = promisify(execFile)
 
@@ -36,7 +38,8 @@ export class Build {
    * @throws Error if they do not compile.
    */
   static of(repository: string): Promise<Build> {
-    return Build.#compile(repository, { files: [`${ENTRY}.ts`], noResolve: false }, (root) => {
+    const files = [`${HUNT}.ts`, `${RUN_SEEDS}.ts`]
+    return Build.#compile(repository, { files, noResolve: false }, (root) => {
       for (const path of SOURCES) copy(repository, root, path)
     })
   }
@@ -86,12 +89,19 @@ export class Build {
   }
 
   async hunt(wish: Hunt): Promise<Hunted> {
-    const program = join(this.#root, 'built', `${ENTRY}.js`)
-    const { stdout } = await run(process.execPath, [program, JSON.stringify(wish)], {
-      maxBuffer: OUTPUT_BYTES_MAX,
-    })
-    const hunted: unknown = JSON.parse(stdout)
-    return hunted as Hunted
+    return (await this.#run(HUNT, wish)) as Hunted
+  }
+
+  async runSeeds(seeds: SeedsToRun): Promise<SeedResult[]> {
+    return (await this.#run(RUN_SEEDS, seeds)) as SeedResult[]
+  }
+
+  async #run(entry: string, input: object): Promise<unknown> {
+    const program = join(this.#root, 'built', `${entry}.js`)
+    // The simulator makes many objects that do not live long.
+    const args = ['--max-semi-space-size=64', program, JSON.stringify(input)]
+    const { stdout } = await run(process.execPath, args, { maxBuffer: OUTPUT_BYTES_MAX })
+    return JSON.parse(stdout)
   }
 
   remove(): void {

@@ -6,15 +6,20 @@ import { Build } from './build.ts'
 import { type Defect, planted } from './defect.ts'
 import { withTable } from './docs-table.ts'
 import type { Hunted } from './hunt.ts'
+import { measureRates } from './rates/detection-rates.ts'
+import type { SeedsToRun } from './rates/run-seeds.ts'
 import { controlText, type Result, type Row, resultText, rowOf, summary, table } from './report.ts'
 
 const USAGE = `npm run defects -- [--only <name>]... [--seeds <n>] [--control <n>] [--json] [--write]
+npm run defects -- --rates <first seed> [--seeds <n>] [--invariant <n>]...
 
   --only     test only these defects
   --seeds    number of seeds per defect (default: 200)
   --control  number of seeds for the core without a defect, which is tested first (default: 20)
   --json     print one line of JSON on standard output, everything else on standard error
-  --write    write the table into test/defects/README.md; requires all defects`
+  --write    write the table into test/defects/README.md; requires all defects
+  --rates    print how many random experiments detect each gross error
+  --invariant  with --rates: use only the checkers of these invariants`
 
 const RESULTS = 'test/defects/README.md'
 const WORKERS = 2
@@ -30,7 +35,7 @@ interface Wish {
 /**
  * @throws Error that says what is wrong.
  */
-function wishOf(args: readonly string[]): Wish | 'help' {
+function wishOf(args: readonly string[]): Wish | SeedsToRun | 'help' {
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -39,6 +44,8 @@ function wishOf(args: readonly string[]): Wish | 'help' {
       control: { type: 'string', default: '20' },
       json: { type: 'boolean', default: false },
       write: { type: 'boolean', default: false },
+      rates: { type: 'string' },
+      invariant: { type: 'string', multiple: true, default: [] },
       help: { type: 'boolean', short: 'h', default: false },
     },
   })
@@ -46,6 +53,14 @@ function wishOf(args: readonly string[]): Wish | 'help' {
   const { only, json, write } = values
   if (write && only.length > 0) throw new Error('--write requires all defects: remove --only')
   const seeds = wholeOf('--seeds', values.seeds)
+  if (values.rates !== undefined) {
+    if (json || write || only.length > 0)
+      throw new Error('--rates allows only --seeds and --invariant')
+    const first = wholeOf('--rates', values.rates)
+    const invariants = values.invariant.map((text) => wholeOf('--invariant', text))
+    return { seeds: Array.from({ length: seeds }, (_, at) => first + at), invariants }
+  }
+  if (values.invariant.length > 0) throw new Error('--invariant requires --rates')
   const control = wholeOf('--control', values.control)
   const defects = defectsCalled(only)
   // Fails immediately, and not after minutes of searching for other defects.
@@ -114,4 +129,7 @@ async function run({ defects, seeds, control, json, write }: Wish): Promise<bool
 }
 
 const wish = parseArgumentsOrPrintUsage(wishOf, process.argv.slice(2), USAGE)
-if (wish !== undefined && !(await run(wish))) process.exitCode = 1
+if (wish !== undefined) {
+  const isMet = await ('defects' in wish ? run(wish) : measureRates(wish, WORKERS, console.log))
+  if (!isMet) process.exitCode = 1
+}
