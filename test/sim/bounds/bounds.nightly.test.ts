@@ -8,5 +8,7 @@ const NODES_MAX = 10
 const scenarios = SCENARIOS.filter(({ setting }) => setting.nodes <= NODES_MAX)
 
 describe('every scenario keeps its bound and all invariants', () => {
-  test.each(scenarios)('$name', (scenario) => expectWithinBound(scenario, 1))
+  test.each(scenarios)('$name', (scenario) => {
+    expectWithinBound(scenario, 1)
+  })
 })
