@@ -133,8 +133,7 @@ export interface ForwardedCheck extends KeyRef {
   /** For `undo`: how long ago the tokens were taken. Default: just now. */
   readonly ageMs?: number | undefined
   /**
-   * For `undo`: it settles a reservation, and does not take back a refused check. Release 0.3.0
-   * ignores this field, and treats both alike.
+   * For `undo`: it settles a reservation, and does not take back a refused check.
    */
   readonly isSettlement?: true | undefined
   /**
