@@ -200,13 +200,15 @@ export class MessageHandler {
   #onForward(from: NodeId, forward: ForwardMessage, nowMs: number): void {
     this.#membership.recordContact(from, nowMs)
     this.#mergeCounts(forward.counts, undefined, from, nowMs)
-    if (this.#clockOffsets.recordFrame(from, forward.sentMs, nowMs) > FORWARD_STALE_MS) {
+    const lateMs = this.#clockOffsets.recordFrame(from, forward.sentMs, nowMs)
+    if (lateMs > FORWARD_STALE_MS) {
       this.#outbox.emit({ type: 'forward_stale', peer: from, checks: forward.checks.length })
+      this.#requestRouter.onStaleForward(from, forward, nowMs)
       return
     }
     if (forward.view !== this.#membership.placement.view)
       this.#membershipSync.onViewMismatch(from, nowMs)
-    this.#requestRouter.onForward(from, forward, nowMs)
+    this.#requestRouter.onForward(from, forward, lateMs, nowMs)
   }
 
   #onReply(from: NodeId, reply: ReplyMessage, nowMs: number): void {

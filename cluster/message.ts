@@ -143,6 +143,11 @@ export interface ForwardedCheck extends KeyRef {
   readonly hops: number
   /** The receiver is asked as the key's holder in the sender's region, and never forwards the check. */
   readonly isForHolder?: true | undefined
+  /**
+   * For an adjustment: the longest delay after which the receiver may execute it. Later, the sender
+   * asks another node. Release 0.4.0 ignores this field.
+   */
+  readonly validForMs?: number | undefined
   /** Number of tokens that the sender would accept as a lease. */
   readonly requestedLeaseTokens?: number | undefined
   /** The span that waits for the decision. Undefined if the check is not traced. */
@@ -167,6 +172,7 @@ export interface ForwardMessage {
  * How a forwarded check was decided, or why it was not, in which case the sender decides it itself.
  * `unknown_rule`: the receiver does not have this rule. `moved`: the ring has changed, and the
  * receiver has sent the change before this answer; or the receiver's allotment has no tokens for it.
+ * `expired`: `validForMs` has passed. Only a peer that sends this field gets this verdict.
  */
 export const VERDICTS = [
   'allowed',
@@ -176,8 +182,13 @@ export const VERDICTS = [
   'overloaded',
   'unknown_rule',
   'moved',
+  'expired',
 ] as const
 export type Verdict = (typeof VERDICTS)[number]
+
+export function isUndecided(verdict: string): verdict is 'unknown_rule' | 'moved' | 'expired' {
+  return verdict === 'unknown_rule' || verdict === 'moved' || verdict === 'expired'
+}
 
 /**
  * Tokens that the deciding node has already counted as admitted, so that the requesting node can

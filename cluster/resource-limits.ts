@@ -130,6 +130,11 @@ export const FORWARD_ATTEMPTS_MAX = 3
  */
 export const FORWARD_STALE_MS = 1_000
 /**
+ * The forward timeout of the undo of a refused check. No client waits for it, so it outlasts a pause
+ * of the peer, and no second node gives the same tokens back.
+ */
+export const UNDO_TIMEOUT_MS = 10_000
+/**
  * How long the fastest frame of a peer determines its clock offset; afterwards it counts for one
  * more window.
  */

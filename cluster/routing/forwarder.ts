@@ -6,23 +6,40 @@ import type { Outbox } from '../outbox.ts'
 import type { Random } from '../random.ts'
 import type { Regions } from '../regions/regions.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
-import { FORWARDS_PENDING_MAX, HOPS_MAX, LATE_PEER_MS, REGION_WAIT_MS } from '../resource-limits.ts'
+import {
+  FORWARD_STALE_MS,
+  FORWARDS_PENDING_MAX,
+  HOPS_MAX,
+  LATE_PEER_MS,
+  REGION_WAIT_MS,
+  UNDO_TIMEOUT_MS,
+} from '../resource-limits.ts'
 import { AbandonedChecks } from './abandoned-checks.ts'
 import { childSpan } from './child-span.ts'
 import { CircuitBreaker } from './circuit-breaker.ts'
 import { ForwardBatches } from './forward-batches.ts'
-import { type InFlightCheck, isAwaited, NO_TRIED_NODES, withTriedNode } from './in-flight-check.ts'
+import {
+  delayedBy,
+  type InFlightCheck,
+  isAwaited,
+  NO_TRIED_NODES,
+  withTriedNode,
+} from './in-flight-check.ts'
 import { InFlightTable } from './in-flight-table.ts'
 import { LatencyHistogram } from './latency-histogram.ts'
 
 /** Ids of checks start below it. Larger ones need more bytes. */
 const FIRST_ID_MAX = 2 ** 31
+/** The time that a peer needs to send its reply, beyond that of its fastest one. */
+const REPLY_MS = 2
 
 interface PendingForward {
   readonly check: InFlightCheck
   readonly target: NodeId
   readonly sentMs: number
   deadlineMs: number
+  /** See `ForwardedCheck`. */
+  readonly validForMs: number | undefined
   /**
    * When a second node is asked as well. Infinite if `deadlineMs` is before the deadline of the
    * client, because another node is then asked at `deadlineMs`. Afterwards: when `target` is too
@@ -61,6 +78,8 @@ interface PeerHealth {
  * the caller gets it back and sends it to another node. Each attempt has its own id, so a late
  * decision matches no check. The counts in its frame are still merged (invariant 25), and the tokens
  * that it has taken are given back.
+ *
+ * An adjustment cannot be taken back. So it expires at the peer before it goes to another node.
  */
 export class Forwarder {
   readonly #outbox: Outbox
@@ -134,9 +153,17 @@ export class Forwarder {
   }
 
   /** `owner`: the owner of the key, if it is known. */
-  forward(target: NodeId, check: InFlightCheck, owner: NodeId | undefined, nowMs: number): void {
+  forward(
+    target: NodeId,
+    check: InFlightCheck,
+    owner: NodeId | undefined,
+    nowMs: number,
+    expires = check.action !== 'check',
+  ): void {
     const id = ++this.#nextId
-    const deadlineMs = nowMs + this.#timeoutMs(target, nowMs)
+    const deadlineMs =
+      nowMs + (check.undoesOwnCheck ? UNDO_TIMEOUT_MS : this.#timeoutMs(target, nowMs))
+    const validForMs = expires ? this.#validForMs(target, check, deadlineMs, nowMs) : undefined
     const hedgeMs = hedgeTimeMs(check, deadlineMs, nowMs)
     const trace = check.trace && this.#startTrace(target, check.rule, check.trace)
     this.#pending.add(id, {
@@ -144,6 +171,7 @@ export class Forwarder {
       target,
       sentMs: nowMs,
       deadlineMs,
+      validForMs,
       hedgeMs,
       isHedged: false,
       isSecond: check.deadline?.isForwarded === true,
@@ -168,6 +196,7 @@ export class Forwarder {
         cost,
         ageMs,
         isSettlement,
+        validForMs,
         hops,
         isForHolder,
         requestedLeaseTokens,
@@ -184,6 +213,17 @@ export class Forwarder {
     if (regions?.mayAwaitTransfer(nowMs)) return longestMs
     const { latencies } = this.#healthOf(target)
     return latencies.timeoutMs(regions?.isRemote(target) ? longestMs : this.#timeoutMsMax)
+  }
+
+  /** The longest delay with which the reply still arrives in time, also at a peer that has asked this node. */
+  #validForMs(target: NodeId, check: InFlightCheck, deadlineMs: number, nowMs: number): number {
+    const waitMs = Math.max(0, Math.min(deadlineMs, check.expiresMs ?? deadlineMs) - nowMs)
+    // The histogram ends below the round trip to a distant region.
+    const fastestMs = this.#regions?.isRemote(target)
+      ? undefined
+      : this.#healthOf(target).latencies.fastestMs
+    const roundTripMs = Math.min(waitMs / 2, (fastestMs ?? waitMs) + REPLY_MS)
+    return Math.min(FORWARD_STALE_MS, Math.floor(waitMs - roundTripMs))
   }
 
   /** Returns the span of this attempt, which is the parent of the peer's. */
@@ -203,7 +243,7 @@ export class Forwarder {
     this.#batches.flush(nowMs)
   }
 
-  /** Returns the check that a decision belongs to. Undefined if the decision is late. */
+  /** Returns the check that a decision belongs to. Undefined if the decision is late, or the peer is asked again. */
   onReply(
     from: NodeId,
     { id, verdict }: ForwardedDecision,
@@ -220,15 +260,29 @@ export class Forwarder {
       this.#pending.take(id)
       if (this.#pending.size === 0) this.nextHedgeMs = Number.POSITIVE_INFINITY
       const durationMs = nowMs - pending.sentMs
-      if (!pending.isRelayed) latencies.record(durationMs)
+      if (!pending.isRelayed && !pending.check.undoesOwnCheck) latencies.record(durationMs)
       if (isAwaited(pending.check)) {
         this.#emitResult(from, 'answered', durationMs, pending.trace)
-        return pending.check
+        return verdict === 'expired' ? this.#onExpired(pending, nowMs) : pending.check
       }
       this.#abandoned.add(id, pending, nowMs)
     }
     this.#emitResult(from, 'late', 0, pending?.trace)
     if (verdict === 'allowed') this.#undo(id, from, nowMs)
+    return undefined
+  }
+
+  /**
+   * If the reply comes before the adjustment can have expired, a clock has drifted and the peer is not
+   * late. It then gets the adjustment again, without an expiry.
+   */
+  #onExpired(
+    { check, target, sentMs, validForMs = 0 }: PendingForward,
+    nowMs: number,
+  ): InFlightCheck | undefined {
+    const delayed = delayedBy(check, nowMs - sentMs)
+    if (check.undoesOwnCheck || nowMs - sentMs >= validForMs) return delayed
+    this.forward(target, delayed, undefined, nowMs, false)
     return undefined
   }
 
@@ -240,7 +294,7 @@ export class Forwarder {
   takeTimedOut(nowMs: number): InFlightCheck[] {
     if (nowMs < this.#nextDeadlineMs) return []
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY
-    return this.#takePending((pending, id) => {
+    return this.#takePending(nowMs, (pending, id) => {
       const { target, sentMs, deadlineMs, isRelayed, trace } = pending
       if (deadlineMs > nowMs) {
         this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
@@ -290,15 +344,15 @@ export class Forwarder {
     this.#batches.discard(peer)
     if (this.#healthOf(peer).circuitBreaker.onLinkDown(nowMs))
       this.#outbox.emit({ type: 'breaker', peer, open: true })
-    return this.#takePending(({ target, sentMs, trace }) => {
+    return this.#takePending(nowMs, ({ target, sentMs, trace }) => {
       if (target !== peer) return false
       this.#emitResult(peer, 'unlinked', nowMs - sentMs, trace)
       return true
     })
   }
 
-  takeAll(): InFlightCheck[] {
-    return this.#takePending(() => true)
+  takeAll(nowMs: number): InFlightCheck[] {
+    return this.#takePending(nowMs, () => true)
   }
 
   onLinkUp(peer: NodeId): void {
@@ -335,12 +389,16 @@ export class Forwarder {
     this.#batches.addCheck(peer, { ...undo, hops: HOPS_MAX }, nowMs)
   }
 
-  #takePending(hasFailed: (pending: PendingForward, id: number) => boolean): InFlightCheck[] {
+  #takePending(
+    nowMs: number,
+    hasFailed: (pending: PendingForward, id: number) => boolean,
+  ): InFlightCheck[] {
     const failed: InFlightCheck[] = []
     this.#pending.forEach((pending, id) => {
       if (!hasFailed(pending, id)) return
       this.#pending.take(id)
-      if (isAwaited(pending.check)) failed.push(withTriedNode(pending.check, pending.target))
+      const { check, target, sentMs } = pending
+      if (isAwaited(check)) failed.push(withTriedNode(delayedBy(check, nowMs - sentMs), target))
     })
     return failed
   }
@@ -361,10 +419,10 @@ export class Forwarder {
   }
 }
 
-/** After a failed attempt the next node decides as a fallback and does not forward. */
-function hopsAtTarget({ inRegion, triedNodes, hops }: InFlightCheck): number {
+/** After a failed attempt the next node decides as a fallback and does not forward. Neither is an undo relayed. */
+function hopsAtTarget({ inRegion, triedNodes, hops, undoesOwnCheck }: InFlightCheck): number {
   if (inRegion !== undefined) return 1
-  return triedNodes.length > 0 ? HOPS_MAX : hops + 1
+  return triedNodes.length > 0 || undoesOwnCheck ? HOPS_MAX : hops + 1
 }
 
 function isLate(health: PeerHealth | undefined, withinMs: number, nowMs: number): boolean {

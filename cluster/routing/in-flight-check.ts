@@ -30,6 +30,10 @@ export interface InFlightCheck extends ForwardedCheck {
    * - `counter`: the limit is `per: region`. The next node of the region is asked.
    */
   readonly inRegion?: 'allotment' | 'counter' | undefined
+  /** For an adjustment of a peer: after this time, the peer asks another node to execute it. */
+  readonly expiresMs?: number | undefined
+  /** Whether this is the `undo` of a check of this node's client; see `UNDO_TIMEOUT_MS`. */
+  readonly undoesOwnCheck?: boolean | undefined
 }
 
 /** `triedNodes` of a check that is sent for the first time. */
@@ -37,6 +41,16 @@ export const NO_TRIED_NODES: readonly NodeId[] = []
 
 export function isAwaited({ deadline }: InFlightCheck): boolean {
   return deadline?.isAnswered !== true
+}
+
+export function hasExpired({ expiresMs }: InFlightCheck, nowMs: number): boolean {
+  return expiresMs !== undefined && nowMs > expiresMs
+}
+
+/** The same check after a delay. An `undo` still names the time at which its tokens were taken. */
+export function delayedBy(check: InFlightCheck, delayMs: number): InFlightCheck {
+  if (check.ageMs === undefined || delayMs <= 0) return check
+  return { ...check, ageMs: check.ageMs + Math.floor(delayMs) }
 }
 
 /** The same check after `target` did not decide it. */

@@ -39,6 +39,12 @@ export class LatencyHistogram {
     return Math.min(ceilingMs, Math.max(FORWARD_TIMEOUT_MS_MIN, timeoutMs))
   }
 
+  /** The latency of the fastest recent answer. Undefined before the first one. */
+  get fastestMs(): number | undefined {
+    const bin = this.#bins.findIndex((samples) => samples > 0)
+    return bin < 0 ? undefined : bin
+  }
+
   #percentile(fraction: number): number {
     let above = this.#samples * (1 - fraction)
     for (let bin = this.#bins.length - 1; bin > 0; bin--) {

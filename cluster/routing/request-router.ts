@@ -2,6 +2,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { FallbackReason } from '../event.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { ForwardedDecision, ForwardMessage, ReplyMessage } from '../message.ts'
+import { isUndecided } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import {
   FORWARD_ATTEMPTS_MAX,
@@ -10,7 +11,13 @@ import {
   RETRY_MS_MIN,
 } from '../resource-limits.ts'
 import type { Forwarder } from './forwarder.ts'
-import { type InFlightCheck, NO_TRIED_NODES, withTriedNode } from './in-flight-check.ts'
+import {
+  delayedBy,
+  hasExpired,
+  type InFlightCheck,
+  NO_TRIED_NODES,
+  withTriedNode,
+} from './in-flight-check.ts'
 import type { OwnershipTransfer } from './ownership-transfer.ts'
 import type { Decider, RouteSelector } from './route-selector.ts'
 
@@ -63,7 +70,7 @@ export class RequestRouter {
   }
 
   dispatch(check: InFlightCheck, route: CheckRoute, nowMs: number): void {
-    if (route === 'self') this.#decideLocally(check, nowMs)
+    if (route === 'self' || hasExpired(check, nowMs)) this.#decideLocally(check, nowMs)
     else if (route === 'wait' && !this.#ownershipTransfer.isFull)
       this.#ownershipTransfer.hold(check, nowMs)
     else if (route === 'wait' || this.#forwarder.isFull)
@@ -71,13 +78,13 @@ export class RequestRouter {
     else this.#forward(route, check, nowMs)
   }
 
-  /** Checks that a peer forwards to this node. */
-  onForward(from: NodeId, { view, checks }: ForwardMessage, nowMs: number): void {
+  /** Checks that a peer forwards to this node. `lateMs`: by how much the frame was delayed. */
+  onForward(from: NodeId, { view, checks }: ForwardMessage, lateMs: number, nowMs: number): void {
     const { self } = this.#membership
     for (const forwarded of checks) {
       const { id, action, rule, hashHi, hashLo, cost, ageMs, hops, isForHolder } = forwarded
-      const { isSettlement, requestedLeaseTokens, trace, modifiers } = forwarded
-      const check: InFlightCheck = {
+      const { isSettlement, validForMs, requestedLeaseTokens, trace, modifiers } = forwarded
+      const received: InFlightCheck = {
         rule,
         hashHi,
         hashLo,
@@ -95,11 +102,22 @@ export class RequestRouter {
         triedNodes: NO_TRIED_NODES,
         deadline: undefined,
         inRegion: undefined,
+        expiresMs: validForMs === undefined ? undefined : nowMs - lateMs + validForMs,
+        undoesOwnCheck: false,
       }
+      const check = validForMs === undefined ? received : delayedBy(received, lateMs)
       if (isForHolder) this.#decideLocally(check, nowMs)
       else if (this.#hasMoved(check, from, view, nowMs))
         this.#complete(check, movedDecision(id), self.id, nowMs)
       else this.#routeAndDispatch(check, nowMs)
+    }
+  }
+
+  /** Nothing in a stale frame is executed. Its sender may still wait for the reply to an `undo`. */
+  onStaleForward(from: NodeId, { checks }: ForwardMessage, nowMs: number): void {
+    for (const check of checks) {
+      if (check.action === 'undo' && check.validForMs !== undefined)
+        this.#forwarder.reply(from, check, expiredDecision(check.id), nowMs)
     }
   }
 
@@ -111,8 +129,7 @@ export class RequestRouter {
       const { verdict } = decision
       if (verdict === 'unknown_rule' && !check.inRegion)
         this.#decideAsFallback(check, verdict, nowMs)
-      else if (verdict === 'moved' || verdict === 'unknown_rule')
-        this.reroute(withTriedNode(check, from), nowMs)
+      else if (isUndecided(verdict)) this.reroute(withTriedNode(check, from), nowMs)
       else this.#complete(check, decision, from, nowMs)
     }
   }
@@ -198,7 +215,10 @@ export class RequestRouter {
 
   /** Decides all waiting checks here. */
   decideAll(nowMs: number): void {
-    for (const check of this.#forwarder.takeAll()) this.#decideLocally(check, nowMs)
+    for (const check of this.#forwarder.takeAll(nowMs)) {
+      // The peer still gets the undo.
+      this.#decideLocally(check.undoesOwnCheck ? { ...check, cost: 0 } : check, nowMs)
+    }
     for (const check of this.#ownershipTransfer.takeAll()) this.#decideLocally(check, nowMs)
   }
 
@@ -236,7 +256,9 @@ export class RequestRouter {
   }
 
   #decideLocally(check: InFlightCheck, nowMs: number): void {
-    const decision = this.#decide(check, nowMs)
+    const decision = hasExpired(check, nowMs)
+      ? expiredDecision(check.id)
+      : this.#decide(check, nowMs)
     this.#complete(check, decision, this.#membership.self.id, nowMs)
   }
 
@@ -277,6 +299,10 @@ function withId(id: number, decision: ForwardedDecision): ForwardedDecision {
 export function movedDecision(id: number): ForwardedDecision {
   const verdict = 'moved'
   return { id, verdict, limit: 0, remaining: 0, retryAfterMs: 0, resetMs: 0, delayMs: 0 }
+}
+
+function expiredDecision(id: number): ForwardedDecision {
+  return { ...movedDecision(id), verdict: 'expired' }
 }
 
 /** The peer that forwarded a check here, if any. */

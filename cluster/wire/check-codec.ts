@@ -1,6 +1,7 @@
 import { ACTIONS, type ForwardedCheck, type ForwardedDecision, VERDICTS } from '../message.ts'
 import {
   COST_MAX,
+  FORWARD_STALE_MS,
   FRAME_CHECKS_MAX,
   FRAME_TRACES_MAX,
   HOPS_MAX,
@@ -73,6 +74,7 @@ export function decodeCheck(item: FrameReader, rules: readonly string[]): Forwar
     isForHolder: undefined as true | undefined,
     ageMs: undefined,
     isSettlement: undefined,
+    validForMs: undefined,
     requestedLeaseTokens: undefined,
     trace: undefined,
     modifiers: undefined,
@@ -134,7 +136,16 @@ export function encodeSettlements(checks: readonly ForwardedCheck[]): number[] {
   return flat
 }
 
-/** Adds the requested leases, the traces, the modifiers and the marks of settlements to the checks. */
+/** The index and `validForMs` of each check that expires. */
+export function encodeExpiries(checks: readonly ForwardedCheck[]): number[] {
+  const flat: number[] = []
+  checks.forEach(({ validForMs }, at) => {
+    if (validForMs !== undefined) flat.push(at, validForMs)
+  })
+  return flat
+}
+
+/** Adds the optional fields at the end of the frame to the checks. */
 export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[]): ForwardedCheck[] {
   const requests = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeLeaseRequest))
   for (const { at, tokens } of requests ?? []) {
@@ -147,6 +158,9 @@ export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[])
     checks[at] = { ...itemAt(checks, at), modifiers }
   const settlements = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeIndex))
   for (const at of settlements ?? []) checks[at] = { ...itemAt(checks, at), isSettlement: true }
+  const expiries = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeExpiry))
+  for (const { at, validForMs } of expiries ?? [])
+    checks[at] = { ...itemAt(checks, at), validForMs }
   return checks
 }
 
@@ -182,6 +196,10 @@ export function decodeLeases(
 
 function decodeIndex(item: FrameReader): number {
   return item.uint(FRAME_CHECKS_MAX - 1)
+}
+
+function decodeExpiry(item: FrameReader) {
+  return { at: decodeIndex(item), validForMs: item.uint(FORWARD_STALE_MS) }
 }
 
 function decodeLeaseRequest(item: FrameReader) {

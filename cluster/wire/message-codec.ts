@@ -30,6 +30,7 @@ import {
   decodeLeases,
   encodeChecks,
   encodeDecisions,
+  encodeExpiries,
   encodeLeaseRequests,
   encodeLeases,
   encodeModifiers,
@@ -241,6 +242,8 @@ function encodeForward(
   const traces = encodeTraces(checks)
   const modifiers = encodeModifiers(checks)
   const settlements = encodeSettlements(checks)
+  const expiries = encodeExpiries(checks)
+  if (expiries.length > 0) return [...head, leaseRequests, traces, modifiers, settlements, expiries]
   if (settlements.length > 0) return [...head, leaseRequests, traces, modifiers, settlements]
   if (modifiers.length > 0) return [...head, leaseRequests, traces, modifiers]
   if (traces.length > 0) return [...head, leaseRequests, traces]

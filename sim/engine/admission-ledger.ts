@@ -276,7 +276,7 @@ export class AdmissionLedger {
  */
 function hasEffect(action: EntryAction = 'check', verdict: Verdict | Reason): boolean {
   if (verdict === 'allowed' || verdict === 'under_limit') return true
-  const isUndone = verdict === 'overloaded' || verdict === 'unknown_rule' || verdict === 'moved'
+  const isUndone = ['overloaded', 'unknown_rule', 'moved', 'expired'].includes(verdict)
   return action !== 'check' && !isUndone
 }
 

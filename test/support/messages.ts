@@ -26,6 +26,7 @@ import {
   ADDRESS_BYTES_MAX,
   ALLOTMENT_MS,
   COST_MAX,
+  FORWARD_STALE_MS,
   FRAME_ALLOTMENTS_MAX,
   FRAME_CHECKS_MAX,
   FRAME_DIGESTS_MAX,
@@ -144,14 +145,16 @@ const check: fc.Arbitrary<ForwardedCheck> = fc
     cost: fc.nat(COST_MAX),
     ageMs: word,
     hops: fc.nat(HOPS_MAX),
+    validForMs: fc.option(fc.nat(FORWARD_STALE_MS), { nil: undefined }),
     requestedLeaseTokens: fc.option(fc.nat(LEASE_TOKENS_MAX), { nil: undefined }),
     trace: fc.option(trace, { nil: undefined }),
   })
-  .map(({ ageMs, requestedLeaseTokens, trace, ...others }) => ({
+  .map(({ ageMs, validForMs, requestedLeaseTokens, trace, ...others }) => ({
     ...others,
     ...(others.hops === 0 && { hops: 1, isForHolder: true as const }),
     ...(others.action === 'undo' && { ageMs }),
     ...(requestedLeaseTokens !== undefined && { requestedLeaseTokens }),
+    ...(validForMs !== undefined && { validForMs }),
     ...(trace !== undefined && { trace }),
   }))
 

@@ -1,7 +1,7 @@
 import type { MemberRecord, MemberState } from '../../cluster/message.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Rule } from '../../src/core/limiter/policy.ts'
-import type { CoreNodeOptions } from '../../src/core/node/node.ts'
+import type { CoreNodeOptions } from '../../src/core/node/node-options.ts'
 
 export const n1 = 'n1' as NodeId
 export const n2 = 'n2' as NodeId

@@ -1,3 +1,4 @@
+import type { NodeId } from '../../../crdt/node-id.ts'
 import type { RefusalReason } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { LimitPolicy } from './policy.ts'
@@ -54,6 +55,26 @@ export interface Adaptation {
 export interface BackendCheck extends CheckRequest {
   /** If true, no cached refusal answers a check, and the owner adjusts a key in local mode. */
   readonly needsOwner?: boolean | undefined
+  /** A check that may be undone brings an empty receipt. Its `undo` names it by the same receipt. */
+  readonly receipt?: Receipt | undefined
+}
+
+/** Says where a check has taken its tokens, so that its undo gives them back there. */
+export interface Receipt {
+  /** The node that has decided in place of the owner, if any. */
+  fallback: NodeId | undefined
+}
+
+/** What a node knows about the key of a check without asking another node. */
+export interface KeyEstimate {
+  readonly hash: KeyHash
+  /** The tokens left by this node's counts, which lack the latest use. Undefined if it is no replica. */
+  readonly remaining: number | undefined
+  /**
+   * Who will probably decide: this node, a `peer`, a peer in a `distant` region, or a lease or an
+   * allotment (`prepaid`). These two answer no check with cost 0.
+   */
+  readonly decider: 'self' | 'peer' | 'distant' | 'prepaid'
 }
 
 /** Like `CheckRequest`, for a key whose text is not known at this node. */

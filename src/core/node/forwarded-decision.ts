@@ -1,4 +1,5 @@
 import type { ForwardedDecision, Lease } from '../../../cluster/message.ts'
+import { isUndecided } from '../../../cluster/message.ts'
 import type { Decision } from '../limiter/decision.ts'
 import type { LimitPolicy } from '../limiter/policy.ts'
 
@@ -34,7 +35,6 @@ export function fromForwardedDecision(
   const limit = Math.min(forwarded.limit, limits.length - 1)
   const remaining = Math.min(forwarded.remaining, (limits[limit] as LimitPolicy).burst)
   if (verdict === 'allowed') return { type: 'allowed', limit, remaining, resetMs, delayMs }
-  const isUndecided = verdict === 'unknown_rule' || verdict === 'moved'
-  const reason = isUndecided ? 'over_limit' : verdict
+  const reason = isUndecided(verdict) ? 'over_limit' : verdict
   return { type: 'refused', limit, remaining, resetMs, retryAfterMs, reason }
 }

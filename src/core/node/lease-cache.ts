@@ -104,6 +104,11 @@ export class LeaseCache {
     return { limit, fullAtMs, remaining: remainingTokens(slot) + atOwner }
   }
 
+  has(rule: string, hashHi: number, hashLo: number, nowMs: number): boolean {
+    const slot = this.#find(rule, hashHi, hashLo)
+    return nowMs < ((slot?.next ?? slot?.current)?.expiresAtMs ?? nowMs)
+  }
+
   /** Size of the lease to request with a check that is forwarded now. Undefined: request none. */
   tokensToRequest(rule: string, hashHi: number, hashLo: number, nowMs: number): number | undefined {
     const slot = this.#find(rule, hashHi, hashLo)

@@ -1,13 +1,5 @@
 import type { ClusterEvent, FallbackReason } from '../../../cluster/event.ts'
-import type { SeedContactOptions } from '../../../cluster/membership/seed-contact.ts'
-import type {
-  Action,
-  ForwardedDecision,
-  MemberRecord,
-  Message,
-  NodeDescription,
-  TraceContext,
-} from '../../../cluster/message.ts'
+import type { Action, ForwardedDecision, Message, TraceContext } from '../../../cluster/message.ts'
 import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/outbox.ts'
 import type { Random } from '../../../cluster/random.ts'
 import type { ReplicaDependencies } from '../../../cluster/replica.ts'
@@ -20,7 +12,6 @@ import {
   LEVEL_NUMBERS_MAX,
   MESSAGE_RULES_MAX,
 } from '../../../cluster/resource-limits.ts'
-import type { CopiesWanted } from '../../../cluster/ring/replica-sets.ts'
 import {
   type Deadline,
   type InFlightCheck,
@@ -34,13 +25,14 @@ import type {
   CounterAdjustment,
   DecidedBy,
   HashedCheckRequest,
+  KeyEstimate,
   Rejection,
 } from '../limiter/check.ts'
 import { tooManyLimitsRejection, validateAdjustment } from '../limiter/check-validation.ts'
 import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import { Limiter } from '../limiter/limiter.ts'
-import type { Calendar, Rule } from '../limiter/policy.ts'
+import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { Allotments } from './allotments/allotments.ts'
 import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
@@ -50,6 +42,7 @@ import {
   toForwardedDecision,
   unknownRuleDecision,
 } from './forwarded-decision.ts'
+import { estimateKey } from './key-estimate.ts'
 import {
   adjustWithShare,
   decideWithShare,
@@ -58,43 +51,15 @@ import {
   limitShare,
 } from './limit-share.ts'
 import { ModifierSource } from './modifier-source.ts'
+import type { CoreNodeOptions } from './node-options.ts'
 import {
   answerDeadline,
   type CountedCheck,
   PendingChecks,
+  recordDecider,
   toInFlightCheck,
 } from './pending-checks.ts'
 import { RemoteDecisionCache } from './remote-decision-cache.ts'
-
-export interface CoreNodeOptions extends SeedContactOptions {
-  readonly self: MemberRecord
-  readonly rules: readonly Rule[]
-  /** Secret of the hash that places keys on the ring. Must be equal on all nodes of a cluster. */
-  readonly hashKey: KeyHash
-  /** Maximum number of table rows per rule. */
-  readonly keysMax: number
-  readonly gossipIntervalMs: number
-  /** Upper limit of the adaptive forward timeout. */
-  readonly forwardTimeoutMs: number
-  /** Whether the name of a seed was not resolved yet. Default: never. */
-  readonly isLookupPending?: () => boolean
-  /** Only these peers may be members. Default: every peer may. */
-  readonly allowedPeers?: ReadonlySet<NodeId> | undefined
-  /** How long a dead or left member is remembered; see `ReplicaOptions`. */
-  readonly forgetAfterMs?: number
-  /** How long a joining node waits for entries; see `ReplicaOptions`. */
-  readonly entriesWaitMs?: number | undefined
-  /** What this node tells its peers about itself. Default: nothing. */
-  readonly description?: NodeDescription
-  /** Whether messages still wait to be sent to this peer. Default: never. */
-  readonly isCongested?: (peer: NodeId) => boolean
-  /** Creates the calendar with this name; see `RuleStateOptions`. */
-  readonly createCalendar?: (name: string) => Calendar | undefined
-  /** The names of its calendars. */
-  readonly calendarNames?: Iterable<string>
-  /** Number of replicas of each key. Default `auto`. */
-  readonly copies?: CopiesWanted | undefined
-}
 
 /** The check was forwarded. A later `drain` returns its answer with this id. */
 export interface PendingAnswer {
@@ -210,10 +175,19 @@ export class Node {
     return 'type' in state ? state : this.#validateCheck(state, request)
   }
 
+  /** Undefined if this node is alone, or would reject the check. */
+  estimate(request: BackendCheck, nowMs: number): KeyEstimate | undefined {
+    if (this.#replica.membership.placement.members.length < 2) return undefined
+    const state = this.#findRule(request)
+    if ('type' in state) return undefined
+    const [hash, percent] = [state.hash(request.key), this.modifiers.percentOf(state)]
+    return estimateKey(this.#replica, this.#remoteDecisions, state, hash, percent, nowMs)
+  }
+
   /**
    * Changes the tokens of a key; limits do not refuse it, and `cost` may exceed the burst. The
    * answer has the key's new state. If the owner does not answer in time, the next node applies the
-   * change. If the owner has applied it as well, it counts twice.
+   * change, and the owner no longer does. An `undo` with a receipt waits for its node instead.
    */
   adjust(
     action: CounterAdjustment,
@@ -262,7 +236,7 @@ export class Node {
   ): Answer | PendingAnswer {
     const { placement } = state.isPerRegion ? this.#replica.regions : this.#replica.membership
     const owner = placement.owner(key.hi) ?? this.#self.id
-    const { cost, ageMs, isSettlement, needsOwner } = request
+    const { cost, ageMs, isSettlement, needsOwner, receipt } = request
     const modifiers = action === 'check' ? this.modifiers.ofRequest(state, request) : undefined
     const check = {
       action,
@@ -272,11 +246,22 @@ export class Node {
       owner,
       ageMs,
       isSettlement,
+      receipt,
       askedMs: nowMs,
       deadline,
       trace,
       modifiers,
     }
+
+    // An adjustment may give tokens back, which ends a cached refusal.
+    if (action !== 'check' && owner !== this.#self.id)
+      this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
+
+    // An undo follows its check to a fallback.
+    const fallback = action === 'undo' ? receipt?.fallback : undefined
+    if (fallback === this.#self.id) return this.#decideHere(check, 'replica')
+    if (fallback !== undefined && this.#replica.membership.isLinked(fallback))
+      return this.#forward(fallback, check, [], state.isPerRegion ? 'counter' : undefined)
 
     // A rule with `regions` is decided in the client's region, if possible.
     const inRegion = state.rule.regions && this.#decideInRegion(check)
@@ -294,9 +279,6 @@ export class Node {
       const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
       if (cached !== undefined)
         return this.#buildAnswer(check, cached.decision, cached.decidedBy, nowMs)
-    } else {
-      // An adjustment may give tokens back, which ends a cached refusal.
-      this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
     }
     return this.#forwardOrFallBack(check)
   }
@@ -332,6 +314,7 @@ export class Node {
     const { state, key, owner, askedMs: nowMs } = check
     const share = limitShare(this.#replica, state, owner, nowMs)
     const decision = this.#decide(state, key, check, share, nowMs)
+    recordDecider(check, this.#self.id)
     return this.#buildAnswer(check, decision, decidedBy, nowMs, share)
   }
 
@@ -477,6 +460,8 @@ export class Node {
   #completeCheck(pending: CountedCheck, completed: CompletedCheck, nowMs: number): Answer {
     const { decision: forwarded, decidedByNode, isInRegion } = completed
     const decision = fromForwardedDecision(forwarded, pending.state.rule.limits)
+    // The tokens of an allotment return to the owner.
+    if (!isInRegion || pending.state.isPerRegion) recordDecider(pending, decidedByNode)
     // Nothing is cached from a holder: it has to see every check to measure its region's demand.
     if (isInRegion)
       return this.#buildAnswer(pending, decision, inRegionBy(decidedByNode, pending), nowMs)

@@ -2,12 +2,14 @@ import type { CheckModifiers, TraceContext } from '../../../cluster/message.ts'
 import type { Deadline, InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import { InFlightTable } from '../../../cluster/routing/in-flight-table.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Receipt } from '../limiter/check.ts'
 import type { RemoteCheck } from './remote-decision-cache.ts'
 
 /** A check after its rule was looked up and its key was hashed. */
 export interface CountedCheck extends RemoteCheck {
   readonly ageMs: number | undefined
   readonly isSettlement: true | undefined
+  readonly receipt: Receipt | undefined
   readonly askedMs: number
   /** Undefined if the client has no timeout. */
   readonly deadline: Deadline | undefined
@@ -19,7 +21,18 @@ export interface CountedCheck extends RemoteCheck {
 /** No spread: copying an object and adding properties takes V8 some microseconds. */
 export function toInFlightCheck(
   id: number,
-  { state, key, action, cost, ageMs, isSettlement, trace, modifiers, deadline }: CountedCheck,
+  {
+    state,
+    key,
+    action,
+    cost,
+    ageMs,
+    isSettlement,
+    trace,
+    modifiers,
+    deadline,
+    receipt,
+  }: CountedCheck,
   leaseTokens: number | undefined,
   triedNodes: readonly NodeId[],
   inRegion: InFlightCheck['inRegion'],
@@ -42,7 +55,14 @@ export function toInFlightCheck(
     triedNodes,
     deadline,
     inRegion,
+    expiresMs: undefined,
+    undoesOwnCheck: action === 'undo' && receipt !== undefined,
   }
+}
+
+/** Fills in the receipt of a check. */
+export function recordDecider({ action, receipt, owner }: CountedCheck, decider: NodeId): void {
+  if (receipt !== undefined && action === 'check' && decider !== owner) receipt.fallback = decider
 }
 
 /** The part of a client's timeout that is reserved for sending the answer, and its maximum. */

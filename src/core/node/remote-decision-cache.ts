@@ -50,6 +50,10 @@ export class RemoteDecisionCache {
     return refused && { decision: refused, decidedBy: 'cache' }
   }
 
+  hasLease(state: RuleState, { hi, lo }: KeyHash, nowMs: number): boolean {
+    return this.#mayLease(state) && this.#leases.has(state.rule.name, hi, lo, nowMs)
+  }
+
   /** Size of the lease to request with a check that is forwarded now. Undefined: request none. */
   leaseTokensToRequest(
     { action, state, key, cost }: RemoteCheck,

@@ -1,7 +1,6 @@
 import type {
   Answer,
   BackendCheck,
-  CheckRequest,
   CounterAdjustment,
   Rejection,
 } from '../../core/limiter/check.ts'
@@ -12,7 +11,7 @@ export type BackendResult = CounterResult | Promise<CounterResult>
 /** Decides checks whose `rule` is the name of a counter. A node implements it. */
 export interface LimiterBackend {
   check(request: BackendCheck): BackendResult
-  adjust(action: CounterAdjustment, request: CheckRequest): BackendResult
+  adjust(action: CounterAdjustment, request: BackendCheck): BackendResult
 }
 
 /**

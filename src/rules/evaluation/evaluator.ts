@@ -13,6 +13,7 @@ import {
   type ResetCounter,
 } from './deny-actions.ts'
 import type { RuleAnswer, RuleCheckResult } from './rule-answer.ts'
+import { type EstimateKey, OpenCosts, ROUNDS, StepOrder } from './step-order.ts'
 import { type CountedCheck, RuleSteps, refusalOf, Step, StepRunner } from './steps.ts'
 
 /** What one rule has to decide. Without counting, its answer is already known. */
@@ -72,6 +73,8 @@ export interface EvaluatorDependencies {
   readonly nowMs: () => number
   /** Not needed if all answers are immediate. */
   readonly resets?: ResetCounter | undefined
+  /** Not needed if all answers are immediate. */
+  readonly estimate?: EstimateKey | undefined
 }
 
 /** A group while it is decided. */
@@ -83,26 +86,15 @@ interface Trial {
 }
 
 /**
- * Steps are asked in three rounds, and take tokens only while the check may still be allowed. So the
- * later a step is asked, the more rarely it holds tokens for a check that is refused.
- *
- * - 0: limits per region, so that a region does not waste the tokens of all regions. Also the steps
- *   that will probably refuse.
- * - 1: ordinary steps.
- * - 2: rules with `block` or `drain_on_deny`, which would punish a key for tokens that it does not keep.
- */
-const ROUNDS = [0, 1, 2]
-
-/**
  * Gives each check one verdict. A check is a list of steps, each with a counter, a key and a cost. It
  * is allowed if all steps allow it, and otherwise it takes nothing. Only that verdict blocks or drains.
  *
  * The steps of a round take their tokens at the same time. If one refuses, the others give them back.
- * Until then, for about the duration of one check, the missing tokens may refuse other
- * requests. No request is admitted wrongly.
+ * `StepOrder` chooses the rounds so that other checks do not miss these tokens meanwhile.
  */
 export class Evaluator {
   readonly #dependencies: EvaluatorDependencies
+  readonly #openCosts = new OpenCosts()
 
   constructor(dependencies: EvaluatorDependencies) {
     this.#dependencies = dependencies
@@ -146,17 +138,20 @@ export class Evaluator {
     if (rules.some(({ consequence }) => consequence?.block !== undefined)) {
       yield* findBlocks(rules, runner)
     }
-    // Only one rule can be the last. Checks that a second one refuses must not hold tokens of the first.
-    const punishing = rules.filter(({ consequence }) => consequence !== undefined)
-    if (punishing.length > 1) {
-      // A step that may get a slot does not need room now.
-      const early = punishing.flatMap(({ steps }) => steps).filter((one) => !one.request.maxWaitMs)
-      yield* runner.run([], early)
-    }
-    for (const round of ROUNDS) {
-      const { taking, probing } = planRound(round, trials, options, undoesAll())
-      if (taking.length + probing.length > 0) yield* runner.run(taking, probing)
-      if (hasCost) for (const rule of rules) refuseLongDelays(rule)
+    const order = this.#orderSteps(trials, rules, options)
+    try {
+      if (order.needsProbes) {
+        yield* order.probe(runner)
+        if (hasCost) for (const rule of rules) refuseLongDelays(rule)
+      }
+      for (const round of ROUNDS) {
+        if (!rules.some(({ steps }) => steps.some((step) => step.round === round))) continue
+        const { taking, probing } = planRound(round, trials, options, undoesAll())
+        if (taking.length + probing.length > 0) yield* runner.run(taking, probing)
+        if (hasCost) for (const rule of rules) refuseLongDelays(rule)
+      }
+    } finally {
+      order.close()
     }
 
     const isUndone = undoesAll()
@@ -182,6 +177,23 @@ export class Evaluator {
       for (const step of rules.flatMap(({ steps }) => steps)) runner.undo(step)
     }
     return { results: trials.map(resultOf), isUndone, rules, undo }
+  }
+
+  #orderSteps(
+    trials: readonly Trial[],
+    rules: readonly RuleSteps[],
+    options: VerdictOptions,
+  ): StepOrder {
+    const { estimate } = this.#dependencies
+    const order = new StepOrder(rules, this.#openCosts, options.isLikelyRefused)
+    if (estimate === undefined || options.isProbe || rules.length < 2) return order
+    if (options.undoesAll !== undefined) order.protectScarceKeys(rules, estimate)
+    else {
+      for (const trial of trials) {
+        if (trial.group.countsExcess === undefined) order.protectScarceKeys(trial.rules, estimate)
+      }
+    }
+    return order
   }
 
   /** Finds and validates the steps of a group. It asks no counter. */
@@ -289,7 +301,7 @@ function isAboveBurst({ code }: Rejection, { cost }: CheckRequest): boolean {
 function planRound(
   round: number,
   trials: readonly Trial[],
-  { isProbe, isLikelyRefused }: VerdictOptions,
+  { isProbe }: VerdictOptions,
   isUndone: boolean,
 ): { readonly taking: Step[]; readonly probing: Step[] } {
   const taking: Step[] = []
@@ -298,9 +310,7 @@ function planRound(
     const isLost = isProbe === true || isUndoneWithOthers(trial, isUndone) || isRefused(trial)
     for (const rule of trial.rules) {
       for (const step of rule.steps) {
-        const isEarly = step !== rule.steps[0] || isLikelyRefused?.(step.request) === true
-        const lateRound = rule.consequence === undefined ? 1 : 2
-        if (round !== (isEarly ? 0 : lateRound)) continue
+        if (step.round !== round) continue
         if (!isLost && !rule.isRefused && !step.exceedsBurst) taking.push(step)
         else if (step.result === undefined) probing.push(step)
       }

@@ -1,5 +1,11 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
-import type { Answer, BackendCheck, CheckRequest, Rejection } from '../../core/limiter/check.ts'
+import type {
+  Answer,
+  BackendCheck,
+  CheckRequest,
+  Receipt,
+  Rejection,
+} from '../../core/limiter/check.ts'
 import type { Consequence } from '../definition.ts'
 import type { Matched } from '../find-limits.ts'
 import {
@@ -25,10 +31,14 @@ export class Step {
   result: CounterResult | undefined
   /** Whether the step has taken tokens and not given them back. */
   holdsTokens = false
+  /** Names the last check that has asked for these tokens. */
+  receipt: Receipt | undefined
   /** Whether the cost is above the burst, so that the counter can never admit it. */
   exceedsBurst = false
   /** Whether the cost counts even if it is refused. */
   isSpent = false
+  /** When the step takes its tokens; see `StepOrder`. */
+  round = 0
 
   constructor(request: BackendCheck) {
     this.request = request
@@ -97,7 +107,7 @@ export class StepRunner {
   }
 
   /** Asks one counter. An earlier question of the same check has used some of its `timeoutMs`. */
-  ask(request: BackendCheck, cost: number, maxWaitMs?: number): BackendResult {
+  ask(request: BackendCheck, cost: number, maxWaitMs?: number, receipt?: Receipt): BackendResult {
     const { rule, key, limits, priority, needsOwner } = request
     const timeoutMs = request.timeoutMs && Math.max(1, request.timeoutMs - this.#ageMs)
     return this.backend.check({
@@ -109,7 +119,13 @@ export class StepRunner {
       maxWaitMs,
       priority,
       needsOwner,
+      receipt,
     })
+  }
+
+  #take(step: Step, maxWaitMs?: number): BackendResult {
+    step.receipt = { fallback: undefined }
+    return this.ask(step.request, step.request.cost, maxWaitMs, step.receipt)
   }
 
   /**
@@ -117,7 +133,7 @@ export class StepRunner {
    * `taking` take their tokens if they can. Those in `probing` only find out whether they could.
    */
   *run(taking: readonly Step[], probing: readonly Step[]): Flow<void> {
-    const asked = taking.map(({ request }) => this.ask(request, request.cost, request.maxWaitMs))
+    const asked = taking.map((step) => this.#take(step, step.request.maxWaitMs))
     for (const { request } of probing) asked.push(this.ask(request, 0))
     const results = yield* allOf<CounterResult>(asked)
     let at = 0
@@ -134,7 +150,7 @@ export class StepRunner {
   *#findWaitingTimes(full: readonly Step[]): Flow<void> {
     const results = yield* allOf<CounterResult>(
       full.map((step) => {
-        return step.exceedsBurst ? excessRefusal(step) : this.ask(step.request, step.request.cost)
+        return step.exceedsBurst ? excessRefusal(step) : this.#take(step)
       }),
     )
     for (const [at, step] of full.entries()) {
@@ -153,7 +169,7 @@ export class StepRunner {
     if (!step.holdsTokens) return
     step.holdsTokens = false
     const { rule, key, cost, limits } = step.request
-    void this.backend.adjust('undo', { rule, key, cost, limits, ageMs })
+    void this.backend.adjust('undo', { rule, key, cost, limits, ageMs, receipt: step.receipt })
     const answer = step.result as Answer
     const remaining = Math.min(answer.limit, answer.remaining + cost)
     if (answer.allowed) step.result = Object.assign({}, withoutPermit(answer), { remaining })

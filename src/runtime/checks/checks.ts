@@ -236,6 +236,7 @@ export class Checks {
       backend: withSlotRetries(driver),
       resets: this.#resets,
       validate: (request) => driver.core.validate(request),
+      estimate: (request) => driver.core.estimate(request, driver.timeMs()),
       areRulesDiffering: () => driver.core.replica.peerMetadata.areRulesDiffering,
     })
   }

@@ -22,6 +22,7 @@ import {
   type RuleCheckResult,
   STEPS_MAX,
 } from '../../rules/evaluation/rule-answer.ts'
+import type { EstimateKey } from '../../rules/evaluation/step-order.ts'
 import type { KnownLimits, Matched } from '../../rules/find-limits.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { MissingKey, RuleBook } from '../../rules/rule-book.ts'
@@ -37,6 +38,7 @@ export interface RuleEvaluatorDependencies {
   readonly nodeName: string
   readonly nowMs: () => number
   readonly resets?: ResetCounter
+  readonly estimate?: EstimateKey
 }
 
 /** A check names one rule or several, or has the facts of a request, from which the rules choose. */

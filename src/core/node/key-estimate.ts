@@ -1,0 +1,43 @@
+import type { Replica } from '../../../cluster/replica.ts'
+import type { KeyEstimate } from '../limiter/check.ts'
+import type { KeyHash } from '../limiter/key-hash.ts'
+import type { RuleState } from '../limiter/tables/rule-state.ts'
+import type { RemoteDecisionCache } from './remote-decision-cache.ts'
+
+/** `percent`: how much of an adaptive limit applies. */
+export function estimateKey(
+  replica: Replica,
+  cache: RemoteDecisionCache,
+  state: RuleState,
+  hash: KeyHash,
+  percent: number,
+  nowMs: number,
+): KeyEstimate {
+  const { replicaSets, membership } = replica
+  const decider = cache.hasLease(state, hash, nowMs)
+    ? 'prepaid'
+    : deciderOf(replica, state, hash, nowMs)
+  const hasCounts =
+    decider === 'self' ||
+    !replicaSets.isPartial ||
+    replicaSets.replicas(hash.hi).includes(membership.self.id)
+  if (!hasCounts) return { hash, remaining: undefined, decider }
+  const used = state.exactUseOf(hash, nowMs)
+  const left = state.rule.limits.map(
+    ({ burst }, at) => (burst * percent) / 100 - (used[at] as number),
+  )
+  return { hash, remaining: Math.min(...left), decider }
+}
+
+function deciderOf(
+  { membership, regions, localModeSync }: Replica,
+  state: RuleState,
+  { hi }: KeyHash,
+  nowMs: number,
+): KeyEstimate['decider'] {
+  const { id } = membership.self
+  const owner = (state.isPerRegion ? regions : membership).placement.owner(hi) ?? id
+  if (owner === id || state.localModePeers(localModeSync, nowMs) !== undefined) return 'self'
+  if (!regions.isRemote(owner)) return 'peer'
+  return state.hasAllotments ? 'prepaid' : 'distant'
+}
