@@ -23,7 +23,6 @@ type Pair = (typeof PAIRS)[number]
 
 const SETTINGS: Partial<Record<Feature, object>> = {
   ...PROPERTIES,
-  tiers_together: { ...PROPERTIES.tiers, tiers_count: 'together' },
   on_partition: { on_partition: 'closed' },
   envoy_budgets: { match: { domain: 'edge' } },
 }

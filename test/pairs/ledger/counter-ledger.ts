@@ -27,8 +27,6 @@ interface Meter extends Use {
   owed: number
   /** The most use under former limits. Beside other limits, a refund of permits may leave it. */
   inherited: number
-  /** By how much answers have raised `min`, where former limits had different counts. */
-  learned: number
 }
 
 /** A token of `PACE` returns within this time, also while the rule is lowered. */
@@ -44,12 +42,9 @@ export class CounterLedger {
   #meters: Meter[] = []
   /** What a limit counts that begins to apply. */
   #history: Use = { min: 0, max: 0 }
-  /** Whether all limits, also later ones, count the same number. */
-  #isUniform = true
   #isLowered = false
   /** After a refund to a key that is above its lowered limit, only the written limit is certain. */
   #isLoweringOpen = false
-  #hasSurcharge = false
   #hadPermits = false
   #paceIdleMs = 0
   readonly #taken: { readonly tokens: number; readonly atMs: number }[] = []
@@ -99,40 +94,9 @@ export class CounterLedger {
           burst,
           owed: Math.max(0, left),
           inherited: this.#history.max,
-          learned: 0,
         }
       })
     this.#usePace(this.#hasPace ? owed : 0, nowMs)
-  }
-
-  /** The key goes on here with the use of `former`. The use of `others` may count, too. */
-  continueFrom(former: CounterLedger, others: readonly CounterLedger[]): void {
-    const more = others.reduce((sum, other) => sum + other.#history.max, 0)
-    this.#history = { min: former.#history.min, max: former.#history.max + more }
-    this.#meters = former.#meters.map((meter) => ({ ...meter }))
-    this.limits = []
-    this.#isUniform = former.#isUniform && more === 0
-    this.#hasSurcharge = [former, ...others].some((one) => one.#hasSurcharge)
-    this.#paceIdleMs = Math.max(...[former, ...others].map((one) => one.#paceIdleMs))
-  }
-
-  /** The documentation does not say if the use and the refunds of `other` count here. */
-  mayContinueFrom(other: CounterLedger): void {
-    const [own, more] = [this.#history, other.#history]
-    this.#history = { min: Math.min(own.min, more.min), max: own.max + more.max }
-    this.#meters = []
-    this.limits = []
-    this.#isUniform = false
-    this.#hasSurcharge ||= other.#hasSurcharge
-    this.#paceIdleMs = Math.max(this.#paceIdleMs, other.#paceIdleMs)
-  }
-
-  /** The use of `other` may have waited until the limits here count tokens. */
-  mayBeRaisedTo(other: CounterLedger): void {
-    if (other.#history.max <= this.#history.max) return
-    this.#history.max = other.#history.max
-    this.#isUniform = false
-    this.mayRecount()
   }
 
   /** The tokens that the slow limits have left. Below 0 if they are exceeded. */
@@ -196,15 +160,8 @@ export class CounterLedger {
     for (const meter of this.#meters) add(meter, cost)
     // Permits do not lengthen the memory of rates, and the fast one forgets soon.
     const isForgotten = this.#hasPace && this.#meters.every(({ limit }) => isPermits(limit))
-    this.#isUniform &&= !isForgotten
     add(this.#history, isForgotten ? { min: 0, max: cost.max } : cost)
     this.#usePace(cost.max, nowMs)
-  }
-
-  /** In a split a token costs more than one. The counts of other nodes may lack the difference. */
-  surcharge(tokens: number, nowMs: number): void {
-    this.#hasSurcharge = true
-    this.take({ min: 0, max: tokens }, nowMs)
   }
 
   /** Leased tokens count as used, also if no check gets them. */
@@ -216,7 +173,6 @@ export class CounterLedger {
   charge(cost: Range, nowMs: number, permits = exactly(0), limits = this.limits): void {
     this.#taken.push({ tokens: cost.max, atMs: nowMs })
     const isMixed = hasPermitsAndOthers(limits)
-    this.#isUniform &&= !isMixed
     for (const meter of this.#meters) {
       const tokens = isMixed && isPermits(meter.limit) ? permits : cost
       meter.owed = Math.max(
@@ -232,7 +188,6 @@ export class CounterLedger {
   /** Beside other limits, only permits return. `limits` are those of all counters of the key. */
   refund(cost: number, limits: Limits): void {
     const isMixed = hasPermitsAndOthers(limits)
-    this.#isUniform &&= !isMixed
     this.#isLoweringOpen ||= this.#isLowered && this.free().min < 0
     this.#forgetExcess()
     for (const meter of this.#meters) {
@@ -255,7 +210,6 @@ export class CounterLedger {
     const max = Math.max(...left, this.#hasPace ? burstOf(PACE) : 0)
     const min = isCertain ? Math.max(0, this.remaining(nowMs).min) : 0
     add(this.#history, { min, max })
-    this.#isUniform &&= this.limits.length === 1
     for (const meter of this.#meters) {
       meter.max = Math.max(meter.max, meter.burst)
       if (isCertain) meter.min = Math.max(meter.min, meter.burst)
@@ -264,14 +218,13 @@ export class CounterLedger {
   }
 
   /**
-   * What former limits have admitted above the present ones may be lost: a restart forgets it, and a
+   * Use above a lowered limit is uncertain: "A node that restarts knows only the present limits", and a
    * refund may count from the present burst.
    */
   #forgetExcess(): void {
     for (const meter of this.#meters) {
       const kept = meter.burst + meter.owed
       if (meter.max <= kept) continue
-      this.#isUniform = false
       meter.min = Math.min(meter.min, kept)
       this.#history.min = Math.min(this.#history.min, kept)
     }
@@ -283,42 +236,18 @@ export class CounterLedger {
     this.mayRecount()
   }
 
-  /**
-   * A level that comes from the counts again has at most what the key has really used. It may read the
-   * counts of another former limit than before, or those of a fast one that has forgotten meanwhile.
-   */
+  /** After a change, a limit may count all that any former one has counted. */
   mayRecount(): void {
-    for (const meter of this.#meters) {
-      meter.max = Math.max(meter.max, this.#history.max)
-      meter.min = Math.max(0, meter.min - meter.learned)
-      meter.learned = 0
-    }
+    for (const meter of this.#meters) meter.max = Math.max(meter.max, this.#history.max)
   }
 
   reset(): void {
     for (const meter of this.#meters)
-      Object.assign(meter, { min: 0, max: 0, owed: 0, inherited: 0, learned: 0 })
+      Object.assign(meter, { min: 0, max: 0, owed: 0, inherited: 0 })
     this.#history = { min: 0, max: 0 }
-    this.#isUniform = true
     this.#isLoweringOpen = false
-    this.#hasSurcharge = false
     this.#hadPermits = false
     this.#paceIdleMs = 0
-  }
-
-  /** Narrows the ranges by an answer. `isTightest`: whether `remaining` is that of a slow limit here. */
-  learn(remaining: number, isTightest: boolean): void {
-    if (this.#isLowered || this.#hasSurcharge) return
-    const tightest = this.#meters.filter(({ burst, max }) => burst - max <= remaining)
-    for (const meter of this.#meters) {
-      const used = meter.burst - remaining
-      const isOnly = isTightest && tightest.length === 1 && tightest[0] === meter
-      if (isOnly && !this.#isUniform) meter.learned += Math.max(0, used - meter.min)
-      for (const use of this.#isUniform ? [...this.#meters, this.#history] : [meter]) {
-        if (remaining > 0) use.max = Math.min(use.max, used)
-        if (isOnly) use.min = Math.max(use.min, used)
-      }
-    }
   }
 
   toString(): string {

@@ -41,7 +41,7 @@ export function drawFeatures(random: Random, seed: number): ReadonlySet<Feature>
   const algorithms = shuffled.filter((feature) => feature in ALGORITHMS)
   features.add(algorithms.find(isPossible) as Feature)
   for (const feature of shuffled) {
-    const percent = feature in ALGORITHMS ? 30 : 50
+    const percent = feature in ALGORITHMS || feature === 'tiers_together' ? 30 : 50
     if (random.nextInt(100) < percent && isPossible(feature)) features.add(feature)
   }
   return features
@@ -82,12 +82,25 @@ class Draw {
       ...episode(),
       this.#oneIn(2) ? this.#at('read') : this.#request(),
     ])
-    return [this.#check(), ...steps, this.#at('read'), this.#at('use up')]
+    return [this.#check(), ...this.#withOneSum(steps), this.#at('read'), this.#at('use up')]
+  }
+
+  /**
+   * If tiers count apart, the key either changes its tier or gets limits of its own, so that its use is a
+   * plain sum. Permits and limits in requests would count apart from that sum.
+   */
+  #withOneSum(steps: readonly Step[]): readonly Step[] {
+    if (!this.#features.has('tiers') || this.#features.has('tiers_together')) return steps
+    const ofKey = ['override', 'set key']
+    const staysInTier = !this.#features.has('concurrency') && steps.some(({ action }) => ofKey.includes(action))
+    const omitted = ['send', ...(staysInTier ? ['tier'] : ofKey)]
+    return steps.filter(({ action }) => !omitted.includes(action))
   }
 
   /** The steps that make a feature act. The others act in every check. */
   readonly #episodes: Partial<Record<Feature, () => readonly Step[]>> = {
     tiers: () => [{ action: 'tier', tier: this.#oneOf(TIERS) }],
+    tiers_together: () => [{ action: 'tier', tier: 'pro' }, this.#request(), { action: 'tier', tier: this.#oneOf(TIERS) }],
     overrides: () => this.#forSomeTime({ action: 'override' }),
     request_limits: () => this.#forSomeTime({ action: 'send' }),
     run_time_limits: () =>

@@ -20,6 +20,7 @@ export const ALGORITHMS: Partial<Record<Feature, (count: number) => Limit>> = {
 
 export const PROPERTIES: Partial<Record<Feature, Properties>> = {
   tiers: { tier: '{descriptor.plan}' },
+  tiers_together: { tier: '{descriptor.plan}', tiers_count: 'together' },
   request_limits: { limits_from_request: true },
   shadow: { mode: 'shadow' },
   block: { block: `${BLOCK_MS}ms` },

@@ -18,8 +18,10 @@ function withSimplerFile(sequence: Sequence): readonly Sequence[] {
   const isPlain = limits.free.every(({ per }) => per === undefined)
   const hasFileSteps = sequence.steps.some(({ action }) => action === 'file')
   const fewer = isPlain || !hasFileSteps ? fewerLimits(limits.free) : []
+  // The steps for tiers that count together are not valid for tiers that count apart.
+  const withoutOne = (name: string) => name.startsWith('tier') ? without(without(properties, 'tier'), 'tiers_count') : without(properties, name)
   return [
-    ...Object.keys(properties).map((name) => ({ ...file, properties: without(properties, name) })),
+    ...Object.keys(properties).map((name) => ({ ...file, properties: withoutOne(name) })),
     ...fewer.map((free) => ({ ...file, limits: { ...limits, free } })),
   ].map((simpler) => ({ ...sequence, file: simpler }))
 }

@@ -8,9 +8,6 @@ import {
   type Tier,
 } from './sequence.ts'
 
-/** In a rule with tiers, the counter for limits of the key and for limits in requests. */
-export const OWN = 'own'
-
 /** What a request says besides its key and its cost. */
 export interface Asker {
   readonly tier: Tier
@@ -18,7 +15,7 @@ export interface Asker {
 }
 
 export interface AppliedLimits {
-  /** Equal names count together. */
+  /** Equal names count together. A key with limits of its own goes on with the sum of its only tier. */
   readonly counter: string
   readonly everywhere: Limits
   readonly inRegion: Limits
@@ -108,12 +105,14 @@ export class LimitSources implements Asker {
     ]
     const [limits, feature] = ofKey.find(([limits]) => limits !== undefined) ?? []
     if (limits === undefined || feature === undefined) return this.findOfTier(tier)
-    return this.#applied(this.tiers.length > 1 ? OWN : tier, limits, [feature])
+    return this.#applied(tier, limits, [feature])
   }
 
   /** The limits of keys that have none of their own. */
   findOfTier(tier: Tier): AppliedLimits {
-    const tiers: readonly Feature[] = this.file.properties.tier === undefined ? [] : ['tiers']
+    const { tier: choice, tiers_count } = this.file.properties
+    const tiers: Feature[] = choice === undefined ? [] : ['tiers']
+    if (tiers_count === 'together') tiers.push('tiers_together')
     const [tried, set] = [this.rollouts.get(tier), this.ofTier.get(tier)]
     if (tried !== undefined) return this.#applied(tier, tried, [...tiers, 'rollouts'])
     if (set !== undefined) return this.#applied(tier, set, [...tiers, 'run_time_limits'])
@@ -121,7 +120,8 @@ export class LimitSources implements Asker {
   }
 
   /** If all limits of the rule are per region, so are all others. Otherwise they apply besides. */
-  #applied(counter: string, limits: Limits, features: readonly Feature[]): AppliedLimits {
+  #applied(tier: Tier, limits: Limits, features: readonly Feature[]): AppliedLimits {
+    const counter = this.file.properties.tiers_count ?? tier
     const ofRule = this.file.limits.free
     const inRegion = ofRule.filter(({ per }) => per !== undefined)
     return inRegion.length === ofRule.length

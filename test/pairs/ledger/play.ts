@@ -99,7 +99,6 @@ class Play {
     const atMs = String(Date.now() - this.#startMs).padStart(6)
     const cut = 'cut' in step ? step.cut : undefined
     this.#answers = []
-    if (this.#main.mayCarryAgain) this.#main.mayRecount()
     try {
       if (cut !== undefined) await this.#setCut(cut, true)
       await this.#send(step)
@@ -175,7 +174,7 @@ class Play {
   async #series({ times, gapMs, isSpread, ...series }: Series): Promise<void> {
     for (let sent = 0; sent < times && this.wrong.length === 0; sent++) {
       const node = (series.node + (isSpread ? sent : 0)) % NODES
-      await this.#check({ ...series, action: 'check', node }, { isConcurrent: isSpread })
+      await this.#check({ ...series, action: 'check', node }, { isConcurrent: isSpread, isInSeries: true })
       await this.#cluster.pause(gapMs)
     }
   }

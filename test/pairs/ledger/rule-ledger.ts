@@ -1,9 +1,9 @@
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
-import { isPermits, type Limit } from '../../model/limit.ts'
+import type { Limit } from '../../model/limit.ts'
 import { exactly, least, type Range } from '../../model/usage-log.ts'
 import { CounterLedger } from './counter-ledger.ts'
-import { type Asker, LimitSources, OWN } from './limit-sources.ts'
-import { BLOCK_MS, type Limits, NODES, PACE, type RulesFile, regionOf, TIERS } from './sequence.ts'
+import { type Asker, LimitSources } from './limit-sources.ts'
+import { BLOCK_MS, type Limits, NODES, PACE, type RulesFile, regionOf } from './sequence.ts'
 
 /** "Allotments follow within 3 s." */
 export const FOLLOW_MS = 3_000
@@ -35,9 +35,6 @@ export class RuleLedger {
   readonly #blocks = new Map<string | undefined, Block>()
   readonly #file: RulesFile
   readonly #counters = new Map<string, CounterLedger>()
-  #hadKeyLimits = false
-  #hasChangedTier = false
-  #hasHadPermits = false
   #charges: { readonly tokens: number; readonly atMs: number }[] = []
   #remainders: { readonly tokens: Range; readonly atMs: number }[] = []
 
@@ -60,11 +57,6 @@ export class RuleLedger {
     return (leases ?? regions ?? decided_by) !== undefined
   }
 
-  /** Each node carries the use between a tier and the key's own limits at its first request. */
-  get mayCarryAgain(): boolean {
-    return this.sources.tiers.length > 1 && this.#counter(OWN).limits.length > 0
-  }
-
   account(node: number, asker: Asker = this.sources, applied = this.sources.find(asker)): Account {
     const { counter, everywhere, inRegion } = applied
     const parts = [
@@ -77,7 +69,6 @@ export class RuleLedger {
       return ledger
     })
     const limits = [...everywhere, ...inRegion]
-    this.#hasHadPermits ||= limits.some(isPermits)
     const slow = limits.filter(({ rate }) => rate !== PACE.rate)
     const features: Feature[] = slow.map(algorithmOf)
     features.push(...applied.features)
@@ -97,35 +88,9 @@ export class RuleLedger {
     return ledger
   }
 
-  /** A key of a tier keeps its use when it gains or loses limits of its own. */
-  #carryUse(): void {
-    const { sources } = this
-    const [own, present] = [this.#counter(OWN), this.#counter(sources.tier)]
-    const other = this.#counter(sources.tier === 'free' ? 'pro' : 'free')
-    // Permits stay with the tier or the limits that have given them.
-    const hasPermits = this.#hasHadPermits || sources.find(sources).everywhere.some(isPermits)
-    if (sources.hasKeyLimits) {
-      own.continueFrom(present, [other, own])
-      if (hasPermits) own.mayContinueFrom(new CounterLedger())
-      return
-    }
-    if (hasPermits) {
-      for (const tier of [present, other]) tier.mayContinueFrom(own)
-      for (const one of [present, other, own]) one.mayContinueFrom(new CounterLedger())
-      return
-    }
-    const isOnlyTier = !this.#hasChangedTier
-    if (isOnlyTier) present.continueFrom(own, [])
-    for (const tier of isOnlyTier ? [other] : [present, other]) tier.mayContinueFrom(own)
-    own.reset()
-  }
-
   /** Call it after each change of the sources, also if no request follows. */
   applyLimits(): void {
     const { sources } = this
-    this.#hasChangedTier ||= sources.tier !== 'free'
-    if (sources.tiers.length > 1 && sources.hasKeyLimits !== this.#hadKeyLimits) this.#carryUse()
-    this.#hadKeyLimits = sources.hasKeyLimits
     for (let node = 0; node < NODES; node++) {
       for (const tier of sources.tiers) {
         const ofTier = sources.findOfTier(tier)
@@ -135,34 +100,16 @@ export class RuleLedger {
     }
   }
 
-  /** A reset in one tier leaves the other one. The documentation leaves open what else it returns. */
   reset({ counters, block }: Account): void {
-    const isOfTier = !counters.includes(this.#counter(OWN))
     for (const counter of counters) counter.reset()
     block.untilMs = exactly(0)
-    if (this.sources.tiers.length === 1) return
-    for (const name of isOfTier ? [OWN] : TIERS)
-      this.#counter(name).mayContinueFrom(new CounterLedger())
-    this.applyLimits()
   }
 
   restart(): void {
     for (const counter of this.#counters.values()) counter.changeOwner()
   }
 
-  /**
-   * A refund to a key above its burst may count from that burst, but the counts keep all use. They may
-   * apply again after any change, and at a fallback. A refund of permits has not returned the use that
-   * waits in another counter.
-   */
   mayRecount(): void {
-    if (this.sources.tiers.length > 1 && this.#hasHadPermits) {
-      const [own, tiers] = [this.#counter(OWN), TIERS.map((tier) => this.#counter(tier))]
-      for (const tier of tiers) {
-        if (this.sources.hasKeyLimits) own.mayBeRaisedTo(tier)
-        else tier.mayBeRaisedTo(own)
-      }
-    }
     for (const counter of this.#counters.values()) counter.mayRecount()
   }
 

@@ -29,6 +29,7 @@ export interface Properties {
   readonly regions?: 'lease'
   readonly adapt?: object
   readonly tier?: string
+  readonly tiers_count?: 'together'
   readonly on_partition?: 'majority' | 'share' | 'open' | 'closed'
 }
 

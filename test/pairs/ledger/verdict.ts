@@ -1,7 +1,7 @@
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import { differenceOf } from '../../model/expected-answer.ts'
 import { hasPermitsAndOthers, isPermits } from '../../model/limit.ts'
-import { exactly } from '../../model/usage-log.ts'
+import { exactly, least } from '../../model/usage-log.ts'
 import { type Account, blockMsOf, CACHE_MS, costMaxOf, freeOf, remainingOf } from './rule-ledger.ts'
 import { BLOCK_MS, NODES, WAIT_MS } from './sequence.ts'
 
@@ -14,6 +14,8 @@ export interface Request {
   readonly isReport?: boolean
   /** Whether other nodes have just admitted checks. */
   readonly isConcurrent?: boolean | undefined
+  /** Whether checks follow each other so quickly that a node may get a lease. */
+  readonly isInSeries?: boolean
   /** Whether all nodes know all use. */
   readonly isQuiet?: boolean
   /** In a split, the share of the nodes that is on the side of the request. */
@@ -193,8 +195,9 @@ export class Verdict {
       if (isReport) rule.charge(account, exactly(cost), permits)
     }
     const weight = this.#weightOf(account)
-    if (weight < 1) counters[0]?.surcharge(cost * (NODES - 1) + 1, this.#nowMs)
-    if (!rule.properties.leases) return
+    // In a split a token costs more than one.
+    if (weight < 1) counters[0]?.take({ min: 0, max: cost * (NODES - 1) + 1 }, this.#nowMs)
+    if (!rule.properties.leases || !this.#request.isInSeries) return
     // A node gets as many tokens in advance as it was asked for.
     for (const counter of counters) counter.lease(cost, this.#nowMs)
   }
@@ -215,7 +218,7 @@ export class Verdict {
 
   /** A refusal may describe only one of several counters, and a node only what it knows. */
   #expectRemaining(): void {
-    const { accounts, isQuiet, side } = this.#request
+    const { accounts, isQuiet, isInSeries, side } = this.#request
     const { allowed, reason, remaining, decidedBy } = this.#outcome
     const [account] = accounts
     const { rule, counters } = account
@@ -223,15 +226,15 @@ export class Verdict {
     const present = remainingOf(account, this.#nowMs)
     const recent = rule.noteRemaining(present, this.#nowMs)
     const isCached = decidedBy === 'cache'
-    if (accounts.length > 1 || side !== undefined || (rule.isShared && !isQuiet)) return
+    const { leases, regions } = rule.properties
+    const isKnown = !rule.isShared || isQuiet || (leases && !regions && !isInSeries)
+    if (side !== undefined || !isKnown) return
+    if (accounts.length > 1 && (isRefused || rule.isShadow)) return
     if ((isRefused && counters.length > 1) || (rule.isShadow && reason === undefined)) return
-    const expected = isCached ? recent : present
+    const expected = isCached ? recent : least(accounts.map((one) => remainingOf(one, this.#nowMs)))
     this.isExact = expected.min === expected.max
     const differences = differenceOf('remaining', remaining, expected)
     this.wrong.push(...differences.map((text) => `${text}: ${this.#describe(account)}`))
-    if (differences.length > 0 || isCached || blockMsOf(account, this.#nowMs).max > 0) return
-    const isOnlyLimit = account.limits.length === 1 && remaining < costMaxOf(account)
-    for (const counter of counters) counter.learn(remaining, isOnlyLimit)
   }
 
   #describe(account: Account): string {
