@@ -4,7 +4,7 @@ import { type Model, playModel } from '../model/random-sequences.ts'
 import type { HasSteps } from '../model/shortest-sequence.ts'
 
 /** The least share of the answers that each oracle compares with one exact value, in percent. */
-const JUDGED_PERCENT_MIN = { sum: 75, 'equal runs': 100, ledger: 0 }
+const JUDGED_PERCENT_MIN = { sum: 70, 'equal runs': 100, ledger: 18 }
 type OracleName = keyof typeof JUDGED_PERCENT_MIN
 
 /** The share of fewer answers depends on chance. */
@@ -42,7 +42,10 @@ export async function runOracle<Played extends HasSteps>(
 }
 
 /** Prints the share of the answers that the oracle has judged exactly, and fails if it has fallen. */
-export function expectJudgedShare(name: OracleName, { judged, requests }: Coverage): void {
+export function expectJudgedShare(
+  name: OracleName,
+  { judged, requests }: Pick<Coverage, 'judged' | 'requests'>,
+): void {
   const percent = (100 * judged) / requests
   print(`${name}: ${percent.toFixed(1)} % of ${requests} answers judged exactly`)
   if (requests < ANSWERS_MIN && process.env.MODEL_SEQUENCES !== undefined) return

@@ -123,6 +123,7 @@ test('use returns to a tier whose owner has a lower level than its counts', asyn
 test('a tier that has only permits does not delay the use for another tier', async () => {
   const steps: Step[] = [
     { action: 'check', node: 1, cost: 15 },
+    { action: 'refund', node: 1, cost: 15 },
     { action: 'override', limits: [{ algorithm: 'fixed-window', ...slow(240) }] },
     { action: 'tier', tier: 'pro' },
     { action: 'penalty', node: 0, cost: 186 },

@@ -92,7 +92,8 @@ class Draw {
   #withOneSum(steps: readonly Step[]): readonly Step[] {
     if (!this.#features.has('tiers') || this.#features.has('tiers_together')) return steps
     const ofKey = ['override', 'set key']
-    const staysInTier = !this.#features.has('concurrency') && steps.some(({ action }) => ofKey.includes(action))
+    const staysInTier =
+      !this.#features.has('concurrency') && steps.some(({ action }) => ofKey.includes(action))
     const omitted = ['send', ...(staysInTier ? ['tier'] : ofKey)]
     return steps.filter(({ action }) => !omitted.includes(action))
   }
@@ -100,7 +101,11 @@ class Draw {
   /** The steps that make a feature act. The others act in every check. */
   readonly #episodes: Partial<Record<Feature, () => readonly Step[]>> = {
     tiers: () => [{ action: 'tier', tier: this.#oneOf(TIERS) }],
-    tiers_together: () => [{ action: 'tier', tier: 'pro' }, this.#request(), { action: 'tier', tier: this.#oneOf(TIERS) }],
+    tiers_together: () => [
+      { action: 'tier', tier: 'pro' },
+      this.#request(),
+      { action: 'tier', tier: this.#oneOf(TIERS) },
+    ],
     overrides: () => this.#forSomeTime({ action: 'override' }),
     request_limits: () => this.#forSomeTime({ action: 'send' }),
     run_time_limits: () =>

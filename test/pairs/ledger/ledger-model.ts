@@ -19,7 +19,10 @@ function withSimplerFile(sequence: Sequence): readonly Sequence[] {
   const hasFileSteps = sequence.steps.some(({ action }) => action === 'file')
   const fewer = isPlain || !hasFileSteps ? fewerLimits(limits.free) : []
   // The steps for tiers that count together are not valid for tiers that count apart.
-  const withoutOne = (name: string) => name.startsWith('tier') ? without(without(properties, 'tier'), 'tiers_count') : without(properties, name)
+  const withoutOne = (name: string) =>
+    name.startsWith('tier')
+      ? without(without(properties, 'tier'), 'tiers_count')
+      : without(properties, name)
   return [
     ...Object.keys(properties).map((name) => ({ ...file, properties: withoutOne(name) })),
     ...fewer.map((free) => ({ ...file, limits: { ...limits, free } })),

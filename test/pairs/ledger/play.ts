@@ -174,7 +174,10 @@ class Play {
   async #series({ times, gapMs, isSpread, ...series }: Series): Promise<void> {
     for (let sent = 0; sent < times && this.wrong.length === 0; sent++) {
       const node = (series.node + (isSpread ? sent : 0)) % NODES
-      await this.#check({ ...series, action: 'check', node }, { isConcurrent: isSpread, isInSeries: true })
+      await this.#check(
+        { ...series, action: 'check', node },
+        { isConcurrent: isSpread, isInSeries: true },
+      )
       await this.#cluster.pause(gapMs)
     }
   }
