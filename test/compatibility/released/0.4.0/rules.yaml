@@ -1,5 +1,13 @@
 version: 1
-defaults: { algorithm: token-bucket, mode: enforce, on_partition: majority, partition_weights: nodes, headers: both, loose_paths: true }
+defaults:
+  {
+    algorithm: token-bucket,
+    mode: enforce,
+    on_partition: majority,
+    partition_weights: nodes,
+    headers: both,
+    loose_paths: true,
+  }
 tiers:
   suspended: { limits: [{ rate: 0/s }] }
   trial: { limits: [{ rate: 100/month }] }
