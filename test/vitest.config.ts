@@ -37,7 +37,7 @@ const PATIENT = [
 
 /**
  * Nightly tests that mostly wait, but need timely answers. They run beside each other, while nothing
- * else does. The longest come first.
+ * else does. Long ones come first.
  */
 const WAITING = [
   'envoy-quotas',
@@ -46,6 +46,7 @@ const WAITING = [
   'history',
   'monitoring',
   'six-questions',
+  'workers',
   'guide-commands',
   'envoy-quota-filter',
   'envoy-quota-changes',
@@ -53,7 +54,11 @@ const WAITING = [
   'key-rotation',
   'outsiders',
   'pods',
+  'demo-page',
+  'proxies',
   'gateways',
+  'envoy',
+  'fragments',
   'proxy-headers',
   'trial-envoy',
   'trial-proxies',

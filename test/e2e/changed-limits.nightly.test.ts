@@ -19,6 +19,7 @@ import {
 } from '../support/changed-limits.ts'
 import { onNewNodes } from '../support/lasting-cluster.ts'
 import { LIMIT_SOURCES, MARKER } from '../support/limit-sources.ts'
+import { mainCases } from '../support/nightly-sample.ts'
 
 // The long variants of `changed-limits.slow.test.ts`: every source with every algorithm, new owners,
 // killed clusters, and network splits.
@@ -52,7 +53,7 @@ describe('a customer who has used 29 of 30 tokens and gets 3 in 60 s', () => {
   })
 })
 
-describe.each(ALGORITHMS)('limits of each source: %s', (algorithm) => {
+describe.each(mainCases(2, ALGORITHMS))('limits of each source: %s', (algorithm) => {
   const variants = LIMIT_SOURCES.map((source) => ({ source, algorithm }))
 
   test('a temporary limit adds nothing to the day', async () => {
@@ -96,7 +97,7 @@ test('what was used is still used if the rules file changes while no node runs',
   })
 })
 
-describe.each(SIGNALS)('each owner ends by %s', (signal) => {
+describe.each(mainCases(1, SIGNALS))('each owner ends by %s', (signal) => {
   test('a customer with a smaller limit is admitted after each pause', async () => {
     const variants = MAIN_VARIANTS.filter(({ algorithm }) => algorithm !== 'calendar')
     await onNewNodes(async (cluster) => {
@@ -136,24 +137,27 @@ describe.each(SIGNALS)('each owner ends by %s', (signal) => {
 })
 
 const POLICIES = ['majority', 'share', 'open', 'closed'] as const
-test.for(POLICIES)('a network split adds nothing to the day: %s', async (onPartition, { skip }) => {
-  const missing = environmentMissing('proxied')
-  skip(missing !== undefined, missing)
-  await onNewNodes(async (cluster) => {
-    const limits = (variant: Variant) => ({ ...temporaryLimits(variant), onPartition })
-    const start = [cluster, MAIN_VARIANTS, limits, undefined, 'proxied'] as const
-    const [customers, answers] = await startCustomers(...start)
-    await useDuringSplit(cluster, customers, answers)
-    for (const variant of MAIN_VARIANTS) {
-      const seen = answers.of(variant).slice(-3)
-      expect.soft(seen, `${variant.source} ${variant.algorithm}`).toMatchObject([
-        { limit: 20, remaining: 3 },
-        { allowed: true, limit: 20, remaining: 0 },
-        { allowed: false, limit: 20, remaining: 0 },
-      ])
-    }
-  })
-})
+test.for(mainCases(1, POLICIES))(
+  'a network split adds nothing to the day: %s',
+  async (onPartition, { skip }) => {
+    const missing = environmentMissing('proxied')
+    skip(missing !== undefined, missing)
+    await onNewNodes(async (cluster) => {
+      const limits = (variant: Variant) => ({ ...temporaryLimits(variant), onPartition })
+      const start = [cluster, MAIN_VARIANTS, limits, undefined, 'proxied'] as const
+      const [customers, answers] = await startCustomers(...start)
+      await useDuringSplit(cluster, customers, answers)
+      for (const variant of MAIN_VARIANTS) {
+        const seen = answers.of(variant).slice(-3)
+        expect.soft(seen, `${variant.source} ${variant.algorithm}`).toMatchObject([
+          { limit: 20, remaining: 3 },
+          { allowed: true, limit: 20, remaining: 0 },
+          { allowed: false, limit: 20, remaining: 0 },
+        ])
+      }
+    })
+  },
+)
 
 function pairs<A, B>(first: readonly A[], second: readonly B[]): readonly (readonly [A, B])[] {
   return first.flatMap((one) => second.map((other) => [one, other] as const))

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { launchBrowser, NO_BROWSER, openPage } from '../support/browser.ts'
-import { runsAllCases } from '../support/nightly-sample.ts'
+import { mainCases } from '../support/nightly-sample.ts'
 import { RealCluster } from '../support/real-cluster.ts'
 import { endNode } from '../support/real-node.ts'
 
@@ -81,90 +81,93 @@ const SCREENS = [1440, 390].flatMap((width) => {
 const CLUSTERS = [
   { count: 5, flags: [] },
   // After a join, all nodes gossip in each round. At 500 ms, twenty need more than two cores.
-  ...(runsAllCases ? [{ count: 20, flags: ['--gossip-interval-ms', '2000'] }] : []),
+  { count: 20, flags: ['--gossip-interval-ms', '2000'] },
 ]
 
-describe.each(CLUSTERS)('$count nodes, of which one has failed', ({ count, flags }) => {
-  const cluster = new RealCluster()
-  let browser: Browser | undefined
+describe.each(mainCases(1, CLUSTERS))(
+  '$count nodes, of which one has failed',
+  ({ count, flags }) => {
+    const cluster = new RealCluster()
+    let browser: Browser | undefined
 
-  async function weir(...words: readonly string[]): Promise<string> {
-    const terminal = new RecordedTerminal()
-    const { url, admin } = cluster.named('n1')
-    await run(
-      [...words, ...(words[0] === 'explain' ? ['--url', url] : ['--admin', admin])],
-      terminal,
+    async function weir(...words: readonly string[]): Promise<string> {
+      const terminal = new RecordedTerminal()
+      const { url, admin } = cluster.named('n1')
+      await run(
+        [...words, ...(words[0] === 'explain' ? ['--url', url] : ['--admin', admin])],
+        terminal,
+      )
+      return [...terminal.printed, ...terminal.errors].join('\n')
+    }
+
+    /** Returns how many were refused. An overloaded node answers 503 instead. */
+    async function send(key: string, checks: number): Promise<number> {
+      let refused = 0
+      for (let sent = 0; sent < checks; sent++) {
+        const answer = await fetch(`${cluster.named('n1').url}/v1/gate?rule=slow&key=${key}`)
+        await answer.arrayBuffer()
+        if (answer.status === 429) refused += 1
+      }
+      return refused
+    }
+
+    beforeAll(async () => {
+      await cluster.prepare()
+      for (let number = 1; number <= count; number++) {
+        const name = `n${number}`
+        await cluster.launch(name, cluster.nodes[0]?.peer, [...cluster.dataFlags(name), ...flags])
+      }
+      // Twenty nodes that start keep two cores busy for a while.
+      const expectHealth = async () => expect((await weir('doctor')).match(/FAIL.*/g)).toBeNull()
+      await vi.waitFor(expectHealth, { timeout: 60_000, interval: 2_000 })
+      await cluster.settled(count)
+      await weir('limits', 'set', ...KEY, '--limits', '5/h', '--reason', 'plan has ended')
+      const refused = await send('acme', 90)
+      await send('globex', 70)
+      await endNode(cluster.named('n2'), 'SIGKILL')
+      // Usage is stored when its minute has ended.
+      const sums = new RegExp(`all +5 +${refused}\n`)
+      const expectSums = async () => expect(await weir('usage', ...KEY)).toMatch(sums)
+      await vi.waitFor(expectSums, { timeout: 90_000, interval: 2_000 })
+      if (NO_BROWSER === undefined) browser = await launchBrowser()
+    }, 300_000)
+    afterAll(async () => {
+      await browser?.close()
+      await cluster.stop()
+    })
+
+    test.each(QUESTIONS)('one command answers: $question', async ({ command, printed }) => {
+      // With twenty nodes on two cores, one may be overloaded. It then says to retry in a second.
+      await expect
+        .poll(() => weir(...command), { interval: 1_000, timeout: ANSWER_MS })
+        .toMatch(printed)
+    })
+
+    test.for(SCREENS)(
+      'the page answers all without a click: $width pixels, $colorScheme',
+      async ({ width, colorScheme }, { skip }) => {
+        if (browser === undefined) return skip(NO_BROWSER)
+        const options = { colorScheme, viewport: { width, height: 844 } }
+        const startMs = performance.now()
+        const { page, complaints } = await openPage(browser, cluster.named('n1').admin, options)
+        for (const question of QUESTIONS) await answerOn(page, question)
+        expect(performance.now() - startMs).toBeLessThan(ANSWER_MS)
+        const firstNode = await page.locator('#members tr').first().boundingBox()
+        expect(firstNode?.y).toBeLessThan(options.viewport.height)
+        expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(width)
+        const { PICTURES } = process.env
+        const path = join(PICTURES ?? cluster.folder, `${count}-${width}-${colorScheme}.png`)
+        await page.screenshot({ path, fullPage: true })
+
+        await page.getByLabel('Time of events and usage').selectOption('last hour')
+        await page.getByText('Used 5 tokens in the last hour').waitFor()
+        expect(await page.locator('#usage-bars .refused').count()).toBe(1)
+        expect(complaints).toEqual([])
+        await page.close()
+      },
     )
-    return [...terminal.printed, ...terminal.errors].join('\n')
-  }
-
-  /** Returns how many were refused. An overloaded node answers 503 instead. */
-  async function send(key: string, checks: number): Promise<number> {
-    let refused = 0
-    for (let sent = 0; sent < checks; sent++) {
-      const answer = await fetch(`${cluster.named('n1').url}/v1/gate?rule=slow&key=${key}`)
-      await answer.arrayBuffer()
-      if (answer.status === 429) refused += 1
-    }
-    return refused
-  }
-
-  beforeAll(async () => {
-    await cluster.prepare()
-    for (let number = 1; number <= count; number++) {
-      const name = `n${number}`
-      await cluster.launch(name, cluster.nodes[0]?.peer, [...cluster.dataFlags(name), ...flags])
-    }
-    // Twenty nodes that start keep two cores busy for a while.
-    const expectHealth = async () => expect((await weir('doctor')).match(/FAIL.*/g)).toBeNull()
-    await vi.waitFor(expectHealth, { timeout: 60_000, interval: 2_000 })
-    await cluster.settled(count)
-    await weir('limits', 'set', ...KEY, '--limits', '5/h', '--reason', 'plan has ended')
-    const refused = await send('acme', 90)
-    await send('globex', 70)
-    await endNode(cluster.named('n2'), 'SIGKILL')
-    // Usage is stored when its minute has ended.
-    const sums = new RegExp(`all +5 +${refused}\n`)
-    const expectSums = async () => expect(await weir('usage', ...KEY)).toMatch(sums)
-    await vi.waitFor(expectSums, { timeout: 90_000, interval: 2_000 })
-    if (NO_BROWSER === undefined) browser = await launchBrowser()
-  }, 300_000)
-  afterAll(async () => {
-    await browser?.close()
-    await cluster.stop()
-  })
-
-  test.each(QUESTIONS)('one command answers: $question', async ({ command, printed }) => {
-    // With twenty nodes on two cores, one may be overloaded. It then says to retry in a second.
-    await expect
-      .poll(() => weir(...command), { interval: 1_000, timeout: ANSWER_MS })
-      .toMatch(printed)
-  })
-
-  test.for(SCREENS)(
-    'the page answers all without a click: $width pixels, $colorScheme',
-    async ({ width, colorScheme }, { skip }) => {
-      if (browser === undefined) return skip(NO_BROWSER)
-      const options = { colorScheme, viewport: { width, height: 844 } }
-      const startMs = performance.now()
-      const { page, complaints } = await openPage(browser, cluster.named('n1').admin, options)
-      for (const question of QUESTIONS) await answerOn(page, question)
-      expect(performance.now() - startMs).toBeLessThan(ANSWER_MS)
-      const firstNode = await page.locator('#members tr').first().boundingBox()
-      expect(firstNode?.y).toBeLessThan(options.viewport.height)
-      expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(width)
-      const { PICTURES } = process.env
-      const path = join(PICTURES ?? cluster.folder, `${count}-${width}-${colorScheme}.png`)
-      await page.screenshot({ path, fullPage: true })
-
-      await page.getByLabel('Time of events and usage').selectOption('last hour')
-      await page.getByText('Used 5 tokens in the last hour').waitFor()
-      expect(await page.locator('#usage-bars .refused').count()).toBe(1)
-      expect(complaints).toEqual([])
-      await page.close()
-    },
-  )
-})
+  },
+)
 
 function answerOn(page: Page, { place, onPage }: Question): Promise<void> {
   const text = page.getByText(onPage)

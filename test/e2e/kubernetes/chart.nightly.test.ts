@@ -15,7 +15,7 @@ import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { manifestsIn } from '../../deploy/chart.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
 import { Authority } from '../../support/certificates.ts'
-import { runsAllCases } from '../../support/nightly-sample.ts'
+import { mainCases, runsAllCases } from '../../support/nightly-sample.ts'
 import { example } from '../../support/page-examples.ts'
 import { repository } from '../../support/repository-copy.ts'
 import { releasedFile, releaseMissing } from '../upgrade/released-build.ts'
@@ -67,7 +67,7 @@ function describeBeforeRelease(name: string, options: TestOptions, tests: () => 
 
 // The first two groups run alone: they disturb the cluster, or count on answers that are not late.
 describe('restarts', LONG, () => {
-  test.for(runsAllCases ? ['daemonset', 'cluster'] : ['cluster'])(
+  test.for(mainCases(1, ['cluster', 'daemonset']))(
     'a rolling restart in mode %s fails no check and keeps the counts',
     async (mode, context) => {
       const release = await Release.prepare(cluster, context)
