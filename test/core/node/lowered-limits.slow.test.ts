@@ -17,7 +17,6 @@ import {
   twoLimiters,
 } from '../../support/limiters.ts'
 import { BUCKET, BUCKET_AND_WINDOWS, limitBy, ruleOf } from '../../support/policies.ts'
-import { sampledRuns } from '../../support/quick-sample.ts'
 import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
 
 const perSecond = (algorithm: Algorithm, count = 1_000) => limitBy(algorithm, count, 1_000)
@@ -151,7 +150,7 @@ test.for(BUCKET_AND_WINDOWS.slice(0, 3))(
         sendCounts(limiter, peer, atMs)
       }
     })
-    fc.assert(property, { numRuns: sampledRuns(50) })
+    fc.assert(property, { numRuns: 50 })
   },
 )
 
@@ -203,7 +202,7 @@ test.for(BUCKET_AND_WINDOWS)('an adaptation leaves only what was used: %j', (alg
     }
     expect(check(lowered.limiter, 0, atMs)).toEqual(check(written, 0, atMs))
   })
-  fc.assert(property, { numRuns: sampledRuns(100) })
+  fc.assert(property, { numRuns: 100 })
 })
 
 function loweredCluster(percent: number) {

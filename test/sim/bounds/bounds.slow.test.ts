@@ -1,6 +1,5 @@
 import { describe, test } from 'vitest'
 import { findScenario } from '../../../sim/scenarios/all.ts'
-import { sampled } from '../../support/quick-sample.ts'
 import { expectWithinBound } from './expect-within-bound.ts'
 
 // One scenario for each kind of fault, with a seed that shows a mistake in its protection. The
@@ -36,7 +35,7 @@ const RUNS: readonly (readonly [scenario: string, seed: number])[] = [
 ]
 
 describe('a scenario keeps its bound and all invariants', () => {
-  test.each(sampled(RUNS))('%s with seed %d', (name, seed) => {
+  test.each(RUNS)('%s with seed %d', (name, seed) => {
     expectWithinBound(findScenario(name), seed)
   })
 })

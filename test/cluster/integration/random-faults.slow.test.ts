@@ -3,7 +3,6 @@ import { type Random, seededRandom } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
-import { sampled } from '../../support/quick-sample.ts'
 import { DEMO, settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
 
 const SEEDS = Array.from({ length: 40 }, (_, index) => index + 1)
@@ -149,7 +148,7 @@ class FaultRun {
 }
 
 describe('a run with random faults', () => {
-  it.each(sampled(SEEDS))('answers every check and leaves all replicas equal (seed %d)', (seed) => {
+  it.each(SEEDS)('answers every check and leaves all replicas equal (seed %d)', (seed) => {
     const faultRun = new FaultRun(seed)
     faultRun.run()
     faultRun.heal()

@@ -5,7 +5,6 @@ import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 import { parseRules, parseRulesValue } from '../../src/rules/load.ts'
 import type { RuleBook } from '../../src/rules/rule-book.ts'
 import { RulesError } from '../../src/rules/rules-error.ts'
-import { sampledRuns } from '../support/quick-sample.ts'
 
 /** Loading either gives rules with exact numbers, or a `RulesError` with places. */
 function loadsOrExplains(load: () => RuleBook, isText = false): void {
@@ -188,14 +187,14 @@ describe('loading rules either succeeds or throws a RulesError', () => {
   it('for text that resembles YAML', () => {
     fc.assert(
       fc.property(yamlish, (text) => loadsOrExplains(() => parseRules(text, 'f'), true)),
-      { numRuns: sampledRuns(1_000) },
+      { numRuns: 1_000 },
     )
   })
 
   it('for valid rules with a few edits', () => {
     fc.assert(
       fc.property(mutated, (text) => loadsOrExplains(() => parseRules(text, 'f'), true)),
-      { numRuns: sampledRuns(1_000) },
+      { numRuns: 1_000 },
     )
   })
 
@@ -205,7 +204,7 @@ describe('loading rules either succeeds or throws a RulesError', () => {
       .map((limits) => [{ name: 'a', limits }])
     fc.assert(
       fc.property(rules, (value) => loadsOrExplains(() => parseRulesValue(value))),
-      { numRuns: sampledRuns(1_000) },
+      { numRuns: 1_000 },
     )
   })
 
