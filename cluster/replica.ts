@@ -366,6 +366,20 @@ export class Replica {
     return this.#tickSchedule.nextMs(nowMs)
   }
 
+  /** Sends counts that gossip does not send to the replicas of keys. `countsOf` gets the keys of one peer. */
+  pushCounts<Key extends { readonly hashHi: number }>(
+    keys: readonly Key[],
+    countsOf: (keys: readonly Key[]) => readonly Counts[],
+  ): void {
+    const { replicaSets } = this
+    for (const peer of this.membership.linkedPeers()) {
+      const held = keys.filter(
+        ({ hashHi }) => !replicaSets.isPartial || replicaSets.replicas(hashHi).includes(peer),
+      )
+      for (const counts of countsOf(held)) this.#antiEntropy.push(peer, counts)
+    }
+  }
+
   /**
    * Leaves the cluster. Each linked peer gets the counts that were not sent yet, the levels of the
    * keys that it owns from now on, and last the news that this node has left. All of it uses the

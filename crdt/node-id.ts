@@ -23,6 +23,12 @@ export interface Actor {
   readonly credit?: true
 }
 
+/**
+ * The actor of use that was carried from another counter. It is the only actor that any node may write:
+ * two nodes that carry the same use write the same count, so their maximum has the use once.
+ */
+export const CARRIER: Actor = { node: 'carried' as NodeId, incarnation: 0 }
+
 /** Random bits below the start time, so that two starts in the same millisecond differ. */
 export const INCARNATION_RANDOM_BITS = 12
 const RANDOM_VALUES = 2 ** INCARNATION_RANDOM_BITS

@@ -1,4 +1,5 @@
 import {
+  type Counts,
   type DigestBlock,
   type MergeResult,
   NO_COUNTS,
@@ -137,6 +138,17 @@ export class AntiEntropy {
     this.#syncingPeers.add(peer)
     if (this.#hasOtherRules(peer)) this.#peersToSyncAgain.add(peer)
     this.#compareWith(peer, Number.POSITIVE_INFINITY, nowMs)
+  }
+
+  /** Sends counts of any actors to a peer that is known to lack them. */
+  push(peer: NodeId, counts: Counts): void {
+    this.#outbox.send(peer, {
+      type: 'repair',
+      round: UNSOLICITED_ROUND,
+      counts,
+      requestedBuckets: [],
+      isLast: false,
+    })
   }
 
   onLinkUp(peer: NodeId, nowMs: number): void {
@@ -406,5 +418,5 @@ export class AntiEntropy {
   }
 }
 
-/** The round of a repair that answers the requested buckets of another repair, not a digest. */
+/** The round of a repair that answers no digest. */
 const UNSOLICITED_ROUND = 0

@@ -238,7 +238,7 @@ export class RuleBook {
     })
   }
 
-  /** The overrides whose keys another counter would count without them. Only for programs. */
+  /** The overrides whose keys another counter would count without them. */
   overridesCountedApart(): readonly OwnLimits[] {
     const hasOtherCounters = this.coreRules.some(
       ({ name }) => isTierCounter(name) || isOverrideCounter(name),

@@ -181,7 +181,7 @@ export class Driver implements LimiterBackend {
 
   check(request: CheckRequest): BackendResult {
     const span = this.#tracing?.checkSpan
-    if (!this.#carriedUse.hasFormerCounters(request.rule))
+    if (!this.#carriedUse.isDue(request))
       return this.#awaitAnswer(this.core.check(request, this.timeMs(), span))
     return (
       this.core.validate(request) ??
@@ -244,8 +244,8 @@ export class Driver implements LimiterBackend {
   }
 
   /** See `CarriedUse.returnCopies`. `adjust` calls it for resets and refunds. */
-  returnCopies(action: 'reset' | 'refund' | 'undo', request: CheckRequest): void {
-    this.#carriedUse.returnCopies(action, request)
+  returnCopies(action: 'reset' | 'refund' | 'undo', request: CheckRequest, hasMoved = false): void {
+    this.#carriedUse.returnCopies(action, request, hasMoved)
   }
 
   /** Checks or adjusts a key that is given by its hash. */

@@ -129,7 +129,7 @@ test('a replica gives the former counts if their owner has died', async () => {
   expect(await take(cluster, 10)).toEqual([20])
 })
 
-test('a check that cannot wait for the former counts is not exact, and the next one has them', async () => {
+test('a check that cannot wait for the former counts uses the copies at its node, and is not exact', async () => {
   const cluster = await MemoryCluster.start(3, tiered(MONTHLY))
   await take(cluster, 90)
   await cluster.reload(tiered(MONTHLY, {}, RAISED))
@@ -141,7 +141,7 @@ test('a check that cannot wait for the former counts is not exact, and the next 
   const answer = await cluster.until(
     owner?.driver.check({ rule: 'api', key: 'a', cost: 0, limits, timeoutMs: 2 }),
   )
-  expect(answer).toMatchObject({ decidedBy: 'owner', consistency: 'degraded', overshootBound: 120 })
+  expect(answer).toMatchObject({ remaining: 30, consistency: 'degraded', overshootBound: 120 })
   await cluster.pause(10)
   expect(await take(cluster, 0)).toEqual([30])
 })
@@ -158,3 +158,67 @@ test.each(['100/month', '100/30d'])(
     expect(await take(cluster, 1, 2)).toEqual([68])
   },
 )
+
+test.each([
+  ['an override begins', tiered(MONTHLY), tiered(MONTHLY, {}, RAISED)],
+  ['an override ends', tiered(RAISED, {}, MONTHLY), tiered(RAISED)],
+  ['tiers come', plain(MONTHLY), tiered(RAISED)],
+  ['tiers go', tiered(MONTHLY), plain(RAISED)],
+  ['tiers begin to count together', tiered(MONTHLY), tiered(RAISED, { tiers_count: 'together' })],
+])('a settlement returns carried tokens after %s', async (_, before, after) => {
+  const cluster = await MemoryCluster.start(3, before)
+  const { checks } = cluster.node()
+  const reserved = await cluster.until(
+    Promise.all(KEYS.map((key) => checks.reserve(checkOf(cluster, key, 50)))),
+  )
+  await cluster.reload(after)
+  await take(cluster, 1)
+  for (const { id } of reserved as { id: string }[]) await cluster.until(checks.settle(id, 10))
+  await cluster.pause(GOSSIP_MS)
+  expect(await take(cluster, 0, 2)).toEqual([109])
+})
+
+test.each(['month', '30d'])(
+  'use per %s counts once if both sides of a split carry it',
+  async (unit) => {
+    const rulesWith = (own?: object[]) =>
+      tiered([{ rate: `100/${unit}` }], { on_partition: 'open' }, own)
+    const cluster = await MemoryCluster.start(3, rulesWith())
+    await take(cluster, 50)
+    await cluster.reload(rulesWith([{ rate: `120/${unit}` }]))
+    await cluster.pause(3_000)
+    cluster.setCut(2, true)
+    for (const node of [0, 2]) expect(await take(cluster, 1, node)).toEqual([69])
+    cluster.setCut(2, false)
+    await cluster.pause(5_000)
+    expect(await take(cluster, 0)).toEqual([68])
+  },
+)
+
+const WITH_REQUESTS = { limits_from_request: true }
+
+test.each([
+  ['tiers come', plain(MONTHLY, WITH_REQUESTS)],
+  ['an override ends', tiered(RAISED, WITH_REQUESTS, MONTHLY)],
+])('use moves into a tier beside limits in requests when %s', async (_, before) => {
+  const cluster = await MemoryCluster.start(3, before)
+  await take(cluster, 90)
+  await cluster.reload(tiered(RAISED, WITH_REQUESTS))
+  expect(await take(cluster, 1)).toEqual([29])
+})
+
+test('a thousand first checks at once all find their use', async () => {
+  const cluster = await MemoryCluster.start(3, plain(MONTHLY))
+  const takeAll = async (cost: number) => {
+    const checks = Array.from({ length: 1_000 }, (_, key) => checkOf(cluster, `${key}`, cost))
+    const results = await cluster.until(cluster.node().checks.checkAll(checks))
+    return [
+      ...new Set(
+        results.map((one) => one.type === 'answer' && `${one.remaining} ${one.consistency}`),
+      ),
+    ]
+  }
+  await takeAll(90)
+  await cluster.reload(tiered(RAISED))
+  expect(await takeAll(10)).toEqual(['20 exact'])
+})

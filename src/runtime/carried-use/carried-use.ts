@@ -2,16 +2,21 @@ import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { CheckRequest, HashedCheckRequest } from '../../core/limiter/check.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import { RESET_RULE } from '../../core/limiter/settlement.ts'
-import { reserve } from '../../core/limiter/store/key-table.ts'
 import { hasCounts, type KeyInCounter, lacksUse } from '../../core/limiter/tables/raise-use.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import { canHaveOtherLimits, regionCounterName, ruleNameOf } from '../../rules/counter-name.ts'
 import { allOf, type Flow, run } from '../../rules/evaluation/backend.ts'
 import type { OwnLimits, RuleBook } from '../../rules/rule-book.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
-import { findFormerCounters } from './former-counters.ts'
+import {
+  countsRequestsApart,
+  type FormerCounter,
+  findFormerCounters,
+  rearrangedRules,
+} from './former-counters.ts'
 import { hasKeys, IdleCounters } from './idle-counters.ts'
-import { KeyOwners, type KeyOwnersHost, type Outcome } from './key-owners.ts'
+import { KeyMarks } from './key-marks.ts'
+import { KeyOwners, type KeyOwnersHost, type KeyRequest, type Outcome } from './key-owners.ts'
 
 /** A key, the counter that counts it now, and its limits there if they are its own. */
 export type Target = Pick<CheckRequest, 'rule' | 'key' | 'limits' | 'timeoutMs'>
@@ -19,31 +24,25 @@ export type Target = Pick<CheckRequest, 'rule' | 'key' | 'limits' | 'timeoutMs'>
 /** Maximum time for which a check waits for the owners of its former counts. */
 const WAIT_MS_MAX = 250
 const UPDATE_INTERVAL_MS = 1_000
-/** Number of keys for which the node can remember that they are carried. A power of two. */
-const MARKS = 2 ** 20
-/** The mark of a key whose limits have changed. The marks of carried keys are odd. */
-const CHANGED = 2
 
 /**
  * What a key has used stays used when another counter of its rule begins to count it, for example when a
  * key of a tier gets an override. Each counter hashes a key differently, so only a check, which has the
  * text, can find the former counts. It raises the key's use to theirs before it is decided.
  *
- * The result depends only on stored counts, so it does not matter how the change has arrived. The marks
- * of carried keys only save work.
+ * It goes by stored counts, so it does not matter how the change has arrived. The exceptions are former
+ * counters that still count the same key: see `rearrangedRules`.
  */
 export class CarriedUse {
   readonly #host: KeyOwnersHost & { readonly book: RuleBook }
   readonly #owners: KeyOwners
   readonly #idle: IdleCounters
-  readonly #withOtherRegions = new Set<string>()
+  readonly #marks = new KeyMarks()
+  readonly #rearranged = new Set<string>()
   readonly #running = new Map<string, Promise<boolean>>()
-  #formers = new Map<string, readonly RuleState[]>()
+  #formers = new Map<string, readonly FormerCounter[]>()
   /** The counters of the node when `#formers` were found. */
   #counters: readonly RuleState[] | undefined
-  #marks: Int32Array | undefined
-  /** Part of each mark, so a new generation ends all marks. */
-  #generation = 0
   /** Until this time, gossip may still bring the counts from before a change. */
   #unsureUntilMs = 0
   #nextUpdateMs = 0
@@ -56,22 +55,19 @@ export class CarriedUse {
     this.#owners = new KeyOwners(host, queries)
     this.#idle = new IdleCounters(host.core, () => host.book)
     this.#idle.update(host.book, host.timeMs())
+    this.#markOverrides(host.book)
   }
 
   /** Gives the node the rules of the host's new book. */
   changeRules(previous: RuleBook): void {
     const { book } = this.#host
-    const [before = [], after = []] = [previous, book].map(({ coreRules }) => {
-      return coreRules.filter(({ regions }) => regions === 'each').map(({ name }) => name)
-    })
-    for (const name of [...before, ...after])
-      if (before.includes(name) !== after.includes(name))
-        this.#withOtherRegions.add(ruleNameOf(name))
+    for (const name of rearrangedRules(previous, book)) this.#rearranged.add(name)
     this.#idle.update(book, this.#host.timeMs(), true)
     this.#forgetAll()
+    this.#markOverrides(book)
   }
 
-  /** Call it when a peer has described itself. `hasOtherRules`: now, or until now. */
+  /** Call it when a peer has described itself. `hasOtherRules` is also true if it had them before. */
   onPeerDescribed(hasOtherRules: boolean): void {
     const known = this.#idle.ofPeers
     this.#idle.update(this.#host.book, this.#host.timeMs())
@@ -86,7 +82,7 @@ export class CarriedUse {
       if (!isExact) this.#forgetAll()
       for (const name of isExact ? [rule, ...book.countersOfTiers(rule)] : []) {
         const hash = core.limiter.rule(name)?.hash(key)
-        if (hash !== undefined) this.#setMark(hash.hi, CHANGED)
+        if (hash !== undefined) this.#marks.set(hash, 'changed')
       }
     }
   }
@@ -97,14 +93,9 @@ export class CarriedUse {
     this.#idle.update(this.#host.book, nowMs)
   }
 
-  /** False for most rules. Each check asks this. */
-  hasFormerCounters(counter: string): boolean {
-    const { core } = this.#host
-    if (this.#counters !== core.limiter.rules) {
-      this.#counters = core.limiter.rules
-      this.#formers = findFormerCounters(core, this.#host.book, this.#withOtherRegions)
-    }
-    return this.#formers.size > 0 && this.#formers.has(counter)
+  /** Whether `carry` has work. Each check asks this. */
+  isDue(target: Target): boolean {
+    return this.#formersOf(target.rule) !== undefined && this.#uncarriedSources(target).length > 0
   }
 
   /** Call it before a key takes or returns tokens. The outcome is false if use may still be missing. */
@@ -118,7 +109,11 @@ export class CarriedUse {
     if (!(outcome instanceof Promise)) return outcome
     const waiting = new Promise<boolean>((resolve) => {
       const waitMs = Math.min(WAIT_MS_MAX, (target.timeoutMs ?? Number.POSITIVE_INFINITY) / 2)
-      const timer = setTimeout(resolve, waitMs, false)
+      const timer = setTimeout(() => {
+        // The copies at this node are better than nothing, if it has all keys.
+        if (this.#hasAllKeys) this.#owners.raiseHere(this.#raisesOf(target, sources, hasCost) ?? [])
+        resolve(false)
+      }, waitMs)
       void outcome.then((isComplete) => {
         clearTimeout(timer)
         this.#running.delete(id)
@@ -144,14 +139,26 @@ export class CarriedUse {
     return { rule: most.counter.rule.name, key: most.hash, cost: 0 }
   }
 
-  /** Returns tokens in the former counters, too. Otherwise the next node would carry them again. */
-  returnCopies(action: 'reset' | 'refund' | 'undo', request: CheckRequest): void {
+  /**
+   * Returns tokens in the former counters, too. Otherwise the next node would carry them again.
+   * `hasMoved`: the request is for a former counter, so the present ones have the copies.
+   */
+  returnCopies(
+    action: 'reset' | 'refund' | 'undo',
+    request: CheckRequest,
+    hasMoved: boolean,
+  ): void {
     const { core, book } = this.#host
-    const sources = this.#sourcesOf(request, true)
+    const sources = hasMoved
+      ? this.#targetsOf(request).flatMap((one) =>
+          one.rule === request.rule ? [] : (this.#keyOf(one) ?? []),
+        )
+      : this.#sourcesOf(request, true, action === 'reset')
     const limits = sources.length === 0 ? undefined : this.#keyOf(request)?.counter.rule.limits
     if (limits === undefined) return
     // Beside permits, a refund returns no tokens.
-    if (action !== 'reset' && (limits.some(isPermit) || this.#tiersOf(request).length === 0)) return
+    const hasCopies = !limits.some(isPermit) && (hasMoved || this.#tiersOf(request).length > 0)
+    if (action !== 'reset' && !hasCopies) return
     const nowMs = this.#host.timeMs()
     for (const source of sources) {
       // The counter for all regions gets the adjustment itself.
@@ -160,7 +167,8 @@ export class CarriedUse {
         !source.counter.isPerRegion
       )
         continue
-      const { counter, hash: key } = this.#withLimits(source, limits)
+      const { counter, hash: key } = hasMoved ? source : this.#withLimits(source, limits)
+      if (hasMoved && counter.hasPermits) continue
       // A reservation from before the reset must return nothing: see `KeyResets`.
       if (action === 'reset') core.execute('check', { rule: RESET_RULE.name, key, cost: 1 }, nowMs)
       const { cost, ageMs } = request
@@ -177,53 +185,107 @@ export class CarriedUse {
     const tiers = this.#tiersOf(target)
     const [key] = tiers
     if (key === undefined) return true
-    const mark = this.#markOf(key)
+    const { generation } = this.#marks
+    const outcomes: boolean[] = []
+    const ask = (requests: readonly KeyRequest[]) =>
+      allOf(requests.map((one) => this.#owners.ask(one)))
     const fetch = (keys: readonly KeyInCounter[]) =>
-      allOf(keys.map((one) => this.#owners.fetch(one)))
-    // Most keys of a large cluster have no former counts. Then their tiers do not matter.
-    const isKnown = sources.some(hasCounts)
-    const outcomes = yield* fetch(isKnown ? [...sources, ...tiers] : sources)
-    const counted = sources.filter(hasCounts)
-    if (counted.length > 0) {
-      if (!isKnown) outcomes.push(...(yield* fetch(tiers)))
-      // Use goes to the tiers that the key has used. Without any, the first cost names its tier.
-      const used = tiers.length === 1 ? tiers : tiers.filter(hasCounts)
-      if (used.length === 0 && !hasCost) return outcomes.every(Boolean)
-      const receivers = used.length === 0 ? [key] : used
-      // If one tier has the use already, the key has entered the others later.
-      if (receivers.every((one) => this.#lacksUse(one, counted)))
-        outcomes.push(...(yield* allOf(receivers.map((one) => this.#owners.raise(one, counted)))))
+      ask(keys.map((one) => ({ key: one, sources: [] })))
+    // Usually another node has carried the key, and the copies at this node show it.
+    const mayLackUse =
+      this.#mayLackCounts(this.#marks.get(key.hash) === 'changed') || this.#hasJustExpired(target)
+    if (mayLackUse || this.#raisesOf(target, sources, hasCost)?.length !== 0) {
+      // Most keys of a large cluster have no former counts. Then their tiers do not matter.
+      const isKnown = sources.some(hasCounts)
+      outcomes.push(...(yield* fetch(isKnown ? [...sources, ...tiers] : sources)))
+      if (!isKnown && sources.some(hasCounts)) outcomes.push(...(yield* fetch(tiers)))
+      const raises = this.#raisesOf(target, sources, hasCost)
+      if (raises === undefined) return outcomes.every(Boolean)
+      outcomes.push(...(yield* ask(raises)))
     }
     const isComplete = outcomes.every(Boolean)
-    if (isComplete) this.#setMark(key.hash.hi, mark)
+    if (isComplete) this.#marks.set(key.hash, 'carried', generation)
     return isComplete
   }
 
-  #uncarriedSources(target: Target): readonly KeyInCounter[] {
-    const key = this.#marks && this.hasFormerCounters(target.rule) ? this.#keyOf(target) : undefined
-    const mark = key && this.#marks?.[key.hash.hi & (MARKS - 1)]
-    return key && mark === this.#markOf(key) ? [] : this.#sourcesOf(target, mark === CHANGED)
+  /**
+   * Use goes to the tiers that the key has used. Without any, the first cost names its tier, and the result
+   * is undefined until then.
+   */
+  #raisesOf(
+    target: Target,
+    formers: readonly KeyInCounter[],
+    hasCost: boolean,
+  ): readonly KeyRequest[] | undefined {
+    const sources = formers.filter(hasCounts)
+    if (sources.length === 0) return []
+    const tiers = this.#tiersOf(target)
+    const used = tiers.length === 1 ? tiers : tiers.filter(hasCounts)
+    if (used.length === 0 && !hasCost) return undefined
+    const receivers = used.length === 0 ? tiers.slice(0, 1) : used
+    // If one tier has the use already, the key has entered the others later.
+    const isMissing = receivers.every((key) => this.#lacksUse(key, sources))
+    return isMissing ? receivers.map((key) => ({ key, sources })) : []
   }
 
-  /** The key in the former counters in which it has counts, or may have some at other nodes. */
-  #sourcesOf({ rule, key }: Target, mayBeNew: boolean): readonly KeyInCounter[] {
-    if (!this.hasFormerCounters(rule) || typeof key !== 'string') return []
-    const { limiter, replica } = this.#host.core
-    const mayLackCounts =
-      mayBeNew ||
-      replica.membership.self.state === 'joining' ||
-      replica.replicaSets.isPartial ||
-      this.#host.timeMs() < this.#unsureUntilMs
+  #formersOf(counter: string): readonly FormerCounter[] | undefined {
+    const { core } = this.#host
+    if (this.#counters !== core.limiter.rules) {
+      this.#counters = core.limiter.rules
+      this.#formers = findFormerCounters(core, this.#host.book, this.#idle, this.#rearranged)
+    }
+    return this.#formers.size === 0 ? undefined : this.#formers.get(counter)
+  }
+
+  #uncarriedSources(target: Target): readonly KeyInCounter[] {
+    const key = this.#marks.isEmpty ? undefined : this.#keyOf(target)
+    const mark = key && this.#marks.get(key.hash)
+    if (mark === 'carried') return []
+    return this.#sourcesOf(target, this.#mayLackCounts(mark === 'changed'), mark === 'changed')
+  }
+
+  /** The key in the former counters in which it has counts. `withPeers`: or may have some at other nodes. */
+  #sourcesOf(
+    { rule, key }: Target,
+    withPeers: boolean,
+    withThoseBesideTiers: boolean,
+  ): readonly KeyInCounter[] {
     const sources: KeyInCounter[] = []
-    for (const counter of this.#formers.get(rule) ?? []) {
-      const { name, isIdle } = counter.rule
-      // Other nodes are not asked for keys of another reach if nothing shows that there are any.
-      const exists = limiter.rule(name) === counter || this.#withOtherRegions.has(name)
-      const isAsked = mayLackCounts && exists && (!isIdle || this.#idle.ofPeers.has(name))
+    for (const { counter, isAtPeers, isBesideTiers } of this.#formersOf(rule) ?? []) {
+      if (typeof key !== 'string' || (isBesideTiers && !withThoseBesideTiers)) continue
+      const isAsked = withPeers && isAtPeers
       const source = isAsked || hasKeys(counter) ? { counter, hash: counter.hash(key) } : undefined
       if (source !== undefined && (isAsked || hasCounts(source))) sources.push(source)
     }
     return sources
+  }
+
+  get #hasAllKeys(): boolean {
+    const { membership, replicaSets } = this.#host.core.replica
+    return membership.self.state !== 'joining' && !replicaSets.isPartial
+  }
+
+  /** The time after which gossip has brought all counts. */
+  get #gossipMs(): number {
+    return 2 * (this.#host.core.replica.peerMetadata.own?.gossipIntervalMs ?? GOSSIP_INTERVAL_MS)
+  }
+
+  #mayLackCounts(hasChanged: boolean): boolean {
+    return hasChanged || !this.#hasAllKeys || this.#host.timeMs() < this.#unsureUntilMs
+  }
+
+  #hasJustExpired(target: Target): boolean {
+    return this.#targetsOf(target, this.#gossipMs)[0]?.rule !== this.#targetsOf(target)[0]?.rule
+  }
+
+  /** The counters of the key in each tier, or its only one. */
+  #targetsOf({ rule, key }: Target, agoMs = 0): readonly Target[] {
+    return this.#host.book
+      .inEachTier(ruleNameOf(rule), key, this.#host.timeMs() - agoMs)
+      .flatMap(({ counter, limits }) =>
+        counter === undefined ? [] : { rule: counter, key, limits },
+      )
+      .filter((one, at, all) => one.rule !== all[at - 1]?.rule)
   }
 
   /**
@@ -231,14 +293,8 @@ export class CarriedUse {
    * because it has only permits, or counts the checks that contain their limits beside the tiers.
    */
   #tiersOf(target: Target): readonly KeyInCounter[] {
-    const { key } = target
-    const name = ruleNameOf(target.rule)
-    const each = this.#host.book
-      .inEachTier(name, key, this.#host.timeMs())
-      .flatMap(({ counter, limits }) => {
-        return counter === undefined ? [] : [{ rule: counter, key, limits }]
-      })
-    const isPerRegion = target.rule === regionCounterName(name)
+    const each = this.#targetsOf(target)
+    const isPerRegion = target.rule === regionCounterName(ruleNameOf(target.rule))
     const others = isPerRegion ? [] : each.filter(({ rule }) => rule !== target.rule)
     const [own, ...tiers] = [target, ...others].map((one) => this.#keyOf(one))
     if (!countsTokens(own) || (others.length > 0 && others.length === each.length)) return []
@@ -261,19 +317,16 @@ export class CarriedUse {
     return lacksUse(this.#host.core.limiter, key, sources, this.#host.timeMs())
   }
 
-  #markOf({ hash }: KeyInCounter): number {
-    return (hash.lo + 2 * this.#generation) | 1
-  }
-
-  #setMark(hashHi: number, mark: number): void {
-    this.#marks ??= new Int32Array(reserve(MARKS * Int32Array.BYTES_PER_ELEMENT))
-    this.#marks[hashHi & (MARKS - 1)] = mark
+  /** Beside limits in requests, only the mark shows that use is that of an override which has ended. */
+  #markOverrides(book: RuleBook): void {
+    const rules = book.definitions.filter(countsRequestsApart).map(({ name }) => name)
+    if (rules.length > 0)
+      this.changeKeys(book.overridesCountedApart().filter(({ rule }) => rules.includes(rule)))
   }
 
   #forgetAll(): void {
-    const { gossipIntervalMs = GOSSIP_INTERVAL_MS } = this.#host.core.replica.peerMetadata.own ?? {}
-    this.#generation += 1
-    this.#unsureUntilMs = this.#host.timeMs() + 2 * gossipIntervalMs
+    this.#marks.generation += 1
+    this.#unsureUntilMs = this.#host.timeMs() + this.#gossipMs
   }
 }
 

@@ -4,7 +4,7 @@ import type { KeyHash } from '../../core/limiter/key-hash.ts'
 import { ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
 import { type KeyInCounter, raiseUse, rowsOf } from '../../core/limiter/tables/raise-use.ts'
 import type { Node } from '../../core/node/node.ts'
-import { type ClusterQueries, defineQuery, type Query } from '../cluster/cluster-queries.ts'
+import { type ClusterQueries, defineQuery } from '../cluster/cluster-queries.ts'
 import { isText, isUint32, listOf, orNull, withFields } from '../cluster/node-reports.ts'
 
 interface NamedKey extends KeyHash {
@@ -14,32 +14,27 @@ interface NamedKey extends KeyHash {
 /** Counts as the frames of a snapshot, in base64. */
 type Frames = readonly string[]
 
-interface Raise {
-  /** The name of its counter includes the limits of the key. */
-  readonly target: NamedKey
-  readonly sources: readonly NamedKey[]
-  /** Those of the sources. */
-  readonly counts: Frames
+/** A key whose counts are wanted. Before that, its use is raised to that of the `sources`, if it has any. */
+export interface KeyRequest<Key = KeyInCounter> {
+  readonly key: Key
+  readonly sources: readonly Key[]
 }
 
 const isKey = withFields<NamedKey>({ counter: isText, hi: isUint32, lo: isUint32 })
-const isFrames = listOf(isText)
 const COUNTS = defineQuery({
   subject: 'counts of keys',
-  isQuestion: listOf(isKey),
-  isReport: isFrames,
-})
-const RAISE = defineQuery({
-  subject: 'raise use',
-  isQuestion: withFields<Raise>({ target: isKey, sources: listOf(isKey), counts: isFrames }),
-  // Null if the owner lacks the counter.
-  isReport: orNull(isFrames),
+  isQuestion: withFields<{ requests: readonly KeyRequest<NamedKey>[]; countsOfSources: Frames }>({
+    requests: listOf(withFields<KeyRequest<NamedKey>>({ key: isKey, sources: listOf(isKey) })),
+    countsOfSources: listOf(isText),
+  }),
+  // Null if the owner lacks a counter that it should raise.
+  isReport: orNull(listOf(isText)),
 })
 
 /** Maximum number of keys in one question, so that their counts fit into one report. */
-const BATCH_KEYS_MAX = 16
+const BATCH_KEYS_MAX = 32
 
-/** Whether all owners have answered. It is no promise if this node is the only one. */
+/** Whether the owners have answered. It is a promise only if another node was asked. */
 export type Outcome = boolean | Promise<boolean>
 
 export interface KeyOwnersHost {
@@ -52,55 +47,53 @@ export interface KeyOwnersHost {
 export class KeyOwners {
   readonly #host: KeyOwnersHost
   readonly #queries: ClusterQueries | undefined
-  readonly #batches = new Map<NodeId, { readonly keys: NamedKey[]; readonly outcome: Outcome }>()
+  readonly #batches = new Map<
+    NodeId,
+    { readonly requests: KeyRequest[]; readonly outcome: Outcome }
+  >()
 
   constructor(host: KeyOwnersHost, queries: ClusterQueries | undefined) {
     this.#host = host
     this.#queries = queries
-    queries?.answer(COUNTS, (keys) => this.#encode(this.#find(keys)))
-    queries?.answer(RAISE, ({ target, sources, counts }) => {
-      this.#merge(counts)
-      const [key] = this.#find([target])
-      if (key === undefined) return null
-      this.#raiseHere(key, this.#find(sources))
-      return this.#encode([key])
+    queries?.answer(COUNTS, ({ requests, countsOfSources }) => {
+      this.#merge(countsOfSources)
+      const found = requests.flatMap((request) => {
+        return this.#find([request.key]).map((key) => ({
+          key,
+          sources: this.#find(request.sources),
+        }))
+      })
+      this.raiseHere(found)
+      const isComplete = found.filter(hasSources).length === requests.filter(hasSources).length
+      return isComplete ? this.#encode(found.map(({ key }) => key)) : null
     })
   }
 
   /** Afterwards, this node has all counts of the key. */
-  fetch(key: KeyInCounter): Outcome {
-    const owner = this.#ownerOf(key)
+  ask(request: KeyRequest): Outcome {
+    const owner = this.#ownerOf(request.key)
+    if (owner === 'self') this.raiseHere([request])
     if (owner === undefined || owner === 'self') return owner === 'self'
     let batch = this.#batches.get(owner)
-    if (batch === undefined || batch.keys.length >= BATCH_KEYS_MAX) {
-      const keys: NamedKey[] = []
-      const outcome = Promise.resolve().then(() => {
-        this.#batches.delete(owner)
-        return this.#ask(COUNTS, keys, owner)
-      })
-      batch = { keys, outcome }
+    if (batch === undefined || batch.requests.length >= BATCH_KEYS_MAX) {
+      const requests: KeyRequest[] = []
+      batch = { requests, outcome: Promise.resolve().then(() => this.#send(requests, owner)) }
       this.#batches.set(owner, batch)
     }
-    batch.keys.push(nameOf(key))
+    batch.requests.push(request)
     return batch.outcome
   }
 
-  /** See `raiseUse`. Only the owner adds what is missing, so any number of nodes may ask for it. */
-  raise(key: KeyInCounter, sources: readonly KeyInCounter[]): Outcome {
-    const owner = this.#ownerOf(key)
-    if (owner === 'self') this.#raiseHere(key, sources)
-    if (owner === undefined || owner === 'self') return owner === 'self'
-    // The owner may still have another rules file.
-    const target = { ...nameOf(key), counter: key.counter.nameWithLimits() }
-    return this.#ask(
-      RAISE,
-      { target, sources: sources.map(nameOf), counts: this.#encode(sources) },
-      owner,
-    )
-  }
-
-  #raiseHere(key: KeyInCounter, sources: readonly KeyInCounter[]): void {
-    raiseUse(this.#host.core.limiter, key, sources, this.#host.timeMs())
+  /** See `raiseUse`. It is best done at the owner, which has all counts of the key. */
+  raiseHere(requests: readonly KeyRequest[]): void {
+    const { limiter, replica } = this.#host.core
+    const nowMs = this.#host.timeMs()
+    const raised = requests.filter(hasSources).flatMap(({ key, sources }) => {
+      const row = raiseUse(limiter, key, sources, nowMs)
+      return row === undefined ? [] : [{ hashHi: key.hash.hi, ...row }]
+    })
+    if (raised.length === 0) return
+    replica.pushCounts(raised, (rows) => limiter.countsOfRows(rows, nowMs))
     this.#host.flushSoon()
   }
 
@@ -118,8 +111,16 @@ export class KeyOwners {
     return owner === membership.self.id ? 'self' : owner
   }
 
-  async #ask<Question>(query: Query<Question, Frames | null>, question: Question, owner: NodeId) {
-    const [report] = (await this.#queries?.ask(query, question, owner))?.reports ?? []
+  async #send(batch: readonly KeyRequest[], owner: NodeId): Promise<boolean> {
+    this.#batches.delete(owner)
+    const requests = batch.map(({ key, sources }) => {
+      // The owner may still have another rules file, so a key to raise names its limits.
+      const withLimits = sources.length > 0 && { counter: key.counter.nameWithLimits() }
+      return { key: { ...nameOf(key), ...withLimits }, sources: sources.map(nameOf) }
+    })
+    const countsOfSources = this.#encode(batch.flatMap(({ sources }) => sources))
+    const [report] =
+      (await this.#queries?.ask(COUNTS, { requests, countsOfSources }, owner))?.reports ?? []
     if (!report?.value) return false
     this.#merge(report.value)
     return true
@@ -146,4 +147,8 @@ export class KeyOwners {
 
 function nameOf({ counter, hash: { hi, lo } }: KeyInCounter): NamedKey {
   return { counter: ruleOfLimitsName(counter.rule.name), hi, lo }
+}
+
+function hasSources({ sources }: KeyRequest<unknown>): boolean {
+  return sources.length > 0
 }

@@ -290,12 +290,12 @@ export class Reservations {
     const counted = { ...tokens, rule }
     // Its present limits determine whether only permits return.
     const unused = this.#returnedOf(counted, used)
+    const hasMoved = !isSameCounter && present?.type === 'counted'
     if (source !== undefined && isReturned && unused > 0) {
       const ofKey = { rule: ruleOfLimitsName(rule), key: source.key, cost: unused, ageMs }
-      this.#driver.returnCopies('undo', { ...ofKey, limits: this.#limitsOf(counted) })
+      this.#driver.returnCopies('undo', { ...ofKey, limits: this.#limitsOf(counted) }, hasMoved)
     }
     // Without a tier in the reservation, the present one is only the default.
-    const hasMoved = !isSameCounter && present?.type === 'counted'
     if (excess > 0 && hasMoved && [undefined, source?.tier].includes(present.matched.tier))
       // This comes first, because the key would otherwise carry the other penalty here as well.
       await this.#driver.adjust('penalise', { ...present.request, cost: excess })

@@ -64,7 +64,7 @@ interface Waiting {
 }
 
 /**
- * Collects what all nodes know, for operators and adaptive limits. No check waits for it: a node may
+ * Collects what all nodes know, for operators, adaptive limits and carried use. A node may
  * answer late or not at all.
  */
 export class ClusterQueries {

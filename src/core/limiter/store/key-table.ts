@@ -40,8 +40,6 @@ export const CREDIT = 0x10_0000
 export const QUEUED = 0x20_0000
 /** The row counts tokens that were taken beyond the burst. */
 export const DEBT = 0x40_0000
-/** This node has raised its counts of the key in earlier slices, so gossip sends all of them. */
-export const BACKDATED = 0x80_0000
 
 /** A table reports its memory to V8 only when it uses more rows than this: see `knownMemory`. */
 const KNOWN_ROWS_MIN = 256

@@ -4,7 +4,7 @@ import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/slice
 import { SLOTS_RULE } from '../modifiers/slot-record.ts'
 import { type ActorTable, DEBT_CREDIT, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { BACKDATED, NO_ROW } from '../store/key-table.ts'
+import { NO_ROW } from '../store/key-table.ts'
 import { areEqualRoles, mayHaveRoles, type Roles } from '../tables/limit-roles.ts'
 
 export type CountsAuthor =
@@ -69,9 +69,8 @@ export class CountsWriter {
 
   /** Adds the rows of a key that this node writes. */
   addOwnRows(store: KeyStore, key: number, changedSinceMs: number): void {
-    const isBackdated = key !== NO_ROW && store.table.hasFlag(key, BACKDATED)
     // A record of slots may also change in an earlier slice.
-    const sinceMs = store.tableName === SLOTS_RULE.name || isBackdated ? 0 : changedSinceMs
+    const sinceMs = store.tableName === SLOTS_RULE.name ? 0 : changedSinceMs
     // Credits may belong to any slice. Without them, the admissions may exceed the valid maximum.
     const { table } = store
     const credit = this.#actors.creditNumber

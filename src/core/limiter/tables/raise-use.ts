@@ -1,4 +1,5 @@
-import { type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { type Actor, CARRIER, debtActorsOf } from '../../../../crdt/node-id.ts'
+import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { alignedWindow } from '../algorithms/aligned-window.ts'
 import { neededMs } from '../changes/source-limit.ts'
 import { lastUseMs, type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
@@ -6,9 +7,9 @@ import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
 import type { Limiter } from '../limiter.ts'
 import { countsPermits } from '../permits.ts'
-import { DEBT_ACTORS, SELF } from '../store/actor-table.ts'
+import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, BACKDATED, NO_ROW } from '../store/key-table.ts'
+import { ACTING, NO_ROW } from '../store/key-table.ts'
 import { reorderKey } from '../store/reorder-counts.ts'
 import { longestOf } from './key-limits.ts'
 import type { RuleState } from './rule-state.ts'
@@ -47,18 +48,21 @@ export function lacksUse(
 
 /**
  * Raises the use of a key in `target` to the most that one of the `sources` has counted. The missing
- * tokens become counts of this node, in the slices in which they were used.
- * The sources stay unchanged, and a second call adds nothing. Permits do not move.
+ * tokens become counts of `CARRIER`, in the slices in which they were used. The sources stay unchanged,
+ * and a second call adds nothing. Permits do not move.
+ *
+ * Returns the key in the table that has changed. Gossip sends only a node's own counts, so the caller
+ * has to send these.
  */
 export function raiseUse(
   limiter: Limiter,
   target: KeyInCounter,
   sources: readonly KeyInCounter[],
   nowMs: number,
-): void {
+): TableRow | undefined {
   // After a change of the rule, this completes the copy of the key into its new table.
   target.counter.claim(target.hash, nowMs)
-  if (!lacksUse(limiter, target, sources, nowMs)) return
+  if (!lacksUse(limiter, target, sources, nowMs)) return undefined
   const store = storeFor(limiter, target, sources)
   const missing = store.limits.map((limit) => missingUse(limit, target, sources, nowMs))
   const usedMs = [target, ...sources]
@@ -70,26 +74,41 @@ export function raiseUse(
       other.deactivateBucket(row, nowMs, lastUseMs(other, row, nowMs))
   }
   const key = store.ensureKey(target.hash.hi, target.hash.lo, SELF, nowMs)
-  if (key === NO_ROW) return
+  if (key === NO_ROW) return undefined
   reorderKey(store, key, store.roles, nowMs)
   for (const [index, { first, tokens, owed }] of missing.entries()) {
-    const limit = store.limits[index] as Limit
-    if (countsPermits(limit)) continue
-    const add = (actor: number, slice: number, count: number) => {
-      const row = count > 0 ? store.ensureActorRow(key, actor, nowMs) : NO_ROW
-      if (row === NO_ROW) return
-      const counted = (store.counters[index] as SlicedCounters).count(row, slice)
-      store.raiseCount(row, index, slice, Math.min(limit.sliceCountMax, counted + count))
-    }
-    for (const [at, count] of tokens.entries()) {
-      const debt = Math.min(count, owed[at] ?? 0)
-      add(SELF, first + at, count - debt)
-      add(DEBT_ACTORS[0] as number, first + at, debt)
-    }
+    if (countsPermits(store.limits[index] as Limit)) continue
+    const debts = tokens.map((count, at) => Math.min(count, owed[at] ?? 0))
+    const others = tokens.map((count, at) => count - (debts[at] ?? 0))
+    addCounts(limiter, { store, row: key }, CARRIER, index, { first, tokens: others }, nowMs)
+    addCounts(limiter, { store, row: key }, DEBT_CARRIER, index, { first, tokens: debts }, nowMs)
   }
   store.setLastUse(key, Math.max(...usedMs))
-  store.table.setFlag(key, BACKDATED)
-  store.markDirty(key)
+  return { store, row: key }
+}
+
+const DEBT_CARRIER = debtActorsOf(CARRIER)[0] as Actor
+
+function addCounts(
+  { actors }: Limiter,
+  { store, row: key }: TableRow,
+  actor: Actor,
+  index: number,
+  { first, tokens }: SlicedTokens,
+  nowMs: number,
+): void {
+  const number = tokens.some(Boolean) ? actors.register(actor) : undefined
+  if (number === undefined) return
+  // Making room may remove the last other row of the actor.
+  actors.retain(number)
+  const row = store.ensureActorRow(key, number, nowMs)
+  actors.release(number)
+  if (row === NO_ROW) return
+  const { sliceCountMax } = store.limits[index] as Limit
+  for (const [at, count] of tokens.entries()) {
+    const counted = (store.counters[index] as SlicedCounters).count(row, first + at)
+    store.raiseCount(row, index, first + at, Math.min(sliceCountMax, counted + count))
+  }
 }
 
 /** The table of the target that gets the missing tokens. It remembers them as long as the sources do. */

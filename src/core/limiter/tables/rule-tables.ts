@@ -245,8 +245,8 @@ export class RuleTables implements KeyTables {
     return this.#tableFor(limits, 'history')?.store.withLimits(limits)
   }
 
-  /** The rule as it hashes keys with `regions: each` if it lacks that, and without it otherwise. */
-  withOtherReach(): RuleState {
+  /** `regions: each` changes the hashes of keys. This state has the hashes that the rule does not use. */
+  withOtherHashes(): RuleState {
     const { regions, ...rule } = this.own.rule
     const other: Rule = regions === 'each' ? rule : { ...rule, regions: 'each' }
     return Object.assign(this.#stateWith(other, this.own.store), { tables: this })

@@ -1,0 +1,31 @@
+import type { KeyHash } from '../../core/limiter/key-hash.ts'
+import { reserve } from '../../core/limiter/store/key-table.ts'
+
+/** Number of keys that can have a mark at the same time. A power of two. */
+const MARKS = 2 ** 20
+
+/**
+ * A cache that says of a key in a counter that it is `carried`, or that its limits have `changed`. A key
+ * loses its mark to any other key with the same position.
+ */
+export class KeyMarks {
+  /** A part of each key's hash: odd if the key is carried, and even if it has changed. */
+  #marks: Int32Array | undefined
+  /** A key is carried only until the generation rises. */
+  generation = 0
+
+  get isEmpty(): boolean {
+    return this.#marks === undefined
+  }
+
+  get({ hi, lo }: KeyHash): 'carried' | 'changed' | undefined {
+    const mark = this.#marks?.[hi & (MARKS - 1)]
+    if (mark === ((lo + 2 * this.generation) | 1)) return 'carried'
+    return mark === (lo & ~1) ? 'changed' : undefined
+  }
+
+  set({ hi, lo }: KeyHash, mark: 'carried' | 'changed', generation = this.generation): void {
+    this.#marks ??= new Int32Array(reserve(MARKS * Int32Array.BYTES_PER_ELEMENT))
+    this.#marks[hi & (MARKS - 1)] = mark === 'carried' ? (lo + 2 * generation) | 1 : lo & ~1
+  }
+}
