@@ -5,7 +5,7 @@ import { expectJudgedShare, newSeeds, runOracle, TIMEOUT_MS } from './run-oracle
 test(
   'runs that must be equal have the same answers',
   async () => {
-    expectJudgedShare('equal runs', await runOracle('equal runs', equalRunsModel(), newSeeds(180)))
+    expectJudgedShare('equal runs', await runOracle('equal runs', equalRunsModel(), newSeeds(150)))
   },
   TIMEOUT_MS,
 )

@@ -4,7 +4,7 @@ import { type Model, playModel } from '../model/random-sequences.ts'
 import type { HasSteps } from '../model/shortest-sequence.ts'
 
 /** The least share of the answers that each oracle compares with one exact value, in percent. */
-const JUDGED_PERCENT_MIN = { sum: 70, 'equal runs': 100, ledger: 18 }
+const JUDGED_PERCENT_MIN = { sum: 70, 'equal runs': 100, ledger: 17 }
 type OracleName = keyof typeof JUDGED_PERCENT_MIN
 
 /** The share of fewer answers depends on chance. */

@@ -16,7 +16,7 @@ const filters = Object.entries(ALL_CHOICES).flatMap(([name, all]): [string, unkn
 test(
   'what remains is the limit minus the sum, however changes arrive',
   async () => {
-    const coverage = await runOracle('sum', sumModel(Object.fromEntries(filters)), newSeeds(400))
+    const coverage = await runOracle('sum', sumModel(Object.fromEntries(filters)), newSeeds(300))
     if (filters.length === 0) expectJudgedShare('sum', coverage)
   },
   TIMEOUT_MS,

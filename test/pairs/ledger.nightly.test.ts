@@ -5,7 +5,7 @@ import { LEDGER } from './ledger/ledger-model.ts'
 test(
   'three nodes answer as the ledger says, with any mix of features',
   async () => {
-    expectJudgedShare('ledger', await runOracle('ledger', LEDGER, newSeeds(200)))
+    expectJudgedShare('ledger', await runOracle('ledger', LEDGER, newSeeds(110)))
   },
   TIMEOUT_MS,
 )

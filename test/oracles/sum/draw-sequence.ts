@@ -6,6 +6,7 @@ import {
   type Arrival,
   type Change,
   type Edit,
+  RESTARTS,
   type Request,
   type Sequence,
   type Step,
@@ -56,6 +57,7 @@ class Draw {
   readonly #choices: Choices
   readonly #kind: RuleKind
   readonly #nodes: number
+  readonly #mayExceed: boolean
   readonly #keys: readonly string[]
   /** The keys and tiers with a limit that can be removed, each with its source. */
   readonly #removable = new Set<string>()
@@ -63,7 +65,9 @@ class Draw {
 
   constructor(random: Random, choices: Choices) {
     this.#random = random
-    this.#choices = choices
+    const arrivals = choices.arrivals.filter((arrival) => !RESTARTS.includes(arrival))
+    this.#mayExceed = arrivals.length > 0 && this.#oneIn(5)
+    this.#choices = this.#mayExceed ? { ...choices, arrivals } : choices
     this.#kind = this.#oneOf(choices.rules)
     this.#nodes = this.#oneOf(choices.nodes)
     this.#keys = ['a', 'b', 'c'].map((name) => `${name}${random.nextInt(1_000)}`)
@@ -80,6 +84,7 @@ class Draw {
       nodes: this.#nodes,
       algorithm: this.#oneOf(isLocal ? ownerless : this.#choices.algorithms),
       isLocal,
+      mayExceed: this.#mayExceed,
       tiers: this.#tiers,
       limits: { free: this.#oneOf(LIMITS), pro: this.#oneOf(LIMITS) },
       steps: [
@@ -133,7 +138,7 @@ class Draw {
   #request(key = this.#key()): Request {
     const isBound = RULES[this.#kind].some((tiers) => tiers === 'apart')
     const tier = isBound ? (Number(key.slice(1)) % 2 === 0 ? 'free' : 'pro') : this.#oneOf(TIERS)
-    const action = this.#oneIn(5) ? 'refund' : 'check'
+    const action = !this.#mayExceed && this.#oneIn(5) ? 'refund' : 'check'
     const cost = action === 'check' && this.#oneIn(4) ? 0 : this.#cost()
     return { action, key, tier, cost, node: this.#node() }
   }
@@ -144,7 +149,7 @@ class Draw {
   }
 
   #cost(): number {
-    return 1 + this.#random.nextInt(this.#oneIn(5) ? 90 : 15)
+    return 1 + this.#random.nextInt(this.#oneIn(this.#mayExceed ? 2 : 5) ? 90 : 15)
   }
 
   #node(): number {

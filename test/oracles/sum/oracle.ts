@@ -34,6 +34,7 @@ export function scriptOf(sequence: Sequence): readonly (readonly Action[])[] {
 
 class Oracle {
   readonly #nodes: number
+  readonly #mayExceed: boolean
   readonly #sums = new Map<string, number>()
   /** Each key with each tier in which the sequence asks for it. */
   readonly #askers: readonly Asker[]
@@ -41,6 +42,7 @@ class Oracle {
 
   constructor(sequence: Sequence) {
     this.#nodes = sequence.nodes
+    this.#mayExceed = sequence.mayExceed
     this.#settings = firstSettings(sequence)
     this.#askers = sequence.steps.flatMap((step): readonly Asker[] => {
       return step.action === 'change' ? step.traffic : 'key' in step ? [step] : []
@@ -70,19 +72,23 @@ class Oracle {
     let cost = Math.min(request.cost, ...limits.map((limit) => this.#quotaOf(limit)))
     const allowed = action === 'refund' || before + cost <= Math.max(...limits)
     if (action === 'check' && allowed)
-      cost = Math.min(cost, this.#leastLimit(key, inForce) - before)
+      cost = Math.min(cost, this.#leastLimit(request, inForce) - before)
+    // Above a limit, the verdict depends on the file of the owner, and for cost 0 on the algorithm.
+    if (cost <= 0 && before > Math.min(...limits)) return []
     const sum = action === 'refund' ? Math.max(0, before - cost) : before + (allowed ? cost : 0)
     this.#sums.set(key, sum)
     const limit = limits[0] as number
     const { isLocal } = this.#settings
     const shownMax = this.#quotaOf(limit) - (isLocal ? Math.max(0, sum - before) : 0)
-    const values = (isLocal ? [limit] : limits).map((one) => Math.min(one - sum, shownMax))
+    const values = (isLocal ? [limit] : limits).map((one) =>
+      Math.min(Math.max(0, one - sum), shownMax),
+    )
     const node = request.node % this.#nodes
     return [{ action, key, tier, cost, node, allowed, sum, limit, remaining: [...new Set(values)] }]
   }
 
   #useUp(request: Request): readonly Question[] {
-    const cost = this.#leastLimit(request.key, [this.#settings]) - this.#sumOf(request)
+    const cost = this.#leastLimit(request, [this.#settings]) - this.#sumOf(request)
     if (cost <= 0) return this.#ask({ ...request, cost: 1 })
     return [...this.#ask({ ...request, cost }), ...this.#useUp(request)]
   }
@@ -118,8 +124,9 @@ class Oracle {
     return actions
   }
 
-  /** The manual does not promise to remember use above a limit, so no key is ever above one. */
+  /** Keeps all keys within the limits that come next. */
   #refundExcess(next: Settings): readonly Question[] {
+    if (this.#mayExceed) return []
     const refunds: Question[] = []
     for (const asker of this.#askers) {
       const excess = () => this.#sumOf(asker) - limitOf(next, asker)
@@ -129,8 +136,10 @@ class Oracle {
     return refunds
   }
 
-  #leastLimit(key: string, inForce: readonly Settings[]): number {
-    const askers = this.#askers.filter((asker) => asker.key === key)
+  #leastLimit(request: Asker, inForce: readonly Settings[]): number {
+    const askers = this.#mayExceed
+      ? [request]
+      : this.#askers.filter(({ key }) => key === request.key)
     return Math.min(
       ...inForce.flatMap((settings) => askers.map((asker) => limitOf(settings, asker))),
     )

@@ -70,7 +70,7 @@ async function ask(cluster: MemoryCluster, question: Question): Promise<void> {
 
 /** Whether only one answer is right, and no quota of local mode hides the sum. */
 function showsSum({ limit, remaining, sum }: Question): boolean {
-  return remaining.every((left) => left === limit - sum)
+  return remaining.every((left) => left === Math.max(0, limit - sum))
 }
 
 function describeAnswer(allowed: boolean, remaining: number, limit: number): string {

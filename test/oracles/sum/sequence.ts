@@ -62,6 +62,11 @@ export interface Sequence {
   readonly nodes: number
   readonly algorithm: Algorithm
   readonly isLocal: boolean
+  /**
+   * Whether a limit may fall below the sum. Such a sequence has no restarts and no refunds, after which
+   * the manual does not promise to remember the excess.
+   */
+  readonly mayExceed: boolean
   readonly tiers: TiersCount
   /** A rule without tiers has the limit of `free`. */
   readonly limits: Readonly<Record<Tier, number>>

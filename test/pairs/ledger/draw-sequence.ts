@@ -44,6 +44,8 @@ export function drawFeatures(random: Random, seed: number): ReadonlySet<Feature>
     const percent = feature in ALGORITHMS || feature === 'tiers_together' ? 30 : 50
     if (random.nextInt(100) < percent && isPossible(feature)) features.add(feature)
   }
+  // Limits in requests are refused beside tiers that count apart.
+  if (features.has('tiers') && features.has('request_limits')) features.add('tiers_together')
   return features
 }
 
@@ -87,14 +89,14 @@ class Draw {
 
   /**
    * If tiers count apart, the key either changes its tier or gets limits of its own, so that its use is a
-   * plain sum. Permits and limits in requests would count apart from that sum.
+   * plain sum. Permits would count apart from that sum.
    */
   #withOneSum(steps: readonly Step[]): readonly Step[] {
     if (!this.#features.has('tiers') || this.#features.has('tiers_together')) return steps
     const ofKey = ['override', 'set key']
     const staysInTier =
       !this.#features.has('concurrency') && steps.some(({ action }) => ofKey.includes(action))
-    const omitted = ['send', ...(staysInTier ? ['tier'] : ofKey)]
+    const omitted = staysInTier ? ['tier'] : ofKey
     return steps.filter(({ action }) => !omitted.includes(action))
   }
 
