@@ -10,5 +10,6 @@ const words = process.argv.slice(2)
 const { HELM_BIN } = process.env
 const [program, ...start] = HELM_BIN ? [HELM_BIN] : ['go', 'run', HELM]
 const { status, error } = spawnSync(program, [...start, ...words], { stdio: 'inherit' })
-if (error !== undefined) throw new Error(`Helm needs ${program}, which is missing`, { cause: error })
+if (error !== undefined)
+  throw new Error(`Helm needs ${program}, which is missing`, { cause: error })
 process.exitCode = status ?? 1

@@ -20,12 +20,16 @@ export function filesOutside(mode: string, args: readonly string[]): string[] {
   const named = args
     .filter((word) => /\.(slow|nightly|release|test)\b/.test(basename(word)))
     .map((word) => normalize(word).replace(/:\d+$/, ''))
+  return testFiles().filter((path) => {
+    const file = join(import.meta.dirname, '..', path)
+    return !runsIn(mode, file) && !named.some((name) => file.includes(name))
+  })
+}
+
+/** The paths from the top of the repository. */
+export function testFiles(): string[] {
   return readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.test.ts'))
-    .filter((path) => {
-      const file = join(import.meta.dirname, path)
-      return !runsIn(mode, file) && !named.some((name) => file.includes(name))
-    })
     .map((path) => `test/${path}`)
 }
 

@@ -1,7 +1,8 @@
 import { availableParallelism } from 'node:os'
+import { basename } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
-import { filesOutside } from './suites.ts'
+import { filesOutside, testFiles } from './suites.ts'
 import { compiledSources } from './support/compiled-sources.ts'
 import { PATIENCE_MS } from './support/patience.ts'
 
@@ -69,11 +70,10 @@ const WAITING = [
 const ALONE = [
   'test/e2e/**/npm-start*.test.ts',
   'test/e2e/**/upgrade/**/*.slow.test.ts',
-  `${REAL}/!(${[...PATIENT, ...WAITING].join('|')}).nightly.test.ts`,
   'test/!(release|bench)/**/*.release.test.ts',
 ]
 
-const SIDE_BY_SIDE = WAITING.map((name) => `${REAL}/${name}.nightly.test.ts`)
+const nightly = (names: readonly string[]) => names.map((name) => `${REAL}/${name}.nightly.test.ts`)
 
 /** Installs the files of a release. They need no build of their own. */
 const RELEASE = 'test/release/**/*.test.ts'
@@ -115,12 +115,16 @@ export default defineConfig(({ mode }) => {
   }
   /** Real processes run `dist/`, which is built first. */
   const globalSetup = ['test/e2e/fresh-build.ts']
+  const impatient = testFiles().filter(
+    (path) =>
+      path.endsWith('.nightly.test.ts') && !PATIENT.includes(basename(path, '.nightly.test.ts')),
+  )
   const projects = [
     {
       ...parallel,
       name: 'e2e',
       include: E2E,
-      exclude: [...ALONE, ...SIDE_BY_SIDE, ...excluded],
+      exclude: [...ALONE, ...impatient, ...excluded],
       globalSetup,
     },
     {
@@ -135,7 +139,7 @@ export default defineConfig(({ mode }) => {
     {
       ...patient,
       name: 'waiting',
-      include: SIDE_BY_SIDE,
+      include: nightly(WAITING),
       exclude: excluded,
       globalSetup,
       maxWorkers: availableParallelism() + 1,
@@ -144,8 +148,8 @@ export default defineConfig(({ mode }) => {
     {
       ...patient,
       name: 'alone',
-      include: ALONE,
-      exclude: excluded,
+      include: [...ALONE, ...nightly(['*'])],
+      exclude: [...nightly([...PATIENT, ...WAITING]), ...excluded],
       globalSetup,
       fileParallelism: false,
       sequence: { groupOrder: 2 },

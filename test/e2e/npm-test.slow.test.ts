@@ -9,6 +9,7 @@ import { readSource, SMALLEST_SOURCES } from '../support/smallest-sources.ts'
 const CONFIGURATION = [
   'vitest.config',
   'suites',
+  'e2e/fresh-build',
   'support/compiled-sources',
   'support/fixed-seed',
   'support/patience',
@@ -47,7 +48,7 @@ test('holds', () => expect(1).toBe(1))
 test('waits for root', ({ skip }) => skip('not root'))`
   const command = lineOf(example('README.md', 'sh', 'npm test'), 'npm test')
   const { status, lines } = runInTree({ 'test/good.test.ts': good }, command.split(' '))
-  expect(lines.at(-1)).toBe('1 passed, 0 failed, 1 skipped')
+  expect(lines.at(-1), lines.join('\n')).toBe('1 passed, 0 failed, 1 skipped')
   expect(lines).toContain('skipped: test/good.test.ts > waits for root: not root')
   expect(lines.join('\n')).toMatch(/ s {2}test\/good\.test\.ts\ntotal time: .* budget of 3 min$/m)
   expect(lines.join('\n')).not.toContain('installing')

@@ -13,9 +13,9 @@ const SEVERAL_KEYS = { keys: 'several keys', draw: severalKeysSequence }
 
 test.each([
   { ...ONE_KEY, count: 1, sequences: 150, parallel: 150 },
-  { ...ONE_KEY, count: 3, sequences: 48, parallel: 12 },
+  { ...ONE_KEY, count: 3, sequences: 48, parallel: 6 },
   { ...SEVERAL_KEYS, count: 1, sequences: 120, parallel: 60 },
-  { ...SEVERAL_KEYS, count: 3, sequences: 80, parallel: 16 },
+  { ...SEVERAL_KEYS, count: 3, sequences: 80, parallel: 8 },
 ])(
   'real nodes answer as the documentation says: $keys on $count',
   async ({ keys, count, ...run }) => {
