@@ -166,7 +166,7 @@ function missingCoverage(seeds: number, coverage: CoverageCounts): string[] {
 
 function judgedLines(shares: readonly JudgedShare[]): string[] {
   const idle = [...ORACLES, ...boundedOracles(() => 0)].filter(({ name }) => {
-    return !shares.some(({ oracle }) => oracle.startsWith(name))
+    return !shares.some(({ oracle }) => oracle.split(':')[0] === name)
   })
   return alignColumns([
     ['invariant', 'oracle', 'cases', 'judged'],

@@ -38,7 +38,7 @@ export interface DrawOptions {
 }
 
 const DEFAULT_NODES = 5
-/** The runs of the first seeds are recorded, so these draw only rules, load and faults. */
+/** Recorded runs and tests rely on the first seeds, so these draw only rules, load and faults. */
 const RECORDED_SEEDS = 100
 /** Every fourth seed mixes many faults and features. The others draw one saturated key. */
 const MIXED_EVERY = 4

@@ -26,6 +26,9 @@ import type { Oracle } from '../oracle.ts'
  * limits of their own: their table accepts every count, because a node may not know the limits. After
  * such limits, refunds may be in the counts of the former table, in slices of earlier admissions. Then
  * all refunds of the key apply, and where windows open with their first use.
+ *
+ * After a change of its rule, a key may count in such a table, too. The rule's own table then still accepts
+ * the counts of former limits, which a lying node can use.
  */
 export const plausibleCounts: Oracle = {
   invariant: 23,
@@ -43,7 +46,10 @@ export const plausibleCounts: Oracle = {
           (Number.isFinite(lastMs) ? Math.max(lastMs, cutMs) : lastMs) + 2 * CLOCK_AHEAD_MS_MAX
         for (const heldKey of held) {
           const startMs = startOfIncarnation(currentActorOf(world, heldKey.node).incarnation)
-          const what = implausibleCount(heldKey, key, Math.max(startMs, changedMs))
+          const acceptsAnyCount =
+            heldKey.table !== key.rule ||
+            (timeline.hasInflatedCounts && key.ruleLimits !== undefined)
+          const what = implausibleCount(heldKey, key, Math.max(startMs, changedMs), acceptsAnyCount)
           if (what !== undefined) report(`${heldKey.node} holds of ${key.name} ${what}`)
         }
       },
@@ -52,11 +58,17 @@ export const plausibleCounts: Oracle = {
 }
 
 /** Other limits may have applied until `sinceMs`. */
-function implausibleCount(held: HeldKey, key: ReferenceKey, sinceMs: number): string | undefined {
+function implausibleCount(
+  held: HeldKey,
+  key: ReferenceKey,
+  sinceMs: number,
+  acceptsAnyCount: boolean,
+): string | undefined {
   const { limit, nowMs, oldestSlice, newestSlice, counts } = held
   const latest = sliceAt(limit, nowMs + CLOCK_AHEAD_MS_MAX)
   if (newestSlice > latest)
     return `slice ${newestSlice}, ${newestSlice - latest} later than the newest valid one`
+  if (acceptsAnyCount) return undefined
   const credits = counts.filter(({ credit }) => credit === true)
   const refundedIn = (slice: number) =>
     key.mayCountElsewhere || opensOnFirstHit(limit.policy)

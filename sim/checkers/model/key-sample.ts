@@ -174,7 +174,7 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
   })
   const isLocal =
     limiter.rule(key.rule)?.rule.local === true &&
-    tableNameOf(key) === key.rule &&
+    store.tableName === key.rule &&
     key.policies.every((policy) => hasSlots([policy]))
   return key.policies.map(({ burst }, limitIndex) => {
     const limit = store.limits[limitIndex] as Limit
