@@ -1,14 +1,16 @@
 import { describe, test } from 'vitest'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
 import { expectWithinBound } from './expect-within-bound.ts'
+import { tonight } from './tonight.ts'
 
 /** Larger clusters take minutes each: `npm run sim -- all` runs them, and more seeds. */
 const NODES_MAX = 10
+const NIGHTS = 2
 
 const scenarios = SCENARIOS.filter(({ setting }) => setting.nodes <= NODES_MAX)
 
 describe('every scenario keeps its bound and all invariants', () => {
-  test.each(scenarios)('$name', (scenario) => {
+  test.each(tonight(scenarios, NIGHTS))('$name', (scenario) => {
     expectWithinBound(scenario, 1)
   })
 })

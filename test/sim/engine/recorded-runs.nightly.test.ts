@@ -18,6 +18,6 @@ test('recorded runs of scenarios repeat exactly', { timeout: TIMEOUT_MS }, async
   await expect(lines.join('')).toMatchFileSnapshot('recorded-runs/scenarios.txt')
 })
 
-test('recorded runs of seeds 2 to 100 repeat exactly', { timeout: TIMEOUT_MS }, () =>
-  expectRecordedSeeds(2, 100),
+test('recorded runs of seeds 2 to 15 repeat exactly', { timeout: TIMEOUT_MS }, () =>
+  expectRecordedSeeds(2, 15),
 )

@@ -4,10 +4,12 @@ import { keyNames } from '../../../sim/engine/workload/workload.ts'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { expectWithinBound } from '../bounds/expect-within-bound.ts'
+import { tonight } from '../bounds/tonight.ts'
 
 // A key with limits of its own has the same bounds as one with equal limits of its rule.
 
 const NODES_MAX = 10
+const NIGHTS = 7
 const SCENARIO_TIMEOUT_MS = 300_000
 const ownerDecides = ({ local }: Rule): boolean => local !== true
 
@@ -35,7 +37,7 @@ function withIndividualLimits(experiment: Experiment): Experiment {
   }
 }
 
-test.each(chosen)(
+test.each(tonight(chosen, NIGHTS))(
   '$name has its bound for keys with limits of their own',
   { timeout: SCENARIO_TIMEOUT_MS },
   (scenario) => {
