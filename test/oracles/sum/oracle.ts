@@ -67,8 +67,8 @@ class Oracle {
     const before = this.#sumOf(request)
     const action = request.action === 'refund' ? 'refund' : 'check'
     // In local mode, a key that a node does not know shows the limit, and an unused one the quota.
-    const staysUnused = before === 0 && (action === 'refund' || request.cost === 0)
-    if (staysUnused && this.#settings.isLocal) return []
+    const endsUnused = action === 'refund' ? request.cost >= before : before + request.cost === 0
+    if (endsUnused && this.#settings.isLocal) return []
     let cost = Math.min(request.cost, ...limits.map((limit) => this.#quotaOf(limit)))
     const allowed = action === 'refund' || before + cost <= Math.max(...limits)
     if (action === 'check' && allowed)
