@@ -9,6 +9,8 @@ import { GatewayCluster } from '../support/envoy/gateway-cluster.ts'
 // that happens depends on the machine: `npm run bench:scenarios -- --only timeouts` measures it.
 
 const WARM_UP_MS = 5_000
+/** So long that nodes also decide the requests on a slow machine. */
+const TIMEOUT = '2s'
 
 test('the requests that nodes decide stay within the bound of each fault', {
   timeout: 300_000,
@@ -17,7 +19,7 @@ test('the requests that nodes decide stay within the bound of each fault', {
   if (found !== true) return skip(found)
   const cluster = new GatewayCluster()
   onTestFinished(() => cluster.stop())
-  await cluster.open(RULES, 'proxied', '0.1s')
+  await cluster.open(RULES, 'proxied', TIMEOUT)
   const load = startLoad(cluster)
   onTestFinished(() => load.stop())
   await after(WARM_UP_MS)

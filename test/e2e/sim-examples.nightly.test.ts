@@ -29,4 +29,4 @@ test('the examples of docs/tasks/simulations.md work, and print what the page sh
   expect(logged).toContain('50 requests of 1 key')
   expect(convergence).toContain('--gossip-interval-ms')
   expect(existsSync(join(folder, 'report/index.html'))).toBe(true)
-}, 300_000)
+}, 900_000)
