@@ -88,6 +88,13 @@ export class PeerMetadataTable {
     return this.#membership.linkedPeers().some((peer) => this.hasOtherRules(peer))
   }
 
+  /** What the linked peers say about themselves, also those that are no members yet. */
+  descriptions(): NodeDescription[] {
+    return [...this.#entries.values()].flatMap(({ protocolVersion, description }) => {
+      return protocolVersion === undefined ? [] : (description ?? [])
+    })
+  }
+
   /** The linked peers that place keys differently. */
   incompatiblePeers(): NodeId[] {
     return [...this.#entries]

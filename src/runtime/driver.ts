@@ -14,6 +14,7 @@ import type {
   Rejection,
 } from '../core/limiter/check.ts'
 import { validateAdjustment } from '../core/limiter/check-validation.ts'
+import { RESET_RULE } from '../core/limiter/settlement.ts'
 import type { Node, PendingAnswer } from '../core/node/node.ts'
 import type { BackendResult, LimiterBackend } from '../rules/evaluation/backend.ts'
 import type { OwnLimits, RuleBook } from '../rules/rule-book.ts'
@@ -196,16 +197,15 @@ export class Driver implements LimiterBackend {
     const apply = () => {
       const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
       if ('code' in answer) return answer
-      if (action === 'reset' || action === 'refund') this.returnCopies(action, request)
       // Peers may need the new counts immediately, as after an admission.
       this.flushSoon()
       return (action === 'refund' && this.#checkWithoutTier(request)) || answer
     }
-    if (action !== 'refund' && action !== 'penalise') return apply()
-    return (
-      validateAdjustment(request) ??
-      this.#afterCarrying(request, action === 'penalise' && request.cost > 0, apply)
-    )
+    if (action === 'undo' || action === 'drain' || validateAdjustment(request)) return apply()
+    if (action === 'penalise') return this.#afterCarrying(request, request.cost > 0, apply)
+    // The copies come first, so that they never have more use than the key itself.
+    const applyToAll = () => this.returnCopies(action, request)?.then(apply) ?? apply()
+    return action === 'reset' ? applyToAll() : this.#afterCarrying(request, false, applyToAll)
   }
 
   /** Calls `ask` when the key has its use from former counters, with the time that the request has left. */
@@ -243,9 +243,19 @@ export class Driver implements LimiterBackend {
     return question && this.execute('check', question)
   }
 
-  /** See `CarriedUse.returnCopies`. `adjust` calls it for resets and refunds. */
-  returnCopies(action: 'reset' | 'refund' | 'undo', request: CheckRequest, hasMoved = false): void {
-    this.#carriedUse.returnCopies(action, request, hasMoved)
+  /** See `CarriedUse.copiesOf`. Returns a promise if other nodes have to do it. */
+  returnCopies(
+    action: 'reset' | 'refund' | 'undo',
+    request: CheckRequest,
+    hasMoved = false,
+  ): Promise<unknown> | undefined {
+    const results = this.#carriedUse.copiesOf(request, action === 'reset', hasMoved).map((copy) => {
+      // A reservation from before the reset must return nothing: see `KeyResets`.
+      if (action === 'reset')
+        void this.execute('check', { rule: RESET_RULE.name, key: copy.key, cost: 1 })
+      return this.execute(action, copy)
+    })
+    return results.some((result) => result instanceof Promise) ? Promise.all(results) : undefined
   }
 
   /** Checks or adjusts a key that is given by its hash. */

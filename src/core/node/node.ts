@@ -229,7 +229,7 @@ export class Node {
     action: Action,
     state: RuleState,
     key: KeyHash,
-    request: Omit<BackendCheck, 'rule' | 'key'>,
+    request: Omit<BackendCheck, 'key'>,
     nowMs: number,
     deadline?: Deadline,
     trace?: TraceContext,
@@ -247,6 +247,7 @@ export class Node {
       ageMs,
       isSettlement,
       receipt,
+      hasOwnLimits: request.limits !== undefined || request.rule !== state.rule.name,
       askedMs: nowMs,
       deadline,
       trace,
@@ -340,7 +341,13 @@ export class Node {
     const id = ++this.#lastCheckId
     const leaseTokens = this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
     const inFlight = toInFlightCheck(id, check, leaseTokens, triedNodes, inRegion)
-    if (route !== 'wait' && this.#replica.peerMetadata.lacksCounter(route, inFlight.rule))
+    const { peerMetadata } = this.#replica
+    const peer = route === 'wait' ? check.owner : route
+    if (
+      check.hasOwnLimits
+        ? peerMetadata.hasOtherRules(peer)
+        : peerMetadata.lacksCounter(peer, inFlight.rule)
+    )
       Object.assign(inFlight, { rule: check.state.nameWithLimits() })
     this.#replica.forward(route, inFlight, check.askedMs)
     this.#pendingChecks.add(id, check)

@@ -10,6 +10,8 @@ export interface CountedCheck extends RemoteCheck {
   readonly ageMs: number | undefined
   readonly isSettlement: true | undefined
   readonly receipt: Receipt | undefined
+  /** They may equal those of the counter here, and differ from them at a node with other rules. */
+  readonly hasOwnLimits: boolean
   readonly askedMs: number
   /** Undefined if the client has no timeout. */
   readonly deadline: Deadline | undefined

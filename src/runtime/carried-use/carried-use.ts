@@ -1,7 +1,6 @@
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { CheckRequest, HashedCheckRequest } from '../../core/limiter/check.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
-import { RESET_RULE } from '../../core/limiter/settlement.ts'
 import { hasCounts, type KeyInCounter, lacksUse } from '../../core/limiter/tables/raise-use.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import { canHaveOtherLimits, regionCounterName, ruleNameOf } from '../../rules/counter-name.ts'
@@ -136,45 +135,32 @@ export class CarriedUse {
     const readable = sources.map((one) => this.#withLimits(one, key.counter.rule.limits))
     const most = readable.reduce((a, b) => (this.#lacksUse(a, [b]) ? b : a))
     if (!this.#lacksUse(key, [most])) return undefined
-    return { rule: most.counter.rule.name, key: most.hash, cost: 0 }
+    return { rule: most.counter.nameWithLimits(), key: most.hash, cost: 0 }
   }
 
   /**
-   * Returns tokens in the former counters, too. Otherwise the next node would carry them again.
-   * `hasMoved`: the request is for a former counter, so the present ones have the copies.
+   * The same adjustment for each counter that may have a copy of the key's use. Without them, the next node
+   * would carry returned tokens again. `hasMoved`: the request is for a former counter of the key.
    */
-  returnCopies(
-    action: 'reset' | 'refund' | 'undo',
-    request: CheckRequest,
-    hasMoved: boolean,
-  ): void {
-    const { core, book } = this.#host
-    const sources = hasMoved
+  copiesOf(request: CheckRequest, isReset: boolean, hasMoved: boolean): HashedCheckRequest[] {
+    const { rule, cost, ageMs } = request
+    const copies = hasMoved
       ? this.#targetsOf(request).flatMap((one) =>
-          one.rule === request.rule ? [] : (this.#keyOf(one) ?? []),
+          one.rule === rule ? [] : (this.#keyOf(one) ?? []),
         )
-      : this.#sourcesOf(request, true, action === 'reset')
-    const limits = sources.length === 0 ? undefined : this.#keyOf(request)?.counter.rule.limits
-    if (limits === undefined) return
-    // Beside permits, a refund returns no tokens.
-    const hasCopies = !limits.some(isPermit) && (hasMoved || this.#tiersOf(request).length > 0)
-    if (action !== 'reset' && !hasCopies) return
-    const nowMs = this.#host.timeMs()
-    for (const source of sources) {
+      : this.#sourcesOf(request, true, isReset)
+    const limits = copies.length === 0 ? undefined : this.#keyOf(request)?.counter.rule.limits
+    if (limits === undefined || !(isReset || hasMoved || this.#tiersOf(request).length > 0))
+      return []
+    return copies.flatMap((copy) => {
+      const { counter, hash: key } = hasMoved ? copy : this.#withLimits(copy, limits)
       // The counter for all regions gets the adjustment itself.
-      if (
-        book.regionCounters.get(source.counter.rule.name) === request.rule &&
-        !source.counter.isPerRegion
-      )
-        continue
-      const { counter, hash: key } = hasMoved ? source : this.#withLimits(source, limits)
-      if (hasMoved && counter.hasPermits) continue
-      // A reservation from before the reset must return nothing: see `KeyResets`.
-      if (action === 'reset') core.execute('check', { rule: RESET_RULE.name, key, cost: 1 }, nowMs)
-      const { cost, ageMs } = request
-      const copy = { rule: counter.rule.name, key, cost, ageMs, needsOwner: true }
-      core.execute(action, copy, nowMs)
-    }
+      const isBeside = this.#host.book.regionCounters.get(copy.counter.rule.name) === rule
+      if (isBeside && !copy.counter.isPerRegion) return []
+      // Beside permits, a refund returns no tokens.
+      if (!isReset && (counter.hasPermits || limits.some(isPermit))) return []
+      return { rule: counter.nameWithLimits(), key, cost, ageMs, needsOwner: true }
+    })
   }
 
   *#fetchAndRaise(

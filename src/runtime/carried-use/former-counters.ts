@@ -30,7 +30,9 @@ export function findFormerCounters(
   { ofPeers }: IdleCounters,
   rearranged: ReadonlySet<string>,
 ): Map<string, readonly FormerCounter[]> {
-  const hasRegions = replica.membership.linkedPeers().some((id) => replica.regions.isRemote(id))
+  const hasRegions = replica.peerMetadata
+    .descriptions()
+    .some(({ region }) => region !== replica.regions.own)
   const byRule = new Map(book.definitions.map(({ name }) => [name, [] as RuleState[]]))
   for (const counter of countersOf(limiter))
     byRule.get(ruleNameOf(counter.rule.name))?.push(counter)

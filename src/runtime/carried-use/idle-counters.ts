@@ -35,9 +35,7 @@ export class IdleCounters {
   update(book: RuleBook, nowMs: number, isNew = false): void {
     const { limiter, replica } = this.#node
     const { membership, peerMetadata } = replica
-    const lists = membership
-      .linkedPeers()
-      .map((peer) => peerMetadata.get(peer)?.description?.counters)
+    const lists = peerMetadata.descriptions().map(({ counters }) => counters)
     this.ofPeers = new Set(lists.flatMap((list) => (list ? [...list.used, ...list.idle] : [])))
     // Release 0.4.0 lists no counters, and sends a joining node only those that it asks for.
     const isUnsure = membership.self.state === 'joining' || lists.includes(undefined)

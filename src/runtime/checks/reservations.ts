@@ -293,7 +293,11 @@ export class Reservations {
     const hasMoved = !isSameCounter && present?.type === 'counted'
     if (source !== undefined && isReturned && unused > 0) {
       const ofKey = { rule: ruleOfLimitsName(rule), key: source.key, cost: unused, ageMs }
-      this.#driver.returnCopies('undo', { ...ofKey, limits: this.#limitsOf(counted) }, hasMoved)
+      await this.#driver.returnCopies(
+        'undo',
+        { ...ofKey, limits: this.#limitsOf(counted) },
+        hasMoved,
+      )
     }
     // Without a tier in the reservation, the present one is only the default.
     if (excess > 0 && hasMoved && [undefined, source?.tier].includes(present.matched.tier))
@@ -364,7 +368,7 @@ export class Reservations {
   /** The name of the counter together with the limits of the key. */
   #counterOf({ request: { rule, limits } }: CountedCheck): string | undefined {
     const { limiter } = this.#driver.core
-    return limits === undefined ? rule : limiter.ruleWithLimits(rule, limits)?.rule.name
+    return limits === undefined ? rule : limiter.ruleWithLimits(rule, limits)?.nameWithLimits()
   }
 
   #limitsOf({ rule }: Pick<ReservedTokens, 'rule'>): Rule['limits'] | undefined {

@@ -220,12 +220,14 @@ export class RuleState {
     const store = (isLate ? this.tables?.storeOf(key) : undefined) ?? this.claim(key, nowMs)
     const others = this.tables?.otherRows(store, key) ?? []
     if (this.isLocalMode) this.#trackUnacknowledged(key, action === 'penalise' ? cost : 0, 1, nowMs)
-    if (this.isLocalMode && action === 'refund')
-      return refundInLocalMode(store, others, key, cost, nowMs)
-    const decision = adjust(store, others, action, key, cost, nowMs, ageMs, isSettlement)
-    // The copy of a refund is counted in a shared table, which local mode does not sync.
-    const row = this.isLocalMode && store.isShared ? store.table.find(key.hi, key.lo) : NO_ROW
-    if (row !== NO_ROW) store.markDirty(row)
+    const decision =
+      this.isLocalMode && action === 'refund'
+        ? refundInLocalMode(store, others, key, cost, nowMs)
+        : adjust(store, others, action, key, cost, nowMs, ageMs, isSettlement)
+    if (!this.isLocalMode) return decision
+    // Carried use is in a shared table, which local mode does not sync. So gossip sends it early.
+    for (const place of [{ store, row: store.table.find(key.hi, key.lo) }, ...others])
+      if (place.store.isShared && place.row !== NO_ROW) place.store.markDirty(place.row)
     return decision
   }
 

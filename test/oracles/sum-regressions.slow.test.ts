@@ -1,0 +1,18 @@
+import { test } from 'vitest'
+import { runOracle, TIMEOUT_MS } from './run-oracle.ts'
+import { sumModel } from './sum/sum-model.ts'
+
+// These seeds have shown defects that few sequences reach.
+
+test.each([
+  ['limits of a key equal those of its rule in one file', [2_028, 2_110, 2_127, 2_165]],
+  ['a new member brings the first override', [1_098]],
+  ['a refund follows a move at once', [2_126, 2_158]],
+  ['a refund returns carried use in local mode', [1_019, 2_111]],
+])(
+  'the sum holds if %s',
+  async (_, seeds) => {
+    for (const firstSeed of seeds) await runOracle('sum', sumModel({}), { firstSeed, sequences: 1 })
+  },
+  TIMEOUT_MS,
+)
