@@ -187,8 +187,9 @@ export class Driver implements LimiterBackend {
     return (
       this.core.validate(request) ??
       this.#afterCarrying(request, request.cost > 0, (inTime) => {
-        const withoutTier = request.cost === 0 ? this.#checkWithoutTier(request) : undefined
-        return withoutTier ?? this.#awaitAnswer(this.core.check(inTime, this.timeMs(), span))
+        const withoutTier = request.cost === 0 && this.#carriedUse.checkWithoutTier(request)
+        if (withoutTier) return this.execute('check', withoutTier)
+        return this.#awaitAnswer(this.core.check(inTime, this.timeMs(), span))
       })
     )
   }
@@ -199,7 +200,9 @@ export class Driver implements LimiterBackend {
       if ('code' in answer) return answer
       // Peers may need the new counts immediately, as after an admission.
       this.flushSoon()
-      return (action === 'refund' && this.#checkWithoutTier(request)) || answer
+      return action === 'refund' && this.awaitsTier(request)
+        ? this.check({ ...request, cost: 0 })
+        : answer
     }
     if (action === 'undo' || action === 'drain' || validateAdjustment(request)) return apply()
     if (action === 'penalise') return this.#afterCarrying(request, request.cost > 0, apply)
@@ -236,11 +239,6 @@ export class Driver implements LimiterBackend {
   /** Whether the key has use from former limits, which waits until a check names its tier. */
   awaitsTier(target: Target): boolean {
     return this.#carriedUse.checkWithoutTier(target) !== undefined
-  }
-
-  #checkWithoutTier(target: Target): BackendResult | undefined {
-    const question = this.#carriedUse.checkWithoutTier(target)
-    return question && this.execute('check', question)
   }
 
   /** See `CarriedUse.copiesOf`. Returns a promise if other nodes have to do it. */

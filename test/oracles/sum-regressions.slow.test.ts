@@ -5,10 +5,10 @@ import { sumModel } from './sum/sum-model.ts'
 // These seeds have shown defects that few sequences reach.
 
 test.each([
-  ['limits of a key equal those of its rule in one file', [2_028, 2_110, 2_127, 2_165]],
+  ['limits of a key equal those of its rule in one file', [2_028, 2_165, 11_354]],
   ['a new member brings the first override', [1_098]],
   ['a refund follows a move at once', [2_126, 2_158]],
-  ['a refund returns carried use in local mode', [1_019, 2_111]],
+  ['a refund returns carried use in local mode', [1_019, 11_286]],
 ])(
   'the sum holds if %s',
   async (_, seeds) => {

@@ -341,13 +341,8 @@ export class Node {
     const id = ++this.#lastCheckId
     const leaseTokens = this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
     const inFlight = toInFlightCheck(id, check, leaseTokens, triedNodes, inRegion)
-    const { peerMetadata } = this.#replica
     const peer = route === 'wait' ? check.owner : route
-    if (
-      check.hasOwnLimits
-        ? peerMetadata.hasOtherRules(peer)
-        : peerMetadata.lacksCounter(peer, inFlight.rule)
-    )
+    if (check.hasOwnLimits || this.#replica.peerMetadata.lacksCounter(peer, inFlight.rule))
       Object.assign(inFlight, { rule: check.state.nameWithLimits() })
     this.#replica.forward(route, inFlight, check.askedMs)
     this.#pendingChecks.add(id, check)

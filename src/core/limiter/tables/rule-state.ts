@@ -85,6 +85,7 @@ export class RuleState {
   /** Undefined while the rule has only one table. */
   tables: KeyTables | undefined
   readonly #hasher: KeyHasher
+  #limitsName: string | undefined
 
   constructor(rule: Rule, store: KeyStore, hasher: KeyHasher) {
     const { limits } = store
@@ -132,8 +133,8 @@ export class RuleState {
   nameWithLimits(): string {
     const { name, limits, isInternal } = this.rule
     if (isInternal || this.store.isShared || !canHaveSharedTables(name)) return name
-    const longer = limitsName(name, limits)
-    return longer.length <= KEY_RULE_BYTES_MAX ? longer : name
+    this.#limitsName ??= limitsName(name, limits)
+    return this.#limitsName.length <= KEY_RULE_BYTES_MAX ? this.#limitsName : name
   }
 
   hash(key: string): KeyHash {
