@@ -13,7 +13,7 @@ import type { NodeId } from '../crdt/node-id.ts'
  *
  * `from` is always the authenticated author of the frame, never a relay and never a field of the
  * frame. The adapter keeps trying to link to every added peer; links open and close by themselves.
- * One contract test suite (`test/support/transport-contract.ts`) runs against every adapter.
+ * One contract test suite (`test/support/network/transport-contract.ts`) runs against every adapter.
  */
 export interface Transport {
   readonly self: NodeId

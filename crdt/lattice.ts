@@ -2,7 +2,7 @@
  * A join semilattice: merging states can only move them upwards.
  *
  * Every implementation satisfies these laws, and one property test suite checks them
- * (`test/support/lattice-laws.ts`):
+ * (`test/support/core/lattice-laws.ts`):
  *
  * - commutative: `merge(a, b)` equals `merge(b, a)`
  * - associative: `merge(a, merge(b, c))` equals `merge(merge(a, b), c)`

@@ -84,7 +84,7 @@ const commonJs = await build({
 // Threads of the executable file cannot import other files.
 const threads = [
   { worker: 'sim/command/workers/worker.ts' },
-  { 'rules-worker': 'src/rules/rules-worker.ts' },
+  { 'rules-worker': 'src/rules/loading/rules-worker.ts' },
 ]
 const workers = await Promise.all(
   threads.map((input) =>

@@ -7,15 +7,15 @@ export type { JointNode, WeirNode } from './compose/weir-node.ts'
 export type { Reloaded } from './control/reload/rules-reloader.ts'
 export type { Adjustment, Rejection } from './core/limiter/check.ts'
 export type { LimitPolicy, Rate, Rule } from './core/limiter/policy.ts'
+export type { RuleBook } from './rules/book/rule-book.ts'
 export type {
   CheckStep,
   JointCheck,
   RuleAnswer,
   RuleCheck,
 } from './rules/evaluation/rule-answer.ts'
+export { RulesError } from './rules/loading/rules-error.ts'
 export type { RequestFacts } from './rules/matching/request-facts.ts'
-export type { RuleBook } from './rules/rule-book.ts'
-export { RulesError } from './rules/rules-error.ts'
 export type { Forgotten, Joined, RefusedOrder } from './runtime/cluster/cluster-admin.ts'
 export type {
   ClusterStatus,

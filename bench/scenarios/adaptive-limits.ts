@@ -4,7 +4,7 @@ import { setTimeout as after } from 'node:timers/promises'
 import { ToyService } from '../../sim/engine/workload/toy-service.ts'
 import { createClient } from '../../src/sdk/client/index.ts'
 import { rateLimit } from '../../src/sdk/middleware/express.ts'
-import { RealCluster } from '../../test/support/real-cluster.ts'
+import { RealCluster } from '../../test/support/processes/real-cluster.ts'
 import {
   type Benchmark,
   countText,

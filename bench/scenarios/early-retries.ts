@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { Pool } from 'undici'
-import { RealCluster } from '../../test/support/real-cluster.ts'
+import { RealCluster } from '../../test/support/processes/real-cluster.ts'
 import { root } from '../harness/weir-process.ts'
 import {
   type Benchmark,

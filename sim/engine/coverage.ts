@@ -1,7 +1,7 @@
 import type { ClusterEvent } from '../../cluster/event.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
-import { SETTLEMENT_RULE } from '../../src/core/limiter/settlement.ts'
 import { isDraining, type Meter, meterOf } from '../checkers/model/meter.ts'
 import type { Admission } from './admission-ledger.ts'
 import { getOrCreate } from './maps.ts'

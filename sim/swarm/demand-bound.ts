@@ -1,4 +1,4 @@
-import { SETTLEMENT_RULE } from '../../src/core/limiter/settlement.ts'
+import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.ts'
 import { type Experiment, isHashOf } from '../engine/experiment.ts'
 import { SETTLE_ATTEMPTS_MAX } from '../engine/workload/corrections.ts'
 import { type Flow, keyNames } from '../engine/workload/workload.ts'

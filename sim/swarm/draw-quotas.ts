@@ -1,6 +1,6 @@
 import type { Random } from '../../cluster/random.ts'
+import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
-import { SETTLEMENT_RULE } from '../../src/core/limiter/settlement.ts'
 import type { EnvoyChange } from '../engine/envoys/envoys.ts'
 import { type Experiment, nodesOf, POLICIES } from '../engine/experiment.ts'
 import { randomStream } from '../engine/seeded-values.ts'

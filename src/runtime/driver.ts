@@ -6,6 +6,7 @@ import { TICK_MS } from '../../cluster/resource-limits.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import { RESET_RULE } from '../core/limiter/adjustments/settlement.ts'
 import type {
   Answer,
   CheckRequest,
@@ -14,10 +15,9 @@ import type {
   Rejection,
 } from '../core/limiter/check.ts'
 import { validateAdjustment } from '../core/limiter/check-validation.ts'
-import { RESET_RULE } from '../core/limiter/settlement.ts'
 import type { Node, PendingAnswer } from '../core/node/node.ts'
+import type { OwnLimits, RuleBook } from '../rules/book/rule-book.ts'
 import type { BackendResult, LimiterBackend } from '../rules/evaluation/backend.ts'
-import type { OwnLimits, RuleBook } from '../rules/rule-book.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import { CarriedUse, type Target } from './carried-use/carried-use.ts'

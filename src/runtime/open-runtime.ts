@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { Discovery, Transport } from '../../cluster/transport.ts'
 import type { Node } from '../core/node/node.ts'
-import type { RuleBook } from '../rules/rule-book.ts'
+import type { RuleBook } from '../rules/book/rule-book.ts'
 import { registerGauges } from '../telemetry/metrics/gauges.ts'
 import type { Recorders } from '../telemetry/open-recorders.ts'
 import { ClusterAdmin } from './cluster/cluster-admin.ts'

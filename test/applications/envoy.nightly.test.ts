@@ -3,8 +3,8 @@ import { parse, stringify } from 'yaml'
 import { freePorts } from '../chaos/free-ports.ts'
 import { envoyPackage, startEnvoy } from '../support/envoy/envoy.ts'
 import { configOfManual } from '../support/envoy/envoy-config.ts'
-import { example } from '../support/page-examples.ts'
-import { PageShell } from '../support/page-shell.ts'
+import { example } from '../support/manual/page-examples.ts'
+import { PageShell } from '../support/manual/page-shell.ts'
 
 // A real Envoy with the cluster and the filter of the page asks a node with the limits of the page.
 

@@ -5,9 +5,15 @@ import { startWeir } from '../../bench/harness/weir-process.ts'
 import { freePorts } from '../chaos/free-ports.ts'
 import { buildWithWeir, WITHOUT_GO } from '../clients/go-module.ts'
 import { noPython, PYTHON_PACKAGE } from '../clients/python-package.ts'
-import { runInShell } from '../support/first-steps.ts'
-import { type DevNode, example, killOwner, lineOf, withPortsOf } from '../support/page-examples.ts'
-import { stopProcess } from '../support/real-node.ts'
+import { runInShell } from '../support/manual/first-steps.ts'
+import {
+  type DevNode,
+  example,
+  killOwner,
+  lineOf,
+  withPortsOf,
+} from '../support/manual/page-examples.ts'
+import { stopProcess } from '../support/processes/real-node.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { runIn } from './install.ts'
 import { Instance } from './instance.ts'

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { isListening } from '../../bench/harness/program.ts'
 import { isRunning, withoutOptions } from '../../bench/harness/weir-process.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
-import { within } from '../support/real-node.ts'
+import { within } from '../support/processes/real-node.ts'
 
 /** A running application, with all its worker processes. */
 export class Instance {

@@ -1,5 +1,5 @@
 import { installPython, noPython, PYTHON_PACKAGE, pythonWith } from '../clients/python-package.ts'
-import { example } from '../support/page-examples.ts'
+import { example } from '../support/manual/page-examples.ts'
 import { testApplication } from './harness.ts'
 
 testApplication({

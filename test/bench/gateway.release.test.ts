@@ -3,8 +3,8 @@ import { callMessage, connectAsGateway, decisionIn } from '../../bench/load/gate
 import type { GrpcConnection } from '../../bench/load/grpc-connection.ts'
 import { gatewayTable } from '../../bench/peers/gateway/comparison.ts'
 import { type GatewayFinding, passedShare } from '../../bench/peers/gateway/measure.ts'
-import { encodeMessage } from '../support/rate-limit-protocol.ts'
-import { startRateLimitServer } from '../support/rate-limit-servers.ts'
+import { encodeMessage } from '../support/envoy/rate-limit-protocol.ts'
+import { startRateLimitServer } from '../support/envoy/rate-limit-servers.ts'
 
 describe('a gateway of the benchmark', () => {
   const decisionOf = (connection: GrpcConnection, message: Buffer) =>

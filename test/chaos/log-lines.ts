@@ -1,4 +1,4 @@
-import type { RealNode } from '../support/real-node.ts'
+import type { RealNode } from '../support/processes/real-node.ts'
 
 /** What one node said of a member. Milliseconds since 1970. */
 export interface MemberLine {

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { RealNode } from '../support/real-node.ts'
+import type { RealNode } from '../support/processes/real-node.ts'
 
 /** Resident memory of one life of a node. */
 interface Sample {

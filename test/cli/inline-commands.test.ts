@@ -3,7 +3,7 @@ import { flagName } from '../../src/base/options/option-text.ts'
 import { COMMANDS } from '../../src/cli/command-table.ts'
 import { OPTION_NAMES } from '../../src/cli/server/options.ts'
 import { filesUnder } from '../guards/repository-files.ts'
-import { inlineCodeOf } from '../support/page-examples.ts'
+import { inlineCodeOf } from '../support/manual/page-examples.ts'
 
 /** The words of a line that `weir` does not know. A line may name only a group of commands. */
 function unknownWords(line: string): string[] {

@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:http'
 import { beforeEach, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
-import { listenLocally } from '../support/test-servers.ts'
+import { listenLocally } from '../support/http/test-servers.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
 // A node makes a change, and its answer is lost.

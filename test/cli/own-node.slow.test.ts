@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
-import { Authority } from '../support/certificates.ts'
-import { nodesToClose } from '../support/nodes-to-close.ts'
+import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
+import { Authority } from '../support/network/certificates.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 

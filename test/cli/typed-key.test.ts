@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
-import { startScripted } from '../support/test-servers.ts'
+import { startScripted } from '../support/http/test-servers.ts'
 import { RecordedTerminal } from './recorded-terminal.ts'
 
 /** Runs a command, and returns the keys that a server has received. */

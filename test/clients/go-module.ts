@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { runIn } from '../applications/install.ts'
-import { example, lineOf } from '../support/page-examples.ts'
+import { example, lineOf } from '../support/manual/page-examples.ts'
 import { repository } from '../support/repository-copy.ts'
 
 /** Why programs in Go cannot be built here. */

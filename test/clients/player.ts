@@ -2,7 +2,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { PATIENCE_MS } from '../support/patience.ts'
-import { stopProcess } from '../support/real-node.ts'
+import { stopProcess } from '../support/processes/real-node.ts'
 
 /** The options of a client. A URL is `http://host:port`, `https://host:port` or `unix:/path`. */
 export interface ClientSettings {

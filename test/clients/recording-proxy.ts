@@ -1,7 +1,7 @@
 import { createServer, request as forward, type IncomingHttpHeaders } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { STREAM_HEADER } from '../../src/protocols/http/stream/protocol.ts'
-import { listenLocally } from '../support/test-servers.ts'
+import { listenLocally } from '../support/http/test-servers.ts'
 
 export interface OwnResponse {
   readonly status: number

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Authority } from '../support/certificates.ts'
-import { RealCluster } from '../support/real-cluster.ts'
-import { type RealNode, startNode } from '../support/real-node.ts'
+import { Authority } from '../support/network/certificates.ts'
+import { RealCluster } from '../support/processes/real-cluster.ts'
+import { type RealNode, startNode } from '../support/processes/real-node.ts'
 
 const RULES = `version: 1
 rules:

@@ -1,10 +1,10 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import { n1 } from '../support/nodes.ts'
+import { n1 } from '../support/core/nodes.ts'
 import {
   settledCluster,
   type VirtualCluster,
   type VirtualClusterOptions,
-} from '../support/virtual-cluster.ts'
+} from '../support/core/virtual-cluster.ts'
 
 /** A cluster whose nodes are all in one ring, and a key that `n1` owns. */
 export function clusterWithKey(options: VirtualClusterOptions = {}) {

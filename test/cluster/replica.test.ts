@@ -12,8 +12,8 @@ import {
 import { TickSchedule } from '../../cluster/tick-schedule.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { Node } from '../../src/core/node/node.ts'
-import { n1, n2, n3, nodeOptions } from '../support/nodes.ts'
-import { DEMO, settledCluster } from '../support/virtual-cluster.ts'
+import { n1, n2, n3, nodeOptions } from '../support/core/nodes.ts'
+import { DEMO, settledCluster } from '../support/core/virtual-cluster.ts'
 import { clusterWithKey } from './owned-key.ts'
 
 describe('a healthy cluster', () => {

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { seededRandom } from '../../cluster/random.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { memoryAddress, Network, type NetworkOptions } from '../../sim/engine/network/network.ts'
-import { type TransportHarness, transportContract } from '../support/transport-contract.ts'
-import { Recorder } from '../support/transport-recorder.ts'
+import { type TransportHarness, transportContract } from '../support/network/transport-contract.ts'
+import { Recorder } from '../support/network/transport-recorder.ts'
 
 const TIMEOUT_MS = 10_000
 const SETTLE_MS = 2_000

@@ -16,8 +16,8 @@ import { limitsIdOf } from '../../src/core/node/allotments/held-allotment.ts'
 import { createNode } from '../../src/index.ts'
 import { type Reservation, ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
 import { loadOrCreateIdentity } from '../../src/runtime/cluster/identity-file.ts'
-import { limiterOf, NOW_MS, stateOf } from '../support/limiters.ts'
-import { policyOf, ruleOf } from '../support/policies.ts'
+import { limiterOf, NOW_MS, stateOf } from '../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../support/core/policies.ts'
 
 /**
  * Everything that a release freezes. The tests of compatibility and the program that writes samples

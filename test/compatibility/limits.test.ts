@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { WeirNode } from '../../src/compose/weir-node.ts'
-import { SMALL_TABLES } from '../support/nodes.ts'
+import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { createNode, type NodeOptions } from './frozen.ts'
 import { RELEASES, samplesOf } from './samples.ts'
 import {

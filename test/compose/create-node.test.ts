@@ -3,10 +3,10 @@ import { pino } from 'pino'
 import { describe, expect, test, vi } from 'vitest'
 import { createNode, type NodeOptions, RulesError, type WeirNode } from '../../src/index.ts'
 import { request } from '../rules/request.ts'
-import { postCheck } from '../support/http-servers.ts'
-import { nodesToClose } from '../support/nodes-to-close.ts'
+import { postCheck } from '../support/http/http-servers.ts'
+import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
-import { within } from '../support/real-node.ts'
+import { within } from '../support/processes/real-node.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 
 // The library as an embedding program uses it: a singleNode node with its own clock.

@@ -4,12 +4,12 @@ import { createNode, type WeirNode } from '../../src/index.ts'
 import type { TopList } from '../../src/insight/keys/top/cluster-top-keys.ts'
 import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import { rateLimit } from '../../src/sdk/middleware/fastify.ts'
-import { metricOf } from '../support/metric-values.ts'
-import { SMALL_TABLES } from '../support/nodes.ts'
+import { SMALL_TABLES } from '../support/core/nodes.ts'
+import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
-import { RateLimitClient } from '../support/rate-limit-client.ts'
-import { RedisClient } from '../support/redis-client.ts'
-import { TraceCollector } from '../support/trace-collector.ts'
+import { RedisClient } from '../support/redis/redis-client.ts'
+import { metricOf } from '../support/telemetry/metric-values.ts'
+import { TraceCollector } from '../support/telemetry/trace-collector.ts'
 
 // However a check arrives, operators see the same.
 

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createNode } from '../../src/index.ts'
-import { SMALL_TABLES } from '../support/nodes.ts'
+import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 
 const rules = [{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: true }]

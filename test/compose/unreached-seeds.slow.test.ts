@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { WeirNode } from '../../src/index.ts'
 import { freePorts } from '../chaos/free-ports.ts'
-import { nodesToClose } from '../support/nodes-to-close.ts'
+import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 
 const nodes = nodesToClose()

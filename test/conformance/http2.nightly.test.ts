@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { text } from 'node:stream/consumers'
 import { afterAll, expect, test } from 'vitest'
 import { GoProgram } from '../../bench/harness/go-program.ts'
-import { startRateLimitServer } from '../support/rate-limit-servers.ts'
+import { startRateLimitServer } from '../support/envoy/rate-limit-servers.ts'
 
 /** A conformance test for HTTP/2 servers. */
 const h2spec = new GoProgram('github.com/summerwind/h2spec/cmd/h2spec', 'v2.2.1+incompatible')

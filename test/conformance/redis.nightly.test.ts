@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { findRedis } from '../../bench/harness/redis-server.ts'
-import { parseRulesValue } from '../../src/rules/load.ts'
-import { MemoryNode } from '../support/memory-node.ts'
-import { RedisClient, type RedisReply } from '../support/redis-client.ts'
-import { startRedisServer } from '../support/redis-servers.ts'
+import { parseRulesValue } from '../../src/rules/loading/load.ts'
+import { MemoryNode } from '../support/in-process/memory-node.ts'
+import { RedisClient, type RedisReply } from '../support/redis/redis-client.ts'
+import { startRedisServer } from '../support/redis/redis-servers.ts'
 
 // Weir must answer commands that are typed, and those about the connection, like Redis.
 

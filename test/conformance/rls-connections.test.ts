@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { RateLimitServer } from '../../src/protocols/envoy/server/rate-limit-server.ts'
-import { RateLimitClient, SHOULD_RATE_LIMIT } from '../support/rate-limit-client.ts'
+import { RateLimitClient, SHOULD_RATE_LIMIT } from '../support/envoy/rate-limit-client.ts'
 import { CONNECTION_CASES, RLS_DEVIATIONS } from './rls-deviations.ts'
 import { type RlsCases, type RlsStep, RlsWorld, textOf } from './rls-world.ts'
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { envoyRateLimit } from '../../bench/peers/gateway/rate-limit-services.ts'
 import { type Random, seededRandom } from '../../cluster/random.ts'
 import type { DescriptorShape } from '../../src/rules/envoy/config-schema.ts'
-import { EnvoyRateLimit } from '../support/envoy-ratelimit.ts'
+import { EnvoyRateLimit } from '../support/envoy/envoy-ratelimit.ts'
 import { RlsWorld } from './rls-world.ts'
 
 // Weir must answer random calls for random configurations like envoyproxy/ratelimit. Each

@@ -10,14 +10,14 @@ import {
 import type { EnvoyLimits } from '../../src/protocols/envoy/envoy-limits.ts'
 import type { Descriptor, RateLimitUnit } from '../../src/protocols/envoy/protocol.ts'
 import { configOptions, readEnvoySettings } from '../../src/protocols/envoy/settings.ts'
+import type { RuleBook } from '../../src/rules/book/rule-book.ts'
 import { loadConfig } from '../../src/rules/envoy/load-config.ts'
 import { renderRules } from '../../src/rules/envoy/render-rules.ts'
-import { parseRules } from '../../src/rules/load.ts'
-import type { RuleBook } from '../../src/rules/rule-book.ts'
-import { RulesError } from '../../src/rules/rules-error.ts'
+import { parseRules } from '../../src/rules/loading/load.ts'
+import { RulesError } from '../../src/rules/loading/rules-error.ts'
 import { createMetrics, type Metrics } from '../../src/telemetry/metrics/metrics.ts'
-import { memoryLimits } from '../support/memory-limits.ts'
-import { MemoryNode } from '../support/memory-node.ts'
+import { MemoryNode } from '../support/in-process/memory-node.ts'
+import { memoryLimits } from '../support/limits/memory-limits.ts'
 
 /** The recorded answers of envoyproxy/ratelimit. */
 export interface RlsCases {

@@ -1,7 +1,7 @@
 import { createNode, type WeirNode } from '../../src/index.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { PatientClock } from '../support/patient-clock.ts'
-import { within } from '../support/real-node.ts'
+import { within } from '../support/processes/real-node.ts'
 
 /** A recorded case: the expectations of the tests of a limiter, step by step. */
 export interface Case {

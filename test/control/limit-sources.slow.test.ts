@@ -8,12 +8,12 @@ import { TopKeys } from '../../src/insight/keys/top/top-keys.ts'
 import type { Descriptor } from '../../src/protocols/envoy/protocol.ts'
 import type { CheckObserver } from '../../src/rules/evaluation/check-observer.ts'
 import type { RuleAnswer } from '../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../src/rules/load.ts'
+import { parseRulesValue } from '../../src/rules/loading/load.ts'
 import { factsFromDescriptors } from '../../src/rules/matching/request-facts.ts'
-import { memoryLimits, memoryRollouts } from '../support/memory-limits.ts'
-import { MemoryNode } from '../support/memory-node.ts'
-import { RedisClient } from '../support/redis-client.ts'
-import { startRedisServer } from '../support/redis-servers.ts'
+import { MemoryNode } from '../support/in-process/memory-node.ts'
+import { memoryLimits, memoryRollouts } from '../support/limits/memory-limits.ts'
+import { RedisClient } from '../support/redis/redis-client.ts'
+import { startRedisServer } from '../support/redis/redis-servers.ts'
 
 // Which limit does a key have? Each protocol, and each command, must give the same answer.
 

@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest'
 import { HybridLogicalClock } from '../../crdt/hybrid-logical-clock.ts'
 import { type LwwMap, LwwMapLattice } from '../../crdt/lww-map.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { brokenLaws, latticeLaws } from '../support/lattice-laws.ts'
+import { brokenLaws, latticeLaws } from '../support/core/lattice-laws.ts'
 import {
   entries,
   SlicedLattice,
   type SlicedState,
   STARTS,
   slicedStates,
-} from '../support/sliced-state.ts'
+} from '../support/core/sliced-state.ts'
 
 const NODES = ['a', 'b', 'c'] as NodeId[]
 const KEYS = ['x', 'y', '', '__proto__', 'constructor', 'valueOf']

@@ -7,8 +7,8 @@ import {
   type Slicing,
   sliceAt,
 } from '../../crdt/sliced-counter.ts'
+import { REACH, SLICING, STARTS } from '../support/core/sliced-state.ts'
 import { propertyRuns } from '../support/property-runs.ts'
-import { REACH, SLICING, STARTS } from '../support/sliced-state.ts'
 
 /**
  * A reference model of a ring, without its memory layout: the counts of the newest `slices` slices.

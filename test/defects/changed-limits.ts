@@ -90,7 +90,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     breaks: 'after a restart of all nodes, keys with limits of their own are full again',
     edits: [
       {
-        file: 'src/core/limiter/persisted-rules.ts',
+        file: 'src/core/limiter/tables/persisted-rules.ts',
         find: 'if (ruleMs <= PERSISTED_RETENTION_MS_MIN) continue',
         replace: 'if (ruleMs <= PERSISTED_RETENTION_MS_MIN || rule.isInternal) continue',
       },
@@ -103,7 +103,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
       'in a split, a refund returns the additional charge first, and the counts keep the tokens',
     edits: [
       {
-        file: 'src/core/limiter/refunds/refund.ts',
+        file: 'src/core/limiter/adjustments/refund.ts',
         find: 'const uncounted = isMultiplied ? 0',
         replace: 'const uncounted = isMultiplied && nowMs < 0 ? 0',
       },

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { findProgram, freePorts } from '../../bench/harness/program.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
-import { Program } from '../support/proxy-program.ts'
+import { Program } from '../support/proxies/proxy-program.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { readRepositoryFile } from './read-file.ts'
 

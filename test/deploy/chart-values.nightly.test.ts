@@ -1,8 +1,8 @@
 import { beforeAll, beforeEach, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
-import { parseRules } from '../../src/rules/load.ts'
-import { example } from '../support/page-examples.ts'
+import { parseRules } from '../../src/rules/loading/load.ts'
+import { example } from '../support/manual/page-examples.ts'
 import { renderApplication } from './application-chart.ts'
 import { HELM_MS_MAX, missingHelm, podVariables, RenderedChart } from './chart.ts'
 

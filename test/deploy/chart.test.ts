@@ -4,7 +4,7 @@ import { Ajv } from 'ajv'
 import { expect, test } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
-import { parseRules } from '../../src/rules/load.ts'
+import { parseRules } from '../../src/rules/loading/load.ts'
 import { CHART } from './chart.ts'
 import { readRepositoryFile } from './read-file.ts'
 

@@ -4,10 +4,10 @@ import { parse } from 'yaml'
 import { GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
 import { createLimit } from '../../src/core/limiter/limit.ts'
-import { parseRules } from '../../src/rules/load.ts'
+import { parseRules } from '../../src/rules/loading/load.ts'
 import { readRepositoryFile } from './read-file.ts'
 
-// Quick checks of the files for Docker. test/e2e/compose.release.test.ts builds the image and runs
+// Quick checks of the files for Docker. test/e2e/packaging/compose.release.test.ts builds the image and runs
 // it.
 
 interface Service {

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from 'vitest'
-import { readModuleFile, resourceValidator } from '../support/custom-resource.ts'
-import { readGatewayRecipe } from '../support/gateway-recipe.ts'
-import { GoScript } from '../support/go-script.ts'
+import { GoScript } from '../support/installation/go-script.ts'
+import { readModuleFile, resourceValidator } from '../support/proxies/custom-resource.ts'
+import { readGatewayRecipe } from '../support/proxies/gateway-recipe.ts'
 import { manifestsIn } from './chart.ts'
 import { readRepositoryFile } from './read-file.ts'
 

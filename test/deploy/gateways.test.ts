@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { readGatewayRecipe } from '../support/gateway-recipe.ts'
+import { readGatewayRecipe } from '../support/proxies/gateway-recipe.ts'
 import { readRepositoryFile } from './read-file.ts'
 
 const manual = ['docs/applications/envoy.md', 'docs/reference/integrations/envoy.md']

@@ -1,8 +1,8 @@
 import { posix } from 'node:path'
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
-import { parseRules } from '../../src/rules/load.ts'
-import { readGatewayRecipe } from '../support/gateway-recipe.ts'
+import { parseRules } from '../../src/rules/loading/load.ts'
+import { readGatewayRecipe } from '../support/proxies/gateway-recipe.ts'
 import { HELM_MS_MAX, missingHelm, podVariables, RenderedChart } from './chart.ts'
 import { readRepositoryFile } from './read-file.ts'
 

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { afterAll, expect, test, vi } from 'vitest'
 import { freePort } from '../../bench/harness/program.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
-import { Program } from '../support/proxy-program.ts'
+import { Program } from '../support/proxies/proxy-program.ts'
 import { readRepositoryFile } from './read-file.ts'
 
 const LINE = { level: 'info', event: 'started', msg: `it's "ready"` }

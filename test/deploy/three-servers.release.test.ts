@@ -2,8 +2,12 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { type LinuxServer, missingForServers, ServerRoom } from '../support/linux-servers.ts'
-import { examplesOf } from '../support/page-examples.ts'
+import {
+  type LinuxServer,
+  missingForServers,
+  ServerRoom,
+} from '../support/installation/linux-servers.ts'
+import { examplesOf } from '../support/manual/page-examples.ts'
 import { readRepositoryFile } from './read-file.ts'
 
 // Follows docs/operation/deploy.md literally: its blocks run as they are, on the servers that it names. Each is

@@ -106,7 +106,7 @@ const ALLOW_LISTS: readonly { files: RegExp; allowed: readonly string[]; reason:
       'src/base/documents/suggestion.ts',
       'src/control/adaptive/controller/load-totals.ts',
       'src/core/limiter/check.ts',
-      'src/core/limiter/settlement.ts',
+      'src/core/limiter/adjustments/settlement.ts',
       'src/protocols/http/errors/denial-problem.ts',
       'src/protocols/http/errors/send-problem.ts',
       'src/protocols/http/rate-limit-headers.ts',

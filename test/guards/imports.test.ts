@@ -69,7 +69,7 @@ test.each([
   ['src/runtime/x.ts', "import 'weir/client'", 'by a relative path'],
   ['src/runtime/x.ts', "import '../../dist/bin/main.js'", 'by a relative path'],
   ['src/runtime/x.ts', 'await import(name)', 'plain string'],
-  ['src/runtime/x.ts', "import '../../test/support/nodes.ts'", 'never imports test/'],
+  ['src/runtime/x.ts', "import '../../test/support/core/nodes.ts'", 'never imports test/'],
   ['ui/x.ts', "import '../bench/main.ts'", 'imports no package'],
   ['src/cli/x.ts', "import '../../sim/command/program.ts'", 'only the command'],
   ['src/cli/x.ts', "await import('libp2p')", 'imports libp2p'],

@@ -3,7 +3,7 @@ import { beforeEach, expect, test } from 'vitest'
 import { ClusterTimeline } from '../../src/insight/cluster-timeline.ts'
 import type { DescribedEvent } from '../../src/telemetry/timeline/copied-events.ts'
 import { Timeline } from '../../src/telemetry/timeline/timeline.ts'
-import { QueryNetwork } from '../support/query-network.ts'
+import { QueryNetwork } from '../support/in-process/query-network.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

@@ -5,10 +5,10 @@ import { vi } from 'vitest'
 import { type Random, seededRandom } from '../../cluster/random.ts'
 import { LimitEditor } from '../../src/control/managed/limit-editor.ts'
 import { buildDataServer } from '../../src/protocols/http/data-server.ts'
-import { parseRulesValue } from '../../src/rules/load.ts'
-import { buildServers } from '../support/http-servers.ts'
-import { memoryLimits } from '../support/memory-limits.ts'
-import { MemoryNode } from '../support/memory-node.ts'
+import { parseRulesValue } from '../../src/rules/loading/load.ts'
+import { buildServers } from '../support/http/http-servers.ts'
+import { MemoryNode } from '../support/in-process/memory-node.ts'
+import { memoryLimits } from '../support/limits/memory-limits.ts'
 import {
   type Client,
   type EnvoyReply,

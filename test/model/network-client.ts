@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { RateLimitClient } from '../support/rate-limit-client.ts'
+import type { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
 import type { Client, EnvoyReply, EnvoyRequest, Reply, Subject } from './client.ts'
 import type { Limit } from './limit.ts'
 

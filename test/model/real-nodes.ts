@@ -1,5 +1,5 @@
-import { RateLimitClient } from '../support/rate-limit-client.ts'
-import { RealCluster } from '../support/real-cluster.ts'
+import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
+import { RealCluster } from '../support/processes/real-cluster.ts'
 import { KEEPING_NODE } from './client.ts'
 import { NetworkClient, type NodeAccess } from './network-client.ts'
 import type { Nodes } from './random-sequences.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { MemoryCluster } from '../support/memory-cluster.ts'
+import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 import { play } from './ledger/play.ts'
 import { type Limits, PACE, type Properties, type Step } from './ledger/sequence.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MemoryCluster } from '../support/memory-cluster.ts'
+import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 // Nodes restart while a rule is off.
 

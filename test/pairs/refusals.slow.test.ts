@@ -8,7 +8,7 @@ import {
 } from '../../src/rules/validation/feature-pairs.ts'
 import { outputOf } from '../cli/command-output.ts'
 import type { Limit } from '../model/limit.ts'
-import { MemoryCluster } from '../support/memory-cluster.ts'
+import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { ALGORITHMS, PROPERTIES } from './ledger/feature-settings.ts'
 

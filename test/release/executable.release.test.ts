@@ -8,18 +8,18 @@ import type { DevAnnouncement } from '../../src/cli/dev/output.ts'
 import type { WorkersAnnouncement } from '../../src/cli/server/serve-context.ts'
 import { freePorts } from '../chaos/free-ports.ts'
 import { releasedCommand, releaseMissing } from '../e2e/upgrade/released-build.ts'
-import { noRelease, releaseFile } from '../support/built-release.ts'
-import { DebianRoot, debianRootMissing } from '../support/debian-root.ts'
+import { noRelease, releaseFile } from '../support/installation/built-release.ts'
+import { DebianRoot, debianRootMissing } from '../support/installation/debian-root.ts'
 import {
   expectSharedLimit,
   type InstalledCommand,
   measureStart,
   prepareFolder,
   startInstalled,
-} from '../support/installed-command.ts'
-import { expectOneLimit, ONE_LIMIT_RULES } from '../support/one-limit.ts'
-import { clusterOf } from '../support/real-cluster.ts'
-import { endNode } from '../support/real-node.ts'
+} from '../support/installation/installed-command.ts'
+import { expectOneLimit, ONE_LIMIT_RULES } from '../support/processes/one-limit.ts'
+import { clusterOf } from '../support/processes/real-cluster.ts'
+import { endNode } from '../support/processes/real-node.ts'
 
 // Runs the executable file where there is no Node, and nothing else but the libraries that it needs.
 

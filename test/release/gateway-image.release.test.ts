@@ -4,11 +4,11 @@ import { ServerCredentials } from '@grpc/grpc-js'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
 import { Docker } from '../deploy/docker.ts'
-import { noRelease, releaseFile } from '../support/built-release.ts'
-import { Authority } from '../support/certificates.ts'
-import { ConfigServer } from '../support/config-server.ts'
-import { RateLimitClient } from '../support/rate-limit-client.ts'
-import { within } from '../support/real-node.ts'
+import { ConfigServer } from '../support/envoy/config-server.ts'
+import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
+import { noRelease, releaseFile } from '../support/installation/built-release.ts'
+import { Authority } from '../support/network/certificates.ts'
+import { within } from '../support/processes/real-node.ts'
 
 // Runs the container image as gateways run that of envoyproxy/ratelimit.
 

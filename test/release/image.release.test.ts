@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
 import { Docker } from '../deploy/docker.ts'
-import { noRelease, releaseFile, releaseFolder } from '../support/built-release.ts'
-import { expectOneLimit, firstAnswer, ONE_LIMIT_RULES } from '../support/one-limit.ts'
-import { example } from '../support/page-examples.ts'
+import { noRelease, releaseFile, releaseFolder } from '../support/installation/built-release.ts'
+import { example } from '../support/manual/page-examples.ts'
+import { expectOneLimit, firstAnswer, ONE_LIMIT_RULES } from '../support/processes/one-limit.ts'
 
 // Loads the container image, and runs three nodes of it.
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { noRelease, releaseFile, releaseFolder } from '../support/built-release.ts'
+import { noRelease, releaseFile, releaseFolder } from '../support/installation/built-release.ts'
 import { repository } from '../support/repository-copy.ts'
 
 // The files that describe a release: checksums, components and notes.

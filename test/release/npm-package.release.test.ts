@@ -5,11 +5,11 @@ import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
-import { noRelease, releaseFile } from '../support/built-release.ts'
-import { expectSharedLimit } from '../support/installed-command.ts'
-import { serveNpmPackage } from '../support/npm-registry.ts'
+import { noRelease, releaseFile } from '../support/installation/built-release.ts'
+import { expectSharedLimit } from '../support/installation/installed-command.ts'
+import { serveNpmPackage } from '../support/installation/npm-registry.ts'
+import { COMPILERS, KINDS_OF_MODULE, typedProgram } from '../support/installation/typed-program.ts'
 import { repository } from '../support/repository-copy.ts'
-import { COMPILERS, KINDS_OF_MODULE, typedProgram } from '../support/typed-program.ts'
 
 // Installs the npm package into new projects, as the registry will have it: under another name, which
 // an alias replaces by `weir`.

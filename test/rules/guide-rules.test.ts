@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { parseRules } from '../../src/rules/load.ts'
-import { examplesOf } from '../support/page-examples.ts'
+import { parseRules } from '../../src/rules/loading/load.ts'
+import { examplesOf } from '../support/manual/page-examples.ts'
 
 test.each([
   'applications/proxies',

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { outputOf } from '../cli/command-output.ts'
-import { examplesOf } from '../support/page-examples.ts'
+import { examplesOf } from '../support/manual/page-examples.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // The limits and rules files on the pages that a new user reads first.

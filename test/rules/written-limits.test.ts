@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { compileLimits } from '../../src/rules/compile.ts'
+import { compileLimits } from '../../src/rules/loading/compile.ts'
 import { writtenLimits } from '../../src/rules/render-limit.ts'
 
 test('compiled limits can be written as a rules file has them', () => {

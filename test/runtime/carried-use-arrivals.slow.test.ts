@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { MemoryCluster } from '../support/memory-cluster.ts'
+import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 // A key gets another counter, and no running node sees the change.
 

@@ -4,7 +4,7 @@ import { targetOf } from '../../src/control/managed/limit-entry.ts'
 import { RolloutEditor } from '../../src/control/rollouts/rollout-editor.ts'
 import { findTiersOfKey } from '../../src/insight/keys/tiers-of-key.ts'
 import type { BucketAction } from '../../src/protocols/envoy/quota-protocol.ts'
-import { MemoryCluster } from '../support/memory-cluster.ts'
+import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 const BY = { author: '' }
 const GOSSIP_MS = 600

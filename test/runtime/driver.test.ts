@@ -8,15 +8,15 @@ import { encodeMessage } from '../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 import { incarnationAt } from '../../crdt/node-id.ts'
 import { Node } from '../../src/core/node/node.ts'
-import { parseRulesValue } from '../../src/rules/load.ts'
+import { parseRulesValue } from '../../src/rules/loading/load.ts'
 import { Checks } from '../../src/runtime/checks/checks.ts'
 import { ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
 import { ClusterQueries } from '../../src/runtime/cluster/cluster-queries.ts'
 import { Driver } from '../../src/runtime/driver.ts'
 import { createWallClock } from '../../src/runtime/timing/clock.ts'
 import { createMetrics } from '../../src/telemetry/metrics/metrics.ts'
-import { MemoryNode } from '../support/memory-node.ts'
-import { memberRecord, n1, n2, nodeOptions } from '../support/nodes.ts'
+import { memberRecord, n1, n2, nodeOptions } from '../support/core/nodes.ts'
+import { MemoryNode } from '../support/in-process/memory-node.ts'
 
 const RULES = [{ name: 'demo', limits: [{ rate: { count: 100, periodMs: 1_000 }, burst: 100 }] }]
 const DESCRIPTION = { rules: 'abc', gossipIntervalMs: 500, fanout: 3 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { LimitEditor } from '../../src/control/managed/limit-editor.ts'
-import { MemoryCluster } from '../support/memory-cluster.ts'
+import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 const WINDOW = { rate: '100/h', algorithm: 'sliding-window' } as const
 const PERMITS = { algorithm: 'concurrency', count: 100, expires: '1h' } as const

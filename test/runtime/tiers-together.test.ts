@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { findTiersOfKey } from '../../src/insight/keys/tiers-of-key.ts'
-import { parseRulesValue } from '../../src/rules/load.ts'
-import { MemoryCluster } from '../support/memory-cluster.ts'
+import { parseRulesValue } from '../../src/rules/loading/load.ts'
+import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 const TIERS = {
   free: { limits: [{ rate: '100/month' }] },

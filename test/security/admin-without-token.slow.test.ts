@@ -12,9 +12,9 @@ import {
   INVALID_TOKENS_PENDING_MAX,
 } from '../../src/protocols/server/resource-limits.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
-import { nodesToClose } from '../support/nodes-to-close.ts'
+import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
-import { within } from '../support/real-node.ts'
+import { within } from '../support/processes/real-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 // Without the token, a client learns and changes nothing at the admin listener of a node.

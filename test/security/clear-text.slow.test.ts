@@ -13,11 +13,11 @@ import { run } from '../../src/cli/program.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
 import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
-import { Authority } from '../support/certificates.ts'
-import { nodesToClose } from '../support/nodes-to-close.ts'
+import { openClient } from '../support/http/test-servers.ts'
+import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
+import { Authority } from '../support/network/certificates.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
-import { within } from '../support/real-node.ts'
-import { openClient } from '../support/test-servers.ts'
+import { within } from '../support/processes/real-node.ts'
 
 // An attacker on the network reads and changes nothing if servers have a certificate.
 

@@ -7,9 +7,9 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { createIdentity, nodeIdOf } from '../../cluster/libp2p/security/identity.ts'
-import { HostilePeers, orderedIdentities, TOPIC } from '../support/hostile-peer.ts'
-import { Libp2pTransports, until } from '../support/libp2p-transports.ts'
-import { Recorder } from '../support/transport-recorder.ts'
+import { HostilePeers, orderedIdentities, TOPIC } from '../support/network/hostile-peer.ts'
+import { Libp2pTransports, until } from '../support/network/libp2p-transports.ts'
+import { Recorder } from '../support/network/transport-recorder.ts'
 
 // A frame belongs to its author: a relay can neither write one in another's name nor change
 // one.

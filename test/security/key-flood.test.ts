@@ -4,11 +4,11 @@ import { COUNT_NUMBERS_MAX } from '../../cluster/resource-limits.ts'
 import { sliceAt } from '../../crdt/sliced-counter.ts'
 import type { Limit } from '../../src/core/limiter/limit.ts'
 import { createNode } from '../../src/index.ts'
-import { attackedCluster, deliver } from '../support/attacked-cluster.ts'
-import { postCheck } from '../support/http-servers.ts'
-import { metricOf } from '../support/metric-values.ts'
-import { n1, n2 } from '../support/nodes.ts'
+import { attackedCluster, deliver } from '../support/core/attacked-cluster.ts'
+import { n1, n2 } from '../support/core/nodes.ts'
+import { postCheck } from '../support/http/http-servers.ts'
 import { PatientClock } from '../support/patient-clock.ts'
+import { metricOf } from '../support/telemetry/metric-values.ts'
 
 // New keys without end take no more memory than was set aside, and do not free who is being
 // refused.

@@ -8,11 +8,11 @@ import { sliceAt } from '../../crdt/sliced-counter.ts'
 import type { Limit } from '../../src/core/limiter/limit.ts'
 import { HEAD, NO_ROW } from '../../src/core/limiter/store/key-table.ts'
 import type { Node } from '../../src/core/node/node.ts'
-import { attackedCluster, deliver, stateOf } from '../support/attacked-cluster.ts'
-import { anyMessage } from '../support/messages.ts'
-import { n1, n2, n3 } from '../support/nodes.ts'
+import { attackedCluster, deliver, stateOf } from '../support/core/attacked-cluster.ts'
+import { anyMessage } from '../support/core/messages.ts'
+import { n1, n2, n3 } from '../support/core/nodes.ts'
+import type { VirtualCluster } from '../support/core/virtual-cluster.ts'
 import { sampledRuns } from '../support/quick-sample.ts'
-import type { VirtualCluster } from '../support/virtual-cluster.ts'
 
 // A member that has the key can say what it likes of itself, within what a limit admits, and
 // nothing of others.

@@ -1,11 +1,11 @@
 import { connect } from 'node:net'
 import { afterEach, describe, expect, test } from 'vitest'
 import { generatePreSharedKey } from '../../cluster/libp2p/security/pre-shared-key.ts'
-import { Libp2pTransports, until } from '../support/libp2p-transports.ts'
-import { Recorder } from '../support/transport-recorder.ts'
+import { Libp2pTransports, until } from '../support/network/libp2p-transports.ts'
+import { Recorder } from '../support/network/transport-recorder.ts'
 
 // Who does not have the cluster's key is not linked, not heard, and told nothing. Whole nodes:
-// test/e2e/outsiders.nightly.test.ts.
+// test/e2e/cluster/outsiders.nightly.test.ts.
 
 const transports = new Libp2pTransports()
 afterEach(() => transports.stopAll())

@@ -7,9 +7,9 @@ import {
   OVERLOAD_LAG_MS,
   OVERLOAD_RELAPSE_MS,
 } from '../../src/protocols/server/resource-limits.ts'
-import { buildServers } from '../support/http-servers.ts'
-import { RateLimitClient } from '../support/rate-limit-client.ts'
-import { startServers } from '../support/test-servers.ts'
+import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
+import { buildServers } from '../support/http/http-servers.ts'
+import { startServers } from '../support/http/test-servers.ts'
 
 // A node that cannot keep up turns checks away before it reads them, and nothing else.
 

@@ -9,8 +9,8 @@ import {
   REQUEST_TIMEOUT_MS,
   TIMEOUT_CHECK_INTERVAL_MS,
 } from '../../src/protocols/server/resource-limits.ts'
-import { buildServers } from '../support/http-servers.ts'
-import { within } from '../support/real-node.ts'
+import { buildServers } from '../support/http/http-servers.ts'
+import { within } from '../support/processes/real-node.ts'
 
 // Who opens many connections and says little on them does not keep others out.
 

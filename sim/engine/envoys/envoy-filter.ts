@@ -11,7 +11,7 @@ export interface HeldAssignment {
 }
 
 /**
- * One bucket of Envoy's quota filter, as `test/e2e/envoy-quota-filter.nightly.test.ts` records it. It
+ * One bucket of Envoy's quota filter, as `test/e2e/envoy/envoy-quota-filter.nightly.test.ts` records it. It
  * allows requests before its first assignment, and denies them after an expired one.
  */
 export class EnvoyFilter {

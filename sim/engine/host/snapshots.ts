@@ -7,7 +7,7 @@ import {
   SnapshotWriter,
 } from '../../../cluster/wire/snapshot.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
-import { selectPersistedRules } from '../../../src/core/limiter/persisted-rules.ts'
+import { selectPersistedRules } from '../../../src/core/limiter/tables/persisted-rules.ts'
 import { type Disk, FnvChecksum } from './disk.ts'
 
 /** The result of reading the snapshot that a process finds when it starts. */

@@ -1,8 +1,8 @@
 import type { Action } from '../../../cluster/message.ts'
 import type { Random } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { SETTLEMENT_RULE, settlementKey } from '../../../src/core/limiter/adjustments/settlement.ts'
 import type { CheckRequest } from '../../../src/core/limiter/check.ts'
-import { SETTLEMENT_RULE, settlementKey } from '../../../src/core/limiter/settlement.ts'
 import type { ClientAnswer } from '../observer.ts'
 import type { Simulation } from '../simulation.ts'
 

@@ -1,5 +1,5 @@
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 
 export interface RuleLimit {
   readonly rule: string

@@ -1,10 +1,10 @@
 import type { Node, PendingAnswer } from '../../core/node/node.ts'
+import { hasOwnLimits, type Matched } from '../../rules/book/find-limits.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { BLOCKED } from '../../rules/definition.ts'
 import type { RuleCheck, RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
-import { hasOwnLimits, type Matched } from '../../rules/find-limits.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { renderLimits } from '../../rules/render-limit.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 import { RuleEvaluator } from '../../runtime/checks/rule-evaluator.ts'
 import { createCoreNode } from '../../runtime/create-core.ts'
 

@@ -1,6 +1,6 @@
 import { countText } from '../../base/terminal/count-text.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { usesAddress } from '../../rules/definition.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 import { isInternal } from '../access-log/client-address.ts'
 import { type LoggedRequest, toRequestFacts } from '../access-log/logged-request.ts'
 import { type AccessLog, readLogOrFail, type UnreadLines } from '../access-log/read-access-log.ts'

@@ -5,7 +5,7 @@ import type { Logger } from 'pino'
 import { logReload } from '../../control/reload/log-reload.ts'
 import type { Reloaded } from '../../control/reload/rules-reloader.ts'
 import { listConfigFiles } from '../../rules/envoy/config-files.ts'
-import { RulesError } from '../../rules/rules-error.ts'
+import { RulesError } from '../../rules/loading/rules-error.ts'
 
 /**
  * Editors write files in several steps, and mounted folders swap links. The rules are read when

@@ -1,5 +1,5 @@
 import { printable } from '../../base/terminal/printable.ts'
-import { RulesError } from '../../rules/rules-error.ts'
+import { RulesError } from '../../rules/loading/rules-error.ts'
 
 /** Errors that prevent the start of a node or of workers. */
 

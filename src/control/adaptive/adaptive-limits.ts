@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import type { Adaptation, Rejection } from '../../core/limiter/check.ts'
-import { ruleNameOf } from '../../rules/counter-name.ts'
+import { ruleNameOf } from '../../rules/book/counter-name.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { AdaptDefinition } from '../../rules/definition.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 import {
   type ClusterQueries,
   defineQuery,

@@ -1,6 +1,6 @@
+import { canonicalKey } from '../../rules/book/override-table.ts'
+import type { OwnLimits } from '../../rules/book/rule-book.ts'
 import { countsTiersApart } from '../../rules/definition.ts'
-import { canonicalKey } from '../../rules/override-table.ts'
-import type { OwnLimits } from '../../rules/rule-book.ts'
 import type { EntryWrite } from '../store/entry-store.ts'
 import { isOfOneKey, parseEntry } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'

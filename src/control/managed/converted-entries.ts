@@ -1,6 +1,6 @@
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import type { EntryVersions } from '../../../cluster/entries/entry-versions.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { ConvertedEntries } from '../store/entry-log.ts'
 import { shapeOf } from './effective-rules.ts'
 import { isKeyEntry, type KeyedRule, parseEntry, targetOf } from './limit-entry.ts'

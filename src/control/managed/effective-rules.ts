@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { RULES_MAX } from '../../../cluster/resource-limits.ts'
 import { errorAt, type UnlocatedError } from '../../base/documents/diagnostic.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
-import type { RunTimeLimits } from '../../rules/run-time-limits.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
+import type { RunTimeLimits } from '../../rules/book/run-time-limits.ts'
 import type { FileShape } from './limit-entry.ts'
 import { type ChangeErrors, IN_FILE, mergeRules, type RuleChange } from './merged-rules.ts'
 

@@ -1,4 +1,4 @@
-import type { KeyLimit, KeyLimits } from '../../rules/run-time-limits.ts'
+import type { KeyLimit, KeyLimits } from '../../rules/book/run-time-limits.ts'
 import type { EntryStore } from '../store/entry-store.ts'
 import {
   type HashedKeyEntry,

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { ENTRY_ID_LENGTH } from '../../../cluster/entries/entry-id.ts'
 import { quote } from '../../base/documents/diagnostic.ts'
+import { isPattern } from '../../rules/book/override-table.ts'
+import { areTooLongForName } from '../../rules/book/rule-counters.ts'
 import type { LimitSet, RuleDefinition } from '../../rules/definition.ts'
-import { isPattern } from '../../rules/override-table.ts'
-import { areTooLongForName } from '../../rules/rule-counters.ts'
 import type { OverrideShape, RuleShape, RulesShape } from '../../rules/validation/schema.ts'
 import { parseExpiry, parseTimestamp } from '../../rules/values/timestamp.ts'
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { ENTRY_ID_LENGTH } from '../../../cluster/entries/entry-id.ts'
-import { canonicalKey } from '../../rules/override-table.ts'
+import { canonicalKey } from '../../rules/book/override-table.ts'
 import { SECRET_NAME_LENGTH } from '../store/log-format.ts'
 import { hashedId, type KeyedRule, type Target } from './limit-entry.ts'
 

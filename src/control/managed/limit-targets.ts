@@ -1,9 +1,9 @@
-import { canHaveOtherLimits, tierCounterName } from '../../rules/counter-name.ts'
+import { canHaveOtherLimits, tierCounterName } from '../../rules/book/counter-name.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
+import { counterOfTier, NO_TIER } from '../../rules/book/rule-counters.ts'
 import { isTiered, type LimitSet, type RuleDefinition } from '../../rules/definition.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import { writtenLimits } from '../../rules/render-limit.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
-import { counterOfTier, NO_TIER } from '../../rules/rule-counters.ts'
 import { defaultAlgorithm } from './limit-index.ts'
 
 /** Limits that one command changes: those of a rule, or of one tier. */

@@ -2,9 +2,14 @@ import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promi
 import type { Logger } from 'pino'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { compareStamps, type Stamp } from '../../../crdt/lww-map.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
+import type {
+  CanaryLimits,
+  Change,
+  KeyLimits,
+  RunTimeLimits,
+} from '../../rules/book/run-time-limits.ts'
 import type { LimitSet, OverrideDefinition } from '../../rules/definition.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
-import type { CanaryLimits, Change, KeyLimits, RunTimeLimits } from '../../rules/run-time-limits.ts'
 import { parseExpiry } from '../../rules/values/timestamp.ts'
 import type { EntryStore } from '../store/entry-store.ts'
 import { applyChanges, type EffectiveRules } from './effective-rules.ts'

@@ -1,7 +1,7 @@
 import { errorAt, quote, renderPath, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { suggestion } from '../../base/documents/suggestion.ts'
-import { byReach } from '../../rules/compile.ts'
 import type { RulesDefinition } from '../../rules/definition.ts'
+import { byReach } from '../../rules/loading/compile.ts'
 import type { RuleShape, RulesShape } from '../../rules/validation/schema.ts'
 import { validateRules } from '../../rules/validation/validate.ts'
 import { type FileShape, isKeyEntry, type LimitEntry, type RuleLimitsEntry } from './limit-entry.ts'

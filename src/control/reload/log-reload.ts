@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import { RulesError } from '../../rules/rules-error.ts'
+import { RulesError } from '../../rules/loading/rules-error.ts'
 import type { Reloaded } from './rules-reloader.ts'
 
 /** A file can have thousands of overrides. */

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import type { Replica } from '../../../cluster/replica.ts'
-import type { CanaryLimits, KeyGroup } from '../../rules/run-time-limits.ts'
+import type { CanaryLimits, KeyGroup } from '../../rules/book/run-time-limits.ts'
 import { renderDuration } from '../../rules/values/duration.ts'
 import type { RolloutFigures } from '../../telemetry/metrics/rollout-metrics.ts'
 import { describeTarget, type Target } from '../managed/limit-entry.ts'

@@ -1,4 +1,4 @@
-import { adjust } from './adjustment.ts'
+import { adjust } from './adjustments/adjustment.ts'
 import { currentDecision, decide, type PartitionLimit, UNPARTITIONED } from './admission.ts'
 import { decideFromNowOn } from './changes/limit-change.ts'
 import { rememberedMs } from './changes/source-limit.ts'

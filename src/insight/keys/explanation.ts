@@ -1,10 +1,10 @@
 import { limitsName } from '../../core/limiter/tables/limits-name.ts'
+import type { Matched } from '../../rules/book/find-limits.ts'
+import type { Unmatched } from '../../rules/book/rule-book.ts'
+import type { Change } from '../../rules/book/run-time-limits.ts'
 import type { Mode, OverrideDefinition } from '../../rules/definition.ts'
 import type { AnswerReason, RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
-import type { Matched } from '../../rules/find-limits.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
-import type { Unmatched } from '../../rules/rule-book.ts'
-import type { Change } from '../../rules/run-time-limits.ts'
 import type {
   KeyInspection,
   PartitionInspection,

@@ -1,13 +1,13 @@
 import type { Logger } from 'pino'
 import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
-import { ruleNameOf } from '../../rules/counter-name.ts'
+import { ruleNameOf } from '../../rules/book/counter-name.ts'
+import type { Matched } from '../../rules/book/find-limits.ts'
 import type {
   CheckObserver,
   ObservedCheck,
   ObservedCosts,
 } from '../../rules/evaluation/check-observer.ts'
 import { OTHER_DECISIONS, type RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
-import type { Matched } from '../../rules/find-limits.ts'
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { ClusterComparison } from './comparison/cluster-comparison.ts'

@@ -1,4 +1,5 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import {
   type DescriptorLevel,
   type DescriptorUnit,
@@ -10,7 +11,6 @@ import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import { factsFromDescriptors, type RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { Priority } from '../../rules/priority.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 import { renderRate } from '../../rules/values/rate.ts'
 import type { Checks } from '../../runtime/checks/checks.ts'
 import type { CallItem, CallVerdict } from '../../runtime/checks/envoy-calls.ts'

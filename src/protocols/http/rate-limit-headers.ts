@@ -1,10 +1,10 @@
 import { isAscii, type List, serializeList, serializeString } from 'structured-headers'
 import type { Answer } from '../../core/limiter/check.ts'
 import type { LimitPolicy, Rule } from '../../core/limiter/policy.ts'
-import { regionCounterName, ruleNameOf } from '../../rules/counter-name.ts'
+import { regionCounterName, ruleNameOf } from '../../rules/book/counter-name.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { HeaderFamily, RuleDefinition } from '../../rules/definition.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 import { calendarWindowMs } from '../../rules/values/calendar-unit.ts'
 
 export type { HeaderFamily } from '../../rules/definition.ts'

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { RULE_NAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import { OVERRIDE_HASH_LENGTH } from '../counter-name.ts'
+import { OVERRIDE_HASH_LENGTH } from '../book/counter-name.ts'
 
 /** Nodes send the name with a separator and a hash. */
 const NAME_LENGTH_MAX = RULE_NAME_BYTES_MAX - 1 - OVERRIDE_HASH_LENGTH

@@ -1,4 +1,4 @@
-import type { Matched } from '../find-limits.ts'
+import type { Matched } from '../book/find-limits.ts'
 import type { OtherDecision, RuleAnswer } from './rule-answer.ts'
 
 /** A check as the client has sent it, or the facts of a request from which the rules choose. */

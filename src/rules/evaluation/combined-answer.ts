@@ -1,6 +1,6 @@
 import type { Answer, Consistency } from '../../core/limiter/check.ts'
-import { regionCounterName } from '../counter-name.ts'
-import type { Matched } from '../find-limits.ts'
+import { regionCounterName } from '../book/counter-name.ts'
+import type { Matched } from '../book/find-limits.ts'
 import type { CounterResult } from './backend.ts'
 import type { RuleAnswer, RuleCheckResult } from './rule-answer.ts'
 

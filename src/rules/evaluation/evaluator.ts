@@ -1,5 +1,5 @@
 import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
-import type { RuleBook } from '../rule-book.ts'
+import type { RuleBook } from '../book/rule-book.ts'
 import { allOf, type CounterResult, type Flow, type LimiterBackend, run } from './backend.ts'
 import { combineRules, toRuleAnswer } from './combined-answer.ts'
 import { correctedCounters } from './corrected-counters.ts'

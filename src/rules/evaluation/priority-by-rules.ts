@@ -1,6 +1,6 @@
+import type { RuleBook } from '../book/rule-book.ts'
 import type { RequestFacts } from '../matching/request-facts.ts'
 import { PRIORITIES, type Priority } from '../priority.ts'
-import type { RuleBook } from '../rule-book.ts'
 import { isJoint, type JointCheck } from './rule-answer.ts'
 
 /** A check that names its rules, or the facts of a request. */

@@ -1,6 +1,6 @@
 import type { Answer, CheckRequest, Reason, Rejection } from '../../core/limiter/check.ts'
+import type { Matched } from '../book/find-limits.ts'
 import type { LimitSet } from '../definition.ts'
-import type { Matched } from '../find-limits.ts'
 import type { LimitsInput } from '../limits-input.ts'
 
 export type { LimitsInput } from '../limits-input.ts'

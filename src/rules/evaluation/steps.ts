@@ -6,8 +6,8 @@ import type {
   Receipt,
   Rejection,
 } from '../../core/limiter/check.ts'
+import type { Matched } from '../book/find-limits.ts'
 import type { Consequence } from '../definition.ts'
-import type { Matched } from '../find-limits.ts'
 import {
   allOf,
   type BackendResult,

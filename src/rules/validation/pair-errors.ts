@@ -1,7 +1,6 @@
 import type { Path, UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { ALLOTMENT_BURST_MIN } from '../../core/limiter/lease-grant.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
-import { compileLimits } from '../compile.ts'
 import {
   countsTiersApart,
   countsTiersTogether,
@@ -10,6 +9,7 @@ import {
   type RuleDefinition,
   type RulesDefinition,
 } from '../definition.ts'
+import { compileLimits } from '../loading/compile.ts'
 import { renderLimit } from '../render-limit.ts'
 import {
   type Condition,

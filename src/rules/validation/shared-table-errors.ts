@@ -3,9 +3,9 @@ import type { UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { SHARED_TABLES_MAX } from '../../core/limiter/check-validation.ts'
 import { createLimit } from '../../core/limiter/limit.ts'
 import { sharedTableName } from '../../core/limiter/tables/shared-table.ts'
-import { canHaveOtherLimits, SHARED_NAME_LENGTH_MAX } from '../counter-name.ts'
+import { canHaveOtherLimits, SHARED_NAME_LENGTH_MAX } from '../book/counter-name.ts'
+import { areTooLongForName } from '../book/rule-counters.ts'
 import { countsTiersTogether, type LimitSet, type RulesDefinition } from '../definition.ts'
-import { areTooLongForName } from '../rule-counters.ts'
 
 /** Finds rules whose names are too long for individual limits. */
 export function validateNameLengths({ rules, overrides }: RulesDefinition): UnlocatedError[] {

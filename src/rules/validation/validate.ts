@@ -1,7 +1,7 @@
 import type { UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { removeDuplicates, toSchemaErrors } from '../../base/documents/schema-errors.ts'
-import { compileRules } from '../compile.ts'
 import type { RulesDefinition } from '../definition.ts'
+import { compileRules } from '../loading/compile.ts'
 import { findPairErrors, withPairReason } from './pair-errors.ts'
 import { validateCosts, validateLimitList, validateSemantics } from './rule-errors.ts'
 import type { RulesShape } from './schema.ts'

@@ -3,9 +3,9 @@ import type { CheckRequest, HashedCheckRequest } from '../../core/limiter/check.
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import { hasCounts, type KeyInCounter, lacksUse } from '../../core/limiter/tables/raise-use.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
-import { canHaveOtherLimits, regionCounterName, ruleNameOf } from '../../rules/counter-name.ts'
+import { canHaveOtherLimits, regionCounterName, ruleNameOf } from '../../rules/book/counter-name.ts'
+import type { OwnLimits, RuleBook } from '../../rules/book/rule-book.ts'
 import { allOf, type Flow, run } from '../../rules/evaluation/backend.ts'
-import type { OwnLimits, RuleBook } from '../../rules/rule-book.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import {
   countsRequestsApart,

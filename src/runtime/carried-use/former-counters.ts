@@ -5,10 +5,10 @@ import {
   overrideCounterName,
   regionCounterName,
   ruleNameOf,
-} from '../../rules/counter-name.ts'
+} from '../../rules/book/counter-name.ts'
+import { isPattern } from '../../rules/book/override-table.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { countsTiersApart, type RuleDefinition } from '../../rules/definition.ts'
-import { isPattern } from '../../rules/override-table.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 import { countersOf, type IdleCounters } from './idle-counters.ts'
 
 /** A counter in which a key may have been counted before. */

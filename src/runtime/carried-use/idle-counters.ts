@@ -1,7 +1,7 @@
 import { COUNTERS_MAX, RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { withInternalRules } from '../../core/limiter/adjustments/settlement.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
-import { withInternalRules } from '../../core/limiter/settlement.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
 import {
@@ -9,9 +9,9 @@ import {
   regionCounterName,
   ruleNameOf,
   tierCounterName,
-} from '../../rules/counter-name.ts'
+} from '../../rules/book/counter-name.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { isTiered } from '../../rules/definition.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 
 /**
  * Gives a node the counters of its rules, and the idle ones. A counter is idle if the rules do not use it

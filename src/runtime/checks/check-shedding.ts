@@ -1,9 +1,9 @@
 import type { Rejection } from '../../core/limiter/check.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
 import { type RuledCheck, ruleNamesOf } from '../../rules/evaluation/priority-by-rules.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { Priority } from '../../rules/priority.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 import { uncountedAnswer } from './rule-evaluator.ts'
 
 /** How long a client waits after an overloaded node has rejected its request. */

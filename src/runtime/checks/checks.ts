@@ -1,6 +1,7 @@
 import type { Adjustment, Rejection } from '../../core/limiter/check.ts'
 import { validateWait } from '../../core/limiter/check-validation.ts'
-import { blockCounterName } from '../../rules/counter-name.ts'
+import { blockCounterName } from '../../rules/book/counter-name.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { CheckObserver } from '../../rules/evaluation/check-observer.ts'
 import { isBlocked } from '../../rules/evaluation/deny-actions.ts'
 import type { CheckGroup, Verdict, VerdictOptions } from '../../rules/evaluation/evaluator.ts'
@@ -14,7 +15,6 @@ import {
   type RuleCheck,
   type RuleCheckResult,
 } from '../../rules/evaluation/rule-answer.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { CheckResult, Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'

@@ -1,5 +1,5 @@
+import type { Matched } from '../../rules/book/find-limits.ts'
 import { countsTiersTogether } from '../../rules/definition.ts'
-import type { Matched } from '../../rules/find-limits.ts'
 import { type ClusterQueries, defineQuery } from '../cluster/cluster-queries.ts'
 import { isText, orNull, withFields } from '../cluster/node-reports.ts'
 import type { Driver } from '../driver.ts'

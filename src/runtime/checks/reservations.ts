@@ -1,13 +1,13 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
-import type { Answer, Rejection } from '../../core/limiter/check.ts'
-import type { Rule } from '../../core/limiter/policy.ts'
 import {
   RESERVATION_MS_MAX,
   SETTLEMENT_RULE,
   settlementKey,
-} from '../../core/limiter/settlement.ts'
+} from '../../core/limiter/adjustments/settlement.ts'
+import type { Answer, Rejection } from '../../core/limiter/check.ts'
+import type { Rule } from '../../core/limiter/policy.ts'
 import { limitsName, ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
-import { ruleNameOf } from '../../rules/counter-name.ts'
+import { ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { CounterResult } from '../../rules/evaluation/backend.ts'
 import type { CheckObserver } from '../../rules/evaluation/check-observer.ts'
 import { combineRules, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'

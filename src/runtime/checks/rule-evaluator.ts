@@ -1,6 +1,8 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import { validateAdjustment } from '../../core/limiter/check-validation.ts'
+import type { KnownLimits, Matched } from '../../rules/book/find-limits.ts'
+import type { MissingKey, RuleBook } from '../../rules/book/rule-book.ts'
 import type { LimitSet } from '../../rules/definition.ts'
 import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
 import { applyShadowMode, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
@@ -23,9 +25,7 @@ import {
   STEPS_MAX,
 } from '../../rules/evaluation/rule-answer.ts'
 import type { EstimateKey } from '../../rules/evaluation/step-order.ts'
-import type { KnownLimits, Matched } from '../../rules/find-limits.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
-import type { MissingKey, RuleBook } from '../../rules/rule-book.ts'
 import { unknownRule } from './unknown-rule.ts'
 
 export interface RuleEvaluatorDependencies {

@@ -3,7 +3,7 @@ import {
   ruleNotLoadedRejection,
   unknownRuleRejection,
 } from '../../core/limiter/check-validation.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 
 /**
  * The rejection for a rule that this node does not have. While other nodes have other rules, the

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
-import type { WholeMode } from '../../rules/rule-book.ts'
+import type { WholeMode } from '../../rules/book/rule-book.ts'
 
 export interface LoneNodeOptions {
   readonly cluster?: ClusterOptions | false

@@ -9,7 +9,7 @@ import {
 } from '../../../cluster/wire/snapshot.ts'
 import { FILE_PROBLEMS } from '../../base/data-file.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
-import { selectPersistedRules } from '../../core/limiter/persisted-rules.ts'
+import { selectPersistedRules } from '../../core/limiter/tables/persisted-rules.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { SnapshotLoadError } from '../../telemetry/metrics/snapshot-metrics.ts'
 import type { Clock } from '../timing/clock.ts'

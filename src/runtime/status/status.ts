@@ -1,7 +1,7 @@
 import type { Rejection } from '../../core/limiter/check.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { usesAddress } from '../../rules/definition.ts'
-import type { RuleBook } from '../../rules/rule-book.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { unknownRule } from '../checks/unknown-rule.ts'

@@ -1,7 +1,7 @@
 import { type List, parseList } from 'structured-headers'
 import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
+import { RESERVATION_MS_MAX } from '../../core/limiter/adjustments/settlement.ts'
 import type { Rejection } from '../../core/limiter/check.ts'
-import { RESERVATION_MS_MAX } from '../../core/limiter/settlement.ts'
 import {
   type HeaderFamily,
   legacyHeaders,

@@ -1,6 +1,6 @@
 import type { Consistency } from '../../core/limiter/check.ts'
 import type { Algorithm, Rule } from '../../core/limiter/policy.ts'
-import { ruleNameOf } from '../../rules/counter-name.ts'
+import { ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { AnswerReason, RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { Histogram, Observations } from './histogram.ts'
 import { labelValues, mapLabels } from './labelled-counters.ts'

@@ -11,9 +11,9 @@ import {
   OptionsError,
 } from '../../../src/cli/server/configuration.ts'
 import { loadConfig } from '../../../src/rules/envoy/load-config.ts'
-import { loadRules, parseRules, parseRulesValue } from '../../../src/rules/load.ts'
-import { RulesError } from '../../../src/rules/rules-error.ts'
-import type { WarningListener } from '../../../src/rules/warning-listener.ts'
+import { loadRules, parseRules, parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { RulesError } from '../../../src/rules/loading/rules-error.ts'
+import type { WarningListener } from '../../../src/rules/loading/warning-listener.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 

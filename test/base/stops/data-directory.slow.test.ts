@@ -12,9 +12,9 @@ import { SnapshotStore } from '../../../src/runtime/snapshots/snapshot-store.ts'
 import { createMetrics } from '../../../src/telemetry/metrics/metrics.ts'
 import { Timeline } from '../../../src/telemetry/timeline/timeline.ts'
 import { TimelineFile } from '../../../src/telemetry/timeline/timeline-file.ts'
-import { entryId, entryWrite, ID_SECRET } from '../../support/entries.ts'
-import { check, limiterOf, liveCounts, NOW_MS } from '../../support/limiters.ts'
-import { policyOf, ruleOf } from '../../support/policies.ts'
+import { entryId, entryWrite, ID_SECRET } from '../../support/core/entries.ts'
+import { check, limiterOf, liveCounts, NOW_MS } from '../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../support/core/policies.ts'
 import { expectEveryStopToKeepPromises, type Promises } from './every-stop.ts'
 import {
   BUSY_HOUR,

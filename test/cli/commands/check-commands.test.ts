@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, test } from 'vit
 import type { ExitCode } from '../../../src/base/terminal/exit-code.ts'
 import { run } from '../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
-import { serveHttp } from '../../support/test-servers.ts'
+import { serveHttp } from '../../support/http/test-servers.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 // The commands for one key, against a real node.

@@ -3,7 +3,7 @@ import { run } from '../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
 import { runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
-import { until } from '../../support/libp2p-transports.ts'
+import { until } from '../../support/network/libp2p-transports.ts'
 import { PatientClock } from '../../support/patient-clock.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 

@@ -3,7 +3,7 @@ import { followRefusals } from '../../../src/cli/commands/tail.ts'
 import { showTopKeys } from '../../../src/cli/commands/top.ts'
 import { run } from '../../../src/cli/program.ts'
 import type { WeirNode } from '../../../src/index.ts'
-import { nodesToClose } from '../../support/nodes-to-close.ts'
+import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { outputOf } from '../command-output.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 

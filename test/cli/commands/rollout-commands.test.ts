@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest'
 import type { WeirNode } from '../../../src/index.ts'
-import { nodesToClose } from '../../support/nodes-to-close.ts'
+import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { outputOf } from '../command-output.ts'
 
 // The commands for rollouts, against a real node.

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { findExampleLimit } from '../../../src/cli/dev/examples.ts'
 import { devAnnouncement, devInstructions } from '../../../src/cli/dev/output.ts'
 import { DEMO_RULES } from '../../../src/rules/demo-rules.ts'
-import { parseRules } from '../../../src/rules/load.ts'
+import { parseRules } from '../../../src/rules/loading/load.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 const rules = parseRules(DEMO_RULES, 'demo').coreRules

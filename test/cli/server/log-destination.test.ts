@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { LogDestination } from '../../../src/cli/server/log-destination.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
-import { within } from '../../support/real-node.ts'
+import { within } from '../../support/processes/real-node.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
 // Only Linux has a device that is always full.

@@ -14,9 +14,9 @@ import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-code
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
-import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
-import { memberRecord } from '../../support/nodes.ts'
-import { policyOf, ruleOf } from '../../support/policies.ts'
+import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/core/limiters.ts'
+import { memberRecord } from '../../support/core/nodes.ts'
+import { policyOf, ruleOf } from '../../support/core/policies.ts'
 
 /** One token per minute, so that slices live long. */
 const SLOW = ruleOf(policyOf(60, 3_600_000, 60))

@@ -8,7 +8,7 @@ import {
   ENTRY_HISTORY_MAX,
   ENTRY_VALUE_BYTES_MAX,
 } from '../../../cluster/entries/resource-limits.ts'
-import { entryId, entryWrite } from '../../support/entries.ts'
+import { entryId, entryWrite } from '../../support/core/entries.ts'
 
 describe('the history of entries', () => {
   it('has the write that the last change has replaced, however many changes there were', () => {

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { ENTRIES_WAIT_MS, ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { entryId, entryWrite } from '../../support/entries.ts'
-import { n1, n2, n3 } from '../../support/nodes.ts'
-import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { entryId, entryWrite } from '../../support/core/entries.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
+import { settledCluster, type VirtualCluster } from '../../support/core/virtual-cluster.ts'
 
 const ABOUT = { author: 'ops', reason: 'test' }
 

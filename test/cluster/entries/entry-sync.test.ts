@@ -7,8 +7,8 @@ import {
 } from '../../../cluster/entries/resource-limits.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { entryId, entryWrite } from '../../support/entries.ts'
-import { memberRecord, n1, n2 } from '../../support/nodes.ts'
+import { entryId, entryWrite } from '../../support/core/entries.ts'
+import { memberRecord, n1, n2 } from '../../support/core/nodes.ts'
 
 function answeringNode() {
   const versions = new EntryVersions()

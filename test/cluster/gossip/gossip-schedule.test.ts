@@ -3,8 +3,8 @@ import { GossipSchedule } from '../../../cluster/gossip/gossip-schedule.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import { DELTA_KEYS_PER_TICK, EARLY_FLUSH_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
-import { policyOf, ruleOf } from '../../support/policies.ts'
+import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../support/core/policies.ts'
 
 const GOSSIP_MS = 500
 const RULE = ruleOf(policyOf(100, 1_000, 100))

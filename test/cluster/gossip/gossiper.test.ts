@@ -8,7 +8,7 @@ import { seededRandom } from '../../../cluster/random.ts'
 import type { ReplicatedState } from '../../../cluster/replicated-state.ts'
 import { ReplicaSets } from '../../../cluster/ring/replica-sets.ts'
 import { type Counts, NO_COUNTS } from '../../../crdt/counts.ts'
-import { memberRecord, n2, n3, n4 } from '../../support/nodes.ts'
+import { memberRecord, n2, n3, n4 } from '../../support/core/nodes.ts'
 import { GOSSIP_MS, NOW_MS, tableOf } from '../membership/member-table.ts'
 
 const COUNTS: Counts = {

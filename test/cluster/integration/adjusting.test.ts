@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { n1, n2, n3 } from '../../support/nodes.ts'
-import { FIRST_HIT, limitBy, SLIDING } from '../../support/policies.ts'
-import type { VirtualCluster } from '../../support/virtual-cluster.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
+import { FIRST_HIT, limitBy, SLIDING } from '../../support/core/policies.ts'
+import type { VirtualCluster } from '../../support/core/virtual-cluster.ts'
 import { clusterWithKey } from '../owned-key.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { n1, n2 } from '../../support/nodes.ts'
-import { settledCluster, VirtualCluster } from '../../support/virtual-cluster.ts'
+import { n1, n2 } from '../../support/core/nodes.ts'
+import { settledCluster, VirtualCluster } from '../../support/core/virtual-cluster.ts'
 import { clusterWithKey } from '../owned-key.ts'
 
 /** The default timeout of Envoy, and when it gets its answer. */

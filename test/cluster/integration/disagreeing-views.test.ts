@@ -8,9 +8,9 @@ import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import { Node } from '../../../src/core/node/node.ts'
-import { NOW_MS } from '../../support/limiters.ts'
-import { memberRecord, nodeOptions } from '../../support/nodes.ts'
-import { policyOf, ruleOf } from '../../support/policies.ts'
+import { NOW_MS } from '../../support/core/limiters.ts'
+import { memberRecord, nodeOptions } from '../../support/core/nodes.ts'
+import { policyOf, ruleOf } from '../../support/core/policies.ts'
 
 const IDS = ['n0', 'n1', 'n2', 'n3'] as NodeId[]
 const RULE = ruleOf(policyOf(100, 1_000, 100))

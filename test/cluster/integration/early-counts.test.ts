@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { n1, n2, n3 } from '../../support/nodes.ts'
-import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
+import { settledCluster, type VirtualCluster } from '../../support/core/virtual-cluster.ts'
 
 /** More than a tenth of the burst, which requests an early flush. */
 const COST = 12

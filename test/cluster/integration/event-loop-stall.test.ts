@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { n1, n2 } from '../../support/nodes.ts'
-import { settledCluster } from '../../support/virtual-cluster.ts'
+import { n1, n2 } from '../../support/core/nodes.ts'
+import { settledCluster } from '../../support/core/virtual-cluster.ts'
 import { clusterWithKey } from '../owned-key.ts'
 
 // A process that was stopped for seconds does not know what other nodes decided meanwhile.

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { GOSSIP_INTERVAL_MS, SUSPECT_MISSED_HEARTBEATS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { n1, n2 } from '../../support/nodes.ts'
-import { settledCluster, VirtualCluster } from '../../support/virtual-cluster.ts'
+import { n1, n2 } from '../../support/core/nodes.ts'
+import { settledCluster, VirtualCluster } from '../../support/core/virtual-cluster.ts'
 import { clusterWithKey, preferenceListOf } from '../owned-key.ts'
 
 /** Maximum duration of a check, whatever happens to the network. */

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
-import { n1, n2 } from '../../support/nodes.ts'
-import { settledCluster } from '../../support/virtual-cluster.ts'
+import { n1, n2 } from '../../support/core/nodes.ts'
+import { settledCluster } from '../../support/core/virtual-cluster.ts'
 
 // Leases in a cluster: which node grants them, which node uses them, and when there are none.
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import type { NodeDescription } from '../../../cluster/message.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { n1, n2, n3 } from '../../support/nodes.ts'
-import { VirtualCluster } from '../../support/virtual-cluster.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
+import { VirtualCluster } from '../../support/core/virtual-cluster.ts'
 
 const DESCRIPTION = {
   rules: 'abc',

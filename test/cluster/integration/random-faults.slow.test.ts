@@ -3,7 +3,7 @@ import { type Random, seededRandom } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
-import { DEMO, settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { DEMO, settledCluster, type VirtualCluster } from '../../support/core/virtual-cluster.ts'
 
 const SEEDS = Array.from({ length: 40 }, (_, index) => index + 1)
 const RUN_MS = 10_000

@@ -5,7 +5,7 @@ import {
   settledCluster,
   type VirtualCluster,
   type VirtualClusterOptions,
-} from '../../support/virtual-cluster.ts'
+} from '../../support/core/virtual-cluster.ts'
 import { preferenceListOf } from '../owned-key.ts'
 
 /** Two tokens per second: its slices live for minutes. */

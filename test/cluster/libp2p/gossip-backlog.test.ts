@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest'
-import { Libp2pTransports, until } from '../../support/libp2p-transports.ts'
-import { Recorder } from '../../support/transport-recorder.ts'
+import { Libp2pTransports, until } from '../../support/network/libp2p-transports.ts'
+import { Recorder } from '../../support/network/transport-recorder.ts'
 
 const FRAMES = 200
 const PROBE = 0

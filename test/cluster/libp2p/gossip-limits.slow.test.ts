@@ -9,9 +9,14 @@ import {
 } from '../../../cluster/libp2p/resource-limits.ts'
 import { nodeIdOf } from '../../../cluster/libp2p/security/identity.ts'
 import { FRAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
-import { FRAMES, HostilePeers, orderedIdentities, TOPIC } from '../../support/hostile-peer.ts'
-import { Libp2pTransports, until } from '../../support/libp2p-transports.ts'
-import { Recorder } from '../../support/transport-recorder.ts'
+import {
+  FRAMES,
+  HostilePeers,
+  orderedIdentities,
+  TOPIC,
+} from '../../support/network/hostile-peer.ts'
+import { Libp2pTransports, until } from '../../support/network/libp2p-transports.ts'
+import { Recorder } from '../../support/network/transport-recorder.ts'
 
 const peers = new HostilePeers()
 const transports = new Libp2pTransports()

@@ -12,9 +12,9 @@ import {
   orderedIdentities,
   TOPIC,
   writeTo,
-} from '../../support/hostile-peer.ts'
-import { Libp2pTransports, until } from '../../support/libp2p-transports.ts'
-import { Recorder } from '../../support/transport-recorder.ts'
+} from '../../support/network/hostile-peer.ts'
+import { Libp2pTransports, until } from '../../support/network/libp2p-transports.ts'
+import { Recorder } from '../../support/network/transport-recorder.ts'
 
 const transports = new Libp2pTransports()
 const hostiles = new HostilePeers()

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
 import { createLibp2pTransport } from '../../../cluster/libp2p/transport.ts'
-import { Libp2pTransports, until } from '../../support/libp2p-transports.ts'
-import { NameServer } from '../../support/name-server.ts'
+import { Libp2pTransports, until } from '../../support/network/libp2p-transports.ts'
+import { NameServer } from '../../support/network/name-server.ts'
+import { Recorder } from '../../support/network/transport-recorder.ts'
 import { waitedMs } from '../../support/patient-clock.ts'
-import { Recorder } from '../../support/transport-recorder.ts'
 
 const transports = new Libp2pTransports()
 

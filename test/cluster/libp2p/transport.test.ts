@@ -1,6 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Libp2pTransports, until } from '../../support/libp2p-transports.ts'
-import { type TransportHarness, transportContract } from '../../support/transport-contract.ts'
+import { Libp2pTransports, until } from '../../support/network/libp2p-transports.ts'
+import {
+  type TransportHarness,
+  transportContract,
+} from '../../support/network/transport-contract.ts'
 
 /** Longer than the first delays of the redial loop. */
 const SETTLE_MS = 300

@@ -5,7 +5,7 @@ import {
   SUSPECT_MISSED_HEARTBEATS,
   SUSPICION_TIMEOUT_MS,
 } from '../../../cluster/resource-limits.ts'
-import { n1 } from '../../support/nodes.ts'
+import { n1 } from '../../support/core/nodes.ts'
 
 const GOSSIP_MS = 500
 const SUSPECT_AFTER_MS = SUSPECT_MISSED_HEARTBEATS * GOSSIP_MS

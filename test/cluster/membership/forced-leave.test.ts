@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { n1, n2, n3, n4, n5 } from '../../support/nodes.ts'
-import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { n1, n2, n3, n4, n5 } from '../../support/core/nodes.ts'
+import { settledCluster, type VirtualCluster } from '../../support/core/virtual-cluster.ts'
 
 // An operator declares that a member is gone for good.
 

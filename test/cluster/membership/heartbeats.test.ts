@@ -4,8 +4,8 @@ import type { HeartbeatMessage } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { PartitionWeightTables } from '../../../cluster/partition/weight-tables.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { memberRecord, n2, n3 } from '../../support/nodes.ts'
-import { settledCluster } from '../../support/virtual-cluster.ts'
+import { memberRecord, n2, n3 } from '../../support/core/nodes.ts'
+import { settledCluster } from '../../support/core/virtual-cluster.ts'
 import { NOW_MS, tableOf } from './member-table.ts'
 
 const HEARTBEAT: HeartbeatMessage = {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { JoinBarrier } from '../../../cluster/membership/join-barrier.ts'
 import { JOIN_MS_MAX, JOIN_SETTLE_MS, JOIN_TIMEOUT_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { n2, n3 } from '../../support/nodes.ts'
+import { n2, n3 } from '../../support/core/nodes.ts'
 
 const START_MS = 1_000
 const noneSynced = () => false

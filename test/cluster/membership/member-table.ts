@@ -1,6 +1,6 @@
 import { Membership } from '../../../cluster/membership/membership.ts'
 import type { MemberRecord } from '../../../cluster/message.ts'
-import { memberRecord } from '../../support/nodes.ts'
+import { memberRecord } from '../../support/core/nodes.ts'
 
 export const GOSSIP_MS = 500
 export const NOW_MS = 1_000_000

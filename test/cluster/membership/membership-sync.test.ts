@@ -6,7 +6,7 @@ import { Outbox } from '../../../cluster/outbox.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import { FRAME_MEMBERS_MAX, MEMBERSHIP_SYNC_PEERS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { memberRecord } from '../../support/nodes.ts'
+import { memberRecord } from '../../support/core/nodes.ts'
 
 const GOSSIP_MS = 500
 const START_MS = 1_000_000

@@ -11,7 +11,7 @@ import {
   SUSPICION_TIMEOUT_MS,
 } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { memberRecord, n2 } from '../../support/nodes.ts'
+import { memberRecord, n2 } from '../../support/core/nodes.ts'
 import { GOSSIP_MS, NOW_MS, tableOf } from './member-table.ts'
 
 /** Silence after which a member is suspect, and after which it is dead. */

@@ -4,7 +4,7 @@ import type { Message } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { OLDEST_PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { n2, n3 } from '../../support/nodes.ts'
+import { n2, n3 } from '../../support/core/nodes.ts'
 
 const SETTINGS = { rules: 'abc', gossipIntervalMs: 500, fanout: 3 }
 

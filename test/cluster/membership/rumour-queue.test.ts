@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { memberRecord } from '../../support/nodes.ts'
-import { settledCluster } from '../../support/virtual-cluster.ts'
+import { memberRecord } from '../../support/core/nodes.ts'
+import { settledCluster } from '../../support/core/virtual-cluster.ts'
 import { tableOf } from './member-table.ts'
 
 test('a rumour that was gossiped to all members is not repeated, unless this node has a newer record', () => {

@@ -7,7 +7,7 @@ import {
   FIRST_LINK_GRACE_MS,
 } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { memberRecord } from '../../support/nodes.ts'
+import { memberRecord } from '../../support/core/nodes.ts'
 
 const GOSSIP_MS = 500
 const START_MS = 1_000_000

@@ -10,7 +10,7 @@ import {
   WEIGHTED_MEMBERS_MAX,
 } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { memberRecord } from '../../support/nodes.ts'
+import { memberRecord } from '../../support/core/nodes.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 
 const GOSSIP_MS = 500

@@ -8,7 +8,7 @@ import {
   ReplicaSets,
 } from '../../../cluster/ring/replica-sets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { memberRecord } from '../../support/nodes.ts'
+import { memberRecord } from '../../support/core/nodes.ts'
 
 const START_MS = 1_000_000
 const SETTLE_MS = 500

@@ -14,9 +14,9 @@ import { Forwarder } from '../../../cluster/routing/forwarder.ts'
 import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import { encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { limiterOf, NOW_MS, stateOf } from '../../support/limiters.ts'
-import { n2, n3 } from '../../support/nodes.ts'
-import { policyOf, ruleOf } from '../../support/policies.ts'
+import { limiterOf, NOW_MS, stateOf } from '../../support/core/limiters.ts'
+import { n2, n3 } from '../../support/core/nodes.ts'
+import { policyOf, ruleOf } from '../../support/core/policies.ts'
 
 const TIMEOUT_MS = 150
 const RULE = ruleOf(policyOf(100, 1_000, 100))

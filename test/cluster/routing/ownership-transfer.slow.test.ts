@@ -4,13 +4,13 @@ import { OWNERSHIP_TRANSFER_MS_MAX, TICK_MS } from '../../../cluster/resource-li
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
-import { n1, n2, n3 } from '../../support/nodes.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import {
   DEMO,
   settledCluster,
   VirtualCluster,
   type VirtualClusterOptions,
-} from '../../support/virtual-cluster.ts'
+} from '../../support/core/virtual-cluster.ts'
 import { clusterWithKey, preferenceListOf } from '../owned-key.ts'
 
 /** Many checks of one key at the same time, at each of these nodes in turn. */

@@ -3,7 +3,7 @@ import type { MemberRecord } from '../../../cluster/message.ts'
 import { MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import type { Actor, NodeId } from '../../../crdt/node-id.ts'
-import { memberRecord } from '../../support/nodes.ts'
+import { memberRecord } from '../../support/core/nodes.ts'
 
 function recordOf(id: string, changes: Partial<MemberRecord> = {}): MemberRecord {
   return memberRecord(id, 'active', { addresses: [`memory:${id}`], ...changes })

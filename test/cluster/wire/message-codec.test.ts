@@ -16,9 +16,9 @@ import {
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { outsideLimits } from '../../support/message-limits.ts'
-import { anyMessage, messages } from '../../support/messages.ts'
-import { memberRecord } from '../../support/nodes.ts'
+import { outsideLimits } from '../../support/core/message-limits.ts'
+import { anyMessage, messages } from '../../support/core/messages.ts'
+import { memberRecord } from '../../support/core/nodes.ts'
 import { propertyRuns } from '../../support/property-runs.ts'
 
 const OTHER = { node: '12D3KooWOther' as NodeId, incarnation: 9, credit: true } as const

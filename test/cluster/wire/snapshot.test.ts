@@ -11,10 +11,10 @@ import {
   SnapshotWriter,
 } from '../../../cluster/wire/snapshot.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
-import { selectPersistedRules } from '../../../src/core/limiter/persisted-rules.ts'
-import { GossipingLimiters, steps } from '../../support/gossiping-limiters.ts'
-import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
-import { policyOf, ruleOf } from '../../support/policies.ts'
+import { selectPersistedRules } from '../../../src/core/limiter/tables/persisted-rules.ts'
+import { GossipingLimiters, steps } from '../../support/core/gossiping-limiters.ts'
+import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../support/core/policies.ts'
 import { propertyRuns } from '../../support/property-runs.ts'
 
 const FINGERPRINT = new Uint8Array(32).fill(7)

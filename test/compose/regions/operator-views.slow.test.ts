@@ -2,8 +2,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { allotmentText } from '../../../src/insight/allotments/allotment-of-key.ts'
 import type { Overview } from '../../../src/insight/overview/cluster-overview.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
-import { clusterOf, inspectionOf } from '../../support/real-cluster.ts'
-import { within } from '../../support/real-node.ts'
+import { clusterOf, inspectionOf } from '../../support/processes/real-cluster.ts'
+import { within } from '../../support/processes/real-node.ts'
 import { closeNodes, post, type RegionalNode, startNodes, weir } from './regional-nodes.ts'
 
 const RULES = {

@@ -5,7 +5,7 @@ import { createNode, type WeirNode } from '../../../src/index.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { PatientClock } from '../../support/patient-clock.ts'
-import { within } from '../../support/real-node.ts'
+import { within } from '../../support/processes/real-node.ts'
 
 export interface RegionalNode {
   readonly node: WeirNode

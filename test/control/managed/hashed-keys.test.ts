@@ -12,9 +12,9 @@ import { listChanges, listLimits } from '../../../src/control/managed/views/limi
 import type { LimitView } from '../../../src/control/managed/views/limit-view.ts'
 import { ReplicatedEntryStore } from '../../../src/control/store/replicated-entry-store.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { fileOf, resultsOf } from '../../support/limit-imports.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
+import { fileOf, resultsOf } from '../../support/limits/limit-imports.ts'
 
 const SECRET = new LimitIds(Buffer.from('a secret'))
 const BOOK = parseRulesValue({

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { StoredKeyLimits } from '../../../src/control/managed/key-limits.ts'
-import { LIMIT_IDS } from '../../support/entries.ts'
+import { LIMIT_IDS } from '../../support/core/entries.ts'
 
 test('a client that varies the notation of its key does not fill the memory', () => {
   const get = vi.fn(() => undefined)

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { historyStart, listChanges } from '../../../src/control/managed/views/limit-list.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { memoryLimits } from '../../support/memory-limits.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
+import { memoryLimits } from '../../support/limits/memory-limits.ts'
 
 const BY_OPS = { author: 'ops' }
 

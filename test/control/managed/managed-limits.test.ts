@@ -3,9 +3,9 @@ import type { Edited, RefusedEdit } from '../../../src/control/managed/limit-edi
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { listChanges } from '../../../src/control/managed/views/limit-list.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { memoryLimits } from '../../support/memory-limits.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
+import { memoryLimits } from '../../support/limits/memory-limits.ts'
 
 const RULES = {
   tiers: { free: { limits: [{ rate: '10/m' }] }, pro: { limits: [{ rate: '100/m' }] } },

@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest'
 import { importLimits } from '../../../src/control/managed/imports/limit-import.ts'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { fileOf, linesOf, resultsOf } from '../../support/limit-imports.ts'
-import { memoryLimits } from '../../support/memory-limits.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
+import { fileOf, linesOf, resultsOf } from '../../support/limits/limit-imports.ts'
+import { memoryLimits } from '../../support/limits/memory-limits.ts'
 
 const WINDOWS_MAX = 64
 const BY_OPS = { author: 'ops' }

@@ -6,8 +6,8 @@ import { undoImport } from '../../../src/control/managed/imports/undo-import.ts'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { type EditedRollout, RolloutEditor } from '../../../src/control/rollouts/rollout-editor.ts'
 import { Rollouts } from '../../../src/control/rollouts/rollouts.ts'
-import { fileOf, lastOf, linesOf } from '../../support/limit-imports.ts'
-import { openStoredLimits, type StoredLimits } from '../../support/stored-limits.ts'
+import { fileOf, lastOf, linesOf } from '../../support/limits/limit-imports.ts'
+import { openStoredLimits, type StoredLimits } from '../../support/limits/stored-limits.ts'
 
 const BY_OPS = { author: 'ops' }
 const ACME = { rule: 'api', key: 'acme' }

@@ -5,9 +5,9 @@ import { RolloutEditor } from '../../../src/control/rollouts/rollout-editor.ts'
 import type { RolloutView } from '../../../src/control/rollouts/rollout-view.ts'
 import { REVIEW_MS } from '../../../src/control/rollouts/trial/trial-reviewer.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { memoryLimits, memoryRollouts } from '../../support/memory-limits.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
+import { memoryLimits, memoryRollouts } from '../../support/limits/memory-limits.ts'
 
 const RULES = {
   tiers: { free: { limits: [{ rate: '50/m' }] }, pro: { limits: [{ rate: '90/m' }] } },

@@ -8,9 +8,9 @@ import { Rollouts } from '../../../src/control/rollouts/rollouts.ts'
 import { positionOf } from '../../../src/control/rollouts/trial/trial-reviewer.ts'
 import { openEntryStore } from '../../../src/control/store/open-entry-store.ts'
 import type { ReplicatedEntryStore } from '../../../src/control/store/replicated-entry-store.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { ID_SECRET, LIMIT_IDS } from '../../support/entries.ts'
-import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { ID_SECRET, LIMIT_IDS } from '../../support/core/entries.ts'
+import { settledCluster, type VirtualCluster } from '../../support/core/virtual-cluster.ts'
 
 const BOOK = parseRulesValue([{ name: 'per-user', limits: [{ rate: '50/m' }] }])
 const LIMITS = [{ rate: '80/m' }]

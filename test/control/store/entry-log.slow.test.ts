@@ -8,7 +8,7 @@ import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { EntryVersions } from '../../../cluster/entries/entry-versions.ts'
 import { DataFile } from '../../../src/base/data-file.ts'
 import { COMPACTION_RETRY_MS, EntryLog } from '../../../src/control/store/entry-log.ts'
-import { entryId, entryWrite, ID_SECRET } from '../../support/entries.ts'
+import { entryId, entryWrite, ID_SECRET } from '../../support/core/entries.ts'
 import { beforeEachSync } from '../../support/syncs.ts'
 
 let folder: string

@@ -11,9 +11,9 @@ import {
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { openEntryStore } from '../../../src/control/store/open-entry-store.ts'
 import type { ReplicatedEntryStore } from '../../../src/control/store/replicated-entry-store.ts'
-import { entryId, ID_SECRET } from '../../support/entries.ts'
-import { n1, n2 } from '../../support/nodes.ts'
-import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { entryId, ID_SECRET } from '../../support/core/entries.ts'
+import { n1, n2 } from '../../support/core/nodes.ts'
+import { settledCluster, type VirtualCluster } from '../../support/core/virtual-cluster.ts'
 
 const ABOUT = { author: 'ops', reason: 'test' }
 const folders: string[] = []

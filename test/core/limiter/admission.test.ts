@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { check, limiterOf, NOW_MS } from '../../support/limiters.ts'
-import { BUCKET_AND_WINDOWS, limitBy, policyOf, ruleOf } from '../../support/policies.ts'
+import { check, limiterOf, NOW_MS } from '../../support/core/limiters.ts'
+import { BUCKET_AND_WINDOWS, limitBy, policyOf, ruleOf } from '../../support/core/policies.ts'
 
 const HOUR_MS = 3_600_000
 

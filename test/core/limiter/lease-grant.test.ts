@@ -4,7 +4,14 @@ import { meterOf } from '../../../sim/checkers/model/meter.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import type { Algorithm, LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { LEASED_KEYS_MAX } from '../../../src/core/limiter/store/granted-leases.ts'
-import { adjust, check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
+import {
+  adjust,
+  check,
+  limiterOf,
+  liveCounts,
+  NOW_MS,
+  stateOf,
+} from '../../support/core/limiters.ts'
 import {
   ALIGNED,
   CONCURRENCY,
@@ -13,7 +20,7 @@ import {
   limitBy,
   policyOf,
   SLIDING,
-} from '../../support/policies.ts'
+} from '../../support/core/policies.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 
 const FOR_MS = 100

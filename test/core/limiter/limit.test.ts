@@ -6,7 +6,7 @@ import {
   SLICE_MS_MIN,
   SLICES_MIN,
 } from '../../../src/core/limiter/limit.ts'
-import { policyOf } from '../../support/policies.ts'
+import { policyOf } from '../../support/core/policies.ts'
 
 const SECOND_MS = 1_000
 const MINUTE_MS = 60 * SECOND_MS

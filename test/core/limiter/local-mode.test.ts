@@ -7,8 +7,8 @@ import {
   type LocalModePeers,
   localModeQuota,
 } from '../../../src/core/limiter/local-mode.ts'
-import { limiterOf, NOW_MS, stateOf } from '../../support/limiters.ts'
-import { policyOf, ruleOf } from '../../support/policies.ts'
+import { limiterOf, NOW_MS, stateOf } from '../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../support/core/policies.ts'
 
 /** Tokens per second, and the burst. */
 const R = 40

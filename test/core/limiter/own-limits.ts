@@ -1,7 +1,7 @@
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
-import { NOW_MS } from '../../support/limiters.ts'
+import { NOW_MS } from '../../support/core/limiters.ts'
 
 /** The limits of a key. Undefined: those of its rule. */
 type Limits = readonly LimitPolicy[] | undefined

@@ -14,8 +14,8 @@ import {
   stateOf,
   takeAll,
   twoLimiters,
-} from '../../support/limiters.ts'
-import { ALIGNED, limitBy, policyOf, ruleOf, SLIDING } from '../../support/policies.ts'
+} from '../../support/core/limiters.ts'
+import { ALIGNED, limitBy, policyOf, ruleOf, SLIDING } from '../../support/core/policies.ts'
 
 // One side of a partition admits its share of the limit and no more, whatever the burst and the
 // cost.

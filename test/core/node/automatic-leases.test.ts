@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { n1, n2 } from '../../support/nodes.ts'
-import { settledCluster } from '../../support/virtual-cluster.ts'
+import { n1, n2 } from '../../support/core/nodes.ts'
+import { settledCluster } from '../../support/core/virtual-cluster.ts'
 
 const FAST: LimitPolicy = { rate: { count: 1_000, periodMs: 1_000 }, burst: 1_000 }
 

@@ -15,9 +15,9 @@ import {
   sendCounts,
   stateOf,
   twoLimiters,
-} from '../../support/limiters.ts'
-import { BUCKET, BUCKET_AND_WINDOWS, limitBy, ruleOf } from '../../support/policies.ts'
-import { settledCluster, type VirtualCluster } from '../../support/virtual-cluster.ts'
+} from '../../support/core/limiters.ts'
+import { BUCKET, BUCKET_AND_WINDOWS, limitBy, ruleOf } from '../../support/core/policies.ts'
+import { settledCluster, type VirtualCluster } from '../../support/core/virtual-cluster.ts'
 
 const perSecond = (algorithm: Algorithm, count = 1_000) => limitBy(algorithm, count, 1_000)
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Adjustment, CheckRequest } from '../../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { settledCluster } from '../../support/virtual-cluster.ts'
+import { settledCluster } from '../../support/core/virtual-cluster.ts'
 
 const DAY_MS = 86_400_000
 const PER_DAY: LimitPolicy = { rate: { count: 5, periodMs: DAY_MS }, burst: 5 }

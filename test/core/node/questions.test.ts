@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { withInternalRules } from '../../../src/core/limiter/adjustments/settlement.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
-import { withInternalRules } from '../../../src/core/limiter/settlement.ts'
+import { settledCluster } from '../../support/core/virtual-cluster.ts'
 import { propertyRuns } from '../../support/property-runs.ts'
-import { settledCluster } from '../../support/virtual-cluster.ts'
 
 // A question is a check with cost 0.
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { withInternalRules } from '../../../src/core/limiter/adjustments/settlement.ts'
 import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { withInternalRules } from '../../../src/core/limiter/settlement.ts'
 import { OWN_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'
 import type { KeyStore } from '../../../src/core/limiter/store/key-store.ts'
 import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
-import { VirtualCluster } from '../../support/virtual-cluster.ts'
+import { VirtualCluster } from '../../support/core/virtual-cluster.ts'
 
 const PER_20_MS: LimitPolicy = { rate: { count: 50, periodMs: 1_000 }, burst: 1 }
 const WAITING = { key: 'ann', maxWaitMs: 10_000 }

@@ -4,8 +4,8 @@ import { JOIN_TIMEOUT_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { Node } from '../../../src/core/node/node.ts'
 import type { CoreNodeOptions } from '../../../src/core/node/node-options.ts'
-import { memberRecord, nodeOptions } from '../../support/nodes.ts'
-import { ruleOf } from '../../support/policies.ts'
+import { memberRecord, nodeOptions } from '../../support/core/nodes.ts'
+import { ruleOf } from '../../support/core/policies.ts'
 
 const START_MS = 1_000_000
 const ALONE_MS = JOIN_TIMEOUT_MS + 1_000

@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { openssl } from '../../support/certificates.ts'
-import { within } from '../../support/real-node.ts'
+import { openssl } from '../../support/network/certificates.ts'
+import { within } from '../../support/processes/real-node.ts'
 import { Host, inBackground, inNetwork } from './host.ts'
 import {
   CONTROL_IP,

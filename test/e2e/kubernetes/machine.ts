@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { within } from '../../support/real-node.ts'
+import { within } from '../../support/processes/real-node.ts'
 import { Host, inBackground, inNetwork } from './host.ts'
 import { attempt, CNI_FOLDER, run } from './programs.ts'
 

@@ -1,9 +1,9 @@
 import { expect, type TestContext } from 'vitest'
-import { changeLimit, limitsOf } from '../../support/limit-changes.ts'
-import { checkAt } from '../../support/node-requests.ts'
-import { clusterOf } from '../../support/real-cluster.ts'
-import { endNode, type RealNode } from '../../support/real-node.ts'
-import { emptyCluster } from '../../support/test-clusters.ts'
+import { changeLimit, limitsOf } from '../../support/limits/limit-changes.ts'
+import { checkAt } from '../../support/processes/node-requests.ts'
+import { clusterOf } from '../../support/processes/real-cluster.ts'
+import { endNode, type RealNode } from '../../support/processes/real-node.ts'
+import { emptyCluster } from '../../support/processes/test-clusters.ts'
 import {
   PREVIOUS_RELEASE,
   type Release,

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { Answer } from '../../../src/core/limiter/check.ts'
-import { fetchJson } from '../../support/json-requests.ts'
-import { endNode, type RealNode, within } from '../../support/real-node.ts'
-import { emptyCluster } from '../../support/test-clusters.ts'
+import { fetchJson } from '../../support/http/json-requests.ts'
+import { endNode, type RealNode, within } from '../../support/processes/real-node.ts'
+import { emptyCluster } from '../../support/processes/test-clusters.ts'
 import { DEADLINE_MS } from './mixed-cluster.ts'
 import { PREVIOUS_RELEASE, releasedCommand, releaseMissing } from './released-build.ts'
 

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest'
 import type { Answer } from '../../../src/core/limiter/check.ts'
-import { fetchJson } from '../../support/json-requests.ts'
-import { checkAt } from '../../support/node-requests.ts'
-import { type RealNode, within } from '../../support/real-node.ts'
-import { checkAll, startRollout } from '../../support/rollouts.ts'
+import { fetchJson } from '../../support/http/json-requests.ts'
+import { checkAll, startRollout } from '../../support/limits/rollouts.ts'
+import { checkAt } from '../../support/processes/node-requests.ts'
+import { type RealNode, within } from '../../support/processes/real-node.ts'
 import { complaintsOf, DEADLINE_MS, MixedCluster, type Version } from './mixed-cluster.ts'
 import { releaseMissing } from './released-build.ts'
 

@@ -9,10 +9,10 @@ import {
   test,
 } from 'vitest'
 import { type Client, createClient } from '../../../src/sdk/client/index.ts'
-import { sendJson, unlessShed } from '../../support/json-requests.ts'
-import { checkAt } from '../../support/node-requests.ts'
-import { inspectionOf, keyOwnedBy } from '../../support/real-cluster.ts'
-import type { RealNode } from '../../support/real-node.ts'
+import { sendJson, unlessShed } from '../../support/http/json-requests.ts'
+import { checkAt } from '../../support/processes/node-requests.ts'
+import { inspectionOf, keyOwnedBy } from '../../support/processes/real-cluster.ts'
+import type { RealNode } from '../../support/processes/real-node.ts'
 import { complaintsOf, DEADLINE_MS, MixedCluster, type Version } from './mixed-cluster.ts'
 import { releaseMissing } from './released-build.ts'
 

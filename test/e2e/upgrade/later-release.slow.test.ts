@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Edit } from '../../defects/defect.ts'
-import { checkAt } from '../../support/node-requests.ts'
-import { clusterOf, type RealCluster } from '../../support/real-cluster.ts'
-import { type RealNode, within } from '../../support/real-node.ts'
-import { clusterOfTest } from '../../support/test-clusters.ts'
+import { checkAt } from '../../support/processes/node-requests.ts'
+import { clusterOf, type RealCluster } from '../../support/processes/real-cluster.ts'
+import { type RealNode, within } from '../../support/processes/real-node.ts'
+import { clusterOfTest } from '../../support/processes/test-clusters.ts'
 import { complaintsOf, DEADLINE_MS } from './mixed-cluster.ts'
 import { ModifiedBuild } from './modified-build.ts'
 

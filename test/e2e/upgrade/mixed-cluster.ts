@@ -1,7 +1,7 @@
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
-import { readMetric } from '../../support/metric-values.ts'
-import { clusterOf, RealCluster, reachedMembers } from '../../support/real-cluster.ts'
-import { endNode, isAlive, type RealNode, within } from '../../support/real-node.ts'
+import { clusterOf, RealCluster, reachedMembers } from '../../support/processes/real-cluster.ts'
+import { endNode, isAlive, type RealNode, within } from '../../support/processes/real-node.ts'
+import { readMetric } from '../../support/telemetry/metric-values.ts'
 import { releasedCommand } from './released-build.ts'
 
 export type Version = 'old' | 'new'

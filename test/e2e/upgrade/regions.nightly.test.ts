@@ -1,7 +1,7 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Answer } from '../../../src/core/limiter/check.ts'
-import { within } from '../../support/real-node.ts'
+import { within } from '../../support/processes/real-node.ts'
 import { DEADLINE_MS, MixedCluster } from './mixed-cluster.ts'
 import { releaseMissing } from './released-build.ts'
 

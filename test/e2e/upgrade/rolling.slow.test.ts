@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { checkAt } from '../../support/node-requests.ts'
-import { inspectionOf } from '../../support/real-cluster.ts'
-import { type RealNode, within } from '../../support/real-node.ts'
+import { checkAt } from '../../support/processes/node-requests.ts'
+import { inspectionOf } from '../../support/processes/real-cluster.ts'
+import { type RealNode, within } from '../../support/processes/real-node.ts'
 import { complaintsOf, DEADLINE_MS, MixedCluster } from './mixed-cluster.ts'
 import { releaseMissing } from './released-build.ts'
 

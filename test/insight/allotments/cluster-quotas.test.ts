@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { ClusterQuotas } from '../../../src/insight/allotments/cluster-quotas.ts'
-import { QueryNetwork } from '../../support/query-network.ts'
+import { QueryNetwork } from '../../support/in-process/query-network.ts'
 
 test('a list says that a node has more, and names silent nodes and malformed reports', async () => {
   const figures = { share: 1, rate: 5, burst: 5, allowed: 1, denied: 0 }

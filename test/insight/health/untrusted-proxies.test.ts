@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
 import { RECENT_SECONDS_MAX, RecentAnswers } from '../../../src/telemetry/metrics/recent-answers.ts'
-import { nodesToClose } from '../../support/nodes-to-close.ts'
+import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 
 const nodes = nodesToClose()
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { KeySearch } from '../../../src/insight/keys/key-search.ts'
 import { RefusalHistory } from '../../../src/insight/keys/refusals/refusal-history.ts'
 import { TopKeys } from '../../../src/insight/keys/top/top-keys.ts'
-import { QueryNetwork } from '../../support/query-network.ts'
+import { QueryNetwork } from '../../support/in-process/query-network.ts'
 
 const REFUSAL = {
   time: '2026-12-21T09:00:00.000Z',

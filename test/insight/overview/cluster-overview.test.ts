@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { ClusterOverview } from '../../../src/insight/overview/cluster-overview.ts'
 import { RecentAnswers } from '../../../src/telemetry/metrics/recent-answers.ts'
-import { buildServers } from '../../support/http-servers.ts'
-import { QueryNetwork } from '../../support/query-network.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
+import { QueryNetwork } from '../../support/in-process/query-network.ts'
 
 const recent = new RecentAnswers().last(2)
 const REPORT = {

@@ -1,7 +1,7 @@
 import type { Limit } from '../../model/limit.ts'
 import type { Result } from '../../model/play.ts'
 import { describe } from '../../pairs/ledger/sequence.ts'
-import { MemoryCluster } from '../../support/memory-cluster.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import type { Change, Request, Sequence, Variant } from './sequence.ts'
 
 /** Steps begin at multiples of this time. No cached refusal lasts so long. */

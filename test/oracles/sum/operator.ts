@@ -1,6 +1,6 @@
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { targetOf } from '../../../src/control/managed/limit-entry.ts'
-import type { MemoryCluster } from '../../support/memory-cluster.ts'
+import type { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import type { Action, Delivery } from './oracle.ts'
 import { ALGORITHMS, type Algorithm, RESTARTS } from './sequence.ts'
 import type { OwnLimit, Settings } from './settings.ts'

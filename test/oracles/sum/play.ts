@@ -1,6 +1,6 @@
 import type { Result } from '../../model/play.ts'
 import { describe } from '../../pairs/ledger/sequence.ts'
-import { MemoryCluster } from '../../support/memory-cluster.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import { Operator } from './operator.ts'
 import { type Action, type Question, scriptOf } from './oracle.ts'
 import { RESTARTS, type Sequence } from './sequence.ts'

@@ -2,7 +2,7 @@ import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { targetOf } from '../../../src/control/managed/limit-entry.ts'
 import { RolloutEditor } from '../../../src/control/rollouts/rollout-editor.ts'
 import { REVIEW_MS } from '../../../src/control/rollouts/trial/trial-reviewer.ts'
-import type { MemoryCluster } from '../../support/memory-cluster.ts'
+import type { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import type { LimitSources } from './limit-sources.ts'
 import { type Change, type Limits, LOWERED_SHARE, rulesOf } from './sequence.ts'
 

@@ -2,7 +2,7 @@ import type { RequestedLimit } from '../../../src/protocols/envoy/protocol.ts'
 import type { BucketAction } from '../../../src/protocols/envoy/quota-protocol.ts'
 import type { RuleAnswer, RuleCheck } from '../../../src/rules/evaluation/rule-answer.ts'
 import { burstOf } from '../../model/limit.ts'
-import type { MemoryCluster } from '../../support/memory-cluster.ts'
+import type { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import type { Asker } from './limit-sources.ts'
 import {
   type Budget,

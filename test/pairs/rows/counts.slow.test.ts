@@ -2,12 +2,12 @@ import { writeFileSync } from 'node:fs'
 import { setTimeout as after } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Answer } from '../../../src/core/limiter/check.ts'
-import { fetchJson, sendJson } from '../../support/json-requests.ts'
-import { changeLimit } from '../../support/limit-changes.ts'
-import { checkAt } from '../../support/node-requests.ts'
+import { fetchJson, sendJson } from '../../support/http/json-requests.ts'
+import { changeLimit } from '../../support/limits/limit-changes.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
-import { keyOwnedBy, RealCluster } from '../../support/real-cluster.ts'
-import { endNode, type RealNode, within } from '../../support/real-node.ts'
+import { checkAt } from '../../support/processes/node-requests.ts'
+import { keyOwnedBy, RealCluster } from '../../support/processes/real-cluster.ts'
+import { endNode, type RealNode, within } from '../../support/processes/real-node.ts'
 
 // Levels follow from the counts: a policy does not outlive its reason, and it is not lost.
 

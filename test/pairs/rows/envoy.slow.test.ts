@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest'
 import type { NodeOptions } from '../../../src/index.ts'
-import { bucketOf } from '../../support/envoy/quota-client.ts'
-import { exchange, limitOf, SOON, startQuotaNode } from '../../support/envoy/quota-node.ts'
-import { nodesToClose } from '../../support/nodes-to-close.ts'
-import { RateLimitClient } from '../../support/rate-limit-client.ts'
+import { bucketOf } from '../../support/envoy/quotas/quota-client.ts'
+import { exchange, limitOf, SOON, startQuotaNode } from '../../support/envoy/quotas/quota-node.ts'
+import { RateLimitClient } from '../../support/envoy/rate-limit-client.ts'
+import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 // Envoy sees the same counts as every other client, and its quotas end with their reason.

@@ -9,7 +9,7 @@ import {
   startNodes,
 } from '../../compose/regions/regional-nodes.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
-import { within } from '../../support/real-node.ts'
+import { within } from '../../support/processes/real-node.ts'
 
 // What is given in advance ends with its limits, and costs the key nothing if it is not used.
 

@@ -6,7 +6,7 @@ import {
   startNodes,
   weir,
 } from '../../compose/regions/regional-nodes.ts'
-import { fetchJson } from '../../support/json-requests.ts'
+import { fetchJson } from '../../support/http/json-requests.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 
 const RULES = {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Descriptor, RateLimitResponse } from '../../../src/protocols/envoy/protocol.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
 
 const ALGORITHMS = [
   { algorithm: 'token-bucket' },

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Descriptor } from '../../../src/protocols/envoy/protocol.ts'
-import { parseRules } from '../../../src/rules/load.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRules } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
 
 const RULES = `
 version: 1

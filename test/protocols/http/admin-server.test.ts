@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { buildLevel } from '../../../src/rules/envoy/build-tree.ts'
-import { buildServers, postCheck } from '../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../support/http/http-servers.ts'
 
 test('the counts of a key are shown, for keys with any characters', async () => {
   const { data, admin } = buildServers()

@@ -6,7 +6,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
 import { closeServer } from '../../../src/protocols/http/draining.ts'
 import { listen } from '../../../src/protocols/server/listen-address.ts'
-import { buildServers } from '../../support/http-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
 import { waitedMs } from '../../support/patient-clock.ts'
 
 /** Much longer than a close without requests in flight, and much shorter than one that hangs. */

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { closeServer } from '../../../src/protocols/http/draining.ts'
 import { atEndOfTurn } from '../../../src/protocols/http/end-of-turn.ts'
 import { listen } from '../../../src/protocols/server/listen-address.ts'
-import { buildServers } from '../../support/http-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
 
 describe('a value that is already there', () => {
   test('waits for the end of the turn, together with others and in order', async () => {

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { STATUS_CODES } from 'node:http'
 import { expect, test } from 'vitest'
-import { buildServers } from '../../support/http-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
 
 const PAGE = new URL('../../../docs/reference/http.md', import.meta.url)
 

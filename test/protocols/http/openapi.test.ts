@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { Ajv } from 'ajv'
 import { describe, expect, test } from 'vitest'
-import { buildServers, postJson } from '../../support/http-servers.ts'
+import { buildServers, postJson } from '../../support/http/http-servers.ts'
 import { forGenerators } from '../../support/openapi/for-generators.ts'
 import { type Description, describeRoutes } from '../../support/openapi/routes.ts'
 

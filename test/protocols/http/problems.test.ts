@@ -8,9 +8,9 @@ import {
   KEEP_ALIVE_MS,
   REQUEST_TIMEOUT_MS,
 } from '../../../src/protocols/server/resource-limits.ts'
-import { buildServers, postCheck } from '../../support/http-servers.ts'
-import { rawExchange } from '../../support/raw-exchange.ts'
-import { startServers } from '../../support/test-servers.ts'
+import { buildServers, postCheck } from '../../support/http/http-servers.ts'
+import { rawExchange } from '../../support/http/raw-exchange.ts'
+import { startServers } from '../../support/http/test-servers.ts'
 
 const CHECK = '{"rule":"per-user","key":"a"}'
 

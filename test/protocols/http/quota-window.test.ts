@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RateLimitHeaders } from '../../../src/protocols/http/rate-limit-headers.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
 
 function start(limit: object) {
   const node = new MemoryNode(parseRulesValue([{ name: 'a', limits: [limit] }]))

@@ -10,7 +10,7 @@ import {
   secondsUntilMore,
 } from '../../../src/protocols/http/rate-limit-headers.ts'
 import { HEADER_FAMILIES, type HeaderFamily } from '../../../src/rules/definition.ts'
-import { RULES } from '../../support/http-servers.ts'
+import { RULES } from '../../support/http/http-servers.ts'
 
 function headersOf(coreRules: readonly Rule[], family: HeaderFamily): RateLimitHeaders {
   return new RateLimitHeaders({ book: { coreRules, definitions: [] } }, family)

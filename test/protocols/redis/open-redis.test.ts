@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { describe, expect, test } from 'vitest'
 import type { WeirNode } from '../../../src/index.ts'
-import { Authority } from '../../support/certificates.ts'
-import { nodesToClose } from '../../support/nodes-to-close.ts'
-import { RedisClient } from '../../support/redis-client.ts'
+import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import { Authority } from '../../support/network/certificates.ts'
+import { RedisClient } from '../../support/redis/redis-client.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const { folder, write } = temporaryFolder()

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { encodeCommand } from '../../../src/protocols/redis/protocol/inline-command.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
-import { RedisClient } from '../../support/redis-client.ts'
-import { startRedisServer } from '../../support/redis-servers.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
+import { RedisClient } from '../../support/redis/redis-client.ts'
+import { startRedisServer } from '../../support/redis/redis-servers.ts'
 
 let started: Awaited<ReturnType<typeof startRedisServer>>
 beforeAll(async () => {

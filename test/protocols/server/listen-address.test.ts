@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { closeServer } from '../../../src/protocols/http/draining.ts'
 import { listen, parseListenAddress } from '../../../src/protocols/server/listen-address.ts'
-import { buildServers } from '../../support/http-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
+import { startServers } from '../../support/http/test-servers.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
-import { startServers } from '../../support/test-servers.ts'
 
 describe('a listen address', () => {
   test.each([

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { renderError } from '../../../src/base/documents/diagnostic.ts'
 import { loadConfig } from '../../../src/rules/envoy/load-config.ts'
-import { RulesError } from '../../../src/rules/rules-error.ts'
+import { RulesError } from '../../../src/rules/loading/rules-error.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
 let folder: string

@@ -3,11 +3,11 @@ import { type Random, seededRandom } from '../../../cluster/random.ts'
 import { prepareCheck } from '../../../src/protocols/envoy/descriptor-check.ts'
 import { factsOf } from '../../../src/protocols/envoy/envoy-limits.ts'
 import type { Descriptor } from '../../../src/protocols/envoy/protocol.ts'
+import type { Matched } from '../../../src/rules/book/find-limits.ts'
 import { buildRules } from '../../../src/rules/envoy/build-rules.ts'
 import { buildLevel } from '../../../src/rules/envoy/build-tree.ts'
 import type { DescriptorShape } from '../../../src/rules/envoy/config-schema.ts'
-import type { Matched } from '../../../src/rules/find-limits.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 
 // The rules of a configuration must have the same limit for each descriptor as the tree, which is
 // searched level by level.

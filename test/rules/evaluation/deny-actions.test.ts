@@ -2,10 +2,10 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { Answer, CheckRequest } from '../../../src/core/limiter/check.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { CounterEvaluator } from '../../support/counter-evaluator.ts'
-import { MemoryCluster } from '../../support/memory-cluster.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { CounterEvaluator } from '../../support/core/counter-evaluator.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
 
 let node: MemoryNode
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { parseRulesValue } from '../../../src/rules/load.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import type { RequestFacts } from '../../../src/rules/matching/request-facts.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
 import { request } from '../request.ts'
 
 const RULES = {

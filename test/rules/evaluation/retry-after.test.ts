@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Answer, CheckRequest, CounterAdjustment } from '../../../src/core/limiter/check.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { CounterEvaluator } from '../../support/counter-evaluator.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { CounterEvaluator } from '../../support/core/counter-evaluator.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 
 const LIMITS = [

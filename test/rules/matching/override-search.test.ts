@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { PatternTable } from '../../../src/rules/book/override-table.ts'
 import { containsNetwork, parseNetwork } from '../../../src/rules/matching/ip-network.ts'
 import { NetworkTable } from '../../../src/rules/matching/network-table.ts'
 import { literalText, matchesText } from '../../../src/rules/matching/wildcard.ts'
-import { PatternTable } from '../../../src/rules/override-table.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 
 // Both tables are compared with a search through a sorted list.

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { parseRulesValue } from '../../../src/rules/load.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 
 function warningsFor(key: string): string[] {
   const warnings: string[] = []

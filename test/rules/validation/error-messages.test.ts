@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { parseRules } from '../../../src/rules/load.ts'
-import { RulesError } from '../../../src/rules/rules-error.ts'
+import { parseRules } from '../../../src/rules/loading/load.ts'
+import { RulesError } from '../../../src/rules/loading/rules-error.ts'
 
 // Messages beside those in test/base/documents/diagnostics.test.ts, which has one for each code.
 

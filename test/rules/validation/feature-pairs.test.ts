@@ -3,15 +3,15 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { DIAGNOSTICS } from '../../../src/base/documents/diagnostic-code.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { RulesError } from '../../../src/rules/rules-error.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { RulesError } from '../../../src/rules/loading/rules-error.ts'
 import {
   CONDITIONS,
   FEATURES,
   type Feature,
   REFUSALS,
 } from '../../../src/rules/validation/feature-pairs.ts'
-import { limiterOf } from '../../support/limiters.ts'
+import { limiterOf } from '../../support/core/limiters.ts'
 
 const LIMITS = {
   token_bucket: { rate: '100/s' },

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { renderError } from '../../../src/base/documents/diagnostic.ts'
-import { parseRules } from '../../../src/rules/load.ts'
+import { parseRules } from '../../../src/rules/loading/load.ts'
 
 /** The warnings about a rule with these conditions, without their place. */
 function warningsOf(match: object): string[] {

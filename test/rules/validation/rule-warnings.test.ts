@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { parseRules } from '../../../src/rules/load.ts'
+import { parseRules } from '../../../src/rules/loading/load.ts'
 import { findWarnings } from '../../../src/rules/validation/rule-warnings.ts'
 
 const NOW_MS = Date.UTC(2026, 0, 1)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { RulesError } from '../../../src/rules/rules-error.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { RulesError } from '../../../src/rules/loading/rules-error.ts'
 
 const load = (limits: readonly object[]) => {
   const overrides = limits.map((limit, at) => ({ rule: 'a', key: `k${at}`, limits: [limit] }))

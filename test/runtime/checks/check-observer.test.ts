@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
 
 test('the observer sees checks and reservations of blocked and exempt keys', async () => {
   const book = parseRulesValue({

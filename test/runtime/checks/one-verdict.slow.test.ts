@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
-import { parseRulesValue } from '../../../src/rules/load.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { factsFromDescriptors } from '../../../src/rules/matching/request-facts.ts'
-import { MemoryCluster } from '../../support/memory-cluster.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
-import { type Pause, planPause } from '../../support/paused-node.ts'
-import { FORMS, startTeamCluster } from '../../support/team-cluster.ts'
+import { type Pause, planPause } from '../../support/in-process/paused-node.ts'
+import { FORMS, startTeamCluster } from '../../support/in-process/team-cluster.ts'
 
 const OWNER = 1
 const ENTRIES = [0, 2]

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { parseRulesValue } from '../../../src/rules/load.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { type Reservation, ReservationIds } from '../../../src/runtime/checks/reservation-ids.ts'
-import { MemoryNode } from '../../support/memory-node.ts'
+import { MemoryNode } from '../../support/in-process/memory-node.ts'
 
 const ids = new ReservationIds(new Uint8Array(32))
 const CHECK = { rule: 'tokens', key: 'acme', cost: 1 }

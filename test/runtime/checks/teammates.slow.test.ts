@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { FORMS, startTeamCluster } from '../../support/team-cluster.ts'
+import { FORMS, startTeamCluster } from '../../support/in-process/team-cluster.ts'
 
 const NODES = [0, 1, 2]
 const TEAM = { limits: [{ rate: '20/h' }] }

@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest'
 import type { JointCheck, RuleCheck } from '../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { KEY_WAITERS_MAX } from '../../../src/runtime/checks/waiting/waiting-room.ts'
-import { MemoryCluster } from '../../support/memory-cluster.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 
 const rule = (name: string, rates: readonly (string | object)[], more: object = {}) => {
   return {

@@ -7,8 +7,8 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { Node } from '../../../src/core/node/node.ts'
 import { ClusterQueries, defineQuery } from '../../../src/runtime/cluster/cluster-queries.ts'
 import { isNumber, isText, withFields } from '../../../src/runtime/cluster/node-reports.ts'
-import { memberRecord, n1, n2, n3, nodeOptions } from '../../support/nodes.ts'
-import { QueryNetwork } from '../../support/query-network.ts'
+import { memberRecord, n1, n2, n3, nodeOptions } from '../../support/core/nodes.ts'
+import { QueryNetwork } from '../../support/in-process/query-network.ts'
 
 const NOW_MS = 1_700_000_000_000
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, test } from 'vitest'
 import { createNode } from '../../../src/index.ts'
-import { until } from '../../support/libp2p-transports.ts'
+import { until } from '../../support/network/libp2p-transports.ts'
 
 test('a node with another secret is named as the probable cause of a failed handshake', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'weir-secrets-'))

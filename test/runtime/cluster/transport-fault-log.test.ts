@@ -4,7 +4,7 @@ import type { MemberState } from '../../../cluster/message.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { JoinProblems } from '../../../src/runtime/cluster/join-problems.ts'
 import { createFaultLog } from '../../../src/runtime/cluster/transport-fault-log.ts'
-import { memberRecord, n2 } from '../../support/nodes.ts'
+import { memberRecord, n2 } from '../../support/core/nodes.ts'
 
 const error = new Error('failed')
 

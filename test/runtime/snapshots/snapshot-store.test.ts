@@ -9,11 +9,11 @@ import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import { SnapshotFile } from '../../../src/runtime/snapshots/snapshot-file.ts'
 import { SnapshotStore } from '../../../src/runtime/snapshots/snapshot-store.ts'
 import { createMetrics, type Metrics } from '../../../src/telemetry/metrics/metrics.ts'
-import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/limiters.ts'
+import { check, limiterOf, liveCounts, NOW_MS, stateOf } from '../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../support/core/policies.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { waitedMs } from '../../support/patient-clock.ts'
-import { policyOf, ruleOf } from '../../support/policies.ts'
-import { within } from '../../support/real-node.ts'
+import { within } from '../../support/processes/real-node.ts'
 
 // A limiter, a real file, and everything that can be wrong with the latter.
 

@@ -11,8 +11,8 @@ import {
   stateOf,
   takeAll,
   twoLimiters,
-} from '../../support/limiters.ts'
-import { limitBy, ruleOf } from '../../support/policies.ts'
+} from '../../support/core/limiters.ts'
+import { limitBy, ruleOf } from '../../support/core/policies.ts'
 
 const rules = [ruleOf({ rate: { count: 10, periodMs: 60_000 }, burst: 10 })]
 

@@ -9,11 +9,11 @@ import {
   WeirRequestError,
 } from '../../../src/sdk/client/index.ts'
 import { CIRCUIT_FAILURES } from '../../../src/sdk/client/routing/circuit-breaker.ts'
+import type { Script } from '../../support/http/scripted-server.ts'
+import { openClient, startScripted, startServers } from '../../support/http/test-servers.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { usePatientTimers } from '../../support/patient-clock.ts'
-import type { Script } from '../../support/scripted-server.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
-import { openClient, startScripted, startServers } from '../../support/test-servers.ts'
 import { CHECK, DEADLINE_MS, DECISION } from './sample-check.ts'
 
 describe('a check', () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { ScriptedReply } from '../../support/scripted-server.ts'
-import { openClient, startScripted, startServers } from '../../support/test-servers.ts'
+import type { ScriptedReply } from '../../support/http/scripted-server.ts'
+import { openClient, startScripted, startServers } from '../../support/http/test-servers.ts'
 import { CHECK } from './sample-check.ts'
 
 /** How a node of release 0.3.0 rejects a field that it does not know. */

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest'
-import { countHeldRequests } from '../../support/held-requests.ts'
-import { SMALL_TABLES } from '../../support/nodes.ts'
-import { nodesToClose } from '../../support/nodes-to-close.ts'
-import { openClient, startScripted } from '../../support/test-servers.ts'
+import { SMALL_TABLES } from '../../support/core/nodes.ts'
+import { countHeldRequests } from '../../support/http/held-requests.ts'
+import { openClient, startScripted } from '../../support/http/test-servers.ts'
+import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 
 const nodes = nodesToClose()
 const RULES = [

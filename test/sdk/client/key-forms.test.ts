@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { canonicalAddress } from '../../../src/rules/matching/ip-address.ts'
 import { addressKey } from '../../../src/sdk/client/index.ts'
 import { ADDRESS_KEYS } from '../../clients/scenarios.ts'
-import { openClient, startScripted } from '../../support/test-servers.ts'
+import { openClient, startScripted } from '../../support/http/test-servers.ts'
 import { DECISION } from './sample-check.ts'
 
 const keyOfRule = (address: string) => canonicalAddress(address, { v4: 32, v6: 64 })

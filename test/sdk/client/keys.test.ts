@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { CIRCUIT_FAILURES } from '../../../src/sdk/client/routing/circuit-breaker.ts'
-import { openClient, startScripted, startServers } from '../../support/test-servers.ts'
+import { openClient, startScripted, startServers } from '../../support/http/test-servers.ts'
 import { CHECK, DECISION } from './sample-check.ts'
 
 const KEYS = { rule: 'per-user', keys: ['a', 'b', 'a'] }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Priority } from '../../../src/rules/priority.ts'
-import { makeLate } from '../../support/late-nodes.ts'
-import { openClient, startServers } from '../../support/test-servers.ts'
+import { openClient, startServers } from '../../support/http/test-servers.ts'
+import { makeLate } from '../../support/processes/late-nodes.ts'
 import { CHECK } from './sample-check.ts'
 
 const OVERLOADED = { failure: { code: 'unavailable' } }

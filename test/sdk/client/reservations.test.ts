@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { openClient, startScripted, startServers } from '../../support/test-servers.ts'
+import { openClient, startScripted, startServers } from '../../support/http/test-servers.ts'
 import { CHECK } from './sample-check.ts'
 
 describe('a reservation', () => {

@@ -10,9 +10,9 @@ import {
   rateLimit,
 } from '../../../src/sdk/fetch/index.ts'
 import { rateLimit as expressLimit } from '../../../src/sdk/middleware/express.ts'
+import { serveHttp, startScripted } from '../../support/http/test-servers.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
-import { temporaryCluster } from '../../support/test-clusters.ts'
-import { serveHttp, startScripted } from '../../support/test-servers.ts'
+import { temporaryCluster } from '../../support/processes/test-clusters.ts'
 
 const cluster = temporaryCluster(
   1,

@@ -7,7 +7,7 @@ import { rateLimit as limitExpress } from '../../../src/sdk/middleware/express.t
 import { rateLimit as limitFastify } from '../../../src/sdk/middleware/fastify.ts'
 import type { GuardOptions } from '../../../src/sdk/middleware/limit-options.ts'
 import type { Source } from '../../../src/sdk/middleware/limiter-adapter.ts'
-import { serveHttp } from '../../support/test-servers.ts'
+import { serveHttp } from '../../support/http/test-servers.ts'
 
 // The same small app on every framework: `GET /` says hello to requests that pass, with the limits
 // of `options` one after the other.

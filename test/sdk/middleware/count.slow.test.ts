@@ -7,8 +7,8 @@ import { rateLimit as limitExpress } from '../../../src/sdk/middleware/express.t
 import { rateLimit as limitFastify } from '../../../src/sdk/middleware/fastify.ts'
 import type { Count } from '../../../src/sdk/middleware/limit-options.ts'
 import type { Source } from '../../../src/sdk/middleware/limiter-adapter.ts'
-import { buildServers } from '../../support/http-servers.ts'
-import { openClient, serveHttp, startServers } from '../../support/test-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
+import { openClient, serveHttp, startServers } from '../../support/http/test-servers.ts'
 import { createFastify, serveFastify, statuses } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 

@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest'
 import type { ClientOptions } from '../../../src/sdk/client/index.ts'
 import type { Source } from '../../../src/sdk/middleware/limiter-adapter.ts'
 import { answerOf } from '../../../src/sdk/middleware/rate-limit-guard.ts'
-import { buildServers } from '../../support/http-servers.ts'
-import { clientWithoutNode, openClient, startServers } from '../../support/test-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
+import { clientWithoutNode, openClient, startServers } from '../../support/http/test-servers.ts'
 import { apps } from './apps.ts'
 
 async function sidecar(options: Parameters<typeof buildServers>[0] = {}): Promise<Source> {

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { answerOf, rateLimit } from '../../../src/sdk/middleware/fastify.ts'
-import { buildServers } from '../../support/http-servers.ts'
-import type { MemoryNode } from '../../support/memory-node.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
+import type { MemoryNode } from '../../support/in-process/memory-node.ts'
 import { createFastify } from './apps.ts'
 
 let node: MemoryNode

@@ -1,7 +1,7 @@
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
-import { buildServers } from '../../support/http-servers.ts'
-import { clientWithoutNode, openClient, startServers } from '../../support/test-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
+import { clientWithoutNode, openClient, startServers } from '../../support/http/test-servers.ts'
 import { type AppOptions, apps, statuses } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 

@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest'
 import type { RuleCheck } from '../../../src/rules/evaluation/rule-answer.ts'
 import { rateLimit as limitExpress } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../../src/sdk/middleware/fastify.ts'
-import { buildServers } from '../../support/http-servers.ts'
-import { serveHttp } from '../../support/test-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
+import { serveHttp } from '../../support/http/test-servers.ts'
 import { createFastify } from './apps.ts'
 
 // The app answers a request by itself, for example after a timeout, while the limiter is still

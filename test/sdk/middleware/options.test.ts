@@ -2,7 +2,7 @@ import express from 'express'
 import { describe, expect, test } from 'vitest'
 import { rateLimit as limitExpress } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../../src/sdk/middleware/fastify.ts'
-import { buildServers } from '../../support/http-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
 import { createFastify } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 

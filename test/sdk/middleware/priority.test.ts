@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { makeLate } from '../../support/late-nodes.ts'
-import { openClient, startServers } from '../../support/test-servers.ts'
+import { openClient, startServers } from '../../support/http/test-servers.ts'
+import { makeLate } from '../../support/processes/late-nodes.ts'
 import { type AppOptions, apps } from './apps.ts'
 
 test.each(apps)('%s: an overloaded sidecar rejects checks by their priority', async (_, start) => {

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { buildServers } from '../../support/http-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
 import { apps, statuses, trust } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { describe, expect, test } from 'vitest'
 import { RateLimitGuard } from '../../../src/sdk/middleware/rate-limit-guard.ts'
-import { buildServers } from '../../support/http-servers.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
 import { apps, statuses } from './apps.ts'
 
 /** The keys of requests with these addresses. */

@@ -2,9 +2,9 @@ import type { IncomingMessage } from 'node:http'
 import { describe, expect, test } from 'vitest'
 import { rateLimit } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as plugin } from '../../../src/sdk/middleware/fastify.ts'
-import { SMALL_TABLES } from '../../support/nodes.ts'
-import { nodesToClose } from '../../support/nodes-to-close.ts'
-import { openClient, serveHttp } from '../../support/test-servers.ts'
+import { SMALL_TABLES } from '../../support/core/nodes.ts'
+import { openClient, serveHttp } from '../../support/http/test-servers.ts'
+import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { createFastify, serveFastify, statuses } from './apps.ts'
 
 const nodes = nodesToClose()

@@ -1,5 +1,5 @@
 import { parse } from 'yaml'
-import { example } from '../../support/page-examples.ts'
+import { example } from '../../support/manual/page-examples.ts'
 
 /** The rules file that the documentation shows for the stores. */
 export const RULES_TEXT = example('docs/applications/stores.md', 'yaml')

@@ -2,7 +2,7 @@ import { MemoryStore, type Options } from 'express-rate-limit'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { seededRandom } from '../../../cluster/random.ts'
 import { WeirStore } from '../../../src/sdk/stores/express-rate-limit.ts'
-import { MemoryCluster } from '../../support/memory-cluster.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import { RULES } from './documented-rules.ts'
 import { virtualClient } from './virtual-client.ts'
 

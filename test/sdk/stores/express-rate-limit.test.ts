@@ -2,8 +2,13 @@ import express from 'express'
 import { type Options, rateLimit } from 'express-rate-limit'
 import { expect, onTestFinished, test } from 'vitest'
 import { WeirStore, type WeirStoreOptions } from '../../../src/sdk/stores/express-rate-limit.ts'
+import {
+  openClient,
+  serveHttp,
+  startScripted,
+  startServers,
+} from '../../support/http/test-servers.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
-import { openClient, serveHttp, startScripted, startServers } from '../../support/test-servers.ts'
 import { RULES } from './documented-rules.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { packedWeir, runIn } from '../../applications/install.ts'
-import { SMALL_TABLES } from '../../support/nodes.ts'
-import { nodesToClose } from '../../support/nodes-to-close.ts'
+import { SMALL_TABLES } from '../../support/core/nodes.ts'
+import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 

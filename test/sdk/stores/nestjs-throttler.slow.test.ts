@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { WeirThrottlerStorage } from '../../../src/sdk/stores/nestjs-throttler.ts'
-import { MemoryCluster } from '../../support/memory-cluster.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import { RULES } from './documented-rules.ts'
 import { virtualClient } from './virtual-client.ts'
 

@@ -3,7 +3,7 @@ import {
   WeirThrottlerStorage,
   type WeirThrottlerStorageOptions,
 } from '../../../src/sdk/stores/nestjs-throttler.ts'
-import { openClient, startScripted, startServers } from '../../support/test-servers.ts'
+import { openClient, startScripted, startServers } from '../../support/http/test-servers.ts'
 import { RULES } from './documented-rules.ts'
 
 const MINUTE_MS = 60_000

@@ -1,7 +1,7 @@
 import type { RuleAnswer, RuleCheckResult } from '../../../src/rules/evaluation/rule-answer.ts'
 import type { Check, NodeAnswer, StepsCheck } from '../../../src/sdk/client/index.ts'
 import type { SharedClient } from '../../../src/sdk/stores/store-client.ts'
-import type { MemoryCluster } from '../../support/memory-cluster.ts'
+import type { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 
 /** A client that asks one node of a cluster in virtual time. */
 export function virtualClient(cluster: MemoryCluster, index: number): SharedClient['client'] {

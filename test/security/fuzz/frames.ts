@@ -6,9 +6,9 @@ import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-code
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { Node } from '../../../src/core/node/node.ts'
-import { outsideLimits } from '../../support/message-limits.ts'
-import { anyMessage } from '../../support/messages.ts'
-import { nodeOptions } from '../../support/nodes.ts'
+import { outsideLimits } from '../../support/core/message-limits.ts'
+import { anyMessage } from '../../support/core/messages.ts'
+import { nodeOptions } from '../../support/core/nodes.ts'
 import { mutated, mutations } from './mutation.ts'
 import type { Target } from './target.ts'
 

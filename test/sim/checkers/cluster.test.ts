@@ -11,7 +11,7 @@ import { trafficBounds } from '../../../sim/checkers/cluster/traffic-bounds.ts'
 import { answerDeadline } from '../../../sim/checkers/limits/answer-deadline.ts'
 import { singleAnswer } from '../../../sim/checkers/limits/single-answer.ts'
 import { runExperiment } from '../../../sim/engine/run-experiment.ts'
-import { n1, n2, n3 } from '../../support/nodes.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import { CHECK, EXPERIMENT, FLOOD, stage } from './stage.ts'
 
 afterEach(() => vi.restoreAllMocks())

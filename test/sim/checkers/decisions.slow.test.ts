@@ -5,7 +5,7 @@ import { rateAfterRecovery } from '../../../sim/checkers/limits/rate-after-recov
 import { demoRule } from '../../../sim/scenarios/scenario.ts'
 import type { Decision } from '../../../src/core/limiter/decision.ts'
 import { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
-import { n1, n2, n3 } from '../../support/nodes.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import { FLOOD, stage } from './stage.ts'
 
 afterEach(() => vi.restoreAllMocks())

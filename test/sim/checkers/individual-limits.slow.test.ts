@@ -4,7 +4,7 @@ import type { Experiment } from '../../../sim/engine/experiment.ts'
 import type { LimitChange } from '../../../sim/engine/workload/individual-limits.ts'
 import { runWithBound } from '../../../sim/swarm/run-with-bound.ts'
 import { RuleTables } from '../../../src/core/limiter/tables/rule-tables.ts'
-import { FIRST_HIT, limitBy, policyOf, SLIDING } from '../../support/policies.ts'
+import { FIRST_HIT, limitBy, policyOf, SLIDING } from '../../support/core/policies.ts'
 import { EXPERIMENT, FLOOD } from './stage.ts'
 
 afterEach(() => vi.restoreAllMocks())

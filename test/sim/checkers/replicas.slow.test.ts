@@ -7,7 +7,7 @@ import type { Adjustment } from '../../../src/core/limiter/check.ts'
 import type { Limit } from '../../../src/core/limiter/limit.ts'
 import { Limiter } from '../../../src/core/limiter/limiter.ts'
 import { KeyStore } from '../../../src/core/limiter/store/key-store.ts'
-import { n1, n2, n3 } from '../../support/nodes.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import { CHECK, stage } from './stage.ts'
 
 afterEach(() => vi.restoreAllMocks())

@@ -4,7 +4,7 @@ import type { Experiment } from '../../../sim/engine/experiment.ts'
 import { runExperiment } from '../../../sim/engine/run-experiment.ts'
 import { nodeName } from '../../../sim/engine/seeded-values.ts'
 import { demoRule, splitFor } from '../../../sim/scenarios/scenario.ts'
-import { n1, n2, n3 } from '../../support/nodes.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
 
 const HOUR_MS = 3_600_000
 const CHANGES = 150

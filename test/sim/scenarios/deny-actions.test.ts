@@ -4,8 +4,8 @@ import { READY_MS } from '../../../sim/engine/experiment.ts'
 import type { ClientAction } from '../../../sim/engine/observer.ts'
 import { Simulation } from '../../../sim/engine/simulation.ts'
 import type { Answer, CheckRequest, CounterAdjustment } from '../../../src/core/limiter/check.ts'
-import { parseRulesValue } from '../../../src/rules/load.ts'
-import { CounterEvaluator } from '../../support/counter-evaluator.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { CounterEvaluator } from '../../support/core/counter-evaluator.ts'
 
 /** Clients of each node of a simulated cluster, with the deny actions of the rules. */
 function startCluster(rule: object) {

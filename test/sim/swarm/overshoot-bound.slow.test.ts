@@ -6,7 +6,7 @@ import { demoRule, flood, splitFor, steady } from '../../../sim/scenarios/scenar
 import { overshootBoundOf } from '../../../sim/swarm/overshoot-bound.ts'
 import { runWithBound } from '../../../sim/swarm/run-with-bound.ts'
 import type { Algorithm, Rule } from '../../../src/core/limiter/policy.ts'
-import { ALIGNED, FIRST_HIT, SLIDING } from '../../support/policies.ts'
+import { ALIGNED, FIRST_HIT, SLIDING } from '../../support/core/policies.ts'
 
 const rule = demoRule('share')
 const place = { seed: 3, nodes: 5 }

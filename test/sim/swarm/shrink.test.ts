@@ -5,8 +5,8 @@ import type { LimitChange } from '../../../sim/engine/workload/individual-limits
 import type { Flow } from '../../../sim/engine/workload/workload.ts'
 import { drawExperiment } from '../../../sim/swarm/draw-experiment.ts'
 import { minimise, shrink } from '../../../sim/swarm/shrink.ts'
+import { SETTLEMENT_RULE } from '../../../src/core/limiter/adjustments/settlement.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
-import { SETTLEMENT_RULE } from '../../../src/core/limiter/settlement.ts'
 
 describe('minimising a list of causes', () => {
   const causes = Array.from({ length: 40 }, (_, index) => index)

@@ -1,5 +1,5 @@
 import { parse } from 'yaml'
-import { example } from '../page-examples.ts'
+import { example } from '../manual/page-examples.ts'
 
 const MANUAL = 'docs/applications/envoy.md'
 const FILTERS = 'type.googleapis.com/envoy.extensions.filters'

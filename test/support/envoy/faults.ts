@@ -1,7 +1,7 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { gossipDelayBound, noOvershoot, threeNodes } from '../../../sim/scenarios/scenario.ts'
 import { boundOfSplit, splitInTwo } from '../../../sim/scenarios/splits.ts'
-import { endNode } from '../real-node.ts'
+import { endNode } from '../processes/real-node.ts'
 import type { GatewayCluster } from './gateway-cluster.ts'
 
 const PAUSE_MS = 1_000

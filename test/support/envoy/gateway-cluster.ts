@@ -1,8 +1,8 @@
 import type { EnvironmentName } from '../../chaos/environment.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
-import { LastingCluster } from '../lasting-cluster.ts'
-import { clusterOf, reachedMembers } from '../real-cluster.ts'
-import { endNode, within } from '../real-node.ts'
+import { LastingCluster } from '../processes/lasting-cluster.ts'
+import { clusterOf, reachedMembers } from '../processes/real-cluster.ts'
+import { endNode, within } from '../processes/real-node.ts'
 import { type Endpoint, Envoy } from './envoy.ts'
 
 /** Polling more often takes processor time that the nodes need. */

@@ -6,7 +6,7 @@ import {
   RejectionBody,
 } from '../../../src/protocols/http/routes/check/check-schema.ts'
 import { PROBLEM_MEDIA_TYPE, PROBLEMS } from '../../../src/protocols/server/problem.ts'
-import { buildServers } from '../http-servers.ts'
+import { buildServers } from '../http/http-servers.ts'
 import { ClusterBody, InspectionBody, StatusBody } from './status-schemas.ts'
 
 /** Methods that OpenAPI has a place for. Doors that take any take these, too. */

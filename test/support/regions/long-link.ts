@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { findProgram } from '../../../bench/harness/program.ts'
 import { isRunning } from '../../../bench/harness/weir-process.ts'
 import { missingNetworkTools, type NetworkLinks } from '../../chaos/network-links.ts'
-import { within } from '../real-node.ts'
+import { within } from '../processes/real-node.ts'
 
 /** Why there can be no long link here. Installs the programs if that is possible. */
 export function missingForLongLink(): string | undefined {

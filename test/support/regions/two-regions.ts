@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { Pool } from 'undici'
 import type { ClusterStatus, MemberStatus } from '../../../src/runtime/node-api.ts'
 import { NetworkLinks } from '../../chaos/network-links.ts'
-import { RealCluster } from '../real-cluster.ts'
-import { endNode, isAlive, type RealNode, startNode, within } from '../real-node.ts'
+import { RealCluster } from '../processes/real-cluster.ts'
+import { endNode, isAlive, type RealNode, startNode, within } from '../processes/real-node.ts'
 import { LongLink } from './long-link.ts'
 
 export const GROUPS = { eu: ['eu1', 'eu2', 'eu3'], us: ['us1', 'us2', 'us3'] } as const

@@ -4,7 +4,7 @@ import type { Terminal } from '../../../base/terminal/terminal.ts'
 import { configOptions, readEnvoySettings } from '../../../protocols/envoy/settings.ts'
 import { loadConfig } from '../../../rules/envoy/load-config.ts'
 import { findLosses, renderRules } from '../../../rules/envoy/render-rules.ts'
-import { RulesError } from '../../../rules/rules-error.ts'
+import { RulesError } from '../../../rules/loading/rules-error.ts'
 
 /** `weir rules convert`: prints the configuration of envoyproxy/ratelimit as a rules file. */
 export async function convertRules(

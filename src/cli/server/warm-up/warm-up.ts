@@ -9,10 +9,10 @@ import { Http2Connection } from '../../../protocols/envoy/server/http2/http2-con
 import { SHOULD_RATE_LIMIT, StreamHandler } from '../../../protocols/envoy/server/stream-handler.ts'
 import { readEnvoySettings } from '../../../protocols/envoy/settings.ts'
 import { Shedding } from '../../../protocols/server/overload/shedding.ts'
+import type { RuleBook } from '../../../rules/book/rule-book.ts'
 import { buildRules } from '../../../rules/envoy/build-rules.ts'
 import { buildLevel } from '../../../rules/envoy/build-tree.ts'
 import { addConfig, NO_RULES } from '../../../rules/envoy/envoy-rules.ts'
-import type { RuleBook } from '../../../rules/rule-book.ts'
 import { PracticeCluster } from './practice-cluster.ts'
 
 const DOMAIN = 'practice'

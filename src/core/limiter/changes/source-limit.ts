@@ -1,6 +1,6 @@
+import { readableBy } from '../adjustments/permits.ts'
 import { isHistory } from '../algorithms/history.ts'
 import type { Limit } from '../limit.ts'
-import { readableBy } from '../permits.ts'
 
 /**
  * A table counts each admission once for each of its limits. So a limit that reads another table (the

@@ -7,9 +7,9 @@ import {
   sliceAt,
 } from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
+import { countsPenalties, countsPermits } from '../adjustments/permits.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
-import { countsPenalties, countsPermits } from '../permits.ts'
 import { ELSEWHERE, SELF } from '../store/actor-table.ts'
 import { netCountHere } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'

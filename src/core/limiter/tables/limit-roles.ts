@@ -1,7 +1,7 @@
 import type { LimitKind, LimitRole } from '../../../../crdt/counts.ts'
+import { countsPermits, hasPermitsAndTokens } from '../adjustments/permits.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { type Limit, limitOf } from '../limit.ts'
-import { countsPermits, hasPermitsAndTokens } from '../permits.ts'
 import { slicingLetter } from './shared-table.ts'
 
 /**

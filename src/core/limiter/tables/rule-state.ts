@@ -1,7 +1,8 @@
 import { KEY_RULE_BYTES_MAX } from '../../../../crdt/counts.ts'
-import { adjust } from '../adjustment.ts'
+import { adjust } from '../adjustments/adjustment.ts'
+import { hasPermits } from '../adjustments/permits.ts'
 import { decide, type PartitionLimit, UNPARTITIONED } from '../admission.ts'
-import type { CalendarSource } from '../calendars.ts'
+import type { CalendarSource } from '../algorithms/calendars.ts'
 import { type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
 import type { CheckRequest, CounterAdjustment, Rejection } from '../check.ts'
 import { validateCheck, validateQuota } from '../check-validation.ts'
@@ -23,7 +24,6 @@ import {
   refundInLocalMode,
   supportsLocalMode,
 } from '../local-mode.ts'
-import { hasPermits } from '../permits.ts'
 import type { Rule } from '../policy.ts'
 import { removeExpired } from '../store/expiry.ts'
 import type { KeyMemoryOptions } from '../store/key-memory.ts'

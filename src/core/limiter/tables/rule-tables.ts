@@ -2,7 +2,7 @@ import { KEY_RULE_BYTES_MAX, type RequestedBuckets } from '../../../../crdt/coun
 import { startOfIncarnation } from '../../../../crdt/node-id.ts'
 import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
 import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
-import { findCalendar, findCalendarPolicy } from '../calendars.ts'
+import { findCalendar, findCalendarPolicy } from '../algorithms/calendars.ts'
 import { CopiedTables } from '../changes/copied-tables.ts'
 import { haveEqualSlices } from '../changes/inherited-counts.ts'
 import {

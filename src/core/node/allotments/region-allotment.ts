@@ -11,9 +11,9 @@ import {
   ALLOTMENT_MS,
   ALLOTMENT_RENEWAL_MS,
 } from '../../../../cluster/resource-limits.ts'
+import { penalise } from '../../limiter/adjustments/penalty.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
-import { penalise } from '../../limiter/penalty.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import {

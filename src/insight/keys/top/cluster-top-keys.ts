@@ -1,5 +1,5 @@
+import type { RuleBook } from '../../../rules/book/rule-book.ts'
 import type { Mode } from '../../../rules/definition.ts'
-import type { RuleBook } from '../../../rules/rule-book.ts'
 import { type ClusterQueries, defineQuery } from '../../../runtime/cluster/cluster-queries.ts'
 import {
   isCount,

@@ -4,7 +4,7 @@ import {
   type LimitTarget,
   limitTargets,
 } from '../../../control/managed/limit-targets.ts'
-import type { RuleBook } from '../../../rules/rule-book.ts'
+import type { RuleBook } from '../../../rules/book/rule-book.ts'
 import { defineQuery } from '../../../runtime/cluster/cluster-queries.ts'
 import {
   fittingReport,

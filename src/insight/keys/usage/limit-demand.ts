@@ -1,5 +1,5 @@
-import { tierCounterName } from '../../../rules/counter-name.ts'
-import { hasOwnLimits, type Matched } from '../../../rules/find-limits.ts'
+import { tierCounterName } from '../../../rules/book/counter-name.ts'
+import { hasOwnLimits, type Matched } from '../../../rules/book/find-limits.ts'
 import type { Minute } from '../top/recent-counts.ts'
 import { RuleCounts, TOP_ORDERS } from '../top/top-keys.ts'
 

@@ -1,11 +1,11 @@
 import type { QuotaKey, QuotaLimits } from '../../../core/node/allotments/envoy-quota.ts'
+import type { Matched } from '../../../rules/book/find-limits.ts'
+import type { MissingKey, RuleBook } from '../../../rules/book/rule-book.ts'
 import {
   type DescriptorLevel,
   findDescriptorNode,
   findDomain,
 } from '../../../rules/envoy/descriptor-tree.ts'
-import type { Matched } from '../../../rules/find-limits.ts'
-import type { MissingKey, RuleBook } from '../../../rules/rule-book.ts'
 import { prepareCheck } from '../descriptor-check.ts'
 import { factsOf } from '../envoy-limits.ts'
 import type { BucketId } from '../quota-protocol.ts'

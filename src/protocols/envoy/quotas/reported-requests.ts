@@ -1,7 +1,7 @@
 import type { EnvoyBucket } from '../../../core/node/allotments/envoy-bucket.ts'
 import type { QuotaUsage } from '../../../core/node/allotments/envoy-quota.ts'
 import type { KeyInsight } from '../../../insight/keys/key-insight.ts'
-import type { Matched } from '../../../rules/find-limits.ts'
+import type { Matched } from '../../../rules/book/find-limits.ts'
 import type { QuotaMetrics } from '../../../telemetry/metrics/quota-metrics.ts'
 import type { BucketLimits } from './bucket-limits.ts'
 

@@ -4,7 +4,7 @@ import { hasRawBytes } from '../../../base/byte-text.ts'
 import { REPORT_MS } from '../../../core/node/allotments/envoy-allotment.ts'
 import { EnvoyQuota, type QuotaNode } from '../../../core/node/allotments/envoy-quota.ts'
 import type { Quota, QuotaStreamView } from '../../../insight/allotments/cluster-quotas.ts'
-import type { RuleBook } from '../../../rules/rule-book.ts'
+import type { RuleBook } from '../../../rules/book/rule-book.ts'
 import type { Driver } from '../../../runtime/driver.ts'
 import type { QuotaMetrics } from '../../../telemetry/metrics/quota-metrics.ts'
 import type {

@@ -1,4 +1,4 @@
-import type { RuleBook } from '../../../rules/rule-book.ts'
+import type { RuleBook } from '../../../rules/book/rule-book.ts'
 
 /** Why there is no rule for the keys of Redis clients, and how to fix it. */
 export interface NoThrottleRule {

@@ -1,7 +1,7 @@
 import type { Rejection } from '../../../core/limiter/check.ts'
+import type { RuleBook } from '../../../rules/book/rule-book.ts'
 import type { LimitsInput, RuleAnswer, RuleCheck } from '../../../rules/evaluation/rule-answer.ts'
 import { keyOfBytes } from '../../../rules/matching/key-template.ts'
-import type { RuleBook } from '../../../rules/rule-book.ts'
 import type { Checks } from '../../../runtime/checks/checks.ts'
 import type { Status } from '../../../runtime/status/status.ts'
 import type { RequestShedding } from '../../server/overload/shedding.ts'

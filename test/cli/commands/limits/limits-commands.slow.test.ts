@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../../../src/cli/program.ts'
 import type { WeirNode } from '../../../../src/index.ts'
-import { SMALL_TABLES } from '../../../support/nodes.ts'
-import { nodesToClose } from '../../../support/nodes-to-close.ts'
+import { SMALL_TABLES } from '../../../support/core/nodes.ts'
+import { startScripted } from '../../../support/http/test-servers.ts'
+import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
-import { startScripted } from '../../../support/test-servers.ts'
 import { RecordedTerminal } from '../../recorded-terminal.ts'
 
 // The commands for limits at run time, against a real node.

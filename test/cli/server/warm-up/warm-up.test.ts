@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { PracticeCluster } from '../../../../src/cli/server/warm-up/practice-cluster.ts'
 import { warmUp } from '../../../../src/cli/server/warm-up/warm-up.ts'
 import type { RuleAnswer } from '../../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../../src/rules/load.ts'
+import { parseRulesValue } from '../../../../src/rules/loading/load.ts'
 
 test('a warm-up causes no errors', async () => {
   const onInternalError = vi.fn()

@@ -7,9 +7,9 @@ import type {
   Libp2pTransport,
   Libp2pTransportOptions,
 } from '../../../../cluster/libp2p/transport.ts'
-import { Libp2pTransports, until } from '../../../support/libp2p-transports.ts'
-import { NameServer, startSilentNameServer } from '../../../support/name-server.ts'
-import { Recorder } from '../../../support/transport-recorder.ts'
+import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
+import { NameServer, startSilentNameServer } from '../../../support/network/name-server.ts'
+import { Recorder } from '../../../support/network/transport-recorder.ts'
 
 const transports = new Libp2pTransports()
 let names: NameServer

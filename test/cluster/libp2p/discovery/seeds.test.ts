@@ -3,9 +3,9 @@ import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
 import { DIAL_DELAY_MS } from '../../../../cluster/libp2p/resource-limits.ts'
-import { Libp2pTransports, until } from '../../../support/libp2p-transports.ts'
+import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
+import { Recorder } from '../../../support/network/transport-recorder.ts'
 import { waitedMs } from '../../../support/patient-clock.ts'
-import { Recorder } from '../../../support/transport-recorder.ts'
 
 const transports = new Libp2pTransports()
 

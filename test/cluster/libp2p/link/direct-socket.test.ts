@@ -16,10 +16,15 @@ import {
   KEEPALIVES_MISSED_MAX,
 } from '../../../../cluster/libp2p/resource-limits.ts'
 import { createIdentity } from '../../../../cluster/libp2p/security/identity.ts'
-import { Authority } from '../../../support/certificates.ts'
-import { FRAMES, HostilePeers, orderedIdentities, TOPIC } from '../../../support/hostile-peer.ts'
-import { Libp2pTransports, until } from '../../../support/libp2p-transports.ts'
-import { Recorder } from '../../../support/transport-recorder.ts'
+import { Authority } from '../../../support/network/certificates.ts'
+import {
+  FRAMES,
+  HostilePeers,
+  orderedIdentities,
+  TOPIC,
+} from '../../../support/network/hostile-peer.ts'
+import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
+import { Recorder } from '../../../support/network/transport-recorder.ts'
 
 const PROTOCOL = '/test/shortcut'
 

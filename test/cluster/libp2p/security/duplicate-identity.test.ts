@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { createIdentity } from '../../../../cluster/libp2p/security/identity.ts'
-import { Libp2pTransports, until } from '../../../support/libp2p-transports.ts'
-import { Recorder } from '../../../support/transport-recorder.ts'
+import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
+import { Recorder } from '../../../support/network/transport-recorder.ts'
 
 const transports = new Libp2pTransports()
 afterEach(() => transports.stopAll())

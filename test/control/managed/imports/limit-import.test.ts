@@ -3,11 +3,11 @@ import { expect, test } from 'vitest'
 import { importLimits } from '../../../../src/control/managed/imports/limit-import.ts'
 import type { ManagedLimits } from '../../../../src/control/managed/managed-limits.ts'
 import type { RuleAnswer } from '../../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../../src/rules/load.ts'
-import { fileOf, lastOf, linesOf } from '../../../support/limit-imports.ts'
-import { memoryLimits } from '../../../support/memory-limits.ts'
-import { MemoryNode } from '../../../support/memory-node.ts'
-import { openStoredLimits } from '../../../support/stored-limits.ts'
+import { parseRulesValue } from '../../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../../support/in-process/memory-node.ts'
+import { fileOf, lastOf, linesOf } from '../../../support/limits/limit-imports.ts'
+import { memoryLimits } from '../../../support/limits/memory-limits.ts'
+import { openStoredLimits } from '../../../support/limits/stored-limits.ts'
 
 function fileWith(...rates: readonly string[]) {
   return fileOf(...linesOf(rates.map((rate) => ({ rule: 'api', key: 'acme', limits: [{ rate }] }))))

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { importLimits } from '../../../../src/control/managed/imports/limit-import.ts'
 import { exportLimits } from '../../../../src/control/managed/views/limit-export.ts'
-import { fileOf, linesOf, resultsOf } from '../../../support/limit-imports.ts'
-import { openStoredLimits, type StoredLimits } from '../../../support/stored-limits.ts'
+import { fileOf, linesOf, resultsOf } from '../../../support/limits/limit-imports.ts'
+import { openStoredLimits, type StoredLimits } from '../../../support/limits/stored-limits.ts'
 
 const UPLOADS = { name: 'uploads', key: '{ip}', limits: [{ rate: '1/m' }] }
 const NEW_LIMITS = { rule: 'uploads', limits: [{ rate: '2/m' }] }

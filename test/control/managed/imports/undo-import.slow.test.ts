@@ -4,10 +4,10 @@ import { importLimits } from '../../../../src/control/managed/imports/limit-impo
 import { undoImport } from '../../../../src/control/managed/imports/undo-import.ts'
 import { LimitEditor } from '../../../../src/control/managed/limit-editor.ts'
 import type { RuleAnswer } from '../../../../src/rules/evaluation/rule-answer.ts'
-import { parseRulesValue } from '../../../../src/rules/load.ts'
-import { fileOf, lastOf, linesOf } from '../../../support/limit-imports.ts'
-import { memoryLimits } from '../../../support/memory-limits.ts'
-import { MemoryNode } from '../../../support/memory-node.ts'
+import { parseRulesValue } from '../../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../../support/in-process/memory-node.ts'
+import { fileOf, lastOf, linesOf } from '../../../support/limits/limit-imports.ts'
+import { memoryLimits } from '../../../support/limits/memory-limits.ts'
 
 const BY_OPS = { author: 'ops' }
 /** Other limits, of which several turns of the event loop read a part each. */

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Decision } from '../../../../src/core/limiter/decision.ts'
 import type { LimitPolicy } from '../../../../src/core/limiter/policy.ts'
-import { limiterOf, NOW_MS, stateOf } from '../../../support/limiters.ts'
-import { policyOf, ruleOf } from '../../../support/policies.ts'
+import { limiterOf, NOW_MS, stateOf } from '../../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../../support/core/policies.ts'
 
 /** One key of one limiter, with checks at times relative to `NOW_MS`. */
 function bucket(...limits: readonly LimitPolicy[]) {

@@ -4,7 +4,13 @@ import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import type { Algorithm, Calendar } from '../../../../src/core/limiter/policy.ts'
 import { createCalendar } from '../../../../src/rules/values/calendar.ts'
-import { adjust, check, limiterOf, sendCounts, twoLimiters } from '../../../support/limiters.ts'
+import {
+  adjust,
+  check,
+  limiterOf,
+  sendCounts,
+  twoLimiters,
+} from '../../../support/core/limiters.ts'
 import {
   ALIGNED,
   FIRST_HIT,
@@ -13,7 +19,7 @@ import {
   policyOf,
   ruleOf,
   SLIDING,
-} from '../../../support/policies.ts'
+} from '../../../support/core/policies.ts'
 
 const DAY_MS = 86_400_000
 /** A midnight, at which aligned windows of all usual lengths begin. */

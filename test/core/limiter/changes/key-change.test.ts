@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import { ACTING, NO_ROW } from '../../../../src/core/limiter/store/key-table.ts'
-import { limiterOf, NOW_MS } from '../../../support/limiters.ts'
-import { BUCKET, BUCKET_AND_WINDOWS, limitBy, ruleOf } from '../../../support/policies.ts'
+import { limiterOf, NOW_MS } from '../../../support/core/limiters.ts'
+import { BUCKET, BUCKET_AND_WINDOWS, limitBy, ruleOf } from '../../../support/core/policies.ts'
 import { stateFor, take } from '../own-limits.ts'
 
 // The numbered statements above `changeLimitsOfKey`.

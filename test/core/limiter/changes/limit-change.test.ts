@@ -10,7 +10,7 @@ import {
   sendCounts,
   stateOf,
   twoLimiters,
-} from '../../../support/limiters.ts'
+} from '../../../support/core/limiters.ts'
 import {
   ALIGNED,
   CONCURRENCY,
@@ -20,7 +20,7 @@ import {
   policyOf,
   ruleOf,
   SLIDING,
-} from '../../../support/policies.ts'
+} from '../../../support/core/policies.ts'
 import { stateFor, take } from '../own-limits.ts'
 
 // Limits change while keys are in use: each limit counts everything that was used before.

@@ -5,7 +5,7 @@ import type { Counts } from '../../../../crdt/counts.ts'
 import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import type { LimitPolicy } from '../../../../src/core/limiter/policy.ts'
-import { limiterOf, sendCounts } from '../../../support/limiters.ts'
+import { limiterOf, sendCounts } from '../../../support/core/limiters.ts'
 import {
   ALIGNED,
   BUCKET,
@@ -14,7 +14,7 @@ import {
   limitBy,
   ruleOf,
   SLIDING,
-} from '../../../support/policies.ts'
+} from '../../../support/core/policies.ts'
 import { stateFor, take } from '../own-limits.ts'
 
 const MINUTE_MS = 60_000

@@ -10,7 +10,7 @@ import {
   sendCounts,
   sendRepair,
   twoLimiters,
-} from '../../../support/limiters.ts'
+} from '../../../support/core/limiters.ts'
 import {
   ALIGNED,
   CONCURRENCY,
@@ -18,7 +18,7 @@ import {
   limitBy,
   policyOf,
   SLIDING,
-} from '../../../support/policies.ts'
+} from '../../../support/core/policies.ts'
 import { sampledRuns } from '../../../support/quick-sample.ts'
 import { stateFor, take } from '../own-limits.ts'
 

@@ -17,8 +17,8 @@ import {
   rowOf,
   stateOf,
   takeAll,
-} from '../../../support/limiters.ts'
-import { policyOf, ruleOf } from '../../../support/policies.ts'
+} from '../../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../../support/core/policies.ts'
 
 /** 100 tokens, refilled in 10 s. */
 const POLICY = policyOf(10, 1_000, 100)

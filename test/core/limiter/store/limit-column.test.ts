@@ -9,7 +9,7 @@ import { KeyMemory } from '../../../../src/core/limiter/store/key-memory.ts'
 import { KeyStore } from '../../../../src/core/limiter/store/key-store.ts'
 import { unknownLimit } from '../../../../src/core/limiter/tables/shared-table.ts'
 import { calendarNamed } from '../../../../src/rules/values/calendar.ts'
-import { NOW_MS } from '../../../support/limiters.ts'
+import { NOW_MS } from '../../../support/core/limiters.ts'
 
 const GOSSIP_MS = 500
 const calendar = calendarNamed('month UTC')

@@ -12,9 +12,9 @@ import {
   liveCounts,
   NOW_MS,
   stateOf,
-} from '../../../support/limiters.ts'
-import { n1, n2, n3 } from '../../../support/nodes.ts'
-import { policyOf, ruleOf } from '../../../support/policies.ts'
+} from '../../../support/core/limiters.ts'
+import { n1, n2, n3 } from '../../../support/core/nodes.ts'
+import { policyOf, ruleOf } from '../../../support/core/policies.ts'
 
 /** 100 tokens refilled in a second: slices of 125 ms, in which at most 113 are admitted. */
 const RULE = ruleOf(policyOf(100, 1_000, 100))

@@ -9,8 +9,8 @@ import {
   sendCounts,
   takeAll,
   twoLimiters,
-} from '../../../support/limiters.ts'
-import { policyOf, ruleOf } from '../../../support/policies.ts'
+} from '../../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../../support/core/policies.ts'
 
 const rule = ruleOf(policyOf(10, 1_000, 100))
 

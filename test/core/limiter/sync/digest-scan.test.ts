@@ -10,8 +10,8 @@ import {
   sendCounts,
   stateOf,
   twoLimiters,
-} from '../../../support/limiters.ts'
-import { policyOf, ruleOf } from '../../../support/policies.ts'
+} from '../../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../../support/core/policies.ts'
 
 const RULE = ruleOf(policyOf(60, 60_000, 60), policyOf(1_000, 3_600_000, 100))
 const N1 = 'n1' as NodeId

@@ -2,8 +2,8 @@ import { describe, expect, it, test } from 'vitest'
 import { INCARNATION_RANDOM_BITS } from '../../../../crdt/node-id.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import type { RuleState } from '../../../../src/core/limiter/tables/rule-state.ts'
-import { check, limiterOf, NOW_MS, stateOf, twoLimiters } from '../../../support/limiters.ts'
-import { policyOf, ruleOf } from '../../../support/policies.ts'
+import { check, limiterOf, NOW_MS, stateOf, twoLimiters } from '../../../support/core/limiters.ts'
+import { policyOf, ruleOf } from '../../../support/core/policies.ts'
 
 const RULE = ruleOf(policyOf(100, 1_000, 100))
 const everything = () => true

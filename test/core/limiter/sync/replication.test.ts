@@ -5,7 +5,11 @@ import type { Limit } from '../../../../src/core/limiter/limit.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import type { Rule } from '../../../../src/core/limiter/policy.ts'
 import { NO_ROW } from '../../../../src/core/limiter/store/key-table.ts'
-import { type Admission, GossipingLimiters, steps } from '../../../support/gossiping-limiters.ts'
+import {
+  type Admission,
+  GossipingLimiters,
+  steps,
+} from '../../../support/core/gossiping-limiters.ts'
 import {
   adjust,
   check,
@@ -16,8 +20,8 @@ import {
   rowOf,
   stateOf,
   twoLimiters,
-} from '../../../support/limiters.ts'
-import { limitBy, policyOf, ruleOf, SLIDING } from '../../../support/policies.ts'
+} from '../../../support/core/limiters.ts'
+import { limitBy, policyOf, ruleOf, SLIDING } from '../../../support/core/policies.ts'
 
 const RULES = [
   ruleOf(policyOf(100, 1_000, 100)),

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { ALLOTMENT_IDLE_MS, ALLOTMENT_MS } from '../../../../cluster/resource-limits.ts'
 import { SLOTS_RULE } from '../../../../src/core/limiter/modifiers/slot-record.ts'
 import type { LimitPolicy, Rule } from '../../../../src/core/limiter/policy.ts'
-import { n1, n2, n3, n4 } from '../../../support/nodes.ts'
-import type { VirtualCluster } from '../../../support/virtual-cluster.ts'
+import { n1, n2, n3, n4 } from '../../../support/core/nodes.ts'
+import type { VirtualCluster } from '../../../support/core/virtual-cluster.ts'
 import { allowedOf, DELAY_MS, described, keyOfFirst, regionalCluster } from './regional-cluster.ts'
 
 const DAY_MS = 86_400_000

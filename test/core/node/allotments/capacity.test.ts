@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { Placement } from '../../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
-import { n1, n2, n3 } from '../../../support/nodes.ts'
-import { VirtualCluster } from '../../../support/virtual-cluster.ts'
+import { n1, n2, n3 } from '../../../support/core/nodes.ts'
+import { VirtualCluster } from '../../../support/core/virtual-cluster.ts'
 import { allowedOf, described } from './regional-cluster.ts'
 
 const POSITIONS = Array.from({ length: 10_000 }, (_, index) => Math.imul(index, 0x9e3779b1) >>> 0)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Rule } from '../../../../src/core/limiter/policy.ts'
-import { n1, n2, n3, n4 } from '../../../support/nodes.ts'
+import { n1, n2, n3, n4 } from '../../../support/core/nodes.ts'
 import { allowedOf, regionalCluster } from './regional-cluster.ts'
 
 const EACH: Rule = {

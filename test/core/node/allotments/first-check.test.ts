@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { LimitPolicy } from '../../../../src/core/limiter/policy.ts'
 import { preferenceListOf } from '../../../cluster/owned-key.ts'
-import { n1, n3, n4 } from '../../../support/nodes.ts'
+import { n1, n3, n4 } from '../../../support/core/nodes.ts'
 import { DELAY_MS, keyOfFirst, regionalCluster } from './regional-cluster.ts'
 
 const PER_SECOND: LimitPolicy = { rate: { count: 100, periodMs: 1_000 }, burst: 100 }

@@ -3,8 +3,8 @@ import { ALLOTMENT_MS } from '../../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { Rule } from '../../../../src/core/limiter/policy.ts'
 import { preferenceListOf } from '../../../cluster/owned-key.ts'
-import { n1, n2, n3, n4 } from '../../../support/nodes.ts'
-import { VirtualCluster } from '../../../support/virtual-cluster.ts'
+import { n1, n2, n3, n4 } from '../../../support/core/nodes.ts'
+import { VirtualCluster } from '../../../support/core/virtual-cluster.ts'
 
 export const DELAY_MS = 40
 

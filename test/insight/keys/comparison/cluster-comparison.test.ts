@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ClusterComparison } from '../../../../src/insight/keys/comparison/cluster-comparison.ts'
-import { parseRulesValue } from '../../../../src/rules/load.ts'
-import { QueryNetwork } from '../../../support/query-network.ts'
+import { parseRulesValue } from '../../../../src/rules/loading/load.ts'
+import { QueryNetwork } from '../../../support/in-process/query-network.ts'
 
 const BOOK = parseRulesValue({ rules: [{ name: 'api', limits: [{ rate: '5/m' }] }] })
 const COUNTS = { bothAllow: 7, bothDeny: 1, onlyWeirDenies: 2, onlyOtherDenies: 0 }

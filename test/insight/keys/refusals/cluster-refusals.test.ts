@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ClusterRefusals } from '../../../../src/insight/keys/refusals/cluster-refusals.ts'
 import { RefusalHistory } from '../../../../src/insight/keys/refusals/refusal-history.ts'
-import { QueryNetwork } from '../../../support/query-network.ts'
+import { QueryNetwork } from '../../../support/in-process/query-network.ts'
 
 const REFUSAL = {
   time: '2026-12-21T09:00:00.000Z',

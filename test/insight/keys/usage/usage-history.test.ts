@@ -7,7 +7,7 @@ import { DataFile } from '../../../../src/base/data-file.ts'
 import type { TopOrder } from '../../../../src/insight/keys/top/top-keys.ts'
 import { ClusterUsage } from '../../../../src/insight/keys/usage/cluster-usage.ts'
 import { UsageHistory } from '../../../../src/insight/keys/usage/usage-history.ts'
-import { QueryNetwork } from '../../../support/query-network.ts'
+import { QueryNetwork } from '../../../support/in-process/query-network.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

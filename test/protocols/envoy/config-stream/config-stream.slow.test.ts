@@ -6,15 +6,15 @@ import type { NodeOptions } from '../../../../src/index.ts'
 import { decodeConfig } from '../../../../src/protocols/envoy/config-stream/config-message.ts'
 import { parseConfigServerUrl } from '../../../../src/protocols/envoy/config-stream/config-server.ts'
 import { freePorts } from '../../../chaos/free-ports.ts'
-import { Authority } from '../../../support/certificates.ts'
 import {
   CONFIG_TYPE,
   type ConfigRequest,
   ConfigServer,
   encodeConfig,
-} from '../../../support/config-server.ts'
-import { nodesToClose } from '../../../support/nodes-to-close.ts'
-import { RateLimitClient } from '../../../support/rate-limit-client.ts'
+} from '../../../support/envoy/config-server.ts'
+import { RateLimitClient } from '../../../support/envoy/rate-limit-client.ts'
+import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import { Authority } from '../../../support/network/certificates.ts'
 
 const limitOf = (requests_per_unit: number, domain = 'shop') => ({
   name: `gateway/${domain}`,

@@ -3,17 +3,17 @@ import { describe, expect, test } from 'vitest'
 import { ALLOTMENT_MS, ALLOTMENTS_MAX } from '../../../../cluster/resource-limits.ts'
 import { ASSIGNMENT_SECONDS } from '../../../../src/core/node/allotments/envoy-bucket.ts'
 import type { NodeOptions } from '../../../../src/index.ts'
-import { bucketOf, type QuotaClient } from '../../../support/envoy/quota-client.ts'
-import { encodeReport } from '../../../support/envoy/quota-messages.ts'
+import { bucketOf, type QuotaClient } from '../../../support/envoy/quotas/quota-client.ts'
+import { encodeReport } from '../../../support/envoy/quotas/quota-messages.ts'
 import {
   bucketWith,
   exchange,
   limitOf,
   SOON,
   startQuotaNode,
-} from '../../../support/envoy/quota-node.ts'
-import { postCheck } from '../../../support/http-servers.ts'
-import { nodesToClose } from '../../../support/nodes-to-close.ts'
+} from '../../../support/envoy/quotas/quota-node.ts'
+import { postCheck } from '../../../support/http/http-servers.ts'
+import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
 const RULES = `

@@ -1,10 +1,10 @@
 import { connect, constants } from 'node:http2'
 import { expect, test } from 'vitest'
 import { packMessage } from '../../../../src/protocols/envoy/server/grpc/message.ts'
-import { HeldConnection } from '../../../support/held-connection.ts'
-import { SHOULD_RATE_LIMIT } from '../../../support/rate-limit-client.ts'
-import { encodeMessage } from '../../../support/rate-limit-protocol.ts'
-import { startRateLimitServer } from '../../../support/rate-limit-servers.ts'
+import { SHOULD_RATE_LIMIT } from '../../../support/envoy/rate-limit-client.ts'
+import { encodeMessage } from '../../../support/envoy/rate-limit-protocol.ts'
+import { startRateLimitServer } from '../../../support/envoy/rate-limit-servers.ts'
+import { HeldConnection } from '../../../support/http/held-connection.ts'
 
 const DESCRIPTORS = [{ entries: [{ key: 'user', value: 'ann' }] }]
 const HEADERS = {

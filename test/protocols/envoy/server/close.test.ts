@@ -8,12 +8,12 @@ import {
   type Certificate,
   readCertificate,
 } from '../../../../src/protocols/server/auth/certificate.ts'
-import { Authority } from '../../../support/certificates.ts'
-import { HeldConnection } from '../../../support/held-connection.ts'
+import { RateLimitClient, SHOULD_RATE_LIMIT } from '../../../support/envoy/rate-limit-client.ts'
+import { encodeMessage } from '../../../support/envoy/rate-limit-protocol.ts'
+import { startRateLimitServer } from '../../../support/envoy/rate-limit-servers.ts'
+import { HeldConnection } from '../../../support/http/held-connection.ts'
+import { Authority } from '../../../support/network/certificates.ts'
 import { waitedMs } from '../../../support/patient-clock.ts'
-import { RateLimitClient, SHOULD_RATE_LIMIT } from '../../../support/rate-limit-client.ts'
-import { encodeMessage } from '../../../support/rate-limit-protocol.ts'
-import { startRateLimitServer } from '../../../support/rate-limit-servers.ts'
 
 async function issueCertificate(): Promise<Certificate> {
   const authority = new Authority()

@@ -23,11 +23,11 @@ import {
   QUOTA_STREAMS_MAX,
   QUOTA_UNSENT_BYTES_MAX,
 } from '../../../../src/protocols/envoy/server/resource-limits.ts'
-import { bucketOf, QuotaClient, STREAM_QUOTAS } from '../../../support/envoy/quota-client.ts'
-import { encodeReport } from '../../../support/envoy/quota-messages.ts'
-import { RecordingQuotas } from '../../../support/envoy/recording-quotas.ts'
-import { RateLimitClient } from '../../../support/rate-limit-client.ts'
-import { startRateLimitServer } from '../../../support/rate-limit-servers.ts'
+import { bucketOf, QuotaClient, STREAM_QUOTAS } from '../../../support/envoy/quotas/quota-client.ts'
+import { encodeReport } from '../../../support/envoy/quotas/quota-messages.ts'
+import { RecordingQuotas } from '../../../support/envoy/quotas/recording-quotas.ts'
+import { RateLimitClient } from '../../../support/envoy/rate-limit-client.ts'
+import { startRateLimitServer } from '../../../support/envoy/rate-limit-servers.ts'
 
 const MIB = 1024 * 1024
 const USAGE = { bucket: bucketOf('ann'), elapsedMs: 5_000, allowed: 3, denied: 2 }

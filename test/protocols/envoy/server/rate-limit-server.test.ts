@@ -12,10 +12,10 @@ import {
   MESSAGE_BYTES_MAX,
 } from '../../../../src/protocols/envoy/server/resource-limits.ts'
 import { readCertificate } from '../../../../src/protocols/server/auth/certificate.ts'
-import { Authority } from '../../../support/certificates.ts'
-import { RateLimitClient, SHOULD_RATE_LIMIT } from '../../../support/rate-limit-client.ts'
-import { encodeMessage } from '../../../support/rate-limit-protocol.ts'
-import { startRateLimitServer } from '../../../support/rate-limit-servers.ts'
+import { RateLimitClient, SHOULD_RATE_LIMIT } from '../../../support/envoy/rate-limit-client.ts'
+import { encodeMessage } from '../../../support/envoy/rate-limit-protocol.ts'
+import { startRateLimitServer } from '../../../support/envoy/rate-limit-servers.ts'
+import { Authority } from '../../../support/network/certificates.ts'
 
 const ANN = { entries: [{ key: 'user', value: 'ann' }] }
 

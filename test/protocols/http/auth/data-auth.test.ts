@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { BearerTokens, parseTokens } from '../../../../src/base/options/bearer-token.ts'
 import { buildDataServer } from '../../../../src/protocols/http/data-server.ts'
-import { buildServers, postCheck } from '../../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../../support/http/http-servers.ts'
 
 const TOKEN = 'a'.repeat(32)
 const READER = 'b'.repeat(32)

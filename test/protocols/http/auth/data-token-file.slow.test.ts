@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { run } from '../../../../src/cli/program.ts'
 import { RecordedTerminal } from '../../../cli/recorded-terminal.ts'
-import { openRawStream } from '../../../support/check-streams.ts'
-import { nodesToClose } from '../../../support/nodes-to-close.ts'
+import { openRawStream } from '../../../support/http/check-streams.ts'
+import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
 const { write } = temporaryFolder()

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { buildServers } from '../../../support/http-servers.ts'
+import { buildServers } from '../../../support/http/http-servers.ts'
 
 describe.each(['data', 'admin'] as const)('health on the %s server', (name) => {
   test('is live as soon as it responds', async () => {

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { Registry } from 'prom-client'
 import { describe, expect, test, vi } from 'vitest'
 import { createNode } from '../../../../src/index.ts'
-import { parseRulesValue } from '../../../../src/rules/load.ts'
+import { parseRulesValue } from '../../../../src/rules/loading/load.ts'
 import { uncountedAnswer } from '../../../../src/runtime/checks/rule-evaluator.ts'
 import { registerAdaptiveMetrics } from '../../../../src/telemetry/metrics/adaptive-metrics.ts'
 import { registerComparisonMetrics } from '../../../../src/telemetry/metrics/comparison-metrics.ts'
@@ -11,7 +11,7 @@ import { registerGauges } from '../../../../src/telemetry/metrics/gauges.ts'
 import { createMetrics, type Metrics } from '../../../../src/telemetry/metrics/metrics.ts'
 import { registerUnusedQuotas } from '../../../../src/telemetry/metrics/quota-metrics.ts'
 import { registerRolloutMetrics } from '../../../../src/telemetry/metrics/rollout-metrics.ts'
-import { buildServers, postCheck, RULES } from '../../../support/http-servers.ts'
+import { buildServers, postCheck, RULES } from '../../../support/http/http-servers.ts'
 
 const BOOK = parseRulesValue(RULES)
 

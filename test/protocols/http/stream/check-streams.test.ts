@@ -13,11 +13,11 @@ import {
   SERVER_CLOSE_TIMEOUT_MS,
   STREAM_PENDING_MAX,
 } from '../../../../src/protocols/server/resource-limits.ts'
-import { openRawStream, portOf, turnsUntil } from '../../../support/check-streams.ts'
-import { buildServers } from '../../../support/http-servers.ts'
-import { makeLate } from '../../../support/late-nodes.ts'
+import { openRawStream, portOf, turnsUntil } from '../../../support/http/check-streams.ts'
+import { buildServers } from '../../../support/http/http-servers.ts'
+import { startServers } from '../../../support/http/test-servers.ts'
 import { usePatientTimers } from '../../../support/patient-clock.ts'
-import { startServers } from '../../../support/test-servers.ts'
+import { makeLate } from '../../../support/processes/late-nodes.ts'
 
 const BODY = { rule: 'per-user', key: 'a' }
 const CHECK = [1, 500, BODY]

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { RedisServer } from '../../../../src/protocols/redis/server/redis-server.ts'
-import { parseRulesValue } from '../../../../src/rules/load.ts'
-import { MemoryNode } from '../../../support/memory-node.ts'
-import { RedisClient } from '../../../support/redis-client.ts'
-import { startRedisServer } from '../../../support/redis-servers.ts'
+import { parseRulesValue } from '../../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../../support/in-process/memory-node.ts'
+import { RedisClient } from '../../../support/redis/redis-client.ts'
+import { startRedisServer } from '../../../support/redis/redis-servers.ts'
 
 const RULES = {
   version: 1,

@@ -12,10 +12,10 @@ import {
   STALLED_TIMEOUT_MS,
   TRANSACTION_BYTES_MAX,
 } from '../../../../src/protocols/redis/resource-limits.ts'
-import { parseRulesValue } from '../../../../src/rules/load.ts'
-import { MemoryNode } from '../../../support/memory-node.ts'
-import { RedisClient, type RedisReply } from '../../../support/redis-client.ts'
-import { startRedisServer } from '../../../support/redis-servers.ts'
+import { parseRulesValue } from '../../../../src/rules/loading/load.ts'
+import { MemoryNode } from '../../../support/in-process/memory-node.ts'
+import { RedisClient, type RedisReply } from '../../../support/redis/redis-client.ts'
+import { startRedisServer } from '../../../support/redis/redis-servers.ts'
 
 const TOKEN = 'a'.repeat(32)
 const RULES = [{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: true }]

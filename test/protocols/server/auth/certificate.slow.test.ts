@@ -8,8 +8,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { findProgram } from '../../../../bench/harness/program.ts'
 import { readCertificate } from '../../../../src/protocols/server/auth/certificate.ts'
 import { Credentials } from '../../../../src/protocols/server/auth/credentials.ts'
-import { Authority, type Issued, openssl } from '../../../support/certificates.ts'
-import { listenLocally } from '../../../support/test-servers.ts'
+import { listenLocally } from '../../../support/http/test-servers.ts'
+import { Authority, type Issued, openssl } from '../../../support/network/certificates.ts'
 
 const hasOpenssl = findProgram('openssl', 'version') === true
 let first: Authority

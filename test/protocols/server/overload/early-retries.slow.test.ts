@@ -8,8 +8,8 @@ import {
   EARLY_RETRY_WAIT_MS_MAX,
 } from '../../../../src/protocols/server/resource-limits.ts'
 import { OVERLOADED_RETRY_AFTER_S } from '../../../../src/runtime/checks/check-shedding.ts'
-import { makeLate } from '../../../support/late-nodes.ts'
-import { listenLocally } from '../../../support/test-servers.ts'
+import { listenLocally } from '../../../support/http/test-servers.ts'
+import { makeLate } from '../../../support/processes/late-nodes.ts'
 
 const MANY = 5 * EARLY_RETRY_TIME_PER_TURN
 const GREEDY = 'x-tenant: greedy'

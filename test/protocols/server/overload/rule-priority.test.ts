@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { buildServers, postCheck, postJson } from '../../../support/http-servers.ts'
-import { makeLate } from '../../../support/late-nodes.ts'
+import { buildServers, postCheck, postJson } from '../../../support/http/http-servers.ts'
+import { makeLate } from '../../../support/processes/late-nodes.ts'
 
 const limits = [{ rate: '10/m' }]
 const RULES = {

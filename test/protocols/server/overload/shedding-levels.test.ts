@@ -7,7 +7,7 @@ import {
   OVERLOAD_LAG_MS,
 } from '../../../../src/protocols/server/resource-limits.ts'
 import { PRIORITIES, type Priority } from '../../../../src/rules/priority.ts'
-import { type Load, OverloadedNode } from '../../../support/overloaded-node.ts'
+import { type Load, OverloadedNode } from '../../../support/in-process/overloaded-node.ts'
 
 const rejected = (levels: SheddingLevels) =>
   PRIORITIES.filter((priority) => levels.active && levels.rejects(priority))

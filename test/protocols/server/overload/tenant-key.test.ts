@@ -2,8 +2,8 @@ import { request } from 'node:http'
 import { describe, expect, test } from 'vitest'
 import { createNode } from '../../../../src/index.ts'
 import { parseTenantKey } from '../../../../src/protocols/server/overload/tenant-key.ts'
-import { makeLate } from '../../../support/late-nodes.ts'
-import { startServers } from '../../../support/test-servers.ts'
+import { startServers } from '../../../support/http/test-servers.ts'
+import { makeLate } from '../../../support/processes/late-nodes.ts'
 
 test.each([
   ['{header.x-tenant', 'has a "{" that is not closed'],

@@ -2,10 +2,10 @@ import { expect, onTestFinished, test } from 'vitest'
 import { readEnvoySettings } from '../../../../src/protocols/envoy/settings.ts'
 import { Listeners } from '../../../../src/protocols/listeners.ts'
 import type { Credentials } from '../../../../src/protocols/server/auth/credentials.ts'
-import { buildServers } from '../../../support/http-servers.ts'
-import { makeLate } from '../../../support/late-nodes.ts'
-import { RateLimitClient } from '../../../support/rate-limit-client.ts'
-import { RedisClient } from '../../../support/redis-client.ts'
+import { RateLimitClient } from '../../../support/envoy/rate-limit-client.ts'
+import { buildServers } from '../../../support/http/http-servers.ts'
+import { makeLate } from '../../../support/processes/late-nodes.ts'
+import { RedisClient } from '../../../support/redis/redis-client.ts'
 
 const RULES = {
   version: 1,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type Load, OverloadedNode } from '../../../support/overloaded-node.ts'
+import { type Load, OverloadedNode } from '../../../support/in-process/overloaded-node.ts'
 
 /** The part of the checks of each tenant that a node answers, after the first ten seconds. */
 function answered(loads: readonly Load[]): number[] {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { QUIET_MS_MAX } from '../../../../src/sdk/client/event-loop.ts'
-import { openStreams, Relay } from '../../../support/check-streams.ts'
-import { openClient, startServers } from '../../../support/test-servers.ts'
+import { openStreams, Relay } from '../../../support/http/check-streams.ts'
+import { openClient, startServers } from '../../../support/http/test-servers.ts'
 import { CHECK } from '../sample-check.ts'
 
 function compute(): void {

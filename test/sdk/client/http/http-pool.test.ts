@@ -1,6 +1,6 @@
 import { createServer } from 'node:http'
 import { expect, test } from 'vitest'
-import { listenLocally, openClient } from '../../../support/test-servers.ts'
+import { listenLocally, openClient } from '../../../support/http/test-servers.ts'
 import { CHECK, DECISION } from '../sample-check.ts'
 
 test('checks that were given up do not delay the next ones', async () => {

@@ -16,9 +16,9 @@ import {
   test,
   vi,
 } from 'vitest'
-import { Authority, type Issued } from '../../../support/certificates.ts'
-import { hasNginx, startNginx } from '../../../support/nginx.ts'
-import { listenLocally, openClient } from '../../../support/test-servers.ts'
+import { listenLocally, openClient } from '../../../support/http/test-servers.ts'
+import { Authority, type Issued } from '../../../support/network/certificates.ts'
+import { hasNginx, startNginx } from '../../../support/proxies/nginx.ts'
 import { CHECK, DECISION } from '../sample-check.ts'
 
 const decide: RequestListener = (request, response) => {

@@ -3,14 +3,14 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import type { Client } from '../../../../src/sdk/client/index.ts'
 import { CIRCUIT_FAILURES } from '../../../../src/sdk/client/routing/circuit-breaker.ts'
-import { usePatientTimers } from '../../../support/patient-clock.ts'
-import type { Script } from '../../../support/scripted-server.ts'
+import type { Script } from '../../../support/http/scripted-server.ts'
 import {
   openClient,
   serveHttp,
   startScripted,
   startServers,
-} from '../../../support/test-servers.ts'
+} from '../../../support/http/test-servers.ts'
+import { usePatientTimers } from '../../../support/patient-clock.ts'
 import { CHECK, DEADLINE_MS, DECISION } from '../sample-check.ts'
 
 /** Nothing listens there, so the connection fails at once. */

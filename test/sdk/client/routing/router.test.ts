@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Client } from '../../../../src/sdk/client/index.ts'
-import type { Script, ScriptedServer } from '../../../support/scripted-server.ts'
-import { openClient, startScripted } from '../../../support/test-servers.ts'
+import type { Script, ScriptedServer } from '../../../support/http/scripted-server.ts'
+import { openClient, startScripted } from '../../../support/http/test-servers.ts'
 import { CHECK, DECISION } from '../sample-check.ts'
 
 /** A node that says who owns every key. */

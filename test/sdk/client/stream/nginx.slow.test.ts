@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { Relay } from '../../../support/check-streams.ts'
-import { hasNginx, startNginx } from '../../../support/nginx.ts'
-import { openClient, startServers } from '../../../support/test-servers.ts'
+import { Relay } from '../../../support/http/check-streams.ts'
+import { openClient, startServers } from '../../../support/http/test-servers.ts'
+import { hasNginx, startNginx } from '../../../support/proxies/nginx.ts'
 import { CHECK } from '../sample-check.ts'
 
 const UPGRADE = `proxy_http_version 1.1;

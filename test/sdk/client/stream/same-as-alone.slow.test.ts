@@ -5,12 +5,12 @@ import { closeServer, sendDrainingError } from '../../../../src/protocols/http/d
 import { HEADER_FAMILIES, type HeaderFamily } from '../../../../src/rules/definition.ts'
 import { PRIORITIES } from '../../../../src/rules/priority.ts'
 import type { Check, JointClient } from '../../../../src/sdk/client/index.ts'
-import { openStreams, Relay, turnsUntil } from '../../../support/check-streams.ts'
-import { makeLate } from '../../../support/late-nodes.ts'
+import { openStreams, Relay, turnsUntil } from '../../../support/http/check-streams.ts'
+import { openClient, startServers } from '../../../support/http/test-servers.ts'
 import { PATIENCE_MS } from '../../../support/patience.ts'
 import { usePatientTimers } from '../../../support/patient-clock.ts'
+import { makeLate } from '../../../support/processes/late-nodes.ts'
 import { isNightly } from '../../../support/property-runs.ts'
-import { openClient, startServers } from '../../../support/test-servers.ts'
 
 // Two equal sets of nodes get the same checks. One gets them as a group on streams. The other gets each
 // check from a new client, as an HTTP request. Each check has its own key, so their order has no effect.

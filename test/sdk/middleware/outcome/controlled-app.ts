@@ -8,7 +8,7 @@ import Fastify from 'fastify'
 import { onTestFinished } from 'vitest'
 import { rateLimit as limitExpress } from '../../../../src/sdk/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../../../src/sdk/middleware/fastify.ts'
-import { listenLocally } from '../../../support/test-servers.ts'
+import { listenLocally } from '../../../support/http/test-servers.ts'
 import { express4, serveFastify } from '../apps.ts'
 
 // An app in which the test decides what the handler and the client of each request do, and when.

@@ -7,7 +7,7 @@ import {
   SILENCE_MS,
   WORK_SILENCE_MS,
 } from '../../../../src/sdk/middleware/outcome/response-watch.ts'
-import { buildServers } from '../../../support/http-servers.ts'
+import { buildServers } from '../../../support/http/http-servers.ts'
 
 const RULES = [
   { name: 'tokens', limits: [{ rate: '20000/d' }] },

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { entryConvergence } from '../../../../sim/checkers/cluster/entries.ts'
 import { entryIdOf } from '../../../../sim/engine/entry-ids.ts'
-import { entryWrite } from '../../../support/entries.ts'
+import { entryWrite } from '../../../support/core/entries.ts'
 import { stage } from '../stage.ts'
 
 test('a confirmed change that no node has is reported (28)', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { leaseLimits } from '../../../../sim/checkers/limits/lease-limits.ts'
-import { n1, n2 } from '../../../support/nodes.ts'
-import { ALIGNED, limitBy } from '../../../support/policies.ts'
+import { n1, n2 } from '../../../support/core/nodes.ts'
+import { ALIGNED, limitBy } from '../../../support/core/policies.ts'
 import { type Stage, stage } from '../stage.ts'
 
 /** Records a lease that n1 grants to n2. */

@@ -6,7 +6,7 @@ import { runExperiment } from '../../../../sim/engine/run-experiment.ts'
 import { Simulation, START_MS } from '../../../../sim/engine/simulation.ts'
 import { findScenario } from '../../../../sim/scenarios/all.ts'
 import { crashFor, threeNodes } from '../../../../sim/scenarios/scenario.ts'
-import { n1 } from '../../../support/nodes.ts'
+import { n1 } from '../../../support/core/nodes.ts'
 
 /** One node with a slow limit. Half of its burst is taken at the start. */
 class World {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { WallClock } from '../../../../sim/engine/host/wall-clock.ts'
 import { Simulation, START_MS } from '../../../../sim/engine/simulation.ts'
-import { n1 } from '../../../support/nodes.ts'
+import { n1 } from '../../../support/core/nodes.ts'
 
 function world(clocks: { clockOffsetsMs?: number[]; clockDriftsPpm?: number[] } = {}) {
   const limit = { rate: { count: 1_000, periodMs: 1_000 }, burst: 1_000 }

@@ -6,7 +6,7 @@ import {
   Network,
   type NetworkOptions,
 } from '../../../../sim/engine/network/network.ts'
-import { Recorder } from '../../../support/transport-recorder.ts'
+import { Recorder } from '../../../support/network/transport-recorder.ts'
 
 const DELAY = { minMs: 1, maxMs: 3 }
 /** All links are open by then. */

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import { COST_MAX } from '../../../../../cluster/resource-limits.ts'
-import { RESERVATION_MS_MAX } from '../../../../core/limiter/settlement.ts'
+import { RESERVATION_MS_MAX } from '../../../../core/limiter/adjustments/settlement.ts'
 import { RESERVATION_MS_DEFAULT } from '../../../../runtime/checks/reservations.ts'
 import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'

@@ -1,6 +1,6 @@
 import { shellWord } from '../../../../base/terminal/shell-word.ts'
-import type { Matched } from '../../../../rules/find-limits.ts'
-import type { RuleBook } from '../../../../rules/rule-book.ts'
+import type { Matched } from '../../../../rules/book/find-limits.ts'
+import type { RuleBook } from '../../../../rules/book/rule-book.ts'
 
 /** Says how to end a block by a limit of 0, which a reset does not change. */
 export function unblockAdvice(book: RuleBook, matched: Matched): string {

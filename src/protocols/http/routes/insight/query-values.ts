@@ -1,4 +1,4 @@
-import { findUnknownRule, type RuleBook } from '../../../../rules/rule-book.ts'
+import { findUnknownRule, type RuleBook } from '../../../../rules/book/rule-book.ts'
 import { parseDuration } from '../../../../rules/values/duration.ts'
 import { ProblemError, problem } from '../../../server/problem.ts'
 import { optionalText } from '../shared-schemas.ts'

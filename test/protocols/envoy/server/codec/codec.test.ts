@@ -6,7 +6,7 @@ import type {
 } from '../../../../../src/protocols/envoy/protocol.ts'
 import { decodeRequest } from '../../../../../src/protocols/envoy/server/codec/request.ts'
 import { encodeResponse } from '../../../../../src/protocols/envoy/server/codec/response.ts'
-import { decodeMessage, encodeMessage } from '../../../../support/rate-limit-protocol.ts'
+import { decodeMessage, encodeMessage } from '../../../../support/envoy/rate-limit-protocol.ts'
 
 const wrapped = (value: number | undefined) => (value === undefined ? undefined : { value })
 const bytes = (hex: string) => Buffer.from(hex.replaceAll(' ', ''), 'hex')

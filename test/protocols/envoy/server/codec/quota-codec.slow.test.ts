@@ -8,8 +8,8 @@ import {
   QUOTA_ANSWER_BYTES_MAX,
   QUOTA_USAGES_MAX,
 } from '../../../../../src/protocols/envoy/server/resource-limits.ts'
-import { bucketOf } from '../../../../support/envoy/quota-client.ts'
-import { decodeActions, encodeReport } from '../../../../support/envoy/quota-messages.ts'
+import { bucketOf } from '../../../../support/envoy/quotas/quota-client.ts'
+import { decodeActions, encodeReport } from '../../../../support/envoy/quotas/quota-messages.ts'
 
 const ANN = [{ key: 'rule', value: 'per-user' }, ...bucketOf('ann')]
 

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { RESERVATION_MS_MAX } from '../../../../../src/core/limiter/settlement.ts'
+import { RESERVATION_MS_MAX } from '../../../../../src/core/limiter/adjustments/settlement.ts'
 import type { NodeOptions } from '../../../../../src/index.ts'
-import { nodesToClose } from '../../../../support/nodes-to-close.ts'
+import { nodesToClose } from '../../../../support/in-process/nodes-to-close.ts'
 
 const START_MS = 1_700_000_000_000
 

@@ -3,7 +3,7 @@ import {
   BATCH_CHECKS_MAX,
   BODY_BYTES_MAX,
 } from '../../../../../src/protocols/server/resource-limits.ts'
-import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
 
 const RULE = 'per-user'
 

@@ -4,9 +4,9 @@ import type { FastifyInstance } from 'fastify'
 import { Agent, request as undici } from 'undici'
 import { beforeEach, describe, expect, test } from 'vitest'
 import type { Metrics } from '../../../../../src/telemetry/metrics/metrics.ts'
-import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
+import { startServers } from '../../../../support/http/test-servers.ts'
 import { folderOfTest } from '../../../../support/temporary-folder.ts'
-import { startServers } from '../../../../support/test-servers.ts'
 
 const RULES = {
   version: 1,

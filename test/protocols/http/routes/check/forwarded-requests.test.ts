@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { HEADER_BYTES_MAX } from '../../../../../src/protocols/server/resource-limits.ts'
-import { buildServers } from '../../../../support/http-servers.ts'
-import { rawExchange } from '../../../../support/raw-exchange.ts'
-import { startServers } from '../../../../support/test-servers.ts'
+import { buildServers } from '../../../../support/http/http-servers.ts'
+import { rawExchange } from '../../../../support/http/raw-exchange.ts'
+import { startServers } from '../../../../support/http/test-servers.ts'
 
 type Headers = Readonly<Record<string, string>>
 

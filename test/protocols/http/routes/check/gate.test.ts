@@ -1,8 +1,8 @@
 import { METHODS } from 'node:http'
 import { describe, expect, test } from 'vitest'
-import { buildServers } from '../../../../support/http-servers.ts'
-import { rawExchange } from '../../../../support/raw-exchange.ts'
-import { startServers } from '../../../../support/test-servers.ts'
+import { buildServers } from '../../../../support/http/http-servers.ts'
+import { rawExchange } from '../../../../support/http/raw-exchange.ts'
+import { startServers } from '../../../../support/http/test-servers.ts'
 
 const GATE = '/v1/gate?rule=per-user&key=a'
 

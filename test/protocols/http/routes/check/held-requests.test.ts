@@ -3,10 +3,10 @@ import { Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { HeldRequests } from '../../../../../src/protocols/http/routes/check/held-requests.ts'
 import { HELD_REQUESTS_MAX } from '../../../../../src/protocols/server/resource-limits.ts'
-import { countHeldRequests } from '../../../../support/held-requests.ts'
-import { buildServers, postCheck } from '../../../../support/http-servers.ts'
-import { SMALL_TABLES } from '../../../../support/nodes.ts'
-import { nodesToClose } from '../../../../support/nodes-to-close.ts'
+import { SMALL_TABLES } from '../../../../support/core/nodes.ts'
+import { countHeldRequests } from '../../../../support/http/held-requests.ts'
+import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
+import { nodesToClose } from '../../../../support/in-process/nodes-to-close.ts'
 
 const nodes = nodesToClose()
 const WAIT = { 'weir-wait': 'true' }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
 
 const blocking = [{ rate: '0/s' }]
 const rules = {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { buildServers, postCheck, postJson } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck, postJson } from '../../../../support/http/http-servers.ts'
 
 const rules = [
   { name: 'requests', limits: [{ rate: '5/d' }] },

@@ -7,7 +7,7 @@ import {
   BODY_BYTES_MAX,
   FIELD_ERRORS_MAX,
 } from '../../../../../src/protocols/server/resource-limits.ts'
-import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
 import { PatientClock } from '../../../../support/patient-clock.ts'
 
 /** All kinds of answers, with different answers for some keys of the same rule. */

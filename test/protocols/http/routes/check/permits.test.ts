@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { openRawStream } from '../../../../support/check-streams.ts'
-import { buildServers, postJson } from '../../../../support/http-servers.ts'
-import { startServers } from '../../../../support/test-servers.ts'
+import { openRawStream } from '../../../../support/http/check-streams.ts'
+import { buildServers, postJson } from '../../../../support/http/http-servers.ts'
+import { startServers } from '../../../../support/http/test-servers.ts'
 
 const permits = [{ algorithm: 'concurrency', count: 2, expires: '1m' }]
 const rules = [

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { buildServers, postJson } from '../../../../support/http-servers.ts'
+import { buildServers, postJson } from '../../../../support/http/http-servers.ts'
 
 const page = readFileSync(
   new URL('../../../../../docs/reference/rules.md', import.meta.url),

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { buildServers, postCheck, postJson } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck, postJson } from '../../../../support/http/http-servers.ts'
 
 const RULE = 'per-user'
 

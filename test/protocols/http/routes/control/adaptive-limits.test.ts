@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { REQUEST_GROUPS_MAX } from '../../../../../src/control/adaptive/controller/load-totals.ts'
-import { buildServers, postCheck, postJson } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck, postJson } from '../../../../support/http/http-servers.ts'
 
 const ADAPT = { down_to: '40%', when: { latency_p95: '500ms', errors: '5%' } }
 const PATH = '/api/v1/adaptive-limits'

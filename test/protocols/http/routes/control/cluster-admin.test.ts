@@ -3,8 +3,8 @@ import {
   formatSeedAddress,
   parseSeedAddress,
 } from '../../../../../cluster/libp2p/discovery/seed-address.ts'
-import { buildServers } from '../../../../support/http-servers.ts'
-import { memberRecord } from '../../../../support/nodes.ts'
+import { memberRecord } from '../../../../support/core/nodes.ts'
+import { buildServers } from '../../../../support/http/http-servers.ts'
 
 type Doors = ReturnType<typeof buildServers>
 

@@ -4,9 +4,9 @@ import { BearerTokens, parseTokens } from '../../../../../src/base/options/beare
 import { buildAdminServer } from '../../../../../src/protocols/http/admin-server.ts'
 import { closeServer } from '../../../../../src/protocols/http/draining.ts'
 import { listen } from '../../../../../src/protocols/server/listen-address.ts'
-import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
 import { PATIENCE_MS } from '../../../../support/patience.ts'
-import { within } from '../../../../support/real-node.ts'
+import { within } from '../../../../support/processes/real-node.ts'
 
 const RULES = [
   { name: 'per-user', limits: [{ rate: '5/m' }] },

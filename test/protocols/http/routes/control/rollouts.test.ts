@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
 
 const PATH = '/api/v1/rollouts'
 const CHANGE = { rule: 'per-user', limits: [{ rate: '9/m' }], reason: 'new plan' }

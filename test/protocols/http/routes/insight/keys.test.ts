@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
 
 const RULES = [
   { name: 'per-user', limits: [{ rate: '2/m' }] },

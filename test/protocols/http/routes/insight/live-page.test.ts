@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import Fastify from 'fastify'
 import { expect, test } from 'vitest'
 import { livePageRoutes } from '../../../../../src/protocols/http/routes/insight/live-page.ts'
-import { buildServers } from '../../../../support/http-servers.ts'
+import { buildServers } from '../../../../support/http/http-servers.ts'
 import { temporaryFolder } from '../../../../support/temporary-folder.ts'
 
 const { folder, write } = temporaryFolder()

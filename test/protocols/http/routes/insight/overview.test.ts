@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../../../crdt/node-id.ts'
 import type { OverviewAnswer } from '../../../../../src/protocols/http/routes/insight/overview.ts'
-import { buildServers, postCheck } from '../../../../support/http-servers.ts'
+import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
 
 async function overviewOf({ admin }: ReturnType<typeof buildServers>, query = '') {
   const reply = await admin.inject(`/api/v1/overview${query}`)

@@ -1,0 +1,186 @@
+import { countedLevel } from '../algorithms/counted-level.ts'
+import { isHistory } from '../algorithms/history.ts'
+import { countedUnits } from '../changes/derived-level.ts'
+import { updateElsewhere } from '../changes/limit-change.ts'
+import type { HeldPermits } from '../changes/returned-permits.ts'
+import { isWindow, neededMs } from '../changes/source-limit.ts'
+import {
+  lastUseMs,
+  sourceIndexOfKey,
+  type TableRow,
+  tokensInUse,
+} from '../changes/use-elsewhere.ts'
+import {
+  creditEndedWindow,
+  creditTokens,
+  inUseSinceMs,
+  tokensToCreditElsewhere,
+} from '../store/credit.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { countsPermits, hasPermitsAndTokens } from './permits.ts'
+import { type LimitUse, lowerLevel, type Refund, refundedLimits, tokensToCredit } from './refund.ts'
+
+/**
+ * A refund for a key that had other limits before, and still has counts in their tables (`others`).
+ * Each token is credited in the table that has counted it.
+ */
+export function refundAcrossTables(
+  place: TableRow,
+  others: readonly TableRow[],
+  refund: Refund,
+): void {
+  const { nowMs } = refund
+  const uses = refundedLimits(place, others, refund)
+  const permits = permitsAfter(place, uses, refund)
+  const endedWindows = uses
+    .filter((use) => use.hasWindowEnded)
+    .map((use) => ({ use, before: tokensElsewhere(place, use, others, nowMs) }))
+
+  writeCredits(place, uses, others, refund)
+  updateElsewhere(place.store, place.row, others, nowMs, permits)
+
+  for (const use of uses) if (!use.hasWindowEnded) lowerLevel(place, use, refund)
+  for (const { use, before } of endedWindows) {
+    lowerNextWindow(place, use, before - tokensElsewhere(place, use, others, nowMs), nowMs)
+  }
+}
+
+/**
+ * Credits in three steps: tokens of other tables that the present limits count, tokens of this table,
+ * and then the rest, which only former limits may still count.
+ */
+function writeCredits(
+  place: TableRow,
+  uses: readonly LimitUse[],
+  others: readonly TableRow[],
+  refund: Refund,
+): void {
+  const { store, row } = place
+  const { cost, nowMs, takenMs, appliesTo } = refund
+  // A permit is not credited in a table without permits.
+  const tables = others.filter((other) => {
+    return other.store.limits.some((limit) => appliesTo(limit) && !isHistory(limit))
+  })
+  const elsewhere = creditUseElsewhere(place, uses, tables, refund)
+  const rest = cost - elsewhere.total
+  const returnedHere = uses.map((use, at) => {
+    if (use.hasWindowEnded)
+      return creditEndedWindow(store, row, use.index, rest, nowMs, takenMs as number)
+    const restOfLimit = Math.max(0, cost - (elsewhere.byLimit[at] ?? 0))
+    const tokens = Math.min(restOfLimit, tokensToCredit(use, cost))
+    return creditTokens(store, row, use.index, tokens, nowMs, takenMs) + use.uncounted
+  })
+  creditTables(store, tables, rest - Math.max(...returnedHere), refund)
+}
+
+/**
+ * Each limit returns its tokens in a fixed order: see `creditTokens`. This function credits the
+ * tokens in that order that other tables have counted. Returns how many it has credited, and for
+ * each of `uses` how many tokens therefore need no credit in the present table.
+ */
+function creditUseElsewhere(
+  place: TableRow,
+  uses: readonly LimitUse[],
+  tables: readonly TableRow[],
+  refund: Refund,
+): { readonly total: number; readonly byLimit: readonly number[] } {
+  if (tables.length === 0) return { total: 0, byLimit: [] }
+  const { store, row } = place
+  const { cost, nowMs, takenMs } = refund
+  const parts = uses.map((use) => {
+    const isFree = isHistory(use.limit) || use.hasWindowEnded
+    const tokens = isFree ? 0 : tokensToCreditElsewhere(store, row, use.index, cost, nowMs, takenMs)
+    const sinceMs = tokens > 0 ? inUseSinceMs(store, row, use.index, nowMs) : nowMs
+    return { use, tokens, sinceMs, before: tokensElsewhere(place, use, tables, nowMs) }
+  })
+  const most = Math.max(...parts.map(({ tokens }) => tokens))
+  const earliestMs = Math.min(...parts.map(({ sinceMs }) => sinceMs))
+  const total = creditTables(store, tables, most, refund, earliestMs)
+  const byLimit = parts.map(({ use, tokens, before }) => {
+    return Math.max(tokens, before - tokensElsewhere(place, use, tables, nowMs))
+  })
+  return { total, byLimit }
+}
+
+/**
+ * Credits tokens in the other tables of the rule, and returns how many it has found there. A table
+ * may remember more tokens for one limit than for another, so the search is separate for each
+ * limit.
+ */
+function creditTables(
+  present: KeyStore,
+  others: readonly TableRow[],
+  tokens: number,
+  { nowMs, takenMs, appliesTo }: Refund,
+  sinceMs = 0,
+): number {
+  if (tokens <= 0) return 0
+  const limits = present.limits.filter(appliesTo).sort((a, b) => neededMs(b) - neededMs(a))
+  const left = limits.map(() => tokens)
+  const isNewestFirst = !limits.some((limit) => isWindow(limit) && !isHistory(limit))
+  for (const { store, row } of byLastUse(others, isNewestFirst, nowMs)) {
+    const sources = limits.map((limit) => sourceIndexOfKey(limit, { store, row }, nowMs))
+    const credited = store.limits.map((limit, index) => {
+      const leftOfReaders = left.filter((_, at) => sources[at] === index)
+      if (leftOfReaders.length === 0 && !appliesTo(limit)) return 0
+      // Of several limits that read these counts, the longest knows best what is still to return.
+      const rest = Math.max(0, leftOfReaders[0] ?? left[0] ?? 0)
+      return creditTokens(store, row, index, rest, nowMs, takenMs, isNewestFirst, sinceMs)
+    })
+    for (const [at, source] of sources.entries()) {
+      left[at] = (left[at] as number) - (credited[source] as number)
+    }
+  }
+  return tokens - Math.min(...left)
+}
+
+/** Sorts the tables by the time at which the key was last used in them. */
+function byLastUse(
+  others: readonly TableRow[],
+  isNewestFirst: boolean,
+  nowMs: number,
+): readonly TableRow[] {
+  const used = others.map((other) => ({ other, atMs: lastUseMs(other.store, other.row, nowMs) }))
+  used.sort((a, b) => (isNewestFirst ? b.atMs - a.atMs : a.atMs - b.atMs))
+  return used.map(({ other }) => other)
+}
+
+/** The tokens of other tables that a limit counts. */
+function tokensElsewhere(
+  { store, row }: TableRow,
+  { index }: LimitUse,
+  others: readonly TableRow[],
+  nowMs: number,
+): number {
+  return tokensInUse(store, row, index, others, nowMs).elsewhere
+}
+
+/** The permits that the key holds after the refund, by the index of their limit: see `returned-permits.ts`. */
+function permitsAfter(
+  { store, row }: TableRow,
+  uses: readonly LimitUse[],
+  { cost, nowMs, takenMs }: Refund,
+): readonly (HeldPermits | undefined)[] {
+  if (!hasPermitsAndTokens(store.limits)) return []
+  return store.limits.map((limit, index) => {
+    if (!countsPermits(limit) || isHistory(limit)) return undefined
+    const isReturned = uses.some((use) => use.index === index && !use.hasWindowEnded)
+    const held = countedUnits(store, row, index, nowMs) - (isReturned ? cost : 0)
+    return { held: Math.max(0, held), takenMs }
+  })
+}
+
+/**
+ * Use under former limits may count later than it happened. So the present window may contain
+ * `tokens` of an ended one, and gets them back. Its level does not fall below its counts.
+ */
+function lowerNextWindow(
+  { store, row }: TableRow,
+  { limit, index, level }: LimitUse,
+  tokens: number,
+  nowMs: number,
+): void {
+  if (tokens <= 0 || isHistory(limit) || limit.algorithm.derivesLevelFromCounts) return
+  const counted = countedLevel(limit, store, row, index, nowMs)
+  if (counted < level) store.setLevel(row, index, Math.max(counted, level - tokens), nowMs)
+}

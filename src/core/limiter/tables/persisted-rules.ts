@@ -1,0 +1,44 @@
+import type { RequestedBuckets } from '../../../../crdt/counts.ts'
+import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
+import type { Limit } from '../limit.ts'
+import type { RuleState } from './rule-state.ts'
+
+/**
+ * A limit is slow if its counts are kept for longer than this. A restart of all nodes would refill
+ * its buckets, which would matter for a long time. Faster limits have refilled by themselves before
+ * a node is back.
+ */
+export const PERSISTED_RETENTION_MS_MIN = 60_000
+
+/**
+ * A snapshot may contain counts of former limits, of which a node that starts does not know. They are
+ * loaded for this long at least.
+ */
+const FORMER_RETENTION_MS = 86_400_000
+
+/** The part of the state that belongs into a snapshot. */
+export interface PersistedRules {
+  /** All buckets of every rule with a slow limit. */
+  readonly buckets: readonly RequestedBuckets[]
+  /** How long the counts of the slowest limit are kept. */
+  readonly retentionMs: number
+}
+
+export function selectPersistedRules(rules: Iterable<RuleState>): PersistedRules {
+  const buckets: RequestedBuckets[] = []
+  let longestMs = FORMER_RETENTION_MS
+  for (const { rule, store } of rules) {
+    // The table of a limit that came with a check does not exist before its counts are loaded.
+    if (rule.acceptsLimits) longestMs = Number.MAX_SAFE_INTEGER
+    const ruleMs = Math.max(...store.limits.map(limitRetentionMs))
+    if (ruleMs <= PERSISTED_RETENTION_MS_MIN) continue
+    longestMs = Math.max(longestMs, ruleMs)
+    buckets.push({ rule: rule.name, bits: ALL_BUCKETS })
+  }
+  return { buckets, retentionMs: longestMs }
+}
+
+/** How long the counts of a limit are kept. The slices of a calendar are its units. */
+function limitRetentionMs({ calendar, policy, sliceMs, slices }: Limit): number {
+  return slices * (calendar === undefined ? sliceMs : policy.rate.periodMs)
+}

@@ -1,0 +1,105 @@
+import {
+  type Counting,
+  isTiered,
+  type LimitSet,
+  type OverrideDefinition,
+  type RuleDefinition,
+} from '../definition.ts'
+import { expandText } from '../matching/key-template.ts'
+import type { RequestFacts } from '../matching/request-facts.ts'
+import { type CountedRule, individualCounting, NO_TIER } from './rule-counters.ts'
+import { isInForce, type KeyGroup } from './run-time-limits.ts'
+
+/** A rule that applies to a request. */
+export interface Matched extends Counting {
+  readonly rule: RuleDefinition
+  readonly key: string
+  readonly tier?: string | undefined
+  readonly override?: OverrideDefinition | undefined
+  /** Present if the limits that apply to the key are being changed for some keys first. */
+  readonly group?: KeyGroup
+  /** In an answer that describes a limit per region: how all regions together count the key. */
+  readonly everywhere?: Matched
+}
+
+/** What is known about the limits of a key before they are searched. */
+export interface KnownLimits {
+  /** See `ConfiguredCheck`. */
+  readonly configured?: LimitSet | null | undefined
+  /** The tier, if it is known from an earlier check. */
+  readonly tier?: string | undefined
+}
+
+const NOTHING_KNOWN: KnownLimits = {}
+
+/**
+ * Finds the limits of a key, and where they come from. The first source that has some applies:
+ *
+ * 1. limits of the key that were set at run time
+ * 2. a configuration of envoyproxy/ratelimit, or Envoy's call
+ * 3. an override in the rules file
+ * 4. the request (`ofRequest`)
+ * 5. the tier, or the rule. During a rollout, some keys have the new limits already.
+ */
+export function findLimits(
+  entry: CountedRule,
+  key: string,
+  facts: RequestFacts,
+  nowMs: number,
+  ofRequest?: LimitSet,
+  { configured, tier }: KnownLimits = NOTHING_KNOWN,
+): Matched {
+  const { rule, runTimeKeys, overrides } = entry
+  const changed = runTimeKeys?.find(key)
+  if (changed !== undefined && isInForce(changed, nowMs)) {
+    const { limits, expiresMs } = changed
+    const override = { rule: rule.name, key, limits, expiresMs }
+    return createMatched(rule, key, individualCounting(rule, limits), override)
+  }
+  if (configured) return createMatched(rule, key, individualCounting(rule, configured))
+  const match = configured === null ? undefined : overrides?.find(key, nowMs)
+  if (match !== undefined) return createMatched(rule, key, match.counting, match.override)
+  if (ofRequest !== undefined) {
+    return createMatched(rule, key, individualCounting(rule, ofRequest))
+  }
+  return limitsOfTier(entry, key, facts, tier)
+}
+
+function limitsOfTier(
+  entry: CountedRule,
+  key: string,
+  facts: RequestFacts,
+  knownTier: string | undefined,
+): Matched {
+  const isTierKnown = knownTier !== undefined && entry.tiers.has(knownTier)
+  const tier = isTierKnown ? knownTier : tierOf(entry, facts)
+  const tierName = tier === NO_TIER ? undefined : tier
+  const canaries = entry.canaries?.get(tier)
+  const group = canaries?.groupOf(key)
+  const counting = (group?.isCanary ? canaries?.counting : entry.tiers.get(tier)) ?? {}
+  const matched = createMatched(entry.rule, key, counting, undefined, tierName)
+  return group === undefined ? matched : Object.assign(matched, { group })
+}
+
+/** Whether the key has other limits than its rule or tier gives it, also in a rollout. */
+export function hasOwnLimits({ override, limits, tier, group }: Matched): boolean {
+  return override !== undefined || (limits !== undefined && (tier ?? group) === undefined)
+}
+
+export function tierOf({ rule, tiers }: CountedRule, facts: RequestFacts): string {
+  if (!isTiered(rule.limits)) return NO_TIER
+  const expansion = expandText(rule.limits.template, rule.name, facts)
+  if (expansion.type === 'key' && tiers.has(expansion.key)) return expansion.key
+  return rule.limits.fallback
+}
+
+/** No spread: V8 needs some microseconds for an object literal with one. */
+function createMatched(
+  rule: RuleDefinition,
+  key: string,
+  { counter, limits, isBlocked }: Counting,
+  override?: OverrideDefinition,
+  tier?: string,
+): Matched {
+  return { rule, key, counter, limits, isBlocked, override, tier }
+}

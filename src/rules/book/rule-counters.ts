@@ -1,0 +1,286 @@
+import { RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { KEY_RULE_BYTES_MAX } from '../../../crdt/counts.ts'
+import type { Rule } from '../../core/limiter/policy.ts'
+import { limitsName } from '../../core/limiter/tables/limits-name.ts'
+import {
+  BLOCKED,
+  type Consequence,
+  type Counting,
+  countsTiersApart,
+  countsTiersTogether,
+  hasDenyActions,
+  isTiered,
+  type LimitSet,
+  type OverrideDefinition,
+  type RuleDefinition,
+  type RulesDefinition,
+} from '../definition.ts'
+import {
+  blockCounterName,
+  canHaveOtherLimits,
+  overrideCounterName,
+  regionCounterName,
+  ruleNameOf,
+  tierCounterName,
+} from './counter-name.ts'
+import { type OverrideEntry, OverrideTable } from './override-table.ts'
+import type { CanaryLimits, KeyLimits, RunTimeLimits } from './run-time-limits.ts'
+
+/** A rule with all its counters. */
+export interface CountedRule {
+  readonly rule: RuleDefinition
+  /** By tier. A rule without tiers has one entry, for `NO_TIER`. */
+  readonly tiers: ReadonlyMap<string, Counting>
+  /** Absent if there are none. */
+  readonly overrides: OverrideTable | undefined
+  /** Limits of single keys that were set at run time. Absent if there are none. */
+  readonly runTimeKeys: KeyLimits | undefined
+  /** By tier, as in `tiers`. Absent if the limits of all keys are the same. */
+  readonly canaries: ReadonlyMap<string, Canaries> | undefined
+}
+
+/** How some keys of a rule or tier are counted while its limits change. */
+export interface Canaries extends Pick<CanaryLimits, 'groupOf'> {
+  readonly counting: Counting
+}
+
+/** How the keys with limits of their own are counted. */
+export interface CountingForm {
+  /** Whether each override has a counter of its own. */
+  readonly countsOverridesAsRules: boolean
+  readonly runTimeLimits: RunTimeLimits | undefined
+}
+
+export const NO_TIER = ''
+
+type CoreRules = Map<string, Rule>
+
+/**
+ * Whether each override can have a counter of its own, as in release 0.1.0, which loads no other
+ * files.
+ */
+export function canCountOverridesAsRules({ rules, tiers, overrides }: RulesDefinition): boolean {
+  const tables = rules.map(({ limits }) => (isTiered(limits) ? tiers.length : 1))
+  return tables.reduce((sum, count) => sum + count, overrides.length) <= RULES_MAX
+}
+
+/**
+ * Adds the counters of all rules, and says which of them counts which keys. The keys of overrides
+ * are counted by the counter with the name of the rule. With `countsOverridesAsRules`, each
+ * override has a counter of its own, as in release 0.1.0. The local mode always needs that, and
+ * overrides with many long limits.
+ */
+export function createRuleEntries(
+  { rules, tiers, overrides }: RulesDefinition,
+  { countsOverridesAsRules, runTimeLimits }: CountingForm,
+  coreRules: CoreRules,
+): CountedRule[] {
+  const overridesOf = new Map<string, OverrideDefinition[]>(rules.map(({ name }) => [name, []]))
+  for (const override of overrides) overridesOf.get(override.rule)?.push(override)
+  return rules.map((rule) => {
+    const add = (name: string, limits: LimitSet) => addCoreRule(coreRules, rule, name, limits)
+    const countings = isTiered(rule.limits)
+      ? tiers.map(({ name, limits }) => {
+          const counting = countsTiersTogether(rule)
+            ? individualCounting(rule, limits)
+            : add(tierCounterName(rule.name, name), limits)
+          return [name, counting] as const
+        })
+      : [[NO_TIER, add(rule.name, rule.limits)] as const]
+    const individual = sharedCountings(rule)
+    const entries = (overridesOf.get(rule.name) ?? []).map((override): OverrideEntry => {
+      const { key, limits, expiresMs } = override
+      const isRule = countsOverridesAsRules || rule.local || areTooLongForName(rule.name, limits)
+      const counting = isRule
+        ? add(overrideCounterName(rule.name, key), limits)
+        : individual(limits)
+      return { override, counting, expiresMs }
+    })
+    const runTimeKeys = rule.local ? undefined : runTimeLimits?.keysOf(rule.name)
+    const acceptsLimits = [rule.limitsFromRequest, runTimeKeys].some(isDefined)
+    const all = [...countings.map(([, one]) => one), ...entries.map(({ counting }) => counting)]
+    addIndividualLimits(coreRules, rule, all, tiers, acceptsLimits)
+    const canaries = createCanaries(
+      rule,
+      countings.map(([tier]) => tier),
+      runTimeLimits,
+      coreRules,
+    )
+    const table = entries.length === 0 ? undefined : new OverrideTable(rule, entries)
+    return { rule, tiers: new Map(countings), overrides: table, runTimeKeys, canaries }
+  })
+}
+
+/** The counter of the keys that have the limits of this tier, or of a rule without tiers. */
+export function counterOfTier(rule: RuleDefinition, tier: string): string {
+  return countsTiersApart(rule) ? tierCounterName(rule.name, tier) : rule.name
+}
+
+function isDefined(value: unknown): boolean {
+  return value !== undefined
+}
+
+/** Canaries have other limits in the counter of all other keys, so they keep what they have used. */
+function createCanaries(
+  rule: RuleDefinition,
+  tiers: readonly string[],
+  runTimeLimits: RunTimeLimits | undefined,
+  coreRules: CoreRules,
+): CountedRule['canaries'] {
+  if (rule.local || runTimeLimits === undefined) return undefined
+  const canaries = new Map<string, Canaries>()
+  for (const tier of tiers) {
+    const changed = runTimeLimits.canaryLimitsOf(
+      rule.name,
+      isTiered(rule.limits) ? tier : undefined,
+    )
+    if (changed === undefined) continue
+    const { limits, countsInTiers } = changed
+    const name = countsInTiers ? counterOfTier(rule, tier) : rule.name
+    if (!canHaveOtherLimits(name) || areTooLongForName(name, limits)) continue
+    const counting = individualCounting(rule, limits, name)
+    if (counting.counter !== undefined) {
+      // A rule or tier that is unlimited has no counter yet.
+      if (!coreRules.has(name)) addCoreRule(coreRules, rule, name, limits)
+      coreRules.set(name, { ...(coreRules.get(name) as Rule), acceptsLimits: true })
+    }
+    canaries.set(tier, { counting, groupOf: (key) => changed.groupOf(key) })
+  }
+  return canaries.size === 0 ? undefined : canaries
+}
+
+/** Nodes send a key with the name of its rule and its limits, and this text has a maximum length. */
+export function areTooLongForName(rule: string, limits: LimitSet): boolean {
+  if (typeof limits === 'string' || limits.length === 1) return false
+  return limitsName(rule, limits).length > KEY_RULE_BYTES_MAX
+}
+
+function addCoreRule(
+  coreRules: CoreRules,
+  rule: RuleDefinition,
+  name: string,
+  limits: LimitSet,
+): Counting {
+  if (typeof limits === 'string' || rule.mode === 'off') return individualCounting(rule, limits)
+  coreRules.set(name, { name, limits, ...partitionFields(rule), ...decisionFields(rule) })
+  return { counter: name }
+}
+
+/** For a key with other limits than most keys of the rule. */
+export function individualCounting(
+  rule: RuleDefinition,
+  limits: LimitSet,
+  counter = rule.name,
+): Counting {
+  if (rule.mode === 'off') return {}
+  if (typeof limits !== 'string') return { counter, limits }
+  return limits === BLOCKED ? { isBlocked: true } : {}
+}
+
+/** Overrides with equal limits share one object, which then stays in the cache of the processor. */
+function sharedCountings(rule: RuleDefinition): (limits: LimitSet) => Counting {
+  const countings = new Map<LimitSet, Counting>()
+  return (limits) => {
+    const counting = countings.get(limits) ?? individualCounting(rule, limits)
+    countings.set(limits, counting)
+    return counting
+  }
+}
+
+/** Lets the counter with the name of the rule count keys with individual limits. */
+function addIndividualLimits(
+  coreRules: CoreRules,
+  rule: RuleDefinition,
+  countings: readonly Counting[],
+  tiers: RulesDefinition['tiers'],
+  acceptsLimits: boolean,
+): void {
+  const { name } = rule
+  const sets = new Set(countings.flatMap(({ limits }) => (limits ? [limits] : [])))
+  if (rule.mode === 'off' || (sets.size === 0 && !acceptsLimits)) return
+  if (!coreRules.has(name)) {
+    // A rule with tiers has no counter with its own name yet. The new counter needs some limits,
+    // but they never apply: each of its checks brings individual ones.
+    const fallback = tiers.find((tier) => {
+      return isTiered(rule.limits) && tier.name === rule.limits.fallback
+    })?.limits
+    const [first = UNUSED_LIMITS] = sets
+    addCoreRule(coreRules, rule, name, typeof fallback === 'object' ? fallback : first)
+  }
+  coreRules.set(name, {
+    ...(coreRules.get(name) as Rule),
+    ...(sets.size > 0 && { individualLimits: [...sets] }),
+    ...(acceptsLimits && { acceptsLimits }),
+  })
+}
+
+const UNUSED_LIMITS = [{ rate: { count: 1, periodMs: 1_000 }, burst: 1 }]
+
+/** The policy of a rule for network splits, for all its counters. */
+function partitionFields({ onPartition, partitionWeights }: RuleDefinition) {
+  return {
+    ...(onPartition !== undefined && { onPartition }),
+    ...(partitionWeights !== undefined && { partitionWeights }),
+  }
+}
+
+/** The settings of who decides keys, for all its counters. */
+function decisionFields(rule: RuleDefinition): Pick<Rule, 'leases' | 'local' | 'regions'> {
+  const { local, regions } = rule
+  if (local) return { local }
+  const isDivided = regions === 'lease' && !hasDenyActions(rule)
+  // Rules with deny actions get no automatic leases, because a blocked or drained key could
+  // continue to use one.
+  const leases = rule.leases ?? (hasDenyActions(rule) ? false : undefined)
+  return {
+    ...(leases !== undefined && { leases }),
+    ...((isDivided || regions === 'each') && { regions }),
+  }
+}
+
+/**
+ * Adds a counter for the limits per region of each rule that also has other limits. The result maps
+ * each counter of such a rule to the new one.
+ */
+export function createRegionCounters(
+  rules: readonly RuleDefinition[],
+  coreRules: CoreRules,
+): Map<string, string> {
+  const regionCounters = new Map<string, string>()
+  for (const { name: rule, regionLimits: limits } of rules) {
+    if (typeof limits !== 'object') continue
+    const name = regionCounterName(rule)
+    const counters = [...coreRules.keys()].filter((counter) => ruleNameOf(counter) === rule)
+    for (const counter of counters) regionCounters.set(counter, name)
+    if (counters.length > 0) coreRules.set(name, { name, limits, regions: 'each' })
+  }
+  return regionCounters
+}
+
+/**
+ * Adds a counter for each rule with a block. It has one token, which is back when the block ends.
+ */
+export function createDenyActions(
+  rules: readonly RuleDefinition[],
+  coreRules: CoreRules,
+): Map<string, Consequence> {
+  const consequences = new Map<string, Consequence>()
+  const counters = [...coreRules.keys()]
+  for (const rule of rules) {
+    const { name, drainOnDeny: drains, blockMs } = rule
+    if (!drains && blockMs === undefined) continue
+    const block = blockMs === undefined ? undefined : blockCounterName(name)
+    const own = counters.filter((counter) => ruleNameOf(counter) === name)
+    if (own.length === 0) continue
+    for (const counter of own) consequences.set(counter, { drains, ...(block && { block }) })
+    if (block === undefined || blockMs === undefined) continue
+    const limits = [
+      { rate: { count: 1, periodMs: blockMs }, burst: 1, algorithm: FIRST_HIT_WINDOW },
+    ]
+    const reach = rule.regions === 'each' && { regions: rule.regions }
+    coreRules.set(block, { name: block, limits, ...partitionFields(rule), ...reach })
+  }
+  return consequences
+}
+
+const FIRST_HIT_WINDOW = { type: 'fixed-window', opens: 'first-hit' } as const

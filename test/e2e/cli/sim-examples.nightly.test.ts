@@ -1,0 +1,32 @@
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
+import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
+import { examplesOf } from '../../support/manual/page-examples.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'weir-simulations-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+
+function weir(line: string): string {
+  const words = [WEIR_COMMAND, ...line.trim().split(' ')]
+  return execFileSync(process.execPath, words, { cwd: folder, encoding: 'utf8', stdio: 'pipe' })
+}
+
+test('the examples of docs/tasks/simulations.md work, and print what the page shows', () => {
+  const page = 'docs/tasks/simulations.md'
+  writeFileSync(join(folder, 'rules.yaml'), examplesOf(page, 'yaml').join(''))
+  const request = '203.0.113.7 - - [10/Mar/2026:13:00:00 +0000] "GET / HTTP/1.1" 200 1\n'
+  writeFileSync(join(folder, 'access.log'), request.repeat(50))
+  const [partition = '', logged, convergence] = examplesOf(page, 'sh').map((line) => {
+    return weir(line.replace(/^weir /, ''))
+  })
+  const inOneLine = (text: string) => text.replace(/\s+/g, ' ').trim()
+  for (const shown of examplesOf(page, 'text').join('').split('…')) {
+    expect(inOneLine(partition)).toContain(inOneLine(shown))
+  }
+  expect(logged).toContain('50 requests of 1 key')
+  expect(convergence).toContain('--gossip-interval-ms')
+  expect(existsSync(join(folder, 'report/index.html'))).toBe(true)
+}, 900_000)

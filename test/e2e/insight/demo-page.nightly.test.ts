@@ -1,0 +1,95 @@
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import type { DemoState } from '../../../src/cli/dev/demo-state.ts'
+import type { ClusterStatus } from '../../../src/runtime/node-api.ts'
+import { browserOfTest, openPage } from '../../support/http/browser.ts'
+import { fetchJson, sendJson } from '../../support/http/json-requests.ts'
+import { startDemo } from '../../support/processes/demo.ts'
+import { inspectionOf } from '../../support/processes/real-cluster.ts'
+import { stopProcess } from '../../support/processes/real-node.ts'
+
+// A visitor's first minute. With PICTURES=FOLDER, the test stores a picture of each step.
+
+const AXE = createRequire(import.meta.url).resolve('axe-core/axe.min.js')
+const PATIENCE = { timeout: 60_000, interval: 500 }
+const COMPLETE_USAGE = /^Used .* checks?\.$/
+const STEADY_SECONDS = 5
+
+test('the limit holds while a visitor kills the owner on its own page and splits the network', {
+  timeout: 240_000,
+}, async ({ skip }) => {
+  const browser = await browserOfTest(skip)
+  const demo = startDemo()
+  onTestFinished(() => stopProcess(demo.process, 'SIGTERM'))
+  const { nodes } = await demo.ready
+  const [n1 = '', n2 = '', n3 = ''] = nodes.map(({ admin }) => admin)
+  const [owner] = (await inspectionOf({ admin: n1 }, 'demo', 'visitor')).owners
+  const ownPage = nodes.find(({ name }) => name === owner)?.admin ?? ''
+  // The content security policy would refuse the script that examines the page.
+  const { page, complaints } = await openPage(browser, ownPage, { bypassCSP: true })
+  const press = (name: string) => page.getByRole('button', { name }).click()
+  const step = async (name: string, allowed: number, deciders: number) => {
+    await expect.poll(() => isSteady(n1, allowed, deciders), PATIENCE).toBe(true)
+    for (const width of [390, 1440]) {
+      await page.setViewportSize({ width, height: 900 })
+      expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(width)
+      const { PICTURES } = process.env
+      const path = PICTURES && join(PICTURES, `${name}-${width}.png`)
+      if (path) await page.screenshot({ path })
+    }
+  }
+
+  await press('Start traffic')
+  await step('healthy', 100, 1)
+  const usage = () => page.locator('#usage-text').textContent()
+  await expect.poll(usage, PATIENCE).toMatch(COMPLETE_USAGE)
+  const link = await page.locator('#members a').first().getAttribute('href')
+  expect([`${n1}/`, `${n2}/`]).toContain(link)
+
+  await press(`Kill ${owner}`)
+  await page.getByText('2 of 3 nodes running').waitFor()
+  await page.reload()
+  await page.getByText('2 of 3 nodes running').waitFor()
+  await step('killed', 100, 1)
+  await press(`Restart ${owner}`)
+  await page.locator('#headline', { hasText: /^3 nodes running/ }).waitFor()
+  await page.getByText(`as ${owner} sees it`).waitFor()
+  await step('restarted', 100, 1)
+  await expect.poll(usage, { timeout: 10_000 }).toMatch(COMPLETE_USAGE)
+
+  await press('Split the network')
+  // After 10 s the majority has the whole limit, and the single node keeps its third.
+  await step('split', 133, 2)
+  expect(await Promise.all([n1, n2, n3].map(reachedBy))).toEqual([2, 2, 1])
+  await page.evaluate(readFileSync(AXE, 'utf8'))
+  expect(await page.evaluate('axe.run("#demo").then((it) => it.violations)')).toEqual([])
+  await press('Heal the network')
+  await expect.poll(() => Promise.all([n1, n2, n3].map(reachedBy)), PATIENCE).toEqual([3, 3, 3])
+  await step('healed', 100, 1)
+
+  const limits = [{ rate: '50/s' }]
+  await sendJson(`${n1}/api/v1/rate-limits`, { rule: 'demo', key: 'visitor', limits })
+  await page.locator('#demo-limit').getByText('50').waitFor()
+  expect(complaints).toEqual([])
+})
+
+/** Whether the last seconds have about `expected` allowed checks each, and many refusals. */
+async function isSteady(admin: string, expected: number, deciders: number): Promise<boolean> {
+  const { traffic, marks } = await fetchJson<DemoState>(`${admin}/api/v1/demo`)
+  const all = traffic?.seconds ?? []
+  const seconds = all.slice(-STEADY_SECONDS)
+  const allowed = seconds.flatMap(({ allowedBy }) => Object.values(allowedBy))
+  const rate = allowed.reduce((sum, count) => sum + count, 0) / STEADY_SECONDS
+  return (
+    marks.every(({ second }) => second < all.length - STEADY_SECONDS) &&
+    seconds.every((it) => it.deciders.length === deciders && it.refused > 0) &&
+    Math.abs(rate - expected) < expected / 20
+  )
+}
+
+async function reachedBy(admin: string): Promise<number> {
+  const { members } = await fetchJson<ClusterStatus>(`${admin}/api/v1/cluster`)
+  return members.filter(({ state, self, linked }) => state === 'active' && (self || linked)).length
+}

@@ -1,0 +1,145 @@
+import { spawnSync } from 'node:child_process'
+import { afterEach, expect, test } from 'vitest'
+import { PlantedTree, type Sources } from '../../guards/planted-tree.ts'
+import { readSource, SMALLEST_SOURCES } from '../../support/installation/smallest-sources.ts'
+import { example, lineOf } from '../../support/manual/page-examples.ts'
+
+// `npm test` itself: whatever goes wrong shows in its last line and in its exit code.
+
+const CONFIGURATION = [
+  'vitest.config',
+  'suites',
+  'e2e/fresh-build',
+  'support/compiled-sources',
+  'support/fixed-seed',
+  'support/patience',
+]
+const tests = Object.fromEntries(
+  CONFIGURATION.map((name) => [`test/${name}.ts`, readSource(`test/${name}.ts`)]),
+)
+
+let tree: PlantedTree | undefined
+afterEach(() => tree?.remove())
+
+function npmTest(sources: Sources, flags: readonly string[] = [], args: readonly string[] = []) {
+  return runInTree(sources, [process.execPath, ...flags, 'scripts/test.mjs', ...args])
+}
+
+function runInTree(
+  sources: Sources,
+  [program = '', ...words]: readonly string[],
+): { status: number | null; lines: string[] } {
+  tree = new PlantedTree({ ...SMALLEST_SOURCES, ...tests, ...sources })
+  const env = Object.entries(process.env).filter(([name]) => !/^(VITEST|TEST|NODE_ENV)/.test(name))
+  const { status, stdout } = spawnSync(program, words, {
+    cwd: tree.root,
+    encoding: 'utf8',
+    env: Object.fromEntries(env),
+  })
+  return { status, lines: stdout.trimEnd().split('\n') }
+}
+
+const vitest = "import { expect, test } from 'vitest'\n"
+
+test('good work ends with what passed and what was skipped, and why', () => {
+  const good = `${vitest}
+test('holds', () => expect(1).toBe(1))
+
+test('waits for root', ({ skip }) => skip('not root'))`
+  const command = lineOf(example('README.md', 'sh', 'npm test'), 'npm test')
+  const { status, lines } = runInTree({ 'test/good.test.ts': good }, command.split(' '))
+  expect(lines.at(-1), lines.join('\n')).toBe('1 passed, 0 failed, 1 skipped')
+  expect(lines).toContain('skipped: test/good.test.ts > waits for root: not root')
+  expect(lines.join('\n')).toMatch(/ s {2}test\/good\.test\.ts\ntotal time: .* budget of 3 min$/m)
+  expect(lines.join('\n')).not.toContain('installing')
+  expect(status).toBe(0)
+})
+
+test('a failing test, a file that does not load, a hook and a lint error each count as a failure', () => {
+  const { status, lines } = npmTest({
+    'test/bad.test.ts': `${vitest}\ntest('breaks', () => expect(1).toBe(2))`,
+    'test/broken.test.ts': "throw new Error('cannot load')\n\nexport {}",
+    'test/unready.test.ts': `${vitest.replace('expect', 'beforeAll')}
+beforeAll(() => {
+  throw new Error('cannot begin')
+})
+
+test('never runs', () => undefined)`,
+    'src/untyped.ts': 'export let x: any',
+  })
+  expect(lines.at(-1)).toBe('0 passed, 4 failed, 1 skipped')
+  expect(status).toBe(1)
+})
+
+test('nothing is tested when the build fails', () => {
+  const { status, lines } = npmTest({
+    'src/wrong.ts': "export const count: number = 'one'",
+    'test/good.test.ts': `${vitest}\ntest('holds', () => expect(1).toBe(1))`,
+  })
+  expect(lines.at(-1)).toBe('0 passed, 1 failed')
+  expect(lines.join('\n')).toContain('src/wrong.ts(1,14): error TS2322')
+  expect(status).toBe(1)
+})
+
+test('a Node that cannot build is told which one can', () => {
+  // What such a Node lacks.
+  const { status, lines } = npmTest({}, ['--no-experimental-require-module'])
+  expect(lines[0]).toMatch(/^failed: weir: this is Node [\d.]+; install one of \^20\.19/)
+  expect(status).toBe(1)
+})
+
+test('no tests at all is not a success', () => {
+  const { status, lines } = npmTest({})
+  expect(lines).toContain('failed: no test was found')
+  expect(lines.at(-1)).toBe('0 passed, 1 failed')
+  expect(status).toBe(1)
+})
+
+test.each([
+  [[], ['plain', 'random', 'sampled']],
+  [
+    ['--mode', 'slow'],
+    ['long.slow', 'sampled'],
+  ],
+  [
+    ['--mode', 'nightly'],
+    ['partly.nightly', 'random', 'timed.nightly'],
+  ],
+  [
+    ['--mode', 'release'],
+    ['install.release', 'partly.nightly'],
+  ],
+  [
+    ['--mode', 'all'],
+    [
+      'install.release',
+      'long.slow',
+      'partly.nightly',
+      'plain',
+      'random',
+      'sampled',
+      'timed.nightly',
+    ],
+  ],
+  [
+    ['test/part/timed.nightly.test.ts', 'install.release'],
+    ['install.release', 'timed.nightly'],
+  ],
+  [['test/part'], ['long.slow', 'plain', 'random', 'sampled']],
+])('the arguments %j run %j', (args, expected) => {
+  const skipped = "import { test } from 'vitest'\n\ntest('is listed', ({ skip }) => skip())"
+  const sources = {
+    'test/support/quick-sample.ts': readSource('test/support/quick-sample.ts'),
+    'test/part/plain.test.ts': skipped,
+    'test/part/sampled.test.ts': `import '../support/quick-sample.ts'\n${skipped}`,
+    'test/part/random.test.ts': `import 'fast-check'\n${skipped}`,
+    'test/part/nightly-sample.ts': 'export {}',
+    'test/part/partly.nightly.test.ts': `import './nightly-sample.ts'\n${skipped}`,
+    'test/part/install.release.test.ts': skipped,
+    'test/part/long.slow.test.ts': skipped,
+    'test/part/timed.nightly.test.ts': skipped,
+  }
+  const { lines } = npmTest(sources, [], args)
+  const run = lines.flatMap((line) => /^skipped: test\/part\/(.*)\.test\.ts/.exec(line)?.[1] ?? [])
+  expect(run.sort()).toEqual(expected)
+})

@@ -1,0 +1,45 @@
+import type { Adjustment, CheckRequest } from '../../../src/core/limiter/check.ts'
+import type { Matched } from '../../../src/rules/book/find-limits.ts'
+import type { Consequence } from '../../../src/rules/definition.ts'
+import type { LimiterBackend } from '../../../src/rules/evaluation/backend.ts'
+import type { ResetCounter } from '../../../src/rules/evaluation/deny-actions.ts'
+import { Evaluator } from '../../../src/rules/evaluation/evaluator.ts'
+import type { RuleCheckResult } from '../../../src/rules/evaluation/rule-answer.ts'
+import type { CountedCheck } from '../../../src/rules/evaluation/steps.ts'
+import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { onlyResult } from '../../../src/runtime/checks/rule-evaluator.ts'
+
+/** The evaluator in front of a backend of the test, for checks of one counter. */
+export class CounterEvaluator {
+  readonly #evaluator: Evaluator
+
+  constructor(
+    backend: LimiterBackend,
+    consequences: ReadonlyMap<string, Consequence>,
+    resets?: ResetCounter,
+  ) {
+    const book = { consequences, coreRules: [], regionCounters: new Map() }
+    this.#evaluator = new Evaluator({
+      book,
+      backend,
+      resets,
+      validate: () => undefined,
+      nowMs: () => 0,
+    })
+  }
+
+  check(request: CheckRequest): RuleCheckResult | Promise<RuleCheckResult> {
+    const verdict = this.#evaluator.decide([{ checks: [counted(request)] }])
+    return verdict instanceof Promise ? verdict.then(onlyResult) : onlyResult(verdict)
+  }
+
+  adjust(action: Adjustment, request: CheckRequest): RuleCheckResult | Promise<RuleCheckResult> {
+    return this.#evaluator.adjust(action, counted(request))
+  }
+}
+
+function counted(request: CheckRequest): CountedCheck {
+  const book = parseRulesValue([{ name: request.rule, limits: [{ rate: '1/s' }] }])
+  const matched = book.named(request.rule, request.key, () => undefined, 0) as Matched
+  return { type: 'counted', matched, request }
+}
