@@ -99,6 +99,8 @@ export class StepOrder {
     const scarce = steps.filter((one) => this.#asksForMoreThan(SCARCE_SHARE, one))
     const [first] = scarce
     if (first === undefined) return
+    for (const step of rules.flatMap((rule) => rule.steps))
+      if (step.request.cost === 0 && step.round === ROUND.ordinary) step.round = ROUND.late
     if (scarce.length === 1 && moveToEnd(first, steps)) return
     for (const { step, key } of steps) if (key.decider !== 'prepaid') this.#addProbe(step)
     this.#unordered.push(steps)
@@ -150,13 +152,16 @@ export class StepOrder {
   }
 
   #asksForMoreThan(share: number, one: EstimatedStep): boolean {
-    return one.step.request.cost > 0 && this.#openCosts.of(one.key) > share * tokensLeft(one)
+    return this.#openCosts.of(one.key) > share * tokensLeft(one)
   }
 }
 
-/** Rules in shadow mode refuse nothing, and must not delay the check. Empty unless two other rules are left. */
+/**
+ * Rules in shadow mode refuse nothing, and must not delay the check. A rule with cost 0 holds nothing, so
+ * an early answer of it would only be out of date. Empty unless two other rules are left.
+ */
 function estimateSteps(rules: readonly RuleSteps[], estimate: EstimateKey): EstimatedStep[] {
-  const enforced = rules.filter(({ isEnforced }) => isEnforced)
+  const enforced = rules.filter(({ isEnforced, check }) => isEnforced && check.request.cost > 0)
   const steps: EstimatedStep[] = []
   for (const rule of enforced.length > 1 ? enforced : []) {
     for (const step of rule.steps) {
