@@ -7,6 +7,7 @@ import { sumModel } from './sum/sum-model.ts'
 test.each([
   ['limits of a key equal those of its rule in one file', [2_028, 2_165, 11_354]],
   ['a new member brings the first override', [1_098]],
+  ['tiers come and go before peers have listed them', [20_138]],
   ['a refund follows a move at once', [2_126, 2_158]],
   ['a refund returns carried use in local mode', [1_019, 11_286]],
 ])(

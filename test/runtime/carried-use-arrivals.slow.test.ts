@@ -73,6 +73,14 @@ describe.each([
   })
 })
 
+test('a single node keeps the use if its rule gains tiers while it is stopped', async () => {
+  const cluster = await MemoryCluster.startWithDisks(1, plain(MONTHLY))
+  await take(cluster, 90, 0)
+  await cluster.reload(tiered(RAISED), [])
+  await cluster.restartAll()
+  expect(await take(cluster, 10, 0)).toEqual([20])
+})
+
 test('a node without a copy of the key finds its use among 18 nodes', async () => {
   const cluster = await MemoryCluster.start(18, plain(MONTHLY))
   await take(cluster, 90)
@@ -205,6 +213,9 @@ test.each([
   await take(cluster, 90)
   await cluster.reload(tiered(RAISED, WITH_REQUESTS))
   expect(await take(cluster, 1)).toEqual([29])
+  for (const key of KEYS)
+    await cluster.until(cluster.node(1).checks.adjust('refund', checkOf(cluster, key, 10)))
+  expect(await take(cluster, 1, 2)).toEqual([38])
 })
 
 test('a thousand first checks at once all find their use', async () => {

@@ -1,3 +1,4 @@
+import { CARRIER } from '../../../crdt/node-id.ts'
 import { countText } from '../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../../base/terminal/output.ts'
@@ -116,8 +117,7 @@ function secondsText(ms: number): string {
 
 function otherTierLines({ tier: shown, tiers = [] }: RuleExplanation): string[] {
   return tiers.flatMap(({ tier, remaining, limit, assumed }) => {
-    if (assumed)
-      return ['  the tier is assumed: earlier use will count in the tier of the next check']
+    if (assumed) return ['  the tier is assumed: this use will count in the tier of the next check']
     return tier === shown ? [] : [`  also counted in tier ${tier}: ${remaining} of ${limit} left`]
   })
 }
@@ -148,7 +148,7 @@ function changeText({ author, reason, changed }: NonNullable<RuleExplanation['ch
 
 function limitText({ limit, inUse, nodes }: LimitExplanation, isPerRegion = false): string {
   const shares = nodes.map(({ node, tokens, heardMsAgo }) => {
-    if (heardMsAgo === 0) return `${node} ${tokens}`
+    if (heardMsAgo === 0 || node === CARRIER.node) return `${node} ${tokens}`
     const age = heardMsAgo === null ? 'no message yet' : `heard ${heardMsAgo} ms ago`
     return `${node} ${tokens} (${age})`
   })

@@ -79,7 +79,7 @@ export interface TierOfKey {
   readonly tier: string
   readonly limit: number
   readonly remaining: number
-  /** The key has use from former limits, which will count in the tier of its next check. */
+  /** The key's use has no tier of its own, and will count in that of its next check. */
   readonly assumed?: true
 }
 

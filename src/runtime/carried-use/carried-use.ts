@@ -45,6 +45,8 @@ export class CarriedUse {
   /** Until this time, gossip may still bring the counts from before a change. */
   #unsureUntilMs = 0
   #nextUpdateMs = 0
+  /** A key is not marked as carried if any key has changed while its counts were fetched. */
+  #keyChanges = 0
 
   constructor(
     host: KeyOwnersHost & { readonly book: RuleBook },
@@ -78,6 +80,7 @@ export class CarriedUse {
   changeKeys(changes: Iterable<OwnLimits>): void {
     const { core, book } = this.#host
     for (const { rule, key, isExact } of changes) {
+      this.#keyChanges += 1
       if (!isExact) this.#forgetAll()
       for (const name of isExact ? [rule, ...book.countersOfTiers(rule)] : []) {
         const hash = core.limiter.rule(name)?.hash(key)
@@ -102,11 +105,10 @@ export class CarriedUse {
     const sources = this.#uncarriedSources(target)
     if (sources.length === 0) return true
     const id = `${hasCost} ${target.rule} ${target.key}`
-    const running = this.#running.get(id)
-    if (running !== undefined) return running
-    const outcome = run(this.#fetchAndRaise(target, sources, hasCost))
+    const outcome = this.#running.get(id) ?? run(this.#fetchAndRaise(target, sources, hasCost))
     if (!(outcome instanceof Promise)) return outcome
-    const waiting = new Promise<boolean>((resolve) => {
+    this.#running.set(id, outcome)
+    return new Promise<boolean>((resolve) => {
       const waitMs = Math.min(WAIT_MS_MAX, (target.timeoutMs ?? Number.POSITIVE_INFINITY) / 2)
       const timer = setTimeout(() => {
         // The copies at this node are better than nothing, if it has all keys.
@@ -119,8 +121,6 @@ export class CarriedUse {
         resolve(isComplete)
       })
     })
-    this.#running.set(id, waiting)
-    return waiting
   }
 
   /**
@@ -144,11 +144,13 @@ export class CarriedUse {
    */
   copiesOf(request: CheckRequest, isReset: boolean, hasMoved: boolean): HashedCheckRequest[] {
     const { rule, cost, ageMs } = request
+    const mark = this.#markOf(request)
+    const withPeers = isReset || this.#mayLackCounts(mark === 'changed')
     const copies = hasMoved
       ? this.#targetsOf(request).flatMap((one) =>
           one.rule === rule ? [] : (this.#keyOf(one) ?? []),
         )
-      : this.#sourcesOf(request, true, isReset)
+      : this.#sourcesOf(request, withPeers, isReset || mark !== undefined)
     const limits = copies.length === 0 ? undefined : this.#keyOf(request)?.counter.rule.limits
     if (limits === undefined || !(isReset || hasMoved || this.#tiersOf(request).length > 0))
       return []
@@ -172,6 +174,7 @@ export class CarriedUse {
     const [key] = tiers
     if (key === undefined) return true
     const { generation } = this.#marks
+    const keyChanges = this.#keyChanges
     const outcomes: boolean[] = []
     const ask = (requests: readonly KeyRequest[]) =>
       allOf(requests.map((one) => this.#owners.ask(one)))
@@ -190,7 +193,8 @@ export class CarriedUse {
       outcomes.push(...(yield* ask(raises)))
     }
     const isComplete = outcomes.every(Boolean)
-    if (isComplete) this.#marks.set(key.hash, 'carried', generation)
+    if (isComplete && keyChanges === this.#keyChanges)
+      this.#marks.set(key.hash, 'carried', generation)
     return isComplete
   }
 
@@ -223,9 +227,13 @@ export class CarriedUse {
     return this.#formers.size === 0 ? undefined : this.#formers.get(counter)
   }
 
-  #uncarriedSources(target: Target): readonly KeyInCounter[] {
+  #markOf(target: Target): ReturnType<KeyMarks['get']> {
     const key = this.#marks.isEmpty ? undefined : this.#keyOf(target)
-    const mark = key && this.#marks.get(key.hash)
+    return key && this.#marks.get(key.hash)
+  }
+
+  #uncarriedSources(target: Target): readonly KeyInCounter[] {
+    const mark = this.#markOf(target)
     if (mark === 'carried') return []
     return this.#sourcesOf(target, this.#mayLackCounts(mark === 'changed'), mark === 'changed')
   }

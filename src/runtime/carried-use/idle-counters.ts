@@ -13,6 +13,8 @@ import {
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { isTiered } from '../../rules/definition.ts'
 
+const LISTED_WITHIN_MS = 1_000
+
 /**
  * Gives a node the counters of its rules, and the idle ones. A counter is idle if the rules do not use it
  * although its rule still exists: it is off, or has lost its tiers, for example. A node keeps an idle
@@ -20,7 +22,9 @@ import { isTiered } from '../../rules/definition.ts'
  */
 export class IdleCounters {
   readonly #node: Node
-  /** The counters that linked peers use or have keys in. */
+  /** Counters that were in use a moment ago, with the time by which peers have listed their keys there. */
+  readonly #retired = new Map<string, number>()
+  /** The counters that linked peers use or may have keys in. */
   ofPeers: ReadonlySet<string> = new Set()
 
   constructor(node: Node, book: () => RuleBook) {
@@ -36,11 +40,16 @@ export class IdleCounters {
     const { limiter, replica } = this.#node
     const { membership, peerMetadata } = replica
     const lists = peerMetadata.descriptions().map(({ counters }) => counters)
-    this.ofPeers = new Set(lists.flatMap((list) => (list ? [...list.used, ...list.idle] : [])))
     // Release 0.4.0 lists no counters, and sends a joining node only those that it asks for.
     const isUnsure = membership.self.state === 'joining' || lists.includes(undefined)
     const present = countersOf(limiter)
     const used = new Set(book.coreRules.map(({ name }) => name))
+    for (const { rule } of present)
+      if (lists.length > 0 && !rule.isIdle && !used.has(rule.name))
+        this.#retired.set(rule.name, nowMs + LISTED_WITHIN_MS)
+    for (const [name, untilMs] of this.#retired) if (nowMs >= untilMs) this.#retired.delete(name)
+    const ofPeers = lists.flatMap((list) => (list ? [...list.used, ...list.idle] : []))
+    this.ofPeers = new Set([...ofPeers, ...this.#retired.keys()])
     const withKeys = new Set(present.filter(hasKeys).map(({ rule }) => rule.name))
     const idle = [
       ...new Set([...withKeys, ...this.ofPeers, ...(isUnsure ? possibleCounters(book) : [])]),

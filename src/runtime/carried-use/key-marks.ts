@@ -18,10 +18,13 @@ export class KeyMarks {
     return this.#marks === undefined
   }
 
-  get({ hi, lo }: KeyHash): 'carried' | 'changed' | undefined {
-    const mark = this.#marks?.[hi & (MARKS - 1)]
-    if (mark === ((lo + 2 * this.generation) | 1)) return 'carried'
-    return mark === (lo & ~1) ? 'changed' : undefined
+  /** A key is `outdated` if it was carried in an earlier generation. */
+  get({ hi, lo }: KeyHash): 'carried' | 'outdated' | 'changed' | undefined {
+    const mark = this.#marks?.[hi & (MARKS - 1)] ?? 0
+    if (mark % 2 === 0) return mark === (lo & ~1) ? 'changed' : undefined
+    const generation = (mark - (lo | 1)) >>> 1
+    if (generation > this.generation) return undefined
+    return generation === this.generation ? 'carried' : 'outdated'
   }
 
   set({ hi, lo }: KeyHash, mark: 'carried' | 'changed', generation = this.generation): void {

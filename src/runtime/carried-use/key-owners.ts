@@ -97,16 +97,17 @@ export class KeyOwners {
     this.#host.flushSoon()
   }
 
-  /** The next node of the ring replaces an owner that is silent, or that runs release 0.4.0. */
+  /** The next replica replaces an owner that is silent, or that runs release 0.4.0. */
   #ownerOf({ counter, hash }: KeyInCounter): NodeId | 'self' | undefined {
-    const { membership, regions, peerMetadata } = this.#host.core.replica
+    const { membership, regions, peerMetadata, replicaSets } = this.#host.core.replica
     const { placement } = counter.isPerRegion ? regions : membership
     const answers = (id: NodeId) =>
       membership.isLinked(id) &&
       !membership.hasMissedHeartbeat(id, this.#host.timeMs()) &&
       peerMetadata.get(id)?.description?.counters !== undefined
+    const isPartial = replicaSets.isPartial && !counter.isPerRegion
     const owner = placement
-      .preferenceList(hash.hi, placement.members.length)
+      .preferenceList(hash.hi, isPartial ? replicaSets.replicationFactor : placement.members.length)
       .find((id) => id === membership.self.id || answers(id))
     return owner === membership.self.id ? 'self' : owner
   }

@@ -42,6 +42,7 @@ describe('one scenario', () => {
       'withinBound',
       'convergedMs',
       'traceHash',
+      'judged',
       'repeat',
     ])
     expect(verdict).toMatchObject({ scenario: 'phase-locked-kill', seed: 2, nodes: 3, bound: 100 })
