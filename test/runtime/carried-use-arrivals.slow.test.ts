@@ -218,6 +218,24 @@ test.each([
   expect(await take(cluster, 1, 2)).toEqual([38])
 })
 
+test('a refund in a new tier leaves the use of checks that contain their limits', async () => {
+  const cluster = await MemoryCluster.start(3, plain(MONTHLY, WITH_REQUESTS))
+  await cluster.reload(tiered(RAISED, WITH_REQUESTS))
+  const withLimits = { ...checkOf(cluster, 'a', 20), limits: [{ rate: '500/month' }] }
+  await cluster.check(withLimits)
+  await cluster.check(checkOf(cluster, 'a', 50))
+  await cluster.until(cluster.node().checks.adjust('refund', checkOf(cluster, 'a', 50)))
+  await cluster.pause(GOSSIP_MS)
+  expect(await cluster.check({ ...withLimits, cost: 0 })).toMatchObject({ remaining: 480 })
+})
+
+test('a new limit per region does not take the use of a month for that of the last second', async () => {
+  const cluster = await MemoryCluster.start(3, plain(MONTHLY))
+  await cluster.reload(plain([...MONTHLY, { rate: '10/s', per: 'region' }]))
+  for (let round = 0; round < 12; round++) await take(cluster, 5, 0)
+  expect(await take(cluster, 1, 1)).toEqual([9])
+})
+
 test('a thousand first checks at once all find their use', async () => {
   const cluster = await MemoryCluster.start(3, plain(MONTHLY))
   const takeAll = async (cost: number) => {

@@ -20,6 +20,9 @@ import { KeyOwners, type KeyOwnersHost, type KeyRequest, type Outcome } from './
 /** A key, the counter that counts it now, and its limits there if they are its own. */
 export type Target = Pick<CheckRequest, 'rule' | 'key' | 'limits' | 'timeoutMs'>
 
+/** A key in a former counter. */
+type Source = KeyInCounter & Pick<FormerCounter, 'isCarriedOnce'>
+
 /** Maximum time for which a check waits for the owners of its former counts. */
 const WAIT_MS_MAX = 250
 const UPDATE_INTERVAL_MS = 1_000
@@ -150,7 +153,9 @@ export class CarriedUse {
       ? this.#targetsOf(request).flatMap((one) =>
           one.rule === rule ? [] : (this.#keyOf(one) ?? []),
         )
-      : this.#sourcesOf(request, withPeers, isReset || mark !== undefined)
+      : this.#sourcesOf(request, withPeers, isReset || mark !== undefined).filter(
+          ({ isCarriedOnce }) => isReset || !isCarriedOnce,
+        )
     const limits = copies.length === 0 ? undefined : this.#keyOf(request)?.counter.rule.limits
     if (limits === undefined || !(isReset || hasMoved || this.#tiersOf(request).length > 0))
       return []
@@ -165,11 +170,7 @@ export class CarriedUse {
     })
   }
 
-  *#fetchAndRaise(
-    target: Target,
-    sources: readonly KeyInCounter[],
-    hasCost: boolean,
-  ): Flow<boolean> {
+  *#fetchAndRaise(target: Target, sources: readonly Source[], hasCost: boolean): Flow<boolean> {
     const tiers = this.#tiersOf(target)
     const [key] = tiers
     if (key === undefined) return true
@@ -204,12 +205,13 @@ export class CarriedUse {
    */
   #raisesOf(
     target: Target,
-    formers: readonly KeyInCounter[],
+    formers: readonly Source[],
     hasCost: boolean,
   ): readonly KeyRequest[] | undefined {
-    const sources = formers.filter(hasCounts)
-    if (sources.length === 0) return []
     const tiers = this.#tiersOf(target)
+    const isNew = !tiers.some(hasCounts) || this.#markOf(target) === 'changed'
+    const sources = formers.filter((one) => hasCounts(one) && (isNew || !one.isCarriedOnce))
+    if (sources.length === 0) return []
     const used = tiers.length === 1 ? tiers : tiers.filter(hasCounts)
     if (used.length === 0 && !hasCost) return undefined
     const receivers = used.length === 0 ? tiers.slice(0, 1) : used
@@ -232,7 +234,7 @@ export class CarriedUse {
     return key && this.#marks.get(key.hash)
   }
 
-  #uncarriedSources(target: Target): readonly KeyInCounter[] {
+  #uncarriedSources(target: Target): readonly Source[] {
     const mark = this.#markOf(target)
     if (mark === 'carried') return []
     return this.#sourcesOf(target, this.#mayLackCounts(mark === 'changed'), mark === 'changed')
@@ -243,13 +245,15 @@ export class CarriedUse {
     { rule, key }: Target,
     withPeers: boolean,
     withThoseBesideTiers: boolean,
-  ): readonly KeyInCounter[] {
-    const sources: KeyInCounter[] = []
-    for (const { counter, isAtPeers, isBesideTiers } of this.#formersOf(rule) ?? []) {
+  ): readonly Source[] {
+    const sources: Source[] = []
+    for (const { counter, isAtPeers, isBesideTiers, isCarriedOnce } of this.#formersOf(rule) ??
+      []) {
       if (typeof key !== 'string' || (isBesideTiers && !withThoseBesideTiers)) continue
       const isAsked = withPeers && isAtPeers
-      const source = isAsked || hasKeys(counter) ? { counter, hash: counter.hash(key) } : undefined
-      if (source !== undefined && (isAsked || hasCounts(source))) sources.push(source)
+      if (!(isAsked || hasKeys(counter))) continue
+      const source = { counter, hash: counter.hash(key), isCarriedOnce }
+      if (isAsked || hasCounts(source)) sources.push(source)
     }
     return sources
   }

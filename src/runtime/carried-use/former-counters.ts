@@ -18,6 +18,11 @@ export interface FormerCounter {
   readonly isAtPeers: boolean
   /** It also counts checks that contain their limits, beside the tiers. Their use must stay there. */
   readonly isBesideTiers: boolean
+  /**
+   * The rule was rearranged, and this counter goes on counting beside the new one. Its use is carried only
+   * while the key has no counts in the new one, because later use may be that of other checks or periods.
+   */
+  readonly isCarriedOnce: boolean
 }
 
 /**
@@ -46,8 +51,8 @@ export function findFormerCounters(
     const rehashed =
       isRearranged || usesRegions ? limiter.tablesOf(rule.name)?.withOtherHashes() : undefined
     for (const target of counters.filter((one) => !one.rule.isIdle)) {
-      const isBesideTiers =
-        countsRequestsApart(rule) && isTierCounter(target.rule.name) && !isRearranged
+      const isBesideTiers = countsRequestsApart(rule) && isTierCounter(target.rule.name)
+      const isBesideOthers = isBesideTiers || target.rule.name === regionCounterName(rule.name)
       const sources = counters
         .filter((one) => one !== target && !lasting.has(one.rule.name))
         .filter((one) => mayPrecede(one, target, rule, isRearranged))
@@ -59,7 +64,9 @@ export function findFormerCounters(
           return {
             counter,
             isAtPeers: counter === rehashed ? isRearranged : isListed,
-            isBesideTiers,
+            isBesideTiers: isBesideTiers && !isRearranged,
+            isCarriedOnce:
+              isRearranged && isBesideOthers && counter !== rehashed && !counter.rule.isIdle,
           }
         })
       if (sources.length > 0) formers.set(target.rule.name, sources)
