@@ -99,8 +99,8 @@ export class StepOrder {
     const scarce = steps.filter((one) => this.#asksForMoreThan(SCARCE_SHARE, one))
     const [first] = scarce
     if (first === undefined) return
-    for (const step of rules.flatMap((rule) => rule.steps))
-      if (step.request.cost === 0 && step.round === ROUND.ordinary) step.round = ROUND.late
+    for (const step of rules.flatMap((rule) => (rule.isEnforced ? rule.steps : [])))
+      if (step.request.cost === 0) this.#askFirstAndLast(step)
     if (scarce.length === 1 && moveToEnd(first, steps)) return
     for (const { step, key } of steps) if (key.decider !== 'prepaid') this.#addProbe(step)
     this.#unordered.push(steps)
@@ -146,6 +146,12 @@ export class StepOrder {
     for (const { key, step } of this.#open) this.#openCosts.add(key, -step.request.cost)
   }
 
+  /** A step with cost 0 can refuse, so it comes before a scarce key. That answer is out of date by the end. */
+  #askFirstAndLast(step: Step): void {
+    this.#addProbe(step)
+    if (step.round === ROUND.ordinary) step.round = ROUND.late
+  }
+
   /** A step that may get a slot does not need room now. */
   #addProbe(step: Step): void {
     if (!step.request.maxWaitMs && !this.#probes.includes(step)) this.#probes.push(step)
@@ -157,15 +163,15 @@ export class StepOrder {
 }
 
 /**
- * Rules in shadow mode refuse nothing, and must not delay the check. A rule with cost 0 holds nothing, so
- * an early answer of it would only be out of date. Empty unless two other rules are left.
+ * The steps that take tokens. Rules in shadow mode refuse nothing, and must not delay the check. Empty
+ * unless two other rules are left.
  */
 function estimateSteps(rules: readonly RuleSteps[], estimate: EstimateKey): EstimatedStep[] {
-  const enforced = rules.filter(({ isEnforced, check }) => isEnforced && check.request.cost > 0)
+  const enforced = rules.filter(({ isEnforced }) => isEnforced)
   const steps: EstimatedStep[] = []
   for (const rule of enforced.length > 1 ? enforced : []) {
     for (const step of rule.steps) {
-      const key = step.exceedsBurst ? undefined : estimate(step.request)
+      const key = step.exceedsBurst || step.request.cost === 0 ? undefined : estimate(step.request)
       if (key !== undefined) steps.push({ step, rule, key, costAhead: 0 })
     }
   }

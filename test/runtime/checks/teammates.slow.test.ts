@@ -55,6 +55,21 @@ describe.each([0, 1])(
   },
 )
 
+test('a user in debt who is asked with cost 0 leaves the last 9 tokens to the teammates', async () => {
+  const { cluster, stepOf, isAllowed } = await startTeamCluster(TEAM, USER)
+  const [team, user] = [stepOf('team', 1), stepOf('user', 2, 0)]
+  await cluster.check({ ...team, cost: 11 }, 1)
+  await cluster.until(cluster.node(2).checks.adjust('penalise', { ...user, cost: 9 }))
+  await cluster.pause(1_000)
+
+  const checks = Array.from({ length: 25 }, () => isAllowed('all', [team, user], 0))
+  for (let at = 0; at < 9; at++) {
+    checks.push(isAllowed('all', [team], at % 3))
+    await cluster.pause(1)
+  }
+  expect(await cluster.until(Promise.all(checks))).toEqual(checks.map((_, at) => at >= 25))
+})
+
 test.each([
   { team: 1_000, user: 100, roundTrips: 1, questions: 2 },
   { team: 1_000, user: 10, roundTrips: 2, questions: 2 },
