@@ -94,7 +94,7 @@ function describeRule(rule: RuleDefinition): Description {
     limits: isTiered(limits)
       ? `of tier ${limits.template.text}, otherwise ${limits.fallback}`
       : renderLimits(limits),
-    'tiers count': countsTiersTogether(rule) ? 'together' : undefined,
+    'use in tiers': countsTiersTogether(rule) ? 'counted together' : undefined,
     mode: rule.mode,
     methods: match?.methods?.join(', '),
     path: match?.path?.text,

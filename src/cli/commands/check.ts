@@ -7,6 +7,7 @@ import type { Priority } from '../../rules/priority.ts'
 import type { AccessOptions } from '../node-client.ts'
 import { requestObject } from '../node-requests.ts'
 import { type CheckAnswer, printAnswer, remainingText } from '../print-answer.ts'
+import { ASSUMED_TIER } from './explain.ts'
 
 export interface CheckCommandOptions extends AccessOptions {
   readonly url: string
@@ -32,8 +33,9 @@ export async function check(options: CheckCommandOptions, terminal: Terminal): P
 export async function peek(options: CheckCommandOptions, terminal: Terminal): Promise<ExitCode> {
   // With an explanation, the node answers for the tier in which the key has counts.
   const { explain, ...answer } = await requestCheck({ ...options, cost: 0 }, { explain: true })
-  const tier = explain?.rules[0]?.tier
-  const heading = `${remainingText(answer)}${tier === undefined ? '' : ` in tier ${tier}`}`
+  const { tier, tiers } = explain?.rules[0] ?? {}
+  const doubt = tiers?.[0]?.assumed ? `; ${ASSUMED_TIER}` : ''
+  const heading = `${remainingText(answer)}${tier === undefined ? '' : ` in tier ${tier}`}${doubt}`
   printAnswer(answer, heading, options.output, terminal)
   return answer.allowed && answer.remaining !== 0 ? 'ok' : 'denied'
 }

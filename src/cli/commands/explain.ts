@@ -33,6 +33,7 @@ interface ExplainCommandOptions extends AccessOptions {
 }
 
 const MS_PER_SECOND = 1_000
+export const ASSUMED_TIER = 'the tier is assumed: give --descriptor if the key has another one'
 
 /** `weir explain`: explains the decision about a request, with the counts. It takes no tokens. */
 export async function explain(
@@ -117,7 +118,7 @@ function secondsText(ms: number): string {
 
 function otherTierLines({ tier: shown, tiers = [] }: RuleExplanation): string[] {
   return tiers.flatMap(({ tier, remaining, limit, assumed }) => {
-    if (assumed) return ['  the tier is assumed: this use will count in the tier of the next check']
+    if (assumed) return [`  ${ASSUMED_TIER}`]
     return tier === shown ? [] : [`  also counted in tier ${tier}: ${remaining} of ${limit} left`]
   })
 }

@@ -107,6 +107,7 @@ test('a customer who had only limits of their own is neither refused nor charged
   await manage('limits', 'rm')
   await expect.poll(peek, SOON).toMatch(/^\W*5 of 20 left/)
   expect(await ask('explain')).toMatch(/the tier is assumed.*=> ALLOW 5 of 20 left/s)
+  expect(await ask('peek')).toMatch(/^\W*5 of 20 left in tier pro; the tier is assumed/)
   expect(await manage('reset')).toMatch(/^\W*20 of 20 left/)
   await manage('limits', 'set', '--limits', '200/day')
   await setTimeout(500)
