@@ -14,7 +14,8 @@ export function cpuSeconds(pid: number): number | undefined {
       return sum + runSecondsIn(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'))
     }, 0)
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    // ESRCH: the process has ended while it was read.
+    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined
     throw error
   }
 }

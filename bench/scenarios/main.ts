@@ -4,9 +4,10 @@ import { earlyRetries } from './early-retries.ts'
 import { envoyQuotas } from './envoy-quotas.ts'
 import { envoyTimeouts } from './envoy-timeouts.ts'
 import { regions } from './regions.ts'
+import { sidecars } from './sidecars/sidecars.ts'
 
 // These benchmarks use the clusters of the tests, so `test/tsconfig.json` compiles this folder.
 
-const SCENARIOS = [envoyTimeouts, envoyQuotas, adaptiveLimits, regions, earlyRetries]
+const SCENARIOS = [envoyTimeouts, envoyQuotas, adaptiveLimits, regions, earlyRetries, ...sidecars]
 
 await runCommand('bench:scenarios', SCENARIOS, { hasRounds: false })

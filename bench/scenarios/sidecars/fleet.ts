@@ -1,0 +1,191 @@
+import { type ChildProcess, execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { Agent, request } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { setTimeout as delay } from 'node:timers/promises'
+import { NetworkLinks } from '../../../test/chaos/network-links.ts'
+import { startNode, stopProcess } from '../../../test/support/processes/real-node.ts'
+import { cpuSeconds } from '../../harness/cpu-time.ts'
+import { isRunning, WEIR_COMMAND } from '../../harness/weir-process.ts'
+
+/** A client gives up after this time. */
+const ANSWER_MS_MAX = 1_000
+const READY_MS_MAX = 120_000
+const READY_POLL_MS = 500
+/** Kubernetes takes a pod out of its Service before it stops the pod, and kills it after the grace period. */
+const UNREADY_MS = 500
+const GRACE_MS = 30_000
+/** The name that has the addresses of all pods, like a headless Service. */
+const SEEDS = 'weir-peers'
+const PEER_PORT = 24_001
+/** `ip netns exec` gives each process its own mounts. Pods yield to the process that measures them. */
+const IN_POD = 'mount --bind "$0" /etc/hosts && exec nice -n 10 "$@"'
+
+export interface FleetOptions {
+  /** The number of pods that start during the whole run. */
+  readonly podsMax: number
+  /** The text of the rules file. */
+  readonly rules: string
+  /** False for the floor: the same processes, which do not know of each other. */
+  readonly isCluster: boolean
+}
+
+export interface Pod {
+  readonly name: string
+  readonly process: ChildProcess
+  readonly agent: Agent
+  /** Its processor time when it was last read. */
+  usedS: number
+}
+
+export interface CheckAnswer {
+  readonly allowed: boolean
+  readonly remaining: number
+  readonly consistency: string
+}
+
+/** A pod has not become ready. */
+export class StartError extends Error {}
+
+/**
+ * Sidecars as on Kubernetes: each has its own network, a new address and no disk. Clients reach them by
+ * Unix sockets, so this process needs no address in their network.
+ */
+export class Fleet {
+  /** The pods that get checks. */
+  ready: readonly Pod[] = []
+  readonly #folder = mkdtempSync(join(tmpdir(), 'weir-fleet-'))
+  readonly #isCluster: boolean
+  readonly #network: NetworkLinks
+  readonly #unusedNames: string[]
+  readonly #listedNames = new Set<string>()
+  readonly #pods: Pod[] = []
+
+  constructor({ podsMax, rules, isCluster }: FleetOptions) {
+    this.#isCluster = isCluster
+    this.#unusedNames = Array.from({ length: podsMax }, (_, index) => `pod-${index}`)
+    this.#network = new NetworkLinks([...this.#unusedNames])
+    writeFileSync(this.#path('rules.yaml'), rules)
+    writeFileSync(this.#path('hosts'), '')
+    execFileSync(process.execPath, [WEIR_COMMAND, 'keygen', '--out', this.#path('secret')], {
+      stdio: 'ignore',
+    })
+  }
+
+  /** Starts pods at the same time, and waits until all are ready. @throws StartError */
+  async add(count: number): Promise<void> {
+    const starts = await Promise.allSettled(Array.from({ length: count }, () => this.#start()))
+    for (const start of starts) if (start.status === 'rejected') throw start.reason
+  }
+
+  /** Ends the pods with SIGTERM. Their addresses disappear afterwards. */
+  async remove(pods: readonly Pod[]): Promise<void> {
+    this.ready = this.ready.filter((pod) => !pods.includes(pod))
+    await delay(UNREADY_MS)
+    await Promise.all(pods.map((pod) => this.#end(pod)))
+  }
+
+  /** Asks any ready pod. Undefined if it does not answer in time. */
+  async check(rule: string, key: string, cost: number): Promise<CheckAnswer | undefined> {
+    const pod = this.ready[Math.floor(Math.random() * this.ready.length)]
+    const answer = pod && (await this.#ask(pod, 'checks', '/v1/check', { rule, key, cost }))
+    return answer === undefined ? undefined : (JSON.parse(answer) as CheckAnswer)
+  }
+
+  /** The processor time of all pods so far, including those that have ended. */
+  usedSeconds(): number {
+    return this.#pods.reduce((sum, pod) => sum + readUsedSeconds(pod), 0)
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#pods.map((pod) => stopProcess(pod.process, 'SIGKILL')))
+    this.#network.remove()
+    rmSync(this.#folder, { recursive: true, force: true })
+  }
+
+  async #start(): Promise<void> {
+    const name = this.#unusedNames.shift()
+    if (name === undefined) throw new Error('more pods start than `podsMax` allows')
+    this.#listedNames.add(name)
+    this.#writeHosts()
+    const prefix = [...this.#network.under(name), 'sh', '-c', IN_POD, this.#path('hosts')]
+    const { process } = await startNode(name, this.#flagsOf(name), prefix)
+    const pod = { name, process, agent: new Agent({ keepAlive: true }), usedS: 0 }
+    this.#pods.push(pod)
+    const endMs = performance.now() + READY_MS_MAX
+    while ((await this.#ask(pod, 'admin', '/readyz')) === undefined) {
+      if (!isRunning(process)) throw new StartError(`${name} has ended before it was ready`)
+      if (performance.now() > endMs)
+        throw new StartError(`${name} is not ready after ${READY_MS_MAX / 1_000} s`)
+      await delay(READY_POLL_MS)
+    }
+    this.ready = [...this.ready, pod]
+  }
+
+  #flagsOf(name: string): string[] {
+    return [
+      ...['--rules', this.#path('rules.yaml'), '--secret-file', this.#path('secret')],
+      ...['--listen', `unix:${this.#path(`${name}.checks`)}`],
+      ...['--admin', `unix:${this.#path(`${name}.admin`)}`],
+      ...['--peer-listen', `${this.#network.addressOf(name)}:${PEER_PORT}`],
+      ...(this.#isCluster ? ['--seeds', `${SEEDS}:${PEER_PORT}`, '--wait-for-seeds', 'true'] : []),
+    ]
+  }
+
+  async #end(pod: Pod): Promise<void> {
+    pod.process.kill('SIGTERM')
+    // The processor time of a process cannot be read after its end.
+    const endMs = performance.now() + GRACE_MS
+    for (; isRunning(pod.process) && performance.now() < endMs; await delay(100))
+      readUsedSeconds(pod)
+    await stopProcess(pod.process, 'SIGKILL')
+    this.#network.pull(pod.name)
+    this.#listedNames.delete(pod.name)
+    this.#writeHosts()
+  }
+
+  /** Overwrites the file in place and with a fixed length, so that no pod reads it while it is empty. */
+  #writeHosts(): void {
+    const lines = [...this.#listedNames].map(
+      (name) => `${this.#network.addressOf(name)} ${SEEDS}\n`,
+    )
+    writeFileSync(this.#path('hosts'), lines.join('').padEnd(8_000), { flag: 'r+' })
+  }
+
+  /** The body of an answer with status 200. */
+  #ask(
+    { name, agent }: Pod,
+    socket: 'checks' | 'admin',
+    path: string,
+    body?: object,
+  ): Promise<string | undefined> {
+    const options = {
+      socketPath: this.#path(`${name}.${socket}`),
+      path,
+      agent,
+      method: body === undefined ? 'GET' : 'POST',
+      headers: { 'content-type': 'application/json' },
+      signal: AbortSignal.timeout(ANSWER_MS_MAX),
+    }
+    return new Promise((resolve) => {
+      const fail = () => resolve(undefined)
+      request(options, (answer) => {
+        text(answer).then((all) => resolve(answer.statusCode === 200 ? all : undefined), fail)
+      })
+        .on('error', fail)
+        .end(body && JSON.stringify(body))
+    })
+  }
+
+  #path(file: string): string {
+    return join(this.#folder, file)
+  }
+}
+
+function readUsedSeconds(pod: Pod): number {
+  const { process } = pod
+  if (isRunning(process)) pod.usedS = Math.max(pod.usedS, cpuSeconds(process.pid as number) ?? 0)
+  return pod.usedS
+}
