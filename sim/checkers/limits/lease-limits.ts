@@ -1,6 +1,7 @@
 import { LEASE_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
+import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import { sliceStartMs } from '../model/count-retention.ts'
 import { isDraining } from '../model/meter.ts'
@@ -70,7 +71,7 @@ export const leaseLimits: Oracle = {
           (one, other) => one.untilMs - other.untilMs,
         )
         for (const lease of candidates) {
-          if (lease.limits !== entry.limits) continue
+          if (!hasLimitsOf(context, lease, entry)) continue
           if (!isLeaseUsable(context, lease, entry, policies)) continue
           const spent = Math.min(unleased, lease.tokensLeft)
           lease.tokensLeft -= spent
@@ -91,6 +92,21 @@ export function drainedInLease(policy: LimitPolicy): number {
 
 /** Leases expire in steps of 10 ms, after the last whole millisecond in which they may be spent. */
 const EXPIRY_STEP_MS = 11
+
+/**
+ * Whether the lease was granted under the limits of the admission. If the limits of a key equal those of
+ * its rule, a forwarded check names them, but the answer of the node does not.
+ */
+function hasLimitsOf(
+  { experiment }: OracleContext,
+  { limits }: GrantedLease,
+  entry: Admission,
+): boolean {
+  if (limits === entry.limits) return true
+  if (limits === undefined || entry.limits !== undefined) return false
+  const { rule, ruleLimits = experiment.rules.find(({ name }) => name === rule)?.limits } = entry
+  return ruleLimits !== undefined && limitsName(rule, limits) === limitsName(rule, ruleLimits)
+}
 
 function isLeaseUsable(
   { experiment, timeline }: OracleContext,

@@ -1,14 +1,15 @@
 import { describe, expect, test } from 'vitest'
 import { leaseLimits } from '../../../../sim/checkers/limits/lease-limits.ts'
+import type { LimitPolicy } from '../../../../src/core/limiter/policy.ts'
 import { n1, n2 } from '../../../support/core/nodes.ts'
 import { ALIGNED, limitBy } from '../../../support/core/policies.ts'
 import { type Stage, stage } from '../stage.ts'
 
 /** Records a lease that n1 grants to n2. */
-function grant({ world }: Stage, cost: number, forMs = 100): void {
+function grant({ world }: Stage, cost: number, forMs = 100, limits?: LimitPolicy[]): void {
   const key = world.keyHashHex('demo', 'hot')
   const lease = { type: 'granted', to: n2, forMs } as const
-  world.ledger.record({ atMs: world.nowMs, node: n1, rule: 'demo', key, cost, lease })
+  world.ledger.record({ atMs: world.nowMs, node: n1, rule: 'demo', key, cost, lease, limits })
 }
 
 function spend({ world }: Stage, cost: number): void {
@@ -37,6 +38,23 @@ describe('the lease oracle (26)', () => {
     spend(scene, 21)
     expect(scene.found).toHaveLength(1)
   })
+
+  test.each([
+    [100, 0],
+    [200, 1],
+  ])(
+    'a lease under own limits of %i/s is spent under 100/s of the rule: %i reports',
+    (count, reports) => {
+      const limitsOf = (perS: number) => [limitBy(ALIGNED, perS, 1_000)]
+      const scene = stage(leaseLimits, {
+        ...quiet,
+        rules: [{ name: 'demo', limits: limitsOf(100) }],
+      })
+      grant(scene, 20, 100, limitsOf(count))
+      spend(scene, 1)
+      expect(scene.found).toHaveLength(reports)
+    },
+  )
 
   test('reports an expired lease that is spent', () => {
     const scene = stage(leaseLimits, quiet)
