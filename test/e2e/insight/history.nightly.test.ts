@@ -59,7 +59,8 @@ test('usage and events survive a kill, a split, and restarts of one and all node
   for (const text of ['n1 has failed', 'n1 is running', 'n1 has stopped', 'n2 has stopped']) {
     expect(texts).toContain(text)
   }
-  expect(texts.filter((text) => text.startsWith('the cluster is split'))).toHaveLength(1)
+  const splits = texts.filter((text) => text.startsWith('the cluster is split'))
+  expect(splits, JSON.stringify(events, undefined, 1)).toHaveLength(1)
 }, 300_000)
 
 test('without data directories, events stay while one node after the other is replaced', async () => {

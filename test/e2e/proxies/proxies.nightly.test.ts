@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { rawExchange } from '../../support/http/raw-exchange.ts'
 import { example } from '../../support/manual/page-examples.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { within } from '../../support/processes/real-node.ts'
 import { PROXIES } from '../../support/proxies/proxies.ts'
 import { ProxyStand } from '../../support/proxies/proxy-stand.ts'
@@ -30,6 +31,9 @@ describe.each(PROXIES)('$name in front of an app', (proxy) => {
     if (found !== true) return
     await stand.start(RULES)
     await stand.startNode()
+    // On a busy machine, the first answer of a new node can take longer than the proxy waits.
+    await within(PATIENCE_MS, async () => (await request('/')).ok)
+    stand.reached.length = 0
   })
   afterAll(() => stand.stop())
 

@@ -2,15 +2,15 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from 'vitest'
-import { closeServer } from '../../src/protocols/http/draining.ts'
-import { listen } from '../../src/protocols/server/listen-address.ts'
+import { closeServer } from '../../../src/protocols/http/draining.ts'
+import { listen } from '../../../src/protocols/server/listen-address.ts'
 import {
   HEADERS_TIMEOUT_MS,
   REQUEST_TIMEOUT_MS,
   TIMEOUT_CHECK_INTERVAL_MS,
-} from '../../src/protocols/server/resource-limits.ts'
-import { buildServers } from '../support/http/http-servers.ts'
-import { within } from '../support/processes/real-node.ts'
+} from '../../../src/protocols/server/resource-limits.ts'
+import { buildServers } from '../../support/http/http-servers.ts'
+import { within } from '../../support/processes/real-node.ts'
 
 // Who opens many connections and says little on them does not keep others out.
 
@@ -71,9 +71,17 @@ describe.concurrent('a thousand slow connections', () => {
     ['begin a body', `${HEAD}Content-Length: 100\r\n\r\n{`, REQUEST_TIMEOUT_MS],
     ['begin a chunk', `${HEAD}Transfer-Encoding: chunked\r\n\r\n5\r\n{`, REQUEST_TIMEOUT_MS],
   ])('that %s let others be served, and are closed in time', async (_, beginning, timeoutMs) => {
-    const { url } = await openDoor()
-    const all = Array.from({ length: 1_000 }, () => slow(url, beginning))
-    if (beginning !== '') for (const one of all) drip(one)
+    const { url, data } = await openDoor()
+    let accepted = 0
+    data.server.on('connection', () => accepted++)
+    const all: ReturnType<typeof slow>[] = []
+    // A thousand at once overflow the system's queue, and the node never sees some of them.
+    while (all.length < 1_000) {
+      const batch = Array.from({ length: 250 }, () => slow(url, beginning))
+      if (beginning !== '') for (const one of batch) drip(one)
+      all.push(...batch)
+      await within(SLACK_MS, async () => accepted === all.length)
+    }
     for (let asked = 0; asked < 50; asked++) expect(await statusOf(url)).toBe(204)
     const lasted = await Promise.all(all.map(({ lastedMs }) => lastedMs))
     expect(Math.max(...lasted)).toBeLessThan(timeoutMs + TIMEOUT_CHECK_INTERVAL_MS + SLACK_MS)
