@@ -48,7 +48,10 @@ test('a browser shows the node', async ({ skip }) => {
 test('a wrong limit is explained without its place in the request', async ({ skip }) => {
   const browser = await browserOfTest(skip)
   const { page } = await openPage(browser, cluster.named('n1').admin)
-  await page.getByLabel('Rate').fill('100/min')
+  const rate = page.getByLabel('Rate')
+  // The form has its rules when it shows the present limit.
+  await expect.poll(() => rate.inputValue()).not.toBe('')
+  await rate.fill('100/min')
   await page.getByRole('button', { name: 'Set limit' }).click()
   const text = 'rate "100/min" is not valid: write 100/m'
   await page.getByText(text, { exact: true }).waitFor()
