@@ -21,6 +21,7 @@ import type { Fault } from './faults/fault.ts'
 import { type FaultTarget, injectFault } from './faults/inject-fault.ts'
 import { Disk } from './host/disk.ts'
 import { Host, type HostObserver } from './host/host.ts'
+import type { Processor } from './host/processor.ts'
 import type { RolloutStart } from './host/rollout-runner.ts'
 import type { SnapshotReadResult } from './host/snapshots.ts'
 import { WallClock } from './host/wall-clock.ts'
@@ -93,13 +94,13 @@ export const START_MS = 1_700_000_000_000
 export class Simulation implements HostObserver, FaultTarget {
   readonly network: Network
   readonly ledger: AdmissionLedger
-  readonly nodeIds: readonly NodeId[]
   readonly answers: ClientAnswer[] = []
   readonly individualLimits = new IndividualLimits()
   readonly envoys: Envoys = new Envoys(this)
   /** The changes of entries that operators may rely on. */
   readonly confirmedEntryWrites: EntryWrite[] = []
   readonly #options: SimulationOptions
+  readonly #nodeIds: NodeId[]
   readonly #hashKey: KeyHash
   readonly #rulesPerRegion: ReadonlySet<string>
   readonly #hashers = new Map<string, KeyHasher>()
@@ -130,9 +131,14 @@ export class Simulation implements HostObserver, FaultTarget {
     })
     delayBetweenRegions(this.network, options.regions)
     this.network.runUntil(START_MS)
-    this.nodeIds = Array.from({ length: options.nodes }, (_, index) => nodeName(index))
+    this.#nodeIds = Array.from({ length: options.nodes }, (_, index) => nodeName(index))
     for (const id of this.nodeIds) this.#startNode(id)
     this.#scheduleInterval()
+  }
+
+  /** All nodes that have ever run. */
+  get nodeIds(): readonly NodeId[] {
+    return this.#nodeIds
   }
 
   /** The simulation's time. */
@@ -172,6 +178,21 @@ export class Simulation implements HostObserver, FaultTarget {
 
   get liveNodes(): readonly NodeId[] {
     return this.nodeIds.filter((id) => this.host(id).isAlive)
+  }
+
+  /** Starts a node with a new identity, which knows only its seeds. */
+  addNode(seeds: readonly NodeId[]): NodeId {
+    const id = nodeName(this.#nodeIds.length)
+    this.#nodeIds.push(id)
+    this.#startNode(id, undefined, seeds)
+    return id
+  }
+
+  /** From now on, the work of the node's present process takes time. */
+  useProcessor(id: NodeId, processor: Processor): void {
+    this.host(id).processor = processor
+    const endpoint = this.network.host(id)
+    if (endpoint !== undefined) endpoint.processor = processor
   }
 
   /** How often a node has started, including its current process. */
@@ -361,7 +382,7 @@ export class Simulation implements HostObserver, FaultTarget {
     })
   }
 
-  #startNode(id: NodeId, otherRules?: readonly Rule[]): void {
+  #startNode(id: NodeId, otherRules?: readonly Rule[], seeds = this.nodeIds): void {
     const options = this.#options
     const rules = otherRules ?? this.#rulesInFile(id)
     const life = this.startCount(id) + 1
@@ -409,8 +430,7 @@ export class Simulation implements HostObserver, FaultTarget {
       hasRollouts: options.rollouts !== undefined,
     })
     this.#hosts.set(id, host)
-    for (const other of this.nodeIds)
-      if (other !== id) transport.addPeer(other, this.#addressesOf(other))
+    for (const other of seeds) if (other !== id) transport.addPeer(other, this.#addressesOf(other))
     for (const notify of this.#observers.onNodeStart) notify(id, life)
     for (const rule of rules) {
       if (otherRules === undefined && !options.rules.includes(rule)) this.onRuleChange(id, rule)

@@ -19,6 +19,7 @@ import type { ClientRequest } from '../observer.ts'
 import { withChangedRules } from '../workload/operator-changes.ts'
 import type { Disk } from './disk.ts'
 import { EntryWriter } from './entry-writer.ts'
+import { type Processor, WORK_MS } from './processor.ts'
 import type { RolloutStart } from './rollout-runner.ts'
 import { RolloutRunner } from './rollout-runner.ts'
 import { type SnapshotReadResult, Snapshots } from './snapshots.ts'
@@ -45,7 +46,7 @@ export interface HostObserver {
  * ticks the node, passes input to it, and flushes its effects once per turn.
  *
  * A host can be paused, like a process that is stopped or collects garbage, and it can be slow.
- * Input that arrives meanwhile is deferred. The process handles all of it when it is free again.
+ * With a `Processor`, all its work takes time. Input that arrives meanwhile is deferred. The process handles all of it when it is free again.
  */
 export class Host {
   readonly node: Node
@@ -74,6 +75,8 @@ export class Host {
   byzantineBehaviour: ByzantineBehaviour | undefined
   /** Processor time that one frame, check or tick takes, in milliseconds. */
   inputMs = 0
+  /** Undefined: work takes no time, unless the process is slow. */
+  processor: Processor | undefined
   #busyUntilMs = 0
   #deferredInputs: (() => void)[] = []
   #isTickDeferred = false
@@ -160,13 +163,19 @@ export class Host {
     return this.#busyUntilMs > 0 && this.#worldMs() < this.#busyUntilMs
   }
 
+  /** Whether work takes time, so that its results are sent later. */
+  get #isSlow(): boolean {
+    return this.inputMs > 0 || this.processor !== undefined
+  }
+
   /** Handles a request that a client sends to this node. */
   handleRequest(check: ClientRequest): void {
     this.#runOrDefer(() => {
+      this.processor?.charge(WORK_MS.check)
       const outcome = this.#submit(check)
       // Cached refusals and immediate admissions are decided by this node.
       if (outcome.type === 'pending') this.#pendingRequests.set(outcome.id, check)
-      else if (this.inputMs === 0) this.#answer(check, outcome, this.#id)
+      else if (!this.#isSlow) this.#answer(check, outcome, this.#id)
       else this.#delayedAnswers.push({ check, outcome })
     })
   }
@@ -262,6 +271,7 @@ export class Host {
   }
 
   #handleFrame(from: NodeId, frame: Uint8Array): void {
+    this.processor?.charge(WORK_MS.frameReceived)
     const decoded = this.#decoder.decodeFrame(frame, from)
     if (decoded.type !== 'message') this.#observer.onMalformedFrame(this.#id, from)
     else {
@@ -290,7 +300,8 @@ export class Host {
     this.node.tick(this.nowMs)
     this.rollouts?.tick()
     this.#writeSnapshot()
-    if (this.inputMs > 0) this.#keepBusy(this.inputMs)
+    this.processor?.charge(WORK_MS.tick)
+    if (this.#isSlow) this.#work(1)
     else this.#flush()
   }
 
@@ -332,9 +343,9 @@ export class Host {
     this.#scheduleFlush()
   }
 
-  /** A slow process handles its input and sends the results only after `inputMs`. */
+  /** A slow process handles its input and sends the results only when its work is done. */
   #scheduleFlush(): void {
-    if (this.inputMs > 0) this.#keepBusy(this.inputMs)
+    if (this.#isSlow) this.#work(1)
     else if (!this.#isFlushScheduled) {
       this.#isFlushScheduled = true
       this.#scheduleAfter(0, this.#onFlushTimer)
@@ -344,16 +355,23 @@ export class Host {
   #runDeferredInputs(): void {
     if (!this.isAlive || this.isPaused) return
     const deferred = this.#deferredInputs.splice(0)
-    const isSlow = this.inputMs > 0
+    const isSlow = this.#isSlow
     if (isSlow) this.#flush()
     for (const input of deferred) input()
     // Late timers fire once. A slow process runs its missed tick; one that was stopped waits for
     // the next.
     const ticks = isSlow && this.#isTickDeferred ? 1 : 0
     if (ticks > 0) this.node.tick(this.nowMs)
+    this.processor?.charge(ticks * WORK_MS.tick)
     this.#isTickDeferred = false
     if (!isSlow) this.#flush()
-    else if (deferred.length + ticks > 0) this.#keepBusy((deferred.length + ticks) * this.inputMs)
+    else if (deferred.length + ticks > 0) this.#work(deferred.length + ticks)
+  }
+
+  /** Keeps the process busy with this many inputs, and with what it has sent since its last work. */
+  #work(inputs: number): void {
+    this.processor?.charge(WORK_MS.wakeUp)
+    this.#keepBusy(inputs * this.inputMs + (this.processor?.run(this.#worldMs()) ?? 0))
   }
 
   /** Defers all input until this time has passed. */
@@ -368,6 +386,7 @@ export class Host {
     for (const event of events) {
       this.#observer.onEvent(this.#id, event)
       this.#entryWriter.onEvent(event)
+      if (event.type === 'ring_changed') this.processor?.charge(event.members * WORK_MS.ringMember)
     }
     for (const outbound of messages) this.#send(outbound)
     // Answers have the order in which their checks were completed. Checks that this node decided
@@ -410,6 +429,7 @@ export class Host {
         ? this.#encoder.encode(message, PROTOCOL_VERSION)
         : encodeByzantine(message, this.byzantineBehaviour)
     this.#observer.onSend(this.#id, outbound, frame.length)
+    this.processor?.charge(WORK_MS.frameSent)
     if (outbound.type === 'broadcast') this.#transport.broadcast(frame)
     // The process still writes to its previous link, which is closed.
     else if (!this.#peersWithDeferredChange.has(outbound.to)) {

@@ -2,6 +2,7 @@ import type { Random } from '../../../cluster/random.ts'
 import type { Transport, TransportListener } from '../../../cluster/transport.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { type Processor, WORK_MS } from '../host/processor.ts'
 import { BroadcastMesh } from './broadcast-mesh.ts'
 import type { NetworkPath } from './network-path.ts'
 
@@ -63,6 +64,8 @@ interface Link {
 export class Endpoint implements Transport {
   readonly self: NodeId
   isAlive = true
+  /** Is charged with the work of the transport. */
+  processor: Processor | undefined
   /** The number of this endpoint in the network, from 0. */
   readonly index: number
   readonly mesh: BroadcastMesh<Endpoint>
@@ -102,6 +105,7 @@ export class Endpoint implements Transport {
   }
 
   broadcast(frame: Uint8Array): void {
+    this.processor?.charge(WORK_MS.broadcast)
     if (this.isAlive) this.#fabric.relayBroadcast(this, frame.slice())
   }
 
@@ -160,6 +164,11 @@ export class Endpoint implements Transport {
   }
 
   deliverBroadcast(author: NodeId, frame: Uint8Array): void {
+    this.processor?.charge(WORK_MS.broadcast)
+    this.#deliver(author, frame)
+  }
+
+  #deliver(author: NodeId, frame: Uint8Array): void {
     if (this.isAlive) this.#requireListener().onFrame(author, frame)
   }
 
@@ -230,6 +239,7 @@ export class Endpoint implements Transport {
   #open(link: Link): void {
     const peer = peerOf(link, this)
     this.#links.set(peer.self, link)
+    this.processor?.charge(WORK_MS.connection)
     this.mesh.invalidate()
     peer.mesh.invalidate()
     this.#notify((listener) => listener.onLinkUp(peer.self, PROTOCOL_VERSION))
@@ -248,7 +258,7 @@ export class Endpoint implements Transport {
       return
     }
     this.received.add(frame.length)
-    this.deliverBroadcast(peerOf(link, this).self, frame)
+    this.#deliver(peerOf(link, this).self, frame)
   }
 
   #reset(link: Link): void {

@@ -1,6 +1,6 @@
-import type { ClusterEvent } from '../../../cluster/event.ts'
-import type { Membership } from '../../../cluster/membership/membership.ts'
-import type { Transport } from '../../../cluster/transport.ts'
+import type { ClusterEvent } from '../event.ts'
+import type { Transport } from '../transport.ts'
+import type { Membership } from './membership.ts'
 
 /**
  * Keeps a link to each member. One that has left still forwards checks, so its link is kept until it

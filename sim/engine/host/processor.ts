@@ -1,0 +1,84 @@
+/**
+ * Processor time of each kind of work, in milliseconds. The figures fit real sidecars with few
+ * checks, whose code and data have left the caches whenever they wake up. A busy node needs far less
+ * for each check. docs/internals/simulator.md has the method.
+ */
+export const WORK_MS = {
+  start: 1_200,
+  /** Once for all input that has arrived together. */
+  wakeUp: 0.35,
+  tick: 0.55,
+  check: 1.4,
+  frameReceived: 0.25,
+  frameSent: 0.15,
+  /** Signing a broadcast, or verifying and relaying it. */
+  broadcast: 2,
+  /** At each end of a connection of libp2p. */
+  connection: 60,
+  /** Computing the ring after a change, for each of its members. */
+  ringMember: 0.06,
+} as const
+
+/** Linux enforces a limit of processor time in periods of this length. */
+const QUOTA_PERIOD_MS = 100
+
+/** Cores that several processes share. */
+export class Machine {
+  readonly #cores: number
+  /** When the work ends that is in progress. */
+  #endsMs: number[] = []
+
+  constructor(cores: number) {
+    this.#cores = cores
+  }
+
+  /** Starts work, and returns how long it takes. All running processes get equal shares. */
+  run(workMs: number, nowMs: number): number {
+    this.#endsMs = this.#endsMs.filter((endMs) => endMs > nowMs)
+    const durationMs = workMs * Math.max(1, (this.#endsMs.length + 1) / this.#cores)
+    this.#endsMs.push(nowMs + durationMs)
+    return durationMs
+  }
+}
+
+export interface ProcessorOptions {
+  /** The limit of the process: 0.05 is `50m` on Kubernetes. Default: one core. */
+  readonly cores?: number | undefined
+  /** Default: the process waits for no other one. */
+  readonly machine?: Machine | undefined
+}
+
+/**
+ * The processor of one process. Work runs at full speed until the quota of a period is used, and
+ * then waits for more.
+ */
+export class Processor {
+  /** All processor time so far. */
+  usedMs = 0
+  readonly #cores: number
+  readonly #machine: Machine | undefined
+  #chargedMs = 0
+  #quotaLeftMs = 0
+  #refilledMs = Number.NEGATIVE_INFINITY
+
+  constructor({ cores = 1, machine }: ProcessorOptions) {
+    this.#cores = Math.min(1, cores)
+    this.#machine = machine
+  }
+
+  /** Adds work for the next call of `run`. */
+  charge(workMs: number): void {
+    this.#chargedMs += workMs
+  }
+
+  /** Starts the charged work, and returns how long it takes. */
+  run(nowMs: number): number {
+    const workMs = this.#chargedMs
+    this.#chargedMs = 0
+    this.usedMs += workMs
+    const refilledMs = this.#quotaLeftMs + (nowMs - this.#refilledMs) * this.#cores
+    this.#quotaLeftMs = Math.min(refilledMs, QUOTA_PERIOD_MS * this.#cores) - workMs
+    this.#refilledMs = nowMs
+    return Math.max(this.#machine?.run(workMs, nowMs) ?? workMs, -this.#quotaLeftMs / this.#cores)
+  }
+}

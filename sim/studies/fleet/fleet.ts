@@ -1,0 +1,175 @@
+import { maintainLinks } from '../../../cluster/membership/member-links.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { Machine, Processor, WORK_MS } from '../../engine/host/processor.ts'
+import type { Delay } from '../../engine/network/network-path.ts'
+import { Simulation } from '../../engine/simulation.ts'
+import { startCluster } from '../scale/scale-run.ts'
+import {
+  type CustomerDemand,
+  Customers,
+  type CustomerView,
+  PATIENCE_MS,
+  Tally,
+} from './customers.ts'
+
+export interface FleetOptions extends Omit<CustomerDemand, 'rule'> {
+  readonly seed: number
+  readonly pods: number
+  readonly rule: Rule
+  /** The limit of each pod. Default: one core. */
+  readonly podCores?: number | undefined
+  /** The cores that all pods share. Default: no pod waits for another one. */
+  readonly machineCores?: number | undefined
+  readonly delay?: Delay | undefined
+}
+
+/** One period in the life of a fleet. */
+export interface Phase extends CustomerView {
+  readonly ms: number
+  /** Of all pods together, with their starts. */
+  readonly processorMs: number
+  /** Frames that all pods have sent, with each copy of a broadcast. */
+  readonly frames: number
+  /** How often a node has declared a living one dead. */
+  readonly falseDeaths: number
+}
+
+/** How often the fleet looks whether its pods are ready or have ended. */
+const POLL_MS = 100
+/** A deployment goes on after this time, even if its new pods are not ready. */
+const READY_MS_MAX = 120_000
+/** A pod gets no further checks for this time before its SIGTERM. */
+const DRAIN_MS = 500
+/** A start shares the machine with other work in parts of this length. */
+const START_PART_MS = 50
+
+/** Sidecars with processors and customers. Each new pod has a new identity and no disk. */
+export class Fleet {
+  readonly world: Simulation
+  /** The pods that get checks. */
+  readonly ready: NodeId[]
+  readonly #options: FleetOptions
+  readonly #machine: Machine | undefined
+  readonly #processors: Processor[] = []
+  readonly #customers: Customers
+  #falseDeaths = 0
+
+  /** The first pods have formed their cluster when their processors begin to matter. */
+  constructor(options: FleetOptions) {
+    const { seed, pods, rule, machineCores, delay } = options
+    this.#options = options
+    this.#machine = machineCores === undefined ? undefined : new Machine(machineCores)
+    const network = delay === undefined ? {} : { delay }
+    const world = new Simulation({
+      seed,
+      nodes: pods,
+      rules: [rule],
+      network,
+      recordsAnswers: false,
+    })
+    this.world = world
+    startCluster(world)
+    this.ready = [...world.nodeIds]
+    for (const id of this.ready) world.useProcessor(id, this.#newProcessor())
+    world.addObserver({
+      onEvent: (node, event) => {
+        const transport = world.network.host(node)
+        if (transport) maintainLinks(transport, world.host(node).node.replica.membership, event)
+        const isDeath = event.type === 'member' && event.state === 'dead'
+        if (isDeath && world.host(event.id).isAlive) this.#falseDeaths += 1
+      },
+    })
+    this.#customers = new Customers(world, { ...options, rule: rule.name }, this.ready)
+  }
+
+  /** Measures `work` and the `calmMs` after it. */
+  measure(work: () => void, calmMs: number): Phase {
+    const tally = new Tally()
+    this.#customers.tally = tally
+    const before = this.#totals()
+    work()
+    this.world.runFor(calmMs)
+    const after = this.#totals()
+    this.#customers.tally = new Tally()
+    this.world.runFor(PATIENCE_MS)
+    return {
+      ...tally.view,
+      ms: after.ms - before.ms,
+      processorMs: after.processorMs - before.processorMs,
+      frames: after.frames - before.frames,
+      falseDeaths: after.falseDeaths - before.falseDeaths,
+    }
+  }
+
+  /** Replaces all pods, `step` at a time. Old pods end when the new ones are ready. */
+  deploy(step: number, onStep: (share: number) => void = () => undefined): void {
+    const old = [...this.ready]
+    for (let at = 0; at < old.length; at += step) {
+      onStep(at / old.length)
+      const replaced = old.slice(at, at + step)
+      this.add(replaced.length)
+      this.remove(replaced)
+    }
+  }
+
+  /** Starts pods, and returns when they are ready. */
+  add(count: number): void {
+    const joining = new Set<NodeId>()
+    let left = count
+    for (let pod = 0; pod < count; pod++) this.#load(this.#newProcessor(), WORK_MS.start, joining)
+    this.#runUntil(READY_MS_MAX, () => {
+      for (const id of joining) {
+        if (this.world.host(id).node.replica.membership.self.state !== 'active') continue
+        joining.delete(id)
+        this.ready.push(id)
+        left -= 1
+      }
+      return left === 0
+    })
+  }
+
+  /** Sends SIGTERM to pods, and returns when they have ended. */
+  remove(pods: readonly NodeId[]): void {
+    const staying = this.ready.filter((id) => !pods.includes(id))
+    if (staying.length === 0) return
+    this.ready.splice(0, this.ready.length, ...staying)
+    this.world.runFor(DRAIN_MS)
+    for (const id of pods) this.world.leave(id, 300)
+    this.#runUntil(READY_MS_MAX, () => pods.every((id) => !this.world.host(id).isAlive))
+  }
+
+  /** Loads the program, and then starts the node. */
+  #load(processor: Processor, workMs: number, joining: Set<NodeId>): void {
+    const { world } = this
+    if (workMs > 0) {
+      processor.charge(START_PART_MS)
+      const next = () => this.#load(processor, workMs - START_PART_MS, joining)
+      world.scheduleAt(world.nowMs + processor.run(world.nowMs), next)
+      return
+    }
+    const id = world.addNode(this.ready.slice(0, 1))
+    world.useProcessor(id, processor)
+    joining.add(id)
+  }
+
+  #newProcessor(): Processor {
+    const processor = new Processor({ cores: this.#options.podCores, machine: this.#machine })
+    this.#processors.push(processor)
+    return processor
+  }
+
+  #runUntil(msMax: number, isDone: () => boolean): void {
+    for (let ms = 0; ms < msMax && !isDone(); ms += POLL_MS) this.world.runFor(POLL_MS)
+  }
+
+  #totals(): Omit<Phase, keyof CustomerView> {
+    const { nowMs, nodeIds, network } = this.world
+    return {
+      ms: nowMs,
+      processorMs: this.#processors.reduce((sum, { usedMs }) => sum + usedMs, 0),
+      frames: nodeIds.reduce((sum, id) => sum + network.traffic(id).sent.messages, 0),
+      falseDeaths: this.#falseDeaths,
+    }
+  }
+}
