@@ -17,6 +17,13 @@ const POLL_INTERVAL_MS = 1_000
 /** A file becomes readable without a change, for instance when file descriptors are free again. */
 const READ_AGAIN_MS = 10_000
 
+/**
+ * A folder with more changes than this in a second, such as one with logs, is not watched for
+ * `WATCH_PAUSE_MS`. Each change wakes the node.
+ */
+const FOLDER_CHANGES_MAX = 20
+const WATCH_PAUSE_MS = 60_000
+
 /** A node that can reload its rules. */
 interface Reloadable {
   reload(): Promise<Reloaded>
@@ -107,8 +114,17 @@ function versionOfFile(stats: Stats | undefined): string {
 }
 
 function watchEntries(folder: string, log: Logger, onChange: (name: string | null) => void): void {
+  let recent = { sinceMs: 0, changes: 0 }
   try {
-    const watcher = watch(folder, { persistent: false }, (_event, name) => onChange(name))
+    const watcher = watch(folder, { persistent: false }, (_event, name) => {
+      onChange(name)
+      const nowMs = performance.now()
+      if (nowMs - recent.sinceMs > 1_000) recent = { sinceMs: nowMs, changes: 0 }
+      recent.changes += 1
+      if (recent.changes <= FOLDER_CHANGES_MAX) return
+      watcher.close()
+      setTimeout(() => watchEntries(folder, log, onChange), WATCH_PAUSE_MS).unref()
+    })
     watcher.on('error', (error) => logWatchError(log, folder, error))
   } catch (error) {
     logWatchError(log, folder, error)

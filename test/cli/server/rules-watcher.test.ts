@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
 import pino from 'pino'
 import { beforeEach, expect, test, vi } from 'vitest'
 import { versionsOf, watchRules } from '../../../src/cli/server/rules-watcher.ts'
@@ -26,4 +27,13 @@ test('a change while the node starts is read', async () => {
   writeFileSync(file, 'version: 1\nrules: []')
   watchRules({ reload }, versions, pino({ level: 'silent' }))
   await vi.waitFor(() => expect(reload).toHaveBeenCalledOnce(), PATIENCE_MS)
+})
+
+test('a change is read although other files of the folder change all the time', async () => {
+  const reload = vi.fn(async () => ({ version: '2', differences: [] }))
+  watchRules({ reload }, await versionsOf([file]), pino({ level: 'silent' }))
+  for (let line = 0; line < 100; line++) await writeFile(`${file}.${line}.log`, 'a line')
+  expect(reload).not.toHaveBeenCalled()
+  writeFileSync(file, 'version: 1\nrules: []')
+  await vi.waitFor(() => expect(reload).toHaveBeenCalled(), PATIENCE_MS)
 })
