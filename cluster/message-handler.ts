@@ -5,7 +5,7 @@ import type { EntryReplication } from './entries/entry-replication.ts'
 import type { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import type { ClockOffsets } from './membership/clock-offsets.ts'
 import type { Heartbeats } from './membership/heartbeats.ts'
-import { isRingState } from './membership/member-record.ts'
+import { isAccusation, isRingState } from './membership/member-record.ts'
 import type { Membership } from './membership/membership.ts'
 import type { MembershipSync } from './membership/membership-sync.ts'
 import type { PeerMetadataTable } from './membership/peer-metadata.ts'
@@ -153,7 +153,7 @@ export class MessageHandler {
 
   #onGossip(from: NodeId, gossip: GossipMessage, nowMs: number): void {
     const known = this.#membership.record(from)
-    this.#mergeMembers(gossip.members, nowMs)
+    this.#mergeMembers(from, gossip.members, nowMs)
     this.#membership.dropKnownRumours(gossip.members)
     this.#mergeCounts(gossip.counts, from, from, nowMs)
     this.#heartbeats.onGossip(from, gossip.sequence)
@@ -173,25 +173,29 @@ export class MessageHandler {
   #recordHeartbeat(
     from: NodeId,
     known: MemberRecord | undefined,
-    heartbeat: Heartbeat,
+    heartbeat: Heartbeat & Pick<HeartbeatMessage, 'contacts'>,
     nowMs: number,
   ): void {
-    const { incarnation, sentMs, view, weightReport } = heartbeat
+    const { incarnation, sentMs, view, weightReport, contacts } = heartbeat
     if (known !== undefined && incarnation < known.incarnation) return
     this.#membership.recordContact(from, nowMs)
     if (known !== undefined) {
-      this.#clockOffsets.recordFrame(from, sentMs, nowMs)
+      const lateMs = this.#clockOffsets.recordFrame(from, sentMs, nowMs)
+      this.#membership.failureDetector.recordHeartbeat(from, sentMs)
+      const returned = contacts && this.#membership.mergeContacts(contacts, nowMs - lateMs, nowMs)
+      for (const id of returned ?? []) this.#membershipSync.onReturn(id, nowMs)
       this.#peerMetadata.setView(from, view)
       if (weightReport !== undefined) this.#weightTables.onReport(from, incarnation, weightReport)
     }
-    const isMarkedDead = this.#membership.record(from)?.state === 'dead'
-    if (isMarkedDead || view !== this.#membership.placement.view)
-      this.#membershipSync.onViewMismatch(from, nowMs)
+    if (this.#membership.record(from)?.state === 'dead') this.#membershipSync.onReturn(from, nowMs)
+    if (view !== this.#membership.placement.view) this.#membershipSync.onViewMismatch(from, nowMs)
   }
 
   #onMembershipSync(from: NodeId, sync: MembershipSyncMessage, nowMs: number): void {
-    this.#mergeMembers(sync.members, nowMs)
+    this.#mergeMembers(from, sync.members, nowMs)
     this.#membership.recordContact(from, nowMs)
+    if (this.#membership.isLarge && this.#membership.record(from)?.state === 'dead')
+      this.#membershipSync.onReturn(from, nowMs)
     if (sync.view === this.#membership.placement.view) return
     if (sync.view === EMPTY_RING_VIEW) this.#membershipSync.onNewPeer(from, nowMs)
     else this.#membershipSync.onViewMismatch(from, nowMs)
@@ -258,7 +262,7 @@ export class MessageHandler {
    * Ignores the rumour that a linked peer has left. The peer says so itself with its ownership
    * transfer; until then no other node may decide its keys.
    */
-  #mergeMembers(records: readonly MemberRecord[], nowMs: number): void {
+  #mergeMembers(from: NodeId, records: readonly MemberRecord[], nowMs: number): void {
     const membership = this.#membership
     const newcomers: NodeId[] = []
     for (const record of records) {
@@ -266,8 +270,11 @@ export class MessageHandler {
       if (id !== membership.self.id && !this.#mayBeMember(id)) continue
       if (state === 'left' && membership.isLinked(id)) continue
       const known = membership.record(id)
+      const isNew = membership.merge(record, nowMs)
+      if (id === membership.self.id && isAccusation(record, known))
+        this.#membershipSync.onAccused(from)
       // Most rumours are known already, and a large cluster has many of them.
-      if (!membership.merge(record, nowMs)) continue
+      if (!isNew) continue
       if (known?.state === 'dead') this.#onMemberReturned(id, nowMs)
       const wasInRing = known?.incarnation === incarnation && isRingState(known.state)
       if (!wasInRing && membership.placement.has(id)) newcomers.push(id)
@@ -284,7 +291,7 @@ export class MessageHandler {
   #onMemberReturned(id: NodeId, nowMs: number): void {
     const membership = this.#membership
     const isAlive = membership.record(id)?.state !== 'dead'
-    if (isAlive && membership.isLinked(id)) this.#antiEntropy.startSync(id, nowMs)
+    if (isAlive && membership.isLinked(id)) this.#antiEntropy.onMemberReturned(id, nowMs)
   }
 
   #mergeCounts(

@@ -2,6 +2,7 @@ import type { Counts, DigestBlock, KeyRef, RequestedBuckets } from '../crdt/coun
 import type { LevelsBlock } from '../crdt/levels.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryMessage } from './entries/entry-message.ts'
+import type { ContactList } from './membership/failure-detector.ts'
 import type { TableId, WeightTable } from './partition/weight-table.ts'
 import type { QueryMessage } from './query/query-message.ts'
 import type { AllotmentMessage } from './regions/allotment-messages.ts'
@@ -83,6 +84,11 @@ export interface HeartbeatMessage extends Heartbeat {
   readonly isReceiverUnheard: boolean
   /** Number of gossip frames with counts that the sender has broadcast so far. */
   readonly gossipSequence: number
+  /**
+   * When the sender has last heard each member. Absent in small clusters and in release 0.4.0: the
+   * sender then needs a heartbeat in each interval.
+   */
+  readonly contacts?: ContactList | undefined
 }
 
 /**
@@ -224,7 +230,7 @@ export interface ReplyMessage {
 
 /**
  * Fingerprints of the sender's entries. The receiver answers with a repair for the buckets that
- * differ.
+ * differ. A digest without blocks ends the `HandOver` of a node that has left.
  */
 export interface DigestMessage {
   readonly type: 'digest'

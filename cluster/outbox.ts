@@ -36,6 +36,10 @@ export class Outbox {
     return this.#messages.length + this.#completedChecks.length + this.#events.length === 0
   }
 
+  get hasMessages(): boolean {
+    return this.#messages.length > 0
+  }
+
   broadcast(message: Message): void {
     this.#messages.push({ type: 'broadcast', message })
   }

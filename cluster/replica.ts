@@ -1,6 +1,7 @@
 import type { Counts } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import { AntiEntropy } from './anti-entropy/anti-entropy.ts'
+import { HandOver } from './anti-entropy/hand-over.ts'
 import { EntryReplication } from './entries/entry-replication.ts'
 import { GossipSchedule } from './gossip/gossip-schedule.ts'
 import { Gossiper } from './gossip/gossiper.ts'
@@ -108,6 +109,7 @@ export class Replica {
   readonly replicaSets: ReplicaSets
   readonly localModeSync: LocalModeSync
   readonly entries: EntryReplication
+  readonly handOver: HandOver
   readonly #state: ReplicatedState
   readonly #gossipIntervalMs: number
   readonly #outbox = new Outbox()
@@ -141,12 +143,15 @@ export class Replica {
     const membership = new Membership(self, gossipIntervalMs, nowMs, options.forgetAfterMs)
     this.membership = membership
     this.seedContact = new SeedContact(membership, options, nowMs)
-    this.replicaSets = new ReplicaSets(membership, options.copies ?? 'auto', gossipIntervalMs)
+    this.replicaSets = new ReplicaSets(membership, options.copies ?? 'auto', gossipIntervalMs, {
+      hasLocalMode: () => state.localMode.hasRules,
+      hasRegions: description?.region !== undefined,
+    })
     this.peerMetadata = new PeerMetadataTable(description, membership, outbox)
     this.regions = new Regions(membership, this.peerMetadata)
     this.weightTables = new PartitionWeightTables(membership, outbox)
-    this.#membershipSync = new MembershipSync(membership, random, outbox, gossipIntervalMs)
-    this.#heartbeats = new Heartbeats(membership, this.weightTables, outbox)
+    this.#membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs)
+    this.#heartbeats = new Heartbeats(membership, this.weightTables, outbox, random)
     this.#joinBarrier = new JoinBarrier(
       nowMs,
       options.isLookupPending,
@@ -172,6 +177,7 @@ export class Replica {
       nowMs,
     )
     this.#antiEntropy = antiEntropy
+    this.handOver = new HandOver({ membership, state, replicaSets, antiEntropy, isCongested })
     this.localModeSync = new LocalModeSync(
       { membership, state, antiEntropy, replicaSets, outbox },
       nowMs,
@@ -265,6 +271,7 @@ export class Replica {
         state: this.#state,
         gossipSchedule: this.#gossipSchedule,
         antiEntropy: this.#antiEntropy,
+        handOver: this.handOver,
         entries: this.entries,
         forwarder: this.#forwarder,
         ownershipTransfer: this.#ownershipTransfer,
@@ -283,9 +290,14 @@ export class Replica {
    * counts as use of the node, so it ends a rest.
    */
   canDecide(nowMs: number): boolean {
-    this.#tickSchedule.usedMs = nowMs
+    this.#tickSchedule.onInput(nowMs)
     this.#detectStall(nowMs)
     return !this.#ownershipTransfer.isPending
+  }
+
+  /** Whether this node has just joined a large cluster, and still handles the transfers of its peers. */
+  get isTakingOver(): boolean {
+    return this.membership.isLarge && this.#ownershipTransfer.awaitsTransfers
   }
 
   /** Whether the limit of waiting checks is reached. Further checks are decided here. */
@@ -315,7 +327,7 @@ export class Replica {
    * the check, unless `deadline.isAnswered` is set before.
    */
   forward(route: NodeId | 'wait', check: InFlightCheck, nowMs: number): void {
-    this.#tickSchedule.usedMs = nowMs
+    this.#tickSchedule.onInput(nowMs)
     this.#requestRouter.dispatch(check, route, nowMs)
   }
 
@@ -325,7 +337,7 @@ export class Replica {
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
     if (!this.#isExpected(from, message)) return
-    if (!ROUTINE.has(message.type)) this.#tickSchedule.usedMs = nowMs
+    if (!ROUTINE.has(message.type)) this.#tickSchedule.onInput(nowMs)
     this.#detectStall(nowMs)
     switch (message.type) {
       case 'link-up':
@@ -347,12 +359,14 @@ export class Replica {
     this.#recordActivity(nowMs)
     this.seedContact.tick()
     this.#completeJoin(nowMs)
+    this.#forwarder.isInLargeCluster = this.membership.isLarge
     this.#requestRouter.tick(nowMs)
     for (const id of this.membership.tick(nowMs)) {
       this.#forget(id)
       this.#outbox.emit({ type: 'member_forgotten', id })
     }
     this.#antiEntropy.tick(() => this.#linkedRingMembers(), nowMs)
+    this.handOver.tick(nowMs)
     this.#gossiper.tick(nowMs)
     this.localModeSync.tick(nowMs)
     this.entries.tick(nowMs)
@@ -384,11 +398,12 @@ export class Replica {
    * Leaves the cluster. Each linked peer gets the counts that were not sent yet, the levels of the
    * keys that it owns from now on, and last the news that this node has left. All of it uses the
    * same stream as forwarded checks. From now on this node owns no key and forwards the checks that
-   * still arrive.
+   * still arrive. It should run until `handOver` is complete.
    */
   leave(nowMs: number): void {
+    if (this.replicaSets.isPartial) this.handOver.start()
     // Finds counts that gossip lost and did not repeat, while this node drains.
-    for (const peer of this.membership.linkedPeers()) this.#antiEntropy.startSync(peer, nowMs)
+    else for (const peer of this.membership.linkedPeers()) this.#antiEntropy.startSync(peer, nowMs)
     this.localModeSync.flush(nowMs)
     this.membership.setOwnState('left', nowMs)
     const finalDeltaFor = this.#takeFinalDelta(nowMs)
@@ -422,9 +437,22 @@ export class Replica {
     return this.#forwarder.nextHedgeMs
   }
 
+  /**
+   * Whether the effects of this message can wait for the next tick, after it was received. That holds
+   * for most messages of a large cluster, and saves a third of their work.
+   */
+  canWait(message: Message): boolean {
+    const isPlain =
+      message.type === 'heartbeat' || (message.type === 'gossip' && message.members.length === 0)
+    return isPlain && !this.replicaSets.needsBroadcasts && !this.#outbox.hasMessages
+  }
+
   /** Takes everything to send or to report. Called once per flush. */
   takeEffects(nowMs: number): Effects {
     if (nowMs >= this.nextHedgeMs) this.#requestRouter.hedge(nowMs)
+    // A tick for the urgent counts would wake the process once more.
+    if (this.membership.isLarge && this.#gossipSchedule.isFlushDue(nowMs))
+      this.#gossiper.tick(nowMs)
     this.#forwarder.flush(this.membership.placement.view, nowMs)
     for (const event of this.membership.takeEvents()) this.#outbox.emit(event)
     return this.#outbox.takeEffects()
@@ -502,26 +530,25 @@ export class Replica {
   }
 
   #recordActivity(nowMs: number): void {
+    const lateMs = nowMs - this.#tickSchedule.dueMs
     const stallMs = this.#tickSchedule.recordActivity(nowMs)
-    if (stallMs > STALL_MS) this.#compensateStall(stallMs, nowMs)
-    if (stallMs > RESYNC_AFTER_STALL_MS) this.#resync(nowMs)
+    if (stallMs > STALL_MS) this.#compensateStall(stallMs, lateMs, nowMs)
+    if (stallMs > RESYNC_AFTER_STALL_MS) this.#resync(stallMs, nowMs)
   }
 
-  /**
-   * Gets the counts of all linked peers before this node decides again: others may have decided its
-   * keys meanwhile.
-   */
-  #resync(nowMs: number): void {
-    const peers = this.membership.linkedPeers()
-    for (const peer of peers) this.#antiEntropy.startSync(peer, nowMs)
+  /** Gets the counts of peers before this node decides again: others may have decided its keys meanwhile. */
+  #resync(stallMs: number, nowMs: number): void {
+    const peers = this.#antiEntropy.resync(this.membership.linkedPeers(), stallMs, nowMs)
     this.#ownershipTransfer.awaitRepairs(peers, nowMs)
   }
 
   /** Extends deadlines by the stall: this node was late, not its peers. */
-  #compensateStall(stallMs: number, nowMs: number): void {
+  #compensateStall(stallMs: number, lateMs: number, nowMs: number): void {
     this.#forwarder.compensateStall(stallMs, nowMs)
     this.#joinBarrier.compensateStall(stallMs)
     this.#ownershipTransfer.compensateStall(stallMs)
-    if (stallMs >= this.#gossipIntervalMs) this.membership.compensateStall(stallMs, nowMs)
+    // Many short delays show that the machine is overloaded, and the peers on it may be as late.
+    if (this.membership.isLarge) this.membership.compensateStall(lateMs, nowMs)
+    else if (stallMs >= this.#gossipIntervalMs) this.membership.compensateStall(stallMs, nowMs)
   }
 }

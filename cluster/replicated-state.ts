@@ -107,6 +107,16 @@ export interface ReplicatedState {
     nowMs: number,
     filter?: (hashHi: number, writer: NodeId) => boolean,
   ): RepairBatch
+  /** All live entries, for the recipients of their keys. Starts at `cursor` and reads at most `rowsMax` rows. */
+  nextCountsByRecipient(
+    recipientsOf: (hashHi: number) => readonly NodeId[],
+    cursor: ScanCursor,
+    rowsMax: number,
+    nowMs: number,
+  ): {
+    readonly counts: ReadonlyMap<NodeId, readonly Counts[]>
+    readonly next: ScanCursor | undefined
+  }
   /** Removes expired entries. Checks at most `rowsMax` rows. */
   sweep(rowsMax: number, nowMs: number, reachesAll?: boolean): void
 }

@@ -29,10 +29,15 @@ export const FRAME_TRACES_MAX = 32
 /** Members that a node keeps track of, including dead ones. */
 export const MEMBERS_MAX = 1_024
 /**
- * Peers that send all members to a new or outdated peer. More: it is up to date sooner, but
- * receives more frames.
+ * A cluster with more members is large: its heartbeats go to a few peers, and rumours are not
+ * broadcast. Higher: the work of each node grows with the members, and much faster when they are late.
  */
-export const MEMBERSHIP_SYNC_PEERS = 16
+export const SMALL_CLUSTER_MEMBERS_MAX = 8
+/**
+ * Peers to which a node of a large cluster sends all members in one gossip interval. More: outdated
+ * peers are up to date sooner, but receive more frames.
+ */
+export const MEMBERSHIP_SYNCS_PER_INTERVAL = 2
 /** Members listed in one frame; the rest follow in the next frames. */
 export const FRAME_MEMBERS_MAX = 24
 /** Actors listed in one frame. */
@@ -75,13 +80,26 @@ export const TICK_MS = 10
  * such as overload. Shorter: it takes more processor time.
  */
 export const IDLE_TICK_MS = 100
-/** A node rests when it has had no check for this long, and only routine messages. */
+/**
+ * A node is busy when it gets this many checks, or messages that are not routine, within
+ * `REST_TICK_MS`. Fewer: a node with few checks spends most of its processor time on ticks.
+ */
+export const BUSY_INPUTS = 20
+/** A node rests when it has not been busy for this long. */
 export const REST_AFTER_MS = 10_000
 /**
  * How long a resting node sleeps at most. Longer: a tick that is slightly late looks like a long
  * stall, and the node notices failures later.
  */
 export const REST_TICK_MS = 300
+/** The same in a large cluster: one tick for each default gossip interval. */
+export const LARGE_REST_TICK_MS = 550
+
+/**
+ * How long a node sleeps at most while it waits for peers and has nothing else to do. Longer: it takes
+ * more of its own stalls for delays of the peers.
+ */
+export const WAITING_TICK_MS = 50
 
 /** How long a forwarded check may wait for its slot; as `MAX_WAIT_MS` of the limiter. */
 export const SLOT_WAIT_MS_MAX = 60_000
@@ -124,6 +142,12 @@ export const FORWARD_TIMEOUT_P99_FACTOR = 3
  * check therefore does not grow with the cluster: it is at most this many timeouts.
  */
 export const FORWARD_ATTEMPTS_MAX = 3
+/**
+ * For this time after a late tick, a node of a large cluster asks only one peer for each check, and
+ * waits as long as for all attempts together. Its peers are probably as late, and further attempts
+ * would add to their work (as in Lifeguard, Dadgar et al. 2018).
+ */
+export const LATE_NODE_MS = 5_000
 /**
  * A forwarded check is not decided if it arrives this much later than other frames of its peer. Its
  * sender gave up long ago, so its tokens would be wasted. Far above every forward timeout.
@@ -246,12 +270,25 @@ export const REPLICATION_FACTOR = 3
 export const REPLICATION_FACTOR_MIN = 2
 export const REPLICATION_FACTOR_MAX = 16
 /**
- * With more members than this, a key has `REPLICATION_FACTOR` replicas instead of one on every node
- * ...
+ * With more than `partialAbove` members, a key has `REPLICATION_FACTOR` replicas instead of one on
+ * every node. With `fullAt` members or fewer, every node is a replica again. The two differ, so that
+ * a cluster near one of them does not keep switching.
  */
-export const PARTIAL_REPLICATION_ABOVE = 16
-/** ... and with this many members or fewer, every node is a replica again. */
-export const FULL_REPLICATION_AT = 12
+export const REPLICATION_SIZES = { partialAbove: SMALL_CLUSTER_MEMBERS_MAX, fullAt: 6 } as const
+/** The same with local mode or regions, where any node may decide a key. */
+export const SHARED_DECISION_REPLICATION_SIZES = { partialAbove: 16, fullAt: 12 } as const
+/**
+ * A node that has left hands its counts over when the ring has not changed for this time. Shorter:
+ * if others leave at the same time, it begins again for each of them.
+ */
+export const HAND_OVER_SETTLE_MS = 50
+/** How long a node that has left waits until its counts are handed over. */
+export const HAND_OVER_MS_MAX = 10_000
+/**
+ * Peers with which a node of a large cluster begins to compare its counts in one gossip interval,
+ * after a member was lost. More: keys have all their replicas sooner, but nodes have more work.
+ */
+export const COMPARISONS_PER_INTERVAL = 3
 /** Time between two anti-entropy rounds, each with the next replica. */
 export const ANTI_ENTROPY_INTERVAL_MS = 5_000
 /** Older slices no longer change in a healthy cluster, so anti-entropy compares them. */
@@ -283,6 +320,13 @@ export const STALL_MS = 20
  * counts before it decides again.
  */
 export const RESYNC_AFTER_STALL_MS = 1_500
+/**
+ * After a shorter stall, no member of a large cluster has declared this node dead. So they have sent
+ * it the counts of its keys, and it only has to read them.
+ */
+export const LARGE_RESYNC_AFTER_STALL_MS = 3_500
+/** Minimum time between two resyncs with all members of a large cluster: each may cause the next stall. */
+export const LARGE_RESYNC_INTERVAL_MS = 30_000
 /** Table rows that a tick checks for expired entries: a million rows within two minutes. */
 export const SWEEP_ROWS_PER_TICK = 128
 /** Rumours in a frame that also contains counts; the rest wait for the next frame. */
@@ -299,6 +343,8 @@ export const GOSSIP_LOSS_TIMEOUT_MS = 400
 export const GOSSIP_PENDING_FRAMES_MAX = 4_096
 /** A member has missed a heartbeat when it was silent for this many gossip intervals. */
 export const HEARTBEAT_TIMEOUT_INTERVALS = 1.5
+/** In a large cluster, a heartbeat needs up to this many gossip intervals more to reach a member. */
+export const RELAY_INTERVALS = 1
 /**
  * A majority enforces the full limit again only after a partition has lasted this long. Before
  * that, the cause may be a crash.

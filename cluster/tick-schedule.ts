@@ -1,10 +1,20 @@
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts'
+import type { HandOver } from './anti-entropy/hand-over.ts'
 import type { EntryReplication } from './entries/entry-replication.ts'
 import type { GossipSchedule } from './gossip/gossip-schedule.ts'
 import type { Heartbeats } from './membership/heartbeats.ts'
 import type { Membership } from './membership/membership.ts'
 import type { ReplicatedState } from './replicated-state.ts'
-import { IDLE_TICK_MS, REST_AFTER_MS, REST_TICK_MS, STALL_MS, TICK_MS } from './resource-limits.ts'
+import {
+  BUSY_INPUTS,
+  IDLE_TICK_MS,
+  LARGE_REST_TICK_MS,
+  REST_AFTER_MS,
+  REST_TICK_MS,
+  STALL_MS,
+  TICK_MS,
+  WAITING_TICK_MS,
+} from './resource-limits.ts'
 import type { Forwarder } from './routing/forwarder.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 
@@ -17,12 +27,13 @@ interface TickScheduleDependencies {
   readonly forwarder: Forwarder
   readonly ownershipTransfer: OwnershipTransfer
   readonly antiEntropy: AntiEntropy
+  readonly handOver: HandOver
   readonly entries: EntryReplication
 }
 
 /**
  * Plans the next tick, and detects stalls. A node with work has a tick every `TICK_MS`. Without
- * work it sleeps up to `IDLE_TICK_MS`. After `REST_AFTER_MS` without a check it rests, and sleeps
+ * work it sleeps up to `IDLE_TICK_MS`. After `REST_AFTER_MS` with few checks it rests, and sleeps
  * up to `REST_TICK_MS`.
  */
 export class TickSchedule {
@@ -32,17 +43,30 @@ export class TickSchedule {
   dueMs: number
   /** The same if no check waits for a peer. */
   #unhurriedMs: number
-  /** When the last check arrived, or the last message that is not routine. */
-  usedMs: number
+  /** When the node was last busy; see `BUSY_INPUTS`. */
+  #busyMs: number
+  /** The inputs since `#countedSinceMs`. */
+  #inputs = 0
+  #countedSinceMs = 0
   /** By how much the planned sleep is longer than `IDLE_TICK_MS`. */
   #restMs = 0
 
   constructor(dependencies: TickScheduleDependencies, nowMs: number) {
     this.#dependencies = dependencies
     this.#tickedMs = nowMs
-    this.usedMs = nowMs
+    this.#busyMs = nowMs
     this.dueMs = nowMs + TICK_MS
     this.#unhurriedMs = this.dueMs
+  }
+
+  /** A check has arrived, or a message that is not routine. */
+  onInput(nowMs: number): void {
+    if (nowMs - this.#countedSinceMs > REST_TICK_MS) {
+      this.#countedSinceMs = nowMs
+      this.#inputs = 0
+    }
+    this.#inputs += 1
+    if (this.#inputs >= BUSY_INPUTS) this.#busyMs = nowMs
   }
 
   /**
@@ -81,8 +105,14 @@ export class TickSchedule {
   }
 
   #plan(plannedMs: number, nowMs: number): void {
-    const isHurried = this.#dependencies.forwarder.pending > 0
-    const hurriedMs = isHurried ? Math.min(plannedMs, nowMs + TICK_MS) : Number.POSITIVE_INFINITY
+    const { forwarder, membership } = this.#dependencies
+    // In a large cluster, late answers would otherwise cause ticks, which make further answers late.
+    const waitsCalmly = membership.isLarge && forwarder.nextDeadlineMs > nowMs + TICK_MS
+    const waitedMs = waitsCalmly
+      ? Math.min(forwarder.nextDeadlineMs, nowMs + WAITING_TICK_MS)
+      : nowMs + TICK_MS
+    const hurriedMs =
+      forwarder.pending > 0 ? Math.min(plannedMs, waitedMs) : Number.POSITIVE_INFINITY
     this.dueMs = Math.min(this.#unhurriedMs, hurriedMs)
     this.#restMs = Math.max(0, this.dueMs - nowMs - IDLE_TICK_MS)
   }
@@ -95,24 +125,29 @@ export class TickSchedule {
       membership.nextCheckMs,
       heartbeats.nextCheckMs,
       gossipSchedule.nextGossipMs,
+      gossipSchedule.nextFlushMs,
     )
     return Math.max(soonMs, Math.min(dueMs, nowMs + this.#sleepMsMax(nowMs)))
   }
 
   #sleepMsMax(nowMs: number): number {
-    return nowMs - this.usedMs < REST_AFTER_MS ? IDLE_TICK_MS : REST_TICK_MS
+    const { self, isLarge } = this.#dependencies.membership
+    if (self.state !== 'active') return WAITING_TICK_MS
+    if (nowMs - this.#busyMs < REST_AFTER_MS) return IDLE_TICK_MS
+    return isLarge ? LARGE_REST_TICK_MS : REST_TICK_MS
   }
 
   /** Whether a component has work in progress, and so needs every tick. */
   get #hasWork(): boolean {
     const { membership, state, gossipSchedule, ownershipTransfer } = this.#dependencies
-    const { antiEntropy, entries } = this.#dependencies
+    const { antiEntropy, handOver, entries } = this.#dependencies
+    const isJoining = membership.self.state === 'joining'
     return (
-      membership.self.state !== 'active' ||
-      state.flushRequested ||
+      (membership.self.state !== 'active' && !membership.isLarge) ||
+      handOver.isActive ||
       state.localMode.hasRules ||
       gossipSchedule.isRoundInProgress ||
-      ownershipTransfer.isPending ||
+      (ownershipTransfer.isPending && !isJoining) ||
       ownershipTransfer.heldCount > 0 ||
       antiEntropy.isActive ||
       entries.isActive

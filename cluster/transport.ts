@@ -81,6 +81,13 @@ export interface TransportListener {
    * This confirms that the peer is dead.
    */
   onConnectionRefused(peer: NodeId): void
+  /** False while lost broadcasts do no harm. Default: true. */
+  needsBroadcasts?(): boolean
+  /**
+   * Whether a linked peer has stopped sending. Undefined if its link shows that, because it carries
+   * heartbeats all the time.
+   */
+  isSilent?(peer: NodeId): boolean | undefined
 }
 
 /** Additional methods of a transport that finds peers by itself. */

@@ -1,7 +1,7 @@
 import {
   GOSSIP_INTERVAL_MS,
-  PARTIAL_REPLICATION_ABOVE,
   REPLICATION_FACTOR,
+  REPLICATION_SIZES,
 } from '../../cluster/resource-limits.ts'
 import { markdownTable } from '../results/markdown-table.ts'
 import { numberText } from '../results/row.ts'
@@ -32,11 +32,11 @@ const RELAYS = 3
  *
  *     publishers · copies · keys · 32 B / g
  *
- * In a cluster of up to 16 nodes, each node receives the counts of all others through relays. In a
+ * In a cluster of up to 8 nodes, each node receives the counts of all others through relays. In a
  * larger one, each node holds the keys of two others, and receives their counts directly.
  */
 export function formulaBytesPerS(nodes: number, keys: number): number {
-  const isScoped = nodes > PARTIAL_REPLICATION_ABOVE
+  const isScoped = nodes > REPLICATION_SIZES.partialAbove
   const publishers = isScoped ? REPLICATION_FACTOR - 1 : nodes - 1
   const copies = isScoped ? 1 : Math.min(RELAYS, nodes - 1)
   return (publishers * copies * keys * ENTRY_BYTES * 1_000) / GOSSIP_INTERVAL_MS

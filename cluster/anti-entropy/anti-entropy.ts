@@ -13,8 +13,12 @@ import type { Random } from '../random.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import {
   ANTI_ENTROPY_INTERVAL_MS,
+  COMPARISONS_PER_INTERVAL,
   FRAME_DIGESTS_MAX,
+  GOSSIP_INTERVAL_MS,
   JOINER_REPAIR_BATCHES_PER_TICK,
+  LARGE_RESYNC_AFTER_STALL_MS,
+  LARGE_RESYNC_INTERVAL_MS,
   REPAIR_JOBS_MAX,
   REPAIR_ROWS_PER_TICK,
   SLICE_SEALED_AFTER_MS,
@@ -44,7 +48,10 @@ interface PendingDigests {
 type EntryFilter = (hashHi: number, writer: NodeId) => boolean
 
 export interface AntiEntropyDependencies {
-  readonly membership: Pick<Membership, 'joiningPeers' | 'placement' | 'self'>
+  readonly membership: Pick<
+    Membership,
+    'isLarge' | 'joiningPeers' | 'placement' | 'record' | 'self'
+  >
   readonly state: ReplicatedState
   readonly replicaSets: ReplicaSets
   readonly random: Random
@@ -67,6 +74,7 @@ export interface AntiEntropyDependencies {
  * next peer. It compares everything whenever a link opens; this is also how a joining node gets its
  * state. With partial replication, two nodes compare only entries that concern both. All nodes
  * compare everything with each other after a change of the ring: see `ReplicaSets.takeRingChanged`.
+ * In a large cluster they do it with a few peers at a time.
  *
  * If a peer's answers make no progress for `ANTI_ENTROPY_INTERVAL_MS`, the same digests are sent
  * again. Counts that then arrive twice change nothing.
@@ -91,6 +99,15 @@ export class AntiEntropy {
   readonly #syncingPeers = new Set<NodeId>()
   /** Peers that had other rules during a sync. */
   readonly #peersToSyncAgain = new Set<NodeId>()
+  /** Peers with which this node has yet to compare after a change of the ring. */
+  #peersToCompare: NodeId[] = []
+  #nextComparisonsMs = 0
+  /** When this node has last compared with all peers after a long stall. */
+  #resyncedMs = Number.NEGATIVE_INFINITY
+  /** Linked peers that have left, and have completed their `HandOver`. */
+  readonly #handedOver = new Set<NodeId>()
+  /** Whether a peer that has left has ended without that. */
+  #isHandOverMissing = false
   #round = 0
   /** The peer of the last periodic round. */
   #lastPeer: NodeId | undefined
@@ -151,11 +168,54 @@ export class AntiEntropy {
     })
   }
 
+  /** Tells a peer that it has got all counts of this node. It is synced when it has confirmed that. */
+  endHandOver(peer: NodeId, nowMs: number): void {
+    this.#sendDigest(peer, [], false, nowMs)
+  }
+
+  /**
+   * In a large cluster, one comparison for each pair is enough. A joiner starts it, and a member that
+   * returns from the dead changes the ring, after which all nodes compare.
+   */
   onLinkUp(peer: NodeId, nowMs: number): void {
-    this.startSync(peer, nowMs)
+    const { self, placement } = this.#membership
+    const isTurn = placement.has(peer) && compareNodeIds(self.id, peer) < 0
+    if (self.state === 'joining' || isTurn || !this.#isSparing) this.startSync(peer, nowMs)
+  }
+
+  /**
+   * This node was stalled, and others may have decided its keys. Returns the peers with which it
+   * compares its counts. In a large cluster these are usually a few: by their answers, this node has
+   * read what has arrived on all links.
+   */
+  resync(peers: readonly NodeId[], stallMs: number, nowMs: number): readonly NodeId[] {
+    const needsAll =
+      stallMs > LARGE_RESYNC_AFTER_STALL_MS && nowMs - this.#resyncedMs >= LARGE_RESYNC_INTERVAL_MS
+    if (needsAll) this.#resyncedMs = nowMs
+    const first =
+      this.#isSparing && !needsAll ? this.#random.nextInt(Math.max(1, peers.length)) : undefined
+    const chosen =
+      first === undefined
+        ? peers
+        : [...peers.slice(first), ...peers.slice(0, first)].slice(0, COMPARISONS_PER_INTERVAL)
+    for (const peer of chosen) this.startSync(peer, nowMs)
+    return chosen
+  }
+
+  /** A member that was marked dead is alive, and its link has stayed open or has opened again. */
+  onMemberReturned(peer: NodeId, nowMs: number): void {
+    if (!this.#isSparing) this.startSync(peer, nowMs)
+  }
+
+  get #isSparing(): boolean {
+    return this.#membership.isLarge && this.#replicaSets.isPartial
   }
 
   onLinkDown(peer: NodeId): void {
+    const hasLeft = this.#membership.record(peer)?.state === 'left'
+    if (!this.#handedOver.delete(peer) && hasLeft && this.#replicaSets.isPartial)
+      this.#isHandOverMissing = true
+    this.#peersToCompare = this.#peersToCompare.filter((other) => other !== peer)
     this.#pendingDigests.delete(peer)
     this.#answeredPeers.delete(peer)
     this.#syncingPeers.delete(peer)
@@ -168,7 +228,8 @@ export class AntiEntropy {
 
   onDigest(from: NodeId, { round, blocks, isPairwise }: DigestMessage, nowMs: number): void {
     if (this.#isAnswering(from, round)) return
-    if (this.#isJoiningThrough(from)) {
+    if (blocks.length === 0) this.#handedOver.add(from)
+    if (blocks.length === 0 || this.#isJoiningThrough(from)) {
       this.#sendLastRepair(from, round, [])
       return
     }
@@ -219,7 +280,9 @@ export class AntiEntropy {
     this.#resendDigests(nowMs)
     if (this.#peersToSyncAgain.size > 0) this.#syncAgain(nowMs)
     for (const comparison of this.#digestScan.tick(nowMs)) this.#onScanned(comparison, nowMs)
-    if (this.#replicaSets.takeRingChanged(nowMs)) this.#compareAll(replicas(), nowMs)
+    if (this.#replicaSets.takeRingChanged(nowMs) || this.#isHandOverMissing)
+      this.#compareAll(replicas())
+    if (this.#peersToCompare.length > 0) this.#compareNext(nowMs)
     if (nowMs < this.#nextSyncMs) return
     this.#nextSyncMs = nowMs + ANTI_ENTROPY_INTERVAL_MS
     const peer = this.#nextPeer(replicas())
@@ -237,9 +300,21 @@ export class AntiEntropy {
   }
 
   /** Of two nodes, the one with the lower id sends the digest. The repair goes both ways. */
-  #compareAll(peers: readonly NodeId[], nowMs: number): void {
+  #compareAll(peers: readonly NodeId[]): void {
     const { self } = this.#membership
-    for (const peer of peers) if (compareNodeIds(self.id, peer) < 0) this.startSync(peer, nowMs)
+    this.#isHandOverMissing = false
+    const higher = peers.filter((peer) => compareNodeIds(self.id, peer) < 0)
+    // Those that still wait keep their turn, so that further changes do not delay them for ever.
+    this.#peersToCompare =
+      self.state === 'left' ? [] : [...new Set([...this.#peersToCompare, ...higher])]
+  }
+
+  #compareNext(nowMs: number): void {
+    const { isLarge } = this.#membership
+    if (isLarge && nowMs < this.#nextComparisonsMs) return
+    this.#nextComparisonsMs = nowMs + GOSSIP_INTERVAL_MS
+    const count = isLarge ? COMPARISONS_PER_INTERVAL : this.#peersToCompare.length
+    for (const peer of this.#peersToCompare.splice(0, count)) this.startSync(peer, nowMs)
   }
 
   /**
@@ -335,19 +410,21 @@ export class AntiEntropy {
     isPairwise: boolean,
     nowMs: number,
   ): void {
-    for (let at = 0; at < blocks.length; at += FRAME_DIGESTS_MAX) {
-      this.#round += 1
-      const part = blocks.slice(at, at + FRAME_DIGESTS_MAX)
-      const digest = {
-        type: 'digest',
-        round: this.#round,
-        blocks: part,
-        isPairwise,
-      } as const
-      const earlier = this.#pendingDigests.get(peer)?.digests ?? []
-      this.#pendingDigests.set(peer, { digests: [...earlier, digest], lastProgressMs: nowMs })
-      this.#outbox.send(peer, digest)
-    }
+    for (let at = 0; at < blocks.length; at += FRAME_DIGESTS_MAX)
+      this.#sendDigest(peer, blocks.slice(at, at + FRAME_DIGESTS_MAX), isPairwise, nowMs)
+  }
+
+  #sendDigest(
+    peer: NodeId,
+    blocks: readonly DigestBlock[],
+    isPairwise: boolean,
+    nowMs: number,
+  ): void {
+    this.#round += 1
+    const digest = { type: 'digest', round: this.#round, blocks, isPairwise } as const
+    const earlier = this.#pendingDigests.get(peer)?.digests ?? []
+    this.#pendingDigests.set(peer, { digests: [...earlier, digest], lastProgressMs: nowMs })
+    this.#outbox.send(peer, digest)
   }
 
   /** An answer may be lost, and a peer with too many pending repairs does not answer. */

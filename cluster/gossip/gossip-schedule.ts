@@ -56,9 +56,14 @@ export class GossipSchedule {
     return nowMs >= this.#nextGossipMs
   }
 
+  /** When urgent counts may be sent next. Infinite if there are none. */
+  get nextFlushMs(): number {
+    if (!this.#state.flushRequested) return Number.POSITIVE_INFINITY
+    return Math.max(this.#lastRoundMs, this.#lastFlushMs) + EARLY_FLUSH_MS
+  }
+
   isFlushDue(nowMs: number): boolean {
-    const sinceMs = nowMs - Math.max(this.#lastRoundMs, this.#lastFlushMs)
-    return this.#state.flushRequested && sinceMs >= EARLY_FLUSH_MS
+    return nowMs >= this.nextFlushMs
   }
 
   /** A round with many keys is sent in parts, one per tick, so that no tick takes long. */

@@ -78,7 +78,7 @@ export class Gossiper {
    * Replicas without a link get the counts by anti-entropy when they are linked.
    */
   #sendCountsToReplicas(nowMs: number): void {
-    const recipientsOf = (hashHi: number) => this.#replicaSets.recipients(hashHi)
+    const recipientsOf = (hashHi: number) => this.#replicaSets.recipients(hashHi, nowMs)
     for (const [recipient, delta] of this.#schedule.takeDeltaByRecipient(recipientsOf, nowMs)) {
       for (const counts of delta) {
         if (recipient === 'all')

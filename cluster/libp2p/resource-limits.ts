@@ -9,6 +9,8 @@
 export const DIAL_TIMEOUT_MS = 1_000
 /** The same for a node with a region: it takes several round trips, each up to 300 ms. */
 export const REGION_DIAL_TIMEOUT_MS = 3_000
+/** The same in a large cluster, where a connection is only opened to a peer that answers. */
+export const OVERLAY_DIAL_TIMEOUT_MS = 3_000
 /** An accepted connection that is not authenticated by then is closed. */
 export const INBOUND_UPGRADE_TIMEOUT_MS = 3_000
 /** Time to negotiate the frame stream on a new connection. */
@@ -18,6 +20,17 @@ export const LINK_OPEN_TIMEOUT_MS = 2_000
  * until the link is lost.
  */
 export const DIRECT_SOCKET_TIMEOUT_MS = 2_000
+/**
+ * Time for the handshake of a direct link, after the host has accepted the socket. Shorter: nodes
+ * with little processor time discard handshakes and repeat them.
+ */
+export const DIRECT_HANDSHAKE_TIMEOUT_MS = 10_000
+/** Average time between two connections that a node opens for gossipsub. */
+export const OVERLAY_DIAL_INTERVAL_MS = 1_000
+/** If broadcasts can wait, it opens them only when its links have not changed for one to five times this. */
+export const OVERLAY_QUIET_MS = 30_000
+/** A direct link answers frames with a keepalive after this many intervals, if it has sent nothing else. */
+export const KEEPALIVE_ANSWER_INTERVALS = 3
 /** A link on which nothing was sent in such an interval gets a keepalive. */
 export const KEEPALIVE_INTERVAL_MS = 2_500
 /**
@@ -36,6 +49,17 @@ export const REDIAL_MS = 500
  */
 export const REDIAL_BACKOFF_FACTOR = 1.3
 export const REDIAL_MS_MAX = 5_000
+/**
+ * If at least `RATIONED_TARGETS_MIN` peers have failed repeatedly, they share this many attempts per
+ * second. More: when a split ends, all links open at once, and checks wait.
+ */
+export const REDIALS_PER_S = 1
+export const RATIONED_TARGETS_MIN = 5
+/**
+ * When one of them answers, the next one is dialled after a pause of this many times the duration of
+ * the attempt. So links open quickly on an idle machine, and slowly on a full one.
+ */
+export const REDIAL_PAUSE_FACTOR = 4
 /**
  * Each delay is randomly longer or shorter by up to this share, so that peers do not dial at the
  * same time.

@@ -1,9 +1,13 @@
 import './promise-with-resolvers.ts'
 import type { Message, PrivateKey } from '@libp2p/interface'
 import { compareNodeIds, type NodeId } from '../../crdt/node-id.ts'
-import { FRAME_BYTES_MAX, MEMBER_ADDRESSES_MAX } from '../resource-limits.ts'
+import {
+  FRAME_BYTES_MAX,
+  MEMBER_ADDRESSES_MAX,
+  SMALL_CLUSTER_MEMBERS_MAX,
+} from '../resource-limits.ts'
 import type { Discovery, Transport, TransportListener } from '../transport.ts'
-import { Dialler } from './discovery/dialler.ts'
+import { type DialKind, Dialler } from './discovery/dialler.ts'
 import { MulticastDiscovery } from './discovery/multicast.ts'
 import { createNameResolver } from './discovery/name-resolver.ts'
 import {
@@ -19,6 +23,8 @@ import { parseSeedAddress, type SeedAddress } from './discovery/seed-address.ts'
 import { Seeds } from './discovery/seeds.ts'
 import { asError, errorCodeOf, type OnFault } from './fault.ts'
 import { createLibp2pNode, type Libp2pNode } from './libp2p-node.ts'
+import { DirectLinks } from './link/direct-links.ts'
+import { GossipOverlay } from './link/gossip-overlay.ts'
 import { Links } from './link/links.ts'
 import { SharedPort } from './link/shared-port.ts'
 import { SilentPeers } from './link/silent-peers.ts'
@@ -132,7 +138,7 @@ export async function createLibp2pTransport(
   })
   const adapter = new Libp2pAdapter(
     { node, sharedPort, silentPeers, self, isAllowed, blocklist, duplicateIdentity, onFault },
-    { ...options, announce, seeds },
+    { ...options, privateKey, announce, seeds },
   )
   await adapter.start().catch((thrown) => {
     throw listenError(thrown, listen)
@@ -166,8 +172,9 @@ interface AdapterDependencies {
 interface AdapterOptions
   extends Pick<
     Libp2pTransportOptions,
-    'topic' | 'nameServers' | 'discoveryPollMs' | 'dialTimeoutMs'
+    'topic' | 'fanout' | 'preSharedKey' | 'nameServers' | 'discoveryPollMs' | 'dialTimeoutMs'
   > {
+  readonly privateKey: PrivateKey
   readonly announce: readonly PeerAddress[]
   readonly seeds: readonly SeedAddress[]
 }
@@ -181,6 +188,8 @@ class Libp2pAdapter implements Libp2pTransport {
   readonly #topic: string
   readonly #announce: readonly PeerAddress[]
   readonly #links: Links
+  readonly #directLinks: DirectLinks
+  readonly #overlay: GossipOverlay
   readonly #dialler: Dialler
   readonly #redialLoop: RedialLoop
   readonly #multicast: MulticastDiscovery
@@ -189,6 +198,7 @@ class Libp2pAdapter implements Libp2pTransport {
   readonly #knownPeers = new Map<NodeId, KnownPeer>()
   /** Broadcasts that are being signed. */
   readonly #pendingBroadcasts = new Set<Promise<unknown>>()
+  readonly #stopped = new AbortController()
   #listener: TransportListener | undefined
   #stopping: Promise<void> | undefined
 
@@ -206,15 +216,38 @@ class Libp2pAdapter implements Libp2pTransport {
       {
         topic: options.topic,
         events: {
-          onLinkUp: (peer, version) => this.#notify((listener) => listener.onLinkUp(peer, version)),
+          onLinkUp: (peer, version) => this.#onLinkUp(peer, version),
           onFrame: (peer, frame) => this.#notify((listener) => listener.onFrame(peer, frame)),
           onOversizedFrame: (peer) => this.#notify((listener) => listener.onOversizedFrame?.(peer)),
           onLinkDown: (peer) => this.#onLinkDown(peer),
+          onConnectionClosed: () => this.#overlay.onChange(),
         },
       },
     )
+    silentPeers.judge = (peer) => this.#listener?.isSilent?.(peer)
+    this.#directLinks = new DirectLinks(
+      {
+        self,
+        links: this.#links,
+        sharedPort,
+        isAllowed: (peer) => isAllowed(peer) && isNotBlocked(peer, blocklist, onFault),
+        onAccepted: (peer) => dependencies.duplicateIdentity.onAccepted(peer),
+      },
+      { identity: options.privateKey, secret: options.preSharedKey, topic: options.topic },
+    )
+    this.#overlay = new GossipOverlay({
+      self,
+      fanout: options.fanout,
+      isNeeded: () => this.#listener?.needsBroadcasts?.() ?? true,
+      linkedPeers: () => this.#links.peers().filter((peer) => this.#knownPeers.has(peer)),
+      connectedPeers: () => this.#links.connectedPeers(),
+      connect: (peer) => {
+        const addresses = this.#knownPeers.get(peer)?.addresses ?? []
+        return this.#dialler.dialPeer(peer, addresses, this.#stopped.signal, 'overlay')
+      },
+    })
     const resolver = createNameResolver(options.nameServers)
-    this.#dialler = new Dialler(node, resolver, onFault, options.dialTimeoutMs)
+    this.#dialler = new Dialler(node, this.#directLinks, resolver, onFault, options.dialTimeoutMs)
     this.#redialLoop = new RedialLoop((thrown) => {
       const error = asError(thrown)
       onFault({ type: 'internal', reason: errorCodeOf(error), error })
@@ -229,6 +262,7 @@ class Libp2pAdapter implements Libp2pTransport {
       dialler: this.#dialler,
       redialLoop: this.#redialLoop,
       multicast: this.#multicast,
+      dialKind: (addresses) => this.#dialKind(addresses),
       isLinked: (peer) => this.#links.has(peer),
       isConnected: (peer) => this.#links.isConnected(peer),
       linkedPeerAt: (ip) => this.#linkedPeerAt(ip),
@@ -308,6 +342,7 @@ class Libp2pAdapter implements Libp2pTransport {
       addresses: parsePeerAddresses(peer, receivedAddresses, this.#onFault),
     })
     if (known === undefined) {
+      this.#overlay.onChange()
       this.#redialLoop.add(
         peer,
         (signal) => this.#dialPeer(peer, signal),
@@ -344,9 +379,12 @@ class Libp2pAdapter implements Libp2pTransport {
 
   async #stop(): Promise<void> {
     this.#redialLoop.stop()
+    this.#overlay.stop()
+    this.#stopped.abort()
     const multicastStopped = this.#multicast.stop()
     await waitAtMost(STOP_FLUSH_MS, Promise.all([this.#links.close(), ...this.#pendingBroadcasts]))
     this.#links.abort()
+    this.#directLinks.abort()
     stopHeartbeat(this.#node.services.pubsub)
     // A timer of libp2p's address book may run for another second, which only keeps the process
     // alive. Do not unsubscribe: peers would keep this node out of the mesh for a while after a
@@ -357,12 +395,18 @@ class Libp2pAdapter implements Libp2pTransport {
   async #dialPeer(peer: NodeId, signal: AbortSignal): Promise<'done' | 'retry'> {
     const known = this.#knownPeers.get(peer)
     if (known === undefined || this.#links.has(peer)) return 'done'
-    const outcome = await this.#dialler.dialPeer(peer, known.addresses, signal)
+    const outcome = await this.#dialler.dialPeer(peer, known.addresses, signal, this.#dialKind())
     // Peers dial this node, too. A link that opened meanwhile proves that the peer is alive.
     if (outcome === 'refused' && !signal.aborted && !this.#links.has(peer)) {
       this.#notify((listener) => listener.onConnectionRefused(peer))
     }
-    return 'retry'
+    return this.#links.has(peer) ? 'done' : 'retry'
+  }
+
+  /** A seed's name with many addresses shows a large cluster before its members are known. */
+  #dialKind(seedAddresses = 0): DialKind {
+    const nodes = Math.max(this.#knownPeers.size + 1, seedAddresses)
+    return nodes > SMALL_CLUSTER_MEMBERS_MAX ? 'direct' : 'connection'
   }
 
   /** Called repeatedly for each peer on the local network, so one attempt at a time is enough. */
@@ -372,7 +416,8 @@ class Libp2pAdapter implements Libp2pTransport {
     if (this.#links.has(peer) || this.#knownPeers.has(peer) || !this.#isAllowed(peer)) return
     const parsedAddresses = parsePeerAddresses(peer, addresses, this.#onFault)
     const attempt = async (signal: AbortSignal) => {
-      if (!this.#links.has(peer)) await this.#dialler.dialPeer(peer, parsedAddresses, signal)
+      if (!this.#links.has(peer))
+        await this.#dialler.dialPeer(peer, parsedAddresses, signal, this.#dialKind())
       this.#redialLoop.remove(key)
       return 'done' as const
     }
@@ -388,7 +433,14 @@ class Libp2pAdapter implements Libp2pTransport {
     return undefined
   }
 
+  #onLinkUp(peer: NodeId, version: number): void {
+    this.#notify((listener) => listener.onLinkUp(peer, version))
+    this.#redialLoop.onConnected(peer)
+    this.#overlay.onLinkChange()
+  }
+
   #onLinkDown(peer: NodeId): void {
+    this.#overlay.onLinkChange()
     this.#notify((listener) => listener.onLinkDown(peer))
     this.#redialLoop.retry(peer, this.#dialDelayMs(peer, LINK_LOSS_DIAL_DELAY_MS))
     // Dial the peer's own addresses first, because a seed may have the same address.

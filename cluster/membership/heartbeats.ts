@@ -3,7 +3,9 @@ import { GossipLossDetector } from '../gossip/gossip-loss-detector.ts'
 import { type Heartbeat, type HeartbeatMessage, isGone } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import type { PartitionWeightTables } from '../partition/weight-tables.ts'
+import type { Random } from '../random.ts'
 import { HEARTBEAT_TIMEOUT_INTERVALS } from '../resource-limits.ts'
+import { HeartbeatTargets } from './heartbeat-targets.ts'
 import type { Membership } from './membership.ts'
 
 /** State of the link to a peer. Updated in place with every heartbeat. */
@@ -12,29 +14,45 @@ interface PeerContact {
   /** False when the last check found that the peer had missed a heartbeat. */
   isHeard: boolean
   reportsUnheard: boolean
+  /** Its last heartbeat had no contacts, so it expects one of this node in each interval. */
+  needsEach: boolean
+  /** Whether it has got an answer since the last regular heartbeats. */
+  isAnswered: boolean
   readonly lossDetector: GossipLossDetector
 }
 
 /**
- * Sends a heartbeat to every peer on its link, once per gossip interval.
+ * Sends heartbeats on the links, once per gossip interval.
  *
- * Gossip would cost ten times as much: it is signed, and each node receives it three times. But
- * gossip is relayed, so it gets around a broken link. A node therefore also gossips that it is
- * alive while another member may not hear it: while it does not hear that member itself, or while
- * that member reports it as unheard.
+ * **In a small cluster** every peer gets one. Gossip would cost ten times as much: it is signed, and
+ * each node receives it three times. But gossip is relayed, so it gets around a broken link. A node
+ * therefore also gossips that it is alive while another member may not hear it: while it does not
+ * hear that member itself, or while that member reports it as unheard.
+ *
+ * **In a large cluster** only a few peers get one, and it lists when this node has last heard each
+ * member. These lists get around a broken link, too. A member that is missing from them is asked
+ * directly before it becomes suspect.
  */
 export class Heartbeats {
   readonly #membership: Membership
   readonly #weightTables: PartitionWeightTables
   readonly #outbox: Outbox
+  readonly #targets: HeartbeatTargets
   readonly #contacts = new Map<NodeId, PeerContact>()
   /** Number of gossip frames with counts that this node has sent to all members. */
   #gossipSequence = 0
   #isUnheard = true
+  #wasLarge = false
   /** No further peer becomes silent before this time. */
   nextCheckMs = Number.NEGATIVE_INFINITY
 
-  constructor(membership: Membership, weightTables: PartitionWeightTables, outbox: Outbox) {
+  constructor(
+    membership: Membership,
+    weightTables: PartitionWeightTables,
+    outbox: Outbox,
+    random: Random,
+  ) {
+    this.#targets = new HeartbeatTargets(membership, random)
     this.#membership = membership
     this.#weightTables = weightTables
     this.#outbox = outbox
@@ -62,11 +80,26 @@ export class Heartbeats {
   /** Call once per gossip interval, after `checkContacts`. */
   send(nowMs: number): void {
     this.#weightTables.tick(nowMs)
+    if (this.#membership.isLarge) {
+      this.#sendToSome(nowMs)
+      return
+    }
     const peers = this.#membership.linkedPeers()
     for (const isUnheard of [false, true]) {
       const receivers = peers.filter((id) => this.#isHeard(id) !== isUnheard)
       this.#sendTo(isUnheard, receivers, nowMs)
     }
+  }
+
+  #sendToSome(nowMs: number): void {
+    const silent = this.#targets.silentPeers(nowMs)
+    const receivers = new Set(this.#targets.takeNext(nowMs))
+    for (const [peer, contact] of this.#contacts) {
+      contact.isAnswered = false
+      if (contact.needsEach && !silent.includes(peer)) receivers.add(peer)
+    }
+    this.#sendTo(false, [...receivers], nowMs)
+    this.#sendTo(true, silent, nowMs)
   }
 
   #isHeard(peer: NodeId): boolean {
@@ -75,11 +108,14 @@ export class Heartbeats {
 
   /** Sends one message to all these peers, so that it is encoded only once. */
   #sendTo(isReceiverUnheard: boolean, peers: readonly NodeId[], nowMs: number): void {
+    if (peers.length === 0) return
+    const { isLarge, failureDetector } = this.#membership
     const heartbeat: HeartbeatMessage = {
       type: 'heartbeat',
       ...this.current(nowMs),
       isReceiverUnheard,
       gossipSequence: this.#gossipSequence,
+      ...(isLarge && { contacts: failureDetector.listContacts(nowMs) }),
     }
     for (const peer of peers) this.#outbox.send(peer, heartbeat)
   }
@@ -90,21 +126,34 @@ export class Heartbeats {
       lastContactMs: nowMs,
       isHeard: true,
       reportsUnheard: false,
+      needsEach: false,
+      isAnswered: false,
       lossDetector,
     })
   }
 
   onLinkDown(peer: NodeId): void {
     this.#contacts.delete(peer)
-    this.nextCheckMs = Number.NEGATIVE_INFINITY
+    if (!this.#wasLarge) this.nextCheckMs = Number.NEGATIVE_INFINITY
   }
 
-  onHeartbeat(peer: NodeId, { isReceiverUnheard }: HeartbeatMessage, nowMs: number): void {
+  onHeartbeat(
+    peer: NodeId,
+    { isReceiverUnheard, contacts }: HeartbeatMessage,
+    nowMs: number,
+  ): void {
     const contact = this.#contacts.get(peer)
     if (contact === undefined) return
     contact.lastContactMs = nowMs
-    if (isReceiverUnheard && !contact.reportsUnheard) this.nextCheckMs = nowMs
-    contact.reportsUnheard = isReceiverUnheard
+    const isAsked = isReceiverUnheard || (contacts === undefined && !contact.needsEach)
+    contact.needsEach = contacts === undefined
+    if (!this.#membership.isLarge) {
+      if (isReceiverUnheard && !contact.reportsUnheard) this.nextCheckMs = nowMs
+      contact.reportsUnheard = isReceiverUnheard
+    } else if (isAsked && !contact.isAnswered) {
+      contact.isAnswered = true
+      this.#sendTo(false, [peer], nowMs)
+    }
   }
 
   /** A gossip frame has arrived that this peer wrote. */
@@ -128,12 +177,22 @@ export class Heartbeats {
    * unheard since the last call. Call at every tick.
    */
   checkContacts(isTick: boolean, nowMs: number): boolean {
-    if (!isTick && nowMs < this.nextCheckMs) return false
+    if (this.#membership.isLarge !== this.#wasLarge) this.#onSizeChanged(nowMs)
+    if (this.#wasLarge || (!isTick && nowMs < this.nextCheckMs)) return false
     const wasUnheard = this.#isUnheard
     const silent = this.#findNewlySilent(nowMs)
     if (!isTick) this.#sendTo(true, silent, nowMs)
     this.#isUnheard = this.#mayBeUnheard()
     return this.#isUnheard && !wasUnheard
+  }
+
+  /** In a large cluster, a link without heartbeats is no fault. */
+  #onSizeChanged(nowMs: number): void {
+    this.#wasLarge = this.#membership.isLarge
+    this.#isUnheard = false
+    this.nextCheckMs = this.#wasLarge ? Number.POSITIVE_INFINITY : nowMs
+    for (const contact of this.#contacts.values())
+      Object.assign(contact, { lastContactMs: nowMs, isHeard: true, reportsUnheard: false })
   }
 
   #findNewlySilent(nowMs: number): NodeId[] {

@@ -13,6 +13,12 @@ export function isNewerRecord(a: MemberRecord, b: MemberRecord): boolean {
   return MEMBER_STATES.indexOf(a.state) > MEMBER_STATES.indexOf(b.state)
 }
 
+/** Whether the rumour says that the known incarnation of a member is suspect or dead. */
+export function isAccusation(rumour: MemberRecord, known: MemberRecord | undefined): boolean {
+  const accuses = rumour.state === 'suspect' || rumour.state === 'dead'
+  return accuses && rumour.incarnation === known?.incarnation
+}
+
 /**
  * Adjusts a rumour about a member that is linked and heard: a reported death becomes a suspicion.
  * The member will refute it, and a suspicion moves no keys. After a partition the other side

@@ -8,11 +8,12 @@ import {
   FORGET_AFTER_MS,
   MEMBERS_MAX,
   REFUTATION_MAX,
+  SMALL_CLUSTER_MEMBERS_MAX,
 } from '../resource-limits.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
 import { Ring } from '../ring/ring.ts'
-import { FailureDetector } from './failure-detector.ts'
-import { deathAsSuspicion, isNewerRecord, isRingState } from './member-record.ts'
+import { type ContactList, FailureDetector } from './failure-detector.ts'
+import { deathAsSuspicion, isAccusation, isNewerRecord, isRingState } from './member-record.ts'
 import { RumourQueue } from './rumour-queue.ts'
 
 /** What this node knows about a member, in addition to its record. */
@@ -23,6 +24,8 @@ interface Member {
   /** When the last link closed. For a new member, when this node learned of it. */
   unlinkedSinceMs: number
   wasLinked: boolean
+  /** Whether this incarnation has been in the ring. */
+  hasJoined: boolean
   goneSinceMs: number
 }
 
@@ -35,6 +38,9 @@ interface Member {
  * tables of nodes that communicate converge. A node that receives a rumour of its own suspicion or
  * death refutes it with a higher refutation number. The ring contains the active and suspect
  * members. It changes only when a member joins, leaves or dies.
+ *
+ * In a large cluster, every node reads from the same contacts who is silent. So suspicions and deaths
+ * are no rumours there, and a fault causes no broadcast.
  */
 export class Membership {
   #self: MemberRecord
@@ -56,6 +62,9 @@ export class Membership {
   /** The liveness of no member changes before this time. */
   nextCheckMs = Number.POSITIVE_INFINITY
   #lastTickMs = Number.NEGATIVE_INFINITY
+  /** The members that may be alive or are joining. So both sides of a split remain large. */
+  readonly #counted = new Set<NodeId>()
+  #smallMembersMax: number = SMALL_CLUSTER_MEMBERS_MAX
 
   /** `forgetAfterMs`: how long this node remembers a member that has left or died. */
   constructor(
@@ -72,6 +81,17 @@ export class Membership {
 
   get self(): MemberRecord {
     return this.#self
+  }
+
+  /** See `SMALL_CLUSTER_MEMBERS_MAX`. */
+  get isLarge(): boolean {
+    return this.failureDetector.isRelayed
+  }
+
+  /** The cluster counts as small up to this size, because all its nodes exchange counts anyway. */
+  setSmallMembersMax(members: number): void {
+    this.#smallMembersMax = Math.max(SMALL_CLUSTER_MEMBERS_MAX, members)
+    this.#updateSize()
   }
 
   get placement(): Placement {
@@ -137,6 +157,7 @@ export class Membership {
     const known = this.#members.get(rumour.id)
     const hasRecentContact =
       this.#links.has(rumour.id) && !this.hasMissedHeartbeat(rumour.id, nowMs)
+    if (this.isLarge && hasRecentContact && isAccusation(rumour, known?.record)) return false
     const record =
       hasRecentContact && known !== undefined ? deathAsSuspicion(rumour, known.record) : rumour
     if (known === undefined && isGone(record.state)) return false
@@ -152,6 +173,27 @@ export class Membership {
     const member = this.#members.get(id)
     if (member === undefined) return
     this.failureDetector.recordContact(id, nowMs)
+    this.#onContact(member, nowMs)
+  }
+
+  /**
+   * Takes over the contacts that a peer has listed at `listedMs`. Returns the members among them that
+   * this node considers dead.
+   */
+  mergeContacts(contacts: ContactList, listedMs: number, nowMs: number): NodeId[] {
+    const returned: NodeId[] = []
+    this.failureDetector.mergeContacts(contacts, listedMs, (id) => {
+      const member = this.#members.get(id)
+      if (member === undefined || member.record.state === 'active') return
+      if (this.failureDetector.checkLiveness(id, nowMs) !== 'alive') return
+      if (member.record.state === 'dead') returned.push(id)
+      this.#onContact(member, nowMs)
+    })
+    return returned
+  }
+
+  #onContact(member: Member, nowMs: number): void {
+    const { id } = member.record
     if (member.record.state === 'active') return
     // Contact ends only this node's own suspicion. Other nodes need a refutation.
     if (member.record.state === 'suspect' && this.#links.has(id))
@@ -203,6 +245,7 @@ export class Membership {
       !isGone(member.record.state) && !this.failureDetector.hasMissedHeartbeat(id, nowMs)
     if (id === this.#self.id || this.#links.has(id) || hasRecentContact) return 'alive'
     this.#setState(member, 'left', nowMs)
+    this.rumours.add(id)
     return 'dismissed'
   }
 
@@ -318,10 +361,13 @@ export class Membership {
       isConfirmedDead: false,
       unlinkedSinceMs: nowMs,
       wasLinked: this.#links.has(record.id),
+      hasJoined: false,
       goneSinceMs: 0,
     }
     const changed = known === undefined || known.record.state !== record.state || hasRestarted
+    const before = known?.record.state
     member.record = record
+    member.hasJoined = isRingState(record.state) || (member.hasJoined && !hasRestarted)
     if (record.id === this.#self.id) this.#self = record
     if (hasRestarted || hasRefuted) member.isConfirmedDead = false
     if (isGone(record.state)) member.goneSinceMs = nowMs
@@ -332,14 +378,24 @@ export class Membership {
       this.#linkedPeers = undefined
     }
     if (changed) this.#joiningPeers = undefined
-    this.rumours.add(record.id)
+    if (!this.isLarge) this.rumours.add(record.id)
     this.#updateReachability(member, nowMs)
     this.#scheduleCheckBy(this.failureDetector.nextTransitionMs(record.id, 'alive'))
     if (!changed) return
     const { id, name, state } = record
     this.#events.push({ type: 'member', id, name, state })
     if (hasRestarted) this.ring.setMember(id, false, nowMs)
-    this.ring.setMember(id, isRingState(state), nowMs)
+    const hasJoined = before === 'joining' && state === 'active' && !hasRestarted
+    const isLeaving = state === 'left' && this.#links.has(id)
+    this.ring.setMember(id, isRingState(state), nowMs, hasJoined || isLeaving)
+  }
+
+  #updateSize(): void {
+    const isLarge = this.#counted.size > this.#smallMembersMax
+    if (isLarge === this.isLarge) return
+    this.failureDetector.isRelayed = isLarge
+    this.nextCheckMs = Number.NEGATIVE_INFINITY
+    if (isLarge) this.rumours.clear()
   }
 
   #resetPeerLists(): void {
@@ -361,9 +417,16 @@ export class Membership {
     const { record, isConfirmedDead, wasLinked, unlinkedSinceMs } = member
     const { id, state } = record
     const isSelf = id === this.#self.id
-    const isMember = isSelf || (!isConfirmedDead && state !== 'joining' && state !== 'left')
+    // A joiner without processor time falls silent. It would announce on its link that it has joined.
+    const isJoining =
+      state === 'joining' ||
+      (this.isLarge && state === 'dead' && !member.hasJoined && this.#links.has(id))
+    const isMember = isSelf || (!isConfirmedDead && !isJoining && state !== 'left')
     if (isMember) this.#possiblyAlive.add(id)
     else this.#possiblyAlive.delete(id)
+    if (isMember || isJoining) this.#counted.add(id)
+    else this.#counted.delete(id)
+    this.#updateSize()
     const isWithinGrace = !wasLinked && nowMs - unlinkedSinceMs < FIRST_LINK_GRACE_MS
     if (!isMember || isSelf) this.#unreachable.delete(id)
     else if (this.#links.has(id)) {
@@ -393,6 +456,8 @@ export class Membership {
   }
 
   #forget(id: NodeId): void {
+    this.#counted.delete(id)
+    this.#updateSize()
     this.#members.delete(id)
     this.#resetPeerLists()
     this.rumours.delete(id)

@@ -38,6 +38,10 @@ export class RumourQueue {
     return taken
   }
 
+  clear(): void {
+    this.#remainingRepeats.clear()
+  }
+
   delete(id: NodeId): void {
     this.#remainingRepeats.delete(id)
   }

@@ -31,7 +31,7 @@ export class Placement {
    */
   readonly #seats: readonly NodeId[]
   readonly #memberOfSeat: readonly NodeId[]
-  #index: RingIndex | undefined
+  #index: PlacedIndex | undefined
 
   /** `capacities`: how many times the usual number of keys a member gets. Default: 1. */
   constructor(members: Iterable<NodeId>, capacities?: ReadonlyMap<NodeId, number>) {
@@ -61,8 +61,13 @@ export class Placement {
 
   /** The owner of a key; undefined while the ring is empty. */
   owner(hashHi: number): NodeId | undefined {
-    const ring = this.#ringIndex()
-    return this.#memberOfSeat[ring.owners[pointIndexAt(ring, hashHi)] as number]
+    if (this.members.length === 0) return undefined
+    const { ring, memberAt } = this.#placedIndex()
+    const { owners } = ring
+    for (let point = pointIndexAt(ring, hashHi); ; point = (point + 1) % owners.length) {
+      const member = memberAt[owners[point] as number]
+      if (member !== undefined) return member
+    }
   }
 
   /**
@@ -70,19 +75,19 @@ export class Placement {
    * successor ... Members in `extra` are listed at their position, but not counted.
    */
   preferenceList(hashHi: number, count: number, extra: readonly NodeId[] = NO_MEMBERS): NodeId[] {
-    const ring = this.#ringIndex()
+    const { ring, memberAt } = this.#placedIndex()
     const { owners } = ring
     let wanted = Math.min(count, this.members.length)
     const list: NodeId[] = []
-    const isListed = new Uint8Array(this.#seats.length)
+    // Searching a short list is faster than allocating a table.
+    const isListed = wanted > SHORT_LIST_MAX ? new Uint8Array(memberAt.length) : undefined
     const start = pointIndexAt(ring, hashHi)
     for (let step = 0; list.length < wanted && step < owners.length; step++) {
-      const point = (start + step) % owners.length
-      const seat = owners[point] as number
-      if (isListed[seat] === 1) continue
-      isListed[seat] = 1
-      const id = this.#memberOfSeat[seat] as NodeId
-      if (this.#capacities !== undefined && list.includes(id)) continue
+      const seat = owners[(start + step) % owners.length] as number
+      const id = memberAt[seat]
+      if (id === undefined || isListed?.[seat] === 1) continue
+      if (isListed !== undefined) isListed[seat] = 1
+      if ((isListed === undefined || this.#capacities !== undefined) && list.includes(id)) continue
       list.push(id)
       if (extra.length > 0 && extra.includes(id)) wanted += 1
     }
@@ -92,10 +97,23 @@ export class Placement {
   /**
    * Computed for the first key, so that a ring that is replaced before any lookup costs nothing.
    */
-  #ringIndex(): RingIndex {
-    this.#index ??= ringIndexOf(this.#seats)
+  #placedIndex(): PlacedIndex {
+    if (this.#index === undefined) {
+      const ring = ringIndexOf(this.#seats)
+      const seats = indicesOf(ring.members, this.#seats)
+      this.#index = { ring, memberAt: Array.from(seats, (seat) => this.#memberOfSeat[seat]) }
+    }
     return this.#index
   }
+}
+
+const SHORT_LIST_MAX = 16
+
+/** A ring that has the points of a placement, and perhaps those of further members. */
+interface PlacedIndex {
+  readonly ring: RingIndex
+  /** By `RingIndex.owners`. Undefined for the further members, whose points are skipped. */
+  readonly memberAt: readonly (NodeId | undefined)[]
 }
 
 /** The member of each seat. Its first seat has its id, so a higher capacity only adds keys. */
@@ -126,18 +144,19 @@ interface RingIndex {
 
 /**
  * The last computed rings. A ring depends only on its members, and nodes in one process, as in a
- * simulation, have the same members. A ring that recurs when members come and go is not computed
- * again.
+ * simulation, have the same members. A ring is computed only for new members: one that leaves, dies
+ * or returns keeps its points, as long as the ring has at most `RING_EXCESS_MAX` times too many.
  */
 const ringIndexCache: RingIndex[] = []
 const RING_INDEX_CACHE_SIZE = 4
+const RING_EXCESS_MAX = 4
 
 function ringIndexOf(members: readonly NodeId[]): RingIndex {
   let nearest = EMPTY_RING_INDEX
   let fewest = members.length
   for (const ring of ringIndexCache) {
     const missing = indicesOf(members, ring.members).filter((place) => place === ABSENT).length
-    if (missing === 0 && ring.members.length === members.length) return ring
+    if (missing === 0 && ring.members.length <= RING_EXCESS_MAX * members.length) return ring
     if (missing >= fewest) continue
     nearest = ring
     fewest = missing

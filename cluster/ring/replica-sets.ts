@@ -1,9 +1,9 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import {
-  FULL_REPLICATION_AT,
-  PARTIAL_REPLICATION_ABOVE,
   REPLICATION_FACTOR,
+  REPLICATION_SIZES,
+  SHARED_DECISION_REPLICATION_SIZES,
 } from '../resource-limits.ts'
 import { Placement } from './placement.ts'
 
@@ -14,6 +14,14 @@ export type CopiesWanted = 'auto' | 'all' | number
 
 /** A peer on its stream, or all members by a broadcast. */
 export type Recipient = NodeId | 'all'
+
+/** The features by which other nodes than the owner decide a key while nothing fails. */
+export interface DecisionSharing {
+  hasLocalMode(): boolean
+  readonly hasRegions: boolean
+}
+
+const NO_SHARING: DecisionSharing = { hasLocalMode: () => false, hasRegions: false }
 
 /**
  * Determines the replicas of a key: its owner and the next nodes on the ring. In a small cluster
@@ -30,7 +38,10 @@ export class ReplicaSets {
   readonly #configured: CopiesWanted
   readonly #membership: Membership
   readonly #stableAfterMs: number
+  readonly #sharing: DecisionSharing
   #isPartial = false
+  /** When the mode has last changed. */
+  #switchedMs = Number.NEGATIVE_INFINITY
   /** The time of the last change of the ring that `takeRingChanged` has reported. */
   #comparedRingMs = Number.NEGATIVE_INFINITY
   #ringWithJoiners = { view: 0, joining: NO_NODES, placement: new Placement([]) }
@@ -39,7 +50,13 @@ export class ReplicaSets {
    * `stableAfterMs`: a ring that has not changed for this long is most likely the same on all
    * nodes.
    */
-  constructor(membership: Membership, configured: CopiesWanted, stableAfterMs: number) {
+  constructor(
+    membership: Membership,
+    configured: CopiesWanted,
+    stableAfterMs: number,
+    sharing = NO_SHARING,
+  ) {
+    this.#sharing = sharing
     this.replicationFactor = typeof configured === 'number' ? configured : REPLICATION_FACTOR
     this.#configured = configured
     this.#membership = membership
@@ -51,18 +68,43 @@ export class ReplicaSets {
     return this.#isPartial
   }
 
+  /** Whether counts are broadcast. Otherwise broadcasts only repeat what links carry. */
+  get needsBroadcasts(): boolean {
+    const { isLarge, self } = this.#membership
+    const isFull = !this.#isPartial && self.state === 'active'
+    return !isLarge || isFull || this.#sharing.hasRegions
+  }
+
   /**
-   * Updates the mode. Returns true once after each change of the ring: keys may have new replicas
-   * that lack their counts, and only some nodes may have the latest counts of a member that died.
-   * Call at every tick.
+   * Updates the mode. Returns true once after changes of the ring or the mode, if all nodes have to
+   * compare their counts: keys may have new replicas that lack their counts, and only some nodes may
+   * have the latest counts of a member that died. With partial replication, nodes that join or leave
+   * in order move their counts themselves. Call at every tick.
    */
   takeRingChanged(nowMs: number): boolean {
-    const { placement, ringChangedMs: changedMs } = this.#membership
-    const size = placement.members.length
-    this.#isPartial = isPartiallyReplicated(this.#configured, size, this.#isPartial)
+    const { ring, self } = this.#membership
+    this.#updateMode(nowMs)
+    const changedMs = Math.max(ring.changedMs, this.#switchedMs)
+    // A joiner compares its counts with each member anyway.
+    if (self.state === 'joining') ring.needsRepair = false
     if (changedMs === this.#comparedRingMs || nowMs - changedMs < this.#stableAfterMs) return false
     this.#comparedRingMs = changedMs
-    return true
+    const { needsRepair } = ring
+    ring.needsRepair = false
+    return needsRepair || !this.#isPartial
+  }
+
+  #updateMode(nowMs: number): void {
+    const membership = this.#membership
+    const isShared = this.#sharing.hasRegions || this.#sharing.hasLocalMode()
+    const fullMax = fullReplicationMax(this.#configured, this.#isPartial, isShared)
+    const { length } = membership.placement.members
+    // The small side of a split has enough work without copying all keys to all its nodes.
+    const staysPartial = this.#isPartial && membership.isLarge && length > this.replicationFactor
+    const isPartial = length > fullMax || (staysPartial && !isShared)
+    if (isPartial !== this.#isPartial) this.#switchedMs = nowMs
+    this.#isPartial = isPartial
+    membership.setSmallMembersMax(Math.min(fullMax, SHARED_DECISION_REPLICATION_SIZES.partialAbove))
   }
 
   /**
@@ -77,12 +119,21 @@ export class ReplicaSets {
 
   /**
    * The recipients of this node's counts for a key: its replicas. A node that is not a replica acts
-   * as a fallback and sends to all members: it does not know which other nodes are fallbacks, too,
-   * or which node decides next.
+   * as a fallback, or for its region. It does not know which node decides next, so it sends to all
+   * members. But in a large cluster, one overloaded node would then overload all. There, a fallback
+   * adds only the nodes that the others would ask first.
    */
-  recipients(hashHi: number): readonly Recipient[] {
+  recipients(hashHi: number, nowMs: number): readonly Recipient[] {
+    const membership = this.#membership
     const replicas = this.replicas(hashHi)
-    return replicas.includes(this.#membership.self.id) ? replicas : [...replicas, 'all']
+    if (replicas.includes(membership.self.id)) return replicas
+    if (this.needsBroadcasts) return [...replicas, 'all']
+    const { placement } = membership
+    const next = placement
+      .preferenceList(hashHi, placement.members.length)
+      .filter((id) => membership.isLinked(id) && !membership.hasMissedHeartbeat(id, nowMs))
+      .slice(0, 2 * this.replicationFactor)
+    return [...new Set([...replicas, ...next])]
   }
 
   /** Whether the peer will become a replica of some keys, with partial replication. */
@@ -118,15 +169,16 @@ export class ReplicaSets {
   }
 }
 
-/** The two thresholds differ, so that a cluster near one of them does not keep switching modes. */
-export function isPartiallyReplicated(
+/** The largest ring in which every node holds every key. `isShared`: see `DecisionSharing`. */
+export function fullReplicationMax(
   configured: CopiesWanted,
-  members: number,
-  wasPartial: boolean,
-): boolean {
-  if (configured === 'all') return false
-  if (typeof configured === 'number') return members > configured
-  return wasPartial ? members > FULL_REPLICATION_AT : members > PARTIAL_REPLICATION_ABOVE
+  isPartial: boolean,
+  isShared = false,
+): number {
+  if (configured === 'all') return Number.POSITIVE_INFINITY
+  if (typeof configured === 'number') return configured
+  const { partialAbove, fullAt } = isShared ? SHARED_DECISION_REPLICATION_SIZES : REPLICATION_SIZES
+  return isPartial ? fullAt : partialAbove
 }
 
 function isSameList(a: readonly NodeId[], b: readonly NodeId[]): boolean {

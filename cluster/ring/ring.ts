@@ -6,14 +6,21 @@ export class Ring {
   /** Replaced when a member or a capacity changes. */
   placement = new Placement([])
   changedMs = Number.NEGATIVE_INFINITY
+  /**
+   * Set by each change after which keys may have new replicas that lack their counts. Anti-entropy
+   * resets it.
+   */
+  needsRepair = false
   /** The capacities above 1. */
   readonly #capacities = new Map<NodeId, number>()
 
-  setMember(id: NodeId, isIn: boolean, nowMs: number): void {
+  /** `isOrderly`: the member has fetched its counts before it joins, or hands them over as it leaves. */
+  setMember(id: NodeId, isIn: boolean, nowMs: number, isOrderly = false): void {
     if (this.placement.has(id) === isIn) return
     const others = this.placement.members.filter((member) => member !== id)
     this.placement = this.placementOf(isIn ? [...others, id] : others)
     this.changedMs = nowMs
+    this.needsRepair ||= !isOrderly
   }
 
   /** `capacity`: how many times the usual number of keys the node wants to own. */
@@ -25,6 +32,7 @@ export class Ring {
     if (placement.view === this.placement.view) return
     this.placement = placement
     this.changedMs = nowMs
+    this.needsRepair = true
   }
 
   forget(id: NodeId): void {

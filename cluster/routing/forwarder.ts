@@ -7,9 +7,11 @@ import type { Random } from '../random.ts'
 import type { Regions } from '../regions/regions.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
 import {
+  FORWARD_ATTEMPTS_MAX,
   FORWARD_STALE_MS,
   FORWARDS_PENDING_MAX,
   HOPS_MAX,
+  LATE_NODE_MS,
   LATE_PEER_MS,
   REGION_WAIT_MS,
   UNDO_TIMEOUT_MS,
@@ -47,6 +49,8 @@ interface PendingForward {
    */
   hedgeMs: number
   isHedged: boolean
+  /** Whether it may take the time of all attempts; see `LATE_NODE_MS`. */
+  readonly isOnlyAttempt: boolean
   /** Whether another node was asked first. */
   readonly isSecond: boolean
   /**
@@ -94,6 +98,9 @@ export class Forwarder {
   #nextDeadlineMs = Number.POSITIVE_INFINITY
   /** When `takeHedged` must be called. */
   nextHedgeMs = Number.POSITIVE_INFINITY
+  /** In a large cluster, each peer answers too few checks for its latencies to be recent. */
+  isInLargeCluster = false
+  #stalledMs = Number.NEGATIVE_INFINITY
 
   /**
    * `incarnation` determines the first id of a check. Decisions for an earlier process of this node
@@ -118,6 +125,11 @@ export class Forwarder {
   /** Number of checks that wait for a peer's decision. */
   get pending(): number {
     return this.#pending.size
+  }
+
+  /** No check times out before this time. */
+  get nextDeadlineMs(): number {
+    return this.#nextDeadlineMs
   }
 
   get isFull(): boolean {
@@ -160,9 +172,15 @@ export class Forwarder {
     nowMs: number,
     expires = check.action !== 'check',
   ): void {
+    if (this.#pending.size === 0) this.#nextDeadlineMs = Number.POSITIVE_INFINITY
     const id = ++this.#nextId
-    const deadlineMs =
-      nowMs + (check.undoesOwnCheck ? UNDO_TIMEOUT_MS : this.#timeoutMs(target, nowMs))
+    const isOnlyAttempt =
+      this.#isLate(nowMs) && check.triedNodes.length === 0 && !check.undoesOwnCheck
+    const timeoutMs = Math.max(
+      this.#timeoutMs(target, nowMs),
+      isOnlyAttempt ? FORWARD_ATTEMPTS_MAX * this.#timeoutMsMax : 0,
+    )
+    const deadlineMs = nowMs + (check.undoesOwnCheck ? UNDO_TIMEOUT_MS : timeoutMs)
     const validForMs = expires ? this.#validForMs(target, check, deadlineMs, nowMs) : undefined
     const hedgeMs = hedgeTimeMs(check, deadlineMs, nowMs)
     const trace = check.trace && this.#startTrace(target, check.rule, check.trace)
@@ -174,6 +192,7 @@ export class Forwarder {
       validForMs,
       hedgeMs,
       isHedged: false,
+      isOnlyAttempt,
       isSecond: check.deadline?.isForwarded === true,
       isRelayed: target !== owner && check.triedNodes.length === 0 && !check.inRegion,
       trace,
@@ -207,12 +226,17 @@ export class Forwarder {
     )
   }
 
+  #isLate(nowMs: number): boolean {
+    return this.isInLargeCluster && nowMs - this.#stalledMs < LATE_NODE_MS
+  }
+
   #timeoutMs(target: NodeId, nowMs: number): number {
     const regions = this.#regions
     const longestMs = this.#timeoutMsMax + REGION_WAIT_MS
     if (regions?.mayAwaitTransfer(nowMs)) return longestMs
     const { latencies } = this.#healthOf(target)
-    return latencies.timeoutMs(regions?.isRemote(target) ? longestMs : this.#timeoutMsMax)
+    const ceilingMs = regions?.isRemote(target) ? longestMs : this.#timeoutMsMax
+    return this.isInLargeCluster ? ceilingMs : latencies.timeoutMs(ceilingMs)
   }
 
   /** The longest delay with which the reply still arrives in time, also at a peer that has asked this node. */
@@ -368,8 +392,9 @@ export class Forwarder {
 
   /** This node was stalled for `stallMs`: extends the deadlines of checks that it sent before. */
   compensateStall(stallMs: number, nowMs: number): void {
+    this.#stalledMs = nowMs
     this.#pending.forEach((pending) => {
-      if (pending.sentMs <= nowMs - stallMs) pending.deadlineMs += stallMs
+      if (pending.sentMs <= nowMs - stallMs && !pending.isOnlyAttempt) pending.deadlineMs += stallMs
     })
   }
 
@@ -397,8 +422,10 @@ export class Forwarder {
     this.#pending.forEach((pending, id) => {
       if (!hasFailed(pending, id)) return
       this.#pending.take(id)
-      const { check, target, sentMs } = pending
-      if (isAwaited(check)) failed.push(withTriedNode(delayedBy(check, nowMs - sentMs), target))
+      const { check, target, sentMs, deadlineMs, isOnlyAttempt } = pending
+      if (!isAwaited(check)) return
+      const attempts = isOnlyAttempt && deadlineMs <= nowMs ? FORWARD_ATTEMPTS_MAX : 1
+      failed.push(withTriedNode(delayedBy(check, nowMs - sentMs), target, attempts))
     })
     return failed
   }

@@ -54,6 +54,7 @@ export function delayedBy(check: InFlightCheck, delayMs: number): InFlightCheck 
 }
 
 /** The same check after `target` did not decide it. */
-export function withTriedNode(check: InFlightCheck, target: NodeId): InFlightCheck {
-  return { ...check, triedNodes: [...check.triedNodes, target] }
+/** `attempts`: how many of them the node has used up. */
+export function withTriedNode(check: InFlightCheck, target: NodeId, attempts = 1): InFlightCheck {
+  return { ...check, triedNodes: [...check.triedNodes, ...Array<NodeId>(attempts).fill(target)] }
 }

@@ -79,6 +79,10 @@ export class OwnershipTransfer {
     return this.isPending && nowMs >= this.#deadlineMs
   }
 
+  get awaitsTransfers(): boolean {
+    return this.isPending && [...this.#pendingPeers.values()].includes('ownership-transfer')
+  }
+
   get heldCount(): number {
     return this.#heldChecks.length
   }

@@ -16,6 +16,7 @@ import {
   FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
   MEMBER_ADDRESSES_MAX,
+  MEMBERS_MAX,
   MESSAGE_RULES_MAX,
   NODE_ID_BYTES_MAX,
   NODE_NAME_BYTES_MAX,
@@ -215,8 +216,10 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     }
     case 'heartbeat': {
       const { incarnation, sentMs, view, isReceiverUnheard, gossipSequence, weightReport } = message
-      const more = weightReport === undefined ? [] : [encodeWeightReport(weightReport)]
-      return [version, kind, incarnation, sentMs, view, isReceiverUnheard, gossipSequence, ...more]
+      const head = [version, kind, incarnation, sentMs, view, isReceiverUnheard, gossipSequence]
+      const report = weightReport === undefined ? null : encodeWeightReport(weightReport)
+      if (message.contacts !== undefined) return [...head, report, message.contacts]
+      return report === null ? head : [...head, report]
     }
     case 'question':
     case 'report':
@@ -339,6 +342,7 @@ function decodeFields(
         isReceiverUnheard: frame.boolean(),
         gossipSequence: frame.uint(),
         weightReport: frame.optional((item) => item.nested(decodeWeightReport)),
+        contacts: frame.optional(decodeContacts),
       }
     case 'question':
     case 'report':
@@ -350,6 +354,12 @@ function decodeFields(
     default:
       return decodeEntryMessage(type, frame)
   }
+}
+
+function decodeContacts(frame: FrameReader): number[] {
+  const words = frame.uint32s(2 * MEMBERS_MAX)
+  if (words.length % 2 !== 0) throw new MalformedFrameError()
+  return words
 }
 
 function encodeMember(record: MemberRecord): unknown[] {

@@ -60,10 +60,10 @@ export const LARGE_CLUSTER_SCENARIOS: readonly Scenario[] = [
   },
   {
     ...noOvershoot,
-    setting: { nodes: 21, onPartition: 'majority' },
+    setting: { nodes: 13, onPartition: 'majority' },
     name: 'large-grow-and-shrink',
     description:
-      'a cluster grows from 15 to 21 nodes and shrinks to 11: first all nodes hold the key, then three, then all',
+      'a cluster grows from 7 to 13 nodes and shrinks to 5: first all nodes hold the key, then three, then all',
     experiment: hotKey((members) => ({
       safetyMs: LEAVES_MS + members.length * LEAVE_EVERY_MS,
       faults: growAndShrink(members),
@@ -71,8 +71,8 @@ export const LARGE_CLUSTER_SCENARIOS: readonly Scenario[] = [
   },
 ]
 
-const NODES_AT_START = 15
-const NODES_AT_END = 11
+const NODES_AT_START = 7
+const NODES_AT_END = 5
 const JOINS_MS = 5_000
 const JOIN_EVERY_MS = 1_000
 const LEAVES_MS = 13_000

@@ -21,6 +21,8 @@ export interface Study {
 export interface Forecast {
   /** How long a fault lasts by default. */
   readonly splitMs: number
+  /** Whether it also forecasts a deployment; see `OwnCluster.fleet`. */
+  readonly playsFleets?: boolean
   /** How many checks one run has, at most. */
   checksPerRun(cluster: OwnCluster): number
   run(cluster: OwnCluster, options: StudyOptions, progress: StudyProgress): StudyReport

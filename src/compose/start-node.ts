@@ -9,6 +9,7 @@ import type { Listeners } from '../protocols/listeners.ts'
 import { openProtocols } from '../protocols/open-protocols.ts'
 import { type CredentialFiles, Credentials } from '../protocols/server/auth/credentials.ts'
 import { Shedding } from '../protocols/server/overload/shedding.ts'
+import { OVERLOAD_REQUESTS_MIN } from '../protocols/server/resource-limits.ts'
 import { Checks } from '../runtime/checks/checks.ts'
 import { ReservationIds } from '../runtime/checks/reservation-ids.ts'
 import { deriveHashKey } from '../runtime/cluster/cluster-secret.ts'
@@ -30,15 +31,18 @@ const loneNodeWarning = new LoneNodeWarning()
 export async function startNode(
   options: NodeOptions,
   beforeJoin: (node: JointNode, listeners: Listeners) => void | Promise<void>,
+  hasOwnProcess = false,
 ): Promise<JointNode> {
   const unsupported = describeUnsupportedRuntime(process.versions)
   if (unsupported !== undefined) throw new Error(`createNode: ${unsupported}`)
   assertNodeOptions(options)
   const opened = new OpenComponents()
-  const { node, listeners, start } = await composeNode(options, opened).catch(async (error) => {
-    await opened.close()
-    throw error
-  })
+  const { node, listeners, start } = await composeNode(options, hasOwnProcess, opened).catch(
+    async (error) => {
+      await opened.close()
+      throw error
+    },
+  )
   try {
     await beforeJoin(node, listeners)
   } catch (error) {
@@ -53,6 +57,7 @@ export async function startNode(
 /** Opens the wings from the lowest to the highest. Each one gets only what is opened before it. */
 async function composeNode(
   options: NodeOptions,
+  hasOwnProcess: boolean,
   opened: OpenComponents,
 ): Promise<{ node: JointNode; listeners: Listeners; start: () => void }> {
   const { name = 'weir', clock = createWallClock(), keysMax = KEYS_MAX, mode } = options
@@ -100,7 +105,9 @@ async function composeNode(
   const insight = opened.add(openInsight({ runtime, recorders, control, log }, options))
 
   // All protocols and the library share one `Checks`.
-  const shedding = new Shedding(metrics.rejectedRequests, options.tenantKey)
+  // In a program of the user, a few requests may cause the lag.
+  const requestsMin = hasOwnProcess ? OVERLOAD_REQUESTS_MIN : 0
+  const shedding = new Shedding(metrics.rejectedRequests, options.tenantKey, requestsMin)
   const checks = new Checks({
     driver,
     queries: runtime.queries,
@@ -120,7 +127,7 @@ async function composeNode(
     listeners.drain()
     checks.endWaiting()
     driver.leave()
-    await listeners.close()
+    await Promise.all([listeners.close(), driver.waitForHandOver()])
     driver.stop()
     // The checks that were still waiting are recorded in this turn of the event loop.
     await setImmediate()

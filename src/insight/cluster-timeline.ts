@@ -1,3 +1,5 @@
+import type { Membership } from '../../cluster/membership/membership.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
 import { type ClusterQueries, defineQuery } from '../runtime/cluster/cluster-queries.ts'
 import { isText, isTimeMs, listOf, optional, withFields } from '../runtime/cluster/node-reports.ts'
 import {
@@ -26,6 +28,8 @@ const PAUSE_MS_MIN = 10_000
 const OVERLAP_MS = 15 * 60_000
 /** Maximum number of pages in one copy. They can hold all events that a node keeps. */
 const PAGES_MAX = 20
+/** In a large cluster, a node regularly copies the events of this many others, with their copies. */
+const SOURCES = 2
 
 export interface EventList {
   /** The earliest comes first. */
@@ -58,8 +62,7 @@ const TIMELINE = defineQuery({
 })
 
 export interface ClusterTimelineDependencies {
-  /** The id of this node. */
-  readonly self: string
+  readonly membership: Pick<Membership, 'self' | 'isLarge' | 'otherActiveMembers'>
   readonly timeline: Timeline
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   /** The changes of limits, which all nodes know. */
@@ -99,11 +102,20 @@ export class ClusterTimeline {
 
   /** Call it at every tick. */
   tick(nowMs: number): void {
-    if (nowMs >= this.#dueMs) void this.#copy()
+    if (nowMs >= this.#dueMs) void this.#copy(this.#sources())
+  }
+
+  /** This node and those with the next ids, so that events go round. Undefined: all nodes. */
+  #sources(): readonly NodeId[] | undefined {
+    const { membership } = this.#dependencies
+    if (!membership.isLarge) return undefined
+    const { id: self } = membership.self
+    const others = membership.otherActiveMembers()
+    return [self, ...[...others.filter((id) => id > self), ...others].slice(0, SOURCES)]
   }
 
   /** Returns the nodes that have not answered. */
-  async #copy(): Promise<readonly string[]> {
+  async #copy(sources?: readonly NodeId[]): Promise<readonly string[]> {
     const { timeline, queries, nowMs } = this.#dependencies
     const askedMs = nowMs()
     this.#askedMs = askedMs
@@ -112,7 +124,7 @@ export class ClusterTimeline {
     const absent = new Set<string>()
     let nodes: readonly string[] | undefined
     for (let fromMs = 0, page = 0; Number.isFinite(fromMs) && page < PAGES_MAX; page++) {
-      const { reports, missing } = await queries.ask(TIMELINE, { ...copied, fromMs })
+      const { reports, missing } = await queries.ask(TIMELINE, { ...copied, fromMs }, sources)
       for (const name of missing) absent.add(name)
       nodes = reports.map(({ id }): string => id).filter((id) => nodes?.includes(id) !== false)
       const events = reports.flatMap(({ value }) => value.events)
@@ -125,8 +137,8 @@ export class ClusterTimeline {
   }
 
   #report({ nodes, recentMs, fromMs }: Question): Report {
-    const { self, timeline, nowMs } = this.#dependencies
-    const sinceMs = Math.max(0, fromMs, nodes.includes(self) ? recentMs : 0)
+    const { membership, timeline, nowMs } = this.#dependencies
+    const sinceMs = Math.max(0, fromMs, nodes.includes(membership.self.id) ? recentMs : 0)
     // Earlier events of this node are among its copies.
     const own = eventsSince(timeline.events, Math.max(sinceMs, this.#copied.recentMs)).map(copyOf)
     const events = mergeCopies([...eventsSince(timeline.copies, sinceMs), ...own], nowMs())

@@ -80,7 +80,13 @@ export function openInsight(
   registerUnusedQuotas(metrics.registry, () => quotas.listOwn())
 
   const changes = (count: number) => changeEvents(limits, rollouts.records, count)
-  const clusterTimeline = new ClusterTimeline({ self: self.id, timeline, queries, changes, nowMs })
+  const clusterTimeline = new ClusterTimeline({
+    membership: driver.core.replica.membership,
+    timeline,
+    queries,
+    changes,
+    nowMs,
+  })
   driver.onTick((tickMs) => clusterTimeline.tick(tickMs))
   timeline.subscribe((type) => {
     if (type === 'running') clusterTimeline.copySoon()

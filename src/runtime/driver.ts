@@ -3,7 +3,7 @@ import type { ClusterEvent } from '../../cluster/event.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Action } from '../../cluster/message.ts'
 import type { LinkChange } from '../../cluster/replica.ts'
-import { TICK_MS } from '../../cluster/resource-limits.ts'
+import { HAND_OVER_MS_MAX, TICK_MS } from '../../cluster/resource-limits.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -112,6 +112,11 @@ export class Driver implements LimiterBackend {
         this.#onLinkChange(peer, { type: 'link-up', protocolVersion }),
       onLinkDown: (peer) => this.#onLinkChange(peer, { type: 'link-down' }),
       onConnectionRefused: (peer) => this.#onLinkChange(peer, { type: 'connection-refused' }),
+      needsBroadcasts: () => this.core.replica.replicaSets.needsBroadcasts,
+      isSilent: (peer) => {
+        const { membership } = this.core.replica
+        return membership.isLarge ? membership.hasMissedHeartbeat(peer, this.timeMs()) : undefined
+      },
     })
     this.#tickTimer.start(this.timeMs())
   }
@@ -120,6 +125,13 @@ export class Driver implements LimiterBackend {
   leave(): void {
     this.core.leave(this.timeMs())
     this.#flushEffects()
+  }
+
+  /** Resolves when the nodes that stay have the counts of this one, or after `HAND_OVER_MS_MAX`. */
+  async waitForHandOver(): Promise<void> {
+    const { handOver } = this.core.replica
+    for (let ms = 0; ms < HAND_OVER_MS_MAX && !handOver.isComplete(this.timeMs()); ms += TICK_MS)
+      await new Promise((resolve) => setTimeout(resolve, TICK_MS))
   }
 
   /** Decides all waiting checks here and stops. */
@@ -295,7 +307,7 @@ export class Driver implements LimiterBackend {
     this.core.receive(from, message, this.timeMs())
     if (message.type === 'settings')
       this.#carriedUse.onPeerDescribed(hadOtherRules || peerMetadata.hasOtherRules(from))
-    this.flushSoon()
+    if (!this.core.replica.canWait(message)) this.flushSoon()
   }
 
   #onLinkChange(peer: NodeId, change: LinkChange): void {
@@ -323,10 +335,9 @@ export class Driver implements LimiterBackend {
     for (const outbound of effects.messages) this.#peerMessages?.send(outbound)
     for (const event of effects.events) this.#onClusterEvent(event)
     for (const { id, answer } of effects.answers) this.#pendingAnswers.take(id)?.(answer)
-    if (this.#tickTimer.isAsleep) this.#planTick()
-    else if (effects.answers.length > 0 && this.#pendingAnswers.size === 0) {
+    if (effects.answers.length > 0 && this.#pendingAnswers.size === 0)
       this.#tickTimer.postpone(() => this.core.replica.nextTickMs(nowMs), nowMs)
-    }
+    if (this.#tickTimer.isAsleep) this.#planTick()
     // Each tick ends with a flush, so a later deadline needs no timer of its own yet.
     const withinMs = Math.max(1, Math.ceil(this.core.nextDeadlineMs - nowMs))
     const hasEarlierTick = !this.#tickTimer.isAsleep && withinMs > 2 * TICK_MS

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { seededRandom } from '../../cluster/random.ts'
 import {
+  BUSY_INPUTS,
   FORWARD_TIMEOUT_MS_MAX,
   IDLE_TICK_MS,
   JOIN_TIMEOUT_MS,
@@ -91,7 +92,7 @@ describe('a node without work', () => {
     expect(sleepMs()).toBeLessThanOrEqual(FORWARD_TIMEOUT_MS_MAX)
   })
 
-  test('rests although peers send heartbeats and digests, until a check arrives', () => {
+  test('rests although peers send heartbeats and digests, until many checks arrive', () => {
     const cluster = settledCluster()
     const { replica } = cluster.node(n1)
     const longestSleepMs = (forMs: number) => {
@@ -108,7 +109,10 @@ describe('a node without work', () => {
       [n2, n1],
       [n1, n2],
     ] as const) {
-      cluster.check(asked, { key: cluster.keyOwnedBy(owner) })
+      const check = () => cluster.check(asked, { key: cluster.keyOwnedBy(owner), cost: 0 })
+      check()
+      expect(longestSleepMs(1_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)
+      for (let count = 0; count < BUSY_INPUTS; count++) check()
       expect(longestSleepMs(REST_AFTER_MS - 1_000)).toBeLessThanOrEqual(IDLE_TICK_MS)
       expect(longestSleepMs(5_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)
     }

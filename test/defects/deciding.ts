@@ -156,8 +156,8 @@ export const DECIDING: readonly Defect[] = [
     edits: [
       {
         file: 'cluster/ring/replica-sets.ts',
-        find: "return replicas.includes(this.#membership.self.id) ? replicas : [...replicas, 'all']",
-        replace: 'return replicas',
+        find: 'if (replicas.includes(membership.self.id)) return replicas',
+        replace: 'if (replicas.length > 0) return replicas',
       },
     ],
     scenarios: ['large-split-majority'],

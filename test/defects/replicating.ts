@@ -8,8 +8,8 @@ export const REPLICATING: readonly Defect[] = [
     edits: [
       {
         file: 'cluster/anti-entropy/anti-entropy.ts',
-        find: 'if (this.#replicaSets.takeRingChanged(nowMs)) this.#compareAll(replicas(), nowMs)',
-        replace: 'this.#replicaSets.takeRingChanged(nowMs)',
+        find: 'if (this.#peersToCompare.length > 0) this.#compareNext(nowMs)',
+        replace: 'if (this.#peersToCompare.length < 0) this.#compareNext(nowMs)',
       },
     ],
     scenarios: ['4-710000823.json'],

@@ -1,8 +1,10 @@
 import { setImmediate as afterAnswers } from 'node:timers/promises'
 import { beforeEach, expect, test } from 'vitest'
+import type { NodeId } from '../../crdt/node-id.ts'
 import { ClusterTimeline } from '../../src/insight/cluster-timeline.ts'
 import type { DescribedEvent } from '../../src/telemetry/timeline/copied-events.ts'
 import { Timeline } from '../../src/telemetry/timeline/timeline.ts'
+import { memberRecord } from '../support/core/nodes.ts'
 import { QueryNetwork } from '../support/in-process/query-network.ts'
 
 const MINUTE_MS = 60_000
@@ -18,10 +20,19 @@ beforeEach(() => {
   nowMs = 10_000
 })
 
-function start(self: string, changes: readonly DescribedEvent[] = []) {
+function start(
+  self: string,
+  changes: readonly DescribedEvent[] = [],
+  large: readonly string[] = [],
+) {
   const timeline = new Timeline()
   const queries = network.join(self)
-  const others = { self, timeline, queries, changes: () => changes, nowMs: () => nowMs }
+  const membership = {
+    self: memberRecord(self),
+    isLarge: large.length > 0,
+    otherActiveMembers: () => large.filter((id) => id !== self) as NodeId[],
+  }
+  const others = { membership, timeline, queries, changes: () => changes, nowMs: () => nowMs }
   const cluster = new ClusterTimeline(others)
   return {
     timeline,
@@ -155,4 +166,19 @@ test.each([
 ])('a node that reports %s counts as not having answered', async (_, wrong) => {
   network.joinReporting('n2', 'timeline', { events: [LATER, wrong] })
   expect(await start('n1').cluster.list(10)).toEqual({ events: [], missing: ['n4', 'n2'] })
+})
+
+test('in a large cluster, a node regularly copies from the next two, and lists what all know', async () => {
+  const ids = ['n1', 'n2', 'n3', 'n5', 'n6']
+  const nodes = ids.map((id) => start(id, [], ids))
+  for (const [at, { timeline }] of nodes.entries())
+    timeline.add({ type: 'overload', name: ids[at] as string }, 1_000 + at)
+  const fourth = nodes[3] as ReturnType<typeof start>
+  await fourth.wait(MINUTE_MS)
+  expect(fourth.timeline.copies.map(({ text }) => /n\d/.exec(text)?.[0])).toEqual([
+    'n1',
+    'n5',
+    'n6',
+  ])
+  expect(await fourth.texts()).toHaveLength(ids.length)
 })

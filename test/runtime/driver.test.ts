@@ -2,7 +2,12 @@ import { pino } from 'pino'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Message } from '../../cluster/message.ts'
 import { seededRandom } from '../../cluster/random.ts'
-import { IDLE_TICK_MS, REST_AFTER_MS, REST_TICK_MS } from '../../cluster/resource-limits.ts'
+import {
+  BUSY_INPUTS,
+  IDLE_TICK_MS,
+  REST_AFTER_MS,
+  REST_TICK_MS,
+} from '../../cluster/resource-limits.ts'
 import type { Transport, TransportListener } from '../../cluster/transport.ts'
 import { encodeMessage } from '../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
@@ -94,7 +99,7 @@ test('checks at once have the same time, in whole milliseconds', () => {
   expect(later()).toBe(30)
 })
 
-test('a check ends the rest of a node, so that an overload is noticed soon', () => {
+test('many checks end the rest of a node, so that an overload is noticed soon', () => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   const book = parseRulesValue(RULES)
@@ -111,7 +116,8 @@ test('a check ends the rest of a node, so that an overload is noticed soon', () 
   for (let laterMs = 0; laterMs < REST_TICK_MS; laterMs += 50) {
     vi.advanceTimersByTime(2 * REST_AFTER_MS + laterMs)
     onTick.mockClear()
-    expect(driver.check({ rule: 'demo', key: 'a', cost: 0 })).toMatchObject({ allowed: true })
+    for (let count = 0; count < BUSY_INPUTS; count++)
+      expect(driver.check({ rule: 'demo', key: 'a', cost: 0 })).toMatchObject({ allowed: true })
     vi.advanceTimersByTime(IDLE_TICK_MS + 1)
     expect(onTick).toHaveBeenCalled()
   }

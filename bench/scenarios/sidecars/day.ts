@@ -4,7 +4,6 @@ import { Fleet } from './fleet.ts'
 
 /** A phase goes on for this time after its last change, so that it includes the work that follows. */
 const CALM_MS = 15_000
-const STEADY_MS = 20_000
 const STEP_PODS_MAX = 4
 
 export interface Phase extends Experience {
@@ -23,7 +22,7 @@ export type Day = Readonly<Record<'scale-out' | 'steady' | 'deployment', Phase>>
  *
  * @throws StartError
  */
-export async function playDay(pods: number, isCluster: boolean): Promise<Day> {
+export async function playDay(pods: number, isCluster: boolean, calmMs = CALM_MS): Promise<Day> {
   const fleet = new Fleet({ podsMax: 2 * pods, rules: RULES, isCluster })
   const step = Math.min(STEP_PODS_MAX, Math.ceil(pods / 4))
   try {
@@ -31,10 +30,10 @@ export async function playDay(pods: number, isCluster: boolean): Promise<Day> {
     await fleet.add(2)
     const scaleOut = await playPhase(fleet, 'scale-out', async () => {
       while (fleet.ready.length < pods) await fleet.add(Math.min(step, pods - fleet.ready.length))
-      await delay(CALM_MS)
+      await delay(calmMs)
     })
-    await delay(CALM_MS)
-    const steady = await playPhase(fleet, 'steady', () => delay(STEADY_MS))
+    await delay(calmMs)
+    const steady = await playPhase(fleet, 'steady', () => delay(calmMs + 5_000))
     const deployment = await playPhase(fleet, 'deployment', async () => {
       const old = [...fleet.ready]
       while (old.length > 0) {
@@ -42,7 +41,7 @@ export async function playDay(pods: number, isCluster: boolean): Promise<Day> {
         await fleet.add(replaced.length)
         await fleet.remove(replaced)
       }
-      await delay(CALM_MS)
+      await delay(calmMs)
     })
     return { 'scale-out': scaleOut, steady, deployment }
   } finally {

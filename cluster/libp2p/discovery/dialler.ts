@@ -2,9 +2,16 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { asError, errorCodeOf, type OnFault } from '../fault.ts'
 import type { Libp2pNode } from '../libp2p-node.ts'
-import { DIAL_TIMEOUT_MS } from '../resource-limits.ts'
+import type { DirectLinks } from '../link/direct-links.ts'
+import { DIAL_TIMEOUT_MS, OVERLAY_DIAL_TIMEOUT_MS } from '../resource-limits.ts'
 import type { NameResolver } from './name-resolver.ts'
-import { formatPeerAddress, isName, type PeerAddress, resolvePeerAddress } from './peer-address.ts'
+import {
+  formatPeerAddress,
+  isName,
+  type PeerAddress,
+  parsePeerAddress,
+  resolvePeerAddress,
+} from './peer-address.ts'
 
 export type DialOutcome =
   | { readonly type: 'connected'; readonly peer: NodeId }
@@ -15,11 +22,19 @@ export type DialOutcome =
   | { readonly type: 'failed' }
 
 /**
- * Makes single attempts to connect through libp2p. A failure is reported as a fault and returned as
+ * - `connection`: a connection of libp2p, on which a link opens. For small clusters.
+ * - `direct`: a link of `DirectLinks`, or else a connection.
+ * - `overlay`: a connection to a peer that is linked already, so there is no hurry.
+ */
+export type DialKind = 'connection' | 'direct' | 'overlay'
+
+/**
+ * Makes single attempts to connect. A failure is reported as a fault and returned as
  * an outcome.
  */
 export class Dialler {
   readonly #node: Libp2pNode
+  readonly #directLinks: DirectLinks
   readonly #nameResolver: NameResolver
   readonly #onFault: OnFault
   readonly #timeoutMs: number
@@ -31,12 +46,14 @@ export class Dialler {
 
   constructor(
     node: Libp2pNode,
+    directLinks: DirectLinks,
     nameResolver: NameResolver,
     onFault: OnFault,
     timeoutMs = DIAL_TIMEOUT_MS,
   ) {
     this.#timeoutMs = timeoutMs
     this.#node = node
+    this.#directLinks = directLinks
     this.#nameResolver = nameResolver
     this.#onFault = onFault
   }
@@ -49,6 +66,7 @@ export class Dialler {
     peer: NodeId,
     addresses: readonly PeerAddress[],
     signal: AbortSignal,
+    kind: DialKind,
   ): Promise<'connected' | 'refused' | 'failed'> {
     let refusals = 0
     let attempts = 0
@@ -59,7 +77,7 @@ export class Dialler {
       attempts += Math.max(1, resolved.length)
       for (const ip of resolved) {
         if (signal.aborted) return 'failed'
-        const outcome = await this.dial(ip, peer, signal)
+        const outcome = await this.dial(ip, peer, signal, kind)
         if (outcome.type === 'connected') return 'connected'
         if (outcome.type === 'refused') refusals += 1
       }
@@ -92,13 +110,25 @@ export class Dialler {
   }
 
   /** Dials one IP address. If `peer` is given, the node there must have this id. */
-  async dial(ip: string, peer: NodeId | undefined, signal: AbortSignal): Promise<DialOutcome> {
+  async dial(
+    ip: string,
+    peer: NodeId | undefined,
+    signal: AbortSignal,
+    kind: DialKind,
+  ): Promise<DialOutcome> {
     if (this.#activeDials.has(ip)) return { type: 'failed' }
     this.#activeDials.add(ip)
     try {
+      const found =
+        kind === 'direct' &&
+        (await this.#directLinks.dial({ ...parsePeerAddress(ip), peer }, this.#timeoutMs, signal))
+      if (found === this.#node.peerId.toString()) return { type: 'self' }
+      if (found) return { type: 'connected', peer: found }
+      // In a large cluster, the peer is known to answer by now.
+      const timeoutMs = kind === 'connection' ? this.#timeoutMs : OVERLAY_DIAL_TIMEOUT_MS
       const target = multiaddr(peer === undefined ? ip : `${ip}/p2p/${peer}`)
       const connection = await this.#node.dial(target, {
-        signal: AbortSignal.any([signal, AbortSignal.timeout(this.#timeoutMs)]),
+        signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
       })
       if (signal.aborted) connection.abort(new Error('this dial was cancelled'))
       return { type: 'connected', peer: connection.remotePeer.toString() as NodeId }

@@ -1,9 +1,12 @@
 import {
   DISCOVERY_INTERVAL_MS,
+  RATIONED_TARGETS_MIN,
   REDIAL_BACKOFF_FACTOR,
   REDIAL_JITTER,
   REDIAL_MS,
   REDIAL_MS_MAX,
+  REDIAL_PAUSE_FACTOR,
+  REDIALS_PER_S,
 } from '../resource-limits.ts'
 
 /**
@@ -28,11 +31,14 @@ interface Target {
 /**
  * Keeps dialling peers and seeds. libp2p dials once and does not reconnect after a failure. This
  * loop does, with one attempt at a time for each target, and with growing, jittered delays.
+ * Targets that fail repeatedly share `REDIALS_PER_S`.
  */
 export class RedialLoop {
   readonly #targets = new Map<string, Target>()
   readonly #onError: (error: unknown) => void
   readonly #pollMs: number
+  /** The target that is tried before its turn, because another one has answered again. */
+  #hurried: Target | undefined
 
   /** `pollMs`: the delay after the outcome `poll`. */
   constructor(onError: (error: unknown) => void, pollMs: number = DISCOVERY_INTERVAL_MS) {
@@ -68,10 +74,33 @@ export class RedialLoop {
     else this.#schedule(target, afterMs)
   }
 
+  /** The target is connected, perhaps by its own dial. */
+  onConnected(key: string): void {
+    const target = this.#targets.get(key)
+    if (target === undefined || target.isRunning) return
+    if (hasFailedRepeatedly(target)) this.#hurryNext(REDIAL_MS)
+    target.failures = 0
+  }
+
+  /** A split may have ended. The target that has failed least often is most likely behind it. */
+  #hurryNext(afterMs: number): void {
+    const waiting = this.#failingTargets().filter(({ isRunning }) => !isRunning)
+    if (this.#hurried !== undefined || waiting.length === 0) return
+    const fewest = Math.min(...waiting.map(({ failures }) => failures))
+    const next = waiting.filter(({ failures }) => failures === fewest)
+    this.#hurried = next[Math.floor(Math.random() * next.length)] as Target
+    this.#schedule(this.#hurried, afterMs)
+  }
+
+  #failingTargets(): Target[] {
+    return [...this.#targets.values()].filter(hasFailedRepeatedly)
+  }
+
   remove(key: string): void {
     const target = this.#targets.get(key)
     if (target === undefined) return
     this.#targets.delete(key)
+    if (this.#hurried === target) this.#hurried = undefined
     clearTimeout(target.timer)
     target.abort.abort()
   }
@@ -90,9 +119,13 @@ export class RedialLoop {
   async #run(target: Target): Promise<void> {
     target.isRunning = true
     let outcome: AttemptOutcome = 'retry'
+    const startMs = performance.now()
     try {
       outcome = await target.attempt(target.abort.signal)
     } finally {
+      if (this.#hurried === target) this.#hurried = undefined
+      if (outcome === 'done' && hasFailedRepeatedly(target))
+        this.#hurryNext(REDIAL_PAUSE_FACTOR * (performance.now() - startMs))
       target.isRunning = false
       if (!target.abort.signal.aborted) this.#scheduleNext(target, outcome)
     }
@@ -109,10 +142,21 @@ export class RedialLoop {
       target.failures = 0
       this.#schedule(target, withJitter(this.#pollMs, Math.random()))
     } else {
-      this.#schedule(target, redialDelayMs(target.failures, Math.random()))
+      const random = Math.random()
+      const delayMs = redialDelayMs(target.failures, random)
       target.failures += 1
+      const failing = hasFailedRepeatedly(target) ? this.#failingTargets().length : 0
+      const sharing = failing < RATIONED_TARGETS_MIN ? 0 : failing
+      this.#schedule(
+        target,
+        Math.max(delayMs, withJitter((sharing * 1_000) / REDIALS_PER_S, random)),
+      )
     }
   }
+}
+
+function hasFailedRepeatedly({ failures }: Target): boolean {
+  return failures > 1
 }
 
 /** Delay after this many failures in a row. `random` in [0, 1) determines the jitter. */

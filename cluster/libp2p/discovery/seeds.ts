@@ -1,7 +1,7 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { OnFault } from '../fault.ts'
 import { SEEDS_MAX } from '../resource-limits.ts'
-import type { Dialler } from './dialler.ts'
+import type { DialKind, Dialler } from './dialler.ts'
 import type { MulticastDiscovery } from './multicast.ts'
 import type { AttemptOutcome, RedialLoop } from './redial-loop.ts'
 import { canResolveToOthers, formatSeedAddress, type SeedAddress } from './seed-address.ts'
@@ -30,6 +30,8 @@ export interface SeedsDependencies {
   readonly dialler: Dialler
   readonly redialLoop: RedialLoop
   readonly multicast: MulticastDiscovery
+  /** How to dial a seed with this many addresses. */
+  readonly dialKind: (addresses: number) => DialKind
   readonly isLinked: (peer: NodeId) => boolean
   /** Whether there is a connection, whose link may open later. */
   readonly isConnected: (peer: NodeId) => boolean
@@ -143,11 +145,11 @@ export class Seeds {
   }
 
   async #dial(
-    { address, peersByIp, ownIps }: Seed,
+    { address, ips, peersByIp, ownIps }: Seed,
     ip: string,
     signal: AbortSignal,
   ): Promise<void> {
-    const { dialler, isConnected, linkedPeerAt, onFault } = this.#dependencies
+    const { dialler, dialKind, isConnected, linkedPeerAt, onFault } = this.#dependencies
     const known = peersByIp.get(ip)
     if (known !== undefined && isConnected(known)) return
     const linked = linkedPeerAt(ip)
@@ -157,7 +159,7 @@ export class Seeds {
     }
     const peer = namedPeer(address)
     const startMs = performance.now()
-    const outcome = await dialler.dial(ip, peer, signal)
+    const outcome = await dialler.dial(ip, peer, signal, dialKind(ips.length))
     if (outcome.type === 'connected') peersByIp.set(ip, outcome.peer)
     if (outcome.type !== 'self') return
     if (await this.#dependencies.isAnsweredByOther(startMs)) {

@@ -14,7 +14,10 @@ const KEY_BYTES = 32
  * be used for the lifetime of a link without a new key. The pre-shared key is combined with a key
  * exchange, so recorded traffic stays secret even if the pre-shared key is disclosed later.
  */
-const TLS_OPTIONS = { minVersion: 'TLSv1.3', ciphers: 'TLS_CHACHA20_POLY1305_SHA256:PSK' } as const
+export const TLS_OPTIONS = {
+  minVersion: 'TLSv1.3',
+  ciphers: 'TLS_CHACHA20_POLY1305_SHA256:PSK',
+} as const
 
 /**
  * Opens a direct TLS socket between two peers that are already connected by libp2p. Both ends call
@@ -101,7 +104,7 @@ async function connectDirectSocket(
  * attacker without the key, whatever its certificate says. TLS checks the certificate only in this
  * case, so the check always fails.
  */
-const PSK_ONLY = {
+export const PSK_ONLY = {
   ca: [],
   rejectUnauthorized: true,
   checkServerIdentity: () => new Error('the peer does not know the key'),

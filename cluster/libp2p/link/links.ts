@@ -1,3 +1,4 @@
+import type { Duplex } from 'node:stream'
 import type { Connection, Stream } from '@libp2p/interface'
 import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
 import {
@@ -27,6 +28,7 @@ export interface LinkListener {
   onFrame(peer: NodeId, frame: Uint8Array): void
   onOversizedFrame(peer: NodeId): void
   onLinkDown(peer: NodeId): void
+  onConnectionClosed(): void
 }
 
 /**
@@ -38,6 +40,8 @@ export interface LinkListener {
  *   Gossipsub keeps writing into its stream of a dead connection while another connection is alive.
  *   The pair would be linked, but without gossip. Two nodes often dial each other at the same time,
  *   so one of two connections may close without harm.
+ *
+ * A link of `DirectLinks` needs no connection, so it outlasts them.
  */
 export class Links {
   readonly #node: Libp2pNode
@@ -50,9 +54,11 @@ export class Links {
   readonly #gossipStreams: GossipStreams
   readonly #timers: readonly NodeJS.Timeout[]
   readonly #channels = new Map<NodeId, PeerChannel>()
+  readonly #directPeers = new Set<NodeId>()
   readonly #openingPeers = new Set<NodeId>()
   /** Peers that connected before `acceptPeers`. Undefined afterwards. */
   #waitingPeers: (() => void)[] | undefined = []
+  #isAborted = false
 
   constructor(
     dependencies: {
@@ -102,6 +108,7 @@ export class Links {
     })
     this.#node.addEventListener('connection:close', ({ detail: connection }) => {
       this.#onConnectionClosed(peerOf(connection))
+      this.#listener.onConnectionClosed()
     })
   }
 
@@ -123,7 +130,9 @@ export class Links {
 
   /** Gossipsub drops a peer for a message that it cannot read, and keeps the connection. */
   #reconnectWithoutGossip(): void {
-    for (const peer of this.#gossipStreams.findLost(this.#channels.keys())) {
+    const connected = this.connectedPeers()
+    const peers = this.peers().filter((peer) => !this.#directPeers.has(peer) || connected.has(peer))
+    for (const peer of this.#gossipStreams.findLost(peers)) {
       this.#closeConnections(peer, new Error('there is no gossip with this peer'))
     }
   }
@@ -138,9 +147,39 @@ export class Links {
     return this.#channels.has(peer)
   }
 
-  /** Whether there is a connection, whose link may open later. */
+  /** Whether there is a link, or this node is opening one on a connection. */
+  hasOrOpens(peer: NodeId): boolean {
+    return this.#channels.has(peer) || this.#openingPeers.has(peer)
+  }
+
+  /** Whether there is a link, or a connection whose link may open later. */
   isConnected(peer: NodeId): boolean {
-    return this.#connectionsTo(peer).length > 0
+    return this.#channels.has(peer) || this.#connectionsTo(peer).length > 0
+  }
+
+  /** The linked peers. */
+  peers(): NodeId[] {
+    return [...this.#channels.keys()]
+  }
+
+  /** The peers with a connection of libp2p. */
+  connectedPeers(): Set<NodeId> {
+    return new Set(this.#node.getConnections().map(peerOf))
+  }
+
+  /** Makes a socket of `DirectLinks` the link to its peer, unless there is one. */
+  addDirect(peer: NodeId, socket: Duplex, version: number): void {
+    if (this.#channels.has(peer) || this.#isAborted || socket.destroyed) {
+      socket.destroy()
+      return
+    }
+    this.#directPeers.add(peer)
+    this.#run(peer, new PeerSocket(socket, 'on-demand'), version)
+  }
+
+  /** Ends the link soon if the peer has closed it, and the news was lost. */
+  probe(peer: NodeId): void {
+    this.#channels.get(peer)?.keepalive.send()
   }
 
   send(peer: NodeId, frame: Uint8Array): boolean {
@@ -158,6 +197,7 @@ export class Links {
 
   /** Closes the link and all connections to this peer. */
   disconnect(peer: NodeId, reason: string): void {
+    this.#channels.get(peer)?.abort(undefined)
     this.#closeConnections(peer, new Error(reason))
   }
 
@@ -167,6 +207,7 @@ export class Links {
   }
 
   abort(): void {
+    this.#isAborted = true
     for (const timer of this.#timers) clearInterval(timer)
     this.#sharedPort.closeUnidentified()
     for (const channel of this.#channels.values()) channel.abort(undefined)
@@ -176,7 +217,7 @@ export class Links {
   }
 
   async #open(connection: Connection): Promise<void> {
-    await this.#waitForStart()
+    await this.waitForStart()
     const peer = peerOf(connection)
     if (compareNodeIds(this.#self, peer) > 0) return
     if (this.#channels.has(peer) || this.#openingPeers.has(peer)) return
@@ -219,13 +260,13 @@ export class Links {
     stream: Stream,
     open: () => PeerChannel | Promise<PeerChannel>,
   ): Promise<void> {
-    await this.#waitForStart()
+    await this.waitForStart()
     const peer = peerOf(connection)
     if (this.#channels.has(peer) || compareNodeIds(this.#self, peer) < 0) {
       // A second stream means that the peer has closed the first one, and this node has not noticed
       // yet.
       this.#onFault({ type: 'unexpected-stream', peer })
-      this.#closeConnections(peer, new Error('this stream was not to be opened'))
+      this.disconnect(peer, 'this stream was not to be opened')
       return
     }
     try {
@@ -235,7 +276,8 @@ export class Links {
     }
   }
 
-  async #waitForStart(): Promise<void> {
+  /** Resolves after `acceptPeers`. */
+  async waitForStart(): Promise<void> {
     const waitingPeers = this.#waitingPeers
     if (waitingPeers !== undefined) await new Promise<void>((resume) => waitingPeers.push(resume))
   }
@@ -248,9 +290,13 @@ export class Links {
       channel.abort(undefined)
       return
     }
+    this.#run(peer, channel, this.#protocols.versionOf(protocol))
+  }
+
+  #run(peer: NodeId, channel: PeerChannel, version: number): void {
     this.#channels.set(peer, channel)
     const onActivity = this.#silentPeers.add(peer)
-    this.#listener.onLinkUp(peer, this.#protocols.versionOf(protocol))
+    this.#listener.onLinkUp(peer, version)
     channel
       .run((frame) => {
         onActivity()
@@ -263,6 +309,7 @@ export class Links {
   #onChannelEnd(peer: NodeId, failure: Error | undefined): void {
     if (failure !== undefined) this.#onFault(faultOf(peer, failure))
     this.#channels.delete(peer)
+    this.#directPeers.delete(peer)
     this.#silentPeers.remove(peer)
     this.#closeConnections(peer, failure ?? new Error('the stream has ended'))
     if (failure instanceof OversizeFrameError) this.#listener.onOversizedFrame(peer)
@@ -271,7 +318,7 @@ export class Links {
 
   #closeConnections(peer: NodeId, reason: Error): void {
     // Close the channel first, so that its end does not count as a failure.
-    this.#channels.get(peer)?.abort(undefined)
+    if (!this.#directPeers.has(peer)) this.#channels.get(peer)?.abort(undefined)
     for (const connection of this.#connectionsTo(peer)) connection.abort(reason)
   }
 

@@ -2,17 +2,14 @@ import type { Duplex } from 'node:stream'
 import { FRAME_BYTES_MAX } from '../../resource-limits.ts'
 import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
 import { encodeFrame, FrameDecoder, KEEPALIVE } from './frame-codec.ts'
-import { Keepalive } from './keepalive.ts'
+import { Keepalive, type KeepaliveMode } from './keepalive.ts'
 import { type PeerChannel, SendQueueFullError } from './peer-channel.ts'
 
 const NO_FRAMES: Iterable<Uint8Array> = []
 
 /** A direct socket between two peers that carries only their frames; see `openDirectSocket`. */
 export class PeerSocket implements PeerChannel {
-  readonly keepalive = new Keepalive(
-    () => this.#write(KEEPALIVE),
-    (error) => this.abort(error),
-  )
+  readonly keepalive: Keepalive
   readonly #socket: Duplex
   readonly #closed: Promise<void>
   readonly #decoder = new FrameDecoder(FRAME_BYTES_MAX)
@@ -24,7 +21,12 @@ export class PeerSocket implements PeerChannel {
   #isCorked = false
   #pauseTimer: NodeJS.Timeout | undefined
 
-  constructor(socket: Duplex) {
+  constructor(socket: Duplex, keepaliveMode?: KeepaliveMode) {
+    this.keepalive = new Keepalive(
+      () => this.#write(KEEPALIVE),
+      (error) => this.abort(error),
+      keepaliveMode,
+    )
     this.#socket = socket
     this.#closed = new Promise((resolve) => {
       socket.once('close', () => {
@@ -95,6 +97,7 @@ export class PeerSocket implements PeerChannel {
       while (this.#isOpen && this.#pauseTimer === undefined) {
         const { done, value } = this.#undeliveredFrames.next()
         if (done) return
+        this.keepalive.onFrame()
         this.#onFrame(value)
       }
     } catch (error) {

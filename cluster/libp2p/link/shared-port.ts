@@ -1,13 +1,14 @@
 import { Server, type Socket } from 'node:net'
 import type { Listener, Transport } from '@libp2p/interface'
+import { MEMBERS_MAX } from '../../resource-limits.ts'
 import { INBOUND_UPGRADE_TIMEOUT_MS } from '../resource-limits.ts'
 
 export const TOKEN_BYTES = 16
 
 /**
  * Accepts direct sockets on libp2p's port, so that peers need no second port. A direct socket
- * starts with a secret token. All other sockets are passed to libp2p. While no direct socket is
- * expected, libp2p gets each socket immediately.
+ * starts with a secret token. All other sockets are passed to libp2p, and so is each one while
+ * very many have not sent anything yet.
  */
 export class SharedPort {
   readonly #expectedTokens = new Map<string, (socket: Socket) => void>()
@@ -29,6 +30,11 @@ export class SharedPort {
     } finally {
       this.#expectedTokens.delete(key)
     }
+  }
+
+  /** Passes each socket that starts with this token to `accept`. */
+  acceptAll(token: Uint8Array, accept: (socket: Socket) => void): void {
+    this.#expectedTokens.set(tokenKey(token), accept)
   }
 
   /** Shares the ports on which this transport will listen. */
@@ -58,7 +64,8 @@ export class SharedPort {
     }
     server.removeAllListeners('connection')
     server.on('connection', (socket) => {
-      if (this.#expectedTokens.size === 0) passToLibp2p(socket)
+      const isFull = this.#unidentifiedSockets.size >= MEMBERS_MAX
+      if (this.#expectedTokens.size === 0 || isFull) passToLibp2p(socket)
       else this.#identify(socket, passToLibp2p)
     })
   }

@@ -17,6 +17,8 @@ interface PeerActivity {
  * after a stall, because this node has not read their frames yet.
  */
 export class SilentPeers {
+  /** Its answer replaces that of this class; see `TransportListener.isSilent`. */
+  judge: (peer: NodeId) => boolean | undefined = () => undefined
   readonly #activities = new Map<string, PeerActivity>()
   readonly #gossipIntervalMs: number
   readonly #nowMs: () => number
@@ -52,6 +54,9 @@ export class SilentPeers {
     this.#askedMs = nowMs
     const activity = this.#activities.get(peer)
     if (activity === undefined) return false
-    return this.#countedMs - activity.lastFrameMs > SILENT_INTERVALS * this.#gossipIntervalMs
+    return (
+      this.judge(peer as NodeId) ??
+      this.#countedMs - activity.lastFrameMs > SILENT_INTERVALS * this.#gossipIntervalMs
+    )
   }
 }

@@ -386,7 +386,6 @@ export class Host {
     for (const event of events) {
       this.#observer.onEvent(this.#id, event)
       this.#entryWriter.onEvent(event)
-      if (event.type === 'ring_changed') this.processor?.charge(event.members * WORK_MS.ringMember)
     }
     for (const outbound of messages) this.#send(outbound)
     // Answers have the order in which their checks were completed. Checks that this node decided
@@ -400,6 +399,9 @@ export class Host {
         this.#answer(check, answer, completedChecks[at]?.decidedByNode ?? this.#id)
     }
     this.#scheduleDeadline()
+    // As `TickTimer.postpone`. It matters only if ticks take time.
+    const mayPostpone = this.processor !== undefined && this.#tickAtMs > this.#worldMs()
+    if (mayPostpone && answers.length > 0) this.#tickAtMs = Number.POSITIVE_INFINITY
     this.#scheduleTick(this.node.replica.nextTickMs(this.nowMs) - this.nowMs)
   }
 

@@ -15,8 +15,8 @@ export const WORK_MS = {
   broadcast: 2,
   /** At each end of a connection of libp2p. */
   connection: 60,
-  /** Computing the ring after a change, for each of its members. */
-  ringMember: 0.06,
+  /** At each end of a link that needs no such connection, with the ring for the new peer. */
+  directLink: 12,
 } as const
 
 /** Linux enforces a limit of processor time in periods of this length. */
@@ -55,6 +55,8 @@ export interface ProcessorOptions {
 export class Processor {
   /** All processor time so far. */
   usedMs = 0
+  /** When the last work ends. */
+  busyUntilMs = 0
   readonly #cores: number
   readonly #machine: Machine | undefined
   #chargedMs = 0
@@ -79,6 +81,9 @@ export class Processor {
     const refilledMs = this.#quotaLeftMs + (nowMs - this.#refilledMs) * this.#cores
     this.#quotaLeftMs = Math.min(refilledMs, QUOTA_PERIOD_MS * this.#cores) - workMs
     this.#refilledMs = nowMs
-    return Math.max(this.#machine?.run(workMs, nowMs) ?? workMs, -this.#quotaLeftMs / this.#cores)
+    const sharedMs = this.#machine?.run(workMs, nowMs) ?? workMs
+    const durationMs = Math.max(sharedMs, -this.#quotaLeftMs / this.#cores)
+    this.busyUntilMs = nowMs + durationMs
+    return durationMs
   }
 }

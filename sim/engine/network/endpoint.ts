@@ -1,4 +1,5 @@
 import type { Random } from '../../../cluster/random.ts'
+import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
 import type { Transport, TransportListener } from '../../../cluster/transport.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
@@ -45,6 +46,8 @@ export interface Fabric {
 
 /** Bytes of a packet that opens or resets a link: an empty TCP segment. */
 const CONTROL_BYTES = 40
+/** A turn of a process that starts a dial. */
+const TURN_MS = 2
 
 /** One connection. Its two ends open and close at different times. */
 interface Link {
@@ -74,6 +77,7 @@ export class Endpoint implements Transport {
   readonly #fabric: Fabric
   readonly #peerAddresses = new Map<NodeId, readonly string[]>()
   readonly #links = new Map<NodeId, Link>()
+  readonly #waitingDials: NodeId[] = []
   readonly #dialling = new Set<NodeId>()
   /** Peers that refused a connection and will be dialled again. */
   readonly #redialPending = new Set<NodeId>()
@@ -133,7 +137,18 @@ export class Endpoint implements Transport {
     const known = this.#peerAddresses.get(peer)
     this.#peerAddresses.set(peer, addresses)
     const isChanged = known === undefined || known.join() !== addresses.join()
-    if (isChanged) this.#fabric.scheduleAfter(0, () => this.#dial(peer))
+    if (!isChanged) return
+    if (this.processor === undefined) this.#fabric.scheduleAfter(0, () => this.#dial(peer))
+    else if (this.#waitingDials.push(peer) === 1) this.#dialInTurn()
+  }
+
+  /** As in `DirectLinks`, one dial starts in each turn of the process. */
+  #dialInTurn(): void {
+    const busyMs = (this.processor?.busyUntilMs ?? 0) - this.#fabric.nowMs
+    this.#fabric.scheduleAfter(Math.max(TURN_MS, busyMs), () => {
+      this.#dial(this.#waitingDials.shift() as NodeId)
+      if (this.#waitingDials.length > 0) this.#dialInTurn()
+    })
   }
 
   removePeer(peer: NodeId): void {
@@ -239,7 +254,8 @@ export class Endpoint implements Transport {
   #open(link: Link): void {
     const peer = peerOf(link, this)
     this.#links.set(peer.self, link)
-    this.processor?.charge(WORK_MS.connection)
+    const hasConnection = Math.max(this.#links.size, peer.#links.size) < SMALL_CLUSTER_MEMBERS_MAX
+    this.processor?.charge(hasConnection ? WORK_MS.connection : WORK_MS.directLink)
     this.mesh.invalidate()
     peer.mesh.invalidate()
     this.#notify((listener) => listener.onLinkUp(peer.self, PROTOCOL_VERSION))

@@ -1,4 +1,5 @@
 import { maintainLinks } from '../../../cluster/membership/member-links.ts'
+import { HAND_OVER_MS_MAX } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { Machine, Processor, WORK_MS } from '../../engine/host/processor.ts'
@@ -29,6 +30,7 @@ export interface Phase extends CustomerView {
   readonly ms: number
   /** Of all pods together, with their starts. */
   readonly processorMs: number
+  readonly processorMsBySecond: readonly number[]
   /** Frames that all pods have sent, with each copy of a broadcast. */
   readonly frames: number
   /** How often a node has declared a living one dead. */
@@ -54,6 +56,8 @@ export class Fleet {
   readonly #processors: Processor[] = []
   readonly #customers: Customers
   #falseDeaths = 0
+  /** The processor time of all pods so far, at each second. */
+  readonly #samplesMs: number[] = []
 
   /** The first pods have formed their cluster when their processors begin to matter. */
   constructor(options: FleetOptions) {
@@ -81,6 +85,7 @@ export class Fleet {
       },
     })
     this.#customers = new Customers(world, { ...options, rule: rule.name }, this.ready)
+    this.#sample()
   }
 
   /** Measures `work` and the `calmMs` after it. */
@@ -88,15 +93,18 @@ export class Fleet {
     const tally = new Tally()
     this.#customers.tally = tally
     const before = this.#totals()
+    this.#samplesMs.length = 0
     work()
     this.world.runFor(calmMs)
     const after = this.#totals()
+    const samplesMs = [...this.#samplesMs]
     this.#customers.tally = new Tally()
     this.world.runFor(PATIENCE_MS)
     return {
       ...tally.view,
       ms: after.ms - before.ms,
       processorMs: after.processorMs - before.processorMs,
+      processorMsBySecond: samplesMs.slice(1).map((ms, at) => ms - (samplesMs[at] as number)),
       frames: after.frames - before.frames,
       falseDeaths: after.falseDeaths - before.falseDeaths,
     }
@@ -120,7 +128,8 @@ export class Fleet {
     for (let pod = 0; pod < count; pod++) this.#load(this.#newProcessor(), WORK_MS.start, joining)
     this.#runUntil(READY_MS_MAX, () => {
       for (const id of joining) {
-        if (this.world.host(id).node.replica.membership.self.state !== 'active') continue
+        const { membership, isTakingOver } = this.world.host(id).node.replica
+        if (membership.self.state !== 'active' || isTakingOver) continue
         joining.delete(id)
         this.ready.push(id)
         left -= 1
@@ -135,8 +144,16 @@ export class Fleet {
     if (staying.length === 0) return
     this.ready.splice(0, this.ready.length, ...staying)
     this.world.runFor(DRAIN_MS)
-    for (const id of pods) this.world.leave(id, 300)
-    this.#runUntil(READY_MS_MAX, () => pods.every((id) => !this.world.host(id).isAlive))
+    const hosts = pods.map((id) => [id, this.world.host(id)] as const)
+    for (const id of pods) this.world.leave(id, HAND_OVER_MS_MAX)
+    this.#runUntil(HAND_OVER_MS_MAX, () => {
+      for (const [id, { isAlive, isPaused, node, nowMs }] of hosts) {
+        const { membership, handOver } = node.replica
+        const isDone = membership.self.state === 'left' && handOver.isComplete(nowMs)
+        if (isAlive && !isPaused && isDone) this.world.kill(id)
+      }
+      return hosts.every(([, { isAlive }]) => !isAlive)
+    })
   }
 
   /** Loads the program, and then starts the node. */
@@ -148,7 +165,8 @@ export class Fleet {
       world.scheduleAt(world.nowMs + processor.run(world.nowMs), next)
       return
     }
-    const id = world.addNode(this.ready.slice(0, 1))
+    // As with a name for all pods, each new one finds another one first.
+    const id = world.addNode([this.ready[world.nodeIds.length % this.ready.length] as NodeId])
     world.useProcessor(id, processor)
     joining.add(id)
   }
@@ -163,7 +181,12 @@ export class Fleet {
     for (let ms = 0; ms < msMax && !isDone(); ms += POLL_MS) this.world.runFor(POLL_MS)
   }
 
-  #totals(): Omit<Phase, keyof CustomerView> {
+  #sample(): void {
+    this.#samplesMs.push(this.#totals().processorMs)
+    this.world.scheduleAt(this.world.nowMs + 1_000, () => this.#sample())
+  }
+
+  #totals(): Pick<Phase, 'ms' | 'processorMs' | 'frames' | 'falseDeaths'> {
     const { nowMs, nodeIds, network } = this.world
     return {
       ms: nowMs,

@@ -1,7 +1,7 @@
 import {
   GOSSIP_INTERVAL_MS,
-  PARTIAL_REPLICATION_ABOVE,
   REPLICATION_FACTOR,
+  REPLICATION_SIZES,
 } from '../../../cluster/resource-limits.ts'
 import { formatMs, formatNumber, formatPercent, roundTo } from '../../charts/format-number.ts'
 import { lineChart, type Series } from '../../charts/line-chart.ts'
@@ -64,7 +64,7 @@ export const convergenceStudy: Study = {
   summary: 'how fast your nodes know of an admission, and which gossip interval to choose',
   nodesMin: 3,
   supportedOptions: ['seeds'],
-  forecast: { splitMs: 10_000, checksPerRun, run: forecastConvergence },
+  forecast: { splitMs: 10_000, playsFleets: true, checksPerRun, run: forecastConvergence },
   run({ seed, seeds, nodes: nodesMax }, progress) {
     const sizes = sizesUpTo(nodesMax)
     const lossNodes = sizes.findLast((size) => size <= LOSS_NODES) ?? LOSS_NODES
@@ -117,7 +117,7 @@ export const convergenceStudy: Study = {
       figures: [clusterSizeFigure(propagations), lossFigure(losses), recoveryFigure(recoveries)],
       tables: [clusterSizeTable(propagations), lossTable(losses), recoveryTable(recoveries)],
       method: [
-        `Each size has one run with 400 admissions, and each kind of loss has ${lossSeeds} with 300. Bands show the range of all runs. In these runs every node holds every key. By default, a cluster of more than ${PARTIAL_REPLICATION_ABOVE} nodes keeps each key on ${REPLICATION_FACTOR} nodes, as in the runs with a split.`,
+        `Each size has one run with 400 admissions, and each kind of loss has ${lossSeeds} with 300. Bands show the range of all runs. In these runs every node holds every key. By default, a cluster of more than ${REPLICATION_SIZES.partialAbove} nodes keeps each key on ${REPLICATION_FACTOR} nodes, as in the runs with a split.`,
         'Loss here means that gossip frames are dropped, as by an overloaded node. A packet that the network loses only arrives later, because nodes use TCP.',
         'For your own cluster, with packet loss, add --latency, --loss, --rules, --split, --for, --demand or --log.',
       ],

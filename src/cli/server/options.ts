@@ -235,7 +235,7 @@ export const OPTIONS = defineOptions({
     ),
     placeholder: 'copies',
     summary:
-      'number of nodes that hold each key: auto (all up to 16 nodes, otherwise 3), all, or a number',
+      'number of nodes that hold each key: auto (all in a small cluster, otherwise 3), all, or a number',
     defaultText: 'auto',
   },
   region: {

@@ -1,8 +1,8 @@
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
 
 /** On busy cores, a program with the usual priority gets about nine times as much time. */
-const START_PRIORITY = constants.priority.PRIORITY_BELOW_NORMAL
+const LOWER_BY = 10
 
 /** A busy machine must not delay the start for longer. */
 const LOW_PRIORITY_MS_MAX = 3_000
@@ -16,13 +16,34 @@ const LOW_PRIORITY_MS_MAX = 3_000
  */
 export function lowerPriority(forMsMax = LOW_PRIORITY_MS_MAX): () => void {
   const usual = getPriority()
-  if (usual >= START_PRIORITY || !canRaisePriority(usual)) return () => undefined
-  setPriorityOfThreads(START_PRIORITY)
+  if (!canRaisePriority(usual)) return () => undefined
+  setPriorityOfThreads(below(usual))
   const timer = setTimeout(() => setPriorityOfThreads(usual), forMsMax).unref()
   return () => {
     clearTimeout(timer)
     setPriorityOfThreads(usual)
   }
+}
+
+/**
+ * Lowers the priority of the threads in which V8 optimises code and marks garbage, for good. In the
+ * first minutes of a node they use a fifth of its processor time, and on a full machine its checks
+ * would wait for them. Has an effect only on Linux, with a version of Node that names its threads.
+ */
+export function lowerBackgroundThreads(): void {
+  const priority = below(getPriority())
+  for (const thread of threadIds()) {
+    try {
+      const name = readFileSync(`/proc/self/task/${thread}/comm`, 'utf8')
+      if (name.includes('V8Worker')) setPriority(thread, priority)
+    } catch {
+      // The thread has ended.
+    }
+  }
+}
+
+function below(priority: number): number {
+  return Math.min(constants.priority.PRIORITY_LOW, priority + LOWER_BY)
 }
 
 function canRaisePriority(usual: number): boolean {

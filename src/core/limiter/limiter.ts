@@ -34,6 +34,7 @@ import {
   nextRepairBatch,
   type ScanCursor,
   startRepair,
+  visitKeys,
 } from './sync/repair-scan.ts'
 import { ruleOfLimitsName } from './tables/limits-name.ts'
 import type { RuleState, RuleStateOptions } from './tables/rule-state.ts'
@@ -223,18 +224,25 @@ export class Limiter {
     nowMs: number,
     keysMax = Number.POSITIVE_INFINITY,
   ): Map<Recipient, Counts[]> {
-    const writers = new Map<Recipient, CountsWriter>()
     const self: string = this.actors.self.node
-    this.#takeDirtyKeys(keysMax, (store, key) => {
-      for (const recipient of recipientsOf(store.table.hi(key))) {
-        if (recipient === self) continue
-        let writer = writers.get(recipient)
-        if (writer === undefined) {
-          writer = new CountsWriter(this.actors, this.#options, nowMs)
-          writers.set(recipient, writer)
+    return this.#collectByRecipient<Recipient>(nowMs, (writerOf) => {
+      this.#takeDirtyKeys(keysMax, (store, key) => {
+        for (const recipient of recipientsOf(store.table.hi(key))) {
+          if (recipient !== self) writerOf(recipient).addOwnRows(store, key, sinceMs)
         }
-        writer.addOwnRows(store, key, sinceMs)
-      }
+      })
+    })
+  }
+
+  #collectByRecipient<Recipient>(
+    nowMs: number,
+    write: (writerOf: (recipient: Recipient) => CountsWriter) => void,
+  ): Map<Recipient, Counts[]> {
+    const writers = new Map<Recipient, CountsWriter>()
+    write((recipient) => {
+      const writer = writers.get(recipient) ?? new CountsWriter(this.actors, this.#options, nowMs)
+      writers.set(recipient, writer)
+      return writer
     })
     return new Map([...writers].map(([recipient, writer]) => [recipient, writer.finish()]))
   }
@@ -416,6 +424,25 @@ export class Limiter {
     const request = { buckets, cursor, rowsMax, numbersMax: this.#options.numbersMax / 2, filter }
     const writer = new CountsWriter(this.actors, this.#options, nowMs)
     return nextRepairBatch(request, { findStore: this.#findStore, actors: this.actors }, writer)
+  }
+
+  /** See `ReplicatedState.nextCountsByRecipient`. */
+  nextCountsByRecipient(
+    recipientsOf: (hashHi: number) => readonly NodeId[],
+    cursor: ScanCursor,
+    rowsMax: number,
+    nowMs: number,
+  ): { counts: Map<NodeId, Counts[]>; next: ScanCursor | undefined } {
+    let next: ScanCursor | undefined
+    const stores = this.tables.map(({ store }) => store)
+    const counts = this.#collectByRecipient<NodeId>(nowMs, (writerOf) => {
+      next = visitKeys(stores, cursor, rowsMax, (store, key) => {
+        for (const recipient of recipientsOf(store.table.hi(key))) {
+          for (const row of creditRowsFirst(store, key)) writerOf(recipient).addRow(store, row, 0)
+        }
+      })
+    })
+    return { counts, next }
   }
 
   /** Sweeps one table per call; the tables take turns. */

@@ -75,6 +75,13 @@ export const LOW_OVERLOAD_INTERVAL_MS = OVERLOAD_INTERVAL_MS / 2
  * unimportant requests delay the shedding of all others.
  */
 export const SHED_SHARE_MIN = 0.1
+/**
+ * Requests that a late turn must have before a node rejects any but those with a low priority or above
+ * their share. With fewer, the node is late for another reason, such as a full machine.
+ */
+export const OVERLOAD_REQUESTS_MIN = 16
+/** How long such a turn shows that requests cause the lag. */
+export const OVERLOAD_QUEUE_MS = 10_000
 /** A node that was overloaded within this time sheds again at the first lagging turn. */
 export const OVERLOAD_RELAPSE_MS = 2_000
 /**

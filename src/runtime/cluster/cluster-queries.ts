@@ -92,15 +92,16 @@ export class ClusterQueries {
     })
   }
 
-  /** Asks all active members, including this node, or `only` one of them. */
+  /** Asks all active members, including this node, or `only` some of them. */
   async ask<Question, Report>(
     query: Query<Question, Report>,
     question: NoInfer<Question>,
-    only?: NodeId,
+    only?: NodeId | readonly NodeId[],
   ): Promise<Reports<Report>> {
     const { membership } = this.#replica
     const { self } = membership
-    const isAsked = (id: NodeId) => only === undefined || id === only
+    const isAsked = (id: NodeId) =>
+      typeof only === 'object' ? only.includes(id) : id === (only ?? id)
     const ownReply = isAsked(self.id) ? this.#reporters.get(query.subject)?.(question) : undefined
     const others = membership.otherActiveMembers().filter(isAsked)
     const missing = new Map(others.map((id) => [id, membership.record(id)?.name ?? id]))

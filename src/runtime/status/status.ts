@@ -60,13 +60,13 @@ export class Status {
 
   readiness(): Readiness {
     const { requiresJoin, waitsForSeeds, joinProblems } = this.#dependencies
-    const { membership, seedContact } = this.#driver.core.replica
+    const { membership, seedContact, isTakingOver } = this.#driver.core.replica
     const { state } = membership.self
     if (state === 'left') return { ready: false, state: 'leaving' }
     const isAlone =
       (requiresJoin && !joinProblems.hasFoundMember) ||
       (waitsForSeeds === true && !seedContact.wasComplete)
-    if (state === 'joining' || isAlone) return { ready: false, state: 'joining' }
+    if (state === 'joining' || isTakingOver || isAlone) return { ready: false, state: 'joining' }
     return { ready: true, state: 'active' }
   }
 

@@ -1,6 +1,11 @@
-import { IDLE_TICK_MS, REST_TICK_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { IDLE_TICK_MS, LARGE_REST_TICK_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
 
 const BUSY_MS = 2
+/**
+ * A tick that is late by less does not show an overload: on a full machine, every process waits that
+ * long for a core. More ticks would only lengthen the wait.
+ */
+const OVERLOAD_LATE_MS = IDLE_TICK_MS
 
 /** Calls a node when its next tick is due. Times are those of the node. */
 export class TickTimer {
@@ -43,7 +48,7 @@ export class TickTimer {
    */
   plan(nextMs: number, nowMs: number): void {
     const soonMs = nowMs + TICK_MS
-    const dueMs = this.#isLate ? soonMs : Math.min(nextMs, nowMs + REST_TICK_MS)
+    const dueMs = this.#isLate ? soonMs : Math.min(nextMs, nowMs + LARGE_REST_TICK_MS)
     this.isResting = Math.min(dueMs, this.#dueMs) > nowMs + IDLE_TICK_MS
     if (!this.#isRunning || dueMs >= this.#dueMs) return
     this.#dueMs = dueMs
@@ -68,7 +73,7 @@ export class TickTimer {
   /** How late a tick is that was due at `dueMs`. */
   lateMs(dueMs: number, nowMs: number): number {
     const lateMs = Math.max(0, nowMs - dueMs)
-    this.#isLate = lateMs >= TICK_MS
+    this.#isLate = lateMs >= OVERLOAD_LATE_MS
     return lateMs
   }
 

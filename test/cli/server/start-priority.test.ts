@@ -3,7 +3,7 @@ import { constants, getPriority, setPriority } from 'node:os'
 import { expect, test } from 'vitest'
 import { lowerPriority } from '../../../src/cli/server/start-priority.ts'
 
-const LOW = constants.priority.PRIORITY_BELOW_NORMAL
+const LOW = Math.min(constants.priority.PRIORITY_LOW, getPriority() + 10)
 const THREADS = '/proc/self/task'
 
 test('a process that starts has a lower priority if it can get its own back', () => {

@@ -26,7 +26,7 @@ function createGossiper() {
   const schedule = new GossipSchedule(state, random, GOSSIP_MS, NOW_MS)
   const replicaSets = new ReplicaSets(membership, 'all', GOSSIP_MS)
   const weightTables = new PartitionWeightTables(membership, outbox)
-  const heartbeats = new Heartbeats(membership, weightTables, outbox)
+  const heartbeats = new Heartbeats(membership, weightTables, outbox, seededRandom(1))
   const gossiper = new Gossiper(membership, schedule, heartbeats, replicaSets, outbox)
   /** The recipients of this message. */
   const publish = (counts: Counts) => {

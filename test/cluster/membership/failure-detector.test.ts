@@ -66,3 +66,30 @@ describe('the failure detector', () => {
     expect(detector.checkLiveness(n1, 60_000)).toBe('alive')
   })
 })
+
+describe('a list of contacts', () => {
+  /** A node that has last heard n1 at this time, in a heartbeat that was sent at `sentMs`. */
+  function heardAt(atMs: number, sentMs = atMs): FailureDetector {
+    const detector = new FailureDetector(GOSSIP_MS)
+    detector.recordContact(n1, atMs)
+    detector.recordHeartbeat(n1, sentMs)
+    return detector
+  }
+  const relay = (from: FailureDetector, to: FailureDetector, atMs: number, delayMs = 0) =>
+    to.mergeContacts(from.listContacts(atMs), atMs + delayMs, () => undefined)
+
+  it.each([0, 2 ** 20 - 100])('gives a later contact its true age, at any clock: %i', (clockMs) => {
+    const [one, other] = [heardAt(0, clockMs), heardAt(500, clockMs + 500)]
+    relay(other, one, 900)
+    expect(one.lastContactMs(n1)).toBe(500)
+  })
+
+  it('does not keep a dead member alive by going back and forth on a slow network', () => {
+    const [one, other] = [heardAt(0), heardAt(0)]
+    for (let atMs = 0; atMs < 10_000; atMs += 600) {
+      relay(one, other, atMs, 300)
+      relay(other, one, atMs + 300, 300)
+    }
+    expect([one.lastContactMs(n1), other.lastContactMs(n1)]).toEqual([0, 0])
+  })
+})

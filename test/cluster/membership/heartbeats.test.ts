@@ -3,6 +3,7 @@ import { Heartbeats } from '../../../cluster/membership/heartbeats.ts'
 import type { HeartbeatMessage } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { PartitionWeightTables } from '../../../cluster/partition/weight-tables.ts'
+import { seededRandom } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord, n2, n3 } from '../../support/core/nodes.ts'
 import { settledCluster } from '../../support/core/virtual-cluster.ts'
@@ -22,7 +23,7 @@ function createHeartbeats() {
   const membership = tableOf(memberRecord(n2), memberRecord(n3))
   const outbox = new Outbox()
   const weightTables = new PartitionWeightTables(membership, outbox)
-  const heartbeats = new Heartbeats(membership, weightTables, outbox)
+  const heartbeats = new Heartbeats(membership, weightTables, outbox, seededRandom(1))
   const link = (id: NodeId, nowMs = NOW_MS) => {
     membership.onLinkUp(id, nowMs)
     heartbeats.onLinkUp(id, nowMs)

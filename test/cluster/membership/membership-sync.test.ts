@@ -3,8 +3,11 @@ import { Membership } from '../../../cluster/membership/membership.ts'
 import { MembershipSync } from '../../../cluster/membership/membership-sync.ts'
 import type { Message } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
-import { seededRandom } from '../../../cluster/random.ts'
-import { FRAME_MEMBERS_MAX, MEMBERSHIP_SYNC_PEERS } from '../../../cluster/resource-limits.ts'
+import {
+  FRAME_MEMBERS_MAX,
+  MEMBERSHIP_SYNCS_PER_INTERVAL,
+  SMALL_CLUSTER_MEMBERS_MAX,
+} from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/core/nodes.ts'
 
@@ -13,16 +16,17 @@ const START_MS = 1_000_000
 /** A time when the ring has been stable for long. */
 const LATER_MS = START_MS + 60_000
 const PEER = 'n1' as NodeId
+const SMALL_PEERS = SMALL_CLUSTER_MEMBERS_MAX - 1
 
 /** Node n0, linked with this many active peers. */
-function createSync(peers: number, seed = 1) {
+function createSync(peers: number) {
   const membership = new Membership(memberRecord('n0'), GOSSIP_MS, START_MS)
   for (let index = 1; index <= peers; index++) {
     membership.merge(memberRecord(`n${index}`), START_MS)
     membership.onLinkUp(`n${index}` as NodeId, START_MS)
   }
   const outbox = new Outbox()
-  const sync = new MembershipSync(membership, seededRandom(seed), outbox, GOSSIP_MS)
+  const sync = new MembershipSync(membership, outbox, GOSSIP_MS)
   /**
    * Number of members that the sync messages of this turn send to `PEER`, counting this node once.
    */
@@ -41,18 +45,18 @@ function createSync(peers: number, seed = 1) {
     }
     return ids.size
   }
-  return { sync, sentMembers }
+  return { sync, outbox, sentMembers }
 }
 
 describe('a new link', () => {
-  it('gets all members in a cluster of up to 17', () => {
-    const { sync, sentMembers } = createSync(MEMBERSHIP_SYNC_PEERS)
+  it('gets all members in a cluster that is small', () => {
+    const { sync, sentMembers } = createSync(SMALL_PEERS)
     sync.onLinkUp(PEER, LATER_MS)
-    expect(sentMembers()).toBe(MEMBERSHIP_SYNC_PEERS + 1)
+    expect(sentMembers()).toBe(SMALL_PEERS + 1)
   })
 
   it('gets only the record of the node itself in a larger cluster', () => {
-    const { sync, sentMembers } = createSync(MEMBERSHIP_SYNC_PEERS + 1)
+    const { sync, sentMembers } = createSync(SMALL_PEERS + 1)
     sync.onLinkUp(PEER, LATER_MS)
     expect(sentMembers()).toBe(1)
   })
@@ -60,33 +64,30 @@ describe('a new link', () => {
 
 describe('a peer with another view', () => {
   it('gets all members, once per gossip interval', () => {
-    const { sync, sentMembers } = createSync(MEMBERSHIP_SYNC_PEERS)
+    const { sync, sentMembers } = createSync(SMALL_PEERS)
     sync.onViewMismatch(PEER, LATER_MS)
-    expect(sentMembers()).toBe(MEMBERSHIP_SYNC_PEERS + 1)
+    expect(sentMembers()).toBe(SMALL_PEERS + 1)
     sync.onViewMismatch(PEER, LATER_MS + GOSSIP_MS - 1)
     expect(sentMembers()).toBe(0)
     sync.onViewMismatch(PEER, LATER_MS + GOSSIP_MS)
-    expect(sentMembers()).toBe(MEMBERSHIP_SYNC_PEERS + 1)
+    expect(sentMembers()).toBe(SMALL_PEERS + 1)
   })
 
-  it('gets all members from about 16 of 200 nodes that notice it', () => {
-    const answers = Array.from({ length: 200 }, (_, seed) => {
-      const { sync, sentMembers } = createSync(200, seed + 1)
-      sync.onViewMismatch(PEER, LATER_MS)
-      const members = sentMembers()
-      expect([0, 201]).toContain(members)
-      return members
-    }).filter((members) => members > 0)
-    expect(answers.length).toBeGreaterThan(4)
-    expect(answers.length).toBeLessThan(40)
+  it('gets nothing from a node in a large cluster that has answered enough others in this interval', () => {
+    const { sync, outbox, sentMembers } = createSync(200)
+    for (let index = 2; index <= 200; index++) sync.onViewMismatch(`n${index}` as NodeId, LATER_MS)
+    const answered = outbox.takeEffects().messages.map((one) => one.type === 'send' && one.to)
+    expect(new Set(answered).size).toBe(MEMBERSHIP_SYNCS_PER_INTERVAL)
+    sync.onViewMismatch(PEER, LATER_MS + GOSSIP_MS - 1)
+    expect(sentMembers()).toBe(0)
+    sync.onViewMismatch(PEER, LATER_MS + GOSSIP_MS)
+    expect(sentMembers()).toBe(201)
   })
 
   it('gets nothing from a node in a large cluster whose own ring has just changed', () => {
-    for (let seed = 1; seed <= 200; seed++) {
-      const { sync, sentMembers } = createSync(200, seed)
-      sync.onViewMismatch(PEER, START_MS + GOSSIP_MS - 1)
-      expect(sentMembers()).toBe(0)
-    }
+    const { sync, sentMembers } = createSync(200)
+    sync.onViewMismatch(PEER, START_MS + GOSSIP_MS - 1)
+    expect(sentMembers()).toBe(0)
   })
 
   it('always gets all members if its ring is empty', () => {

@@ -247,12 +247,12 @@ describe('unreachable members', () => {
 
 describe('rumours', () => {
   it("are repeated a few times, at most as many as requested, besides this node's own record", () => {
-    const others = Array.from({ length: 20 }, (_, index) => memberRecord(`m${index}`))
+    const others = Array.from({ length: 7 }, (_, index) => memberRecord(`m${index}`))
     const table = tableOf(...others)
     const repeats = new Map<string, number>()
     for (let frame = 0; frame < 40; frame++) {
-      const records = table.takeRumours(8)
-      expect(records.length).toBeLessThanOrEqual(9)
+      const records = table.takeRumours(3)
+      expect(records.length).toBeLessThanOrEqual(4)
       expect(records[0]).toBe(table.self)
       for (const { id } of records.slice(1)) repeats.set(id, (repeats.get(id) ?? 0) + 1)
     }

@@ -4,7 +4,7 @@ import type { MemberState } from '../../../cluster/message.ts'
 import { Placement } from '../../../cluster/ring/placement.ts'
 import {
   type CopiesWanted,
-  isPartiallyReplicated,
+  fullReplicationMax,
   ReplicaSets,
 } from '../../../cluster/ring/replica-sets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
@@ -27,27 +27,38 @@ function nodeOf(members: number, configured: CopiesWanted = 'auto') {
 }
 
 describe('partial replication', () => {
-  it('starts above 16 members and ends at 12', () => {
-    const sizes = [15, 16, 17, 16, 13, 12, 13, 16, 17]
-    let wasPartial = false
+  it.each([
+    { isShared: false, sizes: [7, 8, 9, 8, 7, 6, 7, 8, 9] },
+    { isShared: true, sizes: [15, 16, 17, 16, 13, 12, 13, 16, 17] },
+  ])('starts and ends at different sizes: $sizes', ({ isShared, sizes }) => {
+    let isPartial = false
     const modes = sizes.map((size) => {
-      wasPartial = isPartiallyReplicated('auto', size, wasPartial)
-      return wasPartial
+      isPartial = size > fullReplicationMax('auto', isPartial, isShared)
+      return isPartial
     })
     expect(modes).toEqual([false, false, true, true, true, false, false, false, true])
   })
 
   it('can be disabled, or start above a fixed number', () => {
-    expect([1, 17, 1_000].map((size) => isPartiallyReplicated('all', size, true))).toEqual([
-      false,
-      false,
-      false,
-    ])
-    expect([4, 5, 6].map((size) => isPartiallyReplicated(5, size, false))).toEqual([
+    expect(nodeOf(40, 'all').replicaSets.isPartial).toBe(false)
+    expect([4, 5, 6].map((size) => nodeOf(size, 5).replicaSets.isPartial)).toEqual([
       false,
       false,
       true,
     ])
+  })
+
+  it('continues on the small side of a split', () => {
+    const { replicaSets, membership, setMember } = nodeOf(12)
+    for (let index = 5; index <= 12; index++) {
+      membership.onLinkDown(`n${index}` as NodeId, START_MS)
+      membership.merge(memberRecord(`n${index}`, 'dead'), START_MS)
+    }
+    replicaSets.takeRingChanged(START_MS)
+    expect([membership.placement.members.length, replicaSets.isPartial]).toEqual([4, true])
+    for (let index = 5; index <= 12; index++) setMember(`n${index}`, 'left')
+    replicaSets.takeRingChanged(START_MS)
+    expect(replicaSets.isPartial).toBe(false)
   })
 })
 
@@ -76,14 +87,36 @@ describe('the replicas of a key', () => {
     expect(listed).toBeGreaterThan(0)
   })
 
-  it('get the counts of a replica; the counts of a fallback go to all members', () => {
-    const { replicaSets } = nodeOf(20)
+  it('get the counts of a replica; the counts of a fallback go to all members of a small cluster', () => {
+    const { replicaSets } = nodeOf(8, 3)
     for (const hash of hashes) {
       const replicas = replicaSets.replicas(hash)
       const isReplica = replicas.includes('n1' as NodeId)
-      expect(replicaSets.recipients(hash)).toEqual(isReplica ? replicas : [...replicas, 'all'])
+      const recipients = replicaSets.recipients(hash, START_MS)
+      expect(recipients).toEqual(isReplica ? replicas : [...replicas, 'all'])
     }
   })
+
+  it('get the counts of a fallback in a large cluster, and so do the next linked nodes', () => {
+    const { replicaSets, membership } = nodeOf(20)
+    const orderOf = (hash: number) => membership.placement.preferenceList(hash, 20)
+    const hash = hashes.find((one) => orderOf(one).indexOf('n1' as NodeId) > 10) as number
+    const order = orderOf(hash)
+    for (const id of order.slice(0, 4)) membership.onLinkDown(id, START_MS)
+    expect(replicaSets.recipients(hash, START_MS)).toEqual([
+      ...order.slice(0, 3),
+      ...order.slice(4, 10),
+    ])
+  })
+})
+
+test('with partial replication, nodes that join and leave in order cause no comparison of all', () => {
+  const { replicaSets, setMember } = nodeOf(20)
+  replicaSets.takeRingChanged(START_MS + SETTLE_MS)
+  setMember('m1', 'joining', START_MS + 10_000)
+  setMember('m1', 'active', START_MS + 10_000)
+  setMember('n2', 'left', START_MS + 10_000)
+  expect(replicaSets.takeRingChanged(START_MS + 10_000 + SETTLE_MS)).toBe(false)
 })
 
 describe.each([5, 20])('a change of a ring of %i members', (members) => {
@@ -106,7 +139,7 @@ describe.each([5, 20])('a change of a ring of %i members', (members) => {
 })
 
 test('a node gives up keys only with partial replication and while it reaches all members', () => {
-  expect(nodeOf(10).replicaSets.canDropKeys(START_MS)).toBe(false)
+  expect(nodeOf(8).replicaSets.canDropKeys(START_MS)).toBe(false)
   const { replicaSets, membership } = nodeOf(20)
   expect(replicaSets.canDropKeys(START_MS)).toBe(true)
   membership.onLinkDown('n7' as NodeId, START_MS)

@@ -1,5 +1,10 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { IDLE_TICK_MS, REST_TICK_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
+import {
+  IDLE_TICK_MS,
+  LARGE_REST_TICK_MS,
+  REST_TICK_MS,
+  TICK_MS,
+} from '../../../cluster/resource-limits.ts'
 import { TickTimer } from '../../../src/runtime/timing/tick-timer.ts'
 
 function timer(onTick: () => void = () => undefined) {
@@ -36,7 +41,7 @@ test('the earliest plan counts', () => {
 test('a node never sleeps longer than a resting one, whatever its clock says', () => {
   const { timer: planned, ticksAfter } = timer()
   planned.plan(1_000_000, 0)
-  expect(ticksAfter(REST_TICK_MS + 1)).toBe(1)
+  expect(ticksAfter(LARGE_REST_TICK_MS + 1)).toBe(1)
 })
 
 test('a rest lasts until a tick is planned sooner', () => {
@@ -47,11 +52,14 @@ test('a rest lasts until a tick is planned sooner', () => {
   expect(planned.isResting).toBe(false)
 })
 
-test('a node whose tick was late has the next one soon', () => {
+test.each([
+  { lateMs: IDLE_TICK_MS, isAsleep: false },
+  { lateMs: IDLE_TICK_MS - 1, isAsleep: true },
+])('a node whose tick was very late has the next one soon: $lateMs ms', ({ lateMs, isAsleep }) => {
   const { timer: planned } = timer()
-  expect(planned.lateMs(50, 50 + TICK_MS)).toBe(TICK_MS)
-  planned.plan(160, 60)
-  expect(planned.isAsleep).toBe(false)
+  expect(planned.lateMs(50, 50 + lateMs)).toBe(lateMs)
+  planned.plan(150 + lateMs, 50 + lateMs)
+  expect(planned.isAsleep).toBe(isAsleep)
 })
 
 test('ticks continue after an error', () => {

@@ -305,6 +305,10 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     isReceiverUnheard: fc.boolean(),
     gossipSequence: whole,
     weightReport: fc.option(report, { nil: undefined }),
+    contacts: fc.option(
+      fc.array(fc.tuple(word, word), { maxLength: 20 }).map((pairs) => pairs.flat()),
+      { nil: undefined },
+    ),
   }),
   'membership-sync': fc.record({
     type: fc.constant('membership-sync' as const),

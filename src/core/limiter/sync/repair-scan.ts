@@ -61,6 +61,24 @@ export function nextRepairBatch(
   return { counts: writer.finish(), next: undefined }
 }
 
+/** Visits the keys in at most `rowsMax` rows. Returns where to continue, or undefined after the last row. */
+export function visitKeys(
+  stores: readonly KeyStore[],
+  cursor: ScanCursor,
+  rowsMax: number,
+  visit: (store: KeyStore, key: number) => void,
+): ScanCursor | undefined {
+  let { rule, row } = cursor
+  for (let rowsRead = 0; rule < stores.length; rule++, row = 0) {
+    const store = stores[rule] as KeyStore
+    for (; row < store.table.highWaterRow; row++) {
+      if (rowsRead++ >= rowsMax) return { rule, row }
+      if (store.table.hasFlag(row, HEAD)) visit(store, row)
+    }
+  }
+  return undefined
+}
+
 /** Whether the peer requested the digest bucket that contains this key. */
 function isBucketRequested(bits: Uint8Array, hashHi: number): boolean {
   const bucket = digestBucketOf(hashHi)

@@ -12,6 +12,7 @@ import {
   LOW_OVERLOAD_LAG_MS,
   OVERLOAD_INTERVAL_MS,
   OVERLOAD_LAG_MS,
+  OVERLOAD_QUEUE_MS,
   OVERLOAD_RELAPSE_MS,
   SHED_SHARE_MIN,
 } from '../resource-limits.ts'
@@ -51,13 +52,25 @@ export class Shedding {
   readonly #rejectedRequests: Pick<RejectedRequests, 'countOverload'>
   readonly #servers: ShedServer[] = []
   readonly #levels = new SheddingLevels()
+  readonly #requestsMin: number
+  /** Requests since the last tick. Counted only while `active`. */
+  #requests = 0
+  #queuedMs = Number.NEGATIVE_INFINITY
   /** Whether requests with a low priority are rejected, and perhaps others. */
   active = false
   /** Undefined without `tenantKey`. Each listener adds the time of what it answers. */
   readonly tenants: Tenants | undefined
 
-  /** `tenantKey`: if given, tenants that use more than their share are rejected first. */
-  constructor(rejectedRequests: Pick<RejectedRequests, 'countOverload'>, tenantKey?: string) {
+  /**
+   * `tenantKey`: if given, tenants that use more than their share are rejected first.
+   * `requestsMin`: see `OVERLOAD_REQUESTS_MIN`.
+   */
+  constructor(
+    rejectedRequests: Pick<RejectedRequests, 'countOverload'>,
+    tenantKey?: string,
+    requestsMin = 0,
+  ) {
+    this.#requestsMin = requestsMin
     this.tenants = tenantKey ? new Tenants(tenantKey) : undefined
     if (this.tenants !== undefined) this.#levels.expectTenants()
     this.#rejectedRequests = rejectedRequests
@@ -68,7 +81,9 @@ export class Shedding {
    * `isAboveShare`: whether its tenant uses more than its share; see `TenantUsage`.
    */
   rejects(priority: Priority, isAboveShare = false): boolean {
-    if (!this.active || !this.#levels.rejects(priority, isAboveShare)) return false
+    if (!this.active) return false
+    this.#requests += 1
+    if (!this.#levels.rejects(priority, isAboveShare)) return false
     this.#rejectedRequests.countOverload(priority, isAboveShare)
     return true
   }
@@ -136,7 +151,10 @@ export class Shedding {
   /** Call at every tick with its lag: how much later than scheduled it came. */
   observeLag(lagMs: number, nowMs: number): void {
     const wasActive = this.active
-    this.#levels.observeLag(lagMs, nowMs)
+    if (this.#requests >= this.#requestsMin) this.#queuedMs = nowMs
+    this.#requests = 0
+    const hasQueue = nowMs - this.#queuedMs <= OVERLOAD_QUEUE_MS
+    this.#levels.observeLag(lagMs, nowMs, hasQueue)
     this.active = this.#levels.active
     this.tenants?.usage.tick(nowMs)
     if (this.active) this.tenants?.usage.updateShares()
@@ -224,8 +242,11 @@ export class SheddingLevels {
     return level.active
   }
 
-  /** Call at every tick with its lag: how much later than scheduled it came. */
-  observeLag(lagMs: number, nowMs: number): void {
+  /**
+   * Call at every tick with its lag: how much later than scheduled it came. Without
+   * `hasQueue`, only low priorities and tenants above their share are rejected.
+   */
+  observeLag(lagMs: number, nowMs: number, hasQueue = true): void {
     const isShorter = lagMs < this.#lagMs
     this.#lagMs = lagMs
     const requests = this.#levels.reduce((sum, level) => sum + level.requests, 0)
@@ -234,6 +255,7 @@ export class SheddingLevels {
       const wasActive = level.active
       if (wasActive && requests > 0) level.hasRequests = level.requests / requests > SHED_SHARE_MIN
       level.requests = 0
+      if (level === this.#others.normal) mayStart &&= hasQueue
       level.observeLag(lagMs, nowMs, mayStart)
       const isUseless = !level.hasRequests || (wasActive && !isShorter)
       mayStart &&= level.active && isUseless

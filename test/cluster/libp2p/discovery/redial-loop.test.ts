@@ -114,3 +114,33 @@ describe('the redial loop', () => {
     expect(redialDelayMs(99, 0.5)).toBe(5_000)
   })
 })
+
+describe('many targets that do not answer', () => {
+  /** Returns the times of all attempts. */
+  async function failForAMinute(outcome: () => AttemptOutcome): Promise<number[]> {
+    const startedMs: number[] = []
+    const attempt = async () => {
+      startedMs.push(performance.now())
+      return outcome()
+    }
+    for (let target = 0; target < 40; target++) redial.add(`${target}`, attempt, 50 * target)
+    await vi.advanceTimersByTimeAsync(60_000)
+    startedMs.length = 0
+    return startedMs
+  }
+
+  test('share one attempt per second', async () => {
+    const startedMs = await failForAMinute(() => 'retry')
+    await vi.advanceTimersByTimeAsync(120_000)
+    expect(startedMs.length).toBe(120)
+  })
+
+  test('are all tried soon after the first one has answered again', async () => {
+    let outcome: AttemptOutcome = 'retry'
+    const startedMs = await failForAMinute(() => outcome)
+    outcome = 'done'
+    await vi.advanceTimersByTimeAsync(60_000)
+    expect(startedMs).toHaveLength(40)
+    expect(Math.max(...startedMs) - Math.min(...startedMs)).toBeLessThan(1_000)
+  })
+})

@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { SheddingLevels } from '../../../../src/protocols/server/overload/shedding.ts'
+import { Shedding, SheddingLevels } from '../../../../src/protocols/server/overload/shedding.ts'
 import {
   LOW_OVERLOAD_INTERVAL_MS,
   LOW_OVERLOAD_LAG_MS,
   OVERLOAD_INTERVAL_MS,
   OVERLOAD_LAG_MS,
+  OVERLOAD_REQUESTS_MIN,
 } from '../../../../src/protocols/server/resource-limits.ts'
 import { PRIORITIES, type Priority } from '../../../../src/rules/priority.ts'
 import { type Load, OverloadedNode } from '../../../support/in-process/overloaded-node.ts'
@@ -134,4 +135,23 @@ describe('a node with more requests than it can answer', () => {
       expect(share).toBeLessThan(0.83)
     }
   })
+})
+
+test('a late node with few requests rejects only low priorities, until many requests wait', () => {
+  const shedding = new Shedding(
+    { countOverload: () => undefined },
+    undefined,
+    OVERLOAD_REQUESTS_MIN,
+  )
+  let nowMs = 0
+  const lastOfLateTurns = (requests: number) => {
+    for (let turn = 0; turn < 10; turn++) {
+      nowMs += 1_000
+      shedding.observeLag(1_000, nowMs)
+      for (let request = 0; request < requests; request++) shedding.rejects('normal')
+    }
+    return [shedding.rejects('low'), shedding.rejects('normal')]
+  }
+  expect(lastOfLateTurns(OVERLOAD_REQUESTS_MIN - 1)).toEqual([true, false])
+  expect(lastOfLateTurns(OVERLOAD_REQUESTS_MIN)).toEqual([true, true])
 })

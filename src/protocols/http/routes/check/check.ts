@@ -1,4 +1,5 @@
-import type { FastifyInstance, FastifyReply } from 'fastify'
+import { SerializerSelector } from '@fastify/fast-json-stringify-compiler'
+import type { FastifyInstance, FastifyReply, FastifySerializerCompiler } from 'fastify'
 import type { KeyAllotments } from '../../../../insight/allotments/key-allotments.ts'
 import {
   type Explanation,
@@ -70,6 +71,8 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
     body: AnyCheckBody,
     response: { 200: JointAnswerBody },
     validatorCompiler: ({ httpPart }) => validatorOf(httpPart as 'body' | 'headers'),
+    // Compiled at the start. On a full machine, the first checks would wait for a second otherwise.
+    serializerCompiler: SerializerSelector()({}) as FastifySerializerCompiler<unknown>,
     handler: async ({ headers, body }, reply) => {
       if (asksToWait(headers) && ('keys' in body || 'checks' in body)) {
         sendProblem(reply, fieldErrorsProblem('invalid_request', [BATCH_CANNOT_WAIT], 1))

@@ -1,0 +1,151 @@
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { TLSSocket } from 'node:tls'
+import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
+import { MEMBERS_MAX } from '../../resource-limits.ts'
+import type { PeerAddress } from '../discovery/peer-address.ts'
+import { DIRECT_HANDSHAKE_TIMEOUT_MS } from '../resource-limits.ts'
+import { DirectHandshake, type DirectHandshakeOptions, readBytes } from './direct-handshake.ts'
+import type { Links } from './links.ts'
+import type { SharedPort } from './shared-port.ts'
+
+export interface DirectLinksDependencies {
+  readonly self: NodeId
+  readonly links: Links
+  readonly sharedPort: SharedPort
+  readonly isAllowed: (peer: NodeId) => boolean
+  /** Called for each peer that has connected to this node, before `isAllowed`. */
+  readonly onAccepted: (peer: NodeId) => void
+}
+
+/** The acceptor's last word in a handshake. */
+const [REFUSED, LINKED] = [0, 1]
+
+/**
+ * Opens links without libp2p, for large clusters. A connection of libp2p for each pair would make
+ * each new node cost seconds of processor time.
+ *
+ *     D → A  token, TLS     see `DirectHandshake`
+ *     A → D  greeting       D stops here if it has a link to A
+ *     D → A  greeting
+ *     A → D  linked         or refused
+ *
+ * If two nodes dial each other at the same time, both keep the socket that the one with the lower id
+ * has dialled.
+ */
+export class DirectLinks {
+  readonly #dependencies: DirectLinksDependencies
+  readonly #handshake: DirectHandshake
+  /** Peers that have got this node's greeting as a dialler, and have not answered yet. */
+  readonly #greeted = new Set<NodeId>()
+  /** Accepted sockets, with or without a link. */
+  readonly #accepted = new Set<Socket>()
+  /** Dials start one in each turn of the event loop, so that no turn has many handshakes. */
+  #lastTurn: Promise<void> = Promise.resolve()
+
+  constructor(dependencies: DirectLinksDependencies, options: DirectHandshakeOptions) {
+    this.#dependencies = dependencies
+    this.#handshake = new DirectHandshake(options, (socket) => {
+      const timer = setTimeout(() => socket.destroy(), DIRECT_HANDSHAKE_TIMEOUT_MS).unref()
+      this.#answer(socket)
+        .catch(() => socket.destroy())
+        .finally(() => clearTimeout(timer))
+    })
+    dependencies.sharedPort.acceptAll(this.#handshake.token, (socket) => this.#accept(socket))
+  }
+
+  /**
+   * Resolves to the node at an IP address, which may be this one. It is linked then, unless it has
+   * refused a second link. Resolves to undefined if libp2p has to try: the node there is of release
+   * 0.4.0, or must not be linked, and libp2p finds the reason. Rejects if the address does not answer.
+   */
+  async dial(
+    { host, port, peer }: PeerAddress,
+    connectTimeoutMs: number,
+    cancelled: AbortSignal,
+  ): Promise<NodeId | undefined> {
+    this.#lastTurn = this.#lastTurn.then(() => nextTurn())
+    await this.#lastTurn
+    cancelled.throwIfAborted()
+    const socket = connect({ host, port, noDelay: true }).on('error', () => undefined)
+    const timeout = new AbortController()
+    const abort = () => {
+      timeout.abort(new DOMException('there is no answer', 'TimeoutError'))
+      socket.destroy()
+    }
+    cancelled.addEventListener('abort', abort)
+    // After a stall the timer runs before the sockets are read, so the result comes first.
+    let timer = setTimeout(() => setImmediate(() => socket.connecting && abort()), connectTimeoutMs)
+    let isConnected = false
+    try {
+      await once(socket, 'connect', { signal: timeout.signal })
+      isConnected = true
+      clearTimeout(timer)
+      timer = setTimeout(abort, DIRECT_HANDSHAKE_TIMEOUT_MS)
+      return await this.#greet(await this.#handshake.connect(socket, timeout.signal), peer)
+    } catch (error) {
+      socket.destroy()
+      if (timeout.signal.aborted) throw timeout.signal.reason
+      if (isConnected) return undefined
+      throw error
+    } finally {
+      clearTimeout(timer)
+      cancelled.removeEventListener('abort', abort)
+    }
+  }
+
+  /** Closes the accepted sockets, also those in a handshake. */
+  abort(): void {
+    for (const socket of this.#accepted) socket.destroy()
+  }
+
+  async #greet(socket: TLSSocket, expected: NodeId | undefined): Promise<NodeId> {
+    const { self, links, isAllowed } = this.#dependencies
+    const { peer, version } = await this.#handshake.readGreeting(socket, 'acceptor')
+    if ((expected ?? peer) !== peer || (peer !== self && !isAllowed(peer)))
+      throw new Error('this peer must not be linked')
+    const greeting = await this.#handshake.greeting(socket, 'dialler')
+    if (links.hasOrOpens(peer) || this.#greeted.has(peer)) {
+      socket.destroy()
+      return peer
+    }
+    this.#greeted.add(peer)
+    try {
+      socket.write(greeting)
+      const [answer] = await readBytes(socket, 1)
+      if (answer === LINKED) links.addDirect(peer, socket, version)
+      else socket.destroy()
+      return peer
+    } finally {
+      this.#greeted.delete(peer)
+    }
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#accepted.size >= 2 * MEMBERS_MAX) {
+      socket.destroy()
+      return
+    }
+    this.#accepted.add(socket)
+    socket.on('close', () => this.#accepted.delete(socket))
+    this.#handshake.accept(socket)
+  }
+
+  async #answer(socket: TLSSocket): Promise<void> {
+    const { self, links, isAllowed, onAccepted } = this.#dependencies
+    await links.waitForStart()
+    socket.write(await this.#handshake.greeting(socket, 'acceptor'))
+    const { peer, version } = await this.#handshake.readGreeting(socket, 'dialler')
+    onAccepted(peer)
+    const keepsOwnDial = this.#greeted.has(peer) && compareNodeIds(self, peer) < 0
+    if (peer === self || keepsOwnDial || links.hasOrOpens(peer) || !isAllowed(peer)) {
+      // The peer may have lost a link that this node still has.
+      links.probe(peer)
+      socket.end(Uint8Array.of(REFUSED), () => socket.destroy())
+      return
+    }
+    socket.write(Uint8Array.of(LINKED))
+    links.addDirect(peer, socket, version)
+  }
+}

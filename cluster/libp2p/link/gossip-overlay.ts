@@ -1,0 +1,80 @@
+import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
+import { SMALL_CLUSTER_MEMBERS_MAX } from '../../resource-limits.ts'
+import { OVERLAY_DIAL_INTERVAL_MS, OVERLAY_QUIET_MS } from '../resource-limits.ts'
+
+export interface GossipOverlayDependencies {
+  readonly self: NodeId
+  readonly fanout: number
+  /** See `TransportListener.needsBroadcasts`. */
+  isNeeded(): boolean
+  linkedPeers(): NodeId[]
+  /** The peers with a connection of libp2p. */
+  connectedPeers(): ReadonlySet<NodeId>
+  /** Makes one attempt to open such a connection. Never rejects. */
+  connect(peer: NodeId): Promise<unknown>
+}
+
+/**
+ * Keeps the connections of libp2p over which gossipsub broadcasts. Direct links have none. A node
+ * opens one at a time, because each takes as much processor time as ten links. If broadcasts
+ * can wait, it opens none while members come and go.
+ */
+export class GossipOverlay {
+  readonly #dependencies: GossipOverlayDependencies
+  #timer: NodeJS.Timeout | undefined
+  #isStopped = false
+  /** Differs between the nodes: the first connection of a process takes long, so not all open it at once. */
+  #quietAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(dependencies: GossipOverlayDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /** A link has opened or closed. */
+  onLinkChange(): void {
+    this.#quietAtMs = performance.now() + OVERLAY_QUIET_MS * (1 + 4 * Math.random())
+    this.onChange()
+  }
+
+  /** A connection may be missing. */
+  onChange(): void {
+    if (this.#isStopped) return
+    // With jitter, two nodes rarely dial each other at the same time.
+    const delayMs = OVERLAY_DIAL_INTERVAL_MS * (0.5 + Math.random())
+    this.#timer ??= setTimeout(() => void this.#connectNext(), delayMs).unref()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    clearTimeout(this.#timer)
+  }
+
+  async #connectNext(): Promise<void> {
+    const { self, fanout, isNeeded, linkedPeers, connectedPeers, connect } = this.#dependencies
+    const missing = missingConnections(self, linkedPeers(), connectedPeers(), fanout)
+    const peer = missing[Math.floor(Math.random() * missing.length)]
+    const isQuiet = performance.now() >= this.#quietAtMs
+    if (peer !== undefined && (isQuiet || isNeeded())) await connect(peer)
+    this.#timer = undefined
+    if (peer !== undefined) this.onChange()
+  }
+}
+
+/**
+ * The peers of which this node should connect one next. In a small cluster, each pair has a
+ * connection. In a large one, each node has at least `fanout`, and one to the peer with the next id.
+ * These form a circle, so the sides of a split find together again.
+ */
+export function missingConnections(
+  self: NodeId,
+  linked: readonly NodeId[],
+  connected: ReadonlySet<NodeId>,
+  fanout: number,
+): NodeId[] {
+  const sorted = linked.toSorted(compareNodeIds)
+  const unconnected = sorted.filter((peer) => !connected.has(peer))
+  const isSmall = linked.length < SMALL_CLUSTER_MEMBERS_MAX
+  const next = sorted.find((peer) => compareNodeIds(peer, self) > 0) ?? sorted[0]
+  if (!isSmall && next !== undefined && !connected.has(next)) return [next]
+  return isSmall || linked.length - unconnected.length < fanout ? unconnected : []
+}

@@ -1,0 +1,63 @@
+import type { NodeId } from '../../crdt/node-id.ts'
+import type { Random } from '../random.ts'
+import { FANOUT } from '../resource-limits.ts'
+import type { Membership } from './membership.ts'
+
+/**
+ * The peers to which a node of a large cluster sends a heartbeat in each interval. With this number,
+ * a contact reaches all members within the same time at any size: 3 up to 33 members, 4 up to 90, and
+ * 7 for 1,000.
+ */
+export function heartbeatFanout(members: number): number {
+  return Math.max(FANOUT, Math.round(Math.log(members)))
+}
+
+/** Selects who gets the heartbeats of a large cluster. A fault at most doubles their number. */
+export class HeartbeatTargets {
+  readonly #membership: Membership
+  readonly #random: Random
+  /** The peers that have not had their turn in this round. */
+  #waiting: NodeId[] = []
+
+  constructor(membership: Membership, random: Random) {
+    this.#membership = membership
+    this.#random = random
+  }
+
+  /** The next peers that are heard. Each one has a turn in each round, in random order (as in SWIM). */
+  takeNext(nowMs: number): NodeId[] {
+    const targets = this.#take([], nowMs)
+    if (targets.length >= this.#fanout) return targets
+    this.#waiting = this.#membership.linkedPeers().filter((peer) => !targets.includes(peer))
+    return this.#take(targets, nowMs)
+  }
+
+  /**
+   * The silent peers that are asked for a heartbeat. Those that were heard last come first: they
+   * are most likely alive, and just missing from the lists.
+   */
+  silentPeers(nowMs: number): NodeId[] {
+    const membership = this.#membership
+    const contactMs = (peer: NodeId) => membership.failureDetector.lastContactMs(peer) ?? 0
+    return membership
+      .linkedPeers()
+      .filter((peer) => membership.hasMissedHeartbeat(peer, nowMs))
+      .sort((a, b) => contactMs(b) - contactMs(a))
+      .slice(0, this.#fanout)
+  }
+
+  get #fanout(): number {
+    return heartbeatFanout(this.#membership.linkCount + 1)
+  }
+
+  #take(targets: NodeId[], nowMs: number): NodeId[] {
+    const membership = this.#membership
+    const waiting = this.#waiting
+    while (targets.length < this.#fanout && waiting.length > 0) {
+      const [peer] = waiting.splice(this.#random.nextInt(waiting.length), 1) as [NodeId]
+      const isHeard = membership.isLinked(peer) && !membership.hasMissedHeartbeat(peer, nowMs)
+      if (isHeard && membership.record(peer)?.state !== 'left') targets.push(peer)
+    }
+    return targets
+  }
+}

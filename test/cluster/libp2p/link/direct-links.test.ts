@@ -1,0 +1,106 @@
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { afterEach, expect, test } from 'vitest'
+import { parsePeerAddress } from '../../../../cluster/libp2p/discovery/peer-address.ts'
+import { DirectHandshake, readBytes } from '../../../../cluster/libp2p/link/direct-handshake.ts'
+import { createIdentity, nodeIdOf } from '../../../../cluster/libp2p/security/identity.ts'
+import { generatePreSharedKey } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
+import type { Libp2pTransportOptions } from '../../../../cluster/libp2p/transport.ts'
+import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../../cluster/resource-limits.ts'
+import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
+import { Recorder } from '../../../support/network/transport-recorder.ts'
+
+const secret = generatePreSharedKey()
+const transports = new Libp2pTransports()
+afterEach(() => transports.stopAll())
+
+/** A node that knows so many peers that it opens direct links. */
+async function start(name: string, options: Partial<Libp2pTransportOptions> = {}) {
+  const transport = await transports.start(name, { preSharedKey: secret, ...options })
+  const heard = new Recorder(transport)
+  for (let peer = 0; peer < SMALL_CLUSTER_MEMBERS_MAX; peer++)
+    transport.addPeer(nodeIdOf(await createIdentity()), [])
+  return { transport, heard }
+}
+
+type Node = Awaited<ReturnType<typeof start>>
+const dial = (from: Node, { transport }: Node) =>
+  from.transport.addPeer(transport.self, transport.addresses)
+
+/** Opens a socket to a node as a dialler would, and reads the node's greeting. */
+async function greetedBy({ transport }: Node, key = secret) {
+  const identity = await createIdentity()
+  const handshake = new DirectHandshake(
+    { identity, secret: key, topic: 'weir/test' },
+    () => undefined,
+  )
+  const { host, port } = parsePeerAddress(transport.addresses[0] as string)
+  const plain = connect({ host, port }).on('error', () => undefined)
+  await once(plain, 'connect')
+  const socket = await handshake.connect(plain, new AbortController().signal)
+  const { peer } = await handshake.readGreeting(socket, 'acceptor')
+  return { handshake, socket, peer, self: nodeIdOf(identity) }
+}
+
+test('two nodes that dial each other keep one link, and get a connection for broadcasts', async () => {
+  const [a, b] = [await start('a'), await start('b')]
+  dial(a, b)
+  dial(b, a)
+  await until(
+    'both are linked',
+    () => a.heard.isLinked(b.transport.self) && b.heard.isLinked(a.transport.self),
+  )
+  a.transport.send(b.transport.self, Uint8Array.of(1))
+  await until('the frame arrives', () => b.heard.frames.length === 1)
+  await until('a broadcast arrives', () => {
+    b.transport.broadcast(Uint8Array.of(2))
+    return a.heard.frames.length > 0
+  })
+  expect(a.heard.linkEvents).toEqual([`linked ${b.transport.self}`])
+  await transports.stop('b')
+  await until('the end is confirmed', () =>
+    a.heard.linkEvents.includes(`refused ${b.transport.self}`),
+  )
+})
+
+test('a node links a peer that has the secret and signs this session', async () => {
+  const node = await start('a')
+  const { handshake, socket, peer, self } = await greetedBy(node)
+  expect(peer).toBe(node.transport.self)
+  socket.write(await handshake.greeting(socket, 'dialler'))
+  expect([...(await readBytes(socket, 1))]).toEqual([1])
+  expect(node.heard.linkEvents).toEqual([`linked ${self}`])
+})
+
+test('a greeting of another session, or of the other role, opens no link', async () => {
+  const node = await start('a')
+  const [one, other] = [await greetedBy(node), await greetedBy(node)]
+  other.socket.write(await one.handshake.greeting(one.socket, 'dialler'))
+  one.socket.write(await one.handshake.greeting(one.socket, 'acceptor'))
+  for (const { socket } of [one, other])
+    await expect(readBytes(socket, 1)).rejects.toThrow('closed')
+  expect(node.heard.linkEvents).toEqual([])
+})
+
+test('a peer with another secret gets no greeting', async () => {
+  await expect(greetedBy(await start('a'), generatePreSharedKey())).rejects.toThrow()
+})
+
+test('a peer that is not on the allow list is refused', async () => {
+  const node = await start('a', { allow: [nodeIdOf(await createIdentity())] })
+  const { handshake, socket, self } = await greetedBy(node)
+  socket.write(await handshake.greeting(socket, 'dialler'))
+  expect([...(await readBytes(socket, 1))]).toEqual([0])
+  expect(transports.faults('a')).toContainEqual({ type: 'not-allowed', peer: self })
+  expect(node.heard.linkEvents).toEqual([])
+})
+
+test('another node at the address of a peer is not taken for it', async () => {
+  const [a, b] = [await start('a'), await start('b')]
+  const peer = nodeIdOf(await createIdentity())
+  a.transport.addPeer(peer, [b.transport.addresses[0]?.split('/p2p/')[0] as string])
+  const hasFailed = () => transports.faults('a').some(({ type }) => type === 'dial-failed')
+  await until('the dial ends', () => hasFailed() || a.heard.linkEvents.length > 0, 5000)
+  console.log(a.heard.linkEvents, b.transport.self, transports.faults('a'))
+  expect(a.heard.isLinked(peer)).toBe(false)
+})

@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest'
+import { missingConnections } from '../../../../cluster/libp2p/link/gossip-overlay.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
+
+/** Each letter is a node. */
+function missing(self: string, linked: string, connected: string): string {
+  const ids = (letters: string) => [...letters] as NodeId[]
+  return missingConnections(self as NodeId, ids(linked), new Set(ids(connected)), 3).join('')
+}
+
+test('in a small cluster, each pair needs a connection', () => {
+  expect(missing('c', 'abdefgh', 'abde')).toBe('fgh')
+})
+
+test('in a large cluster, a node needs one to the next id, and three in all', () => {
+  expect(missing('c', 'abdefghi', 'abfg')).toBe('d')
+  expect(missing('z', 'abdefghi', 'bfg')).toBe('a')
+  expect(missing('c', 'abdefghi', 'ad')).toBe('befghi')
+  expect(missing('c', 'abdefghi', 'adi')).toBe('')
+})
