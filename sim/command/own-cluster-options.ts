@@ -4,11 +4,13 @@ import { formatNumber } from '../charts/format-number.ts'
 import {
   type Demand,
   EXAMPLE_RULE,
+  FLEET_EXAMPLE_RULE,
   formatSeconds,
   heartbeatsPerRun,
   type LoggedDemand,
   nodeCount,
   type OwnCluster,
+  type OwnFleet,
   type OwnRule,
 } from '../studies/forecast/own-cluster.ts'
 import type { Forecast } from '../studies/study.ts'
@@ -26,6 +28,9 @@ export interface OwnClusterFlags {
   readonly loss?: number
   readonly demand?: Demand
   readonly log?: string
+  readonly cpu?: number
+  readonly deploy?: number
+  readonly checks?: number
 }
 
 /** What a forecast needs from the user's files. */
@@ -56,8 +61,11 @@ const CHECKS_MAX = 1_000_000
 const HEARTBEATS_MAX = 20_000_000
 /** A forecast keeps the results of all its runs. */
 const SEEDS_MAX = 1_000
+const DEFAULT_FLEET = { deployedShare: 0.25, checksPerS: 100 }
+const FLEET_CHECKS_PER_S_MAX = 10_000
+const MILLICORES_MIN = 20
 
-export function addOwnClusterOptions(command: Command, { splitMs }: Forecast): void {
+export function addOwnClusterOptions(command: Command, { splitMs, playsFleets }: Forecast): void {
   const options = [
     new Option('--rules <file>', 'your rules file (default: a limit of 100/s)'),
     new Option('--rule <name>', 'the rule to simulate, if the file has several'),
@@ -82,13 +90,38 @@ export function addOwnClusterOptions(command: Command, { splitMs }: Forecast): v
       .conflicts('log'),
     new Option('--log <file>', 'take the demand from the busiest period of this access log'),
   ]
-  for (const option of options) command.addOption(option)
+  for (const option of [...options, ...(playsFleets ? fleetOptions() : [])])
+    command.addOption(option)
+}
+
+/** Each of them makes the forecast one of a deployment. */
+function fleetOptions(): Option[] {
+  const options = [
+    new Option(
+      '--cpu <limit>',
+      'forecast a deployment of pods with this limit, such as 50m (default: 1)',
+    ).argParser(parseCores),
+    new Option('--deploy <percent>', 'pods that are replaced at a time (default: 25%)').argParser(
+      parseDeployedShare,
+    ),
+    new Option(
+      '--checks <rate>',
+      'checks of all customers in a deployment (default: 100/s)',
+    ).argParser(parseChecks),
+  ]
+  return options.map((option) => option.conflicts(['split', 'for', 'demand', 'log']))
+}
+
+function fleetOf({ cpu, deploy, checks }: OwnClusterFlags): OwnFleet | undefined {
+  if ((cpu ?? deploy ?? checks) === undefined) return undefined
+  const { deployedShare, checksPerS } = DEFAULT_FLEET
+  return { podCores: cpu, deployedShare: deploy ?? deployedShare, checksPerS: checks ?? checksPerS }
 }
 
 /** Whether the user has described a cluster. `--nodes` alone only sets the size of the examples. */
 export function describesCluster(flags: OwnClusterFlags): boolean {
   const { rules, rule, tier, split, latency, loss, demand, log } = flags
-  const values = [rules, rule, tier, split, flags.for, latency, loss, demand, log]
+  const values = [rules, rule, tier, split, flags.for, latency, loss, demand, log, fleetOf(flags)]
   return values.some((value) => value !== undefined)
 }
 
@@ -115,6 +148,8 @@ export async function ownClusterOf(
     roundTripMs: flags.latency,
     loss: flags.loss ?? 0,
   }
+  const fleet = fleetOf(flags)
+  if (fleet) return { ...cluster, fleet, rule: flags.rules ? rule : FLEET_EXAMPLE_RULE }
   if (heartbeatsPerRun(cluster) > HEARTBEATS_MAX) {
     throw usageError(
       `a run of ${formatNumber(nodeCount(cluster))} nodes for ${formatSeconds(splitMs)} would take too long: shorten --for, or simulate fewer nodes`,
@@ -189,6 +224,31 @@ function parseDemand(text: string): Demand {
     return { type: 'rate', perS: (amount * 1_000) / periodMs }
   throw new InvalidArgumentError(
     'It must be a multiple of the limit, such as 3x, or a rate, such as 500/s or 20/m.',
+  )
+}
+
+/** As on Kubernetes: `50m`, or `0.05`. */
+function parseCores(text: string): number {
+  const [, amount, milli] = /^(\d{1,6}(?:\.\d{1,6})?)(m?)$/.exec(text) ?? []
+  const cores = Number(amount) / (milli ? 1_000 : 1)
+  if (cores >= MILLICORES_MIN / 1_000 && cores <= 8) return cores
+  throw new InvalidArgumentError(
+    `It must be from ${MILLICORES_MIN}m to 8 cores, such as 50m or 0.5.`,
+  )
+}
+
+function parseDeployedShare(text: string): number {
+  const [percent, unit] = splitUnit(text)
+  if (unit === '%' && percent >= 1 && percent <= 100) return percent / 100
+  throw new InvalidArgumentError('It must be from 1% to 100%, such as 25%.')
+}
+
+function parseChecks(text: string): number {
+  const [amount, unit] = splitUnit(text)
+  const perS = (amount * 1_000) / (unit.startsWith('/') ? (UNIT_MS[unit.slice(1)] ?? 0) : 0)
+  if (perS >= 1 && perS <= FLEET_CHECKS_PER_S_MAX) return perS
+  throw new InvalidArgumentError(
+    `It must be from 1/s to ${FLEET_CHECKS_PER_S_MAX}/s, such as 500/s.`,
   )
 }
 

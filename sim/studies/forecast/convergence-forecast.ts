@@ -13,6 +13,7 @@ import { RECOVERY_WAIT_MS_MAX, waitUntilEqual } from '../propagation/recovery.ts
 import { curveOf, mean, quantile, rangeText, spreadText } from '../statistics.ts'
 import { GridRunner, type StudyOptions, type StudyProgress, type StudyReport } from '../study.ts'
 import { demandMethod, demandText } from './demand.ts'
+import { forecastDeployment } from './deployment-forecast.ts'
 import { runFault, seedsFrom } from './fault-run.ts'
 import {
   delayOf,
@@ -39,9 +40,11 @@ interface Setting {
 /** Forecasts how fast the counts of the user's cluster converge, and what that means for a limit. */
 export function forecastConvergence(
   cluster: OwnCluster,
-  { seed, seeds = defaultSeeds(cluster) }: StudyOptions,
+  options: StudyOptions,
   progress: StudyProgress,
 ): StudyReport {
+  if (cluster.fleet) return forecastDeployment(cluster, cluster.fleet, options, progress)
+  const { seed, seeds = defaultSeeds(cluster) } = options
   const nodes = nodeCount(cluster)
   const intervalsMs = [SHORT_MS, GOSSIP_INTERVAL_MS, LONG_MS]
   // A split takes as long as all other runs together, so the user has to ask for it.
@@ -97,7 +100,7 @@ export function forecastConvergence(
   }
 }
 
-/** The time of a run grows with the square of the nodes, because each pair has heartbeats. */
+/** The time of a run grows with the square of the nodes, because each pair has a link. */
 function defaultSeeds(cluster: OwnCluster): number {
   return Math.max(3, Math.min(12, Math.round(160 / nodeCount(cluster))))
 }
@@ -197,7 +200,7 @@ function intervalFigure(settings: readonly Setting[]): Figure {
 function settingsTable(settings: readonly Setting[]): Table {
   const title = 'Time until all holders know'
   const caption =
-    'Times are in milliseconds. Frames are those that one node sends. Packet loss adds frames: a node whose heartbeat is late announces to all others that it is alive.'
+    'Times are in milliseconds. Frames are those that one node sends. Packet loss adds frames: in a small cluster, a node whose heartbeat is late announces to all others that it is alive.'
   return tableOf({ title, caption }, settings, {
     interval: ({ intervalMs }) => intervalMs,
     average: (setting) => roundTo(mean(meansMs(setting))),

@@ -17,6 +17,18 @@ export interface OwnCluster {
   readonly roundTripMs?: number | undefined
   /** The share of packets that are lost, in [0, 1). */
   readonly loss: number
+  /** Present if the question is about a deployment. */
+  readonly fleet?: OwnFleet | undefined
+}
+
+/** The nodes as sidecars with little processor time. */
+export interface OwnFleet {
+  /** The limit of each pod. Absent: one core. */
+  readonly podCores: number | undefined
+  /** The share of the pods that a deployment replaces at a time. */
+  readonly deployedShare: number
+  /** Of all customers together. */
+  readonly checksPerS: number
 }
 
 /** A rule of the user's rules file. */
@@ -61,6 +73,13 @@ export const EXAMPLE_RULE: OwnRule = {
   counter: demoRule('majority'),
   cost: 1,
   notes: [],
+}
+
+/** The same for a fleet, whose customers are many, and send few checks each. */
+export const FLEET_EXAMPLE_RULE: OwnRule = {
+  ...EXAMPLE_RULE,
+  limitsText: '10/s burst 10',
+  counter: { name: 'demo', limits: [{ rate: { count: 10, periodMs: 1_000 }, burst: 10 }] },
 }
 
 export function nodeCount({ sides }: Pick<OwnCluster, 'sides'>): number {

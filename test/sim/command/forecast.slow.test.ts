@@ -162,3 +162,22 @@ test.each([
   expect(['usage', 'configuration']).toContain(exit)
   expect(terminal.errors.join('\n')).toContain(reason)
 })
+
+test('a deployment of pods with a limit says what customers see', async () => {
+  const report = await reportOf('convergence --nodes 12 --cpu 200m --deploy 50% --checks 20/s')
+  expect(report.lead).toContain('Each pod may use 200m, and 6 are replaced at a time')
+  expect(report.tables[0]?.rows.map(([phase, , failed]) => [phase, failed])).toEqual([
+    ['steady', '0%'],
+    ['deployment', '0%'],
+  ])
+})
+
+test.each([
+  ['--cpu 50', 'It must be from 20m to 8 cores, such as 50m or 0.5.'],
+  ['--deploy 3', 'It must be from 1% to 100%, such as 25%.'],
+  ['--checks 100', 'such as 500/s'],
+  ['--cpu 50m --split 4,2', 'cannot be used with'],
+])('a deployment with %s is refused', async (options, reason) => {
+  const { exit, terminal } = await sim(`convergence ${options}`)
+  expect([exit, terminal.errors.join(' ')]).toEqual(['usage', expect.stringContaining(reason)])
+})
