@@ -19,7 +19,7 @@ test('the examples of docs/tasks/simulations.md work, and print what the page sh
   writeFileSync(join(folder, 'rules.yaml'), examplesOf(page, 'yaml').join(''))
   const request = '203.0.113.7 - - [10/Mar/2026:13:00:00 +0000] "GET / HTTP/1.1" 200 1\n'
   writeFileSync(join(folder, 'access.log'), request.repeat(50))
-  const [partition = '', logged, convergence] = examplesOf(page, 'sh').map((line) => {
+  const [partition = '', logged, convergence, deployment] = examplesOf(page, 'sh').map((line) => {
     return weir(line.replace(/^weir /, ''))
   })
   const inOneLine = (text: string) => text.replace(/\s+/g, ' ').trim()
@@ -28,5 +28,6 @@ test('the examples of docs/tasks/simulations.md work, and print what the page sh
   }
   expect(logged).toContain('50 requests of 1 key')
   expect(convergence).toContain('--gossip-interval-ms')
+  expect(inOneLine(deployment ?? '')).toContain('may use 100m, and 6 are replaced at a time')
   expect(existsSync(join(folder, 'report/index.html'))).toBe(true)
 }, 900_000)
