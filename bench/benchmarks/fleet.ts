@@ -20,18 +20,18 @@ const FORMULA: Row = {
 }
 const COUNTS: Row = {
   name: 'fleet-counts',
-  measures: 'what a node of 18 sends for its keys, held by three / a node of 16, held by all',
+  measures: 'what a node of 12 sends for its keys, held by three / a node of 8, held by all',
   unit: '×',
   target: { atMost: 1 },
 }
 const FLATNESS: Row = {
   name: 'fleet-flatness',
-  measures: 'what a node of 24 sends for its keys / a node of 18; grows by heads of frames alone',
+  measures: 'what a node of 24 sends for its keys / a node of 12; grows by heads of frames alone',
   unit: '×',
 }
 const HEARTBEATS: Row = {
   name: 'fleet-heartbeats',
-  measures: 'what a node of 18 sends with nothing to tell / a node of 16',
+  measures: 'what a node of 24 sends with nothing to tell / a node of 12',
   unit: '×',
 }
 
@@ -48,15 +48,15 @@ export const fleet: Benchmark = {
     const table = fleetTable([...all, simulated(SIMULATED_NODES)], KEYS)
     return {
       [FORMULA.name]: { ...createFigure([formula], note), table },
-      [COUNTS.name]: createFigure([countBytes(of(18)) / countBytes(of(16))], note),
-      [FLATNESS.name]: createFigure([countBytes(of(24)) / countBytes(of(18))], note),
-      [HEARTBEATS.name]: createFigure([of(18).quiet.bytesPerS / of(16).quiet.bytesPerS], note),
+      [COUNTS.name]: createFigure([countBytes(of(12)) / countBytes(of(8))], note),
+      [FLATNESS.name]: createFigure([countBytes(of(24)) / countBytes(of(12))], note),
+      [HEARTBEATS.name]: createFigure([of(24).quiet.bytesPerS / of(12).quiet.bytesPerS], note),
     }
   },
 }
 
 /** The numbers of nodes at which the cluster is measured while it grows. */
-const SIZES = [3, 8, 16, 18, 24]
+const SIZES = [3, 8, 12, 24]
 /** More nodes than fit on a machine. */
 const SIMULATED_NODES = 100
 /** Keys that each node owns and that are used, twice a second each. */

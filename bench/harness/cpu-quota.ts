@@ -2,7 +2,9 @@ import { existsSync, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 const GROUPS = '/sys/fs/cgroup'
+const IS_VERSION_1 = existsSync(join(GROUPS, 'cpu/cpu.cfs_quota_us'))
 const PERIOD_US = 100_000
+let created = 0
 
 /** A control group of Linux that limits the processor time of its programs, as Kubernetes does. */
 export class CpuQuota {
@@ -14,18 +16,22 @@ export class CpuQuota {
 
   /** Returns the group, or why it cannot be created. */
   static create(cores: number): CpuQuota | string {
-    const isVersion1 = existsSync(join(GROUPS, 'cpu/cpu.cfs_quota_us'))
-    const quota = new CpuQuota(join(GROUPS, isVersion1 ? 'cpu' : '', `weir-bench-${process.pid}`))
-    const quotaUs = cores * PERIOD_US
+    const name = `weir-bench-${process.pid}-${created++}`
+    const quota = new CpuQuota(join(GROUPS, IS_VERSION_1 ? 'cpu' : '', name))
     try {
       mkdirSync(quota.#folder)
-      if (isVersion1) quota.#write('cpu.cfs_quota_us', `${quotaUs}`)
-      else quota.#write('cpu.max', `${quotaUs} ${PERIOD_US}`)
+      quota.set(cores)
       return quota
     } catch (error) {
       quota.remove()
       return `no control group can be created: ${(error as Error).message}`
     }
+  }
+
+  set(cores: number): void {
+    const quotaUs = Math.round(cores * PERIOD_US)
+    if (IS_VERSION_1) this.#write('cpu.cfs_quota_us', `${quotaUs}`)
+    else this.#write('cpu.max', `${quotaUs} ${PERIOD_US}`)
   }
 
   /** The words to put before a command so that it runs in the group. */

@@ -14,7 +14,7 @@ export interface Row {
 }
 
 /** `×` is a ratio. */
-export type Unit = '×' | '%' | 'ns' | 'µs' | 'ms' | 'B' | 'MB' | 'ticks'
+export type Unit = '×' | '%' | 'ns' | 'µs' | 'ms' | 'B' | 'MB' | 'ticks' | 'times'
 export type Target = { readonly atLeast: number } | { readonly atMost: number }
 
 /** What came out: a figure, or the reason why there is none. */

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { countWrongQuotas, type Experience, RULES, sendChecks, useQuotas } from './customers.ts'
-import { Fleet } from './fleet.ts'
+import { type Fleet, withFleet } from './fleet.ts'
 
 /** A phase goes on for this time after its last change, so that it includes the work that follows. */
 const CALM_MS = 15_000
@@ -22,34 +22,31 @@ export type Day = Readonly<Record<'scale-out' | 'steady' | 'deployment', Phase>>
  *
  * @throws StartError
  */
-export async function playDay(pods: number, isCluster: boolean, calmMs = CALM_MS): Promise<Day> {
-  const fleet = new Fleet({ podsMax: 2 * pods, rules: RULES, isCluster })
+export function playDay(pods: number, isCluster: boolean, calmMs = CALM_MS): Promise<Day> {
   const step = Math.min(STEP_PODS_MAX, Math.ceil(pods / 4))
-  try {
+  return withFleet({ podsMax: 2 * pods, rules: RULES, isCluster }, async (fleet) => {
     await fleet.add(1)
     await fleet.add(2)
     const scaleOut = await playPhase(fleet, 'scale-out', async () => {
-      while (fleet.ready.length < pods) await fleet.add(Math.min(step, pods - fleet.ready.length))
+      await fleet.growTo(pods, step)
       await delay(calmMs)
     })
     await delay(calmMs)
     const steady = await playPhase(fleet, 'steady', () => delay(calmMs + 5_000))
     const deployment = await playPhase(fleet, 'deployment', async () => {
-      const old = [...fleet.ready]
-      while (old.length > 0) {
-        const replaced = old.splice(0, step)
-        await fleet.add(replaced.length)
-        await fleet.remove(replaced)
-      }
+      await fleet.deploy(step)
       await delay(calmMs)
     })
     return { 'scale-out': scaleOut, steady, deployment }
-  } finally {
-    await fleet.stop()
-  }
+  })
 }
 
-async function playPhase(fleet: Fleet, name: string, play: () => Promise<void>): Promise<Phase> {
+/** Customers use their quotas before `play`, and send checks during it. */
+export async function playPhase(
+  fleet: Fleet,
+  name: string,
+  play: () => Promise<void>,
+): Promise<Phase> {
   const keys = await useQuotas(fleet, name)
   await delay(2_000)
   const [startMs, usedBefore] = [performance.now(), fleet.usedSeconds()]

@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { NetworkLinks } from '../../../test/chaos/network-links.ts'
 import { startNode, stopProcess } from '../../../test/support/processes/real-node.ts'
+import { CpuQuota } from '../../harness/cpu-quota.ts'
 import { cpuSeconds } from '../../harness/cpu-time.ts'
 import { isRunning, WEIR_COMMAND } from '../../harness/weir-process.ts'
 
@@ -30,12 +31,15 @@ export interface FleetOptions {
   readonly rules: string
   /** False for the floor: the same processes, which do not know of each other. */
   readonly isCluster: boolean
+  /** The limit of each pod. Default: none. */
+  readonly podCores?: number
 }
 
 export interface Pod {
   readonly name: string
   readonly process: ChildProcess
   readonly agent: Agent
+  readonly log: readonly string[]
   /** Its processor time when it was last read. */
   usedS: number
 }
@@ -62,8 +66,11 @@ export class Fleet {
   readonly #unusedNames: string[]
   readonly #listedNames = new Set<string>()
   readonly #pods: Pod[] = []
+  readonly #quotas: CpuQuota[] = []
+  #podCores: number | undefined
 
-  constructor({ podsMax, rules, isCluster }: FleetOptions) {
+  constructor({ podsMax, rules, isCluster, podCores }: FleetOptions) {
+    this.#podCores = podCores
     this.#isCluster = isCluster
     this.#unusedNames = Array.from({ length: podsMax }, (_, index) => `pod-${index}`)
     this.#network = new NetworkLinks([...this.#unusedNames])
@@ -75,9 +82,38 @@ export class Fleet {
   }
 
   /** Starts pods at the same time, and waits until all are ready. @throws StartError */
-  async add(count: number): Promise<void> {
-    const starts = await Promise.allSettled(Array.from({ length: count }, () => this.#start()))
+  async add(count: number, program = WEIR_COMMAND): Promise<void> {
+    const starts = await Promise.allSettled(
+      Array.from({ length: count }, () => this.#start(program)),
+    )
     for (const start of starts) if (start.status === 'rejected') throw start.reason
+  }
+
+  /** Starts `step` pods at a time, until this many are ready. @throws StartError */
+  async growTo(pods: number, step: number, program?: string): Promise<void> {
+    while (this.ready.length < pods)
+      await this.add(Math.min(step, pods - this.ready.length), program)
+  }
+
+  /** Replaces all pods, `step` at a time. Old pods end when the new ones are ready. @throws StartError */
+  async deploy(step: number, program?: string): Promise<void> {
+    const old = [...this.ready]
+    while (old.length > 0) {
+      const replaced = old.splice(0, step)
+      await this.add(replaced.length, program)
+      await this.remove(replaced)
+    }
+  }
+
+  /** Changes the limit of all pods. The fleet must have started with `podCores`. */
+  limitTo(podCores: number): void {
+    this.#podCores = podCores
+    for (const quota of this.#quotas) quota.set(podCores)
+  }
+
+  /** The lines that all pods have logged, including those that have ended. */
+  get log(): string[] {
+    return this.#pods.flatMap(({ log }) => log)
   }
 
   /** Ends the pods with SIGTERM. Their addresses disappear afterwards. */
@@ -94,25 +130,33 @@ export class Fleet {
     return answer === undefined ? undefined : (JSON.parse(answer) as CheckAnswer)
   }
 
-  /** The processor time of all pods so far, including those that have ended. */
-  usedSeconds(): number {
-    return this.#pods.reduce((sum, pod) => sum + readUsedSeconds(pod), 0)
+  /** The processor time so far. Default: of all pods, including those that have ended. */
+  usedSeconds(pods: readonly Pod[] = this.#pods): number {
+    return pods.reduce((sum, pod) => sum + readUsedSeconds(pod), 0)
   }
 
   async stop(): Promise<void> {
     await Promise.all(this.#pods.map((pod) => stopProcess(pod.process, 'SIGKILL')))
+    for (const quota of this.#quotas) quota.remove()
     this.#network.remove()
     rmSync(this.#folder, { recursive: true, force: true })
   }
 
-  async #start(): Promise<void> {
+  async #start(program: string): Promise<void> {
     const name = this.#unusedNames.shift()
     if (name === undefined) throw new Error('more pods start than `podsMax` allows')
     this.#listedNames.add(name)
     this.#writeHosts()
-    const prefix = [...this.#network.under(name), 'sh', '-c', IN_POD, this.#path('hosts')]
-    const { process } = await startNode(name, this.#flagsOf(name), prefix)
-    const pod = { name, process, agent: new Agent({ keepAlive: true }), usedS: 0 }
+    const prefix = [
+      ...this.#underQuota(),
+      ...this.#network.under(name),
+      'sh',
+      '-c',
+      IN_POD,
+      this.#path('hosts'),
+    ]
+    const { process, log } = await startNode(name, this.#flagsOf(name), prefix, program)
+    const pod = { name, process, log, agent: new Agent({ keepAlive: true }), usedS: 0 }
     this.#pods.push(pod)
     const endMs = performance.now() + READY_MS_MAX
     while ((await this.#ask(pod, 'admin', '/readyz')) === undefined) {
@@ -122,6 +166,14 @@ export class Fleet {
       await delay(READY_POLL_MS)
     }
     this.ready = [...this.ready, pod]
+  }
+
+  #underQuota(): readonly string[] {
+    if (this.#podCores === undefined) return []
+    const quota = CpuQuota.create(this.#podCores)
+    if (typeof quota === 'string') throw new StartError(quota)
+    this.#quotas.push(quota)
+    return quota.prefix
   }
 
   #flagsOf(name: string): string[] {
@@ -181,6 +233,19 @@ export class Fleet {
 
   #path(file: string): string {
     return join(this.#folder, file)
+  }
+}
+
+/** Ends all pods when `play` has ended. */
+export async function withFleet<Result>(
+  options: FleetOptions,
+  play: (fleet: Fleet) => Promise<Result>,
+): Promise<Result> {
+  const fleet = new Fleet(options)
+  try {
+    return await play(fleet)
+  } finally {
+    await fleet.stop()
   }
 }
 

@@ -140,7 +140,7 @@ export class MixedCluster {
 }
 
 /** The errors in the logs, and warnings about frames. Other warnings also occur on a busy machine. */
-export function complaintsOf(nodes: readonly RealNode[]): string[] {
+export function complaintsOf(nodes: readonly Pick<RealNode, 'log'>[]): string[] {
   const complaint = /"level":"(error|fatal)"|"level":"warn".*"event":"frame_malformed"/
   return nodes.flatMap(({ log }) => log.filter((line) => complaint.test(line)))
 }
