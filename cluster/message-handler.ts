@@ -29,6 +29,7 @@ import type { AllotmentHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { FORWARD_STALE_MS } from './resource-limits.ts'
 import { EMPTY_RING_VIEW } from './ring/placement.ts'
+import type { Zones } from './ring/zones.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import type { RequestRouter } from './routing/request-router.ts'
 
@@ -42,6 +43,7 @@ export interface MessageHandlerDependencies {
   readonly heartbeats: Heartbeats
   readonly clockOffsets: ClockOffsets
   readonly peerMetadata: PeerMetadataTable
+  readonly zones: Zones
   readonly weightTables: PartitionWeightTables
   readonly localModeSync: LocalModeSync
   readonly entries: EntryReplication
@@ -68,6 +70,7 @@ export class MessageHandler {
   readonly #heartbeats: Heartbeats
   readonly #clockOffsets: ClockOffsets
   readonly #peerMetadata: PeerMetadataTable
+  readonly #zones: Zones
   readonly #weightTables: PartitionWeightTables
   readonly #localModeSync: LocalModeSync
   readonly #entries: EntryReplication
@@ -86,6 +89,7 @@ export class MessageHandler {
     this.#heartbeats = dependencies.heartbeats
     this.#clockOffsets = dependencies.clockOffsets
     this.#peerMetadata = dependencies.peerMetadata
+    this.#zones = dependencies.zones
     this.#weightTables = dependencies.weightTables
     this.#localModeSync = dependencies.localModeSync
     this.#entries = dependencies.entries
@@ -184,7 +188,7 @@ export class MessageHandler {
       this.#membership.failureDetector.recordHeartbeat(from, sentMs)
       const returned = contacts && this.#membership.mergeContacts(contacts, nowMs - lateMs, nowMs)
       for (const id of returned ?? []) this.#membershipSync.onReturn(id, nowMs)
-      this.#peerMetadata.setView(from, view)
+      this.#peerMetadata.setView(from, view, nowMs)
       if (weightReport !== undefined) this.#weightTables.onReport(from, incarnation, weightReport)
     }
     if (this.#membership.record(from)?.state === 'dead') this.#membershipSync.onReturn(from, nowMs)
@@ -245,6 +249,7 @@ export class MessageHandler {
     this.#peerMetadata.setDescription(from, description)
     this.#membership.failureDetector.setInterval(from, description.gossipIntervalMs)
     this.#membership.ring.setCapacity(from, description.capacity ?? 1, nowMs)
+    this.#zones.set(from, description.zone)
     if (this.#peerMetadata.placesKeysDifferently(from)) this.#expel(from, nowMs)
   }
 

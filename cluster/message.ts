@@ -289,6 +289,8 @@ export interface NodeDescription extends Settings {
   readonly region?: string | undefined
   /** Absent in release 0.4.0. */
   readonly counters?: NodeCounters | undefined
+  /** Nodes of one zone may be lost together. Absent in release 0.4.0. */
+  readonly zone?: string | undefined
 }
 
 /** The names of a node's counters. */

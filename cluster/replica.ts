@@ -144,7 +144,7 @@ export class Replica {
     this.membership = membership
     this.seedContact = new SeedContact(membership, options, nowMs)
     this.replicaSets = new ReplicaSets(membership, options.copies ?? 'auto', gossipIntervalMs, {
-      hasLocalMode: () => state.localMode.hasRules,
+      prefersAllCopies: () => state.localMode.hasRules || this.peerMetadata.hasPeerBeforeFleets,
       hasRegions: description?.region !== undefined,
     })
     this.peerMetadata = new PeerMetadataTable(description, membership, outbox)
@@ -158,6 +158,7 @@ export class Replica {
       this.regions.own !== undefined,
     )
     membership.ring.setCapacity(self.id, description?.capacity ?? 1, nowMs)
+    this.replicaSets.zones.set(self.id, description?.zone)
     if (!options.joinsCluster) membership.setOwnState('active', nowMs)
 
     // How counts and entries reach the other nodes.
@@ -230,6 +231,7 @@ export class Replica {
       heartbeats: this.#heartbeats,
       clockOffsets: this.clockOffsets,
       peerMetadata: this.peerMetadata,
+      zones: this.replicaSets.zones,
       weightTables: this.weightTables,
       state: this.#state,
       antiEntropy: this.#antiEntropy,
@@ -249,6 +251,7 @@ export class Replica {
     return [
       this.clockOffsets,
       this.membership,
+      this.replicaSets.zones,
       this.#joinBarrier,
       this.#heartbeats,
       // Before all components that send something, because a peer must know first who this is.
@@ -401,9 +404,10 @@ export class Replica {
    * still arrive. It should run until `handOver` is complete.
    */
   leave(nowMs: number): void {
-    if (this.replicaSets.isPartial) this.handOver.start()
+    if (this.replicaSets.hasBeenPartial) this.handOver.start()
     // Finds counts that gossip lost and did not repeat, while this node drains.
-    else for (const peer of this.membership.linkedPeers()) this.#antiEntropy.startSync(peer, nowMs)
+    if (!this.replicaSets.isPartial)
+      for (const peer of this.membership.linkedPeers()) this.#antiEntropy.startSync(peer, nowMs)
     this.localModeSync.flush(nowMs)
     this.membership.setOwnState('left', nowMs)
     const finalDeltaFor = this.#takeFinalDelta(nowMs)

@@ -143,9 +143,9 @@ export const FORWARD_TIMEOUT_P99_FACTOR = 3
  */
 export const FORWARD_ATTEMPTS_MAX = 3
 /**
- * For this time after a late tick, a node of a large cluster asks only one peer for each check, and
- * waits as long as for all attempts together. Its peers are probably as late, and further attempts
- * would add to their work (as in Lifeguard, Dadgar et al. 2018).
+ * For this time after a late tick, a node of a large cluster gives the owner the time of all attempts
+ * but the last. Its peers are probably as late, and further attempts would add to their work (as in
+ * Lifeguard, Dadgar et al. 2018). The last attempt is for a replica: this node may have no counts.
  */
 export const LATE_NODE_MS = 5_000
 /**
@@ -271,12 +271,22 @@ export const REPLICATION_FACTOR_MIN = 2
 export const REPLICATION_FACTOR_MAX = 16
 /**
  * With more than `partialAbove` members, a key has `REPLICATION_FACTOR` replicas instead of one on
- * every node. With `fullAt` members or fewer, every node is a replica again. The two differ, so that
- * a cluster near one of them does not keep switching.
+ * every node. With `fullAt` members or fewer, every node is a replica again at once. In between, that
+ * takes `FULL_REPLICATION_AFTER_MS`.
  */
 export const REPLICATION_SIZES = { partialAbove: SMALL_CLUSTER_MEMBERS_MAX, fullAt: 6 } as const
-/** The same with local mode or regions, where any node may decide a key. */
-export const SHARED_DECISION_REPLICATION_SIZES = { partialAbove: 16, fullAt: 12 } as const
+/** The same if other nodes than the replicas rely on a key's counts; see `ReplicationNeeds`. */
+export const ALL_COPIES_REPLICATION_SIZES = { partialAbove: 16, fullAt: 12 } as const
+/**
+ * Shorter: the extra pods of a deployment switch the mode with each step. Longer: new nodes have
+ * another mode than their peers for longer.
+ */
+export const FULL_REPLICATION_AFTER_MS = 30_000
+/**
+ * A replica in another zone is among this many first nodes of a key's preference list. More: the only
+ * node of a zone holds more keys.
+ */
+export const ZONE_SEARCH_NODES = 16
 /**
  * A node that has left hands its counts over when the ring has not changed for this time. Shorter:
  * if others leave at the same time, it begins again for each of them.
@@ -382,6 +392,8 @@ export const SNAPSHOT_INTERVAL_MS = 10_000
 export const SNAPSHOT_BYTES_MAX = 2 ** 31
 
 export const REGION_BYTES_MAX = 64
+/** A zone may be the DNS name of a machine. */
+export const ZONE_BYTES_MAX = 253
 /** A node owns at most this many times the usual number of keys. */
 export const CAPACITY_MAX = 16
 /** How much longer a node waits for another region: two round trips of 300 ms. */

@@ -108,6 +108,8 @@ export class AntiEntropy {
   readonly #handedOver = new Set<NodeId>()
   /** Whether a peer that has left has ended without that. */
   #isHandOverMissing = false
+  /** Whether replication was partial since this node has last compared with all. */
+  #wasPartial = false
   #round = 0
   /** The peer of the last periodic round. */
   #lastPeer: NodeId | undefined
@@ -192,19 +194,21 @@ export class AntiEntropy {
     const needsAll =
       stallMs > LARGE_RESYNC_AFTER_STALL_MS && nowMs - this.#resyncedMs >= LARGE_RESYNC_INTERVAL_MS
     if (needsAll) this.#resyncedMs = nowMs
-    const first =
-      this.#isSparing && !needsAll ? this.#random.nextInt(Math.max(1, peers.length)) : undefined
-    const chosen =
-      first === undefined
-        ? peers
-        : [...peers.slice(first), ...peers.slice(0, first)].slice(0, COMPARISONS_PER_INTERVAL)
+    const chosen = this.#isSparing && !needsAll ? this.#chooseFew(peers) : peers
     for (const peer of chosen) this.startSync(peer, nowMs)
     return chosen
+  }
+
+  #chooseFew(peers: readonly NodeId[]): readonly NodeId[] {
+    const first = this.#random.nextInt(Math.max(1, peers.length))
+    return [...peers.slice(first), ...peers.slice(0, first)].slice(0, COMPARISONS_PER_INTERVAL)
   }
 
   /** A member that was marked dead is alive, and its link has stayed open or has opened again. */
   onMemberReturned(peer: NodeId, nowMs: number): void {
     if (!this.#isSparing) this.startSync(peer, nowMs)
+    // Its own ring may not have changed, so it may not start the comparison that is its turn.
+    else if (compareNodeIds(peer, this.#membership.self.id) < 0) this.#compareSoon([peer])
   }
 
   get #isSparing(): boolean {
@@ -237,12 +241,7 @@ export class AntiEntropy {
       this.#digestScan.compareRequested(from, { round, blocks })
       return
     }
-    const differing = this.#state.differingBuckets(
-      blocks,
-      undefined,
-      this.#isJoiner(from),
-      this.#hasOtherRules(from),
-    )
+    const differing = this.#differingBuckets(from, blocks)
     // A joining node that knows no ring yet asks for everything, and gets the keys that it will
     // replicate.
     this.#answerDigest(from, round, blocks, differing, this.#replicaSets.isJoining(from))
@@ -282,6 +281,7 @@ export class AntiEntropy {
     for (const comparison of this.#digestScan.tick(nowMs)) this.#onScanned(comparison, nowMs)
     if (this.#replicaSets.takeRingChanged(nowMs) || this.#isHandOverMissing)
       this.#compareAll(replicas())
+    this.#wasPartial ||= this.#replicaSets.isPartial
     if (this.#peersToCompare.length > 0) this.#compareNext(nowMs)
     if (nowMs < this.#nextSyncMs) return
     this.#nextSyncMs = nowMs + ANTI_ENTROPY_INTERVAL_MS
@@ -299,14 +299,22 @@ export class AntiEntropy {
     }
   }
 
-  /** Of two nodes, the one with the lower id sends the digest. The repair goes both ways. */
+  /**
+   * Of two nodes, the one with the lower id sends the digest. The repair goes both ways. A node that
+   * holds all keys again asks all peers, because each node changes its mode at its own time.
+   */
   #compareAll(peers: readonly NodeId[]): void {
     const { self } = this.#membership
+    const isFullAgain = this.#wasPartial && !this.#replicaSets.isPartial
+    this.#wasPartial = false
     this.#isHandOverMissing = false
-    const higher = peers.filter((peer) => compareNodeIds(self.id, peer) < 0)
-    // Those that still wait keep their turn, so that further changes do not delay them for ever.
-    this.#peersToCompare =
-      self.state === 'left' ? [] : [...new Set([...this.#peersToCompare, ...higher])]
+    this.#compareSoon(peers.filter((peer) => isFullAgain || compareNodeIds(self.id, peer) < 0))
+  }
+
+  /** Peers that still wait keep their turn, so that further changes do not delay them for ever. */
+  #compareSoon(peers: readonly NodeId[]): void {
+    const hasLeft = this.#membership.self.state === 'left'
+    this.#peersToCompare = hasLeft ? [] : [...new Set([...this.#peersToCompare, ...peers])]
   }
 
   #compareNext(nowMs: number): void {
@@ -349,11 +357,24 @@ export class AntiEntropy {
     return this.#membership.joiningPeers().includes(peer)
   }
 
+  #differingBuckets(
+    peer: NodeId,
+    blocks: readonly DigestBlock[],
+    scanned?: readonly DigestBlock[],
+  ): readonly RequestedBuckets[] {
+    return this.#state.differingBuckets(
+      blocks,
+      scanned,
+      this.#isJoiner(peer),
+      this.#hasOtherRules(peer),
+    )
+  }
+
   #onScanned({ peer, request, ownDigests }: DigestComparison, nowMs: number): void {
     if (request === undefined) this.#sendDigests(peer, ownDigests, true, nowMs)
     else {
       const { round, blocks } = request
-      const differing = this.#state.differingBuckets(blocks, ownDigests)
+      const differing = this.#differingBuckets(peer, blocks, ownDigests)
       this.#answerDigest(peer, round, blocks, differing, true)
     }
   }

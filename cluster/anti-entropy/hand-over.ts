@@ -1,5 +1,6 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
+import { isGone } from '../message.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import { HAND_OVER_SETTLE_MS, REPAIR_ROWS_PER_TICK } from '../resource-limits.ts'
 import type { ReplicaSets } from '../ring/replica-sets.ts'
@@ -47,13 +48,13 @@ export class HandOver {
     return this.#cursor !== undefined
   }
 
-  /** Whether the node may end. It does not wait for a silent peer. */
-  isComplete(nowMs: number): boolean {
+  /** Whether the node may end. It waits for a silent peer until that is dead, and others replace it. */
+  get isComplete(): boolean {
     const { membership, antiEntropy } = this.#dependencies
-    const heard = this.#isStarted ? this.#heardPeers(nowMs) : []
-    if (heard.length === 0) return true
+    const staying = this.#isStarted ? this.#stayingPeers() : []
+    if (staying.length === 0) return true
     const isSent = this.#view === membership.placement.view && this.#cursor === undefined
-    return isSent && heard.every((peer) => antiEntropy.isSynced(peer))
+    return isSent && staying.every((peer) => antiEntropy.isSynced(peer))
   }
 
   tick(nowMs: number): void {
@@ -85,7 +86,9 @@ export class HandOver {
 
   #stayingPeers(): NodeId[] {
     const { membership } = this.#dependencies
-    return membership.linkedPeers().filter((peer) => membership.record(peer)?.state !== 'left')
+    return membership
+      .linkedPeers()
+      .filter((peer) => !isGone(membership.record(peer)?.state ?? 'left'))
   }
 
   #heardPeers(nowMs: number): NodeId[] {

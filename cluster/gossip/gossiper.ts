@@ -37,7 +37,10 @@ export class Gossiper {
     if (isTick) this.#heartbeats.send(nowMs)
     if (this.#sendCounts(isTick, nowMs)) return
     const hasNews = this.#heartbeats.isUnheard || !this.#membership.rumours.isEmpty
-    if (isNewlyUnheard || (isTick && hasNews)) this.publish(NO_COUNTS, nowMs)
+    if (!isNewlyUnheard && !(isTick && hasNews)) return
+    // In a large cluster, only an operator causes a rumour, and gossipsub may have no connections.
+    if (this.#replicaSets.needsBroadcasts) this.publish(NO_COUNTS, nowMs)
+    else this.announceState(nowMs)
   }
 
   /** Returns true if it has sent a frame to all members. */

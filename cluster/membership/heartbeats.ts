@@ -92,14 +92,18 @@ export class Heartbeats {
   }
 
   #sendToSome(nowMs: number): void {
-    const silent = this.#targets.silentPeers(nowMs)
-    const receivers = new Set(this.#targets.takeNext(nowMs))
+    const asked = this.#targets.silentPeers(nowMs)
+    const next = this.#targets.takeNext(nowMs)
+    // A node that has left gets heartbeats only if it asks for them.
+    const hasLeft = this.#membership.self.state === 'left'
+    if (hasLeft) asked.push(...next.filter((peer) => !this.#contacts.get(peer)?.needsEach))
+    const receivers = new Set(hasLeft ? [] : next)
     for (const [peer, contact] of this.#contacts) {
       contact.isAnswered = false
-      if (contact.needsEach && !silent.includes(peer)) receivers.add(peer)
+      if (contact.needsEach && !asked.includes(peer)) receivers.add(peer)
     }
     this.#sendTo(false, [...receivers], nowMs)
-    this.#sendTo(true, silent, nowMs)
+    this.#sendTo(true, asked, nowMs)
   }
 
   #isHeard(peer: NodeId): boolean {

@@ -10,8 +10,10 @@ import type { Membership } from './membership.ts'
  * disagree do not flood each other.
  *
  * In a large cluster all members take many frames, and many nodes notice a new or outdated peer at
- * the same time. A node therefore sends only its own record on a new link; its view shows the other
- * node whether they agree. It sends all members to at most `MEMBERSHIP_SYNCS_PER_INTERVAL` peers that
+ * the same time. A node therefore sends only its own record and those of joiners on a new link. Its
+ * view shows the other node whether they agree.
+ *
+ * It sends all members to at most `MEMBERSHIP_SYNCS_PER_INTERVAL` peers that
  * disagree. A node whose own ring has just changed waits, because the peer may be about to receive
  * the same change.
  */
@@ -33,8 +35,16 @@ export class MembershipSync {
   /** A new link: the peer has received nothing on it yet. */
   onLinkUp(peer: NodeId, nowMs: number): void {
     this.forget(peer)
-    if (this.#membership.isLarge) this.#send(peer, [])
+    if (this.#membership.isLarge) this.#send(peer, this.#joiners())
     else this.#sendAllMembers(peer, nowMs)
+  }
+
+  /** Two joiners that do not know each other would both own some keys, and no view shows them. */
+  #joiners(): MemberRecord[] {
+    const membership = this.#membership
+    if (membership.self.state !== 'active') return []
+    const some = membership.joiningPeers().slice(0, FRAME_MEMBERS_MAX - 1)
+    return some.flatMap((id) => membership.record(id) ?? [])
   }
 
   /** The peer acts on another view. */

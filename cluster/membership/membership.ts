@@ -129,7 +129,7 @@ export class Membership {
   /**
    * Whether another member has missed a heartbeat. This is not enough to doubt an owner, because
    * then two nodes would decide for its keys. It is enough to prefer another fallback. All nodes on
-   * one side of a partition agree on it within a second.
+   * one side of a partition agree on it within about a second.
    */
   hasMissedHeartbeat(id: NodeId, nowMs: number): boolean {
     return id !== this.#self.id && this.failureDetector.hasMissedHeartbeat(id, nowMs)
@@ -370,8 +370,10 @@ export class Membership {
     member.hasJoined = isRingState(record.state) || (member.hasJoined && !hasRestarted)
     if (record.id === this.#self.id) this.#self = record
     if (hasRestarted || hasRefuted) member.isConfirmedDead = false
+    // The contact that ends a suspicion is recorded already. If it was relayed, it is older than now.
+    const isHeardAgain = before === 'suspect' && !hasRefuted && !hasRestarted
     if (isGone(record.state)) member.goneSinceMs = nowMs
-    else if (changed && record.state !== 'suspect')
+    else if (changed && record.state !== 'suspect' && !isHeardAgain)
       this.failureDetector.recordContact(record.id, nowMs)
     if (known === undefined) {
       this.#members.set(record.id, member)
@@ -387,7 +389,9 @@ export class Membership {
     if (hasRestarted) this.ring.setMember(id, false, nowMs)
     const hasJoined = before === 'joining' && state === 'active' && !hasRestarted
     const isLeaving = state === 'left' && this.#links.has(id)
-    this.ring.setMember(id, isRingState(state), nowMs, hasJoined || isLeaving)
+    // A joiner compares its counts with each member anyway.
+    const isFound = this.#self.state === 'joining' && isRingState(state)
+    this.ring.setMember(id, isRingState(state), nowMs, hasJoined || isLeaving || isFound)
   }
 
   #updateSize(): void {

@@ -8,6 +8,8 @@ import type { Membership } from './membership.ts'
 interface PeerMetadata {
   /** The peer's ring when this node last heard from it. */
   view: number | undefined
+  /** When that was. */
+  viewMs: number
   description: NodeDescription | undefined
   /** The version of the protocol on the link to it. Undefined without a link. */
   protocolVersion: number | undefined
@@ -17,6 +19,9 @@ interface PeerMetadata {
 
 /** Equals the fingerprint of no node, so the peer that gets it refuses the sender. */
 const REFUSING_PLACEMENT = 'refused'
+
+/** Nodes of earlier releases hold every key up to 16 members, and leave without a hand-over. */
+const FLEETS_RELEASE = '0.5.0'
 
 type LinkedPeers = Pick<Membership, 'linkedPeers'>
 
@@ -32,6 +37,8 @@ export class PeerMetadataTable {
   readonly #entries = new Map<NodeId, PeerMetadata>()
   /** Peers whose release is older than `OLDEST_MEMBER_RELEASE`. */
   readonly #tooOld = new Set<NodeId>()
+  /** Linked peers whose release is before `FLEETS_RELEASE`. */
+  readonly #beforeFleets = new Set<NodeId>()
   #own: NodeDescription | undefined
   /** Rises with each description that a peer sends. */
   revision = 0
@@ -53,6 +60,10 @@ export class PeerMetadataTable {
   /** The version in which to write to this peer. A peer without a link counts as the oldest. */
   protocolVersion(peer: NodeId): number {
     return this.#entries.get(peer)?.protocolVersion ?? OLDEST_PROTOCOL_VERSION
+  }
+
+  get hasPeerBeforeFleets(): boolean {
+    return this.#beforeFleets.size > 0
   }
 
   /** The release that this peer runs. Undefined if it is unknown. */
@@ -142,6 +153,7 @@ export class PeerMetadataTable {
   }
 
   onLinkDown(peer: NodeId): void {
+    this.#beforeFleets.delete(peer)
     const entry = this.#entries.get(peer)
     if (entry !== undefined) entry.protocolVersion = undefined
   }
@@ -153,8 +165,10 @@ export class PeerMetadataTable {
     for (const peer of this.#membership.linkedPeers()) this.onLinkUp(peer)
   }
 
-  setView(peer: NodeId, view: number): void {
-    this.#entryOf(peer).view = view
+  setView(peer: NodeId, view: number, nowMs: number): void {
+    const entry = this.#entryOf(peer)
+    entry.view = view
+    entry.viewMs = nowMs
   }
 
   /** Reports a peer that places keys differently, once per link. */
@@ -165,6 +179,8 @@ export class PeerMetadataTable {
     const { release = OLDEST_MEMBER_RELEASE } = description
     if (isBefore(release, OLDEST_MEMBER_RELEASE)) this.#refuseOldPeer(peer)
     else this.#tooOld.delete(peer)
+    if (isBefore(description.release ?? FLEETS_RELEASE, FLEETS_RELEASE))
+      this.#beforeFleets.add(peer)
     if (wasReported || !this.placesKeysDifferently(peer)) return
     this.#outbox.emit({ type: 'peer_incompatible', peer, release: description.release })
   }
@@ -187,7 +203,7 @@ export class PeerMetadataTable {
   #entryOf(peer: NodeId): PeerMetadata {
     let entry = this.#entries.get(peer)
     if (entry === undefined) {
-      entry = { view: undefined, description: undefined, protocolVersion: undefined }
+      entry = { view: undefined, viewMs: 0, description: undefined, protocolVersion: undefined }
       this.#entries.set(peer, entry)
     }
     return entry

@@ -2,6 +2,8 @@ import {
   ALLOTMENT_MS,
   HEARTBEAT_TIMEOUT_INTERVALS,
   PARTITION_HOLD_MS,
+  RELAY_INTERVALS,
+  SMALL_CLUSTER_MEMBERS_MAX,
   SUSPECT_MISSED_HEARTBEATS,
 } from '../resource-limits.ts'
 
@@ -95,7 +97,7 @@ export interface TokenRate {
 /**
  * Maximum number of tokens that all sides together may have admitted above the limit, in a
  * partition of length T. With t = 4 gossip intervals until members suspect each other, s = 1.5
- * intervals until a fallback treats silent peers as unreachable, and N members:
+ * intervals (2.5 in a large cluster) until a fallback treats silent peers as unreachable, and N members:
  *
  *     share, closed   (1 - 1/N)·(B + R·t) + unreached·R·s    admitted before it is noticed
  *     majority        the same + R/2·(T - hold)⁺             less than half continues beside the majority
@@ -114,7 +116,8 @@ export function overshootBound(
   const unreached = members - reached
   if (policy === 'open') return Math.ceil(unreached * (burst + tokensPerMs * partitionedForMs))
   const suspectMs = (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs
-  const silentMs = HEARTBEAT_TIMEOUT_INTERVALS * gossipIntervalMs
+  const relayIntervals = members > SMALL_CLUSTER_MEMBERS_MAX ? RELAY_INTERVALS : 0
+  const silentMs = (HEARTBEAT_TIMEOUT_INTERVALS + relayIntervals) * gossipIntervalMs
   const beyondOwner = reach.demandShare === undefined ? (members - 1) / members : 1
   const unnoticed =
     beyondOwner * (burst + tokensPerMs * suspectMs) + unreached * tokensPerMs * silentMs

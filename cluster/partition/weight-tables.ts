@@ -46,6 +46,8 @@ export class PartitionWeightTables {
   /** Earliest first; never empty. */
   #tables: IndexedWeightTable[] = [new IndexedWeightTable(EQUAL_WEIGHTS)]
   readonly #reports = new Map<NodeId, MemberWeightReport>()
+  /** Peers that have got tables since their last report. In a large cluster, reports are rare. */
+  readonly #unreported = new Set<NodeId>()
   /** Allowed checks of this node's clients. Decays with each tick. */
   #demand = 0
   #lastProposalMs = Number.NEGATIVE_INFINITY
@@ -87,6 +89,7 @@ export class PartitionWeightTables {
 
   onReport(from: NodeId, incarnation: number, report: WeightReport): void {
     this.#reports.set(from, { incarnation, ...report })
+    this.#unreported.delete(from)
   }
 
   /** Called with the tables of a peer. */
@@ -97,6 +100,10 @@ export class PartitionWeightTables {
   /** A new link: the peer may lack tables that this node uses. */
   onLinkUp(peer: NodeId): void {
     if (this.#latest.version > 0) this.#sendTables(peer)
+  }
+
+  onLinkDown(peer: NodeId): void {
+    this.#unreported.delete(peer)
   }
 
   /** Call once per gossip interval. */
@@ -112,6 +119,7 @@ export class PartitionWeightTables {
     const isFirst = first === this.#membership.self.id
     if (isFirst) this.#propose(others, nowMs)
     for (const peer of this.#membership.linkedPeers()) {
+      if (this.#membership.isLarge && this.#unreported.has(peer)) continue
       const lacking = this.#tables.filter((table) => !this.#hasTable(peer, table))
       // Each node makes sure that its peers have its earliest table. The first member distributes
       // all others, so it also gets all tables.
@@ -183,6 +191,7 @@ export class PartitionWeightTables {
   }
 
   #sendTables(peer: NodeId): void {
+    this.#unreported.add(peer)
     this.#outbox.send(peer, { type: 'weights', tables: this.#tables.map(({ table }) => table) })
   }
 }

@@ -1,11 +1,13 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import {
+  ALL_COPIES_REPLICATION_SIZES,
+  FULL_REPLICATION_AFTER_MS,
   REPLICATION_FACTOR,
   REPLICATION_SIZES,
-  SHARED_DECISION_REPLICATION_SIZES,
 } from '../resource-limits.ts'
 import { Placement } from './placement.ts'
+import { Zones } from './zones.ts'
 
 /**
  * How many nodes replicate each key: all, a fixed number, or depending on the number of members.
@@ -15,13 +17,13 @@ export type CopiesWanted = 'auto' | 'all' | number
 /** A peer on its stream, or all members by a broadcast. */
 export type Recipient = NodeId | 'all'
 
-/** The features by which other nodes than the owner decide a key while nothing fails. */
-export interface DecisionSharing {
-  hasLocalMode(): boolean
+export interface ReplicationNeeds {
+  /** True with local mode, and beside a node of release 0.4.0, which assumes that it has all counts. */
+  prefersAllCopies(): boolean
   readonly hasRegions: boolean
 }
 
-const NO_SHARING: DecisionSharing = { hasLocalMode: () => false, hasRegions: false }
+const NO_NEEDS: ReplicationNeeds = { prefersAllCopies: () => false, hasRegions: false }
 
 /**
  * Determines the replicas of a key: its owner and the next nodes on the ring. In a small cluster
@@ -35,11 +37,14 @@ const NO_SHARING: DecisionSharing = { hasLocalMode: () => false, hasRegions: fal
 export class ReplicaSets {
   /** Number of replicas of a key with partial replication. */
   readonly replicationFactor: number
+  readonly zones = new Zones()
   readonly #configured: CopiesWanted
   readonly #membership: Membership
   readonly #stableAfterMs: number
-  readonly #sharing: DecisionSharing
+  readonly #needs: ReplicationNeeds
   #isPartial = false
+  /** When the ring was last too large for all copies, and the size that it exceeded. */
+  #exceeded = { size: 0, atMs: Number.NEGATIVE_INFINITY }
   /** When the mode has last changed. */
   #switchedMs = Number.NEGATIVE_INFINITY
   /** The time of the last change of the ring that `takeRingChanged` has reported. */
@@ -54,9 +59,9 @@ export class ReplicaSets {
     membership: Membership,
     configured: CopiesWanted,
     stableAfterMs: number,
-    sharing = NO_SHARING,
+    needs = NO_NEEDS,
   ) {
-    this.#sharing = sharing
+    this.#needs = needs
     this.replicationFactor = typeof configured === 'number' ? configured : REPLICATION_FACTOR
     this.#configured = configured
     this.#membership = membership
@@ -68,11 +73,16 @@ export class ReplicaSets {
     return this.#isPartial
   }
 
+  /** Whether replication is partial, or has been. Some members may then lack counts of this node. */
+  get hasBeenPartial(): boolean {
+    return this.#switchedMs > Number.NEGATIVE_INFINITY
+  }
+
   /** Whether counts are broadcast. Otherwise broadcasts only repeat what links carry. */
   get needsBroadcasts(): boolean {
     const { isLarge, self } = this.#membership
     const isFull = !this.#isPartial && self.state === 'active'
-    return !isLarge || isFull || this.#sharing.hasRegions
+    return !isLarge || isFull || this.#needs.hasRegions
   }
 
   /**
@@ -82,11 +92,9 @@ export class ReplicaSets {
    * in order move their counts themselves. Call at every tick.
    */
   takeRingChanged(nowMs: number): boolean {
-    const { ring, self } = this.#membership
+    const { ring } = this.#membership
     this.#updateMode(nowMs)
     const changedMs = Math.max(ring.changedMs, this.#switchedMs)
-    // A joiner compares its counts with each member anyway.
-    if (self.state === 'joining') ring.needsRepair = false
     if (changedMs === this.#comparedRingMs || nowMs - changedMs < this.#stableAfterMs) return false
     this.#comparedRingMs = changedMs
     const { needsRepair } = ring
@@ -96,15 +104,20 @@ export class ReplicaSets {
 
   #updateMode(nowMs: number): void {
     const membership = this.#membership
-    const isShared = this.#sharing.hasRegions || this.#sharing.hasLocalMode()
-    const fullMax = fullReplicationMax(this.#configured, this.#isPartial, isShared)
+    const prefersAll = this.#needs.hasRegions || this.#needs.prefersAllCopies()
+    const { partialAbove, fullAt } = replicationSizes(this.#configured, prefersAll)
     const { length } = membership.placement.members
+    if (length > partialAbove) this.#exceeded = { size: partialAbove, atMs: nowMs }
+    const { size, atMs } = this.#exceeded
+    const isRecent = size === partialAbove && nowMs - atMs < FULL_REPLICATION_AFTER_MS
     // The small side of a split has enough work without copying all keys to all its nodes.
-    const staysPartial = this.#isPartial && membership.isLarge && length > this.replicationFactor
-    const isPartial = length > fullMax || (staysPartial && !isShared)
+    const mayBeSplit = !prefersAll && membership.isLarge && length > this.replicationFactor
+    const staysPartial = this.#isPartial && (mayBeSplit || (isRecent && length > fullAt))
+    const isPartial = length > partialAbove || staysPartial
     if (isPartial !== this.#isPartial) this.#switchedMs = nowMs
     this.#isPartial = isPartial
-    membership.setSmallMembersMax(Math.min(fullMax, SHARED_DECISION_REPLICATION_SIZES.partialAbove))
+    const fullMax = isPartial ? fullAt : partialAbove
+    membership.setSmallMembersMax(Math.min(fullMax, ALL_COPIES_REPLICATION_SIZES.partialAbove))
   }
 
   /**
@@ -114,7 +127,8 @@ export class ReplicaSets {
    */
   replicas(hashHi: number): readonly NodeId[] {
     const { placement, joining } = this.#withJoiners()
-    return placement.preferenceList(hashHi, this.replicationFactor, joining)
+    const first = placement.preferenceList(hashHi, this.replicationFactor, joining)
+    return this.zones.spread(first, placement, hashHi, joining)
   }
 
   /**
@@ -169,16 +183,14 @@ export class ReplicaSets {
   }
 }
 
-/** The largest ring in which every node holds every key. `isShared`: see `DecisionSharing`. */
-export function fullReplicationMax(
+/** See `REPLICATION_SIZES`. */
+function replicationSizes(
   configured: CopiesWanted,
-  isPartial: boolean,
-  isShared = false,
-): number {
-  if (configured === 'all') return Number.POSITIVE_INFINITY
-  if (typeof configured === 'number') return configured
-  const { partialAbove, fullAt } = isShared ? SHARED_DECISION_REPLICATION_SIZES : REPLICATION_SIZES
-  return isPartial ? fullAt : partialAbove
+  prefersAll: boolean,
+): Readonly<Record<'partialAbove' | 'fullAt', number>> {
+  if (configured === 'auto') return prefersAll ? ALL_COPIES_REPLICATION_SIZES : REPLICATION_SIZES
+  const size = configured === 'all' ? Number.POSITIVE_INFINITY : configured
+  return { partialAbove: size, fullAt: size }
 }
 
 function isSameList(a: readonly NodeId[], b: readonly NodeId[]): boolean {

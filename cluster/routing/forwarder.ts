@@ -49,8 +49,10 @@ interface PendingForward {
    */
   hedgeMs: number
   isHedged: boolean
-  /** Whether it may take the time of all attempts; see `LATE_NODE_MS`. */
-  readonly isOnlyAttempt: boolean
+  /** See `LATE_NODE_MS`. Further stalls do not extend the deadline then. */
+  readonly isSenderLate: boolean
+  /** How many attempts its timeout uses up. */
+  readonly attempts: number
   /** Whether another node was asked first. */
   readonly isSecond: boolean
   /**
@@ -174,11 +176,11 @@ export class Forwarder {
   ): void {
     if (this.#pending.size === 0) this.#nextDeadlineMs = Number.POSITIVE_INFINITY
     const id = ++this.#nextId
-    const isOnlyAttempt =
-      this.#isLate(nowMs) && check.triedNodes.length === 0 && !check.undoesOwnCheck
+    const isSenderLate = this.#isLate(nowMs) && !check.undoesOwnCheck
+    const attempts = isSenderLate && check.triedNodes.length === 0 ? FORWARD_ATTEMPTS_MAX - 1 : 1
     const timeoutMs = Math.max(
       this.#timeoutMs(target, nowMs),
-      isOnlyAttempt ? FORWARD_ATTEMPTS_MAX * this.#timeoutMsMax : 0,
+      isSenderLate ? attempts * this.#timeoutMsMax : 0,
     )
     const deadlineMs = nowMs + (check.undoesOwnCheck ? UNDO_TIMEOUT_MS : timeoutMs)
     const validForMs = expires ? this.#validForMs(target, check, deadlineMs, nowMs) : undefined
@@ -192,7 +194,8 @@ export class Forwarder {
       validForMs,
       hedgeMs,
       isHedged: false,
-      isOnlyAttempt,
+      isSenderLate,
+      attempts,
       isSecond: check.deadline?.isForwarded === true,
       isRelayed: target !== owner && check.triedNodes.length === 0 && !check.inRegion,
       trace,
@@ -394,7 +397,7 @@ export class Forwarder {
   compensateStall(stallMs: number, nowMs: number): void {
     this.#stalledMs = nowMs
     this.#pending.forEach((pending) => {
-      if (pending.sentMs <= nowMs - stallMs && !pending.isOnlyAttempt) pending.deadlineMs += stallMs
+      if (pending.sentMs <= nowMs - stallMs && !pending.isSenderLate) pending.deadlineMs += stallMs
     })
   }
 
@@ -422,9 +425,9 @@ export class Forwarder {
     this.#pending.forEach((pending, id) => {
       if (!hasFailed(pending, id)) return
       this.#pending.take(id)
-      const { check, target, sentMs, deadlineMs, isOnlyAttempt } = pending
+      const { check, target, sentMs, deadlineMs } = pending
       if (!isAwaited(check)) return
-      const attempts = isOnlyAttempt && deadlineMs <= nowMs ? FORWARD_ATTEMPTS_MAX : 1
+      const attempts = deadlineMs <= nowMs ? pending.attempts : 1
       failed.push(withTriedNode(delayedBy(check, nowMs - sentMs), target, attempts))
     })
     return failed

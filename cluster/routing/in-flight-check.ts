@@ -53,8 +53,7 @@ export function delayedBy(check: InFlightCheck, delayMs: number): InFlightCheck 
   return { ...check, ageMs: check.ageMs + Math.floor(delayMs) }
 }
 
-/** The same check after `target` did not decide it. */
-/** `attempts`: how many of them the node has used up. */
+/** The same check after `target` did not decide it. `attempts`: how many it has used up. */
 export function withTriedNode(check: InFlightCheck, target: NodeId, attempts = 1): InFlightCheck {
   return { ...check, triedNodes: [...check.triedNodes, ...Array<NodeId>(attempts).fill(target)] }
 }

@@ -8,16 +8,17 @@ import {
   RELEASE_BYTES_MAX,
   RULE_NAME_BYTES_MAX,
   RULES_VERSION_BYTES_MAX,
+  ZONE_BYTES_MAX,
 } from '../resource-limits.ts'
 import type { FrameReader } from './frame-reader.ts'
 
 export function encodeDescription(description: NodeDescription): unknown[] {
-  const { rules, gossipIntervalMs, fanout } = description
+  const { rules, gossipIntervalMs, fanout, zone } = description
   const { release, keyPlacement, copies, forgetAfterMs, capacity, region, counters } = description
-  const later =
-    capacity === undefined
-      ? []
-      : [capacity, region, ...(counters ? [counters.used, counters.idle] : [])]
+  const ofCounters = counters ? [counters.used, counters.idle] : []
+  // Before a zone, one `nil` stands for absent counters.
+  const last = zone === undefined ? ofCounters : [...(counters ? ofCounters : [null]), zone]
+  const later = capacity === undefined ? [] : [capacity, region, ...last]
   const optional = [release, keyPlacement, copies, forgetAfterMs, ...later]
   return [rules, gossipIntervalMs, fanout, ...optional.map((field) => field ?? null)]
 }
@@ -34,6 +35,7 @@ export function decodeDescription(frame: FrameReader): NodeDescription {
     capacity: frame.optional((item) => item.uint(CAPACITY_MAX)),
     region: frame.optional((item) => item.string(REGION_BYTES_MAX)),
     counters: frame.optional((item) => ({ used: names(item), idle: names(item) })),
+    zone: frame.optional((item) => item.string(ZONE_BYTES_MAX)),
   }
 }
 

@@ -67,7 +67,10 @@ const MILLICORES_MIN = 20
 
 export function addOwnClusterOptions(command: Command, { splitMs, playsFleets }: Forecast): void {
   const options = [
-    new Option('--rules <file>', 'your rules file (default: a limit of 100/s)'),
+    new Option(
+      '--rules <file>',
+      `your rules file (default: a limit of 100/s${playsFleets ? ', or 10/s in a deployment' : ''})`,
+    ),
     new Option('--rule <name>', 'the rule to simulate, if the file has several'),
     new Option('--tier <name>', 'the tier, if the rule has tiers (default: its default tier)'),
     new Option(

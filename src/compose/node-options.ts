@@ -2,7 +2,7 @@ import type { Logger } from 'pino'
 import {
   assertCopies,
   assertNameAndKeysMax,
-  assertRegionAndCapacity,
+  assertPlaceAndCapacity,
   KEYS_MAX,
 } from '../base/options/assert-node-options.ts'
 import { assertOptions, type OptionSpec } from '../base/options/assert-options.ts'
@@ -164,7 +164,7 @@ export function assertNodeOptions(options: NodeOptions): void {
   if (cluster !== false) {
     assertOptions('cluster', cluster, CLUSTER_OPTIONS)
     assertCopies(cluster.copies)
-    assertRegionAndCapacity(cluster)
+    assertPlaceAndCapacity(cluster)
   }
   assertLimitKeys(options.limitKeys, cluster !== false && cluster.secretFile !== undefined)
 }

@@ -26,6 +26,8 @@ import { toWeirNode } from './to-weir-node.ts'
 import type { JointNode } from './weir-node.ts'
 
 const loneNodeWarning = new LoneNodeWarning()
+const HAND_OVER_INCOMPLETE =
+  'the nodes that stay have not confirmed all counts: keys lose theirs if their other replicas end, too'
 
 /** `createNode` for `weir serve`, which has more kinds of listeners than the library. */
 export async function startNode(
@@ -127,7 +129,8 @@ async function composeNode(
     listeners.drain()
     checks.endWaiting()
     driver.leave()
-    await Promise.all([listeners.close(), driver.waitForHandOver()])
+    const [isHandedOver] = await Promise.all([driver.waitForHandOver(), listeners.close()])
+    if (!isHandedOver) log.warn({ event: 'hand_over_incomplete' }, HAND_OVER_INCOMPLETE)
     driver.stop()
     // The checks that were still waiting are recorded in this turn of the event loop.
     await setImmediate()

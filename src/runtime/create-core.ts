@@ -34,6 +34,8 @@ export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
   const { name, book, transport, cluster, hashKey, keysMax } = options
   const { gossipIntervalMs = GOSSIP_INTERVAL_MS, fanout = FANOUT } = cluster
   const joinsCluster = (cluster.seeds ?? []).length > 0
+  const { zone = options.isWorker ? hostOf(name) : undefined } = cluster
+  const described = { ...cluster, ...(zone && { zone }) }
   return new Node(
     {
       self: {
@@ -52,7 +54,7 @@ export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
       forgetAfterMs: cluster.forgetAfterMs ?? FORGET_AFTER_MS,
       entriesWaitMs: cluster.limitsWaitMs,
       ...(transport && {
-        description: describeNode(book.version, cluster, { gossipIntervalMs, fanout }, hashKey),
+        description: describeNode(book.version, described, { gossipIntervalMs, fanout }, hashKey),
       }),
       joinsCluster,
       allowedPeers: cluster.allowPeers?.length

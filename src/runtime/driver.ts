@@ -127,11 +127,12 @@ export class Driver implements LimiterBackend {
     this.#flushEffects()
   }
 
-  /** Resolves when the nodes that stay have the counts of this one, or after `HAND_OVER_MS_MAX`. */
-  async waitForHandOver(): Promise<void> {
+  /** Resolves to true when the nodes that stay have the counts of this one, or to false after `HAND_OVER_MS_MAX`. */
+  async waitForHandOver(): Promise<boolean> {
     const { handOver } = this.core.replica
-    for (let ms = 0; ms < HAND_OVER_MS_MAX && !handOver.isComplete(this.timeMs()); ms += TICK_MS)
+    for (let ms = 0; ms < HAND_OVER_MS_MAX && !handOver.isComplete; ms += TICK_MS)
       await new Promise((resolve) => setTimeout(resolve, TICK_MS))
+    return handOver.isComplete
   }
 
   /** Decides all waiting checks here and stops. */

@@ -111,7 +111,7 @@ describe('a node without work', () => {
     ] as const) {
       const check = () => cluster.check(asked, { key: cluster.keyOwnedBy(owner), cost: 0 })
       check()
-      expect(longestSleepMs(1_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)
+      expect(longestSleepMs(5_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)
       for (let count = 0; count < BUSY_INPUTS; count++) check()
       expect(longestSleepMs(REST_AFTER_MS - 1_000)).toBeLessThanOrEqual(IDLE_TICK_MS)
       expect(longestSleepMs(5_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)

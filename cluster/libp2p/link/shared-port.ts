@@ -7,7 +7,7 @@ export const TOKEN_BYTES = 16
 
 /**
  * Accepts direct sockets on libp2p's port, so that peers need no second port. A direct socket
- * starts with a secret token. All other sockets are passed to libp2p, and so is each one while
+ * starts with a token. All other sockets are passed to libp2p, and so is each one while
  * very many have not sent anything yet.
  */
 export class SharedPort {

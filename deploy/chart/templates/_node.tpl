@@ -19,6 +19,10 @@
       valueFrom: { fieldRef: { fieldPath: status.podIP } }
     - name: WEIR_NAME
       valueFrom: { fieldRef: { fieldPath: metadata.name } }
+    {{- if not (hasKey .Values.env "WEIR_ZONE") }}
+    - name: WEIR_ZONE
+      valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+    {{- end }}
     # Without a host: all addresses of the pod, IPv4 and IPv6.
     - { name: WEIR_LISTEN, value: "{{ if not .Values.monitoring.serviceMonitor }}{{ $host }}{{ end }}:{{ $port }}" }
     {{- if .Values.redis.enabled }}

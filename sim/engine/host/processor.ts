@@ -1,7 +1,7 @@
 /**
  * Processor time of each kind of work, in milliseconds. The figures fit real sidecars with few
  * checks, whose code and data have left the caches whenever they wake up. A busy node needs far less
- * for each check. docs/internals/simulator.md has the method.
+ * for each check. docs/internals/simulator.md describes the model.
  */
 export const WORK_MS = {
   start: 1_200,

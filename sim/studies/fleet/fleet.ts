@@ -147,9 +147,9 @@ export class Fleet {
     const hosts = pods.map((id) => [id, this.world.host(id)] as const)
     for (const id of pods) this.world.leave(id, HAND_OVER_MS_MAX)
     this.#runUntil(HAND_OVER_MS_MAX, () => {
-      for (const [id, { isAlive, isPaused, node, nowMs }] of hosts) {
+      for (const [id, { isAlive, isPaused, node }] of hosts) {
         const { membership, handOver } = node.replica
-        const isDone = membership.self.state === 'left' && handOver.isComplete(nowMs)
+        const isDone = membership.self.state === 'left' && handOver.isComplete
         if (isAlive && !isPaused && isDone) this.world.kill(id)
       }
       return hosts.every(([, { isAlive }]) => !isAlive)

@@ -83,7 +83,7 @@ export function forecastDeployment(
     figures: [workFigure(runs, pods)],
     tables: [phasesTable([steady, deployment], pods)],
     method: [
-      `The nodes run Weir's own code with default settings, in virtual time. Starts, checks, ticks, frames and handshakes take the processor time that was measured on real sidecars with few checks. A pod with hundreds of checks per second needs far less for each, so the forecast is too pessimistic for it. The figures are averages of ${formatNumber(seeds)} ${seeds === 1 ? 'run' : 'runs'}; --seeds sets the number.`,
+      `The nodes run Weir's own code with default settings, in virtual time. Starts, checks, ticks, frames and handshakes take processor time, with costs that are fitted to real sidecars with few checks. A pod with hundreds of checks per second needs far less for each, so the forecast is too pessimistic for it. The figures are averages of ${formatNumber(seeds)} ${seeds === 1 ? 'run' : 'runs'}; --seeds sets the number.`,
       `Honest customers send 40% of the checks and use 80% of their limit. Greedy ones send 48% and ask for 240%. The others come once. Each check goes to a random pod that is ready, and fails if its answer takes more than ${formatSeconds(PATIENCE_MS)}.`,
       `Old pods get SIGTERM when as many new ones are ready. The figures of the deployment include the ${formatSeconds(CALM_MS)} after it.`,
       ...rule.notes,

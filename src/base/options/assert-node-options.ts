@@ -5,6 +5,7 @@ import {
   REGION_BYTES_MAX,
   REPLICATION_FACTOR_MAX,
   REPLICATION_FACTOR_MIN,
+  ZONE_BYTES_MAX,
 } from '../../../cluster/resource-limits.ts'
 import type { CopiesWanted } from '../../../cluster/ring/replica-sets.ts'
 import type { ClusterOptions } from './cluster-options.ts'
@@ -29,16 +30,18 @@ export function assertCopies(copies: CopiesWanted = 'auto'): void {
 }
 
 /** Peers would reject the description of this node. */
-export function assertRegionAndCapacity({ region, capacity = 1 }: ClusterOptions): void {
-  const bytes = typeof region === 'string' ? Buffer.byteLength(region) : 0
-  if (region !== undefined && (bytes < 1 || bytes > REGION_BYTES_MAX)) {
-    throw new Error(
-      `region is ${JSON.stringify(region)}: use a text of 1 to ${REGION_BYTES_MAX} bytes`,
-    )
-  }
+export function assertPlaceAndCapacity({ region, zone, capacity = 1 }: ClusterOptions): void {
+  assertOptionalText('region', region, REGION_BYTES_MAX)
+  assertOptionalText('zone', zone, ZONE_BYTES_MAX)
   if (!Number.isInteger(capacity) || capacity < 1 || capacity > CAPACITY_MAX) {
     throw new Error(`capacity is ${capacity}: use a whole number from 1 to ${CAPACITY_MAX}`)
   }
+}
+
+function assertOptionalText(option: string, value: unknown, bytesMax: number): void {
+  const bytes = typeof value === 'string' ? Buffer.byteLength(value) : 0
+  if (value !== undefined && (bytes < 1 || bytes > bytesMax))
+    throw new Error(`${option} is ${JSON.stringify(value)}: use a text of 1 to ${bytesMax} bytes`)
 }
 
 /** Peers reject names that are too long, so this node reports the error at its start. */

@@ -55,6 +55,8 @@ export interface ClusterOptions {
   readonly copies?: CopiesWanted
   /** Where the node is, such as `eu`. Default: no region. */
   readonly region?: string
+  /** What may be lost together with the node, such as `eu-west-1a`. Each key gets a copy elsewhere. */
+  readonly zone?: string
   /** How many times the usual number of keys the node owns, from 1 to 16. Default 1. */
   readonly capacity?: number
 }
@@ -76,5 +78,6 @@ export const CLUSTER_OPTIONS: OptionSpec<ClusterOptions> = {
   limitsWaitMs: undefined,
   copies: undefined,
   region: undefined,
+  zone: undefined,
   capacity: undefined,
 }

@@ -18,6 +18,7 @@ import {
   REPLICATION_FACTOR_MAX,
   REPLICATION_FACTOR_MIN,
   RULE_NAME_BYTES_MAX,
+  ZONE_BYTES_MAX,
 } from '../../../cluster/resource-limits.ts'
 import { KEYS_MAX, KEYS_MAX_MAX, USAGE_MB } from '../../base/options/assert-node-options.ts'
 import { NONE } from '../../base/options/option-text.ts'
@@ -242,6 +243,11 @@ export const OPTIONS = defineOptions({
     parse: noneOr(identifier(REGION_BYTES_MAX)),
     placeholder: 'name',
     summary: 'where the node is, such as eu; for rules with regions: lease or per: region',
+  },
+  zone: {
+    parse: noneOr(identifier(ZONE_BYTES_MAX)),
+    placeholder: 'name',
+    summary: 'the zone or machine of the node; each key gets a copy in another one',
   },
   capacity: {
     parse: parseWholeNumber(1, CAPACITY_MAX),

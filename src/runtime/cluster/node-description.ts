@@ -10,7 +10,7 @@ import { createRuleHasher, hashHex, type KeyHash } from '../../core/limiter/key-
 /** What a node says about itself to its peers. `rules`: the version of its rules. */
 export function describeNode(
   rules: string,
-  { copies = 'auto', forgetAfterMs = FORGET_AFTER_MS, region, capacity = 1 }: ClusterOptions,
+  { copies = 'auto', forgetAfterMs = FORGET_AFTER_MS, region, zone, capacity = 1 }: ClusterOptions,
   gossip: Pick<NodeDescription, 'gossipIntervalMs' | 'fanout'>,
   hashKey: KeyHash,
 ): NodeDescription {
@@ -20,6 +20,7 @@ export function describeNode(
     copies: String(copies),
     forgetAfterMs,
     region,
+    zone,
     capacity,
     release: currentRelease(),
     keyPlacement: keyPlacementFingerprint(hashKey),

@@ -102,9 +102,11 @@ function memberReport(
     }
   }
   const metadata = peerMetadata.get(id)
+  // In a large cluster, a peer sends its ring only now and then.
+  const isOutdated = membership.isLarge && (metadata?.viewMs ?? 0) < membership.ringChangedMs
   return {
     ...member,
-    view: metadata?.view ?? null,
+    view: isOutdated ? null : (metadata?.view ?? null),
     clockOffsetMs: clockOffsets.offsetMs(id) ?? null,
     settings: settingsOf(metadata?.description),
   }
@@ -112,7 +114,7 @@ function memberReport(
 
 function settingsOf(description: NodeDescription | undefined): Settings | null {
   if (description === undefined) return null
-  const { release, keyPlacement, region, capacity, counters, ...settings } = description
+  const { release, keyPlacement, region, zone, capacity, counters, ...settings } = description
   return settings
 }
 

@@ -45,7 +45,7 @@ function createSync(peers: number) {
     }
     return ids.size
   }
-  return { sync, outbox, sentMembers }
+  return { membership, sync, outbox, sentMembers }
 }
 
 describe('a new link', () => {
@@ -59,6 +59,14 @@ describe('a new link', () => {
     const { sync, sentMembers } = createSync(SMALL_PEERS + 1)
     sync.onLinkUp(PEER, LATER_MS)
     expect(sentMembers()).toBe(1)
+  })
+
+  it('also gets the nodes that are joining a larger cluster', () => {
+    const { membership, sync, sentMembers } = createSync(SMALL_PEERS + 1)
+    membership.onLinkUp('new' as NodeId, LATER_MS)
+    membership.merge(memberRecord('new', 'joining'), LATER_MS)
+    sync.onLinkUp(PEER, LATER_MS)
+    expect(sentMembers()).toBe(2)
   })
 })
 

@@ -372,3 +372,21 @@ describe('the tables of nodes that communicate', () => {
     fc.assert(property, { numRuns: 80 })
   })
 })
+
+test('a relayed contact that ends a suspicion keeps its age', () => {
+  const [peer, startMs] = ['peer' as NodeId, 1_000_000]
+  const [here, relay] = ['here', 'relay'].map((name) => {
+    const membership = new Membership(memberRecord(name), 500, startMs)
+    membership.merge(memberRecord(peer), startMs)
+    membership.onLinkUp(peer, startMs)
+    return membership
+  }) as [Membership, Membership]
+  const [heardMs, nowMs] = [startMs + 1_000, startMs + 2_100]
+  relay.recordContact(peer, heardMs)
+  relay.failureDetector.recordHeartbeat(peer, heardMs)
+  here.tick(nowMs)
+  expect(here.record(peer)?.state).toBe('suspect')
+  here.mergeContacts(relay.failureDetector.listContacts(nowMs), nowMs, nowMs)
+  expect(here.record(peer)?.state).toBe('active')
+  expect(here.failureDetector.lastContactMs(peer)).toBe(heardMs)
+})

@@ -45,10 +45,10 @@ describe('the settings of a node', () => {
   it('are stored as last received, until the peer is forgotten', () => {
     const metadata = new PeerMetadataTable(SETTINGS, linked(), new Outbox())
     expect(metadata.get(n2)).toBeUndefined()
-    metadata.setView(n2, 7)
+    metadata.setView(n2, 7, 0)
     expect(metadata.get(n2)).toEqual({ view: 7 })
     metadata.setDescription(n2, SETTINGS)
-    metadata.setView(n2, 8)
+    metadata.setView(n2, 8, 0)
     expect(metadata.get(n2)).toEqual({ view: 8, description: SETTINGS })
     metadata.forget(n2)
     expect(metadata.get(n2)).toBeUndefined()

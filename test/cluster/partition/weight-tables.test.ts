@@ -260,3 +260,16 @@ describe('a weight table', () => {
     expect(weightsByDemand(7, new Map(many))).toEqual({ version: 7, members: [], parts: [] })
   })
 })
+
+test('in a large cluster, a peer gets the tables again only after its next report', () => {
+  const cluster = new Cluster(12)
+  const { weightTables, outbox } = cluster.member(0)
+  const sent = () => {
+    weightTables.tick(START_MS)
+    return outbox.takeEffects().messages.length
+  }
+  cluster.propose(0, 1_000)
+  expect([sent(), sent()]).toEqual([11, 0])
+  weightTables.onReport(cluster.member(1).id, 1, { demand: 0, tables: [] })
+  expect(sent()).toBe(1)
+})

@@ -2,11 +2,7 @@ import { describe, expect, it, test } from 'vitest'
 import { Membership } from '../../../cluster/membership/membership.ts'
 import type { MemberState } from '../../../cluster/message.ts'
 import { Placement } from '../../../cluster/ring/placement.ts'
-import {
-  type CopiesWanted,
-  fullReplicationMax,
-  ReplicaSets,
-} from '../../../cluster/ring/replica-sets.ts'
+import { type CopiesWanted, ReplicaSets } from '../../../cluster/ring/replica-sets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/core/nodes.ts'
 
@@ -14,9 +10,16 @@ const START_MS = 1_000_000
 const SETTLE_MS = 500
 const hashes = Array.from({ length: 200 }, (_, index) => Math.imul(index, 0x9e3779b1) >>> 0)
 
-function nodeOf(members: number, configured: CopiesWanted = 'auto') {
+function nodeOf(
+  members: number,
+  configured: CopiesWanted = 'auto',
+  prefersAllCopies = () => false,
+) {
   const membership = new Membership(memberRecord('n1', 'active'), 500, START_MS)
-  const replicaSets = new ReplicaSets(membership, configured, SETTLE_MS)
+  const replicaSets = new ReplicaSets(membership, configured, SETTLE_MS, {
+    prefersAllCopies,
+    hasRegions: false,
+  })
   const setMember = (name: string, state: MemberState, nowMs = START_MS) => {
     membership.onLinkUp(name as NodeId, nowMs)
     membership.merge(memberRecord(name, state), nowMs)
@@ -28,15 +31,37 @@ function nodeOf(members: number, configured: CopiesWanted = 'auto') {
 
 describe('partial replication', () => {
   it.each([
-    { isShared: false, sizes: [7, 8, 9, 8, 7, 6, 7, 8, 9] },
-    { isShared: true, sizes: [15, 16, 17, 16, 13, 12, 13, 16, 17] },
-  ])('starts and ends at different sizes: $sizes', ({ isShared, sizes }) => {
-    let isPartial = false
-    const modes = sizes.map((size) => {
-      isPartial = size > fullReplicationMax('auto', isPartial, isShared)
-      return isPartial
+    { hasLocalMode: false, fullMax: 8, fullAtOnce: 6 },
+    { hasLocalMode: true, fullMax: 16, fullAtOnce: 12 },
+  ])('starts above $fullMax members, and ends at once with $fullAtOnce', (sizes) => {
+    const nodeWith = (members: number) => nodeOf(members, 'auto', () => sizes.hasLocalMode)
+    expect(nodeWith(sizes.fullMax).replicaSets.isPartial).toBe(false)
+    const { replicaSets, setMember } = nodeWith(sizes.fullMax + 1)
+    for (let members = sizes.fullMax + 1; members > sizes.fullAtOnce; members--) {
+      expect(replicaSets.isPartial).toBe(true)
+      setMember(`n${members}`, 'left')
+      replicaSets.takeRingChanged(START_MS)
+    }
+    expect(replicaSets.isPartial).toBe(false)
+  })
+
+  it('ends half a minute after a deployment of 8 nodes, so that a new node has the same mode', () => {
+    const { replicaSets, setMember } = nodeOf(9)
+    setMember('n9', 'left')
+    const modes = [29_000, 30_000].map((afterMs) => {
+      replicaSets.takeRingChanged(START_MS + afterMs)
+      return replicaSets.isPartial
     })
-    expect(modes).toEqual([false, false, true, true, true, false, false, false, true])
+    expect(modes).toEqual([true, false])
+  })
+
+  it('ends when 16 nodes get their first rule in local mode', () => {
+    let hasLocalMode = false
+    const { replicaSets } = nodeOf(16, 'auto', () => hasLocalMode)
+    expect(replicaSets.isPartial).toBe(true)
+    hasLocalMode = true
+    replicaSets.takeRingChanged(START_MS + 10)
+    expect(replicaSets.isPartial).toBe(false)
   })
 
   it('can be disabled, or start above a fixed number', () => {
@@ -68,6 +93,17 @@ describe('the replicas of a key', () => {
     expect(replicaSets.isPartial).toBe(true)
     for (const hash of hashes) {
       expect(replicaSets.replicas(hash)).toEqual(membership.placement.preferenceList(hash, 3))
+    }
+  })
+
+  it('include the next node of another zone, if the first three are in one', () => {
+    const { replicaSets, membership } = nodeOf(16)
+    const zoneOf = (id: NodeId) => (Number(id.slice(1)) % 2 === 0 ? 'a' : 'b')
+    for (const id of membership.placement.members) replicaSets.zones.set(id, zoneOf(id))
+    for (const hash of hashes) {
+      const order = membership.placement.preferenceList(hash, 16)
+      const elsewhere = order.find((id) => zoneOf(id) !== zoneOf(order[0] as NodeId))
+      expect(replicaSets.replicas(hash)).toEqual([...new Set([...order.slice(0, 3), elsewhere])])
     }
   })
 

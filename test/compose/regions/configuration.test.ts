@@ -46,6 +46,7 @@ test.each([
 test.each([
   [{ region: '' }, 'region is "": use a text of 1 to'],
   [{ region: 'a'.repeat(65) }, 'use a text of 1 to'],
+  [{ zone: 'z'.repeat(254) }, 'use a text of 1 to 253 bytes'],
   [{ region: 7 as never }, 'region is 7: use a text'],
   [{ capacity: 0 }, 'capacity is 0: use a whole number from 1 to 16'],
   [{ capacity: 1.5 }, 'capacity is 1.5: use a whole number'],

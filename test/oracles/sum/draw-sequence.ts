@@ -35,7 +35,7 @@ export interface Choices {
   readonly nodes: readonly number[]
 }
 
-/** Above this size, not every node has every count, and local mode has owners. */
+/** Above this size, local mode has owners. */
 const FULL_COPIES_NODES_MAX = 16
 const SMALL_CLUSTERS = [1, 2, 2, 3, 3, 3, 3, 3, 4, 5]
 

@@ -38,6 +38,8 @@ export interface VirtualClusterOptions {
   readonly copies?: CopiesWanted | Readonly<Record<string, CopiesWanted>>
   /** What each node says about itself. Default: nothing. */
   readonly descriptions?: Readonly<Record<string, NodeDescription>>
+  /** Default: never. */
+  readonly isCongested?: () => boolean
 }
 
 /** Without a rule, `demo`. Without a cost, 1. */
@@ -84,7 +86,12 @@ export class VirtualCluster {
   /** A new life of a node. */
   start(id: NodeId): void {
     const { rules = [DEMO], keysMax = 1_000, seed = 1 } = this.#options
-    const { allowed: allowedPeers, forgetAfterMs, copies } = this.#options
+    const {
+      allowed: allowedPeers,
+      forgetAfterMs,
+      copies,
+      isCongested = () => false,
+    } = this.#options
     const description = this.#options.descriptions?.[id]
     const transport = this.network.startEndpoint(id)
     const random = seededRandom(seed * 1_000 + this.nowMs + this.ids.indexOf(id))
@@ -95,6 +102,7 @@ export class VirtualCluster {
         keysMax,
         joinsCluster: this.ids.length > 1,
         allowedPeers,
+        isCongested,
         ...(forgetAfterMs !== undefined && { forgetAfterMs }),
         copies: typeof copies === 'object' ? copies[id] : copies,
         ...(description !== undefined && { description }),

@@ -1,0 +1,238 @@
+import { describe, expect, test, vi } from 'vitest'
+import { FORWARD_TIMEOUT_MS_MAX } from '../../../cluster/resource-limits.ts'
+import type { Transport } from '../../../cluster/transport.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { n1, n2 } from '../../support/core/nodes.ts'
+import {
+  DEMO,
+  settledCluster,
+  type VirtualCluster,
+  type VirtualClusterOptions,
+} from '../../support/core/virtual-cluster.ts'
+
+const SLOW: Rule = {
+  name: 'slow',
+  limits: [{ rate: { count: 100, periodMs: 30 * 86_400_000 }, burst: 100 }],
+}
+const KEYS = Array.from({ length: 60 }, (_, index) => `customer ${index}`)
+const SETTINGS = { rules: 'equal', gossipIntervalMs: 500, fanout: 3, capacity: 1 }
+
+/** The broadcasts of its start are forgotten. */
+function largeCluster(options: VirtualClusterOptions = {}): VirtualCluster {
+  const cluster = settledCluster({ nodes: 12, rules: [DEMO, SLOW], ...options })
+  cluster.advance(3_000)
+  cluster.authors.length = 0
+  return cluster
+}
+
+/** Each key has used 60 of its 100. */
+function usedCluster(options?: VirtualClusterOptions): VirtualCluster {
+  const cluster = largeCluster(options)
+  for (const key of KEYS)
+    cluster.check(replicasOf(cluster, key)[0] as NodeId, { rule: 'slow', key, cost: 60 })
+  cluster.advance(1_200)
+  return cluster
+}
+
+function remainingAt(cluster: VirtualCluster, id: NodeId): number[] {
+  return KEYS.map((key) => cluster.check(id, { rule: 'slow', key, cost: 0 }).remaining)
+}
+
+function replicasOf(cluster: VirtualCluster, key: string): readonly NodeId[] {
+  const { replica, limiter } = cluster.node(n1)
+  return replica.replicaSets.replicas(limiter.rule('slow')?.hash(key).hi as number)
+}
+
+function expectOnAllReplicas(cluster: VirtualCluster): void {
+  for (const key of KEYS) {
+    for (const id of replicasOf(cluster, key))
+      expect(cluster.counts(id, [key], 'slow'), `${key} at ${id}`).not.toEqual([])
+  }
+}
+
+/** The states in which these nodes have seen other members since they had `known` events. */
+function seenStates(cluster: VirtualCluster, ids: readonly NodeId[], known: readonly number[]) {
+  const events = ids.flatMap((id) => cluster.events(id).slice(known[cluster.ids.indexOf(id)]))
+  return new Set(events.flatMap((event) => (event.type === 'member' ? event.state : [])))
+}
+
+const eventCounts = (cluster: VirtualCluster) => cluster.ids.map((id) => cluster.events(id).length)
+
+function framesOfBusiestNode(cluster: VirtualCluster, forMs: number): number {
+  const sent = () => cluster.ids.map((id) => cluster.network.traffic(id).sent.messages)
+  const before = sent()
+  cluster.advance(forMs)
+  return Math.max(...sent().map((frames, at) => frames - (before[at] as number)))
+}
+
+test('an idle node of 30 sends about ten frames per second, and suspects no member', () => {
+  const cluster = largeCluster({ nodes: 30 })
+  // Nodes that start together compare their counts once.
+  cluster.advance(4_000)
+  const known = eventCounts(cluster)
+  expect(framesOfBusiestNode(cluster, 4_000) / 4).toBeLessThan(12)
+  expect(seenStates(cluster, cluster.ids, known)).toEqual(new Set())
+})
+
+describe('without any broadcast', () => {
+  test('all nodes notice a split within four intervals, and find together after it', () => {
+    const cluster = largeCluster()
+    const [few, many] = [cluster.ids.slice(0, 4), cluster.ids.slice(4)]
+    for (const a of few) for (const b of many) cluster.network.cut(a, b)
+    cluster.advance(2_020)
+    const unreachable = (id: NodeId) =>
+      cluster.node(id).replica.membership.unreachable(cluster.nowMs)
+    for (const id of few) expect([...unreachable(id).keys()]).toEqual(expect.arrayContaining(many))
+    for (const id of many) expect([...unreachable(id).keys()]).toEqual(expect.arrayContaining(few))
+    cluster.advance(3_000)
+    const ringSize = (id: NodeId) => cluster.node(id).replica.membership.placement.members.length
+    expect(cluster.ids.map(ringSize)).toEqual([...few.map(() => 4), ...many.map(() => 8)])
+    cluster.network.healAll()
+    cluster.until(() => cluster.ids.every((id) => ringSize(id) === 12), 2_000)
+    expect(cluster.authors).toEqual([])
+  })
+
+  test('two nodes whose link is cut stay alive for each other', () => {
+    const cluster = largeCluster()
+    const known = eventCounts(cluster)
+    cluster.network.cut(n1, n2)
+    cluster.advance(8_000)
+    expect(seenStates(cluster, cluster.ids, known).has('dead')).toBe(false)
+    expect(cluster.authors).toEqual([])
+  })
+
+  test('a node that stalls is suspected, but suspects no other one', () => {
+    const cluster = largeCluster()
+    const known = eventCounts(cluster)
+    cluster.stop(n1)
+    cluster.advance(3_000)
+    cluster.resume(n1).catchUp()
+    cluster.advance(2_000)
+    expect(seenStates(cluster, [n1], known)).toEqual(new Set())
+    expect(seenStates(cluster, cluster.ids, known)).toEqual(new Set(['suspect', 'active']))
+    expect(cluster.authors).toEqual([])
+  })
+})
+
+test('a node that was late waits twice as long for an owner, and then asks a replica', () => {
+  const cluster = largeCluster()
+  const key = KEYS.find((one) => !replicasOf(cluster, one).includes(n1)) as string
+  const [owner, next] = replicasOf(cluster, key) as [NodeId, NodeId]
+  cluster.check(owner, { rule: 'slow', key, cost: 100 })
+  cluster.stop(n1)
+  cluster.advance(700)
+  cluster.resume(n1).catchUp()
+  cluster.stop(owner)
+  const startMs = cluster.nowMs
+  expect(cluster.check(n1, { rule: 'slow', key }).allowed).toBe(false)
+  const attempts = cluster.events(n1).filter(({ type }) => type === 'forward_result')
+  expect(attempts).toMatchObject([{ peer: owner, result: 'timeout' }, { peer: next }])
+  expect(cluster.nowMs - startMs).toBeCloseTo(2 * FORWARD_TIMEOUT_MS_MAX, -2)
+})
+
+test('a node that was declared dead gets what was used meanwhile, whatever its id', () => {
+  const cluster = largeCluster()
+  // Only the first long stall in 30 s makes the node itself compare with all peers.
+  for (const cost of [0, 30]) {
+    cluster.stop(n1)
+    cluster.advance(5_000)
+    for (const key of KEYS) cluster.check(n2, { rule: 'slow', key, cost })
+    cluster.advance(3_000)
+    cluster.resume(n1).catchUp()
+    cluster.advance(3_000)
+  }
+  expectOnAllReplicas(cluster)
+})
+
+test('all nodes learn without gossipsub that an operator has forgotten a member', () => {
+  const cluster = largeCluster()
+  const others = cluster.ids.filter((id) => id !== n2)
+  vi.spyOn(cluster.network.host(n1) as Transport, 'broadcast').mockReturnValue()
+  for (const id of others) cluster.network.cut(id, n2)
+  for (const id of others) cluster.hangUp(id, n2)
+  cluster.advance(6_000)
+  cluster.node(n1).replica.membership.forceLeave(n2, cluster.nowMs)
+  cluster.advance(1_000)
+  for (const id of others)
+    expect(cluster.node(id).replica.membership.record(n2)?.state).toBe('left')
+})
+
+test('no count is lost with one of two zones', () => {
+  const described = Array.from({ length: 12 }, (_, at) => {
+    return [`n${at + 1}`, { ...SETTINGS, zone: at % 2 === 0 ? 'a' : 'b' }] as const
+  })
+  const cluster = usedCluster({ descriptions: Object.fromEntries(described) })
+  for (const [id, { zone }] of described) if (zone === 'b') cluster.kill(id as NodeId)
+  cluster.advance(1_000)
+  expect(remainingAt(cluster, n1)).toEqual(KEYS.map(() => 40))
+})
+
+test('all of 12 nodes hold each key while one of them runs release 0.4.0', () => {
+  const cluster = largeCluster({ descriptions: { n2: { ...SETTINGS, release: '0.4.0' } } })
+  const { replicaSets } = cluster.node(n1).replica
+  expect(replicaSets.isPartial).toBe(false)
+  cluster.kill(n2)
+  cluster.until(() => replicaSets.isPartial, 1_000)
+})
+
+describe('the counts of nodes that leave', () => {
+  test('are awaited for as long as the links are congested', () => {
+    let isCongested = false
+    const cluster = usedCluster({ isCongested: () => isCongested })
+    const isComplete = () => cluster.node(n2).replica.handOver.isComplete
+    isCongested = true
+    cluster.node(n2).leave(cluster.nowMs)
+    expect(() => cluster.until(isComplete, 6_000)).toThrow('did not come true')
+    isCongested = false
+    cluster.until(isComplete, 500)
+  })
+
+  test.each([0, 20, 100])('reach the only one that stays, if one leaves every %i ms', (everyMs) => {
+    const cluster = usedCluster()
+    const running = new Map(
+      cluster.ids.slice(1).map((id, at) => [id, cluster.nowMs + at * everyMs]),
+    )
+    cluster.until(() => {
+      for (const [id, leavesMs] of running) {
+        const { membership, handOver } = cluster.node(id).replica
+        if (cluster.nowMs < leavesMs) continue
+        if (membership.self.state !== 'left') {
+          cluster.node(id).leave(cluster.nowMs)
+          continue
+        }
+        if (!handOver.isComplete) continue
+        cluster.kill(id)
+        running.delete(id)
+      }
+      return running.size === 0
+    }, 2_000)
+    expect(remainingAt(cluster, n1)).toEqual(KEYS.map(() => 40))
+  })
+
+  test('get new replicas by a comparison, if a node ends before it has handed them over', () => {
+    const cluster = usedCluster()
+    cluster.node(n2).leave(cluster.nowMs)
+    cluster.advance(5)
+    cluster.kill(n2)
+    cluster.advance(2_500)
+    expectOnAllReplicas(cluster)
+  })
+})
+
+test('a joiner gets what quiet keys have used under a former limit', () => {
+  const rules = [DEMO, SLOW]
+  const cluster = usedCluster({ rules })
+  rules[1] = { name: 'slow', limits: [{ rate: { count: 100, periodMs: 86_400_000 }, burst: 100 }] }
+  for (const id of cluster.ids) cluster.node(id).changeRules(rules, cluster.nowMs)
+  cluster.kill(n2)
+  cluster.advance(3_000)
+  // It knows the ring before it reaches most of its peers.
+  for (const id of cluster.ids.slice(2)) cluster.network.cut(id, n2)
+  cluster.start(n2)
+  cluster.advance(100)
+  cluster.network.healAll()
+  cluster.settle()
+  cluster.advance(1_000)
+  expect(remainingAt(cluster, n1)).toEqual(KEYS.map(() => 40))
+})
