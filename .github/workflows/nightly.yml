@@ -64,7 +64,7 @@ jobs:
 
   new-seeds:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 165
     env:
       # The first seed: each night has its own 100,000, and a second attempt repeats them.
       SEED: ${{ github.run_number }}00000
@@ -78,6 +78,10 @@ jobs:
       - run: echo "first seed $SEED" | tee -a "$GITHUB_STEP_SUMMARY"
       - run: npm run fuzz -- --minutes 5 --seed "$SEED" --save failures
       - run: npm run sim -- swarm --minutes 10 --seconds 20 --seed "$SEED" --save failures
+        if: ${{ !cancelled() }}
+        timeout-minutes: 45
+      # Large clusters have other heartbeats and fewer copies.
+      - run: npm run sim -- swarm --minutes 5 --nodes 10 --seed "$SEED" --save failures
         if: ${{ !cancelled() }}
         timeout-minutes: 45
       - run: npm run sim -- swarm --minutes 10 --seed "$SEED" --save failures
