@@ -50,7 +50,7 @@ type EntryFilter = (hashHi: number, writer: NodeId) => boolean
 export interface AntiEntropyDependencies {
   readonly membership: Pick<
     Membership,
-    'isLarge' | 'joiningPeers' | 'placement' | 'record' | 'self'
+    'isLarge' | 'joiningPeers' | 'placement' | 'record' | 'ringChangedMs' | 'self'
   >
   readonly state: ReplicatedState
   readonly replicaSets: ReplicaSets
@@ -182,7 +182,8 @@ export class AntiEntropy {
   onLinkUp(peer: NodeId, nowMs: number): void {
     const { self, placement } = this.#membership
     const isTurn = placement.has(peer) && compareNodeIds(self.id, peer) < 0
-    if (self.state === 'joining' || isTurn || !this.#isSparing) this.startSync(peer, nowMs)
+    if (self.state === 'joining' || !this.#isSparing) this.startSync(peer, nowMs)
+    else if (isTurn) this.#compareSoon([peer])
   }
 
   /**
@@ -318,8 +319,10 @@ export class AntiEntropy {
   }
 
   #compareNext(nowMs: number): void {
-    const { isLarge } = this.#membership
-    if (isLarge && nowMs < this.#nextComparisonsMs) return
+    const { isLarge, ringChangedMs } = this.#membership
+    // While members return after a split, each comparison would have to be repeated.
+    const dueMs = Math.max(this.#nextComparisonsMs, ringChangedMs + GOSSIP_INTERVAL_MS)
+    if (isLarge && nowMs < dueMs) return
     this.#nextComparisonsMs = nowMs + GOSSIP_INTERVAL_MS
     const count = isLarge ? COMPARISONS_PER_INTERVAL : this.#peersToCompare.length
     for (const peer of this.#peersToCompare.splice(0, count)) this.startSync(peer, nowMs)

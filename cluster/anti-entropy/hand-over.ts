@@ -57,6 +57,12 @@ export class HandOver {
     return isSent && staying.every((peer) => antiEntropy.isSynced(peer))
   }
 
+  /** Whether nodes that stay have the counts. True if none stays, but false if this node is cut off. */
+  isConfirmed(nowMs: number): boolean {
+    const isAlone = this.#isStarted && this.#stayingPeers().length === 0
+    return isAlone ? this.#dependencies.membership.unreachable(nowMs).size === 0 : this.isComplete
+  }
+
   tick(nowMs: number): void {
     if (!this.#isStarted) return
     const { membership, isCongested = () => false } = this.#dependencies

@@ -121,6 +121,8 @@ export class LocalModeSync {
     if (this.#isBounded) {
       return { type: nowMs < this.#syncedUntilMs ? 'synced' : 'pending', members }
     }
+    // Copying all keys to all nodes can take long, so owners go on deciding meanwhile.
+    if (!this.#wasSynced && !this.#isReady && replicaSets.hasBeenPartial) return undefined
     if (!this.#wasSynced) return { type: 'pending', members }
     return {
       type: nowMs >= this.#lastBoundedMs + LOCAL_SYNC_VALID_MS ? 'isolated' : 'pending',

@@ -48,6 +48,7 @@ env:
   # 500,000 keys · 2 rules · 132 bytes = 132 MB of the memory in `resources`.
   WEIR_KEYS_MAX: 500000
 # Not for TLS and WEIR_DRAIN_MS: the probes and the time to end follow `tls` and `env`.
+# Not for WEIR_ZONE either: it is the name of the machine, unless `env` sets it.
 envFrom: []
 
 # More files for the nodes, such as tokens, as in a pod. The mounts are the node's.

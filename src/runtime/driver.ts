@@ -127,12 +127,13 @@ export class Driver implements LimiterBackend {
     this.#flushEffects()
   }
 
-  /** Resolves to true when the nodes that stay have the counts of this one, or to false after `HAND_OVER_MS_MAX`. */
+  /** Waits at most `HAND_OVER_MS_MAX`. Resolves to whether the nodes that stay have the counts of this one. */
   async waitForHandOver(): Promise<boolean> {
     const { handOver } = this.core.replica
-    for (let ms = 0; ms < HAND_OVER_MS_MAX && !handOver.isComplete; ms += TICK_MS)
+    const endMs = performance.now() + HAND_OVER_MS_MAX
+    while (!handOver.isComplete && performance.now() < endMs)
       await new Promise((resolve) => setTimeout(resolve, TICK_MS))
-    return handOver.isComplete
+    return handOver.isConfirmed(this.timeMs())
   }
 
   /** Decides all waiting checks here and stops. */

@@ -84,7 +84,11 @@ export function podVariables(
   ip: string,
   podName = 'weir-0',
 ): Record<string, string> {
-  const fields: Record<string, string> = { 'status.podIP': ip, 'metadata.name': podName }
+  const fields: Record<string, string> = {
+    'status.podIP': ip,
+    'metadata.name': podName,
+    'spec.nodeName': 'machine-1.example',
+  }
   const variables: Record<string, string> = {}
   for (const { name, value, valueFrom } of env) {
     const text = value ?? fields[valueFrom?.fieldRef?.fieldPath ?? ''] ?? ''

@@ -1,3 +1,4 @@
+import { RELAY_INTERVALS, SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
 import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { MemberReport, NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
@@ -205,7 +206,8 @@ function checkHeartbeats({ members, settings }: NodeStatus): ReturnType<DoctorCh
   const others = otherMembers(members)
   const intervals = [settings, ...others.map((member) => member.settings)]
   const intervalMs = Math.max(...intervals.map((known) => known?.gossipIntervalMs ?? 0))
-  const withinMs = Math.max(HEARD_MS_MAX, UNHEARD_FRAMES_MAX * intervalMs)
+  const relayMs = members.length > SMALL_CLUSTER_MEMBERS_MAX ? RELAY_INTERVALS * intervalMs : 0
+  const withinMs = Math.max(HEARD_MS_MAX, UNHEARD_FRAMES_MAX * intervalMs) + relayMs
   const silent = others.filter(
     ({ linked, heardMsAgo }) => linked && (heardMsAgo === null || heardMsAgo > withinMs),
   )

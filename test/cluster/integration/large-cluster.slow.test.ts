@@ -176,6 +176,19 @@ test('all of 12 nodes hold each key while one of them runs release 0.4.0', () =>
   cluster.until(() => replicaSets.isPartial, 1_000)
 })
 
+test('owners decide the first rule in local mode until all 14 nodes have all keys', () => {
+  let isCongested = false
+  const cluster = usedCluster({ nodes: 14, isCongested: () => isCongested })
+  isCongested = true
+  for (const id of cluster.ids)
+    cluster.node(id).changeRules([{ ...DEMO, local: true }, SLOW], cluster.nowMs)
+  cluster.advance(3_000)
+  expect(cluster.check(n1, { key: cluster.keyOwnedBy(n2) }).allowed).toBe(true)
+  isCongested = false
+  const status = () => cluster.node(n1).replica.localModeSync.status(cluster.nowMs)
+  cluster.until(() => status()?.type === 'synced', 5_000)
+})
+
 describe('the counts of nodes that leave', () => {
   test('are awaited for as long as the links are congested', () => {
     let isCongested = false
@@ -186,6 +199,15 @@ describe('the counts of nodes that leave', () => {
     expect(() => cluster.until(isComplete, 6_000)).toThrow('did not come true')
     isCongested = false
     cluster.until(isComplete, 500)
+  })
+
+  test('are not confirmed if the node is cut off', () => {
+    const cluster = usedCluster()
+    for (const id of cluster.ids.slice(1)) cluster.network.cut(id, n1)
+    cluster.node(n1).leave(cluster.nowMs)
+    const { handOver } = cluster.node(n1).replica
+    cluster.until(() => handOver.isComplete, 6_000)
+    expect(handOver.isConfirmed(cluster.nowMs)).toBe(false)
   })
 
   test.each([0, 20, 100])('reach the only one that stays, if one leaves every %i ms', (everyMs) => {
