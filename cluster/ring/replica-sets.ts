@@ -116,8 +116,8 @@ export class ReplicaSets {
     const isPartial = length > partialAbove || staysPartial
     if (isPartial !== this.#isPartial) this.#switchedMs = nowMs
     this.#isPartial = isPartial
-    const fullMax = isPartial ? fullAt : partialAbove
-    membership.setSmallMembersMax(Math.min(fullMax, ALL_COPIES_REPLICATION_SIZES.partialAbove))
+    // A node notices lost broadcasts of counts by the heartbeats of their author.
+    membership.setSmallMembersMax(isPartial ? fullAt : partialAbove)
   }
 
   /**

@@ -285,7 +285,8 @@ describe('a field of a message', () => {
         .slice(1)
         .filter((list) => !isList(list))
       fc.pre(lists.length > 0)
-      lists[at % lists.length]?.push(0)
+      // A small number would be a valid index in an empty list of settlements.
+      lists[at % lists.length]?.push(FRAME_CHECKS_MAX)
       expect(decodeChecked(packed(fields)).type).toBe('malformed')
     })
     fc.assert(property, { numRuns: propertyRuns(500) })

@@ -43,10 +43,14 @@ describe('gossip about an admission', () => {
   })
 })
 
-test('replicas differ in a split and are equal soon after it', () => {
-  const ms = recoveryTimeMs(1, 10) ?? Number.NaN
+// Ten nodes wait until their ring has settled, and compare with three peers in each interval.
+test.each([
+  [8, 1_000],
+  [10, 1_500],
+])('%i nodes differ in a split, and are equal within %i ms after it', (nodes, withinMs) => {
+  const ms = recoveryTimeMs(1, nodes) ?? Number.NaN
   expect(ms).toBeGreaterThan(0)
-  expect(ms).toBeLessThan(1_000)
+  expect(ms).toBeLessThan(withinMs)
 })
 
 test('epidemic formulas give their known results', () => {

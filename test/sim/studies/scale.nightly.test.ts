@@ -27,15 +27,15 @@ describe('a cluster under load', () => {
 
 describe('the traffic of a node for its own keys', () => {
   it('grows with the cluster while all nodes hold every key, but not if three nodes do', () => {
-    const told = [8, 16, 17, 24].map((nodes) =>
+    const told = [4, 8, 9, 16].map((nodes) =>
       measureReplicationTraffic({ seed: 1, nodes, keysPerNode: 40 }),
     )
-    expect(told.map(({ replicas }) => replicas)).toEqual([8, 16, 3, 3])
-    const [eight, sixteen, seventeen, more] = told.map(({ countBytesPerS }) => countBytesPerS)
-    expect(sixteen).toBeGreaterThan(1.6 * (eight as number))
-    expect(seventeen).toBeLessThan((sixteen as number) / 5)
+    expect(told.map(({ replicas }) => replicas)).toEqual([4, 8, 3, 3])
+    const [four, eight, nine, more] = told.map(({ countBytesPerS }) => countBytesPerS)
+    expect(eight).toBeGreaterThan(1.6 * (four as number))
+    expect(nine).toBeLessThan((eight as number) / 5)
     // Only the headers of frames to seven more peers.
-    expect(more).toBeLessThan((seventeen as number) + 7 * 2 * HEAD_BYTES_MAX)
+    expect(more).toBeLessThan((nine as number) + 7 * 2 * HEAD_BYTES_MAX)
   }, 120_000)
 })
 
