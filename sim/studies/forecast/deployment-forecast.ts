@@ -70,7 +70,7 @@ export function forecastDeployment(
     fleet.podCores === undefined ? 'a whole core' : `${formatNumber(1_000 * fleet.podCores)}m`
   return {
     title: `A deployment of ${formatNumber(pods)} pods`,
-    lead: `Each pod may use ${limit}, and ${formatNumber(step)} are replaced at a time. Customers send ${formatNumber(fleet.checksPerS)} checks per second in all. The nodes have ${rule.label}: ${rule.limitsText}. The network has ${networkText(cluster)}.`,
+    lead: `Each pod may use ${limit}, and ${formatNumber(step)} ${step === 1 ? 'is' : 'are'} replaced at a time. Customers send ${formatNumber(fleet.checksPerS)} checks per second in all. The nodes have ${rule.label}: ${rule.limitsText}. The network has ${networkText(cluster)}.`,
     findings: [
       { subject: 'on a steady day', text: customersText(steady) },
       {
@@ -83,9 +83,9 @@ export function forecastDeployment(
     figures: [workFigure(runs, pods)],
     tables: [phasesTable([steady, deployment], pods)],
     method: [
-      `The nodes run Weir's own code with default settings, in virtual time. Starts, checks, ticks, frames and handshakes take processor time, with costs that are fitted to real sidecars with few checks. A pod with hundreds of checks per second needs far less for each, so the forecast is too pessimistic for it. The figures are averages of ${formatNumber(seeds)} ${seeds === 1 ? 'run' : 'runs'}; --seeds sets the number.`,
+      `The nodes run Weir's own code with default settings, in virtual time. Starts, checks, ticks, frames and handshakes take processor time, with costs that are fitted to real sidecars with few checks. A pod with hundreds of checks per second needs far less for each, so the forecast is too pessimistic for it. The figures are ${seeds === 1 ? 'those of one run' : `averages of ${formatNumber(seeds)} runs`}; --seeds sets the number.`,
       `Honest customers send 40% of the checks and use 80% of their limit. Greedy ones send 48% and ask for 240%. The others come once. Each check goes to a random pod that is ready, and fails if its answer takes more than ${formatSeconds(PATIENCE_MS)}.`,
-      `Old pods get SIGTERM when as many new ones are ready. The figures of the deployment include the ${formatSeconds(CALM_MS)} after it.`,
+      `Old pods get SIGTERM when as many new ones are ready. The figures of the deployment include the ${formatSeconds(CALM_MS)} after it. Old and new pods run side by side, so their time divided by the size of the fleet can exceed the limit. A false death is counted each time that a node declares a living one dead.`,
       ...rule.notes,
     ],
   }
@@ -110,7 +110,8 @@ function averageOf(name: string, phases: readonly Phase[], pods: number): Row {
 }
 
 function customersText({ failed, inexact, honestRefused, p99Ms, millicores }: Row): string {
-  return `${formatPercent(failed)} of the checks fail, and ${formatPercent(inexact)} are not exact. Honest customers are refused ${formatPercent(honestRefused)} of the time. 99 of 100 checks take at most ${formatMs(p99Ms)}. A pod uses ${formatNumber(millicores, 2)}m on average.`
+  const latency = p99Ms < PATIENCE_MS ? ` 99 of 100 checks take at most ${formatMs(p99Ms)}.` : ''
+  return `${formatPercent(failed)} of the checks fail, and ${formatPercent(inexact)} are not exact. Honest customers are refused ${formatPercent(honestRefused)} of the time.${latency} A pod uses ${formatNumber(millicores, 2)}m on average.`
 }
 
 function advice(steady: Row, deployment: Row): Finding[] {

@@ -18,8 +18,8 @@ rules:
 const LATER_RELEASES: Readonly<Record<string, Edit>> = {
   'an additional field in heartbeats': {
     file: 'cluster/wire/message-codec.ts',
-    find: 'isReceiverUnheard, gossipSequence, ...more]',
-    replace: "isReceiverUnheard, gossipSequence, more[0] ?? null, 'later']",
+    find: 'return report === null ? head : [...head, report]',
+    replace: "return [...head, report, null, 'later']",
   },
   'a further kind of message': {
     file: 'src/runtime/cluster/peer-messages.ts',
