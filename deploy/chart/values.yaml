@@ -109,6 +109,7 @@ persistence:
   size: 64Mi
   storageClass: ""
 
+# 250m covers a deployment of 200 sidecars. For smaller fleets, see docs/operation/overload.md#sizing.
 resources:
   requests: { cpu: 250m, memory: 512Mi }
   limits: { memory: 512Mi }
