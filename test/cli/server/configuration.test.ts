@@ -71,6 +71,7 @@ const DEFAULTS = {
   fanout: 3,
   copies: 'auto',
   region: null,
+  zone: null,
   capacity: 1,
   forwardTimeoutMs: 150,
   forgetAfterMs: 600_000,
