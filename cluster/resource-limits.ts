@@ -34,6 +34,11 @@ export const MEMBERS_MAX = 1_024
  */
 export const SMALL_CLUSTER_MEMBERS_MAX = 8
 /**
+ * Up to this size, a link opens together with its connection for gossipsub. Further nodes link first,
+ * and connect later. Higher: checks wait for the handshakes when several nodes start at once.
+ */
+export const CONNECTED_NODES_MAX = 3
+/**
  * Peers to which a node of a large cluster sends all members in one gossip interval. More: outdated
  * peers are up to date sooner, but receive more frames.
  */

@@ -29,6 +29,8 @@ export const DIRECT_HANDSHAKE_TIMEOUT_MS = 10_000
 export const OVERLAY_DIAL_INTERVAL_MS = 1_000
 /** If broadcasts can wait, it opens them only when its links have not changed for one to five times this. */
 export const OVERLAY_QUIET_MS = 30_000
+/** That time in a small cluster. Longer: broadcasts of a new node get around a broken link later. */
+export const SMALL_OVERLAY_QUIET_MS = 5_000
 /** A direct link answers frames with a keepalive after this many intervals, if it has sent nothing else. */
 export const KEEPALIVE_ANSWER_INTERVALS = 3
 /** A link on which nothing was sent in such an interval gets a keepalive. */

@@ -2,6 +2,7 @@ import './promise-with-resolvers.ts'
 import type { Message, PrivateKey } from '@libp2p/interface'
 import { compareNodeIds, type NodeId } from '../../crdt/node-id.ts'
 import {
+  CONNECTED_NODES_MAX,
   FRAME_BYTES_MAX,
   MEMBER_ADDRESSES_MAX,
   SMALL_CLUSTER_MEMBERS_MAX,
@@ -302,6 +303,8 @@ class Libp2pAdapter implements Libp2pTransport {
 
   broadcast(frame: Uint8Array): void {
     if (this.#stopping !== undefined) return
+    if (this.#links.size < SMALL_CLUSTER_MEMBERS_MAX)
+      for (const peer of this.#links.peersWithoutGossip()) this.#links.send(peer, frame)
     // Signing is asynchronous, and the caller may reuse its buffer meanwhile.
     const published = this.#node.services.pubsub
       .publish(this.#topic, frame.slice())
@@ -403,10 +406,10 @@ class Libp2pAdapter implements Libp2pTransport {
     return this.#links.has(peer) ? 'done' : 'retry'
   }
 
-  /** A seed's name with many addresses shows a large cluster before its members are known. */
+  /** The addresses of a seed's name show the size of the cluster before its members are known. */
   #dialKind(seedAddresses = 0): DialKind {
     const nodes = Math.max(this.#knownPeers.size + 1, seedAddresses)
-    return nodes > SMALL_CLUSTER_MEMBERS_MAX ? 'direct' : 'connection'
+    return nodes > CONNECTED_NODES_MAX ? 'direct' : 'connection'
   }
 
   /** Called repeatedly for each peer on the local network, so one attempt at a time is enough. */

@@ -22,7 +22,7 @@ export type DialOutcome =
   | { readonly type: 'failed' }
 
 /**
- * - `connection`: a connection of libp2p, on which a link opens. For small clusters.
+ * - `connection`: a connection of libp2p, on which a link opens. See `CONNECTED_NODES_MAX`.
  * - `direct`: a link of `DirectLinks`, or else a connection.
  * - `overlay`: a connection to a peer that is linked already, so there is no hurry.
  */
@@ -124,7 +124,7 @@ export class Dialler {
         (await this.#directLinks.dial({ ...parsePeerAddress(ip), peer }, this.#timeoutMs, signal))
       if (found === this.#node.peerId.toString()) return { type: 'self' }
       if (found) return { type: 'connected', peer: found }
-      // In a large cluster, the peer is known to answer by now.
+      // With the other kinds, the peer is known to answer by now.
       const timeoutMs = kind === 'connection' ? this.#timeoutMs : OVERLAY_DIAL_TIMEOUT_MS
       const target = multiaddr(peer === undefined ? ip : `${ip}/p2p/${peer}`)
       const connection = await this.#node.dial(target, {

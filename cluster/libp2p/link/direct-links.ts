@@ -23,7 +23,7 @@ export interface DirectLinksDependencies {
 const [REFUSED, LINKED] = [0, 1]
 
 /**
- * Opens links without libp2p, for large clusters. A connection of libp2p for each pair would make
+ * Opens links without libp2p. A connection of libp2p for each pair would make
  * each new node cost seconds of processor time.
  *
  *     D → A  token, TLS     see `DirectHandshake`

@@ -1,6 +1,10 @@
 import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
 import { SMALL_CLUSTER_MEMBERS_MAX } from '../../resource-limits.ts'
-import { OVERLAY_DIAL_INTERVAL_MS, OVERLAY_QUIET_MS } from '../resource-limits.ts'
+import {
+  OVERLAY_DIAL_INTERVAL_MS,
+  OVERLAY_QUIET_MS,
+  SMALL_OVERLAY_QUIET_MS,
+} from '../resource-limits.ts'
 
 export interface GossipOverlayDependencies {
   readonly self: NodeId
@@ -17,14 +21,16 @@ export interface GossipOverlayDependencies {
 /**
  * Keeps the connections of libp2p over which gossipsub broadcasts. Direct links have none. A node
  * opens one at a time, because each takes as much processor time as ten links. If broadcasts
- * can wait, it opens none while members come and go.
+ * can wait, it opens none while members come and go. That includes a small cluster: there, a peer
+ * without a connection gets broadcasts on its link.
  */
 export class GossipOverlay {
   readonly #dependencies: GossipOverlayDependencies
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
+  #linkChangedMs = Number.NEGATIVE_INFINITY
   /** Differs between the nodes: the first connection of a process takes long, so not all open it at once. */
-  #quietAtMs = Number.NEGATIVE_INFINITY
+  readonly #quietMs = OVERLAY_QUIET_MS * (1 + 4 * Math.random())
 
   constructor(dependencies: GossipOverlayDependencies) {
     this.#dependencies = dependencies
@@ -32,7 +38,7 @@ export class GossipOverlay {
 
   /** A link has opened or closed. */
   onLinkChange(): void {
-    this.#quietAtMs = performance.now() + OVERLAY_QUIET_MS * (1 + 4 * Math.random())
+    this.#linkChangedMs = performance.now()
     this.onChange()
   }
 
@@ -49,12 +55,18 @@ export class GossipOverlay {
     clearTimeout(this.#timer)
   }
 
+  #mayConnect(): boolean {
+    const { isNeeded, linkedPeers } = this.#dependencies
+    const quietMs = performance.now() - this.#linkChangedMs
+    if (!isNeeded()) return quietMs >= this.#quietMs
+    return linkedPeers().length >= SMALL_CLUSTER_MEMBERS_MAX || quietMs >= SMALL_OVERLAY_QUIET_MS
+  }
+
   async #connectNext(): Promise<void> {
-    const { self, fanout, isNeeded, linkedPeers, connectedPeers, connect } = this.#dependencies
+    const { self, fanout, linkedPeers, connectedPeers, connect } = this.#dependencies
     const missing = missingConnections(self, linkedPeers(), connectedPeers(), fanout)
     const peer = missing[Math.floor(Math.random() * missing.length)]
-    const isQuiet = performance.now() >= this.#quietAtMs
-    if (peer !== undefined && (isQuiet || isNeeded())) await connect(peer)
+    if (peer !== undefined && this.#mayConnect()) await connect(peer)
     this.#timer = undefined
     if (peer !== undefined) this.onChange()
   }

@@ -157,6 +157,15 @@ export class Links {
     return this.#channels.has(peer) || this.#connectionsTo(peer).length > 0
   }
 
+  get size(): number {
+    return this.#channels.size
+  }
+
+  /** The peers with a direct link to which gossipsub cannot write. */
+  peersWithoutGossip(): NodeId[] {
+    return [...this.#directPeers].filter((peer) => !this.#gossipStreams.isOpen(peer))
+  }
+
   /** The linked peers. */
   peers(): NodeId[] {
     return [...this.#channels.keys()]

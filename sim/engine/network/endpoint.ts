@@ -1,5 +1,5 @@
 import type { Random } from '../../../cluster/random.ts'
-import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
+import { CONNECTED_NODES_MAX } from '../../../cluster/resource-limits.ts'
 import type { Transport, TransportListener } from '../../../cluster/transport.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
@@ -254,7 +254,7 @@ export class Endpoint implements Transport {
   #open(link: Link): void {
     const peer = peerOf(link, this)
     this.#links.set(peer.self, link)
-    const hasConnection = Math.max(this.#links.size, peer.#links.size) < SMALL_CLUSTER_MEMBERS_MAX
+    const hasConnection = Math.max(this.#links.size, peer.#links.size) < CONNECTED_NODES_MAX
     this.processor?.charge(hasConnection ? WORK_MS.connection : WORK_MS.directLink)
     this.mesh.invalidate()
     peer.mesh.invalidate()
