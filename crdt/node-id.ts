@@ -80,6 +80,24 @@ export function startOfIncarnation(incarnation: number): number {
   return Math.floor(incarnation / RANDOM_VALUES)
 }
 
+/** Where an id is in a sorted list, or where it belongs. */
+export function sortedIndexOf(sorted: readonly NodeId[], id: NodeId): number {
+  let [low, high] = [0, sorted.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((sorted[middle] as NodeId) < id) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** A sorted list with or without this id. The list itself if nothing changes. */
+export function withId(sorted: readonly NodeId[], id: NodeId, isIn: boolean): readonly NodeId[] {
+  const at = sortedIndexOf(sorted, id)
+  if ((sorted[at] === id) === isIn) return sorted
+  return isIn ? sorted.toSpliced(at, 0, id) : sorted.toSpliced(at, 1)
+}
+
 /** The same total order on every node: code unit order, independent of the locale. */
 export function compareNodeIds(a: NodeId, b: NodeId): number {
   return a < b ? -1 : a > b ? 1 : 0

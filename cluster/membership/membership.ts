@@ -1,4 +1,4 @@
-import { type NodeId, startOfIncarnation } from '../../crdt/node-id.ts'
+import { type NodeId, startOfIncarnation, withId } from '../../crdt/node-id.ts'
 import type { ClusterEvent } from '../event.ts'
 import { isGone, type MemberRecord, type MemberState } from '../message.ts'
 import {
@@ -57,8 +57,8 @@ export class Membership {
   readonly #unreachable = new Map<NodeId, number>()
   /** Until this time, a known member that was never linked may still be within its grace period. */
   #firstLinkGraceEndMs = Number.POSITIVE_INFINITY
-  #linkedPeers: readonly NodeId[] | undefined
-  #joiningPeers: readonly NodeId[] | undefined
+  #linkedPeers = NO_MEMBERS
+  #joiningPeers = NO_MEMBERS
   /** The liveness of no member changes before this time. */
   nextCheckMs = Number.POSITIVE_INFINITY
   #lastTickMs = Number.NEGATIVE_INFINITY
@@ -137,13 +137,11 @@ export class Membership {
 
   /** Members with an open link, ordered by id. */
   linkedPeers(): readonly NodeId[] {
-    this.#linkedPeers ??= [...this.#links].filter((id) => this.#members.has(id)).sort()
     return this.#linkedPeers
   }
 
   /** The linked peers that are joining, as far as this node knows. */
   joiningPeers(): readonly NodeId[] {
-    this.#joiningPeers ??= this.linkedPeers().filter((id) => this.record(id)?.state === 'joining')
     return this.#joiningPeers
   }
 
@@ -203,7 +201,7 @@ export class Membership {
 
   onLinkUp(id: NodeId, nowMs: number): void {
     this.#links.add(id)
-    this.#resetPeerLists()
+    this.#updatePeerLists(id)
     const member = this.#members.get(id)
     if (member === undefined) return
     member.wasLinked = true
@@ -214,7 +212,7 @@ export class Membership {
 
   onLinkDown(id: NodeId, nowMs: number): void {
     this.#links.delete(id)
-    this.#resetPeerLists()
+    this.#updatePeerLists(id)
     const member = this.#members.get(id)
     if (member === undefined) return
     member.unlinkedSinceMs = nowMs
@@ -375,11 +373,8 @@ export class Membership {
     if (isGone(record.state)) member.goneSinceMs = nowMs
     else if (changed && record.state !== 'suspect' && !isHeardAgain)
       this.failureDetector.recordContact(record.id, nowMs)
-    if (known === undefined) {
-      this.#members.set(record.id, member)
-      this.#linkedPeers = undefined
-    }
-    if (changed) this.#joiningPeers = undefined
+    if (known === undefined) this.#members.set(record.id, member)
+    if (changed) this.#updatePeerLists(record.id)
     if (!this.isLarge) this.rumours.add(record.id)
     this.#updateReachability(member, nowMs)
     this.#scheduleCheckBy(this.failureDetector.nextTransitionMs(record.id, 'alive'))
@@ -402,9 +397,10 @@ export class Membership {
     if (isLarge) this.rumours.clear()
   }
 
-  #resetPeerLists(): void {
-    this.#linkedPeers = undefined
-    this.#joiningPeers = undefined
+  #updatePeerLists(id: NodeId): void {
+    const state = this.#links.has(id) ? this.record(id)?.state : undefined
+    this.#linkedPeers = withId(this.#linkedPeers, id, state !== undefined)
+    this.#joiningPeers = withId(this.#joiningPeers, id, state === 'joining')
   }
 
   #scheduleCheckBy(atMs: number): void {
@@ -463,7 +459,7 @@ export class Membership {
     this.#counted.delete(id)
     this.#updateSize()
     this.#members.delete(id)
-    this.#resetPeerLists()
+    this.#updatePeerLists(id)
     this.rumours.delete(id)
     this.failureDetector.forget(id)
     this.#possiblyAlive.delete(id)

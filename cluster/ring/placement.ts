@@ -1,4 +1,4 @@
-import type { NodeId } from '../../crdt/node-id.ts'
+import { type NodeId, sortedIndexOf, withId } from '../../crdt/node-id.ts'
 import { ringPointsOf } from './ring-points.ts'
 
 /**
@@ -34,13 +34,24 @@ export class Placement {
   #index: PlacedIndex | undefined
 
   /** `capacities`: how many times the usual number of keys a member gets. Default: 1. */
-  constructor(members: Iterable<NodeId>, capacities?: ReadonlyMap<NodeId, number>) {
-    this.members = [...new Set(members)].sort()
+  constructor(members: Iterable<NodeId> | SortedMembers, capacities?: ReadonlyMap<NodeId, number>) {
+    this.members = 'view' in members ? members.sorted : [...new Set(members)].sort()
     this.#capacities = capacities
     const seats = capacities && seatsOf(this.members, capacities)
     this.#seats = seats ? [...seats.keys()].sort() : this.members
     this.#memberOfSeat = seats ? this.#seats.map((seat) => seats.get(seat) as NodeId) : this.members
-    this.view = this.#seats.reduce((sum, seat) => (sum + memberHash(seat)) >>> 0, 0)
+    this.view =
+      'view' in members
+        ? members.view
+        : this.#seats.reduce((sum, seat) => (sum + memberHash(seat)) >>> 0, 0)
+  }
+
+  /** The placement with one member more or less. Without capacities, it reads no other member. */
+  withMember(id: NodeId, isIn: boolean, capacities?: ReadonlyMap<NodeId, number>): Placement {
+    const sorted = withId(this.members, id, isIn)
+    if (capacities ?? this.#capacities) return new Placement(sorted, capacities)
+    const added = sorted.length - this.members.length
+    return new Placement({ sorted, view: (this.view + added * memberHash(id)) >>> 0 })
   }
 
   /**
@@ -56,7 +67,7 @@ export class Placement {
   }
 
   has(member: NodeId): boolean {
-    return this.members.includes(member)
+    return this.members[sortedIndexOf(this.members, member)] === member
   }
 
   /** The owner of a key; undefined while the ring is empty. */
@@ -101,13 +112,21 @@ export class Placement {
     if (this.#index === undefined) {
       const ring = ringIndexOf(this.#seats)
       const seats = indicesOf(ring.members, this.#seats)
-      this.#index = { ring, memberAt: Array.from(seats, (seat) => this.#memberOfSeat[seat]) }
+      this.#index = {
+        ring,
+        memberAt: seats.map((seat) => (seat === ABSENT ? undefined : this.#memberOfSeat[seat])),
+      }
     }
     return this.#index
   }
 }
 
 const SHORT_LIST_MAX = 16
+
+interface SortedMembers {
+  readonly sorted: readonly NodeId[]
+  readonly view: number
+}
 
 /** A ring that has the points of a placement, and perhaps those of further members. */
 interface PlacedIndex {
@@ -161,7 +180,9 @@ function ringIndexOf(members: readonly NodeId[]): RingIndex {
     nearest = ring
     fewest = missing
   }
-  const ring = updateRingIndex(nearest, members)
+  const keepsOthers = nearest.members.length + fewest <= (RING_EXCESS_MAX / 2) * members.length
+  const all = keepsOthers ? [...new Set([...nearest.members, ...members])].sort() : members
+  const ring = updateRingIndex(nearest, all)
   if (ringIndexCache.unshift(ring) > RING_INDEX_CACHE_SIZE) ringIndexCache.pop()
   return ring
 }
@@ -200,11 +221,11 @@ function updateRingIndex(ring: RingIndex, members: readonly NodeId[]): RingIndex
 const ABSENT = -1
 
 /** For each id in `ids`, its index in `others`, or ABSENT. Both lists are sorted. */
-function indicesOf(ids: readonly NodeId[], others: readonly NodeId[]): Int32Array {
+function indicesOf(ids: readonly NodeId[], others: readonly NodeId[]): number[] {
   let at = 0
-  return Int32Array.from(ids, (member) => {
-    while (at < others.length && (others[at] as NodeId) < member) at += 1
-    return others[at] === member ? at : ABSENT
+  return ids.map((member) => {
+    while (at < others.length && others[at] !== member && (others[at] as NodeId) < member) at += 1
+    return others[at] === member ? at++ : ABSENT
   })
 }
 
@@ -232,7 +253,7 @@ const OWNERS_MAX = 2 ** 16
  * The sorted points of the members that are `ABSENT` from a ring. Each is `position · 2^16 +
  * owner`, so that a numeric sort orders them.
  */
-function sortedPoints(members: readonly NodeId[], indices: Int32Array): Float64Array {
+function sortedPoints(members: readonly NodeId[], indices: readonly number[]): Float64Array {
   const lists = members.map((id, owner) =>
     indices[owner] === ABSENT ? ringPointsOf(id) : NO_POINTS,
   )

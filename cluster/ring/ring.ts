@@ -17,8 +17,7 @@ export class Ring {
   /** `isOrderly`: the member has fetched its counts before it joins, or hands them over as it leaves. */
   setMember(id: NodeId, isIn: boolean, nowMs: number, isOrderly = false): void {
     if (this.placement.has(id) === isIn) return
-    const others = this.placement.members.filter((member) => member !== id)
-    this.placement = this.placementOf(isIn ? [...others, id] : others)
+    this.placement = this.placement.withMember(id, isIn, this.#copyCapacities())
     this.changedMs = nowMs
     this.needsRepair ||= !isOrderly
   }
@@ -40,7 +39,10 @@ export class Ring {
   }
 
   placementOf(members: readonly NodeId[]): Placement {
-    const isWeighted = this.#capacities.size > 0
-    return new Placement(members, isWeighted ? new Map(this.#capacities) : undefined)
+    return new Placement(members, this.#copyCapacities())
+  }
+
+  #copyCapacities(): ReadonlyMap<NodeId, number> | undefined {
+    return this.#capacities.size > 0 ? new Map(this.#capacities) : undefined
   }
 }
