@@ -31,6 +31,8 @@ export const OVERLAY_DIAL_INTERVAL_MS = 1_000
 export const OVERLAY_QUIET_MS = 30_000
 /** That time in a small cluster. Longer: broadcasts of a new node get around a broken link later. */
 export const SMALL_OVERLAY_QUIET_MS = 5_000
+/** If its event loop is busier than this, a node of a small cluster waits as long as in a large one. */
+export const OVERLAY_UTILISATION_MAX = 0.2
 /** A direct link answers frames with a keepalive after this many intervals, if it has sent nothing else. */
 export const KEEPALIVE_ANSWER_INTERVALS = 3
 /** A link on which nothing was sent in such an interval gets a keepalive. */
@@ -84,6 +86,8 @@ export const LINK_LOSS_DIAL_DELAY_MS = 25
  * parts of a cluster that started separately, are found sooner. Longer: fewer queries.
  */
 export const DISCOVERY_INTERVAL_MS = 10_000
+/** The same while further answers have to confirm that a silent member has left the name. */
+export const RECHECK_MS = 1_000
 /** Maximum number of seeds, including those added while the node runs. */
 export const SEEDS_MAX = 64
 /**

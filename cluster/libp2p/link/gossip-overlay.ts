@@ -3,6 +3,7 @@ import { SMALL_CLUSTER_MEMBERS_MAX } from '../../resource-limits.ts'
 import {
   OVERLAY_DIAL_INTERVAL_MS,
   OVERLAY_QUIET_MS,
+  OVERLAY_UTILISATION_MAX,
   SMALL_OVERLAY_QUIET_MS,
 } from '../resource-limits.ts'
 
@@ -28,6 +29,7 @@ export class GossipOverlay {
   readonly #dependencies: GossipOverlayDependencies
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
+  #utilisation = performance.eventLoopUtilization()
   #linkChangedMs = Number.NEGATIVE_INFINITY
   /** Differs between the nodes: the first connection of a process takes long, so not all open it at once. */
   readonly #quietMs = OVERLAY_QUIET_MS * (1 + 4 * Math.random())
@@ -58,8 +60,11 @@ export class GossipOverlay {
   #mayConnect(): boolean {
     const { isNeeded, linkedPeers } = this.#dependencies
     const quietMs = performance.now() - this.#linkChangedMs
-    if (!isNeeded()) return quietMs >= this.#quietMs
-    return linkedPeers().length >= SMALL_CLUSTER_MEMBERS_MAX || quietMs >= SMALL_OVERLAY_QUIET_MS
+    const { utilization } = performance.eventLoopUtilization(this.#utilisation)
+    this.#utilisation = performance.eventLoopUtilization()
+    const isCalm = quietMs >= SMALL_OVERLAY_QUIET_MS && utilization < OVERLAY_UTILISATION_MAX
+    const isSmall = linkedPeers().length < SMALL_CLUSTER_MEMBERS_MAX
+    return quietMs >= this.#quietMs || (isNeeded() && (isCalm || !isSmall))
   }
 
   async #connectNext(): Promise<void> {

@@ -2,7 +2,6 @@ import cluster from 'node:cluster'
 import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
 import type { Logger } from 'pino'
-import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
 import { createFolder } from '../../base/data-file.ts'
 import type { OptionSpec } from '../../base/options/assert-options.ts'
 import { CLUSTER_OPTIONS } from '../../base/options/cluster-options.ts'
@@ -24,7 +23,6 @@ import {
   type ServeContext,
 } from './serve-context.ts'
 import { errorChainText, isProgrammingError, withOptionName } from './start-error.ts'
-import { lowerBackgroundThreads } from './start-priority.ts'
 
 const IDENTITY_FILE = 'identity.key'
 const SNAPSHOT_FILE = 'slow-limits.snapshot'
@@ -35,17 +33,13 @@ const USAGE_FOLDER = 'usage'
 const SHARES_ADDRESSES = cluster.isWorker
 /** How often a starting node checks whether it has joined the cluster. */
 const READY_POLL_INTERVAL_MS = 10
-const FLEET_POLL_INTERVAL_MS = 2_000
 
 /** Runs one node from start to stop. */
 export async function runNode(options: ServerOptions, context: ServeContext): Promise<ExitCode> {
   const { log, drain, stop, onJoined, announce } = context
   const rules = await versionsOf([options.rules, options.rlsConfig].filter(isPath))
   const { node, announcement } = await startOrFail(options, context)
-  void waitUntilJoined(node)
-    .then(onJoined)
-    .then(() => waitUntilFleet(node))
-    .then(lowerBackgroundThreads)
+  void waitUntilJoined(node).then(onJoined)
   announce(announcement)
   log.info({ event: 'started', ...announcement }, 'listening')
   watchRules(node, rules, log)
@@ -74,12 +68,6 @@ export async function runNode(options: ServerOptions, context: ServeContext): Pr
 async function waitUntilJoined(node: WeirNode): Promise<void> {
   while (node.readiness().state === 'joining')
     await after(READY_POLL_INTERVAL_MS, undefined, { ref: false })
-}
-
-/** A few nodes with many checks need their code optimised soon, also on a full machine. */
-async function waitUntilFleet(node: WeirNode): Promise<void> {
-  while (node.cluster().members.length <= SMALL_CLUSTER_MEMBERS_MAX)
-    await after(FLEET_POLL_INTERVAL_MS, undefined, { ref: false })
 }
 
 function isPath(source: string | null): source is string {

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
 
 /** On busy cores, a program with the usual priority gets about nine times as much time. */
@@ -25,23 +25,6 @@ export function lowerPriority(forMsMax = LOW_PRIORITY_MS_MAX): () => void {
   }
 }
 
-/**
- * Lowers the priority of the threads in which V8 optimises code and marks garbage, for good. In the
- * first minutes of a node they use a fifth of its processor time, and on a full machine its checks
- * would wait for them. Has an effect only on Linux, with a version of Node that names its threads.
- */
-export function lowerBackgroundThreads(): void {
-  const priority = below(getPriority())
-  for (const thread of threadIds()) {
-    try {
-      const name = readFileSync(`/proc/self/task/${thread}/comm`, 'utf8')
-      if (name.includes('V8Worker')) setPriority(thread, priority)
-    } catch {
-      // The thread has ended.
-    }
-  }
-}
-
 function below(priority: number): number {
   return Math.min(constants.priority.PRIORITY_LOW, priority + LOWER_BY)
 }
@@ -56,7 +39,10 @@ function canRaisePriority(usual: number): boolean {
   }
 }
 
-/** On Linux, each thread has its own priority. Those of V8 compile code, a fifth of the work. */
+/**
+ * On Linux, each thread has its own priority. All need the same one: those of V8 do a fifth of the work,
+ * and the main thread waits for them when it collects garbage.
+ */
 function setPriorityOfThreads(priority: number): void {
   setPriority(priority)
   for (const thread of threadIds()) {

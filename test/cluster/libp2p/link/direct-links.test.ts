@@ -42,7 +42,7 @@ async function greetedBy({ transport }: Node, key = secret) {
   return { handshake, socket, peer, self: nodeIdOf(identity) }
 }
 
-test('two nodes that dial each other keep one link, and get a connection for broadcasts', async () => {
+test('two nodes that dial each other keep one link, which also carries their first broadcast', async () => {
   const [a, b] = [await start('a'), await start('b')]
   dial(a, b)
   dial(b, a)
@@ -52,10 +52,8 @@ test('two nodes that dial each other keep one link, and get a connection for bro
   )
   a.transport.send(b.transport.self, Uint8Array.of(1))
   await until('the frame arrives', () => b.heard.frames.length === 1)
-  await until('a broadcast arrives', () => {
-    b.transport.broadcast(Uint8Array.of(2))
-    return a.heard.frames.length > 0
-  })
+  b.transport.broadcast(Uint8Array.of(2))
+  await until('the broadcast arrives', () => a.heard.frames.length > 0)
   expect(a.heard.linkEvents).toEqual([`linked ${b.transport.self}`])
   await transports.stop('b')
   await until('the end is confirmed', () =>
@@ -101,6 +99,5 @@ test('another node at the address of a peer is not taken for it', async () => {
   a.transport.addPeer(peer, [b.transport.addresses[0]?.split('/p2p/')[0] as string])
   const hasFailed = () => transports.faults('a').some(({ type }) => type === 'dial-failed')
   await until('the dial ends', () => hasFailed() || a.heard.linkEvents.length > 0, 5000)
-  console.log(a.heard.linkEvents, b.transport.self, transports.faults('a'))
   expect(a.heard.isLinked(peer)).toBe(false)
 })
