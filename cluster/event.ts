@@ -1,6 +1,7 @@
 import type { MergeResult } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryWrite } from './entries/entry.ts'
+import type { Evidence } from './membership/absence.ts'
 import type { MemberState, TraceContext, Verdict } from './message.ts'
 
 /**
@@ -13,6 +14,8 @@ export type ClusterEvent =
       readonly id: NodeId
       readonly name: string
       readonly state: MemberState
+      /** The member was dead already when this node learned of it. */
+      readonly isHearsay?: true
     }
   /**
    * There were other nodes to join, but none could be linked. This node continues alone, with the
@@ -24,6 +27,15 @@ export type ClusterEvent =
    * node without a link.
    */
   | { readonly type: 'hand_over_missed'; readonly members: number }
+  /** A peer that has left has ended before this node had all its counts. */
+  | { readonly type: 'hand_over_aborted'; readonly peer: NodeId }
+  /** There is new evidence that a dead member has ended. It does not count as possibly alive. */
+  | {
+      readonly type: 'member_ended'
+      readonly id: NodeId
+      readonly name: string
+      readonly evidence: Evidence
+    }
   | { readonly type: 'member_forgotten'; readonly id: NodeId }
   | { readonly type: 'ring_changed'; readonly view: number; readonly members: number }
   | { readonly type: 'link'; readonly peer: NodeId; readonly up: boolean }

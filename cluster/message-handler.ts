@@ -197,12 +197,23 @@ export class MessageHandler {
 
   #onMembershipSync(from: NodeId, sync: MembershipSyncMessage, nowMs: number): void {
     this.#mergeMembers(from, sync.members, nowMs)
+    this.#mergeAbsences(from, sync, nowMs)
     this.#membership.recordContact(from, nowMs)
     if (this.#membership.isLarge && this.#membership.record(from)?.state === 'dead')
       this.#membershipSync.onReturn(from, nowMs)
     if (sync.view === this.#membership.placement.view) return
     if (sync.view === EMPTY_RING_VIEW) this.#membershipSync.onNewPeer(from, nowMs)
     else this.#membershipSync.onViewMismatch(from, nowMs)
+  }
+
+  #mergeAbsences(from: NodeId, { members, absences }: MembershipSyncMessage, nowMs: number): void {
+    if (absences === undefined) return
+    for (const absence of absences) {
+      const record = members.find(({ id }) => id === absence.id)
+      if (record && this.#mayBeMember(record.id))
+        this.#membership.mergeAbsence(record, absence, nowMs)
+    }
+    this.#membershipSync.onAbsences(from, absences, nowMs)
   }
 
   #onForward(from: NodeId, forward: ForwardMessage, nowMs: number): void {
@@ -277,7 +288,7 @@ export class MessageHandler {
       const known = membership.record(id)
       const isNew = membership.merge(record, nowMs)
       if (id === membership.self.id && isAccusation(record, known))
-        this.#membershipSync.onAccused(from)
+        this.#membershipSync.onAccused(from, nowMs)
       // Most rumours are known already, and a large cluster has many of them.
       if (!isNew) continue
       if (known?.state === 'dead') this.#onMemberReturned(id, nowMs)

@@ -2,6 +2,7 @@ import type { Counts, DigestBlock, KeyRef, RequestedBuckets } from '../crdt/coun
 import type { LevelsBlock } from '../crdt/levels.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryMessage } from './entries/entry-message.ts'
+import type { Absence } from './membership/absence.ts'
 import type { ContactList } from './membership/failure-detector.ts'
 import type { TableId, WeightTable } from './partition/weight-table.ts'
 import type { QueryMessage } from './query/query-message.ts'
@@ -108,6 +109,8 @@ export interface MembershipSyncMessage {
   readonly type: 'membership-sync'
   readonly view: number
   readonly members: readonly MemberRecord[]
+  /** For those of the members that are suspect or dead. Release 0.4.0 ignores this field. */
+  readonly absences?: readonly Absence[] | undefined
 }
 
 /** The actions that have a number on the wire. */

@@ -1,18 +1,21 @@
 import type { Counts } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import { AntiEntropy } from './anti-entropy/anti-entropy.ts'
+import { DisplacedKeys } from './anti-entropy/displaced-keys.ts'
 import { HandOver } from './anti-entropy/hand-over.ts'
 import { EntryReplication } from './entries/entry-replication.ts'
 import { GossipSchedule } from './gossip/gossip-schedule.ts'
 import { Gossiper } from './gossip/gossiper.ts'
 import { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import { ClockOffsets } from './membership/clock-offsets.ts'
+import { ClosedLinks } from './membership/closed-links.ts'
 import { Heartbeats } from './membership/heartbeats.ts'
 import { JoinBarrier } from './membership/join-barrier.ts'
 import { Membership } from './membership/membership.ts'
 import { MembershipSync } from './membership/membership-sync.ts'
 import { PeerMetadataTable } from './membership/peer-metadata.ts'
 import { SeedContact, type SeedContactOptions } from './membership/seed-contact.ts'
+import { SeedListings } from './membership/seed-listings.ts'
 import type { MemberRecord, Message, NodeDescription } from './message.ts'
 import { MessageHandler } from './message-handler.ts'
 import { type Effects, Outbox } from './outbox.ts'
@@ -24,6 +27,7 @@ import type { AllotmentHandler, AllotmentMessage } from './regions/allotment-mes
 import { Regions } from './regions/regions.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK } from './resource-limits.ts'
+import { LostCopies } from './ring/lost-copies.ts'
 import { type CopiesWanted, ReplicaSets } from './ring/replica-sets.ts'
 import { Forwarder } from './routing/forwarder.ts'
 import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
@@ -77,7 +81,7 @@ export interface ReplicaOptions extends SeedContactOptions {
 /** A change of the link to a peer, as the transport reports it. */
 export type LinkChange =
   | { readonly type: 'link-up'; readonly protocolVersion: number }
-  | { readonly type: 'link-down' }
+  | { readonly type: 'link-down'; readonly isClosedByPeer?: boolean | undefined }
   | { readonly type: 'connection-refused' }
 
 /** Messages that nodes also exchange without any check. They do not end the rest of a node. */
@@ -110,6 +114,10 @@ export class Replica {
   readonly localModeSync: LocalModeSync
   readonly entries: EntryReplication
   readonly handOver: HandOver
+  readonly seedListings: SeedListings
+  readonly lostCopies: LostCopies
+  readonly #displacedKeys: DisplacedKeys
+  readonly #closedLinks: ClosedLinks
   readonly #state: ReplicatedState
   readonly #gossipIntervalMs: number
   readonly #outbox = new Outbox()
@@ -151,6 +159,11 @@ export class Replica {
     this.regions = new Regions(membership, this.peerMetadata)
     this.weightTables = new PartitionWeightTables(membership, outbox)
     this.#membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs)
+    this.#closedLinks = new ClosedLinks(membership)
+    this.seedListings = new SeedListings(membership, (ids, atMs) =>
+      this.#membershipSync.announce(ids, atMs),
+    )
+    this.lostCopies = new LostCopies(membership, this.replicaSets)
     this.#heartbeats = new Heartbeats(membership, this.weightTables, outbox, random)
     this.#joinBarrier = new JoinBarrier(
       nowMs,
@@ -178,7 +191,8 @@ export class Replica {
       nowMs,
     )
     this.#antiEntropy = antiEntropy
-    this.handOver = new HandOver({ membership, state, replicaSets, antiEntropy, isCongested })
+    this.handOver = new HandOver({ membership, replicaSets, antiEntropy, isCongested })
+    this.#displacedKeys = new DisplacedKeys({ membership, replicaSets, antiEntropy, isCongested })
     this.localModeSync = new LocalModeSync(
       { membership, state, antiEntropy, replicaSets, outbox },
       nowMs,
@@ -211,8 +225,11 @@ export class Replica {
       outbox,
       decide,
     })
-    this.reachability = new Reachability(membership, this.weightTables, () =>
-      forwarder.unresponsivePeers(),
+    this.reachability = new Reachability(
+      membership,
+      this.weightTables,
+      () => forwarder.unresponsivePeers(),
+      replicaSets.zones,
     )
 
     // What calls these components: messages, changes of links, and time.
@@ -252,6 +269,9 @@ export class Replica {
       this.clockOffsets,
       this.membership,
       this.replicaSets.zones,
+      this.#closedLinks,
+      this.lostCopies,
+      this.handOver,
       this.#joinBarrier,
       this.#heartbeats,
       // Before all components that send something, because a peer must know first who this is.
@@ -348,6 +368,7 @@ export class Replica {
         this.#onLinkUp(from, nowMs)
         break
       case 'link-down':
+        if (message.isClosedByPeer) this.#closedLinks.onClosedByPeer(from, nowMs)
         this.#onLinkDown(from, nowMs)
         break
       case 'connection-refused':
@@ -368,8 +389,12 @@ export class Replica {
       this.#forget(id)
       this.#outbox.emit({ type: 'member_forgotten', id })
     }
+    this.#closedLinks.tick(nowMs)
+    this.lostCopies.tick(nowMs)
+    this.#membershipSync.tick(nowMs)
     this.#antiEntropy.tick(() => this.#linkedRingMembers(), nowMs)
     this.handOver.tick(nowMs)
+    this.#displacedKeys.tick(nowMs)
     this.#gossiper.tick(nowMs)
     this.localModeSync.tick(nowMs)
     this.entries.tick(nowMs)
@@ -404,7 +429,7 @@ export class Replica {
    * still arrive. It should run until `handOver` is complete.
    */
   leave(nowMs: number): void {
-    if (this.replicaSets.hasBeenPartial) this.handOver.start()
+    this.handOver.start(nowMs)
     // Finds counts that gossip lost and did not repeat, while this node drains.
     if (!this.replicaSets.isPartial)
       for (const peer of this.membership.linkedPeers()) this.#antiEntropy.startSync(peer, nowMs)
@@ -459,7 +484,9 @@ export class Replica {
       this.#gossiper.tick(nowMs)
     this.#forwarder.flush(this.membership.placement.view, nowMs)
     for (const event of this.membership.takeEvents()) this.#outbox.emit(event)
-    return this.#outbox.takeEffects()
+    const effects = this.#outbox.takeEffects()
+    for (const event of effects.events) this.lostCopies.onEvent(event, nowMs)
+    return effects
   }
 
   /** Peers relay gossip, so its author needs no link. All other messages come from linked peers. */

@@ -107,7 +107,10 @@ export interface ReplicatedState {
     nowMs: number,
     filter?: (hashHi: number, writer: NodeId) => boolean,
   ): RepairBatch
-  /** All live entries, for the recipients of their keys. Starts at `cursor` and reads at most `rowsMax` rows. */
+  /**
+   * All live entries, for the recipients of their keys. The slowest limits come first. Starts at `cursor`
+   * and reads at most `rowsMax` rows.
+   */
   nextCountsByRecipient(
     recipientsOf: (hashHi: number) => readonly NodeId[],
     cursor: ScanCursor,

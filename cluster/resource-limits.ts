@@ -246,6 +246,14 @@ export const SUSPICION_TIMEOUT_MS = 3_000
  * was lost, because then another member still hears it.
  */
 export const CONNECTION_REFUSED_DOUBT_MS = 250
+/** The same for a link that the member has closed. Stalls of this node make a contact seem later. */
+export const CLOSED_LINK_DOUBT_MS = 3_000
+/** A cached DNS answer may be this old. It is the default of CoreDNS on Kubernetes. */
+export const DNS_STALE_MS = 30_000
+/** A silent member has ended if this many DNS answers in a row lack its address. */
+export const UNLISTED_ANSWERS = 3
+/** While dead members may be alive, a node asks one peer this often for evidence of their end. */
+export const ABSENCE_INTERVAL_MS = 1_000
 /** Default time after which a dead or left member is forgotten and no longer dialled. */
 export const FORGET_AFTER_MS = 600_000
 /** A node that finds no other node to join continues alone after this time. */
@@ -297,8 +305,23 @@ export const ZONE_SEARCH_NODES = 16
  * if others leave at the same time, it begins again for each of them.
  */
 export const HAND_OVER_SETTLE_MS = 50
+/** Time between the hand-overs of nodes that leave together, and between the first and the last. */
+export const HAND_OVER_TURN_MS = 250
+export const HAND_OVER_TURNS_MS_MAX = 4_000
 /** How long a node that has left waits until its counts are handed over. */
-export const HAND_OVER_MS_MAX = 10_000
+export const HAND_OVER_MS_MAX = 15_000
+/** With full replication, it waits at most this long for comparisons, which find lost gossip. */
+export const HAND_OVER_COMPARISON_MS = 1_000
+/** Members that die within this time may take all copies of a key with them. */
+export const COPIES_REPAIR_MS = 10_000
+/**
+ * The counts of former nodes become summaries when the ring has not changed for this time. Shorter:
+ * a replica may not have all of them yet.
+ */
+export const COMPACTION_AFTER_MS = 10_000
+/** A cluster writes its first summaries when it has counts of this many former actors. */
+export const COMPACTION_ACTORS_MIN = 32
+export const COMPACTION_ROWS_PER_TICK = 1_024
 /**
  * Peers with which a node of a large cluster begins to compare its counts in one gossip interval,
  * after a member was lost. More: keys have all their replicas sooner, but nodes have more work.
@@ -365,6 +388,11 @@ export const RELAY_INTERVALS = 1
  * that, the cause may be a crash.
  */
 export const PARTITION_HOLD_MS = 10_000
+/**
+ * The hold of a large cluster that misses only members of one zone. Longer: when one of three zones
+ * fails, keys that use 80 % of their rate are refused.
+ */
+export const ZONE_HOLD_MS = 5_000
 /**
  * Weight of a member with an average share of the demand, and minimum weight of a member without
  * demand.

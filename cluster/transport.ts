@@ -72,10 +72,12 @@ export interface TransportListener {
    */
   onLinkUp(peer: NodeId, protocolVersion: number): void
   /**
-   * The stream is closed. The cause is unknown: the peer may have died, or the network may be
-   * partitioned.
+   * The stream is closed. The peer may have died, or the network may be partitioned.
+   * `isClosedByPeer`: this node has not closed it, neither on purpose nor after a timeout.
    */
-  onLinkDown(peer: NodeId): void
+  onLinkDown(peer: NodeId, isClosedByPeer?: boolean): void
+  /** The name of a seed was looked up. Returns whether to repeat that soon. */
+  onSeedListing?(listing: SeedListing): boolean
   /**
    * The peer's host refused a connection, so no process listens at the peer's address any more.
    * This confirms that the peer is dead.
@@ -88,6 +90,15 @@ export interface TransportListener {
    * heartbeats all the time.
    */
   isSilent?(peer: NodeId): boolean | undefined
+}
+
+/** Who is behind the addresses of a seed's name. */
+export interface SeedListing {
+  readonly name: string
+  /** The nodes that have last answered at them, or announce them. This node may be one of them. */
+  readonly nodes: readonly NodeId[]
+  /** Addresses that neither answer nor refuse connections. */
+  readonly silentAddresses: number
 }
 
 /** Additional methods of a transport that finds peers by itself. */

@@ -14,6 +14,7 @@ import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import {
   ANTI_ENTROPY_INTERVAL_MS,
   COMPARISONS_PER_INTERVAL,
+  COPIES_REPAIR_MS,
   FRAME_DIGESTS_MAX,
   GOSSIP_INTERVAL_MS,
   JOINER_REPAIR_BATCHES_PER_TICK,
@@ -170,9 +171,31 @@ export class AntiEntropy {
     })
   }
 
-  /** Tells a peer that it has got all counts of this node. It is synced when it has confirmed that. */
+  /** Pushes the counts of the next keys to their recipients. Returns undefined after the last key. */
+  pushNext(
+    recipientsOf: (hashHi: number) => readonly NodeId[],
+    cursor: ScanCursor,
+    nowMs: number,
+  ): ScanCursor | undefined {
+    const batch = this.#state.nextCountsByRecipient(
+      recipientsOf,
+      cursor,
+      REPAIR_ROWS_PER_TICK,
+      nowMs,
+    )
+    for (const [peer, messages] of batch.counts)
+      for (const counts of messages) this.push(peer, counts)
+    return batch.next
+  }
+
+  /** Tells a peer that it has got all counts of this node. */
   endHandOver(peer: NodeId, nowMs: number): void {
     this.#sendDigest(peer, [], false, nowMs)
+  }
+
+  /** Whether the peer has answered each `endHandOver`. */
+  hasConfirmed(peer: NodeId): boolean {
+    return !this.#pendingDigests.get(peer)?.digests.some(({ blocks }) => blocks.length === 0)
   }
 
   /**
@@ -218,8 +241,11 @@ export class AntiEntropy {
 
   onLinkDown(peer: NodeId): void {
     const hasLeft = this.#membership.record(peer)?.state === 'left'
-    if (!this.#handedOver.delete(peer) && hasLeft && this.#replicaSets.isPartial)
+    if (!this.#handedOver.delete(peer) && hasLeft && this.#replicaSets.isPartial) {
       this.#isHandOverMissing = true
+      if (this.#membership.self.state === 'active')
+        this.#outbox.emit({ type: 'hand_over_aborted', peer })
+    }
     this.#peersToCompare = this.#peersToCompare.filter((other) => other !== peer)
     this.#pendingDigests.delete(peer)
     this.#answeredPeers.delete(peer)
@@ -322,10 +348,14 @@ export class AntiEntropy {
     const { isLarge, ringChangedMs } = this.#membership
     // While members return after a split, each comparison would have to be repeated.
     const dueMs = Math.max(this.#nextComparisonsMs, ringChangedMs + GOSSIP_INTERVAL_MS)
-    if (isLarge && nowMs < dueMs) return
+    // After partial replication, all peers would send the same missing keys at once.
+    const isFilling =
+      !this.#replicaSets.isPartial && this.#replicaSets.wasPartialSince(nowMs - COPIES_REPAIR_MS)
+    if ((isLarge || isFilling) && nowMs < dueMs) return
     this.#nextComparisonsMs = nowMs + GOSSIP_INTERVAL_MS
     const count = isLarge ? COMPARISONS_PER_INTERVAL : this.#peersToCompare.length
-    for (const peer of this.#peersToCompare.splice(0, count)) this.startSync(peer, nowMs)
+    for (const peer of this.#peersToCompare.splice(0, isFilling ? 1 : count))
+      this.startSync(peer, nowMs)
   }
 
   /**

@@ -1,14 +1,18 @@
-import type { NodeId } from '../../crdt/node-id.ts'
+import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isGone } from '../message.ts'
-import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
-import { HAND_OVER_SETTLE_MS, REPAIR_ROWS_PER_TICK } from '../resource-limits.ts'
+import type { ScanCursor } from '../replicated-state.ts'
+import {
+  HAND_OVER_COMPARISON_MS,
+  HAND_OVER_SETTLE_MS,
+  HAND_OVER_TURN_MS,
+  HAND_OVER_TURNS_MS_MAX,
+} from '../resource-limits.ts'
 import type { ReplicaSets } from '../ring/replica-sets.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
 
 export interface HandOverDependencies {
   readonly membership: Membership
-  readonly state: ReplicatedState
   readonly replicaSets: ReplicaSets
   readonly antiEntropy: AntiEntropy
   /** Whether earlier messages still wait to be sent to this peer. Default: never. */
@@ -26,21 +30,34 @@ export interface HandOverDependencies {
  * If P has left before it answers, L has learned that earlier on the same stream, and begins again
  * with the new ring. If P leaves later, it hands the counts over itself. So they reach a node that
  * stays, however many leave at once.
+ *
+ * With full replication, active peers have all counts but the last ones, and only confirm these.
+ * Limits that were set at run time reach each node before it becomes active. So if only joiners stay,
+ * this node waits until one of them is active.
  */
 export class HandOver {
   readonly #dependencies: HandOverDependencies
-  #isStarted = false
+  #startMs: number | undefined
+  /** Whether the peers that stay may lack any of the counts. */
+  #sendsAll = false
   /** The ring for which the counts are being sent, or were sent. */
   #view: number | undefined
   /** Undefined when everything is sent. */
   #cursor: ScanCursor | undefined
+  /** The peers that have got the empty digest for this ring. */
+  readonly #told = new Set<NodeId>()
+  #tickedMs = 0
+  /** Does not shrink when earlier leavers end. */
+  #waitMs = 0
 
   constructor(dependencies: HandOverDependencies) {
     this.#dependencies = dependencies
   }
 
-  start(): void {
-    this.#isStarted = true
+  start(nowMs: number): void {
+    this.#startMs = nowMs
+    const { replicaSets, membership } = this.#dependencies
+    this.#sendsAll = replicaSets.wasPartialSince(0) || membership.joiningPeers().length > 0
   }
 
   /** Whether work is in progress that needs the next tick. */
@@ -48,46 +65,73 @@ export class HandOver {
     return this.#cursor !== undefined
   }
 
-  /** Whether the node may end. It waits for a silent peer until that is dead, and others replace it. */
+  /** Whether the node may end. It waits for a silent replica until that is dead, and others replace it. */
   get isComplete(): boolean {
     const { membership, antiEntropy } = this.#dependencies
-    const staying = this.#isStarted ? this.#stayingPeers() : []
-    if (staying.length === 0) return true
-    const isSent = this.#view === membership.placement.view && this.#cursor === undefined
-    return isSent && staying.every((peer) => antiEntropy.isSynced(peer))
+    const staying = this.#stayingPeers()
+    if (this.#startMs === undefined || staying.length === 0) return true
+    const awaited = this.#sendsAll ? staying : this.#heardPeers(this.#tickedMs)
+    return (
+      this.#view === membership.placement.view &&
+      awaited.some((peer) => membership.placement.has(peer)) &&
+      awaited.every((peer) => this.#told.has(peer) && antiEntropy.hasConfirmed(peer))
+    )
   }
 
   /** Whether nodes that stay have the counts. True if none stays, but false if this node is cut off. */
   isConfirmed(nowMs: number): boolean {
-    const isAlone = this.#isStarted && this.#stayingPeers().length === 0
+    const isAlone = this.#startMs !== undefined && this.#stayingPeers().length === 0
     return isAlone ? this.#dependencies.membership.unreachable(nowMs).size === 0 : this.isComplete
   }
 
+  /** A peer with a new link has got nothing on it. */
+  onLinkUp(): void {
+    this.#view = undefined
+  }
+
   tick(nowMs: number): void {
-    if (!this.#isStarted) return
-    const { membership, isCongested = () => false } = this.#dependencies
+    if (this.#startMs === undefined) return
+    this.#tickedMs = nowMs
+    const { membership, antiEntropy, isCongested = () => false } = this.#dependencies
     const { placement, ringChangedMs } = membership
-    if (placement.view !== this.#view) {
-      if (nowMs - ringChangedMs < HAND_OVER_SETTLE_MS) return
+    // A pass ends before the next one begins, so that frequent changes do not starve the last keys.
+    if (placement.view !== this.#view && this.#cursor === undefined) {
+      this.#sendsAll ||= placement.members.length === 0
+      if (this.#sendsAll && nowMs - ringChangedMs < HAND_OVER_SETTLE_MS) return
+      if (this.#sendsAll && nowMs - this.#startMs < this.#turnMs()) return
       this.#view = placement.view
-      this.#cursor = { rule: 0, row: 0 }
+      this.#cursor = this.#sendsAll ? { rule: 0, row: 0 } : undefined
+      this.#told.clear()
     }
     if (this.#cursor !== undefined && !this.#heardPeers(nowMs).some(isCongested))
       this.#sendNext(this.#cursor, nowMs)
+    if (this.#cursor !== undefined || placement.view !== this.#view) return
+    const mayCompare = !this.#sendsAll && nowMs - this.#startMs < HAND_OVER_COMPARISON_MS
+    for (const peer of this.#stayingPeers()) {
+      const isComparing = mayCompare && (antiEntropy.isActive || !antiEntropy.isSynced(peer))
+      if (isComparing || this.#told.has(peer)) continue
+      this.#told.add(peer)
+      antiEntropy.endHandOver(peer, nowMs)
+    }
+  }
+
+  /** Nodes that leave together begin one after the other, so that those that stay have time for checks. */
+  #turnMs(): number {
+    const { membership } = this.#dependencies
+    const leaving = membership.linkedPeers().filter((id) => membership.record(id)?.state === 'left')
+    const eachMs = Math.min(HAND_OVER_TURN_MS, HAND_OVER_TURNS_MS_MAX / leaving.length)
+    // The first one waits, too: all are still busy with the transfers of ownership.
+    const turn = Math.floor(leaving.length / 4) + sortedIndexOf(leaving, membership.self.id)
+    this.#waitMs = Math.max(this.#waitMs, turn * eachMs)
+    return this.#waitMs
   }
 
   #sendNext(cursor: ScanCursor, nowMs: number): void {
-    const { membership, state, replicaSets, antiEntropy } = this.#dependencies
+    const { membership, replicaSets, antiEntropy } = this.#dependencies
     const { self } = membership
     const replicasOf = (hashHi: number) =>
       replicaSets.replicas(hashHi).filter((id) => id !== self.id && membership.isLinked(id))
-    const batch = state.nextCountsByRecipient(replicasOf, cursor, REPAIR_ROWS_PER_TICK, nowMs)
-    for (const [peer, messages] of batch.counts) {
-      for (const counts of messages) antiEntropy.push(peer, counts)
-    }
-    this.#cursor = batch.next
-    if (batch.next !== undefined) return
-    for (const peer of this.#stayingPeers()) antiEntropy.endHandOver(peer, nowMs)
+    this.#cursor = antiEntropy.pushNext(replicasOf, cursor, nowMs)
   }
 
   #stayingPeers(): NodeId[] {

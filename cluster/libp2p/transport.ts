@@ -220,7 +220,7 @@ class Libp2pAdapter implements Libp2pTransport {
           onLinkUp: (peer, version) => this.#onLinkUp(peer, version),
           onFrame: (peer, frame) => this.#notify((listener) => listener.onFrame(peer, frame)),
           onOversizedFrame: (peer) => this.#notify((listener) => listener.onOversizedFrame?.(peer)),
-          onLinkDown: (peer) => this.#onLinkDown(peer),
+          onLinkDown: (peer, isClosedByPeer) => this.#onLinkDown(peer, isClosedByPeer),
           onConnectionClosed: () => this.#overlay.onChange(),
         },
       },
@@ -260,13 +260,15 @@ class Libp2pAdapter implements Libp2pTransport {
     })
     this.#initialSeeds = options.seeds
     this.#seeds = new Seeds({
+      self,
+      onListing: (listing) => this.#listener?.onSeedListing?.(listing) ?? false,
       dialler: this.#dialler,
       redialLoop: this.#redialLoop,
       multicast: this.#multicast,
       dialKind: (addresses) => this.#dialKind(addresses),
       isLinked: (peer) => this.#links.has(peer),
       isConnected: (peer) => this.#links.isConnected(peer),
-      linkedPeerAt: (ip) => this.#linkedPeerAt(ip),
+      peersAt: (ip) => this.#peersAt(ip),
       isAnsweredByOther: (startMs) => dependencies.duplicateIdentity.isAnsweredByOther(startMs),
       onFault,
     })
@@ -427,13 +429,11 @@ class Libp2pAdapter implements Libp2pTransport {
     this.#redialLoop.add(key, attempt, this.#dialDelayMs(peer, DIAL_DELAY_MS))
   }
 
-  #linkedPeerAt(ip: string): NodeId | undefined {
-    for (const [peer, { addresses }] of this.#knownPeers) {
-      if (!this.#links.has(peer)) continue
-      const at = addresses.map((address) => formatPeerAddress({ ...address, peer: undefined }))
-      if (at.includes(ip)) return peer
-    }
-    return undefined
+  #peersAt(ip: string): NodeId[] {
+    const isAt = (address: PeerAddress) => formatPeerAddress({ ...address, peer: undefined }) === ip
+    return [...this.#knownPeers].flatMap(([peer, { addresses }]) =>
+      addresses.some(isAt) ? peer : [],
+    )
   }
 
   #onLinkUp(peer: NodeId, version: number): void {
@@ -442,9 +442,9 @@ class Libp2pAdapter implements Libp2pTransport {
     this.#overlay.onLinkChange()
   }
 
-  #onLinkDown(peer: NodeId): void {
+  #onLinkDown(peer: NodeId, isClosedByPeer: boolean): void {
     this.#overlay.onLinkChange()
-    this.#notify((listener) => listener.onLinkDown(peer))
+    this.#notify((listener) => listener.onLinkDown(peer, isClosedByPeer))
     this.#redialLoop.retry(peer, this.#dialDelayMs(peer, LINK_LOSS_DIAL_DELAY_MS))
     // Dial the peer's own addresses first, because a seed may have the same address.
     this.#seeds.onLinkDown(peer, DIAL_DELAY_MS)

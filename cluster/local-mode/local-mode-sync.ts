@@ -122,7 +122,7 @@ export class LocalModeSync {
       return { type: nowMs < this.#syncedUntilMs ? 'synced' : 'pending', members }
     }
     // Copying all keys to all nodes can take long, so owners go on deciding meanwhile.
-    if (!this.#wasSynced && !this.#isReady && replicaSets.hasBeenPartial) return undefined
+    if (!this.#wasSynced && !this.#isReady && replicaSets.wasPartialSince(0)) return undefined
     if (!this.#wasSynced) return { type: 'pending', members }
     return {
       type: nowMs >= this.#lastBoundedMs + LOCAL_SYNC_VALID_MS ? 'isolated' : 'pending',

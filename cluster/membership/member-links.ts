@@ -17,5 +17,7 @@ export function maintainLinks(
     if (isPeer && record.state !== 'left') transport.addPeer(event.id, record.addresses)
   } else if (event.type === 'link' && !event.up) {
     if (membership.record(event.peer)?.state === 'left') transport.removePeer(event.peer)
+  } else if (event.type === 'member_ended') {
+    if (membership.shownState(event.id) === 'left') transport.removePeer(event.id)
   } else if (event.type === 'member_forgotten') transport.removePeer(event.id)
 }

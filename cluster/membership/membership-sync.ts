@@ -1,7 +1,12 @@
-import type { NodeId } from '../../crdt/node-id.ts'
+import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
 import type { MemberRecord } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
-import { FRAME_MEMBERS_MAX, MEMBERSHIP_SYNCS_PER_INTERVAL } from '../resource-limits.ts'
+import {
+  ABSENCE_INTERVAL_MS,
+  FRAME_MEMBERS_MAX,
+  MEMBERSHIP_SYNCS_PER_INTERVAL,
+} from '../resource-limits.ts'
+import type { Absence } from './absence.ts'
 import type { Membership } from './membership.ts'
 
 /**
@@ -25,6 +30,7 @@ export class MembershipSync {
   /** When each peer has last got single records. */
   readonly #lastNoticeMs = new Map<NodeId, number>()
   #budget = { untilMs: Number.NEGATIVE_INFINITY, syncs: 0 }
+  #questions = { nextMs: 0, count: 0 }
 
   constructor(membership: Membership, outbox: Outbox, intervalMs: number) {
     this.#membership = membership
@@ -35,16 +41,49 @@ export class MembershipSync {
   /** A new link: the peer has received nothing on it yet. */
   onLinkUp(peer: NodeId, nowMs: number): void {
     this.forget(peer)
-    if (this.#membership.isLarge) this.#send(peer, this.#joiners())
+    if (this.#membership.isLarge) this.#send(peer, this.#joiners(), nowMs)
     else this.#sendAllMembers(peer, nowMs)
   }
 
   /** Two joiners that do not know each other would both own some keys, and no view shows them. */
   #joiners(): MemberRecord[] {
+    if (this.#membership.self.state !== 'active') return []
+    return this.#records(this.#membership.joiningPeers().slice(0, FRAME_MEMBERS_MAX - 1))
+  }
+
+  #records(ids: readonly NodeId[]): MemberRecord[] {
+    return ids.flatMap((id) => this.#membership.record(id) ?? [])
+  }
+
+  /** No view shows the dead members that may be alive. So the peers get some of them in turn. */
+  tick(nowMs: number): void {
     const membership = this.#membership
-    if (membership.self.state !== 'active') return []
-    const some = membership.joiningPeers().slice(0, FRAME_MEMBERS_MAX - 1)
-    return some.flatMap((id) => membership.record(id) ?? [])
+    const unreachable = membership.unreachable(nowMs)
+    const { nextMs, count } = this.#questions
+    if (unreachable.size === 0 || nowMs < nextMs) return
+    this.#questions = { nextMs: nowMs + ABSENCE_INTERVAL_MS, count: count + 1 }
+    const dead = this.#records([...unreachable.keys()]).filter(({ state }) => state === 'dead')
+    const peers = membership.linkedPeers().filter((id) => !unreachable.has(id))
+    const peer = peers[(sortedIndexOf(peers, membership.self.id) + count) % peers.length]
+    if (dead.length === 0 || peer === undefined) return
+    const first = (count * (FRAME_MEMBERS_MAX - 1)) % dead.length
+    const rotated = [...dead.slice(first), ...dead.slice(0, first)]
+    this.#send(peer, rotated.slice(0, FRAME_MEMBERS_MAX - 1), nowMs)
+  }
+
+  /** Tells a peer which of the members that it misses have left or ended. */
+  onAbsences(peer: NodeId, absences: readonly Absence[], nowMs: number): void {
+    const missed = absences.filter(({ evidence }) => evidence.length === 0).map(({ id }) => id)
+    const ended = this.#records(missed).filter(({ id, state }) => {
+      return state === 'left' || (this.#membership.absence(id, nowMs)?.evidence.length ?? 0) > 0
+    })
+    if (ended.length > 0) this.#send(peer, ended, nowMs)
+  }
+
+  /** Sends what this node knows about these members to all peers. */
+  announce(members: readonly NodeId[], nowMs: number): void {
+    for (const peer of this.#membership.linkedPeers())
+      this.#send(peer, this.#records(members), nowMs)
   }
 
   /** The peer acts on another view. */
@@ -62,12 +101,12 @@ export class MembershipSync {
     const record = membership.record(peer)
     if (record === undefined || !membership.isLinked(peer)) return
     if (!membership.isLarge) this.#sendAllMembers(peer, nowMs)
-    else if (this.#takeTurn(this.#lastNoticeMs, peer, nowMs)) this.#send(peer, [record])
+    else if (this.#takeTurn(this.#lastNoticeMs, peer, nowMs)) this.#send(peer, [record], nowMs)
   }
 
   /** The peer considers this node suspect or dead. A large cluster does not broadcast the refutation. */
-  onAccused(peer: NodeId): void {
-    if (this.#membership.isLarge && this.#membership.isLinked(peer)) this.#send(peer, [])
+  onAccused(peer: NodeId, nowMs: number): void {
+    if (this.#membership.isLarge && this.#membership.isLinked(peer)) this.#send(peer, [], nowMs)
   }
 
   /** The peer's ring is empty, and this node may be the only one that it knows. */
@@ -88,19 +127,22 @@ export class MembershipSync {
     if (!this.#takeTurn(this.#lastSyncMs, peer, nowMs)) return false
     const { records, self } = this.#membership
     const others = records.filter((record) => record.id !== self.id)
-    for (let at = 0; at === 0 || at < others.length; at += FRAME_MEMBERS_MAX - 1) {
-      this.#send(peer, others.slice(at, at + FRAME_MEMBERS_MAX - 1))
-    }
+    this.#send(peer, others, nowMs)
     return true
   }
 
-  #send(peer: NodeId, others: readonly MemberRecord[]): void {
+  #send(peer: NodeId, others: readonly MemberRecord[], nowMs: number): void {
     const { self, placement } = this.#membership
-    this.#outbox.send(peer, {
-      type: 'membership-sync',
-      view: placement.view,
-      members: [self, ...others],
-    })
+    for (let at = 0; at === 0 || at < others.length; at += FRAME_MEMBERS_MAX - 1) {
+      const some = others.slice(at, at + FRAME_MEMBERS_MAX - 1)
+      const absences = some.flatMap(({ id }) => this.#membership.absence(id, nowMs) ?? [])
+      this.#outbox.send(peer, {
+        type: 'membership-sync',
+        view: placement.view,
+        members: [self, ...some],
+        ...(absences.length > 0 && { absences }),
+      })
+    }
   }
 
   forget(peer: NodeId): void {

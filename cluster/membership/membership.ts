@@ -1,6 +1,7 @@
-import { type NodeId, startOfIncarnation, withId } from '../../crdt/node-id.ts'
+import { type Actor, type NodeId, startOfIncarnation, withId } from '../../crdt/node-id.ts'
 import type { ClusterEvent } from '../event.ts'
 import { isGone, type MemberRecord, type MemberState } from '../message.ts'
+import { type Standing, Votes } from '../partition/votes.ts'
 import {
   CLOCK_AHEAD_MS_MAX,
   CONNECTION_REFUSED_DOUBT_MS,
@@ -12,6 +13,7 @@ import {
 } from '../resource-limits.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
 import { Ring } from '../ring/ring.ts'
+import type { Absence, Evidence } from './absence.ts'
 import { type ContactList, FailureDetector } from './failure-detector.ts'
 import { deathAsSuspicion, isAccusation, isNewerRecord, isRingState } from './member-record.ts'
 import { RumourQueue } from './rumour-queue.ts'
@@ -19,13 +21,15 @@ import { RumourQueue } from './rumour-queue.ts'
 /** What this node knows about a member, in addition to its record. */
 interface Member {
   record: MemberRecord
-  /** The member's host has refused a connection: no process listens there any more. */
-  isConfirmedDead: boolean
+  /** With any, the member is confirmed dead. */
+  evidence: readonly Evidence[]
   /** When the last link closed. For a new member, when this node learned of it. */
   unlinkedSinceMs: number
   wasLinked: boolean
   /** Whether this incarnation has been in the ring. */
   hasJoined: boolean
+  /** Whether this node knew no earlier incarnation. It cannot tell that of itself. */
+  isNewIdentity: boolean
   goneSinceMs: number
 }
 
@@ -52,6 +56,7 @@ export class Membership {
   readonly rumours = new RumourQueue()
   readonly #events: ClusterEvent[] = []
   readonly ring = new Ring()
+  readonly votes = new Votes()
   #reportedView = EMPTY_RING_VIEW
   readonly #possiblyAlive = new Set<NodeId>()
   readonly #unreachable = new Map<NodeId, number>()
@@ -61,8 +66,10 @@ export class Membership {
   #joiningPeers = NO_MEMBERS
   /** The liveness of no member changes before this time. */
   nextCheckMs = Number.POSITIVE_INFINITY
+  /** When this node became active without a member that could tell it of absences. */
+  #foundedMs = Number.NEGATIVE_INFINITY
   #lastTickMs = Number.NEGATIVE_INFINITY
-  /** The members that may be alive or are joining. So both sides of a split remain large. */
+  /** The members that may be alive, join or leave. So both sides of a split remain large. */
   readonly #counted = new Set<NodeId>()
   #smallMembersMax: number = SMALL_CLUSTER_MEMBERS_MAX
 
@@ -117,6 +124,24 @@ export class Membership {
     return this.#members.get(id)?.record
   }
 
+  /** The state for operators. A dead member that its platform has removed has left. */
+  shownState(id: NodeId): MemberState | undefined {
+    const member = this.#members.get(id)
+    return member?.evidence.includes('unlisted') ? 'left' : member?.record.state
+  }
+
+  /** Whether the process of this actor is a member that has neither left nor died. */
+  isRunning({ node, incarnation }: Actor): boolean {
+    const record = this.record(node)
+    if (record === undefined || isGone(record.state)) return false
+    return startOfIncarnation(record.incarnation) === startOfIncarnation(incarnation)
+  }
+
+  /** Whether the member's present incarnation has been in the ring of this node. */
+  hasJoined(id: NodeId): boolean {
+    return this.#members.get(id)?.hasJoined === true
+  }
+
   /** Number of open links. */
   get linkCount(): number {
     return this.#links.size
@@ -146,6 +171,7 @@ export class Membership {
   }
 
   setOwnState(state: MemberState, nowMs: number): void {
+    if (state === 'active' && this.placement.members.length === 0) this.#foundedMs = nowMs
     this.#put({ ...this.self, state }, nowMs)
   }
 
@@ -159,11 +185,15 @@ export class Membership {
     const record =
       hasRecentContact && known !== undefined ? deathAsSuspicion(rumour, known.record) : rumour
     if (known === undefined && isGone(record.state)) return false
-    if (startOfIncarnation(record.incarnation) > nowMs + CLOCK_AHEAD_MS_MAX) return false
-    if (known === undefined && !this.#makeRoom()) return false
+    if (!this.#mayAdd(record, nowMs)) return false
     if (known !== undefined && !isNewerRecord(record, known.record)) return false
     this.#put(record, nowMs)
     return true
+  }
+
+  #mayAdd({ id, incarnation }: MemberRecord, nowMs: number): boolean {
+    if (startOfIncarnation(incarnation) > nowMs + CLOCK_AHEAD_MS_MAX) return false
+    return this.#members.has(id) || this.#makeRoom()
   }
 
   /** A frame from the member's current incarnation has arrived. */
@@ -193,6 +223,8 @@ export class Membership {
   #onContact(member: Member, nowMs: number): void {
     const { id } = member.record
     if (member.record.state === 'active') return
+    // Frames may still be under way when a host refuses a connection. Other evidence comes later.
+    member.evidence = member.evidence.filter((kind) => kind === 'refused')
     // Contact ends only this node's own suspicion. Other nodes need a refutation.
     if (member.record.state === 'suspect' && this.#links.has(id))
       this.#setState(member, 'active', nowMs)
@@ -205,7 +237,7 @@ export class Membership {
     const member = this.#members.get(id)
     if (member === undefined) return
     member.wasLinked = true
-    member.isConfirmedDead = false
+    member.evidence = NO_EVIDENCE
     this.failureDetector.recordContact(id, nowMs)
     this.#updateReachability(member, nowMs)
   }
@@ -225,9 +257,58 @@ export class Membership {
     if (member === undefined || this.#links.has(id) || member.record.state === 'left') return
     const lastContactMs = this.failureDetector.lastContactMs(id) ?? 0
     if (lastContactMs > member.unlinkedSinceMs + CONNECTION_REFUSED_DOUBT_MS) return
-    member.isConfirmedDead = true
     if (member.record.state !== 'dead') this.#setState(member, 'dead', nowMs)
-    else this.#updateReachability(member, nowMs)
+    this.addEvidence(id, 'refused', nowMs)
+  }
+
+  /** Confirms that a dead member has ended. Returns whether this evidence is new. */
+  addEvidence(id: NodeId, evidence: Evidence, nowMs: number): boolean {
+    const member = this.#members.get(id)
+    if (member?.record.state !== 'dead' || member.evidence.includes(evidence)) return false
+    member.evidence = [...member.evidence, evidence]
+    this.#updateReachability(member, nowMs)
+    this.#events.push({ type: 'member_ended', id, name: member.record.name, evidence })
+    return true
+  }
+
+  /** Undefined unless the member is suspect or dead. */
+  absence(id: NodeId, nowMs: number): Absence | undefined {
+    const member = this.#members.get(id)
+    if (member === undefined || !isAccusation(member.record, member.record)) return undefined
+    const { record, evidence, goneSinceMs } = member
+    const vote = evidence.length > 0 ? { part: 0, isOutvoted: false } : this.votes.of(id)
+    const ageMs = (sinceMs: number) => Math.max(0, Math.round(nowMs - sinceMs))
+    const forMs = ageMs(this.#unreachable.get(id) ?? goneSinceMs)
+    const deadForMs = record.state === 'dead' ? ageMs(goneSinceMs) : 0
+    return vote && { id, forMs, deadForMs, evidence, vote }
+  }
+
+  /**
+   * Merges what a peer knows about the member with this record. A joiner also accepts members that it
+   * does not know, so that old and new nodes agree on who may be alive.
+   */
+  mergeAbsence(record: MemberRecord, absence: Absence, nowMs: number): void {
+    const { id, forMs, deadForMs, evidence, vote } = absence
+    const isBeforeOwnTime = this.#self.state === 'joining' || nowMs - forMs < this.#foundedMs
+    const isNew =
+      isBeforeOwnTime &&
+      deadForMs < this.#forgetAfterMs &&
+      !this.#members.has(id) &&
+      !this.#links.has(id)
+    if (isNew && this.#mayAdd(record, nowMs)) {
+      this.#put(record, nowMs).goneSinceMs = nowMs - deadForMs
+      this.failureDetector.recordContact(id, nowMs - forMs)
+    }
+    const member = this.#members.get(id)
+    if (member === undefined || id === this.#self.id) return
+    const { incarnation, refutation } = member.record
+    if (incarnation !== record.incarnation || refutation !== record.refutation) return
+    if (isNew || this.hasMissedHeartbeat(id, nowMs))
+      for (const kind of evidence) this.addEvidence(id, kind, nowMs)
+    if (member.wasLinked || evidence.length > 0) return
+    member.unlinkedSinceMs = Math.min(member.unlinkedSinceMs, nowMs - forMs)
+    this.#updateReachability(member, nowMs)
+    this.votes.adopt(id, vote)
   }
 
   /**
@@ -350,24 +431,26 @@ export class Membership {
     this.#put({ ...member.record, state }, nowMs)
   }
 
-  #put(record: MemberRecord, nowMs: number): void {
+  #put(record: MemberRecord, nowMs: number): Member {
     const known = this.#members.get(record.id)
     const hasRestarted = known !== undefined && record.incarnation > known.record.incarnation
     const hasRefuted = known !== undefined && record.refutation > known.record.refutation
     const member: Member = known ?? {
       record,
-      isConfirmedDead: false,
+      evidence: NO_EVIDENCE,
       unlinkedSinceMs: nowMs,
       wasLinked: this.#links.has(record.id),
       hasJoined: false,
+      isNewIdentity: record.id !== this.#self.id,
       goneSinceMs: 0,
     }
     const changed = known === undefined || known.record.state !== record.state || hasRestarted
     const before = known?.record.state
     member.record = record
+    member.isNewIdentity &&= !hasRestarted
     member.hasJoined = isRingState(record.state) || (member.hasJoined && !hasRestarted)
     if (record.id === this.#self.id) this.#self = record
-    if (hasRestarted || hasRefuted) member.isConfirmedDead = false
+    if (hasRestarted || hasRefuted) member.evidence = NO_EVIDENCE
     // The contact that ends a suspicion is recorded already. If it was relayed, it is older than now.
     const isHeardAgain = before === 'suspect' && !hasRefuted && !hasRestarted
     if (isGone(record.state)) member.goneSinceMs = nowMs
@@ -378,15 +461,19 @@ export class Membership {
     if (!this.isLarge) this.rumours.add(record.id)
     this.#updateReachability(member, nowMs)
     this.#scheduleCheckBy(this.failureDetector.nextTransitionMs(record.id, 'alive'))
-    if (!changed) return
+    if (!changed) return member
     const { id, name, state } = record
-    this.#events.push({ type: 'member', id, name, state })
+    const isHearsay = known === undefined && state === 'dead'
+    this.#events.push({ type: 'member', id, name, state, ...(isHearsay && { isHearsay }) })
     if (hasRestarted) this.ring.setMember(id, false, nowMs)
     const hasJoined = before === 'joining' && state === 'active' && !hasRestarted
     const isLeaving = state === 'left' && this.#links.has(id)
     // A joiner compares its counts with each member anyway.
     const isFound = this.#self.state === 'joining' && isRingState(state)
     this.ring.setMember(id, isRingState(state), nowMs, hasJoined || isLeaving || isFound)
+    if (hasJoined && member.isNewIdentity)
+      this.votes.onJoined((other) => this.record(other)?.state === 'dead')
+    return member
   }
 
   #updateSize(): void {
@@ -414,17 +501,18 @@ export class Membership {
 
   /** Must run whenever a value changes that determines whether a member is reachable. */
   #updateReachability(member: Member, nowMs: number): void {
-    const { record, isConfirmedDead, wasLinked, unlinkedSinceMs } = member
+    const { record, evidence, wasLinked, unlinkedSinceMs } = member
     const { id, state } = record
     const isSelf = id === this.#self.id
     // A joiner without processor time falls silent. It would announce on its link that it has joined.
     const isJoining =
       state === 'joining' ||
       (this.isLarge && state === 'dead' && !member.hasJoined && this.#links.has(id))
-    const isMember = isSelf || (!isConfirmedDead && !isJoining && state !== 'left')
+    const isMember = isSelf || (evidence.length === 0 && !isJoining && state !== 'left')
     if (isMember) this.#possiblyAlive.add(id)
     else this.#possiblyAlive.delete(id)
-    if (isMember || isJoining) this.#counted.add(id)
+    const isLeaving = this.isLarge && state === 'left' && this.#links.has(id)
+    if (isMember || isJoining || isLeaving) this.#counted.add(id)
     else this.#counted.delete(id)
     this.#updateSize()
     const isWithinGrace = !wasLinked && nowMs - unlinkedSinceMs < FIRST_LINK_GRACE_MS
@@ -441,6 +529,12 @@ export class Membership {
       const sinceMs = this.#unreachable.get(id) ?? unlinkedSinceMs
       this.#unreachable.set(id, Math.min(sinceMs, unlinkedSinceMs))
     }
+    this.votes.set(id, this.#standing(record))
+  }
+
+  #standing({ id, state }: MemberRecord): Standing {
+    if (this.#possiblyAlive.has(id)) return this.#unreachable.has(id) ? 'absent' : 'present'
+    return state === 'left' ? 'left' : 'none'
   }
 
   /** Makes room for one more member: forgets the one that has been gone longest. */
@@ -464,8 +558,10 @@ export class Membership {
     this.failureDetector.forget(id)
     this.#possiblyAlive.delete(id)
     this.#unreachable.delete(id)
+    this.votes.set(id, 'none')
   }
 }
 
 const NO_MEMBERS: readonly NodeId[] = []
+const NO_EVIDENCE: readonly Evidence[] = []
 const NO_EVENTS: readonly ClusterEvent[] = []

@@ -41,6 +41,12 @@ export class SeedContact {
     return this.#unreached
   }
 
+  /** Whether a seed has an address at which no member has answered. */
+  get mayHideNodes(): boolean {
+    const isMember = (peer: NodeId) => this.#membership.record(peer) !== undefined
+    return (this.#options.countUnreachedSeeds?.(isMember) ?? this.unreached) > 0
+  }
+
   tick(): void {
     if (!this.#isSearching) return
     const { countUnreachedSeeds = () => 1, isSibling } = this.#options

@@ -13,7 +13,8 @@ import {
  * A side knows which of the last agreed members it still reaches. Its weight is W = reached /
  * members. The members are not counted again during the partition: every side would then count only
  * itself and enforce the full limit. With weights by demand, W is the weight of the reached members
- * divided by the weight of all members, and a majority is more than half of the weight.
+ * divided by the weight of all members, and a majority is more than half of the weight. Nodes that
+ * join or leave a side do not change its weight: see `Votes`.
  *
  * | policy     | until the hold has passed | afterwards                                         |
  * |------------|---------------------------|----------------------------------------------------|
@@ -44,6 +45,10 @@ export interface ReachableMembers {
   readonly partitionedForMs: number
   /** The same as weights by demand. Absent if all members have equal weights. */
   readonly demandShare?: PartitionShare
+  /** Replaces both if nodes have joined or left this side. */
+  readonly votes?: { readonly share: PartitionShare; readonly hasMajority: boolean }
+  /** Default: `PARTITION_HOLD_MS`. */
+  readonly holdMs?: number
 }
 
 /**
@@ -59,20 +64,22 @@ export type PartitionLimit =
   | { readonly type: 'closed' }
 
 export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers): PartitionLimit {
-  const { reached, members, partitionedForMs } = reach
+  const { reached, members, partitionedForMs, votes, holdMs = PARTITION_HOLD_MS } = reach
   if (reached >= members) return { type: 'unpartitioned' }
-  const weight = reach.demandShare ?? { reached, members }
-  const hasMajority = weight.reached * 2 > weight.members
+  const weight = votes?.share ?? reach.demandShare ?? { reached, members }
+  const isAboveHalf = weight.reached * 2 > weight.members
+  const hasMajority = votes?.hasMajority ?? isAboveHalf
   const share = { type: 'share', share: weight } as const
   switch (policy) {
     case 'open':
       return { type: 'full' }
     case 'closed':
-      return hasMajority ? { type: 'full' } : { type: 'closed' }
+      // Outvoted members count: they could form a second majority when the split moves.
+      return isAboveHalf ? { type: 'full' } : { type: 'closed' }
     case 'share':
       return share
     case 'majority':
-      return hasMajority && partitionedForMs >= PARTITION_HOLD_MS ? { type: 'full' } : share
+      return hasMajority && partitionedForMs >= holdMs ? { type: 'full' } : share
   }
 }
 
@@ -111,7 +118,7 @@ export function overshootBound(
   rate: TokenRate,
   gossipIntervalMs: number,
 ): number {
-  const { reached, members, partitionedForMs } = reach
+  const { reached, members, partitionedForMs, votes, holdMs = PARTITION_HOLD_MS } = reach
   const { tokensPerMs, burst } = rate
   const unreached = members - reached
   if (policy === 'open') return Math.ceil(unreached * (burst + tokensPerMs * partitionedForMs))
@@ -121,8 +128,10 @@ export function overshootBound(
   const beyondOwner = reach.demandShare === undefined ? (members - 1) / members : 1
   const unnoticed =
     beyondOwner * (burst + tokensPerMs * suspectMs) + unreached * tokensPerMs * silentMs
-  const heldMs = policy === 'majority' ? Math.max(0, partitionedForMs - PARTITION_HOLD_MS) : 0
-  return Math.ceil(unnoticed + (tokensPerMs / 2) * heldMs)
+  const heldMs = policy === 'majority' ? Math.max(0, partitionedForMs - holdMs) : 0
+  // Outvoted members keep their shares, which may be more than half.
+  const minorities = votes?.hasMajority ? 1 - votes.share.reached / votes.share.members : 0
+  return Math.ceil(unnoticed + tokensPerMs * Math.max(1 / 2, minorities) * heldMs)
 }
 
 /**

@@ -1,7 +1,10 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isGone } from '../message.ts'
-import type { PartitionWeights, ReachableMembers } from './partition-policy.ts'
+import { ZONE_HOLD_MS } from '../resource-limits.ts'
+import { Zones } from '../ring/zones.ts'
+import type { PartitionShare, PartitionWeights, ReachableMembers } from './partition-policy.ts'
+import { isMajority, VOTE_PRECISION } from './votes.ts'
 import type { PartitionWeightTables } from './weight-tables.ts'
 
 /**
@@ -14,12 +17,15 @@ export class Reachability {
   readonly #weightTables: PartitionWeightTables
   /** Peers that have not answered recently. */
   readonly #unresponsivePeers: () => readonly NodeId[]
+  readonly #zones: Zones
 
   constructor(
     membership: Membership,
     weightTables: PartitionWeightTables,
     unresponsivePeers: () => readonly NodeId[],
+    zones = new Zones(),
   ) {
+    this.#zones = zones
     this.#membership = membership
     this.#weightTables = weightTables
     this.#unresponsivePeers = unresponsivePeers
@@ -44,10 +50,11 @@ export class Reachability {
     const members = this.#membership.possiblyAlive()
     const partitionedForMs = nowMs - Math.min(nowMs, ...unreachable.values())
     const reached = members.size - unreachable.size
-    if (weights === 'nodes') return { reached, members: members.size, partitionedForMs }
+    if (weights === 'nodes')
+      return this.#weigh({ reached, members: members.size, partitionedForMs }, nowMs)
     const reachedIds = [...members].filter((id) => !unreachable.has(id))
     const demandShare = this.#weightTables.share(reachedIds, members)
-    return { reached, members: members.size, partitionedForMs, demandShare }
+    return this.#weigh({ reached, members: members.size, partitionedForMs, demandShare }, nowMs)
   }
 
   /**
@@ -85,8 +92,38 @@ export class Reachability {
     const reached = [...members].filter(isReached)
     const { partitionedForMs } = this.reachableAsOwner(nowMs)
     const counts = { reached: reached.length, members: members.size, partitionedForMs }
-    if (weights === 'nodes') return counts
+    if (weights === 'nodes') return this.#weigh(counts, nowMs)
     const demandShare = this.#weightTables.share(reached, members)
-    return { reached: reached.length, members: members.size, partitionedForMs, demandShare }
+    return this.#weigh({ ...counts, demandShare }, nowMs)
   }
+
+  /** Adds the hold and the votes, if they are not the usual ones. */
+  #weigh(counts: ReachableMembers, nowMs: number): ReachableMembers {
+    const membership = this.#membership
+    const unreachable = membership.unreachable(nowMs)
+    if (unreachable.size === 0) return counts
+    const isZone = membership.isLarge && this.#zones.areInOne(unreachable.keys())
+    const votes = this.#votesOf(counts)
+    return { ...counts, ...(isZone && { holdMs: ZONE_HOLD_MS }), ...(votes && { votes }) }
+  }
+
+  #votesOf(counts: ReachableMembers): ReachableMembers['votes'] {
+    const tally = this.#membership.votes.tally(counts.reached)
+    const { others } = tally
+    // The demand of the outvoted members alone is unknown.
+    const against = counts.demandShare === undefined ? tally.against : others
+    const correction = tally.reached / others / odds(counts)
+    if (Math.abs(correction - 1) < VOTE_PRECISION && against === others) return undefined
+    const reached = others * correction * odds(counts.demandShare ?? counts)
+    const parts = Math.floor((SHARE_PARTS * reached) / (reached + others) + 0.01)
+    const share = { reached: Math.max(1, parts), members: SHARE_PARTS }
+    return { share, hasMajority: isMajority({ reached, others, against }) }
+  }
+}
+
+const SHARE_PARTS = 6_000
+
+/** The weight of this side, divided by that of the others. */
+function odds({ reached, members }: PartitionShare): number {
+  return reached / Math.max(1, members - reached)
 }

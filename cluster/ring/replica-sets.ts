@@ -73,9 +73,9 @@ export class ReplicaSets {
     return this.#isPartial
   }
 
-  /** Whether replication is partial, or has been. Some members may then lack counts of this node. */
-  get hasBeenPartial(): boolean {
-    return this.#switchedMs > Number.NEGATIVE_INFINITY
+  /** Whether replication is partial, or has been after this time. Some members may then lack counts. */
+  wasPartialSince(sinceMs: number): boolean {
+    return this.#isPartial || this.#switchedMs > sinceMs
   }
 
   /** Whether counts are broadcast. Otherwise broadcasts only repeat what links carry. */
@@ -110,9 +110,10 @@ export class ReplicaSets {
     if (length > partialAbove) this.#exceeded = { size: partialAbove, atMs: nowMs }
     const { size, atMs } = this.#exceeded
     const isRecent = size === partialAbove && nowMs - atMs < FULL_REPLICATION_AFTER_MS
-    // The small side of a split has enough work without copying all keys to all its nodes.
-    const mayBeSplit = !prefersAll && membership.isLarge && length > this.replicationFactor
-    const staysPartial = this.#isPartial && (mayBeSplit || (isRecent && length > fullAt))
+    // The small side of a split has enough work without copying all keys to all its nodes. So have the
+    // few nodes to which many others hand over.
+    const hasMoreNodes = !prefersAll && membership.isLarge
+    const staysPartial = this.#isPartial && (hasMoreNodes || (isRecent && length > fullAt))
     const isPartial = length > partialAbove || staysPartial
     if (isPartial !== this.#isPartial) this.#switchedMs = nowMs
     this.#isPartial = isPartial

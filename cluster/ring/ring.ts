@@ -11,12 +11,15 @@ export class Ring {
    * resets it.
    */
   needsRepair = false
+  /** The ring before members have returned from a split. `DisplacedKeys` resets it. */
+  beforeReturns: Placement | undefined
   /** The capacities above 1. */
   readonly #capacities = new Map<NodeId, number>()
 
   /** `isOrderly`: the member has fetched its counts before it joins, or hands them over as it leaves. */
   setMember(id: NodeId, isIn: boolean, nowMs: number, isOrderly = false): void {
     if (this.placement.has(id) === isIn) return
+    if (isIn && !isOrderly) this.beforeReturns ??= this.placement
     this.placement = this.placement.withMember(id, isIn, this.#copyCapacities())
     this.changedMs = nowMs
     this.needsRepair ||= !isOrderly

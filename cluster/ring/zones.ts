@@ -14,6 +14,13 @@ export class Zones {
     this.#hasSeveral = new Set(this.#zones.values()).size > 1
   }
 
+  /** Whether these nodes are all in the same one of several zones. */
+  areInOne(ids: Iterable<NodeId>): boolean {
+    if (!this.#hasSeveral) return false
+    const zones = new Set(Array.from(ids, (id) => this.#zones.get(id)))
+    return zones.size === 1 && !zones.has(undefined)
+  }
+
   forget(id: NodeId): void {
     this.set(id, undefined)
   }

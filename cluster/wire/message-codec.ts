@@ -23,6 +23,7 @@ import {
   REFUTATION_MAX,
   WEIGHT_TABLES_MAX,
 } from '../resource-limits.ts'
+import { decodeAbsence, encodeAbsence } from './absence-codec.ts'
 import { decodeAllotmentMessage, encodeAllotmentMessage } from './allotment-codec.ts'
 import {
   decodeCheck,
@@ -166,7 +167,10 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
       return [...head, members.map(encodeMember), encodeCounts(counts, sender), ...more]
     }
     case 'membership-sync':
-      return [version, kind, message.view, message.members.map(encodeMember)]
+      return withOptionalField(
+        [version, kind, message.view, message.members.map(encodeMember)],
+        message.absences?.map(encodeAbsence) ?? [],
+      )
     case 'forward':
       return encodeForward(message, sender, version, kind)
     case 'reply': {
@@ -263,7 +267,7 @@ function decodeForward(frame: FrameReader, readCounts: (item: FrameReader) => Co
 }
 
 /** Omits an optional field that would be empty. */
-function withOptionalField(fields: unknown[], more: readonly number[]): unknown[] {
+function withOptionalField(fields: unknown[], more: readonly unknown[]): unknown[] {
   return more.length === 0 ? fields : [...fields, more]
 }
 
@@ -290,7 +294,12 @@ function decodeFields(
         weightReport: frame.optional((item) => item.nested(decodeWeightReport)),
       }
     case 'membership-sync':
-      return { type, view: frame.uint32(), members: frame.list(FRAME_MEMBERS_MAX, decodeMember) }
+      return {
+        type,
+        view: frame.uint32(),
+        members: frame.list(FRAME_MEMBERS_MAX, decodeMember),
+        absences: frame.optional((item) => item.list(FRAME_MEMBERS_MAX, decodeAbsence)),
+      }
     case 'forward':
       return decodeForward(frame, decodeSenderCounts)
     case 'reply': {

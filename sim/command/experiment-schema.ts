@@ -310,6 +310,7 @@ export const ExperimentSchema = mapping(
     regions: Optional(
       mapping('a mapping with names and delay', { names: list('a list of names', text), delay }),
     ),
+    zones: Type.Optional(Type.Integer({ minimum: 1 })),
     capacities: Optional(list('a list of whole numbers', positive)),
     clockOffsetsMs: Optional(list('a list of milliseconds', signedMs)),
     clockDriftsPpm: Optional(list('a list of numbers', Type.Number({ title: 'a number' }))),

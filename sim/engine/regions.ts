@@ -16,26 +16,32 @@ export interface RegionLayout {
 /** The options of a simulation that a node describes to its peers. */
 interface DescribedOptions {
   readonly regions?: RegionLayout
+  readonly zones?: number | undefined
   readonly capacities?: readonly number[]
   readonly gossipIntervalMs?: number
   readonly ruleChanges?: readonly unknown[]
 }
 
 /**
- * The description that a node sends to its peers. It has none in a run without regions,
+ * The description that a node sends to its peers. It has none in a run without regions, zones,
  * capacities and changes of rules.
  */
 export function descriptionOf(
   {
     regions,
+    zones,
     capacities,
     ruleChanges = [],
     gossipIntervalMs = GOSSIP_INTERVAL_MS,
   }: DescribedOptions,
   index: number,
 ): { readonly description?: NodeDescription } {
-  if (regions === undefined && capacities === undefined && ruleChanges.length === 0) return {}
-  const place = { region: regions?.names[index], capacity: capacities?.[index] ?? 1 }
+  if ((regions ?? zones ?? capacities) === undefined && ruleChanges.length === 0) return {}
+  const place = {
+    region: regions?.names[index],
+    capacity: capacities?.[index] ?? 1,
+    ...(zones && { zone: `z${index % zones}` }),
+  }
   return { description: { rules: 'simulated', gossipIntervalMs, fanout: FANOUT, ...place } }
 }
 

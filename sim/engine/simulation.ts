@@ -69,6 +69,8 @@ export interface SimulationOptions {
   readonly copies?: CopiesWanted
   /** Default: all nodes are in one place. */
   readonly regions?: RegionLayout
+  /** The nodes are in this many zones, in turn. Default: they name none. */
+  readonly zones?: number | undefined
   /** For each node, how many keys it owns, as a multiple of the usual number. Default: 1. */
   readonly capacities?: readonly number[]
   /** Changes of the rules themselves, in order of time. Default: none. */

@@ -110,7 +110,9 @@ export class Driver implements LimiterBackend {
       onOversizedFrame: (from) => this.#peerMessages?.onMalformedFrame(from, 'oversize'),
       onLinkUp: (peer, protocolVersion) =>
         this.#onLinkChange(peer, { type: 'link-up', protocolVersion }),
-      onLinkDown: (peer) => this.#onLinkChange(peer, { type: 'link-down' }),
+      onLinkDown: (peer, isClosedByPeer) =>
+        this.#onLinkChange(peer, { type: 'link-down', isClosedByPeer }),
+      onSeedListing: (listing) => this.core.replica.seedListings.onListing(listing, this.timeMs()),
       onConnectionRefused: (peer) => this.#onLinkChange(peer, { type: 'connection-refused' }),
       needsBroadcasts: () => this.core.replica.replicaSets.needsBroadcasts,
       isSilent: (peer) => {
@@ -130,9 +132,14 @@ export class Driver implements LimiterBackend {
   /** Waits at most `HAND_OVER_MS_MAX`. Resolves to whether the nodes that stay have the counts of this one. */
   async waitForHandOver(): Promise<boolean> {
     const { handOver } = this.core.replica
-    const endMs = performance.now() + HAND_OVER_MS_MAX
-    while (!handOver.isComplete && performance.now() < endMs)
-      await new Promise((resolve) => setTimeout(resolve, TICK_MS))
+    if (!handOver.isComplete && this.#phase === 'started') {
+      let timer: NodeJS.Timeout | undefined
+      await new Promise<void>((resolve) => {
+        timer = setTimeout(resolve, HAND_OVER_MS_MAX)
+        this.onTick(() => handOver.isComplete && resolve())
+      })
+      clearTimeout(timer)
+    }
     return handOver.isConfirmed(this.timeMs())
   }
 

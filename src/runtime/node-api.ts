@@ -133,6 +133,8 @@ export interface MemberStatus {
   readonly protocolVersion?: number | null
   /** Absent if it has none. */
   readonly region?: string
+  /** Absent if it has none. */
+  readonly zone?: string
   /** How many times the usual number of keys it asks for. Absent: 1. */
   readonly capacity?: number
 }
@@ -173,6 +175,8 @@ export interface NodeStatus extends Readiness {
   readonly untrustedProxies?: readonly string[]
   /** Members that have failed, until they return or an operator forgets them. */
   readonly missing?: readonly MissingMember[]
+  /** Members that have failed together, and may have had all copies of some keys. Absent: none. */
+  readonly lostCopies?: readonly string[]
   /** The names of the rules whose keys regions should divide. Absent if there are none. */
   readonly leasedRules?: readonly string[]
   /** The rules with `adapt`; only the admin listener has them. */

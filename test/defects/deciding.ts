@@ -137,8 +137,13 @@ export const DECIDING: readonly Defect[] = [
     edits: [
       {
         file: 'cluster/ring/placement.ts',
-        find: 'this.members = [...new Set(members)].sort()',
-        replace: 'this.members = [...new Set(members)]',
+        find: 'const sorted = withId(this.members, id, isIn)',
+        replace: 'const sorted = this.members.filter((one) => one !== id).concat(isIn ? id : [])',
+      },
+      {
+        file: 'cluster/ring/placement.ts',
+        find: 'this.members[sortedIndexOf(this.members, member)] === member',
+        replace: 'this.members.includes(member)',
       },
       {
         file: 'cluster/ring/placement.ts',

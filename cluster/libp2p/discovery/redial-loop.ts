@@ -1,6 +1,7 @@
 import {
   DISCOVERY_INTERVAL_MS,
   RATIONED_TARGETS_MIN,
+  RECHECK_MS,
   REDIAL_BACKOFF_FACTOR,
   REDIAL_JITTER,
   REDIAL_MS,
@@ -11,9 +12,10 @@ import {
 
 /**
  * What to do after an attempt. `done`: connected; wait for `retry`. `retry`: not connected yet, or
- * unknown. `poll`: connected, but the target may soon have further addresses.
+ * unknown. `poll`: connected, but the target may soon have further addresses. `recheck`: the same, and
+ * its addresses are needed again soon.
  */
-export type AttemptOutcome = 'done' | 'retry' | 'poll'
+export type AttemptOutcome = 'done' | 'retry' | 'poll' | 'recheck'
 
 /** One attempt to reach a target. The signal aborts when the result is no longer needed. */
 export type Attempt = (signal: AbortSignal) => Promise<AttemptOutcome>
@@ -138,9 +140,10 @@ export class RedialLoop {
       this.#schedule(target, retryAfterMs)
     } else if (outcome === 'done') {
       target.failures = 0
-    } else if (outcome === 'poll') {
+    } else if (outcome !== 'retry') {
       target.failures = 0
-      this.#schedule(target, withJitter(this.#pollMs, Math.random()))
+      const afterMs = outcome === 'poll' ? this.#pollMs : Math.min(this.#pollMs, RECHECK_MS)
+      this.#schedule(target, withJitter(afterMs, Math.random()))
     } else {
       const random = Math.random()
       const delayMs = redialDelayMs(target.failures, random)

@@ -1,4 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
+import type { SeedListing } from '../../transport.ts'
 import type { OnFault } from '../fault.ts'
 import { SEEDS_MAX } from '../resource-limits.ts'
 import type { DialKind, Dialler } from './dialler.ts'
@@ -27,6 +28,9 @@ interface Seed {
 }
 
 export interface SeedsDependencies {
+  readonly self: NodeId
+  /** See `TransportListener.onSeedListing`. */
+  readonly onListing: (listing: SeedListing) => boolean
   readonly dialler: Dialler
   readonly redialLoop: RedialLoop
   readonly multicast: MulticastDiscovery
@@ -35,8 +39,8 @@ export interface SeedsDependencies {
   readonly isLinked: (peer: NodeId) => boolean
   /** Whether there is a connection, whose link may open later. */
   readonly isConnected: (peer: NodeId) => boolean
-  /** The linked peer that announces this IP address, given as a multiaddr without its id. */
-  readonly linkedPeerAt: (ip: string) => NodeId | undefined
+  /** The members that announce this IP address, given as a multiaddr without its id. */
+  readonly peersAt: (ip: string) => readonly NodeId[]
   /** See `DuplicateIdentity`. */
   readonly isAnsweredByOther: (dialStartMs: number) => Promise<boolean>
   readonly onFault: OnFault
@@ -123,13 +127,28 @@ export class Seeds {
       seed.ips = resolved
       dropOtherIps(resolved, seed.peersByIp)
     }
+    const silent: string[] = []
     for (const ip of shuffled(resolved)) {
       if (signal.aborted) return 'done'
-      if (!ownIps.has(ip)) await this.#dial(seed, ip, signal)
+      if (!ownIps.has(ip) && !(await this.#dial(seed, ip, signal))) silent.push(ip)
     }
+    if (canFindMore && resolved.length > 0 && !signal.aborted && this.#report(seed, silent))
+      return 'recheck'
     if (canFindMore) return this.#isLinked(seed) ? 'poll' : 'retry'
     // The addresses of a name can change. An IP address of this node stays its own.
     return resolved.length > 0 && resolved.every((ip) => ownIps.has(ip)) ? 'done' : 'retry'
+  }
+
+  /** Returns whether the name should be looked up again soon. */
+  #report({ key, ips, ownIps, peersByIp }: Seed, silent: readonly string[]): boolean {
+    const { self, peersAt, onListing } = this.#dependencies
+    const own = ips.filter((ip) => ownIps.has(ip))
+    const families = own.map(familyOf)
+    return onListing({
+      name: key,
+      nodes: [...peersByIp.values(), ...silent.flatMap(peersAt), ...(own.length > 0 ? [self] : [])],
+      silentAddresses: silent.filter((ip) => families.includes(familyOf(ip))).length,
+    })
   }
 
   #isLinked({ address, peersByIp }: Seed): boolean {
@@ -144,31 +163,37 @@ export class Seeds {
     return dialler.resolveService(seedAddress.name)
   }
 
+  /** Resolves to whether the address answers, even if only with a refusal. */
   async #dial(
     { address, ips, peersByIp, ownIps }: Seed,
     ip: string,
     signal: AbortSignal,
-  ): Promise<void> {
-    const { dialler, dialKind, isConnected, linkedPeerAt, onFault } = this.#dependencies
+  ): Promise<boolean> {
+    const { dialler, dialKind, isConnected, isLinked, peersAt, onFault } = this.#dependencies
     const known = peersByIp.get(ip)
-    if (known !== undefined && isConnected(known)) return
-    const linked = linkedPeerAt(ip)
+    if (known !== undefined && isConnected(known)) return true
+    const linked = peersAt(ip).find(isLinked)
     if (linked !== undefined) {
       peersByIp.set(ip, linked)
-      return
+      return true
     }
     const peer = namedPeer(address)
     const startMs = performance.now()
     const outcome = await dialler.dial(ip, peer, signal, dialKind(ips.length))
     if (outcome.type === 'connected') peersByIp.set(ip, outcome.peer)
-    if (outcome.type !== 'self') return
+    if (outcome.type !== 'self') return outcome.type !== 'failed'
     if (await this.#dependencies.isAnsweredByOther(startMs)) {
       onFault({ type: 'duplicate-identity', address: ip })
     } else {
       ownIps.add(ip)
       onFault({ type: 'self-dialled', address: ip })
     }
+    return true
   }
+}
+
+function familyOf(ip: string): string | undefined {
+  return ip.split('/')[1]
 }
 
 function namedPeer(seed: DiallableSeedAddress): NodeId | undefined {
@@ -181,7 +206,6 @@ function namedPeer(seed: DiallableSeedAddress): NodeId | undefined {
  */
 function unreachedIps({ ips, ownIps, memberIps }: Seed): string[] {
   const isReached = (ip: string) => ownIps.has(ip) || memberIps.has(ip)
-  const familyOf = (ip: string) => ip.split('/')[1]
   const families = ips.filter(isReached).map(familyOf)
   return ips.filter(
     (ip) => !isReached(ip) && (families.length === 0 || families.includes(familyOf(ip))),

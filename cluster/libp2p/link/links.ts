@@ -27,7 +27,7 @@ export interface LinkListener {
   onLinkUp(peer: NodeId, protocolVersion: number): void
   onFrame(peer: NodeId, frame: Uint8Array): void
   onOversizedFrame(peer: NodeId): void
-  onLinkDown(peer: NodeId): void
+  onLinkDown(peer: NodeId, isClosedByPeer: boolean): void
   onConnectionClosed(): void
 }
 
@@ -55,6 +55,8 @@ export class Links {
   readonly #timers: readonly NodeJS.Timeout[]
   readonly #channels = new Map<NodeId, PeerChannel>()
   readonly #directPeers = new Set<NodeId>()
+  /** Peers whose link this node is closing on purpose. */
+  readonly #disconnected = new Set<NodeId>()
   readonly #openingPeers = new Set<NodeId>()
   /** Peers that connected before `acceptPeers`. Undefined afterwards. */
   #waitingPeers: (() => void)[] | undefined = []
@@ -206,6 +208,7 @@ export class Links {
 
   /** Closes the link and all connections to this peer. */
   disconnect(peer: NodeId, reason: string): void {
+    if (this.#channels.has(peer)) this.#disconnected.add(peer)
     this.#channels.get(peer)?.abort(undefined)
     this.#closeConnections(peer, new Error(reason))
   }
@@ -322,7 +325,8 @@ export class Links {
     this.#silentPeers.remove(peer)
     this.#closeConnections(peer, failure ?? new Error('the stream has ended'))
     if (failure instanceof OversizeFrameError) this.#listener.onOversizedFrame(peer)
-    this.#listener.onLinkDown(peer)
+    const isEnded = failure === undefined || ['ECONNRESET', 'EPIPE'].includes(errorCodeOf(failure))
+    this.#listener.onLinkDown(peer, !this.#disconnected.delete(peer) && isEnded)
   }
 
   #closeConnections(peer: NodeId, reason: Error): void {

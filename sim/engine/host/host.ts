@@ -148,7 +148,8 @@ export class Host {
       onFrame: (from, frame) => this.#receive(from, frame),
       onLinkUp: (peer, protocolVersion) =>
         this.#onLinkChange(peer, { type: 'link-up', protocolVersion }),
-      onLinkDown: (peer) => this.#onLinkChange(peer, UNLINKED),
+      onLinkDown: (peer, isClosedByPeer) =>
+        this.#onLinkChange(peer, { type: 'link-down', isClosedByPeer }),
       onConnectionRefused: (peer) => this.#onLinkChange(peer, REFUSED),
     })
     this.#scheduleTick(dependencies.random.nextInt(TICK_MS))
@@ -442,5 +443,4 @@ export class Host {
 
 /** As in `ClockFollower`. */
 const CLOCK_CHECK_MS = 1_000
-const UNLINKED: LinkChange = { type: 'link-down' }
 const REFUSED: LinkChange = { type: 'connection-refused' }

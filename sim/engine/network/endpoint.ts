@@ -286,7 +286,7 @@ export class Endpoint implements Transport {
     if (!this.#hasLink(link)) return
     const peer = peerOf(link, this).self
     this.#close(link)
-    this.#notify((listener) => listener.onLinkDown(peer))
+    this.#notify((listener) => listener.onLinkDown(peer, true))
     this.#dial(peer)
   }
 

@@ -23,6 +23,11 @@ export interface FleetOptions extends Omit<CustomerDemand, 'rule'> {
   /** The cores that all pods share. Default: no pod waits for another one. */
   readonly machineCores?: number | undefined
   readonly delay?: Delay | undefined
+  /** Whether work takes no time. */
+  readonly isInstant?: boolean
+  /** Rules that the customers do not use. */
+  readonly otherRules?: readonly Rule[]
+  readonly zones?: number | undefined
 }
 
 /** One period in the life of a fleet. */
@@ -61,21 +66,22 @@ export class Fleet {
 
   /** The first pods have formed their cluster when their processors begin to matter. */
   constructor(options: FleetOptions) {
-    const { seed, pods, rule, machineCores, delay } = options
+    const { seed, pods, rule, machineCores, delay, zones, otherRules = [] } = options
     this.#options = options
     this.#machine = machineCores === undefined ? undefined : new Machine(machineCores)
     const network = delay === undefined ? {} : { delay }
     const world = new Simulation({
       seed,
       nodes: pods,
-      rules: [rule],
+      rules: [rule, ...otherRules],
+      zones,
       network,
       recordsAnswers: false,
     })
     this.world = world
     startCluster(world)
     this.ready = [...world.nodeIds]
-    for (const id of this.ready) world.useProcessor(id, this.#newProcessor())
+    for (const id of this.ready) this.#useProcessor(id, this.#newProcessor())
     world.addObserver({
       onEvent: (node, event) => {
         const transport = world.network.host(node)
@@ -121,11 +127,12 @@ export class Fleet {
     }
   }
 
-  /** Starts pods, and returns when they are ready. */
-  add(count: number): void {
+  /** Starts pods, and returns when they are ready. Each finds one of `seeds` first. */
+  add(count: number, seeds: readonly NodeId[] = this.ready): void {
     const joining = new Set<NodeId>()
     let left = count
-    for (let pod = 0; pod < count; pod++) this.#load(this.#newProcessor(), WORK_MS.start, joining)
+    for (let pod = 0; pod < count; pod++)
+      this.#load(this.#newProcessor(), WORK_MS.start, seeds, joining)
     this.#runUntil(READY_MS_MAX, () => {
       for (const id of joining) {
         const { membership, isTakingOver } = this.world.host(id).node.replica
@@ -138,12 +145,16 @@ export class Fleet {
     })
   }
 
+  /** These pods get no further checks. */
+  drain(pods: readonly NodeId[]): void {
+    this.ready.splice(0, this.ready.length, ...this.ready.filter((id) => !pods.includes(id)))
+    this.world.runFor(DRAIN_MS)
+  }
+
   /** Sends SIGTERM to pods, and returns when they have ended. */
   remove(pods: readonly NodeId[]): void {
-    const staying = this.ready.filter((id) => !pods.includes(id))
-    if (staying.length === 0) return
-    this.ready.splice(0, this.ready.length, ...staying)
-    this.world.runFor(DRAIN_MS)
+    if (this.ready.every((id) => pods.includes(id))) return
+    this.drain(pods)
     const hosts = pods.map((id) => [id, this.world.host(id)] as const)
     for (const id of pods) this.world.leave(id, HAND_OVER_MS_MAX)
     this.#runUntil(HAND_OVER_MS_MAX, () => {
@@ -157,18 +168,27 @@ export class Fleet {
   }
 
   /** Loads the program, and then starts the node. */
-  #load(processor: Processor, workMs: number, joining: Set<NodeId>): void {
+  #load(
+    processor: Processor,
+    workMs: number,
+    seeds: readonly NodeId[],
+    joining: Set<NodeId>,
+  ): void {
     const { world } = this
     if (workMs > 0) {
       processor.charge(START_PART_MS)
-      const next = () => this.#load(processor, workMs - START_PART_MS, joining)
+      const next = () => this.#load(processor, workMs - START_PART_MS, seeds, joining)
       world.scheduleAt(world.nowMs + processor.run(world.nowMs), next)
       return
     }
     // As with a name for all pods, each new one finds another one first.
-    const id = world.addNode([this.ready[world.nodeIds.length % this.ready.length] as NodeId])
-    world.useProcessor(id, processor)
+    const id = world.addNode([seeds[world.nodeIds.length % seeds.length] as NodeId])
+    this.#useProcessor(id, processor)
     joining.add(id)
+  }
+
+  #useProcessor(id: NodeId, processor: Processor): void {
+    if (!this.#options.isInstant) this.world.useProcessor(id, processor)
   }
 
   #newProcessor(): Processor {

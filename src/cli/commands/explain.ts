@@ -1,4 +1,5 @@
 import { CARRIER } from '../../../crdt/node-id.ts'
+import { SUMMARY_NAME } from '../../../crdt/summary.ts'
 import { countText } from '../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../../base/terminal/output.ts'
@@ -149,7 +150,8 @@ function changeText({ author, reason, changed }: NonNullable<RuleExplanation['ch
 
 function limitText({ limit, inUse, nodes }: LimitExplanation, isPerRegion = false): string {
   const shares = nodes.map(({ node, tokens, heardMsAgo }) => {
-    if (heardMsAgo === 0 || node === CARRIER.node) return `${node} ${tokens}`
+    if (heardMsAgo === 0 || node === CARRIER.node || node === SUMMARY_NAME)
+      return `${node} ${tokens}`
     const age = heardMsAgo === null ? 'no message yet' : `heard ${heardMsAgo} ms ago`
     return `${node} ${tokens} (${age})`
   })

@@ -364,10 +364,12 @@ export class ReplicatedEntryStore implements EntryStore {
 
   /** A node without a data folder has another id after a restart. Its former one does not count. */
   #otherMembers(): MemberRecord[] {
-    const { self, records } = this.#dependencies.replica.membership
+    const { membership } = this.#dependencies.replica
+    const { self, records } = membership
     const living = new Set(records.filter(({ state }) => !isGone(state)).map(({ name }) => name))
     return records.filter(({ id, name, state }) => {
-      return id !== self.id && state !== 'left' && !(state === 'dead' && living.has(name))
+      const hasLeft = membership.shownState(id) === 'left'
+      return id !== self.id && !hasLeft && !(state === 'dead' && living.has(name))
     })
   }
 }

@@ -37,6 +37,7 @@ import {
   visitKeys,
 } from './sync/repair-scan.ts'
 import { ruleOfLimitsName } from './tables/limits-name.ts'
+import { retentionMs } from './tables/persisted-rules.ts'
 import type { RuleState, RuleStateOptions } from './tables/rule-state.ts'
 import { RuleTables } from './tables/rule-tables.ts'
 import { ruleOfSharedTable } from './tables/shared-table.ts'
@@ -51,6 +52,8 @@ export interface LimiterOptions extends RuleStateOptions {
   /** Maximum number of numbers in one levels message. */
   readonly levelNumbersMax: number
   readonly onCredit?: OnCredit
+  /** See `ActorTable`. */
+  readonly isMember?: (actor: Actor) => boolean
 }
 
 /**
@@ -82,7 +85,7 @@ export class Limiter {
   findIdleRule: ((name: string) => Rule | undefined) | undefined
 
   constructor(rules: readonly Rule[], self: Actor, options: LimiterOptions) {
-    this.actors = new ActorTable(self)
+    this.actors = new ActorTable(self, options.isMember)
     this.#options = options
     for (const rule of rules) this.#rules.set(rule.name, this.#createTables(rule))
     this.#listTables()
@@ -333,8 +336,7 @@ export class Limiter {
   /** The counts of all actors for these keys, in messages that each fit into a frame. */
   countsOfRows(keys: readonly TableRow[], nowMs: number): Counts[] {
     const writer = new CountsWriter(this.actors, this.#options, nowMs)
-    for (const { store, row: key } of keys)
-      for (const row of creditRowsFirst(store, key)) writer.addRow(store, row, 0)
+    for (const { store, row: key } of keys) writer.addRows(store, creditRowsFirst(store, key))
     return writer.finish()
   }
 
@@ -434,11 +436,13 @@ export class Limiter {
     nowMs: number,
   ): { counts: Map<NodeId, Counts[]>; next: ScanCursor | undefined } {
     let next: ScanCursor | undefined
-    const stores = this.tables.map(({ store }) => store)
+    const stores = this.tables
+      .map(({ store }) => store)
+      .sort((a, b) => retentionMs(b) - retentionMs(a))
     const counts = this.#collectByRecipient<NodeId>(nowMs, (writerOf) => {
       next = visitKeys(stores, cursor, rowsMax, (store, key) => {
         for (const recipient of recipientsOf(store.table.hi(key))) {
-          for (const row of creditRowsFirst(store, key)) writerOf(recipient).addRow(store, row, 0)
+          writerOf(recipient).addRows(store, creditRowsFirst(store, key))
         }
       })
     })

@@ -36,6 +36,7 @@ import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { Allotments } from './allotments/allotments.ts'
 import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
+import { Compactor } from './compactor.ts'
 import type { DisciplinedClock } from './disciplined-clock.ts'
 import {
   fromForwardedDecision,
@@ -102,6 +103,7 @@ export class Node {
   readonly #replica: Replica
   readonly #remoteDecisions: RemoteDecisionCache
   readonly #answerBuilder: AnswerBuilder
+  readonly #compactor: Compactor
   readonly #pendingChecks = new PendingChecks()
   readonly #fallbacks: FallbackReason[] = []
   #lastCheckId = 0
@@ -121,6 +123,7 @@ export class Node {
         actorsMax: FRAME_ACTORS_MAX,
         rulesMax: MESSAGE_RULES_MAX,
         levelNumbersMax: LEVEL_NUMBERS_MAX,
+        isMember: (actor) => this.#replica.membership.isRunning(actor),
         onCredit: (rule, hi, lo, atMs) => {
           this.#remoteDecisions.removeRefusal(rule, hi, lo, atMs)
           this.allotments.onCredit({ hi, lo })
@@ -140,6 +143,7 @@ export class Node {
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)
     this.allotments = new Allotments(this.#limiter, this.#replica, this.modifiers)
+    this.#compactor = new Compactor(this.#limiter, this.#replica)
     this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs, this.modifiers)
     this.#answerBuilder = new AnswerBuilder(self, this.#replica, options.gossipIntervalMs)
   }
@@ -540,6 +544,7 @@ export class Node {
   /** Call it at `replica.nextTickMs()`, or earlier. */
   tick(nowMs: number): void {
     this.#replica.tick(nowMs)
+    this.#compactor.tick(nowMs)
   }
 
   /** Transfers all keys to other nodes. From now on this node only forwards checks. */

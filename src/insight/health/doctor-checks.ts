@@ -63,6 +63,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['overload', checkOverload],
   ['proxies', checkProxies],
   ['partition', checkPartition],
+  ['copies', checkCopies],
   ['gossip', checkGossipSettings],
   ['settings', checkClusterSettings],
   ['releases', checkReleases],
@@ -283,6 +284,14 @@ function checkPartition({ partition: { reached, members } }: NodeStatus): Return
   if (reached >= members) return pass('all live members are reachable: full limits apply')
   const detail = `only ${reached} of ${members} possibly live members are reachable: each side of the split gets a share of the limits, by default for up to ten minutes`
   return fail(detail, ADVICE.split)
+}
+
+function checkCopies({ lostCopies = [] }: NodeStatus): ReturnType<DoctorCheck> {
+  if (lostCopies.length === 0) return pass('no key has lost all copies of its counts')
+  const detail = `some keys may have lost all copies of their counts, because these nodes have failed together: ${lostCopies.join(', ')}`
+  const fix =
+    'the counts return if this is a split. Otherwise give each node its --zone, or raise --copies'
+  return warn(detail, fix)
 }
 
 function checkGossipSettings({ settings, members }: NodeStatus): ReturnType<DoctorCheck> {

@@ -33,6 +33,16 @@ export function recordClusterEvent(
         'counts of other nodes are missing: limits may be exceeded once by a burst',
       )
       break
+    case 'hand_over_aborted':
+      metrics.countAbortedHandOver()
+      log.warn(
+        { event: 'hand_over_aborted', peer: event.peer },
+        'this peer has ended before it had handed over all counts: give pods 30 s to end',
+      )
+      break
+    case 'member_ended':
+      log.info({ event: 'member_ended', id: event.id, name: event.name, evidence: event.evidence })
+      break
     case 'member_forgotten':
       log.info({ event: 'member_forgotten', id: event.id })
       break

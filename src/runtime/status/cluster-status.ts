@@ -34,7 +34,7 @@ function memberStatuses(
     return {
       id: record.id,
       name: record.name,
-      state: record.state,
+      state: membership.shownState(record.id) ?? record.state,
       incarnation: record.incarnation,
       self,
       linked: membership.isLinked(record.id),
@@ -44,6 +44,7 @@ function memberStatuses(
       protocolVersion:
         (self ? PROTOCOL_VERSION : peerMetadata.get(record.id)?.protocolVersion) ?? null,
       ...(region !== undefined && { region }),
+      ...(description?.zone !== undefined && { zone: description.zone }),
       ...(capacity > 1 && { capacity }),
     }
   })
@@ -51,10 +52,11 @@ function memberStatuses(
 }
 
 /** Number of other members in each state. */
-export function countPeersByState({ records, self }: Membership): Map<MemberState, number> {
+export function countPeersByState(membership: Membership): Map<MemberState, number> {
   const peers = new Map<MemberState, number>(MEMBER_STATES.map((state) => [state, 0]))
-  for (const { id, state } of records) {
-    if (id !== self.id) peers.set(state, (peers.get(state) ?? 0) + 1)
+  for (const record of membership.records) {
+    const state = membership.shownState(record.id) ?? record.state
+    if (record.id !== membership.self.id) peers.set(state, (peers.get(state) ?? 0) + 1)
   }
   return peers
 }

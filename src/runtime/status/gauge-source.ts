@@ -15,6 +15,7 @@ export function createGaugeSource(driver: Driver): GaugeSource {
     usedRatios: () => usedRatios(limiter, nowMs()),
     peersByState: () => countPeersByState(membership),
     partitionWeight: (weights) => partitionWeight(replica, weights, nowMs()),
+    hasLostCopies: () => replica.lostCopies.members.length > 0,
     clockOffsetsMs: () => clockOffsetsMs(replica),
     clockErrorMs: () => driver.clockErrorMs,
     members: () =>

@@ -1,5 +1,6 @@
 import { limitFraction, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { SUMMARY_NAME, scopeOf } from '../../../crdt/summary.ts'
 import { inspectKey } from '../../core/limiter/inspect-key.ts'
 import { hashHex } from '../../core/limiter/key-hash.ts'
 import { DEFAULT_ON_PARTITION, type Rule } from '../../core/limiter/policy.ts'
@@ -95,7 +96,7 @@ function inspectCounter(
     acting: view.acting,
     counts: view.counts.map(({ slice, actor, tokens, isReturned }) => ({
       slice,
-      node: nameOf(actor.node),
+      node: scopeOf(actor).isSummary ? SUMMARY_NAME : nameOf(actor.node),
       incarnation: actor.incarnation,
       tokens,
       ...(isReturned && { returned: true }),

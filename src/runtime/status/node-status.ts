@@ -33,6 +33,9 @@ export function nodeStatus(
 ): NodeStatus {
   const { node, id, view, members } = clusterStatus(replica, nowMs)
   const leasedRules = leasedRulesOf(limiter)
+  const lostCopies = replica.lostCopies.members.map(
+    (lost) => replica.membership.record(lost)?.name ?? lost,
+  )
   return {
     node,
     id,
@@ -53,6 +56,7 @@ export function nodeStatus(
     overloaded: edge.overloaded,
     ...(edge.untrustedProxies.length > 0 && { untrustedProxies: edge.untrustedProxies }),
     missing: edge.missing,
+    ...(lostCopies.length > 0 && { lostCopies }),
     ...(leasedRules.length > 0 && { leasedRules }),
     managedLimits: {
       count: replica.entries.versions.table.size,

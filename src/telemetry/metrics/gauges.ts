@@ -21,6 +21,8 @@ export interface GaugeSource {
   peersByState(): ReadonlyMap<MemberState, number>
   /** 1 while all live members are reachable. */
   partitionWeight(weights: PartitionWeights): number
+  /** See `LostCopies`. */
+  hasLostCopies(): boolean
   /** How far the node's time is behind the wall clock. */
   clockErrorMs(): number
   /** Clock offsets of linked peers, by name. */
@@ -51,6 +53,7 @@ export function registerGauges(registry: MetricRegistry, source: GaugeSource): v
   add('rate_limiter_partition_demand_weight', [], (weight, values) =>
     weight.set(values.partitionWeight('demand')),
   )
+  add('rate_limiter_copies_lost', [], (lost, values) => lost.set(Number(values.hasLostCopies())))
   const labels = ['node', 'release', 'protocol']
   add('rate_limiter_member_info', labels, (info, values) => {
     for (const { name, release, protocolVersion } of values.members()) {

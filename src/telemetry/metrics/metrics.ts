@@ -107,6 +107,7 @@ export class Metrics {
   readonly #config: ConfigMetrics
   readonly #keysEvicted: Counter
   readonly #ringChanges: Counter
+  readonly #abortedHandOvers: Counter
   readonly #eventLoopLag: Observations
   /** Metrics of the file with the counts of slow limits. */
   readonly snapshots: SnapshotMetrics
@@ -150,6 +151,7 @@ export class Metrics {
     this.#config = new ConfigMetrics(book.version, registry)
     this.rejectedRequests = new RejectedRequests(registry, this.checks.recentAnswers)
     this.#keysEvicted = registry.counter('rate_limiter_keys_evicted_total')
+    this.#abortedHandOvers = registry.counter('rate_limiter_hand_overs_aborted_total')
     this.#ringChanges = registry.counter('rate_limiter_ring_changes_total')
     registry.collectCounter('rate_limiter_log_lines_lost_total', [], (counter) => {
       counter.inc(lostLogLines())
@@ -183,6 +185,10 @@ export class Metrics {
 
   countEvictedKeys(count: number): void {
     this.#keysEvicted.inc(count)
+  }
+
+  countAbortedHandOver(): void {
+    this.#abortedHandOvers.inc()
   }
 
   countRingChange(): void {

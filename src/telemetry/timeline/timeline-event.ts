@@ -18,12 +18,15 @@ const TEXTS = {
   left: (name) => `${name} has stopped`,
   failed: (name) => `${name} has failed`,
   forgotten: (name) => `${name} has failed for good: an operator has removed it`,
+  removed: (name) => `${name} has failed for good: its address has left the name of the seeds`,
   release: (name, release) => `${name} runs release ${release}`,
   rules: (_, version) => `the rules file has the version ${version}`,
   rules_refused: (name, why) => `${name} cannot use the new rules: ${why}`,
   rules_refused_ended: (name) => `${name} can use its rules file again`,
   split: () => 'the cluster is split: nodes that may be alive cannot be reached',
   split_ended: () => 'all nodes that may be alive can be reached',
+  copies_lost: () => 'several nodes have failed together: some keys may have lost all their counts',
+  copies_lost_ended: () => 'the nodes that have failed together have returned or are forgotten',
   overload: (name) => `${name} is overloaded`,
   overload_ended: (name) => `${name} is no longer overloaded`,
   adapted: (name, state) => `${name} adapts: ${state}`,
@@ -43,6 +46,7 @@ export const EVENT_TYPES = Object.keys(TEXTS) as readonly EventType[]
  */
 export const LASTING = {
   split: { atLeastMs: 3_000, pauseMs: 5_000 },
+  copies_lost: { atLeastMs: 0, pauseMs: 5_000 },
   overload: { atLeastMs: 5_000, pauseMs: 60_000 },
   adapted: { atLeastMs: 5_000, pauseMs: 30_000 },
   refused: { atLeastMs: 120_000, pauseMs: 300_000 },

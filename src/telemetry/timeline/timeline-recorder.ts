@@ -6,7 +6,7 @@ import type { EventType } from './timeline-event.ts'
 import { TimelineFile } from './timeline-file.ts'
 
 export interface TimelineRecorderOptions {
-  readonly replica: Pick<Replica, 'membership' | 'reachability'>
+  readonly replica: Pick<Replica, 'membership' | 'reachability' | 'lostCopies'>
   /** The file that keeps the timeline. Absent: it is only in memory. */
   readonly path: string | undefined
   readonly rulesVersion: string
@@ -54,6 +54,7 @@ export class TimelineRecorder {
     // A node that joins counts only itself as reached, although nothing is cut.
     if (reached < members && membership.self.state !== 'joining')
       this.timeline.observe('split', '', nowMs)
+    if (this.#replica.lostCopies.members.length > 0) this.timeline.observe('copies_lost', '', nowMs)
     this.timeline.endPassed(nowMs)
     this.#file?.tick(nowMs)
   }

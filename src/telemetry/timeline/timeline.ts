@@ -100,7 +100,11 @@ export class Timeline {
   }
 
   onClusterEvent(event: ClusterEvent, nowMs: number): void {
-    if (event.type !== 'member') return
+    const isUnlisted = event.type === 'member_ended' && event.evidence === 'unlisted'
+    if (isUnlisted && this.#states.has(event.id))
+      this.add({ type: 'removed', id: event.id, name: event.name }, nowMs)
+    // A new node learns of members that have failed before its start.
+    if (event.type !== 'member' || event.isHearsay) return
     const { id, name, state } = event
     const hasFailed = this.#states.get(id)?.type === 'failed'
     if (state === 'active') this.add({ type: 'running', id, name }, nowMs)

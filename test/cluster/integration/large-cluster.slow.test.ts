@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { FORWARD_TIMEOUT_MS_MAX } from '../../../cluster/resource-limits.ts'
+import { FORWARD_TIMEOUT_MS_MAX, HAND_OVER_TURNS_MS_MAX } from '../../../cluster/resource-limits.ts'
 import type { Transport } from '../../../cluster/transport.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
@@ -166,6 +166,20 @@ test('no count is lost with one of two zones', () => {
   for (const [id, { zone }] of described) if (zone === 'b') cluster.kill(id as NodeId)
   cluster.advance(1_000)
   expect(remainingAt(cluster, n1)).toEqual(KEYS.map(() => 40))
+  expect(cluster.node(n1).replica.lostCopies.members).toEqual([])
+})
+
+test('nodes report that copies may be lost while three members are missing', () => {
+  const cluster = largeCluster()
+  const lost = () => cluster.node(n1).replica.lostCopies.members.length
+  const seen = cluster.ids.slice(1, 4).map((id) => {
+    cluster.network.isolate(id)
+    cluster.until(() => !cluster.node(n1).replica.membership.placement.has(id), 5_000)
+    return lost()
+  })
+  expect(seen).toEqual([0, 0, 3])
+  cluster.network.healAll()
+  cluster.until(() => lost() === 0, 3_000)
 })
 
 test('all of 12 nodes hold each key while one of them runs release 0.4.0', () => {
@@ -228,7 +242,7 @@ describe('the counts of nodes that leave', () => {
         running.delete(id)
       }
       return running.size === 0
-    }, 2_000)
+    }, HAND_OVER_TURNS_MS_MAX)
     expect(remainingAt(cluster, n1)).toEqual(KEYS.map(() => 40))
   })
 
@@ -239,6 +253,7 @@ describe('the counts of nodes that leave', () => {
     cluster.kill(n2)
     cluster.advance(2_500)
     expectOnAllReplicas(cluster)
+    expect(cluster.events(n1)).toContainEqual({ type: 'hand_over_aborted', peer: n2 })
   })
 })
 

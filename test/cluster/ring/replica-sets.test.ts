@@ -23,6 +23,7 @@ function nodeOf(
   const setMember = (name: string, state: MemberState, nowMs = START_MS) => {
     membership.onLinkUp(name as NodeId, nowMs)
     membership.merge(memberRecord(name, state), nowMs)
+    if (state === 'left') membership.onLinkDown(name as NodeId, nowMs)
   }
   for (let index = 2; index <= members; index++) setMember(`n${index}`, 'active')
   replicaSets.takeRingChanged(START_MS)
@@ -71,6 +72,14 @@ describe('partial replication', () => {
       false,
       true,
     ])
+  })
+
+  it('continues until the nodes that leave have handed over', () => {
+    const { replicaSets, membership } = nodeOf(12)
+    for (let index = 3; index <= 12; index++)
+      membership.merge(memberRecord(`n${index}`, 'left'), START_MS)
+    replicaSets.takeRingChanged(START_MS)
+    expect([membership.placement.members.length, replicaSets.isPartial]).toEqual([2, true])
   })
 
   it('continues on the small side of a split', () => {

@@ -133,7 +133,7 @@ export class VirtualCluster {
         else life.missed.push(receive)
       },
       onLinkUp: (peer, protocolVersion) => observe(peer, { type: 'link-up', protocolVersion }),
-      onLinkDown: (peer) => observe(peer, { type: 'link-down' }),
+      onLinkDown: (peer, isClosedByPeer) => observe(peer, { type: 'link-down', isClosedByPeer }),
       onConnectionRefused: (peer) => observe(peer, { type: 'connection-refused' }),
     })
     for (const other of this.ids) if (other !== id) transport.addPeer(other, [memoryAddress(other)])

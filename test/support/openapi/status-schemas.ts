@@ -21,6 +21,7 @@ export const Member = Type.Object({
   release: Type.Optional(orNull(Type.String())),
   protocolVersion: Type.Optional(orNull(Type.Integer())),
   region: Type.Optional(Type.String()),
+  zone: Type.Optional(Type.String()),
   capacity: Type.Optional(Type.Integer({ description: 'absent if it is 1' })),
 })
 
@@ -66,6 +67,7 @@ export const StatusBody = Type.Object({
   ),
   joinProblems: optionalList(Type.Object({ address: Type.String(), detail: Type.String() })),
   overloaded: Type.Optional(Type.Integer()),
+  lostCopies: optionalList(Type.String()),
   untrustedProxies: optionalList(Type.String()),
   missing: optionalList(
     Type.Object({ id: Type.String(), name: Type.String(), since: Type.String() }),

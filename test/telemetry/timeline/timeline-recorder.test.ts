@@ -6,11 +6,13 @@ import {
 } from '../../../src/telemetry/timeline/timeline-recorder.ts'
 
 test.each([
-  ['active', ['split']],
-  ['joining', []],
-])('a node that is %s and reaches one of three members records %j', (state, types) => {
+  ['active', ['split'], []],
+  ['active', ['copies_lost', 'split'], ['n2', 'n3']],
+  ['joining', [], []],
+])('a node that is %s and reaches one of three members records %j', (state, types, lost) => {
   const replica = {
     membership: { self: { id: 'n1', state } },
+    lostCopies: { members: lost },
     reachability: { reachableFor: () => ({ reached: 1, members: 3 }) },
   } as unknown as TimelineRecorderOptions['replica']
   const log = pino({ level: 'silent' })

@@ -2,6 +2,7 @@ import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/slice
 import type { Limit } from '../algorithms/limit-algorithm.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
+import { removeOverlaps } from '../store/compaction.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
 import { orderBetween } from '../tables/limit-roles.ts'
@@ -24,7 +25,7 @@ export function copyCounts(
     if (actor === ELSEWHERE) continue
     const key = target.ensureKeyIfRoom(targetKey.hi, targetKey.lo, actor)
     const targetRow = key === NO_ROW ? NO_ROW : target.ensureActorRowIfRoom(key, actor)
-    if (targetRow === NO_ROW) return
+    if (targetRow === NO_ROW) break
     for (const [index, limit] of target.limits.entries()) {
       const counters = source.counters[order?.[index] ?? index] as SlicedCounters
       const current = sliceAt(limit, nowMs)
@@ -34,6 +35,7 @@ export function copyCounts(
     }
     if (OWN_ACTORS.includes(actor)) target.markDirty(key, 0)
   }
+  removeOverlaps(target, target.table.find(targetKey.hi, targetKey.lo), nowMs)
 }
 
 export function haveEqualSlices(one: readonly Limit[], other: readonly Limit[]): boolean {

@@ -1,7 +1,10 @@
 import { type Actor, countsDebts, debtActorsOf, type NodeId } from '../../../../crdt/node-id.ts'
+import { type Scope, scopeOf } from '../../../../crdt/summary.ts'
 
 /** Maximum number of actors with counts. Counts of further actors are not kept. */
 export const ACTORS_MAX = 4_096
+/** A full table still needs numbers for the summaries that make room in it. */
+const SUMMARIES_RESERVED = 1_024
 
 /** Index of the node's own actor. */
 export const SELF = 0
@@ -24,6 +27,9 @@ export const OWN_ACTORS: readonly number[] = [SELF, ...DEBT_ACTORS]
 export class ActorTable {
   readonly #actors: (Actor | undefined)[]
   readonly #tags: number[]
+  readonly #scopes: Scope[]
+  readonly #isMember: (actor: Actor) => boolean
+  #summaries = 0
   readonly #rowCounts: number[] = [1, 1]
   /** The actor numbers of each node: one per incarnation, so usually only one. */
   readonly #numbersByNode = new Map<NodeId, number[]>()
@@ -31,7 +37,10 @@ export class ActorTable {
   /** The number of this node's credits, while a row has any. */
   #creditNumber: number | undefined
 
-  constructor(self: Actor) {
+  /** `isMember`: whether the process of an actor is a living member of the cluster. */
+  constructor(self: Actor, isMember: (actor: Actor) => boolean = () => false) {
+    this.#isMember = isMember
+    this.#scopes = [scopeOf(self), scopeOf(self)]
     this.#actors = [self, self]
     this.#tags = [digestTag(actorName(self)), 0]
     this.#numbersByNode.set(self.node, [SELF])
@@ -51,8 +60,12 @@ export class ActorTable {
   register(actor: Actor): number | undefined {
     const numbers = this.#numbersByNode.get(actor.node) ?? []
     for (const known of numbers) if (isSameActor(this.get(known), actor)) return known
+    const scope = scopeOf(actor)
+    const room = ACTORS_MAX + DEBT_CREDIT + (scope.isSummary ? SUMMARIES_RESERVED : 0)
+    if (this.#actors.length - this.#freeNumbers.length >= room) return undefined
     const number = this.#freeNumbers.pop() ?? this.#actors.length
-    if (number >= ACTORS_MAX + DEBT_CREDIT) return undefined
+    this.#scopes[number] = scope
+    if (scope.isSummary) this.#summaries += 1
     this.#actors[number] = actor
     this.#tags[number] = digestTag(actorName(actor))
     this.#rowCounts[number] = 0
@@ -86,6 +99,25 @@ export class ActorTable {
     return OWN_ACTORS.some((own) => this.get(own).incarnation === incarnation)
   }
 
+  /** Whether the actor may write further counts. */
+  isRunning(number: number): boolean {
+    const actor = this.get(number)
+    return this.isOwn(actor) || this.#isMember(actor)
+  }
+
+  get hasSummaries(): boolean {
+    return this.#summaries > 0
+  }
+
+  /** The same object for as long as the actor has its number. */
+  scope(number: number): Scope {
+    return this.#scopes[number] as Scope
+  }
+
+  scopes(): Scope[] {
+    return this.#scopes.filter((_, number) => this.#actors[number] !== undefined)
+  }
+
   isCredit(number: number): boolean {
     return this.get(number).credit === true
   }
@@ -116,6 +148,7 @@ export class ActorTable {
     this.#rowCounts[number] = rows
     if (rows > 0) return
     if (number === this.#creditNumber) this.#creditNumber = undefined
+    if (this.scope(number).isSummary) this.#summaries -= 1
     const { node } = this.get(number)
     const numbers = (this.#numbersByNode.get(node) ?? []).filter((other) => other !== number)
     if (numbers.length === 0) this.#numbersByNode.delete(node)

@@ -12,7 +12,7 @@ import { countedLevel } from '../algorithms/counted-level.ts'
 import type { Buckets, KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
 import { inOrder, type Order, type Roles, rolesOf } from '../tables/limit-roles.ts'
 import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
-import { ELSEWHERE, SELF } from './actor-table.ts'
+import { type ActorTable, ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
 import type { GrantedLeases } from './granted-leases.ts'
 import type { KeyMemory, KeyShare } from './key-memory.ts'
@@ -111,6 +111,10 @@ export class KeyStore implements Buckets {
     return this.#memory.name
   }
 
+  get actors(): ActorTable {
+    return this.#memory.actors
+  }
+
   get limits(): readonly Limit[] {
     return this.#limits
   }
@@ -143,6 +147,33 @@ export class KeyStore implements Buckets {
       return { first, tokens: Array.from({ length: slicing.slices }, countAt) }
     })
     this.#clearRings(row, nowMs)
+    this.#fillRings(row, rings)
+  }
+
+  /** Replaces rows of one key, given in their order, by one row of `actor`. Returns that row. */
+  replaceRows(
+    rows: readonly number[],
+    actor: number,
+    rings: readonly SlicedTokens[],
+    nowMs: number,
+  ): number {
+    const first = rows[0] as number
+    this.actors.retain(actor)
+    for (let row = first, next = 1; next < rows.length; ) {
+      if (this.table.next(row) !== rows[next]) row = this.table.next(row)
+      else {
+        this.removeNextRow(row, nowMs)
+        next += 1
+      }
+    }
+    this.#clearCounts(first, nowMs)
+    this.table.setActor(first, actor)
+    this.#fillRings(this.#initialiseRow(first, actor), rings)
+    this.actors.release(actor)
+    return first
+  }
+
+  #fillRings(row: number, rings: readonly SlicedTokens[]): void {
     for (const [index, { first, tokens }] of rings.entries()) {
       for (const [at, count] of tokens.entries()) this.raiseCount(row, index, first + at, count)
     }

@@ -187,6 +187,11 @@ export class KeyTable {
     return (this.#words[row * this.#stride + FLAGS] as number) & ACTOR_MASK
   }
 
+  setActor(row: number, actor: number): void {
+    this.clearFlag(row, ACTOR_MASK | CREDIT | DEBT)
+    this.setFlag(row, actor)
+  }
+
   hasFlag(row: number, flag: number): boolean {
     return ((this.#words[row * this.#stride + FLAGS] as number) & flag) !== 0
   }

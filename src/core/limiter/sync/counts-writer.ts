@@ -67,6 +67,20 @@ export class CountsWriter {
     this.#numbersWritten += size
   }
 
+  /**
+   * Adds these rows of a key to one message, if they fit. A receiver that has replaced them by a summary
+   * compares it with their sum.
+   */
+  addRows(store: KeyStore, rows: readonly number[]): void {
+    const { numbersMax, actorsMax } = this.#bounds
+    const size = store.counters.reduce((sum, { slicing }) => sum + 2 + slicing.slices, 3)
+    const fits =
+      this.#numbersWritten + rows.length * size <= numbersMax &&
+      this.#messageActors.length + rows.length <= actorsMax
+    if (rows.length > 1 && !fits) this.#finishMessage()
+    for (const row of rows) this.addRow(store, row, 0)
+  }
+
   /** Adds the rows of a key that this node writes. */
   addOwnRows(store: KeyStore, key: number, changedSinceMs: number): void {
     // A record of slots may also change in an earlier slice.

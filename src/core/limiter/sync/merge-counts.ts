@@ -5,6 +5,7 @@ import { otherRows, type TableRow } from '../changes/use-elsewhere.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { type Limit, limitOf } from '../limit.ts'
 import type { ActorTable } from '../store/actor-table.ts'
+import { overlapsRow } from '../store/compaction.ts'
 import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
@@ -17,6 +18,7 @@ import {
   applyUseElsewhere,
   levelsBeforeMerge,
 } from './bucket-correction.ts'
+import { OverlappingEntries } from './overlapping-entries.ts'
 
 /** The table for these counts, if this node can have it. */
 type FindTable = (block: CountsBlock) => KeyStore | undefined
@@ -38,6 +40,7 @@ export class CountsMerger {
   #result: MutableMergeResult = emptyResult()
   #mayExceedLimits = false
   #hasAuthor = false
+  #overlapping: OverlappingEntries | undefined
 
   constructor(
     actors: ActorTable,
@@ -104,6 +107,18 @@ export class CountsMerger {
       }
       at = end
     }
+    this.#mergeOverlapping(nowMs)
+  }
+
+  #mergeOverlapping(nowMs: number): void {
+    const entries = this.#overlapping
+    this.#overlapping = undefined
+    const tokens = entries?.merge(nowMs) ?? 0
+    if (entries === undefined || tokens === 0) return
+    const { store, key, isCredit } = entries
+    this.#result.raised += 1
+    if (isCredit) this.#onCredit(store.tableName, store.table.hi(key), store.table.lo(key), nowMs)
+    if (!store.table.hasFlag(key, ACTING)) noteUse(store, key, tokens, isCredit, nowMs)
   }
 
   /** How an entry must be reordered to fit the counts that this node has of its key. */
@@ -135,20 +150,43 @@ export class CountsMerger {
     if (actor === OWN) return
     if (actor === FORGED) this.#result.violations += 1
     else if (actor === UNTRACKED) this.#result.foreign += 1
-    else if (this.#isPlausible(store, block, at, this.#actors.isCredit(actor), nowMs)) {
-      const key = store.ensureKeyIfRoom(entries[at] as number, entries[at + 1] as number, actor)
-      const row = key === NO_ROW ? NO_ROW : store.ensureActorRowIfRoom(key, actor)
-      if (row === NO_ROW) this.#result.foreign += 1
-      else {
-        if (block.roles && this.#adoptsOrder(store, key)) reorderKey(store, key, block.roles, nowMs)
-        // The limits matter only for the bucket of a key that this node decides.
-        const isActing = store.table.hasFlag(key, ACTING)
-        const place = { store: isActing ? store.ofKey(key) : store, row: key }
-        const tokens = this.#applyEntry(place, row, block, at, nowMs)
-        if (isActing || tokens === 0) return
-        noteUse(store, key, tokens, store.table.hasFlag(row, CREDIT), nowMs)
-      }
+    else {
+      const [hi, lo] = [entries[at] as number, entries[at + 1] as number]
+      const isCredit = this.#actors.isCredit(actor)
+      if (this.#overlapping?.belongTo(hi, lo, isCredit) === false) this.#mergeOverlapping(nowMs)
+      const hasNoMaximum = isCredit || this.#actors.scope(actor).isSummary
+      if (!this.#isPlausible(store, block, at, hasNoMaximum, nowMs)) return
+      const key = store.ensureKeyIfRoom(hi, lo, actor)
+      if (key === NO_ROW) this.#result.foreign += 1
+      else this.#mergeIntoKey(store, key, actor, block, at, nowMs)
     }
+  }
+
+  #mergeIntoKey(
+    store: KeyStore,
+    key: number,
+    actor: number,
+    block: CountsBlock,
+    at: number,
+    nowMs: number,
+  ): void {
+    const isCredit = this.#actors.isCredit(actor)
+    if (block.roles && this.#adoptsOrder(store, key)) reorderKey(store, key, block.roles, nowMs)
+    if (overlapsRow(store, key, actor)) {
+      this.#overlapping ??= new OverlappingEntries(store, key, isCredit)
+      this.#overlapping.add(actor, block, at)
+      return
+    }
+    const row = store.ensureActorRowIfRoom(key, actor)
+    if (row === NO_ROW) {
+      this.#result.foreign += 1
+      return
+    }
+    // The limits matter only for the bucket of a key that this node decides.
+    const isActing = store.table.hasFlag(key, ACTING)
+    const place = { store: isActing ? store.ofKey(key) : store, row: key }
+    const tokens = this.#applyEntry(place, row, block, at, nowMs)
+    if (!isActing && tokens > 0) noteUse(store, key, tokens, isCredit, nowMs)
   }
 
   /**
@@ -160,7 +198,7 @@ export class CountsMerger {
     store: KeyStore,
     block: CountsBlock,
     at: number,
-    isCredit: boolean,
+    hasNoMaximum: boolean,
     nowMs: number,
   ): boolean {
     const { entries } = block
@@ -179,7 +217,7 @@ export class CountsMerger {
       const oldest = oldestLive(limit, sliceAt(limit, nowMs))
       for (let position = cursor + 2; position < end; position++) {
         const count = entries[position] as number
-        if (isCredit || count <= limit.sliceCountMax) continue
+        if (hasNoMaximum || count <= limit.sliceCountMax) continue
         const slice = first + position - cursor - 2
         // The credits of an expired slice may be unknown. Its counts are ignored, too.
         if (slice < oldest || mayHaveOtherLimits(store.limits[index] as Limit, slice)) continue

@@ -52,10 +52,9 @@ export function nextRepairBatch(
       }
       if (!store.table.hasFlag(row, HEAD) || !isBucketRequested(bits, store.table.hi(row))) continue
       const hashHi = store.table.hi(row)
-      for (const actorRow of creditRowsFirst(store, row)) {
-        const { node } = actors.get(store.table.actor(actorRow))
-        if (filter?.(hashHi, node) !== false) writer.addRow(store, actorRow, 0)
-      }
+      const rows = creditRowsFirst(store, row)
+      const isSelected = (one: number) => filter?.(hashHi, actors.get(store.table.actor(one)).node)
+      writer.addRows(store, filter === undefined ? rows : rows.filter(isSelected))
     }
   }
   return { counts: writer.finish(), next: undefined }

@@ -30,12 +30,17 @@ export function selectPersistedRules(rules: Iterable<RuleState>): PersistedRules
   for (const { rule, store } of rules) {
     // The table of a limit that came with a check does not exist before its counts are loaded.
     if (rule.acceptsLimits) longestMs = Number.MAX_SAFE_INTEGER
-    const ruleMs = Math.max(...store.limits.map(limitRetentionMs))
+    const ruleMs = retentionMs(store)
     if (ruleMs <= PERSISTED_RETENTION_MS_MIN) continue
     longestMs = Math.max(longestMs, ruleMs)
     buckets.push({ rule: rule.name, bits: ALL_BUCKETS })
   }
   return { buckets, retentionMs: longestMs }
+}
+
+/** How long a table keeps the counts of its slowest limit. */
+export function retentionMs({ limits }: { readonly limits: readonly Limit[] }): number {
+  return Math.max(...limits.map(limitRetentionMs))
 }
 
 /** How long the counts of a limit are kept. The slices of a calendar are its units. */

@@ -54,6 +54,7 @@ const GAUGES: GaugeSource = {
   partitionWeight: (weights) => (weights === 'nodes' ? 2 / 3 : 0.1),
   members: () => [{ name: 'n2', release: '0.1.0', protocolVersion: 1, region: 'eu' }],
   allotments: () => ({ held: 0, keys: 0 }),
+  hasLostCopies: () => false,
   clockErrorMs: () => -1_500,
   clockOffsetsMs: () =>
     new Map([

@@ -50,6 +50,7 @@ const Member = Type.Object({
   release: Type.Optional(Type.Union([Type.String(), Type.Null()])),
   protocolVersion: Type.Optional(Type.Union([Type.Integer(), Type.Null()])),
   region: Type.Optional(Type.String()),
+  zone: Type.Optional(Type.String()),
   capacity: Type.Optional(Type.Integer({ description: 'absent if it is 1' })),
   share: Type.Number({ description: 'the fraction of all keys that it owns' }),
   report: Type.Union([Report, Type.Null()], { description: 'null if it has not answered' }),

@@ -1,0 +1,42 @@
+import type { ScanCursor } from '../replicated-state.ts'
+import { GOSSIP_INTERVAL_MS } from '../resource-limits.ts'
+import type { Placement } from '../ring/placement.ts'
+import type { HandOverDependencies } from './hand-over.ts'
+
+/**
+ * After a split, all replicas of a key may be nodes of the other side. Comparisons bring them only the
+ * counts whose writers still run. So the node that has owned the key on this side sends all its counts.
+ */
+export class DisplacedKeys {
+  readonly #dependencies: HandOverDependencies
+  /** The change of the ring for which the counts are being sent, or were sent. */
+  #changedMs = 0
+  #cursor: ScanCursor | undefined
+
+  constructor(dependencies: HandOverDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  tick(nowMs: number): void {
+    const { membership, replicaSets } = this.#dependencies
+    const { ring } = membership
+    if (ring.beforeReturns === undefined || nowMs - ring.changedMs < GOSSIP_INTERVAL_MS) return
+    if (!membership.otherActiveMembers().every((id) => membership.isLinked(id))) return
+    if (ring.changedMs !== this.#changedMs)
+      this.#cursor = replicaSets.isPartial ? { rule: 0, row: 0 } : undefined
+    this.#changedMs = ring.changedMs
+    if (this.#cursor !== undefined) this.#sendNext(ring.beforeReturns, this.#cursor, nowMs)
+    else if (membership.unreachable(nowMs).size === 0) ring.beforeReturns = undefined
+  }
+
+  #sendNext(former: Placement, cursor: ScanCursor, nowMs: number): void {
+    const { membership, replicaSets, antiEntropy, isCongested = () => false } = this.#dependencies
+    if (membership.otherActiveMembers().some(isCongested)) return
+    const { id } = membership.self
+    const recipientsOf = (hashHi: number) => {
+      const replicas = former.owner(hashHi) === id ? replicaSets.replicas(hashHi) : []
+      return replicas.includes(id) ? [] : replicas
+    }
+    this.#cursor = antiEntropy.pushNext(recipientsOf, cursor, nowMs)
+  }
+}

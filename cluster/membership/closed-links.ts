@@ -1,0 +1,41 @@
+import type { NodeId } from '../../crdt/node-id.ts'
+import { CLOSED_LINK_DOUBT_MS, PARTITION_HOLD_MS } from '../resource-limits.ts'
+import type { Membership } from './membership.ts'
+
+/**
+ * Finds pods that were killed. Their system closes their links, and then their address disappears, so
+ * no host refuses a connection. A split looks different: the peer falls silent first, and its link
+ * closes later.
+ *
+ * A firewall can close links, too. So only a majority accepts this evidence, and only after the hold.
+ * The default policy gives it the full limits by then anyway.
+ */
+export class ClosedLinks {
+  readonly #membership: Membership
+  readonly #closedMs = new Map<NodeId, number>()
+
+  constructor(membership: Membership) {
+    this.#membership = membership
+  }
+
+  onClosedByPeer(peer: NodeId, nowMs: number): void {
+    if (!this.#membership.hasMissedHeartbeat(peer, nowMs)) this.#closedMs.set(peer, nowMs)
+  }
+
+  onLinkUp(peer: NodeId): void {
+    this.#closedMs.delete(peer)
+  }
+
+  tick(nowMs: number): void {
+    const membership = this.#membership
+    for (const [peer, closedMs] of this.#closedMs) {
+      if (nowMs - closedMs < PARTITION_HOLD_MS) continue
+      const heardMs = membership.failureDetector.lastContactMs(peer) ?? nowMs
+      const isSilent = heardMs <= closedMs + CLOSED_LINK_DOUBT_MS
+      if (isSilent && membership.record(peer)?.state === 'suspect') continue
+      this.#closedMs.delete(peer)
+      if (isSilent && membership.votes.hasMajority && membership.possiblyAlive().has(peer))
+        membership.addEvidence(peer, 'closed', nowMs)
+    }
+  }
+}

@@ -1,0 +1,123 @@
+import type { NodeId } from '../../crdt/node-id.ts'
+
+/** `none`: the node is joining, has ended without leaving, or is forgotten. */
+export type Standing = 'present' | 'absent' | 'left' | 'none'
+
+/** The vote of a member that cannot be reached. */
+export interface Vote {
+  /** Its part of all votes, from 0 to 1. */
+  readonly part: number
+  /** Whether the majority has adopted itself without this member. It keeps its share of the limits. */
+  readonly isOutvoted: boolean
+}
+
+/** Parts of all votes. */
+export interface Tally {
+  readonly reached: number
+  readonly others: number
+  /** Those of `others` that are not outvoted. */
+  readonly against: number
+}
+
+/** Parts are rounded on the wire. A smaller difference counts as none. */
+export const VOTE_PRECISION = 1e-4
+
+/**
+ * Keeps the weight of this side of a split while nodes join and leave it.
+ *
+ * All members have equal votes. One that becomes unreachable takes its part with it, and the present
+ * members divide the rest, however many they become. For example, if 4 of 12 are cut off, the other
+ * side keeps 2/3 when it shrinks to 3 nodes, and the 4 keep 1/3 when they grow to 20.
+ *
+ * The vote of a member that crashes is vacant until a node joins, because the member may restart on
+ * either side. For the same reason, the last node of a side inherits no vote.
+ */
+export class Votes {
+  readonly #present = new Set<NodeId>()
+  readonly #absent = new Map<NodeId, Vote>()
+  readonly #vacant: number[] = []
+  #parts = { present: 1, absent: 0, outvoted: 0 }
+
+  set(id: NodeId, standing: Standing): void {
+    const vote = this.#absent.get(id)
+    if (vote !== undefined) {
+      if (standing === 'absent') return
+      this.#absent.delete(id)
+      if (standing === 'present') this.#present.add(id)
+      else this.#vacant.push(vote.part)
+    } else if (this.#present.has(id)) {
+      if (standing === 'present') return
+      this.#remove(id, standing)
+    } else if (standing === 'present' || standing === 'absent') {
+      this.#present.add(id)
+      this.#vacant.pop()
+      this.#sum()
+      this.set(id, standing)
+    }
+    this.#sum()
+  }
+
+  /** Undefined unless the member is absent. */
+  of(id: NodeId): Vote | undefined {
+    const vote = this.#absent.get(id)
+    return vote && { ...vote, part: vote.part / (this.#parts.present + this.#parts.absent) }
+  }
+
+  /** Takes over the vote of an absent member from a peer that has seen it disappear. */
+  adopt(id: NodeId, { part, isOutvoted }: Vote): void {
+    const known = this.#absent.get(id)
+    if (known === undefined) return
+    this.#absent.set(id, {
+      part: Math.max(VOTE_PRECISION, part * (1 - sum(this.#vacant))),
+      isOutvoted: isOutvoted || known.isOutvoted,
+    })
+    this.#sum()
+  }
+
+  /**
+   * A majority that gets a new member adopts itself as the membership (dynamic voting, Jajodia and
+   * Mutchler 1990). So pods that are lost and replaced one after the other never add up to a majority.
+   */
+  onJoined(isDead: (id: NodeId) => boolean): void {
+    if (!this.hasMajority) return
+    for (const [id, { part }] of this.#absent)
+      if (isDead(id)) this.#absent.set(id, { part, isOutvoted: true })
+    this.#sum()
+  }
+
+  get hasMajority(): boolean {
+    return isMajority(this.tally(this.#present.size))
+  }
+
+  /** The votes if this many of the present members are reached. */
+  tally(members: number): Tally {
+    const { present, absent, outvoted } = this.#parts
+    const reached = (present * members) / this.#present.size
+    const others = present - reached + absent
+    return { reached, others, against: others - outvoted }
+  }
+
+  #remove(id: NodeId, standing: Standing): void {
+    const part = this.#parts.present / this.#present.size
+    this.#present.delete(id)
+    if (standing === 'absent') this.#absent.set(id, { part, isOutvoted: false })
+    else if (standing === 'none' || this.#present.size === 1) this.#vacant.push(part)
+  }
+
+  #sum(): void {
+    if (this.#absent.size === 0) this.#vacant.length = 0
+    const votes = [...this.#absent.values()]
+    const absent = sum(votes.map(({ part }) => part))
+    const outvoted = sum(votes.map(({ part, isOutvoted }) => (isOutvoted ? part : 0)))
+    const present = Math.max(VOTE_PRECISION, 1 - absent - sum(this.#vacant))
+    this.#parts = { present, absent, outvoted }
+  }
+}
+
+export function isMajority({ reached, against }: Tally): boolean {
+  return reached > against * (1 + VOTE_PRECISION)
+}
+
+function sum(parts: readonly number[]): number {
+  return parts.reduce((all, part) => all + part, 0)
+}

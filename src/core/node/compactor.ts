@@ -1,0 +1,115 @@
+import type { Replica } from '../../../cluster/replica.ts'
+import {
+  COMPACTION_ACTORS_MIN,
+  COMPACTION_AFTER_MS,
+  COMPACTION_ROWS_PER_TICK,
+  MEMBERS_MAX,
+} from '../../../cluster/resource-limits.ts'
+import { type NodeId, startOfIncarnation } from '../../../crdt/node-id.ts'
+import type { Scope, StartRange } from '../../../crdt/summary.ts'
+import type { Limiter } from '../limiter/limiter.ts'
+import { ACTORS_MAX } from '../limiter/store/actor-table.ts'
+import { compactKey } from '../limiter/store/compaction.ts'
+import { type ScanCursor, visitKeys } from '../limiter/sync/repair-scan.ts'
+import { PERSISTED_RETENTION_MS_MIN, retentionMs } from '../limiter/tables/persisted-rules.ts'
+
+/** One pass through all tables of slow limits. */
+interface Pass {
+  readonly ranges: ReadonlyMap<Scope, StartRange>
+  readonly cursor: ScanCursor
+}
+
+/**
+ * Decides when the counts of former nodes become summaries. The starts of the members divide time into
+ * ranges, and all processes inside a range have ended. Nodes with the same members get the same
+ * ranges, so each node writes the same summaries without sending them.
+ */
+export class Compactor {
+  readonly #limiter: Limiter
+  readonly #replica: Replica
+  /** The starts of members that were unreachable. They may still run after they are forgotten. */
+  readonly #vanished = new Map<NodeId, number>()
+  #nextMs = 0
+  #pass: Pass | undefined
+  /** Actors in the tables of fast limits remain after a pass, and must not cause the next one. */
+  #lastRanges = ''
+
+  constructor(limiter: Limiter, replica: Replica) {
+    this.#limiter = limiter
+    this.#replica = replica
+  }
+
+  tick(nowMs: number): void {
+    if (this.#pass !== undefined) this.#continue(this.#pass, nowMs)
+    if (nowMs < this.#nextMs) return
+    this.#nextMs = nowMs + COMPACTION_AFTER_MS / 4
+    this.#noteVanished(nowMs)
+    if (this.#pass === undefined && this.#isCalm(nowMs)) this.#start()
+  }
+
+  #noteVanished(nowMs: number): void {
+    const { membership } = this.#replica
+    const unreachable = membership.unreachable(nowMs)
+    for (const id of new Set([...unreachable.keys(), ...this.#vanished.keys()])) {
+      const record = membership.record(id)
+      // An operator may have dismissed it by mistake.
+      if (record === undefined || record.state === 'left') continue
+      if (!unreachable.has(id)) this.#vanished.delete(id)
+      else if (this.#vanished.size < MEMBERS_MAX)
+        this.#vanished.set(id, startOfIncarnation(record.incarnation))
+    }
+  }
+
+  /** Release 0.4.0 would add a summary to the counts that it contains. */
+  #isCalm(nowMs: number): boolean {
+    const { membership, peerMetadata } = this.#replica
+    return (
+      membership.self.state === 'active' &&
+      nowMs - membership.ringChangedMs >= COMPACTION_AFTER_MS &&
+      membership.unreachable(nowMs).size === 0 &&
+      !peerMetadata.hasPeerBeforeFleets
+    )
+  }
+
+  #start(): void {
+    const { actors } = this.#limiter
+    const ranges = this.#findRanges()
+    if (ranges.size < (actors.hasSummaries ? 1 : COMPACTION_ACTORS_MIN)) return
+    // A seed that never answers must not make the table of actors overflow.
+    if (ranges.size < ACTORS_MAX / 16 && this.#replica.seedContact.mayHideNodes) return
+    const text = JSON.stringify([...ranges])
+    if (text !== this.#lastRanges) this.#pass = { ranges, cursor: { rule: 0, row: 0 } }
+    this.#lastRanges = text
+  }
+
+  /** The range of each actor that is inside one, unless it is the summary of that range. */
+  #findRanges(): Map<Scope, StartRange> {
+    const { membership } = this.#replica
+    const startsMs = membership.records
+      .filter(({ id, state }) => state !== 'left' || membership.isLinked(id))
+      .map(({ incarnation }) => startOfIncarnation(incarnation))
+      .concat(0, ...this.#vanished.values())
+      .sort((a, b) => a - b)
+    const ranges = new Map<Scope, StartRange>()
+    for (const scope of this.#limiter.actors.scopes()) {
+      const next = startsMs.findIndex((startMs) => startMs >= scope.fromMs)
+      if (next < 1) continue
+      const range = { fromMs: (startsMs[next - 1] as number) + 1, toMs: startsMs[next] as number }
+      const isEqual = range.fromMs === scope.fromMs && range.toMs === scope.toMs
+      if (scope.toMs <= range.toMs && !isEqual) ranges.set(scope, range)
+    }
+    return ranges
+  }
+
+  #continue({ ranges, cursor }: Pass, nowMs: number): void {
+    const { tables, slots } = this.#limiter
+    // The records of slots are no sums.
+    const stores = tables
+      .map(({ store }) => store)
+      .filter((store) => store !== slots && retentionMs(store) > PERSISTED_RETENTION_MS_MIN)
+    const next = visitKeys(stores, cursor, COMPACTION_ROWS_PER_TICK, (store, key) =>
+      compactKey(store, key, (scope) => ranges.get(scope), nowMs),
+    )
+    this.#pass = next && { ranges, cursor: next }
+  }
+}
