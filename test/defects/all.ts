@@ -2,6 +2,7 @@ import { CHANGED_LIMITS } from './changed-limits.ts'
 import { COUNTING } from './counting.ts'
 import { DECIDING } from './deciding.ts'
 import type { Defect } from './defect.ts'
+import { FLEETS } from './fleets.ts'
 import { GROSS_ERRORS } from './gross-errors.ts'
 import { MODIFIERS } from './modifiers.ts'
 import { QUOTAS } from './quotas.ts'
@@ -14,6 +15,7 @@ export const DEFECTS: readonly Defect[] = [
   ...CHANGED_LIMITS,
   ...DECIDING,
   ...REPLICATING,
+  ...FLEETS,
   ...REGIONS,
   ...QUOTAS,
   ...MODIFIERS,

@@ -5,6 +5,7 @@ import { SCENARIOS } from '../../sim/scenarios/all.ts'
 import { DEFECTS } from './all.ts'
 import { edited, planted } from './defect.ts'
 import { withTable } from './docs-table.ts'
+import { FLEET_DAY } from './fleets.ts'
 import { rowOf } from './report.ts'
 
 const read = (path: string) => readFileSync(join(process.cwd(), path), 'utf8')
@@ -22,7 +23,7 @@ describe('every defect', () => {
 
   test.each(DEFECTS)('$name names existing scenarios', ({ scenarios }) => {
     const saved = readdirSync(new URL('../sim/regressions/', import.meta.url))
-    const names = [...SCENARIOS.map(({ name }) => name), ...saved]
+    const names = [...SCENARIOS.map(({ name }) => name), ...saved, FLEET_DAY]
     expect(names).toEqual(expect.arrayContaining([...scenarios]))
   })
 })

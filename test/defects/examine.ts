@@ -7,10 +7,12 @@ import { runExperiment } from '../../sim/engine/run-experiment.ts'
 import { findScenario, SCENARIOS } from '../../sim/scenarios/all.ts'
 import { drawExperiment } from '../../sim/swarm/draw-experiment.ts'
 import { overshootBoundOf } from '../../sim/swarm/overshoot-bound.ts'
+import { playDay } from '../oracles/fleet-day/day.ts'
+import { FLEET_DAY } from './fleets.ts'
 
 /** One experiment, identified by name and seed. Each tested build creates it again. */
 export interface Trial {
-  /** A scenario, `SWARM`, or the file of a saved regression. */
+  /** A scenario, `SWARM`, `FLEET_DAY`, or the file of a saved regression. */
   readonly name: string
   readonly seed: number
 }
@@ -23,6 +25,7 @@ const NODES_MAX = 10
 
 /** Runs a trial with all oracles and its bound. Returns the violations, the first one first. */
 export function examine({ name, seed }: Trial): readonly Violation[] {
+  if (name === FLEET_DAY) return playDay(seed, 2 * NODES_MAX).violations
   const { experiment, bound } = experimentOf(name, seed)
   try {
     return runExperiment(experiment, [...ORACLES, ...boundedOracles(bound)]).violations

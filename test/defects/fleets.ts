@@ -1,0 +1,61 @@
+import type { Defect } from './defect.ts'
+
+/** A random day of `test/oracles/fleet-day`, drawn from the seed. */
+export const FLEET_DAY = 'fleet-day'
+
+function defect(name: string, breaks: string, file: string, find: string, replace: string): Defect {
+  return { name, breaks, edits: [{ file, find, replace }], scenarios: [FLEET_DAY] }
+}
+
+/** Mistakes that show when pods come and go. */
+export const FLEETS: readonly Defect[] = [
+  defect(
+    'copies-not-handed-over',
+    'a leaving node sends only its latest counts',
+    'cluster/anti-entropy/hand-over.ts',
+    'this.#sendsAll ? { rule: 0, row: 0 } : undefined',
+    'undefined',
+  ),
+  defect(
+    'summary-counts-twice',
+    'a summary is added to the counts that it contains',
+    'crdt/summary.ts',
+    '(sums[before] as number) + countAt',
+    '(sums[index] as number) + countAt',
+  ),
+  defect(
+    'copies-ignore-zones',
+    'all copies of a key may be in one zone',
+    'cluster/ring/zones.ts',
+    'if (!this.#hasSeveral) return replicas',
+    'return replicas',
+  ),
+  defect(
+    'closed-links-ignored',
+    'a killed pod counts as possibly alive',
+    'cluster/replica.ts',
+    'if (message.isClosedByPeer)',
+    'if (false)',
+  ),
+  defect(
+    'any-dns-answer-counts',
+    'members behind a split count as ended when they have successors',
+    'cluster/membership/seed-listings.ts',
+    'isFresh && (reachesAll || !unreachable.has(id))',
+    'true',
+  ),
+  defect(
+    'votes-follow-scaling',
+    'a side of a split gains weight with each new pod',
+    'cluster/partition/reachability.ts',
+    '...(votes && { votes })',
+    '...{}',
+  ),
+  defect(
+    'joiners-miss-absences',
+    'a new node does not count the members that were lost before',
+    'cluster/message-handler.ts',
+    'if (absences === undefined) return',
+    'return',
+  ),
+]

@@ -1,0 +1,225 @@
+import { limitFraction, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
+import type { Random } from '../../../cluster/random.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Violation } from '../../../sim/checkers/oracle.ts'
+import { randomStream } from '../../../sim/engine/seeded-values.ts'
+import { START_MS } from '../../../sim/engine/simulation.ts'
+import { Fleet } from '../../../sim/studies/fleet/fleet.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { Accounts, PLAN } from './accounts.ts'
+import { DNS_MODES, Platform } from './platform.ts'
+
+const API: Rule = { name: 'api', limits: [{ rate: { count: 10, periodMs: 1_000 }, burst: 10 }] }
+const STEPS = 6
+/** The numbers of docs/internals/proofs.md. */
+const INVARIANTS = { overshoot: 1, refusals: 2, shares: 14 } as const
+
+export interface PlayedDay {
+  readonly steps: readonly string[]
+  /** At most the first one. */
+  readonly violations: readonly Violation[]
+  /** Whether counts of former pods have become summaries. */
+  readonly hasSummaries: boolean
+}
+
+/** Plays a random day of a fleet: pods with new identities come and go, fail, and are split. */
+export function playDay(seed: number, podsMax: number): PlayedDay {
+  return new Day(seed, podsMax).play()
+}
+
+class Day {
+  readonly #random: Random
+  readonly #podsMax: number
+  readonly #fleet: Fleet
+  readonly #platform: Platform
+  readonly #accounts: Accounts
+  readonly #steps: string[] = []
+  readonly #violations: Violation[] = []
+
+  constructor(seed: number, podsMax: number) {
+    this.#random = randomStream(seed, 'day')
+    this.#podsMax = Math.min(podsMax, this.#pick([6, 12, 20, 30, 60]))
+    const pods = this.#between(3, this.#podsMax)
+    const demand = { rule: API, cost: 1, allowedPerS: 10, checksPerS: 20 }
+    this.#fleet = new Fleet({
+      seed,
+      pods,
+      ...demand,
+      otherRules: [PLAN],
+      zones: 3,
+      isInstant: true,
+    })
+    this.#platform = new Platform(this.#fleet.world)
+    this.#accounts = new Accounts(this.#fleet)
+    this.#steps.push(`start ${pods}`)
+  }
+
+  play(): PlayedDay {
+    const { world, ready } = this.#fleet
+    const kinds = [
+      this.#change,
+      this.#change,
+      this.#change,
+      this.#kill,
+      this.#loseZone,
+      this.#split,
+    ]
+    world.runFor(4_000)
+    for (let step = 0; step < STEPS && this.#violations.length === 0; step++) {
+      ;(ready.length < 5 ? this.#change : this.#pick(kinds)).call(this)
+      this.#expectExact()
+      const difference = this.#accounts.findDifference()
+      if (difference)
+        this.#expect(false, difference.isLost ? 'overshoot' : 'refusals', difference.text)
+    }
+    const hasSummaries = ready.some((id) => world.host(id).node.limiter.actors.hasSummaries)
+    return { steps: this.#steps, violations: this.#violations.slice(0, 1), hasSummaries }
+  }
+
+  /** An orderly change. The next step may begin before, during or after the compaction. */
+  #change(podsMin = 1): void {
+    const scale = () => this.#scale(() => this.#fleet.ready, podsMin)
+    const { failed, honestRefused } = this.#fleet.measure(scale, this.#between(0, 13_000))
+    this.#expect(
+      failed + honestRefused === 0,
+      'refusals',
+      `of all checks, ${failed} fail and ${honestRefused} are wrongly refused`,
+    )
+  }
+
+  #scale(side: () => readonly NodeId[], podsMin: number): void {
+    const fleet = this.#fleet
+    const old = this.#shuffled(side())
+    const room = Math.max(1, this.#podsMax - fleet.ready.length)
+    const kind = this.#pick(['out', 'in', 'deploy', 'blue-green'] as const)
+    if (kind === 'out') fleet.add(this.#between(1, room), old)
+    else if (kind === 'in')
+      fleet.remove(old.slice(this.#between(podsMin, Math.ceil(old.length / 2))))
+    else {
+      const step = Math.ceil(old.length / (kind === 'deploy' || old.length > 30 ? 4 : 1))
+      while (old.length > 0) {
+        const replaced = old.splice(0, step)
+        fleet.add(replaced.length, side())
+        fleet.remove(replaced)
+      }
+    }
+    this.#steps.push(`${kind} to ${side().length}`)
+  }
+
+  #kill(): void {
+    const pods = this.#shuffled(this.#fleet.ready).slice(0, this.#between(1, 2))
+    this.#steps.push(`kill ${pods}`)
+    const endMs = this.#vanish(pods, true) + 15_000
+    this.#fleet.add(pods.length)
+    this.#fleet.world.runFor(endMs - this.#fleet.world.nowMs)
+    this.#platform.lingering.clear()
+  }
+
+  #loseZone(): void {
+    const { world, ready } = this.#fleet
+    const zoneOf = (id: NodeId) => world.host(id).node.replica.peerMetadata.own?.zone
+    const zone = zoneOf(this.#pick(ready))
+    const pods = ready.filter((id) => zoneOf(id) === zone)
+    if (2 * pods.length >= ready.length) return
+    this.#steps.push(`lose ${pods}`)
+    world.runFor(11_000)
+    this.#vanish(pods, false)
+    world.runFor(14_000)
+    this.#accounts.isPaused = false
+    this.#change(2)
+    for (const id of ready) {
+      const { reached, members } = this.#reach(id)
+      this.#expect(
+        members - reached === pods.length,
+        'shares',
+        `${id} misses ${members - reached} pods`,
+      )
+    }
+    world.runFor(11_000)
+    this.#platform.lingering.clear()
+    world.runFor(15_000)
+  }
+
+  /** Returns when the pods have ended. */
+  #vanish(pods: readonly NodeId[], closesLinks: boolean): number {
+    this.#pauseAccounts()
+    this.#fleet.drain(pods)
+    for (const id of pods) this.#platform.vanish(id, closesLinks)
+    return this.#fleet.world.nowMs
+  }
+
+  #split(): void {
+    const { world, ready } = this.#fleet
+    const platform = this.#platform
+    const few = this.#shuffled(ready).slice(0, this.#between(2, Math.floor(ready.length / 2)))
+    const fewShare = few.length / ready.length
+    platform.dns = this.#pick(DNS_MODES)
+    this.#steps.push(`split off ${few.length} with ${platform.dns} DNS`)
+    this.#pauseAccounts()
+    platform.split(few)
+    world.runFor(this.#between(2_500, 7_000))
+    for (const isCutOff of this.#shuffled([true, false])) {
+      platform.startsCutOff = isCutOff
+      this.#scale(() => ready.filter((id) => platform.cutOff.has(id) === isCutOff), 2)
+      world.runFor(5_000)
+      this.#accounts.isPaused = false
+    }
+    for (const id of ready) this.#expectShare(id, platform.cutOff.has(id) ? fewShare : 1 - fewShare)
+    this.#pauseAccounts()
+    platform.heal()
+    platform.dns = 'right'
+    this.#steps.push('heal')
+    world.runFor(30_000)
+  }
+
+  #expectShare(id: NodeId, right: number): void {
+    const share = limitFraction(partitionLimit('share', this.#reach(id)))
+    this.#expect(
+      Math.abs(share - right) < 0.001,
+      'shares',
+      `${id} has the share ${share}, not ${right}`,
+    )
+    const { type } = partitionLimit('closed', this.#reach(id))
+    this.#expect(
+      (type === 'full') === right > 0.5,
+      'shares',
+      `${id} is ${type} with the share ${right}`,
+    )
+  }
+
+  #expectExact(): void {
+    for (const id of this.#fleet.ready) {
+      const { reached, members } = this.#reach(id)
+      const isExact = reached === members && members === this.#fleet.ready.length
+      this.#expect(isExact, 'shares', `${id} reaches ${reached} of ${members}`)
+    }
+  }
+
+  #expect(holds: boolean, oracle: keyof typeof INVARIANTS, what: string): void {
+    const atMs = this.#fleet.world.nowMs - START_MS
+    if (!holds) this.#violations.push({ invariant: INVARIANTS[oracle], oracle, atMs, what })
+  }
+
+  #reach(id: NodeId) {
+    const { node, nowMs } = this.#fleet.world.host(id)
+    return node.replica.reachability.reachableAsOwner(nowMs)
+  }
+
+  #pauseAccounts(): void {
+    this.#accounts.isPaused = true
+    this.#fleet.world.runFor(1_000)
+  }
+
+  #between(least: number, most: number): number {
+    return least + this.#random.nextInt(Math.max(0, most - least) + 1)
+  }
+
+  #pick<Item>(items: readonly Item[]): Item {
+    return items[this.#random.nextInt(items.length)] as Item
+  }
+
+  #shuffled<Item>(items: readonly Item[]): Item[] {
+    const rest = [...items]
+    return items.flatMap(() => rest.splice(this.#random.nextInt(rest.length), 1))
+  }
+}
