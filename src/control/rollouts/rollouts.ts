@@ -149,7 +149,9 @@ export class Rollouts implements CanarySource {
   }
 
   #onWrites(writes: readonly EntryWrite[]): void {
-    for (const { id, value } of writes) {
+    for (const write of writes) {
+      const { id, value } = write
+      this.#reviewer.onWrite(write)
       const rollout = parseRollout(value)
       if (rollout === undefined) continue
       this.#logState(rollout)

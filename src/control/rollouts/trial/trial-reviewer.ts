@@ -71,11 +71,24 @@ export class TrialReviewer {
   readonly #entries: TrialReviewerDependencies['entries']
   readonly #replica: TrialReviewerDependencies['replica']
   readonly #versionOf: TrialReviewerDependencies['versionOf']
+  /** By the ids of their reports. They include nodes that had left before this one started. */
+  readonly #reporters = new Map<string, NodeId>()
 
   constructor({ entries, replica, versionOf }: TrialReviewerDependencies) {
     this.#entries = entries
     this.#replica = replica
     this.#versionOf = versionOf
+  }
+
+  /** Call it for each new write of an entry. */
+  onWrite({ id, value, stamp }: EntryWrite): void {
+    if (value === null) this.#reporters.delete(id)
+    else if (parseReport(value) !== undefined) this.#reporters.set(id, stamp.node)
+  }
+
+  #possibleReporters(): NodeId[] {
+    const members = this.#replica.membership.records.map(({ id }) => id)
+    return [...new Set([...members, ...this.#reporters.values()])]
   }
 
   /** What a member has reported of this rollout. */
@@ -84,11 +97,11 @@ export class TrialReviewer {
     return report?.seed === seed ? report : undefined
   }
 
-  /** The checks of both groups on all nodes, also those that have died since. */
+  /** The checks of both groups on all nodes, also those that have ended since. */
   countsOf(ids: RolloutIds, rollout: Rollout, trial: Trial | undefined): RolloutCounts {
-    const { self, records } = this.#replica.membership
-    const others = records.filter(({ id }) => id !== self.id)
-    const reports = others.flatMap(({ id }) => this.reportOf(ids, rollout, id)?.counts ?? [])
+    const { self } = this.#replica.membership
+    const others = this.#possibleReporters().filter((id) => id !== self.id)
+    const reports = others.flatMap((id) => this.reportOf(ids, rollout, id)?.counts ?? [])
     return sumCounts(trial === undefined ? reports : [trial.counts, ...reports])
   }
 
@@ -153,8 +166,8 @@ export class TrialReviewer {
 
   /** When a rollout has ended, its reports are no longer needed. */
   reportsToRemove(ids: RolloutIds): readonly EntryChange[] {
-    return this.#replica.membership.records
-      .map(({ id }) => ids.report(id))
+    return this.#possibleReporters()
+      .map((id) => ids.report(id))
       .filter((id) => (this.#entries.get(id)?.value ?? null) !== null)
       .map((id) => ({ id, value: null }))
   }
