@@ -323,6 +323,16 @@ export class Replica {
     return this.membership.isLarge && this.#ownershipTransfer.awaitsTransfers
   }
 
+  /** Whether counts may still be on their way to new replicas, after a change of the ring. */
+  get movesCounts(): boolean {
+    const { membership } = this
+    return (
+      this.#antiEntropy.isSyncing ||
+      membership.ring.beforeReturns !== undefined ||
+      membership.linkedPeers().some((id) => membership.record(id)?.state === 'left')
+    )
+  }
+
   /** Whether the limit of waiting checks is reached. Further checks are decided here. */
   get isFull(): boolean {
     return this.#forwarder.isFull || this.#ownershipTransfer.isFull

@@ -319,8 +319,8 @@ export const COPIES_REPAIR_MS = 10_000
  * a replica may not have all of them yet.
  */
 export const COMPACTION_AFTER_MS = 10_000
-/** A cluster writes its first summaries when it has counts of this many former actors. */
-export const COMPACTION_ACTORS_MIN = 32
+/** A cluster writes its first summaries when it has counts of this many former nodes. */
+export const COMPACTION_NODES_MIN = 32
 export const COMPACTION_ROWS_PER_TICK = 1_024
 /**
  * Peers with which a node of a large cluster begins to compare its counts in one gossip interval,

@@ -135,6 +135,11 @@ export class AntiEntropy {
     return this.#repairJobs.length > 0 || this.#digestScan.isActive
   }
 
+  /** Whether this node compares everything with a peer, or is about to. */
+  get isSyncing(): boolean {
+    return this.#peersToCompare.length + this.#syncingPeers.size + this.#repairJobs.length > 0
+  }
+
   /** When the last part of a repair arrived; 0 if none has. */
   get lastProgressMs(): number {
     return this.#lastProgressMs

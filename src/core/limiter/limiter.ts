@@ -436,9 +436,8 @@ export class Limiter {
     nowMs: number,
   ): { counts: Map<NodeId, Counts[]>; next: ScanCursor | undefined } {
     let next: ScanCursor | undefined
-    const stores = this.tables
-      .map(({ store }) => store)
-      .sort((a, b) => retentionMs(b) - retentionMs(a))
+    const stores = () =>
+      this.tables.map(({ store }) => store).sort((a, b) => retentionMs(b) - retentionMs(a))
     const counts = this.#collectByRecipient<NodeId>(nowMs, (writerOf) => {
       next = visitKeys(stores, cursor, rowsMax, (store, key) => {
         for (const recipient of recipientsOf(store.table.hi(key))) {

@@ -1,8 +1,10 @@
 import type { Replica } from '../../../cluster/replica.ts'
 import {
-  COMPACTION_ACTORS_MIN,
   COMPACTION_AFTER_MS,
+  COMPACTION_NODES_MIN,
   COMPACTION_ROWS_PER_TICK,
+  COMPARISONS_PER_INTERVAL,
+  GOSSIP_INTERVAL_MS,
   MEMBERS_MAX,
 } from '../../../cluster/resource-limits.ts'
 import { type NodeId, startOfIncarnation } from '../../../crdt/node-id.ts'
@@ -60,33 +62,46 @@ export class Compactor {
     }
   }
 
-  /** Release 0.4.0 would add a summary to the counts that it contains. */
+  /**
+   * Summaries merge by their maximum, so all counts must have reached their replicas before. Release 0.4.0
+   * would add a summary to the counts that it contains.
+   */
   #isCalm(nowMs: number): boolean {
     const { membership, peerMetadata } = this.#replica
+    const comparisonsMs = (membership.linkCount / COMPARISONS_PER_INTERVAL) * GOSSIP_INTERVAL_MS
     return (
+      !this.#replica.movesCounts &&
       membership.self.state === 'active' &&
-      nowMs - membership.ringChangedMs >= COMPACTION_AFTER_MS &&
+      nowMs - membership.ringChangedMs >= COMPACTION_AFTER_MS + comparisonsMs &&
       membership.unreachable(nowMs).size === 0 &&
       !peerMetadata.hasPeerBeforeFleets
     )
   }
 
   #start(): void {
-    const { actors } = this.#limiter
     const ranges = this.#findRanges()
-    if (ranges.size < (actors.hasSummaries ? 1 : COMPACTION_ACTORS_MIN)) return
-    // A seed that never answers must not make the table of actors overflow.
-    if (ranges.size < ACTORS_MAX / 16 && this.#replica.seedContact.mayHideNodes) return
+    const isUrgent = ranges.size >= ACTORS_MAX / 16
+    if (ranges.size === 0 || !(isUrgent || this.#isWanted())) return
     const text = JSON.stringify([...ranges])
     if (text !== this.#lastRanges) this.#pass = { ranges, cursor: { rule: 0, row: 0 } }
     this.#lastRanges = text
+  }
+
+  /** Lasting nodes need no summaries. Without any, they can return to release 0.4.0 with their snapshots. */
+  #isWanted(): boolean {
+    const { actors } = this.#limiter
+    const { membership, seedContact } = this.#replica
+    const former = actors.nodes().filter((id) => !membership.possiblyAlive().has(id))
+    return (
+      (actors.hasSummaries || former.length >= COMPACTION_NODES_MIN) && !seedContact.mayHideNodes
+    )
   }
 
   /** The range of each actor that is inside one, unless it is the summary of that range. */
   #findRanges(): Map<Scope, StartRange> {
     const { membership } = this.#replica
     const startsMs = membership.records
-      .filter(({ id, state }) => state !== 'left' || membership.isLinked(id))
+      .filter(({ state }) => state !== 'left')
       .map(({ incarnation }) => startOfIncarnation(incarnation))
       .concat(0, ...this.#vanished.values())
       .sort((a, b) => a - b)
@@ -104,9 +119,10 @@ export class Compactor {
   #continue({ ranges, cursor }: Pass, nowMs: number): void {
     const { tables, slots } = this.#limiter
     // The records of slots are no sums.
-    const stores = tables
-      .map(({ store }) => store)
-      .filter((store) => store !== slots && retentionMs(store) > PERSISTED_RETENTION_MS_MIN)
+    const stores = () =>
+      tables
+        .map(({ store }) => store)
+        .filter((store) => store !== slots && retentionMs(store) > PERSISTED_RETENTION_MS_MIN)
     const next = visitKeys(stores, cursor, COMPACTION_ROWS_PER_TICK, (store, key) =>
       compactKey(store, key, (scope) => ranges.get(scope), nowMs),
     )

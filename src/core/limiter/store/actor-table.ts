@@ -114,6 +114,10 @@ export class ActorTable {
     return this.#scopes[number] as Scope
   }
 
+  nodes(): NodeId[] {
+    return [...this.#numbersByNode.keys()]
+  }
+
   scopes(): Scope[] {
     return this.#scopes.filter((_, number) => this.#actors[number] !== undefined)
   }

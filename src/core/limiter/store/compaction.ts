@@ -1,4 +1,4 @@
-import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { COUNT_MAX, oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import {
   compareScopes,
   distinctSum,
@@ -56,7 +56,7 @@ export function removeOverlaps(store: KeyStore, key: number, nowMs: number): voi
 
 /**
  * Replaces all rows in a scope by one, and returns it. The scope grows by summaries that it covers only
- * in part. Returns undefined if there is no room for a further actor.
+ * in part. Returns undefined if there is no room for a further actor, or for the sum.
  */
 function summarise(store: KeyStore, key: number, scope: Scope, nowMs: number): number | undefined {
   const { table, actors } = store
@@ -71,8 +71,6 @@ function summarise(store: KeyStore, key: number, scope: Scope, nowMs: number): n
   }
   if (fromMs < scope.fromMs || toMs > scope.toMs)
     return summarise(store, key, { ...scope, fromMs, toMs }, nowMs)
-  const summary = actors.register(summaryOf(scope, actors.get(table.actor(rows[0] as number))))
-  if (summary === undefined) return undefined
   const sorted = rows.toSorted((a, b) => compareScopes(scopeAt(a), scopeAt(b)))
   const scopes = sorted.map(scopeAt)
   const rings = store.counters.map((counters) => {
@@ -84,5 +82,9 @@ function summarise(store: KeyStore, key: number, scope: Scope, nowMs: number): n
       tokens.push(distinctSum(scopes, (at) => counters.count(sorted[at] as number, slice)))
     return { first, tokens }
   })
+  const overflows = rings.some(({ tokens }) => tokens.some((count) => count > COUNT_MAX))
+  if (overflows && !rows.some((row) => overlapsRow(store, key, table.actor(row)))) return undefined
+  const summary = actors.register(summaryOf(scope, actors.get(table.actor(rows[0] as number))))
+  if (summary === undefined) return undefined
   return store.replaceRows(rows, summary, rings, nowMs)
 }

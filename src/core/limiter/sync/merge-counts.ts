@@ -114,6 +114,7 @@ export class CountsMerger {
     const entries = this.#overlapping
     this.#overlapping = undefined
     const tokens = entries?.merge(nowMs) ?? 0
+    this.#result.foreign += entries?.dropped ?? 0
     if (entries === undefined || tokens === 0) return
     const { store, key, isCredit } = entries
     this.#result.raised += 1

@@ -23,6 +23,8 @@ export class OverlappingEntries {
   readonly store: KeyStore
   readonly key: number
   readonly isCredit: boolean
+  /** Entries for which `merge` had no room. */
+  dropped = 0
   readonly #entries: Entry[] = []
 
   constructor(store: KeyStore, key: number, isCredit: boolean) {
@@ -63,6 +65,7 @@ export class OverlappingEntries {
 
   #addRow({ actor, block: { base, entries }, at }: Entry): void {
     const row = this.store.ensureActorRowIfRoom(this.key, actor)
+    if (row === NO_ROW) this.dropped += 1
     for (let index = 0, cursor = at + 3; row !== NO_ROW && index < base.length; index++) {
       const first = (base[index] as number) + (entries[cursor++] as number)
       const end = first + (entries[cursor++] as number)

@@ -12,6 +12,8 @@ export interface ScanCursor {
   readonly row: number
   /** For each requested rule, the row before which a repair ends. */
   readonly endRows?: readonly number[]
+  /** The tables when a visit of all keys began. Tables come and go meanwhile. */
+  readonly stores?: readonly KeyStore[]
 }
 
 /** Selects entries by their key and the node that wrote them. */
@@ -62,16 +64,17 @@ export function nextRepairBatch(
 
 /** Visits the keys in at most `rowsMax` rows. Returns where to continue, or undefined after the last row. */
 export function visitKeys(
-  stores: readonly KeyStore[],
+  listStores: () => readonly KeyStore[],
   cursor: ScanCursor,
   rowsMax: number,
   visit: (store: KeyStore, key: number) => void,
 ): ScanCursor | undefined {
+  const { stores = listStores() } = cursor
   let { rule, row } = cursor
   for (let rowsRead = 0; rule < stores.length; rule++, row = 0) {
     const store = stores[rule] as KeyStore
     for (; row < store.table.highWaterRow; row++) {
-      if (rowsRead++ >= rowsMax) return { rule, row }
+      if (rowsRead++ >= rowsMax) return { rule, row, stores }
       if (store.table.hasFlag(row, HEAD)) visit(store, row)
     }
   }
