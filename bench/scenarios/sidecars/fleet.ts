@@ -118,8 +118,7 @@ export class Fleet {
 
   /** Ends the pods with SIGTERM. Their addresses disappear afterwards. */
   async remove(pods: readonly Pod[]): Promise<void> {
-    this.ready = this.ready.filter((pod) => !pods.includes(pod))
-    await delay(UNREADY_MS)
+    await this.#drain(pods)
     await Promise.all(pods.map((pod) => this.#end(pod)))
   }
 
@@ -128,6 +127,36 @@ export class Fleet {
     const pod = this.ready[Math.floor(Math.random() * this.ready.length)]
     const answer = pod && (await this.#ask(pod, 'checks', '/v1/check', { rule, key, cost }))
     return answer === undefined ? undefined : (JSON.parse(answer) as CheckAnswer)
+  }
+
+  /** Waits for as long as a pod may take to start. */
+  async checkBatch(checks: readonly object[]): Promise<CheckAnswer[]> {
+    const pod = this.ready[0] as Pod
+    const body = await this.#ask(pod, 'checks', '/v1/check', { checks }, READY_MS_MAX)
+    if (body === undefined) throw new Error(`${pod.name} has not answered a batch`)
+    return (JSON.parse(body) as { answers: CheckAnswer[] }).answers
+  }
+
+  /** Ends pods without warning. A `lost` machine closes no links, and its addresses stay in the name. */
+  async fail(pods: readonly Pod[], how: 'killed' | 'lost'): Promise<void> {
+    await this.#drain(pods)
+    if (how === 'lost') for (const { name } of pods) this.#network.pull(name)
+    await Promise.all(pods.map((pod) => stopProcess(pod.process, 'SIGKILL')))
+    if (how === 'killed') this.unlist(pods)
+  }
+
+  /** The addresses of ended pods disappear. */
+  unlist(pods: readonly Pod[]): void {
+    for (const { name } of pods) {
+      this.#network.pull(name)
+      this.#listedNames.delete(name)
+    }
+    this.#writeHosts()
+  }
+
+  async #drain(pods: readonly Pod[]): Promise<void> {
+    this.ready = this.ready.filter((pod) => !pods.includes(pod))
+    await delay(UNREADY_MS)
   }
 
   /** The processor time so far. Default: of all pods, including those that have ended. */
@@ -181,6 +210,7 @@ export class Fleet {
       ...['--rules', this.#path('rules.yaml'), '--secret-file', this.#path('secret')],
       ...['--listen', `unix:${this.#path(`${name}.checks`)}`],
       ...['--admin', `unix:${this.#path(`${name}.admin`)}`],
+      ...['--zone', zoneOf(name)],
       ...['--peer-listen', `${this.#network.addressOf(name)}:${PEER_PORT}`],
       ...(this.#isCluster ? ['--seeds', `${SEEDS}:${PEER_PORT}`, '--wait-for-seeds', 'true'] : []),
     ]
@@ -193,9 +223,7 @@ export class Fleet {
     for (; isRunning(pod.process) && performance.now() < endMs; await delay(100))
       readUsedSeconds(pod)
     await stopProcess(pod.process, 'SIGKILL')
-    this.#network.pull(pod.name)
-    this.#listedNames.delete(pod.name)
-    this.#writeHosts()
+    this.unlist([pod])
   }
 
   /** Overwrites the file in place and with a fixed length, so that no pod reads it while it is empty. */
@@ -212,6 +240,7 @@ export class Fleet {
     socket: 'checks' | 'admin',
     path: string,
     body?: object,
+    timeoutMs = ANSWER_MS_MAX,
   ): Promise<string | undefined> {
     const options = {
       socketPath: this.#path(`${name}.${socket}`),
@@ -219,7 +248,7 @@ export class Fleet {
       agent,
       method: body === undefined ? 'GET' : 'POST',
       headers: { 'content-type': 'application/json' },
-      signal: AbortSignal.timeout(ANSWER_MS_MAX),
+      signal: AbortSignal.timeout(timeoutMs),
     }
     return new Promise((resolve) => {
       const fail = () => resolve(undefined)
@@ -234,6 +263,11 @@ export class Fleet {
   #path(file: string): string {
     return join(this.#folder, file)
   }
+}
+
+/** Pods start in three zones in turn. */
+export function zoneOf(name: string): string {
+  return `zone-${Number(name.split('-')[1]) % 3}`
 }
 
 /** Ends all pods when `play` has ended. */

@@ -5,6 +5,7 @@ import { type Benchmark, createFigure, numberText, type Row } from '../../result
 import { type Experience, RULES, sendChecks } from './customers.ts'
 import { playPhase } from './day.ts'
 import { type Fleet, type Pod, StartError, withFleet } from './fleet.ts'
+import { scaleIn } from './scale-in.ts'
 
 const CLUSTER = { rules: RULES, isCluster: true }
 /** Pods have compiled their code after this time, and no longer work on their start. */
@@ -149,5 +150,14 @@ export const sidecarTroubles: readonly Benchmark[] = [
       target: { atMost: 1.25 },
     },
     stallOne,
+  ),
+  benchmarkOf(
+    {
+      name: 'sidecars-scale-in',
+      measures: '24 pods with 200,000 monthly keys shrink to 2 at once: the use of a key is lost',
+      unit: 'times',
+      target: { atMost: 0 },
+    },
+    scaleIn,
   ),
 ]

@@ -1,5 +1,8 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { playDay } from '../../../bench/scenarios/sidecars/day.ts'
+import { RULES } from '../../../bench/scenarios/sidecars/customers.ts'
+import { playDay, playPhase } from '../../../bench/scenarios/sidecars/day.ts'
+import { withFleet, zoneOf } from '../../../bench/scenarios/sidecars/fleet.ts'
 import { missingNetworkTools } from '../../chaos/network-links.ts'
 
 // The benchmarks `sidecars-12` to `sidecars-48` have the processor time and larger fleets.
@@ -14,4 +17,30 @@ test('12 sidecars start, run and are replaced, and customers hardly notice', asy
     expect(phase.failedPercent, name).toBeLessThan(1)
     expect(phase.inexactPercent, name).toBeLessThan(3)
   }
+}, 300_000)
+
+test('a zone is lost, the fleet shrinks, and a pod is killed: no count is lost, and no ghost stays', async ({
+  skip,
+}) => {
+  const missing = missingNetworkTools()
+  skip(missing !== undefined, missing)
+  await withFleet({ podsMax: 12, rules: RULES, isCluster: true }, async (fleet) => {
+    await fleet.growTo(12, 3)
+    const answer = () => fleet.check('api', 'probe', 0)
+    const lost = fleet.ready.filter(({ name }) => zoneOf(name) === 'zone-0')
+    const phase = await playPhase(fleet, 'evening', async () => {
+      await fleet.fail(lost, 'lost')
+      await delay(12_000)
+      await fleet.remove(fleet.ready.slice(3))
+      await delay(3_000)
+      expect(await answer()).toMatchObject({ consistency: 'partitioned', weight: 1 })
+      fleet.unlist(lost)
+      await expect.poll(answer, { timeout: 30_000 }).toMatchObject({ consistency: 'exact' })
+    })
+    expect(phase.wrongQuotas).toBe(0)
+    expect(phase.refusedPercent).toBeLessThan(1)
+    await fleet.fail(fleet.ready.slice(2), 'killed')
+    await delay(1_000)
+    await expect.poll(answer, { timeout: 14_000 }).toMatchObject({ consistency: 'exact' })
+  })
 }, 300_000)

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
   afterAll,
@@ -65,7 +65,44 @@ function describeBeforeRelease(name: string, options: TestOptions, tests: () => 
   if (runsAllCases) describe(name, options, tests)
 }
 
-// The first two groups run alone: they disturb the cluster, or count on answers that are not late.
+/** The deployment `shop`, with the lines of the chart's notes. */
+async function deploySidecars(
+  release: Release,
+  replicas: number,
+  values = '',
+  listen = '127.0.0.1:8080',
+): Promise<void> {
+  await run(
+    release.upgradeCommand(),
+    `${RULES}mode: sidecar\nsidecar: { applicationPorts: [] }\n${values}`,
+  )
+  const notes = await run(release.command('helm', 'get', 'notes', 'weir'))
+  const { spec } = parse(
+    notes.replace('NOTES:', '').replace(/(?<=WEIR_LISTEN, value: ")[^"]+/, listen),
+  )
+  spec.replicas = replicas
+  spec.selector = { matchLabels: spec.template.metadata.labels }
+  spec.template.spec.containers = [WAITING_CONTAINER]
+  const metadata = { name: 'shop' }
+  await release.apply(JSON.stringify({ kind: 'Deployment', apiVersion: 'apps/v1', metadata, spec }))
+  await release.rolledOut('deployment/shop')
+}
+
+/** The process of the node in a pod, as this machine sees it. */
+function pidOfNode(pod: string): number {
+  const pid = readdirSync('/proc').find((entry) => {
+    try {
+      const read = (file: string) => readFileSync(`/proc/${entry}/${file}`, 'utf8').split('\0')
+      return read('cmdline').includes('serve') && read('environ').includes(`WEIR_NAME=${pod}`)
+    } catch {
+      return false
+    }
+  })
+  if (pid === undefined) throw new Error(`no node runs in ${pod}`)
+  return Number(pid)
+}
+
+// The first three groups run alone: they disturb the cluster, or count on answers that are not late.
 describe('restarts', LONG, () => {
   test.for(mainCases(1, ['cluster', 'daemonset']))(
     'a rolling restart in mode %s fails no check and keeps the counts',
@@ -88,6 +125,52 @@ describe('restarts', LONG, () => {
       expect(await release.admitted('a')).toBe(0)
     },
   )
+})
+
+describeBeforeRelease('fleets', LONG, () => {
+  test('sidecars are deployed, scaled in and deleted by force: no count is lost, no alert stays', async (context) => {
+    const release = await Release.prepare(cluster, context)
+    // A sidecar listens on the pod's address only if Prometheus asks it.
+    await deploySidecars(release, 9, 'resources: { requests: { cpu: 50m } }', ':8080')
+    const pods = () => release.pods('weir=weir')
+    const admitted = async () => release.admitted('a', (await pods())[0]?.url)
+    const settle = async (replicas: number) => {
+      await release.rolledOut('deployment/shop')
+      await expect.poll(pods, SLOWLY).toHaveLength(replicas)
+      expect(await admitted()).toBe(0)
+    }
+    expect(await admitted()).toBe(100)
+    await release.kubectl('rollout', 'restart', 'deployment/shop')
+    await settle(9)
+    await release.kubectl('scale', 'deployment/shop', '--replicas=3')
+    await settle(3)
+    const values = `${RULES}mode: sidecar\nsidecar: { applicationPorts: [] }`
+    const rendered = manifestsIn(await release.template(values, '--set=monitoring.alerts=true'))
+    const prometheus = new Scraper(
+      cluster,
+      release.namespace,
+      rendered.find(({ kind }) => kind === 'PrometheusRule')?.spec,
+    )
+    context.onTestFinished(() => prometheus.stop())
+    const [deleted, kept] = await pods()
+    // The kubelet sends SIGTERM even then. A stopped process does not use it to leave in order.
+    process.kill(pidOfNode(deleted?.name ?? ''), 'SIGSTOP')
+    await release.kubectl('delete', 'pod', deleted?.name ?? '', '--force', '--grace-period=0')
+    const log = async () => await release.kubectl('logs', kept?.name ?? '', '-c', 'weir')
+    await expect.poll(log, SLOWLY).toContain('"evidence":"unlisted"')
+    await settle(3)
+    expect(await release.doctor(kept?.name ?? '')).toMatchObject({
+      members: 'pass',
+      partition: 'pass',
+      copies: 'pass',
+    })
+    const { stdout } = await release.weir(kept?.name ?? '', 'cluster', 'status', '--json')
+    expect(stdout).toMatch(new RegExp(`"zone": ?"${kept?.machine}"`))
+    await expect.poll(() => prometheus.labels('up == 1', 'node'), SLOWLY).toHaveLength(3)
+    // All machines share the cores of this one, so latencies say nothing.
+    const alerts = () => prometheus.labels('ALERTS{alertname!="WeirLatencyHigh"}', 'alertname')
+    await expect.poll(alerts, SLOWLY).toEqual([])
+  }, 900_000)
 })
 
 describeBeforeRelease('nodes', LONG, () => {
@@ -344,16 +427,7 @@ describeBeforeRelease('installations', { ...LONG, concurrent: true }, () => {
   test('an application with the lines of the notes has a sidecar, also alone', async (context) => {
     const { expect } = context
     const release = await Release.prepare(cluster, context)
-    await run(release.upgradeCommand(), `${RULES}mode: sidecar\nsidecar: { applicationPorts: [] }`)
-    const notes = await run(release.command('helm', 'get', 'notes', 'weir'))
-    const { spec } = parse(notes.replace('NOTES:', ''))
-    spec.selector = { matchLabels: spec.template.metadata.labels }
-    spec.template.spec.containers = [WAITING_CONTAINER]
-    const metadata = { name: 'shop' }
-    await release.apply(
-      JSON.stringify({ kind: 'Deployment', apiVersion: 'apps/v1', metadata, spec }),
-    )
-    await release.rolledOut('deployment/shop')
+    await deploySidecars(release, 1)
     const check = (pod: string) => release.weir(pod, 'check', '--rule=slow', '--key=a', '--cost=5')
     const [first] = await release.pods('weir=weir')
     expect(await check(first?.name ?? '')).toMatchObject({ status: 0 })
