@@ -1,5 +1,6 @@
 # All settings of the chart, explained in docs/operation/kubernetes.md.
 
+# Which mode suits which size: docs/start/is-weir-for-me.md#which-way-to-run-it
 # cluster:   a few nodes for all applications (StatefulSet)
 # daemonset: a node on each machine, which answers the applications there
 # sidecar:   a node in each pod of an application. `helm get notes` shows what to add to the pod. Needs
@@ -109,7 +110,7 @@ persistence:
   size: 64Mi
   storageClass: ""
 
-# 250m covers a deployment of 200 sidecars. For smaller fleets, see docs/operation/overload.md#sizing.
+# 250m covers a deployment of 200 simulated sidecars. For fewer, see docs/operation/overload.md#sizing.
 resources:
   requests: { cpu: 250m, memory: 512Mi }
   limits: { memory: 512Mi }
