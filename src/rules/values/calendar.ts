@@ -55,11 +55,16 @@ export const timeZones = {
 export function createCalendar(unit: CalendarUnitName, timeZone: string): Calendar {
   const find = createUnitFinder(unit, timeZone)
   let current: CalendarUnit = { index: 0, startMs: 0, endMs: 0 }
+  let other = current
   return {
     name: `${unit} ${timeZone}`,
     at(atMs) {
       // Most calls are for the same unit as the call before.
-      if (atMs < current.startMs || atMs >= current.endMs) current = find(atMs)
+      if (atMs >= current.startMs && atMs < current.endMs) return current
+      // A scan of a table asks for both ends of a time span in turn.
+      const found = atMs >= other.startMs && atMs < other.endMs ? other : find(atMs)
+      other = current
+      current = found
       return current
     },
   }
