@@ -233,7 +233,8 @@ export interface ReplyMessage {
 
 /**
  * Fingerprints of the sender's entries. The receiver answers with a repair for the buckets that
- * differ. A digest without blocks ends the `HandOver` of a node that has left.
+ * differ. A digest without blocks ends the `HandOver` of a node that has left, or with
+ * `isPairwise` one part of it.
  */
 export interface DigestMessage {
   readonly type: 'digest'
@@ -256,6 +257,8 @@ export interface RepairMessage {
   readonly counts: Counts
   readonly requestedBuckets: readonly RequestedBuckets[]
   readonly isLast: boolean
+  /** Requests all counts of one key. With `isLast`: they have been sent. Release 0.4.0 ignores this field. */
+  readonly key?: KeyRef | undefined
 }
 
 /**

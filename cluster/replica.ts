@@ -29,6 +29,7 @@ import type { ReplicatedState } from './replicated-state.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK } from './resource-limits.ts'
 import { LostCopies } from './ring/lost-copies.ts'
 import { type CopiesWanted, ReplicaSets } from './ring/replica-sets.ts'
+import { AwaitedKeys } from './routing/awaited-keys.ts'
 import { Forwarder } from './routing/forwarder.ts'
 import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
 import { OwnershipTransfer } from './routing/ownership-transfer.ts'
@@ -114,6 +115,7 @@ export class Replica {
   readonly localModeSync: LocalModeSync
   readonly entries: EntryReplication
   readonly handOver: HandOver
+  readonly #awaitedKeys: AwaitedKeys
   readonly seedListings: SeedListings
   readonly lostCopies: LostCopies
   readonly #displacedKeys: DisplacedKeys
@@ -192,6 +194,7 @@ export class Replica {
     )
     this.#antiEntropy = antiEntropy
     this.handOver = new HandOver({ membership, replicaSets, antiEntropy, isCongested })
+    this.#awaitedKeys = new AwaitedKeys({ membership, replicaSets, antiEntropy })
     this.#displacedKeys = new DisplacedKeys({ membership, replicaSets, antiEntropy, isCongested })
     this.localModeSync = new LocalModeSync(
       { membership, state, antiEntropy, replicaSets, outbox },
@@ -220,6 +223,7 @@ export class Replica {
     this.#requestRouter = new RequestRouter({
       membership,
       routeSelector: this.#routeSelector,
+      awaitedKeys: this.#awaitedKeys,
       forwarder,
       ownershipTransfer: this.#ownershipTransfer,
       outbox,
@@ -295,6 +299,7 @@ export class Replica {
         gossipSchedule: this.#gossipSchedule,
         antiEntropy: this.#antiEntropy,
         handOver: this.handOver,
+        awaitedKeys: this.#awaitedKeys,
         entries: this.entries,
         forwarder: this.#forwarder,
         ownershipTransfer: this.#ownershipTransfer,
@@ -309,12 +314,13 @@ export class Replica {
   }
 
   /**
-   * Whether this node decides the keys it owns. False while it waits for counts of other nodes. A call
-   * counts as use of the node, so it ends a rest.
+   * Whether this node decides the keys it owns, or this one. False while it waits for counts of other
+   * nodes. A call counts as use of the node, so it ends a rest.
    */
-  canDecide(nowMs: number): boolean {
+  canDecide(nowMs: number, hashHi?: number): boolean {
     this.#tickSchedule.onInput(nowMs)
     this.#detectStall(nowMs)
+    if (hashHi !== undefined && this.#awaitedKeys.formerOwner(hashHi) !== undefined) return false
     return !this.#ownershipTransfer.isPending
   }
 

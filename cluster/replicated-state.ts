@@ -39,6 +39,8 @@ export interface ReplicatedState {
   readonly localMode: LocalModeState
   /** Counts of these keys in the current and the previous slice. */
   countsOf(keys: readonly KeyRef[], by: CountsBy, nowMs: number): Counts
+  /** All live counts of one key, in messages that each fit into a frame. */
+  allCountsOf(key: KeyRef, nowMs: number): Counts[]
   /** What the next owner of the keys that `isMoved` selects may lack. Removes nothing. */
   exportKeys(isMoved: (hashHi: number) => boolean, nowMs: number): KeyExport
   /**

@@ -308,6 +308,8 @@ export const HAND_OVER_SETTLE_MS = 50
 /** Time between the hand-overs of nodes that leave together, and between the first and the last. */
 export const HAND_OVER_TURN_MS = 250
 export const HAND_OVER_TURNS_MS_MAX = 4_000
+/** How long a new owner waits for the counts of a key. The node that has asked it waits a little longer. */
+export const AWAITED_KEY_MS = 120
 /** How long a node that has left waits until its counts are handed over. */
 export const HAND_OVER_MS_MAX = 15_000
 /** With full replication, it waits at most this long for comparisons, which find lost gossip. */

@@ -15,6 +15,7 @@ import {
   TICK_MS,
   WAITING_TICK_MS,
 } from './resource-limits.ts'
+import type { AwaitedKeys } from './routing/awaited-keys.ts'
 import type { Forwarder } from './routing/forwarder.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 
@@ -27,6 +28,7 @@ interface TickScheduleDependencies {
   readonly forwarder: Forwarder
   readonly ownershipTransfer: OwnershipTransfer
   readonly antiEntropy: AntiEntropy
+  readonly awaitedKeys: AwaitedKeys
   readonly handOver: HandOver
   readonly entries: EntryReplication
 }
@@ -140,11 +142,12 @@ export class TickSchedule {
   /** Whether a component has work in progress, and so needs every tick. */
   get #hasWork(): boolean {
     const { membership, state, gossipSchedule, ownershipTransfer } = this.#dependencies
-    const { antiEntropy, handOver, entries } = this.#dependencies
+    const { antiEntropy, handOver, awaitedKeys, entries } = this.#dependencies
     const isJoining = membership.self.state === 'joining'
     return (
       (membership.self.state !== 'active' && !membership.isLarge) ||
       handOver.isActive ||
+      awaitedKeys.isWaiting ||
       state.localMode.hasRules ||
       gossipSchedule.isRoundInProgress ||
       (ownershipTransfer.isPending && !isJoining) ||

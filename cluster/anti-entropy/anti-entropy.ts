@@ -1,6 +1,7 @@
 import {
   type Counts,
   type DigestBlock,
+  type KeyRef,
   type MergeResult,
   NO_COUNTS,
   type RequestedBuckets,
@@ -167,13 +168,22 @@ export class AntiEntropy {
 
   /** Sends counts of any actors to a peer that is known to lack them. */
   push(peer: NodeId, counts: Counts): void {
-    this.#outbox.send(peer, {
-      type: 'repair',
-      round: UNSOLICITED_ROUND,
-      counts,
-      requestedBuckets: [],
-      isLast: false,
-    })
+    this.#outbox.send(peer, { ...UNSOLICITED, counts })
+  }
+
+  /** Asks a peer for all its counts of one key. */
+  requestKey(peer: NodeId, { rule, hashHi, hashLo }: KeyRef): void {
+    this.#outbox.send(peer, { ...UNSOLICITED, key: { rule, hashHi, hashLo } })
+  }
+
+  #sendKey(peer: NodeId, key: KeyRef, nowMs: number): void {
+    for (const counts of this.#state.allCountsOf(key, nowMs)) this.push(peer, counts)
+    this.#outbox.send(peer, { ...UNSOLICITED, key, isLast: true })
+  }
+
+  /** Whether a peer that has left has sent all its counts. */
+  hasHandedOver(peer: NodeId): boolean {
+    return this.#handedOver.has(peer)
   }
 
   /** Pushes the counts of the next keys to their recipients. Returns undefined after the last key. */
@@ -181,24 +191,20 @@ export class AntiEntropy {
     recipientsOf: (hashHi: number) => readonly NodeId[],
     cursor: ScanCursor,
     nowMs: number,
+    rowsMax = REPAIR_ROWS_PER_TICK,
   ): ScanCursor | undefined {
-    const batch = this.#state.nextCountsByRecipient(
-      recipientsOf,
-      cursor,
-      REPAIR_ROWS_PER_TICK,
-      nowMs,
-    )
+    const batch = this.#state.nextCountsByRecipient(recipientsOf, cursor, rowsMax, nowMs)
     for (const [peer, messages] of batch.counts)
       for (const counts of messages) this.push(peer, counts)
     return batch.next
   }
 
-  /** Tells a peer that it has got all counts of this node. */
-  endHandOver(peer: NodeId, nowMs: number): void {
-    this.#sendDigest(peer, [], false, nowMs)
+  /** Asks a peer to confirm the counts that it has got from this node: a part of them, or all. */
+  askConfirmation(peer: NodeId, of: 'part' | 'all', nowMs: number): void {
+    this.#sendDigest(peer, [], of === 'part', nowMs)
   }
 
-  /** Whether the peer has answered each `endHandOver`. */
+  /** Whether the peer has answered each `askConfirmation`. */
   hasConfirmed(peer: NodeId): boolean {
     return !this.#pendingDigests.get(peer)?.digests.some(({ blocks }) => blocks.length === 0)
   }
@@ -264,7 +270,7 @@ export class AntiEntropy {
 
   onDigest(from: NodeId, { round, blocks, isPairwise }: DigestMessage, nowMs: number): void {
     if (this.#isAnswering(from, round)) return
-    if (blocks.length === 0) this.#handedOver.add(from)
+    if (blocks.length === 0 && !isPairwise) this.#handedOver.add(from)
     if (blocks.length === 0 || this.#isJoiningThrough(from)) {
       this.#sendLastRepair(from, round, [])
       return
@@ -294,6 +300,7 @@ export class AntiEntropy {
     const { raised } = result
     if (raised > 0) this.#outbox.emit({ type: 'counts_repaired', peer: from, counts: raised })
     this.#trackProgress(from, repair, nowMs)
+    if (repair.key !== undefined && !repair.isLast) this.#sendKey(from, repair.key, nowMs)
     if (repair.requestedBuckets.length > 0) {
       this.#startRepair(
         from,
@@ -556,3 +563,10 @@ export class AntiEntropy {
 
 /** The round of a repair that answers no digest. */
 const UNSOLICITED_ROUND = 0
+const UNSOLICITED: RepairMessage = {
+  type: 'repair',
+  round: UNSOLICITED_ROUND,
+  counts: NO_COUNTS,
+  requestedBuckets: [],
+  isLast: false,
+}

@@ -7,6 +7,7 @@ import {
   HAND_OVER_SETTLE_MS,
   HAND_OVER_TURN_MS,
   HAND_OVER_TURNS_MS_MAX,
+  REPAIR_ROWS_PER_TICK,
 } from '../resource-limits.ts'
 import type { ReplicaSets } from '../ring/replica-sets.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
@@ -62,7 +63,11 @@ export class HandOver {
 
   /** Whether work is in progress that needs the next tick. */
   get isActive(): boolean {
-    return this.#cursor !== undefined
+    const { antiEntropy } = this.#dependencies
+    return (
+      this.#cursor !== undefined &&
+      this.#heardPeers(this.#tickedMs).every((id) => antiEntropy.hasConfirmed(id))
+    )
   }
 
   /** Whether the node may end. It waits for a silent replica until that is dead, and others replace it. */
@@ -111,14 +116,14 @@ export class HandOver {
       const isComparing = mayCompare && (antiEntropy.isActive || !antiEntropy.isSynced(peer))
       if (isComparing || this.#told.has(peer)) continue
       this.#told.add(peer)
-      antiEntropy.endHandOver(peer, nowMs)
+      antiEntropy.askConfirmation(peer, 'all', nowMs)
     }
   }
 
   /** Nodes that leave together begin one after the other, so that those that stay have time for checks. */
   #turnMs(): number {
     const { membership } = this.#dependencies
-    const leaving = membership.linkedPeers().filter((id) => membership.record(id)?.state === 'left')
+    const leaving = this.#leavingPeers()
     const eachMs = Math.min(HAND_OVER_TURN_MS, HAND_OVER_TURNS_MS_MAX / leaving.length)
     // The first one waits, too: all are still busy with the transfers of ownership.
     const turn = Math.floor(leaving.length / 4) + sortedIndexOf(leaving, membership.self.id)
@@ -131,7 +136,18 @@ export class HandOver {
     const { self } = membership
     const replicasOf = (hashHi: number) =>
       replicaSets.replicas(hashHi).filter((id) => id !== self.id && membership.isLinked(id))
-    this.#cursor = antiEntropy.pushNext(replicasOf, cursor, nowMs)
+    const heard = this.#heardPeers(nowMs)
+    if (!heard.every((peer) => antiEntropy.hasConfirmed(peer))) return
+    // If many leave and few stay, all of them together have two batches under way for each that stays.
+    const share = Math.min(1, (2 * Math.max(1, heard.length)) / (this.#leavingPeers().length + 1))
+    this.#cursor = antiEntropy.pushNext(replicasOf, cursor, nowMs, share * REPAIR_ROWS_PER_TICK)
+    if (share < 1 && this.#cursor !== undefined)
+      for (const peer of heard) antiEntropy.askConfirmation(peer, 'part', nowMs)
+  }
+
+  #leavingPeers(): NodeId[] {
+    const { membership } = this.#dependencies
+    return membership.linkedPeers().filter((id) => membership.record(id)?.state === 'left')
   }
 
   #stayingPeers(): NodeId[] {

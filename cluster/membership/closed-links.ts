@@ -34,7 +34,7 @@ export class ClosedLinks {
       const isSilent = heardMs <= closedMs + CLOSED_LINK_DOUBT_MS
       if (isSilent && membership.record(peer)?.state === 'suspect') continue
       this.#closedMs.delete(peer)
-      if (isSilent && membership.votes.hasMajority && membership.possiblyAlive().has(peer))
+      if (isSilent && membership.votes.isAboveHalf && membership.possiblyAlive().has(peer))
         membership.addEvidence(peer, 'closed', nowMs)
     }
   }

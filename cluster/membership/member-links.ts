@@ -14,7 +14,8 @@ export function maintainLinks(
   if (event.type === 'member') {
     const record = membership.record(event.id)
     const isPeer = record !== undefined && event.id !== membership.self.id
-    if (isPeer && record.state !== 'left') transport.addPeer(event.id, record.addresses)
+    if (isPeer && membership.shownState(event.id) !== 'left')
+      transport.addPeer(event.id, record.addresses)
   } else if (event.type === 'link' && !event.up) {
     if (membership.record(event.peer)?.state === 'left') transport.removePeer(event.peer)
   } else if (event.type === 'member_ended') {

@@ -296,14 +296,14 @@ export class Membership {
       !this.#members.has(id) &&
       !this.#links.has(id)
     if (isNew && this.#mayAdd(record, nowMs)) {
-      this.#put(record, nowMs).goneSinceMs = nowMs - deadForMs
+      this.#put(record, nowMs, evidence).goneSinceMs = nowMs - deadForMs
       this.failureDetector.recordContact(id, nowMs - forMs)
     }
     const member = this.#members.get(id)
     if (member === undefined || id === this.#self.id) return
-    const { incarnation, refutation } = member.record
-    if (incarnation !== record.incarnation || refutation !== record.refutation) return
-    if (isNew || this.hasMissedHeartbeat(id, nowMs))
+    // In a large cluster, not all nodes know the last refutation of a member.
+    if (member.record.incarnation !== record.incarnation) return
+    if (this.hasMissedHeartbeat(id, nowMs))
       for (const kind of evidence) this.addEvidence(id, kind, nowMs)
     if (member.wasLinked || evidence.length > 0) return
     member.unlinkedSinceMs = Math.min(member.unlinkedSinceMs, nowMs - forMs)
@@ -431,13 +431,14 @@ export class Membership {
     this.#put({ ...member.record, state }, nowMs)
   }
 
-  #put(record: MemberRecord, nowMs: number): Member {
+  /** `evidence`: for a member that is new here. */
+  #put(record: MemberRecord, nowMs: number, evidence = NO_EVIDENCE): Member {
     const known = this.#members.get(record.id)
     const hasRestarted = known !== undefined && record.incarnation > known.record.incarnation
     const hasRefuted = known !== undefined && record.refutation > known.record.refutation
     const member: Member = known ?? {
       record,
-      evidence: NO_EVIDENCE,
+      evidence,
       unlinkedSinceMs: nowMs,
       wasLinked: this.#links.has(record.id),
       hasJoined: false,
@@ -450,7 +451,7 @@ export class Membership {
     member.isNewIdentity &&= !hasRestarted
     member.hasJoined = isRingState(record.state) || (member.hasJoined && !hasRestarted)
     if (record.id === this.#self.id) this.#self = record
-    if (hasRestarted || hasRefuted) member.evidence = NO_EVIDENCE
+    if (hasRestarted || (hasRefuted && record.state !== 'dead')) member.evidence = NO_EVIDENCE
     // The contact that ends a suspicion is recorded already. If it was relayed, it is older than now.
     const isHeardAgain = before === 'suspect' && !hasRefuted && !hasRestarted
     if (isGone(record.state)) member.goneSinceMs = nowMs

@@ -89,6 +89,12 @@ export class Votes {
     return isMajority(this.tally(this.#present.size))
   }
 
+  /** Whether this side is a majority even if the outvoted members count. */
+  get isAboveHalf(): boolean {
+    const tally = this.tally(this.#present.size)
+    return isMajority({ ...tally, against: tally.others })
+  }
+
   /** The votes if this many of the present members are reached. */
   tally(members: number): Tally {
     const { present, absent, outvoted } = this.#parts

@@ -100,7 +100,7 @@ export class Placement {
       if (isListed !== undefined) isListed[seat] = 1
       if ((isListed === undefined || this.#capacities !== undefined) && list.includes(id)) continue
       list.push(id)
-      if (extra.length > 0 && extra.includes(id)) wanted += 1
+      if (extra.length > 0 && extra.includes(id) && wanted < this.members.length) wanted += 1
     }
     return list
   }

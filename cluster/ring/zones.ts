@@ -37,6 +37,7 @@ export class Zones {
     joining: readonly NodeId[],
   ): readonly NodeId[] {
     if (!this.#hasSeveral) return replicas
+    if (replicas.length === placement.members.length) return replicas
     const owner = replicas.find((id) => !joining.includes(id))
     const zone = owner && this.#zones.get(owner)
     const isElsewhere = (id: NodeId) => this.#zones.get(id) !== zone

@@ -1,3 +1,4 @@
+import type { KeyRef } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { FallbackReason } from '../event.ts'
 import type { Membership } from '../membership/membership.ts'
@@ -10,6 +11,7 @@ import {
   OWNERSHIP_TRANSFER_MS_MAX,
   RETRY_MS_MIN,
 } from '../resource-limits.ts'
+import type { AwaitedKeys } from './awaited-keys.ts'
 import type { Forwarder } from './forwarder.ts'
 import {
   delayedBy,
@@ -21,7 +23,7 @@ import {
 import type { OwnershipTransfer } from './ownership-transfer.ts'
 import type { Decider, RouteSelector } from './route-selector.ts'
 
-/** The peer that decides; `self`: this node; `wait`: hold until the ownership transfer ends. */
+/** The peer that decides; `self`: this node; `wait`: hold until this node has the counts. */
 export type CheckRoute = Decider | 'wait'
 
 export interface RequestRouterDependencies {
@@ -29,6 +31,7 @@ export interface RequestRouterDependencies {
   readonly routeSelector: RouteSelector
   readonly forwarder: Forwarder
   readonly ownershipTransfer: OwnershipTransfer
+  readonly awaitedKeys: AwaitedKeys
   readonly outbox: Outbox
   /** Decides a check immediately and records its admission. */
   readonly decide: (check: InFlightCheck, nowMs: number) => ForwardedDecision
@@ -44,6 +47,7 @@ export class RequestRouter {
   readonly #routeSelector: RouteSelector
   readonly #forwarder: Forwarder
   readonly #ownershipTransfer: OwnershipTransfer
+  readonly #awaitedKeys: AwaitedKeys
   readonly #outbox: Outbox
   readonly #decide: RequestRouterDependencies['decide']
 
@@ -52,6 +56,7 @@ export class RequestRouter {
     this.#routeSelector = dependencies.routeSelector
     this.#forwarder = dependencies.forwarder
     this.#ownershipTransfer = dependencies.ownershipTransfer
+    this.#awaitedKeys = dependencies.awaitedKeys
     this.#outbox = dependencies.outbox
     this.#decide = dependencies.decide
   }
@@ -63,6 +68,7 @@ export class RequestRouter {
    */
   route(hashHi: number, tried: readonly NodeId[], nowMs: number): CheckRoute {
     const { placement, self } = this.#membership
+    if (this.#awaitedKeys.formerOwner(hashHi) !== undefined) return 'wait'
     if (!this.#ownershipTransfer.isPending) return this.#routeSelector.select(hashHi, tried, nowMs)
     if (placement.owner(hashHi) === self.id) return 'wait'
     const selected = this.#routeSelector.select(hashHi, tried, nowMs)
@@ -70,7 +76,10 @@ export class RequestRouter {
   }
 
   dispatch(check: InFlightCheck, route: CheckRoute, nowMs: number): void {
-    if (route === 'self' || hasExpired(check, nowMs)) this.#decideLocally(check, nowMs)
+    const isForHere = (route === 'self' || route === 'wait') && check.inRegion === undefined
+    const formerOwner = isForHere ? this.#awaitedKeys.formerOwner(check.hashHi) : undefined
+    if (formerOwner !== undefined) this.#awaitedKeys.hold(check, formerOwner, nowMs)
+    else if (route === 'self' || hasExpired(check, nowMs)) this.#decideLocally(check, nowMs)
     else if (route === 'wait' && !this.#ownershipTransfer.isFull)
       this.#ownershipTransfer.hold(check, nowMs)
     else if (route === 'wait' || this.#forwarder.isFull)
@@ -150,6 +159,18 @@ export class RequestRouter {
   tick(nowMs: number): void {
     for (const check of this.#forwarder.takeTimedOut(nowMs)) this.reroute(check, nowMs)
     this.releaseHeld(nowMs)
+    if (this.#awaitedKeys.isWaiting)
+      for (const check of this.#awaitedKeys.takeOverdue(nowMs)) this.#resume(check, nowMs)
+  }
+
+  /** The former owner of a key has sent its counts. */
+  onKeyFetched(key: KeyRef, nowMs: number): void {
+    for (const check of this.#awaitedKeys.onFetched(key)) this.#resume(check, nowMs)
+  }
+
+  #resume(check: InFlightCheck, nowMs: number): void {
+    if (check.triedNodes.length > 0) this.reroute(check, nowMs)
+    else this.#routeAndDispatch(check, nowMs)
   }
 
   /**
@@ -208,8 +229,7 @@ export class RequestRouter {
     const isOverdue = this.#ownershipTransfer.isOverdue(nowMs)
     for (const check of this.#ownershipTransfer.release(nowMs)) {
       if (isOverdue) this.#decideUnforwarded(check, 'owner_unreachable', nowMs)
-      else if (check.triedNodes.length > 0) this.reroute(check, nowMs)
-      else this.#routeAndDispatch(check, nowMs)
+      else this.#resume(check, nowMs)
     }
   }
 
@@ -220,6 +240,8 @@ export class RequestRouter {
       this.#decideLocally(check.undoesOwnCheck ? { ...check, cost: 0 } : check, nowMs)
     }
     for (const check of this.#ownershipTransfer.takeAll()) this.#decideLocally(check, nowMs)
+    for (const check of this.#awaitedKeys.takeOverdue(Number.POSITIVE_INFINITY))
+      this.#decideLocally(check, nowMs)
   }
 
   #routeAndDispatch(check: InFlightCheck, nowMs: number): void {

@@ -1,5 +1,5 @@
 import { Packr, Unpackr } from 'msgpackr'
-import { type Counts, KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
+import { type Counts, KEY_RULE_BYTES_MAX, type KeyRef } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import {
   type ForwardMessage,
@@ -191,6 +191,7 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
         encodeCounts(message.counts, sender),
         requestedBuckets,
         message.isLast,
+        ...(message.key ? [[message.key.rule, message.key.hashHi, message.key.hashLo]] : []),
       ]
     }
     case 'ownership-transfer': {
@@ -322,6 +323,7 @@ function decodeFields(
         counts: frame.nested(decodeSenderCounts),
         requestedBuckets: frame.list(MESSAGE_RULES_MAX, decodeRequestedBuckets),
         isLast: frame.boolean(),
+        key: frame.optional((item) => item.nested(decodeKey)),
       }
     case 'ownership-transfer':
       return {
@@ -363,6 +365,10 @@ function decodeFields(
     default:
       return decodeEntryMessage(type, frame)
   }
+}
+
+function decodeKey(item: FrameReader): KeyRef {
+  return { rule: item.string(KEY_RULE_BYTES_MAX), hashHi: item.uint32(), hashLo: item.uint32() }
 }
 
 function decodeContacts(frame: FrameReader): number[] {

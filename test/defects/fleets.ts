@@ -10,6 +10,13 @@ function defect(name: string, breaks: string, file: string, find: string, replac
 /** Mistakes that show when pods come and go. */
 export const FLEETS: readonly Defect[] = [
   defect(
+    'new-owner-does-not-fetch',
+    'a new owner decides before any leaver has sent the key',
+    'cluster/routing/awaited-keys.ts',
+    'isHere ? undefined : replicas[0]',
+    'undefined',
+  ),
+  defect(
     'copies-not-handed-over',
     'a leaving node sends only its latest counts',
     'cluster/anti-entropy/hand-over.ts',

@@ -340,6 +340,15 @@ export class Limiter {
     return writer.finish()
   }
 
+  /** Like `countsOfRows`, for one key in all tables of its rule. */
+  allCountsOf({ rule, hashHi, hashLo }: KeyRef, nowMs: number): Counts[] {
+    const stores = this.tablesOf(rule)?.stores ?? []
+    return this.countsOfRows(
+      stores.map((store) => ({ store, row: store.table.find(hashHi, hashLo) })),
+      nowMs,
+    )
+  }
+
   /** Arguments: see `CountsMerger.merge`. */
   merge(counts: Counts, author: NodeId | undefined, nowMs: number, mayExceed = false): MergeResult {
     if (this.findIdleRule !== undefined) this.#addIdleRules(counts)

@@ -274,7 +274,7 @@ export class Node {
 
     // This node decides its own keys, and in local mode all keys.
     const mayDecideHere = owner === this.#self.id || this.#isDecidedByAll(check, needsOwner)
-    if (mayDecideHere && this.#replica.canDecide(nowMs) && placement.members.length > 0) {
+    if (mayDecideHere && this.#replica.canDecide(nowMs, key.hi) && placement.members.length > 0) {
       return this.#decideHere(check, 'owner')
     }
 

@@ -11,13 +11,18 @@ export const PLAN: Rule = {
 const KEYS = Array.from({ length: 60 }, (_, index) => `account ${index}`)
 const EVERY_MS = 50
 
+interface Difference {
+  readonly isLost: boolean
+  readonly text: string
+}
+
 /** The sum oracle of a day: what remains of a quota is its size minus all that was admitted. */
 export class Accounts {
   /** A fault may lose the admissions of the last second, or count a repeated check twice. */
   isPaused = false
   readonly #fleet: Fleet
   readonly #used = new Map<string, number>()
-  readonly #remaining = new Map<string, number>()
+  #difference: Difference | undefined
   #turn = 0
 
   constructor(fleet: Fleet) {
@@ -26,30 +31,30 @@ export class Accounts {
       onAnswer: ({ request: { rule, key, cost }, answer }) => {
         if (rule !== PLAN.name || answer.type !== 'answer') return
         if (answer.allowed) this.#used.set(key, (this.#used.get(key) ?? 0) + cost)
-        if (cost === 0) this.#remaining.set(key, answer.remaining)
+        if (cost === 0 || answer.consistency !== 'partitioned') this.#compare(key, answer.remaining)
       },
     })
     this.#useNext()
   }
 
-  /** Asks for each account, and describes the first that is wrong. */
-  findDifference(): { readonly isLost: boolean; readonly text: string } | undefined {
+  /** Asks for each account. Returns the first wrong answer so far, also one during a change. */
+  findDifference(): Difference | undefined {
     const { world } = this.#fleet
     this.isPaused = true
     world.runFor(1_200)
-    this.#remaining.clear()
     for (const key of KEYS) this.#send(key, 0)
     world.runFor(500)
     this.isPaused = false
-    for (const key of KEYS) {
-      const [remaining, right] = [this.#remaining.get(key), QUOTA - (this.#used.get(key) ?? 0)]
-      if (remaining !== right)
-        return {
-          isLost: (remaining ?? 0) > right,
-          text: `${key} has ${remaining} left, not ${right}`,
-        }
-    }
-    return undefined
+    return this.#difference
+  }
+
+  #compare(key: string, remaining: number): void {
+    const right = QUOTA - (this.#used.get(key) ?? 0)
+    if (remaining !== right)
+      this.#difference ??= {
+        isLost: remaining > right,
+        text: `${key} has ${remaining} left, not ${right}`,
+      }
   }
 
   #useNext(): void {
