@@ -243,7 +243,7 @@ export class MessageHandler {
     const result = this.#antiEntropy.onRepair(from, repair, nowMs, mayExceedLimits)
     this.#localModeSync.onCountsMerged(from, result, nowMs)
     if (repair.key !== undefined && repair.isLast)
-      this.#requestRouter.onKeyFetched(repair.key, nowMs)
+      this.#requestRouter.onKeyFetched(from, repair.key, nowMs)
     if (!this.#antiEntropy.isSynced(from)) return
     this.#ownershipTransfer.onRepaired(from)
     this.#requestRouter.releaseHeld(nowMs)

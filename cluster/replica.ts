@@ -193,7 +193,10 @@ export class Replica {
       nowMs,
     )
     this.#antiEntropy = antiEntropy
-    this.handOver = new HandOver({ membership, replicaSets, antiEntropy, isCongested })
+    this.handOver = new HandOver(
+      { membership, replicaSets, antiEntropy, isCongested },
+      this.peerMetadata,
+    )
     this.#awaitedKeys = new AwaitedKeys({ membership, replicaSets, antiEntropy })
     this.#displacedKeys = new DisplacedKeys({ membership, replicaSets, antiEntropy, isCongested })
     this.localModeSync = new LocalModeSync(
@@ -320,7 +323,7 @@ export class Replica {
   canDecide(nowMs: number, hashHi?: number): boolean {
     this.#tickSchedule.onInput(nowMs)
     this.#detectStall(nowMs)
-    if (hashHi !== undefined && this.#awaitedKeys.formerOwner(hashHi) !== undefined) return false
+    if (hashHi !== undefined && this.#awaitedKeys.lacksOwn(hashHi)) return false
     return !this.#ownershipTransfer.isPending
   }
 

@@ -181,11 +181,6 @@ export class AntiEntropy {
     this.#outbox.send(peer, { ...UNSOLICITED, key, isLast: true })
   }
 
-  /** Whether a peer that has left has sent all its counts. */
-  hasHandedOver(peer: NodeId): boolean {
-    return this.#handedOver.has(peer)
-  }
-
   /** Pushes the counts of the next keys to their recipients. Returns undefined after the last key. */
   pushNext(
     recipientsOf: (hashHi: number) => readonly NodeId[],

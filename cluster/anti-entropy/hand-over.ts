@@ -1,5 +1,6 @@
 import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
+import type { PeerMetadataTable } from '../membership/peer-metadata.ts'
 import { isGone } from '../message.ts'
 import type { ScanCursor } from '../replicated-state.ts'
 import {
@@ -38,6 +39,7 @@ export interface HandOverDependencies {
  */
 export class HandOver {
   readonly #dependencies: HandOverDependencies
+  readonly #peers: PeerMetadataTable
   #startMs: number | undefined
   /** Whether the peers that stay may lack any of the counts. */
   #sendsAll = false
@@ -51,7 +53,8 @@ export class HandOver {
   /** Does not shrink when earlier leavers end. */
   #waitMs = 0
 
-  constructor(dependencies: HandOverDependencies) {
+  constructor(dependencies: HandOverDependencies, peers: PeerMetadataTable) {
+    this.#peers = peers
     this.#dependencies = dependencies
   }
 
@@ -74,13 +77,21 @@ export class HandOver {
   get isComplete(): boolean {
     const { membership, antiEntropy } = this.#dependencies
     const staying = this.#stayingPeers()
-    if (this.#startMs === undefined || staying.length === 0) return true
+    if (this.#startMs === undefined) return true
+    if (staying.length === 0) return !this.#mayGetPeerBack
     const awaited = this.#sendsAll ? staying : this.#heardPeers(this.#tickedMs)
     return (
       this.#view === membership.placement.view &&
       awaited.some((peer) => membership.placement.has(peer)) &&
       awaited.every((peer) => this.#told.has(peer) && antiEntropy.hasConfirmed(peer))
     )
+  }
+
+  /** A dead peer with an open link may only be stalled, and may lack keys of this node. */
+  get #mayGetPeerBack(): boolean {
+    const { membership, replicaSets } = this.#dependencies
+    const isDead = (id: NodeId) => membership.shownState(id) === 'dead'
+    return replicaSets.wasPartialSince(0) && membership.linkedPeers().some(isDead)
   }
 
   /** Whether nodes that stay have the counts. True if none stays, but false if this node is cut off. */
@@ -141,7 +152,8 @@ export class HandOver {
     // If many leave and few stay, all of them together have two batches under way for each that stays.
     const share = Math.min(1, (2 * Math.max(1, heard.length)) / (this.#leavingPeers().length + 1))
     this.#cursor = antiEntropy.pushNext(replicasOf, cursor, nowMs, share * REPAIR_ROWS_PER_TICK)
-    if (share < 1 && this.#cursor !== undefined)
+    // Release 0.4.0 would read all its tables for each confirmation.
+    if (share < 1 && this.#cursor !== undefined && !this.#peers.hasPeerBeforeFleets)
       for (const peer of heard) antiEntropy.askConfirmation(peer, 'part', nowMs)
   }
 

@@ -28,6 +28,8 @@ interface Member {
   wasLinked: boolean
   /** Whether this incarnation has been in the ring. */
   hasJoined: boolean
+  /** Whether it has been gone for as long as this node knows it. */
+  isHearsay: boolean
   /** Whether this node knew no earlier incarnation. It cannot tell that of itself. */
   isNewIdentity: boolean
   goneSinceMs: number
@@ -442,6 +444,7 @@ export class Membership {
       unlinkedSinceMs: nowMs,
       wasLinked: this.#links.has(record.id),
       hasJoined: false,
+      isHearsay: record.id !== this.#self.id,
       isNewIdentity: record.id !== this.#self.id,
       goneSinceMs: 0,
     }
@@ -464,7 +467,8 @@ export class Membership {
     this.#scheduleCheckBy(this.failureDetector.nextTransitionMs(record.id, 'alive'))
     if (!changed) return member
     const { id, name, state } = record
-    const isHearsay = known === undefined && state === 'dead'
+    member.isHearsay &&= isGone(state)
+    const { isHearsay } = member
     this.#events.push({ type: 'member', id, name, state, ...(isHearsay && { isHearsay }) })
     if (hasRestarted) this.ring.setMember(id, false, nowMs)
     const hasJoined = before === 'joining' && state === 'active' && !hasRestarted

@@ -3,10 +3,12 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { HandOverDependencies } from '../anti-entropy/hand-over.ts'
 import { AWAITED_KEY_MS, FORWARDS_PENDING_MAX } from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
-import { type InFlightCheck, isAwaited } from './in-flight-check.ts'
+import type { InFlightCheck } from './in-flight-check.ts'
 
 interface Waiting {
   readonly checks: InFlightCheck[]
+  /** The former owner comes first. */
+  readonly sources: readonly NodeId[]
   readonly untilMs: number
 }
 
@@ -32,41 +34,51 @@ export class AwaitedKeys {
     return this.#waiting.size > 0
   }
 
-  /** The peer from which this node has to fetch a key before it decides it as its owner. */
-  formerOwner(hashHi: number): NodeId | undefined {
-    const former = this.#formerRing()
-    if (former === undefined || this.#fetched.has(hashHi)) return undefined
-    if (this.#waiting.size >= FORWARDS_PENDING_MAX) return undefined
-    const { membership, replicaSets, antiEntropy } = this.#dependencies
-    if (membership.placement.owner(hashHi) !== membership.self.id) return undefined
-    const replicas = former.preferenceList(hashHi, replicaSets.replicationFactor)
-    const isHere = replicas.some((id) => id === membership.self.id || antiEntropy.hasHandedOver(id))
-    return isHere ? undefined : replicas[0]
+  /** Whether this node owns the key, and has to fetch it first. */
+  lacksOwn(hashHi: number): boolean {
+    const { placement, self } = this.#dependencies.membership
+    return this.#sourcesOf(hashHi) !== undefined && placement.owner(hashHi) === self.id
   }
 
-  hold(check: InFlightCheck, formerOwner: NodeId, nowMs: number): void {
+  /** Returns false if the check need not wait. All former replicas are asked, in case the owner is late. */
+  hold(check: InFlightCheck, nowMs: number): boolean {
+    const sources = check.inRegion === undefined ? this.#sourcesOf(check.hashHi) : undefined
+    if (sources === undefined) return false
     const waiting = this.#waiting.get(check.hashHi)
-    if (waiting !== undefined) {
-      waiting.checks.push(check)
-      return
+    if (waiting !== undefined) waiting.checks.push(check)
+    else {
+      this.#waiting.set(check.hashHi, { checks: [check], sources, untilMs: nowMs + AWAITED_KEY_MS })
+      for (const peer of sources) this.#dependencies.antiEntropy.requestKey(peer, check)
     }
-    this.#waiting.set(check.hashHi, { checks: [check], untilMs: nowMs + AWAITED_KEY_MS })
-    this.#dependencies.antiEntropy.requestKey(formerOwner, check)
+    return true
   }
 
-  /** Returns the checks that have waited for the counts of this key. */
-  onFetched({ hashHi }: Pick<KeyRef, 'hashHi'>): readonly InFlightCheck[] {
-    const waiting = this.#waiting.get(hashHi)
-    if (waiting === undefined) return []
-    this.#waiting.delete(hashHi)
-    this.#fetched.add(hashHi)
-    return waiting.checks.filter(isAwaited)
+  /** A peer has sent the counts of a key. Returns the checks that need not wait any longer. */
+  onFetched(from: NodeId, { hashHi }: KeyRef): readonly InFlightCheck[] {
+    return this.#waiting.get(hashHi)?.sources[0] === from ? this.#release(hashHi) : []
   }
 
   /** Returns the checks that have waited for as long as they may. */
   takeOverdue(nowMs: number): readonly InFlightCheck[] {
     const overdue = [...this.#waiting].filter(([, { untilMs }]) => nowMs >= untilMs)
-    return overdue.flatMap(([hashHi]) => this.onFetched({ hashHi }))
+    return overdue.flatMap(([hashHi]) => this.#release(hashHi))
+  }
+
+  #release(hashHi: number): readonly InFlightCheck[] {
+    const checks = this.#waiting.get(hashHi)?.checks ?? []
+    this.#waiting.delete(hashHi)
+    this.#fetched.add(hashHi)
+    return checks
+  }
+
+  /** The former replicas of a key, if all of them are leaving and it is not fetched yet. */
+  #sourcesOf(hashHi: number): readonly NodeId[] | undefined {
+    const former = this.#formerRing()
+    if (former === undefined || this.#fetched.has(hashHi)) return undefined
+    if (this.#waiting.size >= FORWARDS_PENDING_MAX) return undefined
+    const { membership, replicaSets } = this.#dependencies
+    const replicas = former.preferenceList(hashHi, replicaSets.replicationFactor)
+    return replicas.some((id) => membership.placement.has(id)) ? undefined : replicas
   }
 
   #formerRing(): Placement | undefined {

@@ -17,6 +17,7 @@ import {
   delayedBy,
   hasExpired,
   type InFlightCheck,
+  isAwaited,
   NO_TRIED_NODES,
   withTriedNode,
 } from './in-flight-check.ts'
@@ -68,7 +69,7 @@ export class RequestRouter {
    */
   route(hashHi: number, tried: readonly NodeId[], nowMs: number): CheckRoute {
     const { placement, self } = this.#membership
-    if (this.#awaitedKeys.formerOwner(hashHi) !== undefined) return 'wait'
+    if (this.#awaitedKeys.lacksOwn(hashHi)) return 'wait'
     if (!this.#ownershipTransfer.isPending) return this.#routeSelector.select(hashHi, tried, nowMs)
     if (placement.owner(hashHi) === self.id) return 'wait'
     const selected = this.#routeSelector.select(hashHi, tried, nowMs)
@@ -76,10 +77,8 @@ export class RequestRouter {
   }
 
   dispatch(check: InFlightCheck, route: CheckRoute, nowMs: number): void {
-    const isForHere = (route === 'self' || route === 'wait') && check.inRegion === undefined
-    const formerOwner = isForHere ? this.#awaitedKeys.formerOwner(check.hashHi) : undefined
-    if (formerOwner !== undefined) this.#awaitedKeys.hold(check, formerOwner, nowMs)
-    else if (route === 'self' || hasExpired(check, nowMs)) this.#decideLocally(check, nowMs)
+    if ((route === 'self' || route === 'wait') && this.#awaitedKeys.hold(check, nowMs)) return
+    if (route === 'self' || hasExpired(check, nowMs)) this.#decideLocally(check, nowMs)
     else if (route === 'wait' && !this.#ownershipTransfer.isFull)
       this.#ownershipTransfer.hold(check, nowMs)
     else if (route === 'wait' || this.#forwarder.isFull)
@@ -163,12 +162,14 @@ export class RequestRouter {
       for (const check of this.#awaitedKeys.takeOverdue(nowMs)) this.#resume(check, nowMs)
   }
 
-  /** The former owner of a key has sent its counts. */
-  onKeyFetched(key: KeyRef, nowMs: number): void {
-    for (const check of this.#awaitedKeys.onFetched(key)) this.#resume(check, nowMs)
+  /** A former replica of a key has sent its counts. */
+  onKeyFetched(from: NodeId, key: KeyRef, nowMs: number): void {
+    for (const check of this.#awaitedKeys.onFetched(from, key)) this.#resume(check, nowMs)
   }
 
   #resume(check: InFlightCheck, nowMs: number): void {
+    // Both attempts of a hedged check may have waited.
+    if (!isAwaited(check)) return
     if (check.triedNodes.length > 0) this.reroute(check, nowMs)
     else this.#routeAndDispatch(check, nowMs)
   }
@@ -241,7 +242,7 @@ export class RequestRouter {
     }
     for (const check of this.#ownershipTransfer.takeAll()) this.#decideLocally(check, nowMs)
     for (const check of this.#awaitedKeys.takeOverdue(Number.POSITIVE_INFINITY))
-      this.#decideLocally(check, nowMs)
+      if (isAwaited(check)) this.#decideLocally(check, nowMs)
   }
 
   #routeAndDispatch(check: InFlightCheck, nowMs: number): void {
@@ -269,7 +270,7 @@ export class RequestRouter {
     const { placement, self } = this.#membership
     const isOwner = placement.owner(check.hashHi) === self.id
     if (isOwner) this.dispatch(check, this.#ownershipTransfer.isPending ? 'wait' : 'self', nowMs)
-    else this.#decideAsFallback(check, reason, nowMs)
+    else if (!this.#awaitedKeys.hold(check, nowMs)) this.#decideAsFallback(check, reason, nowMs)
   }
 
   #decideAsFallback(check: InFlightCheck, reason: FallbackReason, nowMs: number): void {

@@ -13,8 +13,8 @@ export const FLEETS: readonly Defect[] = [
     'new-owner-does-not-fetch',
     'a new owner decides before any leaver has sent the key',
     'cluster/routing/awaited-keys.ts',
-    'isHere ? undefined : replicas[0]',
-    'undefined',
+    '? undefined : replicas',
+    '? undefined : undefined',
   ),
   defect(
     'copies-not-handed-over',

@@ -340,13 +340,14 @@ export class Limiter {
     return writer.finish()
   }
 
-  /** Like `countsOfRows`, for one key in all tables of its rule. */
+  /** Like `countsOfRows`, for one key in all tables of its rule, and for its slots. */
   allCountsOf({ rule, hashHi, hashLo }: KeyRef, nowMs: number): Counts[] {
-    const stores = this.tablesOf(rule)?.stores ?? []
-    return this.countsOfRows(
-      stores.map((store) => ({ store, row: store.table.find(hashHi, hashLo) })),
-      nowMs,
-    )
+    const key = { hi: hashHi, lo: hashLo }
+    const rowIn = (store: KeyStore, { hi, lo } = key) => ({ store, row: store.table.find(hi, lo) })
+    const { slots } = this
+    const ofSlots = slots ? [key, ...derivedKeys(key)].map((one) => rowIn(slots, one)) : []
+    const ofRule = this.tablesOf(rule)?.stores.map((store) => rowIn(store)) ?? []
+    return this.countsOfRows([...ofRule, ...ofSlots], nowMs)
   }
 
   /** Arguments: see `CountsMerger.merge`. */

@@ -287,10 +287,11 @@ function checkPartition({ partition: { reached, members } }: NodeStatus): Return
 }
 
 function checkCopies({ lostCopies = [] }: NodeStatus): ReturnType<DoctorCheck> {
-  if (lostCopies.length === 0) return pass('no key has lost all copies of its counts')
+  if (lostCopies.length === 0)
+    return pass('the nodes that are missing now, if any, cannot have had all copies of a key')
   const detail = `some keys may have lost all copies of their counts, because these nodes have failed together: ${lostCopies.join(', ')}`
   const fix =
-    'the counts return if this is a split. Otherwise give each node its --zone, or raise --copies'
+    'the counts return if this is a split. Otherwise these keys begin anew; more --copies and a --zone for each node make that rarer'
   return warn(detail, fix)
 }
 

@@ -215,13 +215,16 @@ describe('the counts of nodes that leave', () => {
     cluster.until(isComplete, 500)
   })
 
-  test('are not confirmed if the node is cut off', () => {
+  test('are not confirmed while the node is cut off, but when its peers return', () => {
     const cluster = usedCluster()
     for (const id of cluster.ids.slice(1)) cluster.network.cut(id, n1)
     cluster.node(n1).leave(cluster.nowMs)
     const { handOver } = cluster.node(n1).replica
-    cluster.until(() => handOver.isComplete, 6_000)
-    expect(handOver.isConfirmed(cluster.nowMs)).toBe(false)
+    cluster.advance(6_000)
+    expect([handOver.isComplete, handOver.isConfirmed(cluster.nowMs)]).toEqual([false, false])
+    cluster.network.healAll()
+    cluster.until(() => handOver.isComplete, 3_000)
+    expect(handOver.isConfirmed(cluster.nowMs)).toBe(true)
   })
 
   test.each([0, 20, 100])('reach the only one that stays, if one leaves every %i ms', (everyMs) => {
