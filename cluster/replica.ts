@@ -156,6 +156,7 @@ export class Replica {
     this.replicaSets = new ReplicaSets(membership, options.copies ?? 'auto', gossipIntervalMs, {
       prefersAllCopies: () => state.localMode.hasRules || this.peerMetadata.hasPeerBeforeFleets,
       hasRegions: description?.region !== undefined,
+      suspectsSplit: (atMs) => this.#forwarder.suspectsSplit(atMs),
     })
     this.peerMetadata = new PeerMetadataTable(description, membership, outbox)
     this.regions = new Regions(membership, this.peerMetadata)

@@ -346,6 +346,11 @@ export const REPAIR_ROWS_PER_TICK = 4_096
 export const JOINER_REPAIR_BATCHES_PER_TICK = 8
 /** A known member that was never linked counts as unreachable only after this time. */
 export const FIRST_LINK_GRACE_MS = 2_000
+/**
+ * In a large cluster, a dead member counts as unreachable for this time after its return. Shorter: an
+ * owner ends its share before it has the counts of the other side, and admits another burst.
+ */
+export const RETURN_MS = 750
 /** Digest blocks in one frame, of one kilobyte each. */
 export const FRAME_DIGESTS_MAX = 48
 /** Pending repairs. Requests for more are ignored until some of them are done. */

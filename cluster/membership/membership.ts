@@ -9,6 +9,7 @@ import {
   FORGET_AFTER_MS,
   MEMBERS_MAX,
   REFUTATION_MAX,
+  RETURN_MS,
   SMALL_CLUSTER_MEMBERS_MAX,
 } from '../resource-limits.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
@@ -33,6 +34,8 @@ interface Member {
   /** Whether this node knew no earlier incarnation. It cannot tell that of itself. */
   isNewIdentity: boolean
   goneSinceMs: number
+  /** See `RETURN_MS`. */
+  returnedMs: number
 }
 
 /**
@@ -62,8 +65,8 @@ export class Membership {
   #reportedView = EMPTY_RING_VIEW
   readonly #possiblyAlive = new Set<NodeId>()
   readonly #unreachable = new Map<NodeId, number>()
-  /** Until this time, a known member that was never linked may still be within its grace period. */
-  #firstLinkGraceEndMs = Number.POSITIVE_INFINITY
+  /** When the next grace period ends: for a member that was never linked, or has just returned. */
+  #nextReachabilityMs = Number.POSITIVE_INFINITY
   #linkedPeers = NO_MEMBERS
   #joiningPeers = NO_MEMBERS
   /** The liveness of no member changes before this time. */
@@ -387,7 +390,7 @@ export class Membership {
    * or not heard. Each has the time since when it may have been deciding alone.
    */
   unreachable(nowMs: number): ReadonlyMap<NodeId, number> {
-    if (nowMs >= this.#firstLinkGraceEndMs) this.#updateAllReachability(nowMs)
+    if (nowMs >= this.#nextReachabilityMs) this.#updateAllReachability(nowMs)
     return this.#unreachable
   }
 
@@ -447,6 +450,7 @@ export class Membership {
       isHearsay: record.id !== this.#self.id,
       isNewIdentity: record.id !== this.#self.id,
       goneSinceMs: 0,
+      returnedMs: Number.NEGATIVE_INFINITY,
     }
     const changed = known === undefined || known.record.state !== record.state || hasRestarted
     const before = known?.record.state
@@ -455,6 +459,7 @@ export class Membership {
     member.hasJoined = isRingState(record.state) || (member.hasJoined && !hasRestarted)
     if (record.id === this.#self.id) this.#self = record
     if (hasRestarted || (hasRefuted && record.state !== 'dead')) member.evidence = NO_EVIDENCE
+    if (this.isLarge && before === 'dead' && hasRefuted) member.returnedMs = nowMs
     // The contact that ends a suspicion is recorded already. If it was relayed, it is older than now.
     const isHeardAgain = before === 'suspect' && !hasRefuted && !hasRestarted
     if (isGone(record.state)) member.goneSinceMs = nowMs
@@ -500,7 +505,7 @@ export class Membership {
   }
 
   #updateAllReachability(nowMs: number): void {
-    this.#firstLinkGraceEndMs = Number.POSITIVE_INFINITY
+    this.#nextReachabilityMs = Number.POSITIVE_INFINITY
     for (const member of this.#members.values()) this.#updateReachability(member, nowMs)
   }
 
@@ -523,12 +528,15 @@ export class Membership {
     const isWithinGrace = !wasLinked && nowMs - unlinkedSinceMs < FIRST_LINK_GRACE_MS
     if (!isMember || isSelf) this.#unreachable.delete(id)
     else if (this.#links.has(id)) {
-      if (state === 'active') this.#unreachable.delete(id)
-      else this.#unreachable.set(id, this.failureDetector.lastContactMs(id) ?? nowMs)
+      const backMs = member.returnedMs + RETURN_MS
+      if (state !== 'active')
+        this.#unreachable.set(id, this.failureDetector.lastContactMs(id) ?? nowMs)
+      else if (nowMs < backMs) this.#nextReachabilityMs = Math.min(this.#nextReachabilityMs, backMs)
+      else this.#unreachable.delete(id)
     } else if (isWithinGrace) {
       this.#unreachable.delete(id)
       const graceEndMs = unlinkedSinceMs + FIRST_LINK_GRACE_MS
-      this.#firstLinkGraceEndMs = Math.min(this.#firstLinkGraceEndMs, graceEndMs)
+      this.#nextReachabilityMs = Math.min(this.#nextReachabilityMs, graceEndMs)
     } else {
       // A silent link closes long after the split has begun.
       const sinceMs = this.#unreachable.get(id) ?? unlinkedSinceMs

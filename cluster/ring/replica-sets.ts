@@ -21,6 +21,8 @@ export interface ReplicationNeeds {
   /** True with local mode, and beside a node of release 0.4.0, which assumes that it has all counts. */
   prefersAllCopies(): boolean
   readonly hasRegions: boolean
+  /** See `Forwarder.suspectsSplit`. Default: never. */
+  suspectsSplit?(nowMs: number): boolean
 }
 
 const NO_NEEDS: ReplicationNeeds = { prefersAllCopies: () => false, hasRegions: false }
@@ -136,7 +138,8 @@ export class ReplicaSets {
    * The recipients of this node's counts for a key: its replicas. A node that is not a replica acts
    * as a fallback, or for its region. It does not know which node decides next, so it sends to all
    * members. But in a large cluster, one overloaded node would then overload all. There, a fallback
-   * adds only the nodes that the others would ask first.
+   * adds only the nodes that the others would ask first. The exception is the start of a split: until
+   * the replicas count as silent, each node gives up on them, and decides the key itself.
    */
   recipients(hashHi: number, nowMs: number): readonly Recipient[] {
     const membership = this.#membership
@@ -144,10 +147,12 @@ export class ReplicaSets {
     if (replicas.includes(membership.self.id)) return replicas
     if (this.needsBroadcasts) return [...replicas, 'all']
     const { placement } = membership
-    const next = placement
+    const heard = placement
       .preferenceList(hashHi, placement.members.length)
       .filter((id) => membership.isLinked(id) && !membership.hasMissedHeartbeat(id, nowMs))
-      .slice(0, 2 * this.replicationFactor)
+    const isUnnoticed =
+      this.#needs.suspectsSplit?.(nowMs) && membership.unreachable(nowMs).size === 0
+    const next = isUnnoticed ? heard : heard.slice(0, 2 * this.replicationFactor)
     return [...new Set([...replicas, ...next])]
   }
 

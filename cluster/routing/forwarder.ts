@@ -7,6 +7,7 @@ import type { Random } from '../random.ts'
 import type { Regions } from '../regions/regions.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
 import {
+  BREAKER_WINDOW_MS,
   FORWARD_ATTEMPTS_MAX,
   FORWARD_STALE_MS,
   FORWARDS_PENDING_MAX,
@@ -102,6 +103,7 @@ export class Forwarder {
   nextHedgeMs = Number.POSITIVE_INFINITY
   /** In a large cluster, each peer answers too few checks for its latencies to be recent. */
   isInLargeCluster = false
+  #timedOutMs = Number.NEGATIVE_INFINITY
   #stalledMs = Number.NEGATIVE_INFINITY
 
   /**
@@ -229,6 +231,11 @@ export class Forwarder {
     )
   }
 
+  /** Whether checks have just timed out although this node is not late, so that overload is unlikely. */
+  suspectsSplit(nowMs: number): boolean {
+    return nowMs - this.#timedOutMs < BREAKER_WINDOW_MS && !this.#isLate(nowMs)
+  }
+
   #isLate(nowMs: number): boolean {
     return this.isInLargeCluster && nowMs - this.#stalledMs < LATE_NODE_MS
   }
@@ -328,6 +335,7 @@ export class Forwarder {
         return false
       }
       this.#abandoned.add(id, pending, nowMs)
+      this.#timedOutMs = nowMs
       this.#emitResult(target, 'timeout', nowMs - sentMs, trace)
       if (!isRelayed && this.#healthOf(target).circuitBreaker.onFailure(nowMs)) {
         this.#outbox.emit({ type: 'breaker', peer: target, open: true })

@@ -4,7 +4,7 @@ import { expectWithinBound } from './expect-within-bound.ts'
 import { tonight } from './tonight.ts'
 
 /** Larger clusters take minutes each: `npm run sim -- all` runs them, and more seeds. */
-const NODES_MAX = 10
+const NODES_MAX = 26
 const NIGHTS = 2
 
 const scenarios = SCENARIOS.filter(({ setting }) => setting.nodes <= NODES_MAX)
