@@ -355,6 +355,10 @@ export class Host {
 
   #runDeferredInputs(): void {
     if (!this.isAlive || this.isPaused) return
+    if (this.processor?.isUnfinished) {
+      this.#keepBusy(this.processor.run(this.#worldMs()))
+      return
+    }
     const deferred = this.#deferredInputs.splice(0)
     const isSlow = this.#isSlow
     if (isSlow) this.#flush()
@@ -371,7 +375,7 @@ export class Host {
 
   /** Keeps the process busy with this many inputs, and with what it has sent since its last work. */
   #work(inputs: number): void {
-    this.processor?.charge(WORK_MS.wakeUp)
+    this.processor?.wakeUp(this.#worldMs())
     this.#keepBusy(inputs * this.inputMs + (this.processor?.run(this.#worldMs()) ?? 0))
   }
 

@@ -5,7 +5,7 @@
  */
 export const WORK_MS = {
   start: 1_200,
-  /** Once for all input that has arrived together. */
+  /** Once for all input that has arrived together, if a core was idle. */
   wakeUp: 0.35,
   tick: 0.55,
   check: 1.4,
@@ -22,6 +22,9 @@ export const WORK_MS = {
 /** Linux enforces a limit of processor time in periods of this length. */
 const QUOTA_PERIOD_MS = 100
 
+/** On a shared machine, long work runs in parts, because the number of running processes changes. */
+const PART_MS = 20
+
 /** Cores that several processes share. */
 export class Machine {
   readonly #cores: number
@@ -30,6 +33,10 @@ export class Machine {
 
   constructor(cores: number) {
     this.#cores = cores
+  }
+
+  isFull(nowMs: number): boolean {
+    return this.#endsMs.filter((endMs) => endMs > nowMs).length >= this.#cores
   }
 
   /** Starts work, and returns how long it takes. All running processes get equal shares. */
@@ -60,6 +67,7 @@ export class Processor {
   readonly #cores: number
   readonly #machine: Machine | undefined
   #chargedMs = 0
+  #unfinishedMs = 0
   #quotaLeftMs = 0
   #refilledMs = Number.NEGATIVE_INFINITY
 
@@ -73,10 +81,21 @@ export class Processor {
     this.#chargedMs += workMs
   }
 
-  /** Starts the charged work, and returns how long it takes. */
+  wakeUp(nowMs: number): void {
+    if (!this.#machine?.isFull(nowMs)) this.charge(WORK_MS.wakeUp)
+  }
+
+  /** Whether `run` has to be called for a further part of the work. */
+  get isUnfinished(): boolean {
+    return this.#unfinishedMs > 0
+  }
+
+  /** Starts the charged work or its next part, and returns how long that takes. */
   run(nowMs: number): number {
-    const workMs = this.#chargedMs
-    this.#chargedMs = 0
+    const allMs = this.isUnfinished ? this.#unfinishedMs : this.#chargedMs
+    if (!this.isUnfinished) this.#chargedMs = 0
+    const workMs = this.#machine === undefined ? allMs : Math.min(PART_MS, allMs)
+    this.#unfinishedMs = allMs - workMs
     this.usedMs += workMs
     const refilledMs = this.#quotaLeftMs + (nowMs - this.#refilledMs) * this.#cores
     this.#quotaLeftMs = Math.min(refilledMs, QUOTA_PERIOD_MS * this.#cores) - workMs

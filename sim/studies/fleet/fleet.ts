@@ -48,8 +48,6 @@ const POLL_MS = 100
 const READY_MS_MAX = 120_000
 /** A pod gets no further checks for this time before its SIGTERM. */
 const DRAIN_MS = 500
-/** A start shares the machine with other work in parts of this length. */
-const START_PART_MS = 50
 
 /** Sidecars with processors and customers. Each new pod has a new identity and no disk. */
 export class Fleet {
@@ -131,8 +129,11 @@ export class Fleet {
   add(count: number, seeds: readonly NodeId[] = this.ready): void {
     const joining = new Set<NodeId>()
     let left = count
-    for (let pod = 0; pod < count; pod++)
-      this.#load(this.#newProcessor(), WORK_MS.start, seeds, joining)
+    for (let pod = 0; pod < count; pod++) {
+      const processor = this.#newProcessor()
+      processor.charge(WORK_MS.start)
+      this.#load(processor, () => joining.add(this.#start(processor, seeds)))
+    }
     this.#runUntil(READY_MS_MAX, () => {
       for (const id of joining) {
         const { membership, isTakingOver } = this.world.host(id).node.replica
@@ -168,23 +169,18 @@ export class Fleet {
   }
 
   /** Loads the program, and then starts the node. */
-  #load(
-    processor: Processor,
-    workMs: number,
-    seeds: readonly NodeId[],
-    joining: Set<NodeId>,
-  ): void {
+  #load(processor: Processor, start: () => void): void {
     const { world } = this
-    if (workMs > 0) {
-      processor.charge(START_PART_MS)
-      const next = () => this.#load(processor, workMs - START_PART_MS, seeds, joining)
-      world.scheduleAt(world.nowMs + processor.run(world.nowMs), next)
-      return
-    }
+    const endMs = world.nowMs + processor.run(world.nowMs)
+    world.scheduleAt(endMs, () => (processor.isUnfinished ? this.#load(processor, start) : start()))
+  }
+
+  #start(processor: Processor, seeds: readonly NodeId[]): NodeId {
+    const { world } = this
     // As with a name for all pods, each new one finds another one first.
     const id = world.addNode([seeds[world.nodeIds.length % seeds.length] as NodeId])
     this.#useProcessor(id, processor)
-    joining.add(id)
+    return id
   }
 
   #useProcessor(id: NodeId, processor: Processor): void {

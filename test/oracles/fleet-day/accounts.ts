@@ -8,8 +8,8 @@ export const PLAN: Rule = {
   name: 'plan',
   limits: [{ rate: { count: 100, periodMs: 30 * 86_400_000 }, burst: QUOTA }],
 }
-const KEYS = Array.from({ length: 60 }, (_, index) => `account ${index}`)
-const EVERY_MS = 50
+const KEYS = Array.from({ length: 200 }, (_, index) => `account ${index}`)
+const EVERY_MS = 20
 
 interface Difference {
   readonly isLost: boolean

@@ -164,12 +164,14 @@ class Day {
       world.runFor(5_000)
       this.#accounts.isPaused = false
     }
+    // Each pod looks the name up again.
+    world.runFor(10_000)
     for (const id of ready) this.#expectShare(id, platform.cutOff.has(id) ? fewShare : 1 - fewShare)
     this.#pauseAccounts()
     platform.heal()
     platform.dns = 'right'
     this.#steps.push('heal')
-    world.runFor(30_000)
+    world.runFor(25_000)
   }
 
   #expectShare(id: NodeId, right: number): void {
