@@ -28,6 +28,8 @@ export interface FleetOptions extends Omit<CustomerDemand, 'rule'> {
   /** Rules that the customers do not use. */
   readonly otherRules?: readonly Rule[]
   readonly zones?: number | undefined
+  /** See `SimulationOptions`. */
+  readonly keysMax?: number
 }
 
 /** One period in the life of a fleet. */
@@ -73,6 +75,7 @@ export class Fleet {
       nodes: pods,
       rules: [rule, ...otherRules],
       zones,
+      ...(options.keysMax !== undefined && { keysMax: options.keysMax }),
       network,
       recordsAnswers: false,
     })

@@ -47,6 +47,8 @@ class Day {
       ...demand,
       otherRules: [PLAN],
       zones: 3,
+      // Each account has a row for each of its owners, until these become a summary.
+      keysMax: 16_384,
       isInstant: true,
     })
     this.#platform = new Platform(this.#fleet.world)
