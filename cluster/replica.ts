@@ -39,7 +39,7 @@ import {
   type RequestRouterDependencies,
 } from './routing/request-router.ts'
 import { type Decider, RouteSelector } from './routing/route-selector.ts'
-import { TickSchedule } from './tick-schedule.ts'
+import { ROUTINE, TickSchedule } from './tick-schedule.ts'
 
 export interface ReplicaDependencies {
   readonly state: ReplicatedState
@@ -84,16 +84,6 @@ export type LinkChange =
   | { readonly type: 'link-up'; readonly protocolVersion: number }
   | { readonly type: 'link-down'; readonly isClosedByPeer?: boolean | undefined }
   | { readonly type: 'connection-refused' }
-
-/** Messages that nodes also exchange without any check. They do not end the rest of a node. */
-const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([
-  'heartbeat',
-  'digest',
-  'repair',
-  'entry-root',
-  'question',
-  'report',
-])
 
 /**
  * The cluster side of one node: it creates the components and connects them. It does no I/O.

@@ -4,6 +4,7 @@ import type { EntryReplication } from './entries/entry-replication.ts'
 import type { GossipSchedule } from './gossip/gossip-schedule.ts'
 import type { Heartbeats } from './membership/heartbeats.ts'
 import type { Membership } from './membership/membership.ts'
+import type { Message } from './message.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import {
   BUSY_INPUTS,
@@ -18,6 +19,16 @@ import {
 import type { AwaitedKeys } from './routing/awaited-keys.ts'
 import type { Forwarder } from './routing/forwarder.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
+
+/** Messages that nodes also exchange without any check. They do not end the rest of a node. */
+export const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([
+  'heartbeat',
+  'digest',
+  'repair',
+  'entry-root',
+  'question',
+  'report',
+])
 
 /** The components whose state determines when the next tick is needed. */
 interface TickScheduleDependencies {
