@@ -1,5 +1,5 @@
 import { type NodeId, sortedIndexOf, withId } from '../../crdt/node-id.ts'
-import { ringPointsOf } from './ring-points.ts'
+import { pointIndexAt, type RingIndex, ringIndexOf } from './ring-index.ts'
 
 /**
  * Determines which node owns a key: consistent hashing (Karger et al. 1997) on a ring of 2^32
@@ -10,13 +10,6 @@ import { ringPointsOf } from './ring-points.ts'
  * the members change, a new one is created. Equal members give an equal placement on every node, in
  * whatever order they joined.
  */
-
-/**
- * A lookup searches one of 2^12 equal segments of the ring. With ten nodes, a segment has two or
- * three points.
- */
-const SEGMENT_BITS = 20
-const SEGMENTS = 2 ** 12
 
 export class Placement {
   /**
@@ -111,11 +104,11 @@ export class Placement {
   #placedIndex(): PlacedIndex {
     if (this.#index === undefined) {
       const ring = ringIndexOf(this.#seats)
-      const seats = indicesOf(ring.members, this.#seats)
-      this.#index = {
-        ring,
-        memberAt: seats.map((seat) => (seat === ABSENT ? undefined : this.#memberOfSeat[seat])),
-      }
+      const memberAt = ring.members.map((): NodeId | undefined => undefined)
+      this.#seats.forEach((seat, at) => {
+        memberAt[ring.numbers.get(seat) as number] = this.#memberOfSeat[at]
+      })
+      this.#index = { ring, memberAt }
     }
     return this.#index
   }
@@ -149,135 +142,9 @@ function seatsOf(
   return seats
 }
 
-/**
- * All points, ordered by position. At equal positions, the point of the smaller member id is first.
- */
-interface RingIndex {
-  readonly members: readonly NodeId[]
-  readonly positions: Uint32Array
-  /** The member of each point, as an index into `members`. */
-  readonly owners: Uint16Array
-  /** For each segment, and for the end of the ring, the first point at or after its start. */
-  readonly segmentStarts: Uint32Array
-}
-
-/**
- * The last computed rings. A ring depends only on its members, and nodes in one process, as in a
- * simulation, have the same members. A ring is computed only for new members: one that leaves, dies
- * or returns keeps its points, as long as the ring has at most `RING_EXCESS_MAX` times too many.
- */
-const ringIndexCache: RingIndex[] = []
-const RING_INDEX_CACHE_SIZE = 4
-const RING_EXCESS_MAX = 4
-
-function ringIndexOf(members: readonly NodeId[]): RingIndex {
-  let nearest = EMPTY_RING_INDEX
-  let fewest = members.length
-  for (const ring of ringIndexCache) {
-    const missing = indicesOf(members, ring.members).filter((place) => place === ABSENT).length
-    if (missing === 0 && ring.members.length <= RING_EXCESS_MAX * members.length) return ring
-    if (missing >= fewest) continue
-    nearest = ring
-    fewest = missing
-  }
-  const keepsOthers = nearest.members.length + fewest <= (RING_EXCESS_MAX / 2) * members.length
-  const all = keepsOthers ? [...new Set([...nearest.members, ...members])].sort() : members
-  const ring = updateRingIndex(nearest, all)
-  if (ringIndexCache.unshift(ring) > RING_INDEX_CACHE_SIZE) ringIndexCache.pop()
-  return ring
-}
-
-/**
- * Computes the ring of `members` from a ring that may already have most of their points in
- * order. The points of new members are sorted and merged in; those of other members are left out.
- */
-function updateRingIndex(ring: RingIndex, members: readonly NodeId[]): RingIndex {
-  const indices = indicesOf(ring.members, members)
-  const added = sortedPoints(members, indicesOf(members, ring.members))
-  const positions = new Uint32Array(ring.positions.length + added.length)
-  const owners = new Uint16Array(positions.length)
-  let [at, next] = [0, 0]
-  const put = (point: number) => {
-    positions[at] = point / OWNERS_MAX
-    owners[at++] = point
-  }
-  for (let index = 0; index < ring.positions.length; index++) {
-    const owner = indices[ring.owners[index] as number] as number
-    if (owner === ABSENT) continue
-    const point = (ring.positions[index] as number) * OWNERS_MAX + owner
-    while (next < added.length && (added[next] as number) < point) put(added[next++] as number)
-    put(point)
-  }
-  while (next < added.length) put(added[next++] as number)
-  const used = positions.slice(0, at)
-  return {
-    members,
-    positions: used,
-    owners: owners.slice(0, at),
-    segmentStarts: segmentStartsOf(used),
-  }
-}
-
-const ABSENT = -1
-
-/** For each id in `ids`, its index in `others`, or ABSENT. Both lists are sorted. */
-function indicesOf(ids: readonly NodeId[], others: readonly NodeId[]): number[] {
-  let at = 0
-  return ids.map((member) => {
-    while (at < others.length && others[at] !== member && (others[at] as NodeId) < member) at += 1
-    return others[at] === member ? at++ : ABSENT
-  })
-}
-
-/** The first point at or after a position, around the ring. */
-function pointIndexAt({ positions, segmentStarts }: RingIndex, position: number): number {
-  const segment = position >>> SEGMENT_BITS
-  let low = segmentStarts[segment] as number
-  let high = segmentStarts[segment + 1] as number
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((positions[middle] as number) < position) low = middle + 1
-    else high = middle
-  }
-  return low === positions.length ? 0 : low
-}
-
 const NO_MEMBERS: readonly NodeId[] = []
 
 export const EMPTY_RING_VIEW = 0
-
-/** Maximum number of members in a placement. */
-const OWNERS_MAX = 2 ** 16
-
-/**
- * The sorted points of the members that are `ABSENT` from a ring. Each is `position · 2^16 +
- * owner`, so that a numeric sort orders them.
- */
-function sortedPoints(members: readonly NodeId[], indices: readonly number[]): Float64Array {
-  const lists = members.map((id, owner) =>
-    indices[owner] === ABSENT ? ringPointsOf(id) : NO_POINTS,
-  )
-  const points = new Float64Array(lists.reduce((sum, list) => sum + list.length, 0))
-  let at = 0
-  lists.forEach((list, owner) => {
-    for (const position of list) points[at++] = position * OWNERS_MAX + owner
-  })
-  return points.sort()
-}
-
-const NO_POINTS = new Uint32Array(0)
-
-function segmentStartsOf(positions: Uint32Array): Uint32Array {
-  const starts = new Uint32Array(SEGMENTS + 1)
-  let point = 0
-  for (let segment = 0; segment < SEGMENTS; segment++) {
-    while (point < positions.length && (positions[point] as number) >>> SEGMENT_BITS < segment)
-      point += 1
-    starts[segment] = point
-  }
-  starts[SEGMENTS] = positions.length
-  return starts
-}
 
 /**
  * The share of a member in the view: FNV-1a of its id, mixed by the finaliser of MurmurHash3 so
@@ -292,11 +159,4 @@ export function memberHash(member: NodeId): number {
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
   return (hash ^ (hash >>> 16)) >>> 0
-}
-
-const EMPTY_RING_INDEX: RingIndex = {
-  members: [],
-  positions: new Uint32Array(0),
-  owners: new Uint16Array(0),
-  segmentStarts: new Uint32Array(SEGMENTS + 1),
 }

@@ -146,11 +146,15 @@ export const DECIDING: readonly Defect[] = [
         replace: 'this.members.includes(member)',
       },
       {
-        file: 'cluster/ring/placement.ts',
-        find: `(id, owner) =>
-    indices[owner] === ABSENT ? ringPointsOf(id) : NO_POINTS,`,
-        replace: `(_, owner) =>
-    indices[owner] === ABSENT ? ringPointsOf(String(owner) as NodeId) : NO_POINTS,`,
+        file: 'cluster/ring/ring-index.ts',
+        find: 'members.map(ringPointsOf)',
+        replace: 'members.map((_, at) => ringPointsOf(String(at) as NodeId))',
+      },
+      {
+        // Simulated nodes would share one ring.
+        file: 'cluster/ring/ring-index.ts',
+        find: 'of ringIndexCache) {',
+        replace: 'of ringIndexCache.filter((one) => one.members.join() === members.join())) {',
       },
     ],
     scenarios: [],
