@@ -260,6 +260,8 @@ export const FORGET_AFTER_MS = 600_000
 export const JOIN_TIMEOUT_MS = 3_000
 /** Maximum time that a joining node waits while it still receives the counts of its keys. */
 export const JOIN_MS_MAX = 60_000
+/** It waits this much longer for each further member. A pod with 50m needs half of that for a link. */
+export const JOIN_MS_PER_MEMBER = 1_000
 /** Joining nodes that found only other joining nodes become active together after this time. */
 export const JOIN_SETTLE_MS = 750
 

@@ -25,6 +25,11 @@ export const DIRECT_SOCKET_TIMEOUT_MS = 2_000
  * with little processor time discard handshakes and repeat them.
  */
 export const DIRECT_HANDSHAKE_TIMEOUT_MS = 10_000
+/** Handshakes of direct links that a node makes at a time. More: checks wait longer while nodes join. */
+export const HANDSHAKES_MAX = 2
+/** The next dial begins if a host has not accepted a socket by this time, or a handshake has not ended. */
+export const UNCONNECTED_TURN_MS = 20
+export const HANDSHAKE_TURN_MS = 1_000
 /** Average time between two connections that a node opens for gossipsub. */
 export const OVERLAY_DIAL_INTERVAL_MS = 1_000
 /** If broadcasts can wait, it opens them only when its links have not changed for one to five times this. */
@@ -60,10 +65,10 @@ export const REDIAL_MS_MAX = 5_000
 export const REDIALS_PER_S = 1
 export const RATIONED_TARGETS_MIN = 5
 /**
- * When one of them answers, the next one is dialled after a pause of this many times the duration of
- * the attempt. So links open quickly on an idle machine, and slowly on a full one.
+ * When one of them answers, the others wait for this many times the time that the process was busy
+ * during the attempt. So links open quickly on an idle machine, and slowly on a full one.
  */
-export const REDIAL_PAUSE_FACTOR = 4
+export const REDIAL_PAUSE_FACTOR = 20
 /**
  * Each delay is randomly longer or shorter by up to this share, so that peers do not dial at the
  * same time.

@@ -1,5 +1,10 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import { JOIN_MS_MAX, JOIN_SETTLE_MS, JOIN_TIMEOUT_MS } from '../resource-limits.ts'
+import {
+  JOIN_MS_MAX,
+  JOIN_MS_PER_MEMBER,
+  JOIN_SETTLE_MS,
+  JOIN_TIMEOUT_MS,
+} from '../resource-limits.ts'
 
 /**
  * Decides when a joining node may enter the ring. It must not decide checks before it knows how
@@ -12,13 +17,15 @@ import { JOIN_MS_MAX, JOIN_SETTLE_MS, JOIN_TIMEOUT_MS } from '../resource-limits
  *   because a node that answers alone is better than none.
  *
  * The node waits for a pull as long as it makes progress: `JOIN_TIMEOUT_MS` after its last frame.
- * Neither this nor the look-ups take longer than `JOIN_MS_MAX`.
+ * Neither this nor the look-ups take longer than `JOIN_MS_MAX`, plus `JOIN_MS_PER_MEMBER` for the pulls.
  */
 export class JoinBarrier {
   #startMs: number
   /** When the names of the seeds were last being looked up. */
   #lookupMs: number
   #firstLinkMs: number | undefined
+  /** When a pull has last made progress, plus the stalls of this node since then. */
+  #progressMs = Number.NEGATIVE_INFINITY
   readonly #isLookupPending: () => boolean
   readonly #timeoutMs: number
 
@@ -31,16 +38,18 @@ export class JoinBarrier {
   }
 
   onLinkUp(_peer: NodeId, nowMs: number): void {
+    if (this.#firstLinkMs === undefined) this.#progressMs = nowMs
     this.#firstLinkMs ??= nowMs
   }
 
   /**
-   * This node was stalled, for example while it read a snapshot, and could not find others
-   * meanwhile.
+   * This node was stalled, for example while it read a snapshot, and could neither find others
+   * nor read their answers meanwhile.
    */
   compensateStall(stallMs: number): void {
     this.#startMs += stallMs
     this.#lookupMs += stallMs
+    this.#progressMs += stallMs
   }
 
   isComplete(
@@ -51,8 +60,10 @@ export class JoinBarrier {
   ): boolean {
     if (this.#firstLinkMs === undefined) return this.#hasSearchedEnough(nowMs)
     const waitedMs = nowMs - this.#firstLinkMs
-    const stuckMs = nowMs - Math.max(this.#firstLinkMs, progressMs)
-    if (stuckMs >= this.#timeoutMs || waitedMs >= JOIN_MS_MAX) return true
+    this.#progressMs = Math.min(nowMs, Math.max(this.#progressMs, progressMs))
+    const stuckMs = nowMs - this.#progressMs
+    const waitMsMax = JOIN_MS_MAX + Math.max(0, active.length - 1) * JOIN_MS_PER_MEMBER
+    if (stuckMs >= this.#timeoutMs || waitedMs >= waitMsMax) return true
     if (active.length === 0) return waitedMs >= JOIN_SETTLE_MS
     return active.every(hasBeenPulled)
   }

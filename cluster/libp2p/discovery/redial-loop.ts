@@ -33,7 +33,7 @@ interface Target {
 /**
  * Keeps dialling peers and seeds. libp2p dials once and does not reconnect after a failure. This
  * loop does, with one attempt at a time for each target, and with growing, jittered delays.
- * Targets that fail repeatedly share `REDIALS_PER_S`.
+ * Targets that fail repeatedly share `REDIALS_PER_S`, and wait after one of them has answered.
  */
 export class RedialLoop {
   readonly #targets = new Map<string, Target>()
@@ -41,9 +41,17 @@ export class RedialLoop {
   readonly #pollMs: number
   /** The target that is tried before its turn, because another one has answered again. */
   #hurried: Target | undefined
+  /** See `REDIAL_PAUSE_FACTOR`. */
+  #pausedUntilMs = 0
+  readonly #busyMs: () => number
 
-  /** `pollMs`: the delay after the outcome `poll`. */
-  constructor(onError: (error: unknown) => void, pollMs: number = DISCOVERY_INTERVAL_MS) {
+  /** `pollMs`: the delay after the outcome `poll`. `busyMs`: how long this process has not been idle. */
+  constructor(
+    onError: (error: unknown) => void,
+    pollMs: number = DISCOVERY_INTERVAL_MS,
+    busyMs: () => number = () => performance.eventLoopUtilization().active,
+  ) {
+    this.#busyMs = busyMs
     this.#onError = onError
     this.#pollMs = pollMs
   }
@@ -119,18 +127,35 @@ export class RedialLoop {
   }
 
   async #run(target: Target): Promise<void> {
+    const pauseMs = this.#pausedUntilMs - performance.now()
+    if (pauseMs > 0 && this.#sharingMs(target) > 0) {
+      const afterMs = this.#hurried === target ? 0 : Math.random() * this.#sharingMs(target)
+      this.#schedule(target, pauseMs + afterMs)
+      return
+    }
     target.isRunning = true
     let outcome: AttemptOutcome = 'retry'
-    const startMs = performance.now()
+    const startMs = this.#busyMs()
     try {
       outcome = await target.attempt(target.abort.signal)
     } finally {
       if (this.#hurried === target) this.#hurried = undefined
-      if (outcome === 'done' && hasFailedRepeatedly(target))
-        this.#hurryNext(REDIAL_PAUSE_FACTOR * (performance.now() - startMs))
+      if (outcome === 'done' && hasFailedRepeatedly(target)) this.#pause(this.#busyMs() - startMs)
       target.isRunning = false
       if (!target.abort.signal.aborted) this.#scheduleNext(target, outcome)
     }
+  }
+
+  #pause(busyMs: number): void {
+    const pauseMs = Math.min(REDIAL_MS_MAX, REDIAL_PAUSE_FACTOR * busyMs)
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, performance.now() + pauseMs)
+    this.#hurryNext(0)
+  }
+
+  /** The time in which each failing target has one turn. 0 if this target need not share. */
+  #sharingMs(target: Target): number {
+    const failing = hasFailedRepeatedly(target) ? this.#failingTargets().length : 0
+    return failing < RATIONED_TARGETS_MIN ? 0 : (failing * 1_000) / REDIALS_PER_S
   }
 
   #scheduleNext(target: Target, outcome: AttemptOutcome): void {
@@ -148,12 +173,7 @@ export class RedialLoop {
       const random = Math.random()
       const delayMs = redialDelayMs(target.failures, random)
       target.failures += 1
-      const failing = hasFailedRepeatedly(target) ? this.#failingTargets().length : 0
-      const sharing = failing < RATIONED_TARGETS_MIN ? 0 : failing
-      this.#schedule(
-        target,
-        Math.max(delayMs, withJitter((sharing * 1_000) / REDIALS_PER_S, random)),
-      )
+      this.#schedule(target, Math.max(delayMs, withJitter(this.#sharingMs(target), random)))
     }
   }
 }

@@ -1,11 +1,11 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
 import { MEMBERS_MAX } from '../../resource-limits.ts'
 import type { PeerAddress } from '../discovery/peer-address.ts'
 import { DIRECT_HANDSHAKE_TIMEOUT_MS } from '../resource-limits.ts'
+import { DialQueue, type DialTurn } from './dial-queue.ts'
 import { DirectHandshake, type DirectHandshakeOptions, readBytes } from './direct-handshake.ts'
 import type { Links } from './links.ts'
 import type { SharedPort } from './shared-port.ts'
@@ -41,8 +41,7 @@ export class DirectLinks {
   readonly #greeted = new Set<NodeId>()
   /** Accepted sockets, with or without a link. */
   readonly #accepted = new Set<Socket>()
-  /** Dials start one in each turn of the event loop, so that no turn has many handshakes. */
-  #lastTurn: Promise<void> = Promise.resolve()
+  readonly #queue = new DialQueue()
 
   constructor(dependencies: DirectLinksDependencies, options: DirectHandshakeOptions) {
     this.#dependencies = dependencies
@@ -61,13 +60,28 @@ export class DirectLinks {
    * 0.4.0, or must not be linked, and libp2p finds the reason. Rejects if the address does not answer.
    */
   async dial(
-    { host, port, peer }: PeerAddress,
+    address: PeerAddress,
     connectTimeoutMs: number,
     cancelled: AbortSignal,
   ): Promise<NodeId | undefined> {
-    this.#lastTurn = this.#lastTurn.then(() => nextTurn())
-    await this.#lastTurn
-    cancelled.throwIfAborted()
+    const turn = await this.#queue.takeTurn()
+    try {
+      cancelled.throwIfAborted()
+      // The peer may have dialled this node meanwhile.
+      if (address.peer !== undefined && this.#dependencies.links.has(address.peer))
+        return address.peer
+      return await this.#open(address, turn, connectTimeoutMs, cancelled)
+    } finally {
+      turn.end()
+    }
+  }
+
+  async #open(
+    { host, port, peer }: PeerAddress,
+    turn: DialTurn,
+    connectTimeoutMs: number,
+    cancelled: AbortSignal,
+  ): Promise<NodeId | undefined> {
     const socket = connect({ host, port, noDelay: true }).on('error', () => undefined)
     const timeout = new AbortController()
     const abort = () => {
@@ -81,6 +95,7 @@ export class DirectLinks {
     try {
       await once(socket, 'connect', { signal: timeout.signal })
       isConnected = true
+      turn.onConnected()
       clearTimeout(timer)
       timer = setTimeout(abort, DIRECT_HANDSHAKE_TIMEOUT_MS)
       return await this.#greet(await this.#handshake.connect(socket, timeout.signal), peer)

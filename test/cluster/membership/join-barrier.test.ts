@@ -58,13 +58,30 @@ describe('a joining node', () => {
     expect(barrier.isComplete([], allSynced, 0, searchedMs)).toBe(true)
   })
 
+  it('does not count the time of its own stall as a pull without progress', () => {
+    const barrier = new JoinBarrier(START_MS)
+    barrier.onLinkUp(n2, START_MS)
+    barrier.compensateStall(5_000)
+    const at = (afterMs: number) => barrier.isComplete([n2], noneSynced, 0, START_MS + afterMs)
+    expect([5_000, 5_000 + JOIN_TIMEOUT_MS].map(at)).toEqual([false, true])
+  })
+
+  it('has more time for the pulls of 200 members', () => {
+    const barrier = new JoinBarrier(START_MS)
+    barrier.onLinkUp(n2, START_MS)
+    const members = Array.from({ length: 200 }, (_, at) => `member-${at}` as NodeId)
+    const at = (afterMs: number) =>
+      barrier.isComplete(members, noneSynced, START_MS + afterMs, START_MS + afterMs)
+    expect([200_000, 300_000].map(at)).toEqual([false, true])
+  })
+
   it('waits for a pull that makes progress, but not forever', () => {
     const barrier = new JoinBarrier(START_MS)
     barrier.onLinkUp(n2, START_MS)
     const at = (afterMs: number, progressAfterMs: number) =>
       barrier.isComplete([n2], noneSynced, START_MS + progressAfterMs, START_MS + afterMs)
-    expect(at(2 * JOIN_TIMEOUT_MS, 2 * JOIN_TIMEOUT_MS - 1)).toBe(false)
     expect(at(2 * JOIN_TIMEOUT_MS, JOIN_TIMEOUT_MS)).toBe(true)
+    expect(at(2 * JOIN_TIMEOUT_MS, 2 * JOIN_TIMEOUT_MS - 1)).toBe(false)
     expect(at(JOIN_MS_MAX, JOIN_MS_MAX - 1)).toBe(true)
   })
 })

@@ -26,12 +26,17 @@ function attempts(answers: readonly AttemptOutcome[], durationMs = 0) {
 
 const errors: unknown[] = []
 let redial: RedialLoop
+let busyMs = 0
 
 beforeEach(() => {
   vi.useFakeTimers({ now: 0 })
   vi.spyOn(Math, 'random').mockReturnValue(0.5)
   errors.length = 0
-  redial = new RedialLoop((error) => errors.push(error))
+  redial = new RedialLoop(
+    (error) => errors.push(error),
+    undefined,
+    () => busyMs,
+  )
 })
 
 afterEach(() => {
@@ -142,5 +147,18 @@ describe('many targets that do not answer', () => {
     await vi.advanceTimersByTimeAsync(60_000)
     expect(startedMs).toHaveLength(40)
     expect(Math.max(...startedMs) - Math.min(...startedMs)).toBeLessThan(1_000)
+  })
+
+  test('are tried slowly if each attempt keeps the process busy for 100 ms', async () => {
+    let outcome: AttemptOutcome = 'retry'
+    const startedMs = await failForAMinute(() => {
+      busyMs += 100
+      return outcome
+    })
+    outcome = 'done'
+    await vi.advanceTimersByTimeAsync(90_000)
+    expect(startedMs).toHaveLength(40)
+    const pausesMs = startedMs.slice(1, -5).map((atMs, at) => atMs - (startedMs[at] as number))
+    expect(Math.min(...pausesMs)).toBeGreaterThanOrEqual(2_000)
   })
 })
