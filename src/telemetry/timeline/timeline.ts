@@ -106,11 +106,11 @@ export class Timeline {
     // A new node learns of members that have failed before its start.
     if (event.type !== 'member' || event.isHearsay) return
     const { id, name, state } = event
-    const hasFailed = this.#states.get(id)?.type === 'failed'
     if (state === 'active') this.add({ type: 'running', id, name }, nowMs)
     else if (state === 'dead') this.add({ type: 'failed', id, name }, nowMs)
-    // A dead member cannot leave by itself, so `left` after `failed` means that it was forgotten.
-    else if (state === 'left') this.add({ type: hasFailed ? 'forgotten' : 'left', id, name }, nowMs)
+    // A failed member may have left behind a split. Only `forget` knows that an operator has removed it.
+    else if (state === 'left' && this.#states.get(id)?.type !== 'forgotten')
+      this.add({ type: 'left', id, name }, nowMs)
   }
 
   /**

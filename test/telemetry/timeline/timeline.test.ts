@@ -37,6 +37,7 @@ group('failed members', () => {
   test('are no longer missing when an operator has forgotten them', () => {
     const { timeline, member, missing, texts } = observed()
     for (const name of ['n1', 'n2']) member(name, 'dead')
+    timeline.forget('n1', 0)
     member('n1', 'left')
     expect(timeline.forget('n3', 0)).toBeUndefined()
     expect(timeline.forget('n2', 0)).toMatchObject({ id: 'id-n2' })
@@ -45,6 +46,14 @@ group('failed members', () => {
       'n1 has failed for good: an operator has removed it',
       'n2 has failed for good: an operator has removed it',
     ])
+  })
+
+  test('that have left behind a split are not blamed on an operator', () => {
+    const { timeline, member, missing } = observed()
+    member('n1', 'dead')
+    member('n1', 'left')
+    expect(missing()).toEqual([])
+    expect(timeline.events.map(({ type }) => type)).toEqual(['failed', 'left'])
   })
 
   test('are gone with their counts, like those that have stopped', () => {
