@@ -319,16 +319,19 @@ export const HAND_OVER_COMPARISON_MS = 1_000
 /** Members that die within this time may take all copies of a key with them. */
 export const COPIES_REPAIR_MS = 10_000
 /**
- * The counts of former nodes become summaries when the ring has not changed for this time. Shorter:
- * a replica may not have all of them yet.
+ * The counts of former nodes become summaries when the ring has not changed for this time. Shorter: nodes
+ * write them between the steps of a rollback, and release 0.4.0 adds them to the counts that they contain.
  */
-export const COMPACTION_AFTER_MS = 10_000
+export const COMPACTION_AFTER_MS = 120_000
+/** The same if a table is running out of room. Shorter: a replica may not have all counts yet. */
+export const URGENT_COMPACTION_AFTER_MS = 10_000
 /** A cluster writes its first summaries when it has counts of this many former nodes. */
 export const COMPACTION_NODES_MIN = 32
 export const COMPACTION_ROWS_PER_TICK = 1_024
 /**
  * Peers with which a node of a large cluster begins to compare its counts in one gossip interval,
- * after a member was lost. More: keys have all their replicas sooner, but nodes have more work.
+ * after a member was lost. More: keys have all their replicas sooner, but nodes have more work. A node
+ * that is late begins only one.
  */
 export const COMPARISONS_PER_INTERVAL = 3
 /** Time between two anti-entropy rounds, each with the next replica. */

@@ -298,6 +298,7 @@ export const ExperimentSchema = mapping(
     rules,
     network: Optional(network),
     keysMax: Optional(positive),
+    compactAfterMs: Optional(positive),
     gossipIntervalMs: Optional(intervalMs),
     copies: Optional(
       Type.Unsafe({

@@ -62,6 +62,8 @@ export interface SimulationOptions {
   readonly rules: readonly Rule[]
   readonly network?: Partial<Omit<NetworkOptions, 'random'>>
   readonly keysMax?: number
+  /** Default: as in production. */
+  readonly compactAfterMs?: number | undefined
   /** Whether `answers` collects the answers to clients. Default: true. */
   readonly recordsAnswers?: boolean
   readonly gossipIntervalMs?: number
@@ -411,6 +413,7 @@ export class Simulation implements HostObserver, FaultTarget {
         forwardTimeoutMs: 150,
         joinsCluster: options.nodes > 1,
         copies: options.copies,
+        compactAfterMs: options.compactAfterMs,
         ...calendarOptionsOf(options.rules),
         ...descriptionOf(options, this.nodeIds.indexOf(id)),
       },

@@ -30,6 +30,7 @@ export interface FleetOptions extends Omit<CustomerDemand, 'rule'> {
   readonly zones?: number | undefined
   /** See `SimulationOptions`. */
   readonly keysMax?: number
+  readonly compactAfterMs?: number
 }
 
 /** One period in the life of a fleet. */
@@ -46,8 +47,8 @@ export interface Phase extends CustomerView {
 
 /** How often the fleet looks whether its pods are ready or have ended. */
 const POLL_MS = 100
-/** A deployment goes on after this time, even if its new pods are not ready. */
-const READY_MS_MAX = 120_000
+/** A deployment goes on after this time, even if its new pods are not ready. It is Kubernetes' deadline. */
+const READY_MS_MAX = 600_000
 /** A pod gets no further checks for this time before its SIGTERM. */
 const DRAIN_MS = 500
 
@@ -76,6 +77,7 @@ export class Fleet {
       rules: [rule, ...otherRules],
       zones,
       ...(options.keysMax !== undefined && { keysMax: options.keysMax }),
+      compactAfterMs: options.compactAfterMs,
       network,
       recordsAnswers: false,
     })

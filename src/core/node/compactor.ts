@@ -3,15 +3,16 @@ import {
   COMPACTION_AFTER_MS,
   COMPACTION_NODES_MIN,
   COMPACTION_ROWS_PER_TICK,
-  COMPARISONS_PER_INTERVAL,
   GOSSIP_INTERVAL_MS,
   MEMBERS_MAX,
+  URGENT_COMPACTION_AFTER_MS,
 } from '../../../cluster/resource-limits.ts'
 import { type NodeId, startOfIncarnation } from '../../../crdt/node-id.ts'
 import type { Scope, StartRange } from '../../../crdt/summary.ts'
 import type { Limiter } from '../limiter/limiter.ts'
 import { ACTORS_MAX } from '../limiter/store/actor-table.ts'
 import { compactKey } from '../limiter/store/compaction.ts'
+import type { KeyStore } from '../limiter/store/key-store.ts'
 import { type ScanCursor, visitKeys } from '../limiter/sync/repair-scan.ts'
 import { PERSISTED_RETENTION_MS_MIN, retentionMs } from '../limiter/tables/persisted-rules.ts'
 
@@ -29,6 +30,7 @@ interface Pass {
 export class Compactor {
   readonly #limiter: Limiter
   readonly #replica: Replica
+  readonly #afterMs: number
   /** The starts of members that were unreachable. They may still run after they are forgotten. */
   readonly #vanished = new Map<NodeId, number>()
   #nextMs = 0
@@ -36,7 +38,8 @@ export class Compactor {
   /** Actors in the tables of fast limits remain after a pass, and must not cause the next one. */
   #lastRanges = ''
 
-  constructor(limiter: Limiter, replica: Replica) {
+  constructor(limiter: Limiter, replica: Replica, afterMs: number = COMPACTION_AFTER_MS) {
+    this.#afterMs = afterMs
     this.#limiter = limiter
     this.#replica = replica
   }
@@ -44,9 +47,10 @@ export class Compactor {
   tick(nowMs: number): void {
     if (this.#pass !== undefined) this.#continue(this.#pass, nowMs)
     if (nowMs < this.#nextMs) return
-    this.#nextMs = nowMs + COMPACTION_AFTER_MS / 4
+    this.#nextMs = nowMs + URGENT_COMPACTION_AFTER_MS / 4
     this.#noteVanished(nowMs)
-    if (this.#pass === undefined && this.#isCalm(nowMs)) this.#start()
+    if (this.#pass === undefined && this.#isCalm(URGENT_COMPACTION_AFTER_MS, nowMs))
+      this.#start(nowMs)
   }
 
   #noteVanished(nowMs: number): void {
@@ -66,34 +70,37 @@ export class Compactor {
    * Summaries merge by their maximum, so all counts must have reached their replicas before. Release 0.4.0
    * would add a summary to the counts that it contains.
    */
-  #isCalm(nowMs: number): boolean {
+  #isCalm(forMs: number, nowMs: number): boolean {
     const { membership, peerMetadata } = this.#replica
-    const comparisonsMs = (membership.linkCount / COMPARISONS_PER_INTERVAL) * GOSSIP_INTERVAL_MS
+    // A peer that is late compares with one member in each interval.
+    const comparisonsMs = membership.linkCount * GOSSIP_INTERVAL_MS
     return (
       !this.#replica.movesCounts &&
       membership.self.state === 'active' &&
-      nowMs - membership.ringChangedMs >= COMPACTION_AFTER_MS + comparisonsMs &&
+      nowMs - membership.ringChangedMs >= forMs + comparisonsMs &&
       membership.unreachable(nowMs).size === 0 &&
       !peerMetadata.hasPeerBeforeFleets
     )
   }
 
-  #start(): void {
+  #start(nowMs: number): void {
     const ranges = this.#findRanges()
     const isUrgent = ranges.size >= ACTORS_MAX / 16
-    if (ranges.size === 0 || !(isUrgent || this.#isWanted())) return
+    if (ranges.size === 0 || !(isUrgent || this.#isWanted(nowMs))) return
     const text = JSON.stringify([...ranges])
     if (text !== this.#lastRanges) this.#pass = { ranges, cursor: { rule: 0, row: 0 } }
     this.#lastRanges = text
   }
 
   /** Lasting nodes need no summaries. Without any, they can return to release 0.4.0 with their snapshots. */
-  #isWanted(): boolean {
+  #isWanted(nowMs: number): boolean {
     const { actors } = this.#limiter
     const { membership, seedContact } = this.#replica
     const former = actors.nodes().filter((id) => !membership.possiblyAlive().has(id))
+    const hasMany = actors.hasSummaries || former.length >= COMPACTION_NODES_MIN
+    const needsRoom = former.length > 0 && this.#slowStores().some(isHalfFull)
     return (
-      (actors.hasSummaries || former.length >= COMPACTION_NODES_MIN) && !seedContact.mayHideNodes
+      (needsRoom || (hasMany && this.#isCalm(this.#afterMs, nowMs))) && !seedContact.mayHideNodes
     )
   }
 
@@ -117,15 +124,23 @@ export class Compactor {
   }
 
   #continue({ ranges, cursor }: Pass, nowMs: number): void {
-    const { tables, slots } = this.#limiter
-    // The records of slots are no sums.
-    const stores = () =>
-      tables
-        .map(({ store }) => store)
-        .filter((store) => store !== slots && retentionMs(store) > PERSISTED_RETENTION_MS_MIN)
+    const stores = () => this.#slowStores()
     const next = visitKeys(stores, cursor, COMPACTION_ROWS_PER_TICK, (store, key) =>
       compactKey(store, key, (scope) => ranges.get(scope), nowMs),
     )
     this.#pass = next && { ranges, cursor: next }
   }
+
+  #slowStores(): KeyStore[] {
+    const { tables, slots } = this.#limiter
+    // The records of slots are no sums.
+    return tables
+      .map(({ store }) => store)
+      .filter((store) => store !== slots && retentionMs(store) > PERSISTED_RETENTION_MS_MIN)
+  }
+}
+
+/** The next deployment can add a row to each key. */
+function isHalfFull({ table }: KeyStore): boolean {
+  return 2 * table.rowCount >= table.rowsMax
 }

@@ -23,6 +23,8 @@ export interface CoreNodeOptions extends SeedContactOptions {
   readonly forgetAfterMs?: number
   /** How long a joining node waits for entries; see `ReplicaOptions`. */
   readonly entriesWaitMs?: number | undefined
+  /** Default: `COMPACTION_AFTER_MS`. */
+  readonly compactAfterMs?: number | undefined
   /** What this node tells its peers about itself. Default: nothing. */
   readonly description?: NodeDescription
   /** Whether messages still wait to be sent to this peer. Default: never. */

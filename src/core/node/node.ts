@@ -143,7 +143,7 @@ export class Node {
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)
     this.allotments = new Allotments(this.#limiter, this.#replica, this.modifiers)
-    this.#compactor = new Compactor(this.#limiter, this.#replica)
+    this.#compactor = new Compactor(this.#limiter, this.#replica, options.compactAfterMs)
     this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs, this.modifiers)
     this.#answerBuilder = new AnswerBuilder(self, this.#replica, options.gossipIntervalMs)
   }

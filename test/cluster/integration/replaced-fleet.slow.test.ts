@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { COMPACTION_AFTER_MS } from '../../../cluster/resource-limits.ts'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { RolloutEditor } from '../../../src/control/rollouts/rollout-editor.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
@@ -50,7 +51,7 @@ test('nothing is missing after all nodes were replaced several times', async () 
     for (const key of KEYS) await check('plan', 1, key)
     for (let index = 0; index < NODES; index++) await cluster.replace(index)
   }
-  await cluster.pause(15_000)
+  await cluster.pause(COMPACTION_AFTER_MS + 10_000)
 
   expect(cluster.nodes.some(({ driver }) => driver.core.limiter.actors.hasSummaries)).toBe(true)
   for (const key of KEYS) expect((await check('plan', 0, key)).remaining).toBe(100 - deployments)

@@ -1,5 +1,6 @@
 import { limitFraction, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
 import type { Random } from '../../../cluster/random.ts'
+import { URGENT_COMPACTION_AFTER_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Violation } from '../../../sim/checkers/oracle.ts'
 import { randomStream } from '../../../sim/engine/seeded-values.ts'
@@ -49,6 +50,8 @@ class Day {
       zones: 3,
       // Each account has a row for each of its owners, until these become a summary.
       keysMax: 16_384,
+      // As early as in a table that runs out of room.
+      compactAfterMs: URGENT_COMPACTION_AFTER_MS,
       isInstant: true,
     })
     this.#platform = new Platform(this.#fleet.world)

@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest'
+import { COMPACTION_AFTER_MS } from '../../../cluster/resource-limits.ts'
+import { Generations, PLAN_KEYS, PLAN_TOKENS } from '../../support/core/generations.ts'
+
+test('the counts of a few former nodes do not push keys out of a table', () => {
+  const fleet = new Generations(4 * PLAN_KEYS.length)
+  for (let generation = 0; generation < 8; generation++) fleet.next(15_000)
+  const remaining = PLAN_TOKENS - 8
+  expect(fleet.answers).toMatchObject(PLAN_KEYS.map(() => ({ remaining })))
+})
+
+test('nodes with enough room write no summaries between the steps of a deployment', () => {
+  const fleet = new Generations()
+  const haveSummaries = () => fleet.limiters.map(({ actors }) => actors.hasSummaries)
+  for (let generation = 0; generation < 20; generation++) fleet.next(100)
+  fleet.world.runFor(60_000)
+  expect(haveSummaries()).toEqual([false, false])
+  fleet.world.runFor(COMPACTION_AFTER_MS)
+  expect(haveSummaries()).toEqual([true, true])
+})
