@@ -29,6 +29,8 @@ export type ClusterEvent =
   | { readonly type: 'hand_over_missed'; readonly members: number }
   /** A peer that has left has ended before this node had all its counts. */
   | { readonly type: 'hand_over_aborted'; readonly peer: NodeId }
+  /** This node had no room for some counts of a peer that has left. */
+  | { readonly type: 'hand_over_dropped'; readonly peer: NodeId }
   /** There is new evidence that a dead member has ended. It does not count as possibly alive. */
   | {
       readonly type: 'member_ended'

@@ -178,9 +178,10 @@ export class Replica {
       outbox,
     )
     const hasOtherRules = (peer: NodeId) => this.peerMetadata.hasOtherRules(peer)
+    const isLate = (atMs: number) => this.#forwarder.isLate(atMs)
     const antiEntropy = new AntiEntropy(
       self.id,
-      { membership, state, replicaSets, random, outbox, isCongested, hasOtherRules },
+      { membership, state, replicaSets, random, outbox, isCongested, hasOtherRules, isLate },
       nowMs,
     )
     this.#antiEntropy = antiEntropy

@@ -73,6 +73,8 @@ export interface MergeResult {
   readonly futureMs?: number
   /** Entries of unknown rules or other slicings, or for which there was no memory. Ignored. */
   readonly foreign: number
+  /** The `foreign` entries for which there was no memory. Absent if there were none. */
+  readonly dropped?: number
   /**
    * Entries that no correct node writes: counts of another node's actor, or more than the limit can
    * admit. Rejected.

@@ -62,6 +62,8 @@ export interface AntiEntropyDependencies {
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined
   /** Whether this peer has other rules, for example during a reload. Default: never. */
   readonly hasOtherRules?: ((peer: NodeId) => boolean) | undefined
+  /** Whether this node has recently lacked processor time. Default: never. */
+  readonly isLate?: ((nowMs: number) => boolean) | undefined
 }
 
 /**
@@ -88,6 +90,7 @@ export class AntiEntropy {
   readonly #membership: AntiEntropyDependencies['membership']
   readonly #isCongested: (peer: NodeId) => boolean
   readonly #hasOtherRules: (peer: NodeId) => boolean
+  readonly #isLate: (nowMs: number) => boolean
   readonly #state: ReplicatedState
   readonly #random: Random
   readonly #outbox: Outbox
@@ -108,7 +111,9 @@ export class AntiEntropy {
   #resyncedMs = Number.NEGATIVE_INFINITY
   /** Linked peers that have left, and have completed their `HandOver`. */
   readonly #handedOver = new Set<NodeId>()
-  /** Whether a peer that has left has ended without that. */
+  /** Linked peers that have left, and some of whose counts had no room here. */
+  readonly #droppedHandOvers = new Set<NodeId>()
+  /** Whether a peer that has left has ended without completing its hand-over. */
   #isHandOverMissing = false
   /** Whether replication was partial since this node has last compared with all. */
   #wasPartial = false
@@ -123,6 +128,7 @@ export class AntiEntropy {
     this.#membership = membership
     this.#isCongested = dependencies.isCongested ?? (() => false)
     this.#hasOtherRules = dependencies.hasOtherRules ?? (() => false)
+    this.#isLate = dependencies.isLate ?? (() => false)
     this.#state = state
     this.#replicaSets = replicaSets
     this.#digestScan = new DigestScan(self, state, replicaSets)
@@ -186,9 +192,13 @@ export class AntiEntropy {
     recipientsOf: (hashHi: number) => readonly NodeId[],
     cursor: ScanCursor,
     nowMs: number,
-    rowsMax = REPAIR_ROWS_PER_TICK,
   ): ScanCursor | undefined {
-    const batch = this.#state.nextCountsByRecipient(recipientsOf, cursor, rowsMax, nowMs)
+    const batch = this.#state.nextCountsByRecipient(
+      recipientsOf,
+      cursor,
+      REPAIR_ROWS_PER_TICK,
+      nowMs,
+    )
     for (const [peer, messages] of batch.counts)
       for (const counts of messages) this.push(peer, counts)
     return batch.next
@@ -252,6 +262,7 @@ export class AntiEntropy {
       if (this.#membership.self.state === 'active')
         this.#outbox.emit({ type: 'hand_over_aborted', peer })
     }
+    this.#droppedHandOvers.delete(peer)
     this.#peersToCompare = this.#peersToCompare.filter((other) => other !== peer)
     this.#pendingDigests.delete(peer)
     this.#answeredPeers.delete(peer)
@@ -265,7 +276,12 @@ export class AntiEntropy {
 
   onDigest(from: NodeId, { round, blocks, isPairwise }: DigestMessage, nowMs: number): void {
     if (this.#isAnswering(from, round)) return
-    if (blocks.length === 0 && !isPairwise) this.#handedOver.add(from)
+    if (blocks.length === 0 && isPairwise) {
+      // Each tick confirms one part of a hand-over, so parts arrive no faster than this node merges them.
+      this.#startRepair(from, round, [], [], false)
+      return
+    }
+    if (blocks.length === 0) this.#handedOver.add(from)
     if (blocks.length === 0 || this.#isJoiningThrough(from)) {
       this.#sendLastRepair(from, round, [])
       return
@@ -294,6 +310,7 @@ export class AntiEntropy {
     const result = this.#state.merge(repair.counts, undefined, nowMs, mayExceedLimits)
     const { raised } = result
     if (raised > 0) this.#outbox.emit({ type: 'counts_repaired', peer: from, counts: raised })
+    if (result.dropped !== undefined) this.#onDropped(from)
     this.#trackProgress(from, repair, nowMs)
     if (repair.key !== undefined && !repair.isLast) this.#sendKey(from, repair.key, nowMs)
     if (repair.requestedBuckets.length > 0) {
@@ -306,6 +323,13 @@ export class AntiEntropy {
       )
     }
     return result
+  }
+
+  /** A peer that stays still has the counts. One that has left takes them along. */
+  #onDropped(peer: NodeId): void {
+    if (this.#membership.record(peer)?.state !== 'left' || this.#droppedHandOvers.has(peer)) return
+    this.#droppedHandOvers.add(peer)
+    this.#outbox.emit({ type: 'hand_over_dropped', peer })
   }
 
   tick(replicas: () => readonly NodeId[], nowMs: number): void {
@@ -361,7 +385,7 @@ export class AntiEntropy {
     if ((isLarge || isFilling) && nowMs < dueMs) return
     this.#nextComparisonsMs = nowMs + GOSSIP_INTERVAL_MS
     const count = isLarge ? COMPARISONS_PER_INTERVAL : this.#peersToCompare.length
-    for (const peer of this.#peersToCompare.splice(0, isFilling ? 1 : count))
+    for (const peer of this.#peersToCompare.splice(0, isFilling || this.#isLate(nowMs) ? 1 : count))
       this.startSync(peer, nowMs)
   }
 

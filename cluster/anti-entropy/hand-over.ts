@@ -8,7 +8,6 @@ import {
   HAND_OVER_SETTLE_MS,
   HAND_OVER_TURN_MS,
   HAND_OVER_TURNS_MS_MAX,
-  REPAIR_ROWS_PER_TICK,
 } from '../resource-limits.ts'
 import type { ReplicaSets } from '../ring/replica-sets.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
@@ -49,6 +48,8 @@ export class HandOver {
   #cursor: ScanCursor | undefined
   /** The peers that have got the empty digest for this ring. */
   readonly #told = new Set<NodeId>()
+  /** The batches since this node has last asked for a confirmation. */
+  #batches = 0
   #tickedMs = 0
   /** Does not shrink when earlier leavers end. */
   #waitMs = 0
@@ -149,12 +150,16 @@ export class HandOver {
       replicaSets.replicas(hashHi).filter((id) => id !== self.id && membership.isLinked(id))
     const heard = this.#heardPeers(nowMs)
     if (!heard.every((peer) => antiEntropy.hasConfirmed(peer))) return
-    // If many leave and few stay, all of them together have two batches under way for each that stays.
-    const share = Math.min(1, (2 * Math.max(1, heard.length)) / (this.#leavingPeers().length + 1))
-    this.#cursor = antiEntropy.pushNext(replicasOf, cursor, nowMs, share * REPAIR_ROWS_PER_TICK)
+    this.#cursor = antiEntropy.pushNext(replicasOf, cursor, nowMs)
+    this.#batches += 1
+    // If many leave and few stay, each waits for its next turn when every peer has got a batch's worth.
+    const isCrowded = this.#leavingPeers().length >= 2 * heard.length
+    const isTurnOver = this.#batches * replicaSets.replicationFactor >= heard.length
     // Release 0.4.0 would read all its tables for each confirmation.
-    if (share < 1 && this.#cursor !== undefined && !this.#peers.hasPeerBeforeFleets)
-      for (const peer of heard) antiEntropy.askConfirmation(peer, 'part', nowMs)
+    if (!isCrowded || !isTurnOver || this.#cursor === undefined || this.#peers.hasPeerBeforeFleets)
+      return
+    this.#batches = 0
+    for (const peer of heard) antiEntropy.askConfirmation(peer, 'part', nowMs)
   }
 
   #leavingPeers(): NodeId[] {

@@ -23,7 +23,8 @@ export class LostCopies {
   }
 
   onEvent(event: ClusterEvent, nowMs: number): void {
-    if (event.type === 'hand_over_aborted') this.#add(event.peer, nowMs)
+    if (event.type === 'hand_over_aborted' || event.type === 'hand_over_dropped')
+      this.#add(event.peer, nowMs)
     if (event.type !== 'member') return
     // The same process has returned, or an operator has forgotten it. A new one has lost its memory.
     const loss = this.#losses.get(event.id)

@@ -178,7 +178,7 @@ export class Forwarder {
   ): void {
     if (this.#pending.size === 0) this.#nextDeadlineMs = Number.POSITIVE_INFINITY
     const id = ++this.#nextId
-    const isSenderLate = this.#isLate(nowMs) && !check.undoesOwnCheck
+    const isSenderLate = this.isLate(nowMs) && !check.undoesOwnCheck
     const attempts = isSenderLate && check.triedNodes.length === 0 ? FORWARD_ATTEMPTS_MAX - 1 : 1
     const timeoutMs = Math.max(
       this.#timeoutMs(target, nowMs),
@@ -233,10 +233,11 @@ export class Forwarder {
 
   /** Whether checks have just timed out although this node is not late, so that overload is unlikely. */
   suspectsSplit(nowMs: number): boolean {
-    return nowMs - this.#timedOutMs < BREAKER_WINDOW_MS && !this.#isLate(nowMs)
+    return nowMs - this.#timedOutMs < BREAKER_WINDOW_MS && !this.isLate(nowMs)
   }
 
-  #isLate(nowMs: number): boolean {
+  /** See `LATE_NODE_MS`. */
+  isLate(nowMs: number): boolean {
     return this.isInLargeCluster && nowMs - this.#stalledMs < LATE_NODE_MS
   }
 

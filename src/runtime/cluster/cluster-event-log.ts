@@ -40,6 +40,13 @@ export function recordClusterEvent(
         'this peer has ended before it had handed over all counts: give pods 30 s to end',
       )
       break
+    case 'hand_over_dropped':
+      metrics.countAbortedHandOver()
+      log.warn(
+        { event: 'hand_over_dropped', peer: event.peer },
+        'this node has no room for all counts of a leaving peer: raise keysMax so that the smallest cluster can hold all keys',
+      )
+      break
     case 'member_ended':
       log.info({ event: 'member_ended', id: event.id, name: event.name, evidence: event.evidence })
       break

@@ -249,6 +249,17 @@ describe('the counts of nodes that leave', () => {
     expect(remainingAt(cluster, n1)).toEqual(KEYS.map(() => 40))
   })
 
+  test('are reported as lost if the node that stays has no room for them', () => {
+    const cluster = usedCluster({ keysMax: 40 })
+    for (const id of cluster.ids.slice(1)) cluster.node(id).leave(cluster.nowMs)
+    cluster.advance(HAND_OVER_TURNS_MS_MAX)
+    const dropped = cluster
+      .events(n1)
+      .flatMap((one) => (one.type === 'hand_over_dropped' ? one.peer : []))
+    expect(dropped.length).toBeGreaterThanOrEqual(3)
+    expect(cluster.node(n1).replica.lostCopies.members).toEqual(dropped)
+  })
+
   test('get new replicas by a comparison, if a node ends before it has handed them over', () => {
     const cluster = usedCluster()
     cluster.node(n2).leave(cluster.nowMs)

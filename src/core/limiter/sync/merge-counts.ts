@@ -114,12 +114,17 @@ export class CountsMerger {
     const entries = this.#overlapping
     this.#overlapping = undefined
     const tokens = entries?.merge(nowMs) ?? 0
-    this.#result.foreign += entries?.dropped ?? 0
+    if (entries?.dropped) this.#drop(entries.dropped)
     if (entries === undefined || tokens === 0) return
     const { store, key, isCredit } = entries
     this.#result.raised += 1
     if (isCredit) this.#onCredit(store.tableName, store.table.hi(key), store.table.lo(key), nowMs)
     if (!store.table.hasFlag(key, ACTING)) noteUse(store, key, tokens, isCredit, nowMs)
+  }
+
+  #drop(entries: number): void {
+    this.#result.foreign += entries
+    this.#result.dropped = (this.#result.dropped ?? 0) + entries
   }
 
   /** How an entry must be reordered to fit the counts that this node has of its key. */
@@ -150,7 +155,7 @@ export class CountsMerger {
     const actor = numbers[entries[at + 2] as number] ?? FORGED
     if (actor === OWN) return
     if (actor === FORGED) this.#result.violations += 1
-    else if (actor === UNTRACKED) this.#result.foreign += 1
+    else if (actor === UNTRACKED) this.#drop(1)
     else {
       const [hi, lo] = [entries[at] as number, entries[at + 1] as number]
       const isCredit = this.#actors.isCredit(actor)
@@ -158,7 +163,7 @@ export class CountsMerger {
       const hasNoMaximum = isCredit || this.#actors.scope(actor).isSummary
       if (!this.#isPlausible(store, block, at, hasNoMaximum, nowMs)) return
       const key = store.ensureKeyIfRoom(hi, lo, actor)
-      if (key === NO_ROW) this.#result.foreign += 1
+      if (key === NO_ROW) this.#drop(1)
       else this.#mergeIntoKey(store, key, actor, block, at, nowMs)
     }
   }
@@ -180,7 +185,7 @@ export class CountsMerger {
     }
     const row = store.ensureActorRowIfRoom(key, actor)
     if (row === NO_ROW) {
-      this.#result.foreign += 1
+      this.#drop(1)
       return
     }
     // The limits matter only for the bucket of a key that this node decides.

@@ -162,7 +162,7 @@ describe('relayed counts', () => {
       expect(limiter.merge(options, n2, NOW_MS).raised).toBe(1)
     }
     const beyond = entry(limiter, { incarnation: ACTORS_MAX })
-    expect(limiter.merge(beyond, n2, NOW_MS)).toEqual({ ...NONE, foreign: 1 })
+    expect(limiter.merge(beyond, n2, NOW_MS)).toEqual({ ...NONE, foreign: 1, dropped: 1 })
   })
 
   it('of rejected actors leave no state of them', () => {
