@@ -47,6 +47,7 @@ env:
   # Kubernetes still sends requests for some seconds after a pod was asked to end. Sidecars ignore it.
   WEIR_DRAIN_MS: 10000
   # 500,000 keys · 2 rules · 132 bytes = 132 MB of the memory in `resources`.
+  # If pods are replaced, a key of a daily or monthly limit counts up to three times.
   WEIR_KEYS_MAX: 500000
 # Not for TLS and WEIR_DRAIN_MS: the probes and the time to end follow `tls` and `env`.
 # Not for WEIR_ZONE either: it is the name of the machine, unless `env` sets it.

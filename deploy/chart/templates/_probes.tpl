@@ -18,7 +18,8 @@
 {{- $command := "exec: { command: [weir, doctor, --ready] }, timeoutSeconds: 5" }}
 {{- if eq .Values.mode "sidecar" }}
 {{- /* The application starts when the node is ready. `httpGet` never reaches a listener on loopback. */}}
-startupProbe: { {{ $command }}, periodSeconds: 2, failureThreshold: 60 }
+{{- /* It links with all others first, which takes minutes in a large fleet with little processor time. */}}
+startupProbe: { {{ $command }}, periodSeconds: 2, failureThreshold: 300 }
 {{- else if and $hasTls (include "weir.options" . | fromJson).WEIR_TLS_CLIENT_CA }}
 {{- /* The kubelet has no client certificate. */}}
 startupProbe: { tcpSocket: { port: http }, periodSeconds: 2, failureThreshold: 60 }
