@@ -327,7 +327,9 @@ export class AntiEntropy {
 
   /** A peer that stays still has the counts. One that has left takes them along. */
   #onDropped(peer: NodeId): void {
-    if (this.#membership.record(peer)?.state !== 'left' || this.#droppedHandOvers.has(peer)) return
+    const hasLeft = this.#membership.record(peer)?.state === 'left'
+    if (!hasLeft || this.#membership.self.state !== 'active' || this.#droppedHandOvers.has(peer))
+      return
     this.#droppedHandOvers.add(peer)
     this.#outbox.emit({ type: 'hand_over_dropped', peer })
   }

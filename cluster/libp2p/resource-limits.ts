@@ -69,6 +69,8 @@ export const RATIONED_TARGETS_MIN = 5
  * during the attempt. So links open quickly on an idle machine, and slowly on a full one.
  */
 export const REDIAL_PAUSE_FACTOR = 20
+/** Longer: a split between pods with a low limit of processor time lasts for minutes after its end. */
+export const REDIAL_PAUSE_MS_MAX = 2_000
 /**
  * Each delay is randomly longer or shorter by up to this share, so that peers do not dial at the
  * same time.

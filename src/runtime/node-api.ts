@@ -175,7 +175,7 @@ export interface NodeStatus extends Readiness {
   readonly untrustedProxies?: readonly string[]
   /** Members that have failed, until they return or an operator forgets them. */
   readonly missing?: readonly MissingMember[]
-  /** Members that have failed together, and may have had all copies of some keys. Absent: none. */
+  /** Members that may have taken all copies of some keys with them. Absent: none. */
   readonly lostCopies?: readonly string[]
   /** The names of the rules whose keys regions should divide. Absent if there are none. */
   readonly leasedRules?: readonly string[]

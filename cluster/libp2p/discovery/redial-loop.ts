@@ -7,6 +7,7 @@ import {
   REDIAL_MS,
   REDIAL_MS_MAX,
   REDIAL_PAUSE_FACTOR,
+  REDIAL_PAUSE_MS_MAX,
   REDIALS_PER_S,
 } from '../resource-limits.ts'
 
@@ -147,7 +148,7 @@ export class RedialLoop {
   }
 
   #pause(busyMs: number): void {
-    const pauseMs = Math.min(REDIAL_MS_MAX, REDIAL_PAUSE_FACTOR * busyMs)
+    const pauseMs = Math.min(REDIAL_PAUSE_MS_MAX, REDIAL_PAUSE_FACTOR * busyMs)
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, performance.now() + pauseMs)
     this.#hurryNext(0)
   }

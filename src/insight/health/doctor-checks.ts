@@ -289,9 +289,9 @@ function checkPartition({ partition: { reached, members } }: NodeStatus): Return
 function checkCopies({ lostCopies = [] }: NodeStatus): ReturnType<DoctorCheck> {
   if (lostCopies.length === 0)
     return pass('the nodes that are missing now, if any, cannot have had all copies of a key')
-  const detail = `some keys may have lost all copies of their counts, because these nodes have ended together without handing them over: ${lostCopies.join(', ')}`
+  const detail = `some keys may have lost all copies of their counts, because these nodes have failed together, or have left when the tables of the others were full: ${lostCopies.join(', ')}`
   const fix =
-    'the counts return if this is a split. Otherwise these keys begin anew; more --copies and a --zone for each node make that rarer. If the log has hand_over_dropped, raise --keys-max'
+    'the counts return if this is a split. Otherwise these keys begin anew. If the log has hand_over_dropped, raise --keys-max; if nodes have failed, more --copies and a --zone for each node make that rarer'
   return warn(detail, fix)
 }
 

@@ -25,8 +25,10 @@ const TEXTS = {
   rules_refused_ended: (name) => `${name} can use its rules file again`,
   split: () => 'the cluster is split: nodes that may be alive cannot be reached',
   split_ended: () => 'all nodes that may be alive can be reached',
-  copies_lost: () => 'several nodes have failed together: some keys may have lost all their counts',
-  copies_lost_ended: () => 'the nodes that have failed together have returned or are forgotten',
+  copies_lost: () =>
+    'some keys may have lost all their counts: several nodes have failed together, or have left when the others had no room',
+  copies_lost_ended: () =>
+    'the nodes that may have had all copies of some keys have returned or are forgotten',
   overload: (name) => `${name} is overloaded`,
   overload_ended: (name) => `${name} is no longer overloaded`,
   adapted: (name, state) => `${name} adapts: ${state}`,

@@ -58,7 +58,7 @@ const PROBLEMS: [
     'the regions US and us differ only in case',
     both({ region: 'us' }, { region: 'US' }),
   ],
-  ['copies', 'warn', 'handing them over: a, b, c', { lostCopies: ['a', 'b', 'c'] }],
+  ['copies', 'warn', 'were full: a, b, c', { lostCopies: ['a', 'b', 'c'] }],
   ['proxies', 'warn', 'from 10.0.0.5 are', { untrustedProxies: ['::ffff:10.0.0.5'] }],
   ['ready', 'fail', 'n1 is leaving', { ready: false, state: 'leaving' }],
   [

@@ -149,16 +149,16 @@ describe('many targets that do not answer', () => {
     expect(Math.max(...startedMs) - Math.min(...startedMs)).toBeLessThan(1_000)
   })
 
-  test('are tried slowly if each attempt keeps the process busy for 100 ms', async () => {
+  test('are tried every two seconds if each attempt keeps the process busy for long', async () => {
     let outcome: AttemptOutcome = 'retry'
     const startedMs = await failForAMinute(() => {
-      busyMs += 100
+      busyMs += 400
       return outcome
     })
     outcome = 'done'
     await vi.advanceTimersByTimeAsync(90_000)
     expect(startedMs).toHaveLength(40)
     const pausesMs = startedMs.slice(1, -5).map((atMs, at) => atMs - (startedMs[at] as number))
-    expect(Math.min(...pausesMs)).toBeGreaterThanOrEqual(2_000)
+    expect(new Set(pausesMs)).toEqual(new Set([2_000]))
   })
 })
