@@ -281,6 +281,7 @@ export class AntiEntropy {
       this.#startRepair(from, round, [], [], false)
       return
     }
+    if (isPairwise) this.#replicaSets.onPartialPeer(nowMs)
     if (blocks.length === 0) this.#handedOver.add(from)
     if (blocks.length === 0 || this.#isJoiningThrough(from)) {
       this.#sendLastRepair(from, round, [])

@@ -49,6 +49,8 @@ export class ReplicaSets {
   #exceeded = { size: 0, atMs: Number.NEGATIVE_INFINITY }
   /** When the mode has last changed. */
   #switchedMs = Number.NEGATIVE_INFINITY
+  /** See `onPartialPeer`. */
+  #peerPartialMs = Number.NEGATIVE_INFINITY
   /** The time of the last change of the ring that `takeRingChanged` has reported. */
   #comparedRingMs = Number.NEGATIVE_INFINITY
   #ringWithJoiners = { view: 0, joining: NO_NODES, placement: new Placement([]) }
@@ -75,9 +77,20 @@ export class ReplicaSets {
     return this.#isPartial
   }
 
-  /** Whether replication is partial, or has been after this time. Some members may then lack counts. */
+  /**
+   * Whether replication is partial, here or at a peer, or has been after this time. Some members may then
+   * lack counts.
+   */
   wasPartialSince(sinceMs: number): boolean {
-    return this.#isPartial || this.#switchedMs > sinceMs
+    return this.#isPartial || Math.max(this.#switchedMs, this.#peerPartialMs) > sinceMs
+  }
+
+  /**
+   * A peer sends only some keys to this node. For example, 7 nodes stay partial for a while after a
+   * deployment in which they were 9. A node that joins them then lacks most keys, although its ring is small.
+   */
+  onPartialPeer(nowMs: number): void {
+    this.#peerPartialMs = nowMs
   }
 
   /** Whether counts are broadcast. Otherwise broadcasts only repeat what links carry. */
@@ -109,6 +122,8 @@ export class ReplicaSets {
     const prefersAll = this.#needs.hasRegions || this.#needs.prefersAllCopies()
     const { partialAbove, fullAt } = replicationSizes(this.#configured, prefersAll)
     const { length } = membership.placement.members
+    // The members of a large cluster do not send a joiner the digest that would show their mode.
+    if (membership.isLarge && membership.self.state === 'joining') this.onPartialPeer(nowMs)
     if (length > partialAbove) this.#exceeded = { size: partialAbove, atMs: nowMs }
     const { size, atMs } = this.#exceeded
     const isRecent = size === partialAbove && nowMs - atMs < FULL_REPLICATION_AFTER_MS

@@ -9,3 +9,9 @@ test.each([1, 2, 3, 4])(
   },
   120_000,
 )
+
+test('a pod that joins 7 others just after a deployment fetches the keys of leavers', () => {
+  const { steps, violations } = playDay(8, 20)
+  expect(steps.slice(-2)).toEqual(['deploy to 7', 'in to 2'])
+  expect(violations).toEqual([])
+}, 120_000)

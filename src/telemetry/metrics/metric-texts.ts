@@ -68,7 +68,7 @@ export const METRIC_TEXTS = {
   rate_limiter_keys_evicted_total: 'Number of keys that were evicted from full tables.',
   rate_limiter_ring_changes_total: 'Number of changes of the ring members.',
   rate_limiter_hand_overs_aborted_total:
-    'Number of leaving peers that ended before this node had all their counts.',
+    'Number of leaving peers whose counts did not all arrive at this node, or did not fit.',
   rate_limiter_copies_lost: '1 if some keys may have lost all copies of their counts.',
   rate_limiter_log_lines_lost_total: 'Number of lines that could not be written to the log.',
   rate_limiter_event_loop_lag_seconds: 'Lag of each tick of the node.',
