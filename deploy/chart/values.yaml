@@ -111,7 +111,7 @@ persistence:
   size: 64Mi
   storageClass: ""
 
-# 250m covers a deployment of 200 simulated sidecars. For fewer, see docs/operation/overload.md#sizing.
+# 250m is about twice what a sidecar needs in a deployment: docs/operation/overload.md#sizing.
 resources:
   requests: { cpu: 250m, memory: 512Mi }
   limits: { memory: 512Mi }
