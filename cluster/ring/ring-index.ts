@@ -42,7 +42,7 @@ const ringIndexCache: RingIndex[] = []
 const RING_INDEX_CACHE_SIZE = 4
 const RING_EXCESS_MAX = 4
 
-/** A ring with the points of these members, and perhaps those of others. `members` are sorted. */
+/** Returns a ring that has the points of the sorted `members`. It may have further members. */
 export function ringIndexOf(members: readonly NodeId[]): RingIndex {
   let nearest = EMPTY_RING_INDEX
   let added = members
