@@ -1,3 +1,4 @@
+import type { Account, UsedLimit } from '../crdt/account.ts'
 import type { Counts, DigestBlock, KeyRef, RequestedBuckets } from '../crdt/counts.ts'
 import type { LevelsBlock } from '../crdt/levels.ts'
 import type { NodeId } from '../crdt/node-id.ts'
@@ -162,6 +163,7 @@ export interface ForwardedCheck extends KeyRef {
   /** The span that waits for the decision. Undefined if the check is not traced. */
   readonly trace?: TraceContext | undefined
   readonly modifiers?: CheckModifiers | undefined
+  readonly account?: Account | undefined
 }
 
 /** Checks of one event loop turn for one peer, and what the sender knows about their keys. */
@@ -221,6 +223,8 @@ export interface ForwardedDecision {
   readonly delayMs: number
   /** A lease that was granted together with the decision. */
   readonly lease?: Lease | undefined
+  /** Of each limit after the decision, if the check has asked for it. */
+  readonly usage?: readonly UsedLimit[] | undefined
 }
 
 /** Answers to forwarded checks, and the deciding node's own counts of their keys. */

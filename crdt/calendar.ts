@@ -10,14 +10,33 @@ export interface Calendar {
   readonly name: string
   /** The unit that contains this time. */
   at(atMs: number): CalendarUnit
+  /**
+   * Present if each key has months or years of its own. The units of `at` are then short and equal for
+   * all keys, and a key counts a whole period in the unit in which that period begins.
+   */
+  readonly billing?: BillingPeriods
 }
 
-/**
- * `[startMs, endMs)`, in milliseconds since 1970. Consecutive units have consecutive indices,
- * starting at 0.
- */
-export interface CalendarUnit {
-  readonly index: number
+/** The months or years of keys with different billing days. */
+export interface BillingPeriods {
+  /** The length of the longest period. */
+  readonly periodMs: number
+  /** The length of the units of the calendar. */
+  readonly unitMs: number
+  /**
+   * The period that contains `atMs`. `billingDay` is the start of any period, in milliseconds since 1970.
+   * Without it, the periods are the months or years of the time zone.
+   */
+  periodAt(billingDay: number | undefined, atMs: number): Period
+}
+
+/** `[startMs, endMs)`, in milliseconds since 1970. */
+export interface Period {
   readonly startMs: number
   readonly endMs: number
+}
+
+/** Consecutive units have consecutive indices, starting at 0. */
+export interface CalendarUnit extends Period {
+  readonly index: number
 }

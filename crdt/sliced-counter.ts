@@ -51,6 +51,11 @@ export function oldestLive(slicing: Slicing, slice: number): number {
   return slice - slicing.slices + 1
 }
 
+/** The oldest slice whose counts may have changed since `sinceMs`. */
+export function oldestChanged(slicing: Slicing, sinceMs: number): number {
+  return slicing.calendar?.billing === undefined ? sliceAt(slicing, sinceMs) : 0
+}
+
 /**
  * The position of a slice in a ring: its number modulo `slices`. Slice numbers have more than 32
  * bits, for which the `%` operator calls into the C library. For integers below 2^53 this division

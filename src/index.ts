@@ -3,7 +3,7 @@ export { KEYS_MAX } from './base/options/assert-node-options.ts'
 export type { ClusterOptions } from './base/options/cluster-options.ts'
 export { createNode } from './compose/create-node.ts'
 export type { NodeOptions } from './compose/node-options.ts'
-export type { JointNode, WeirNode } from './compose/weir-node.ts'
+export type { JointNode, UsageNode, WeirNode } from './compose/weir-node.ts'
 export type { Reloaded } from './control/reload/rules-reloader.ts'
 export type { Adjustment, Rejection } from './core/limiter/check.ts'
 export type { LimitPolicy, Rate, Rule } from './core/limiter/policy.ts'
@@ -14,6 +14,7 @@ export type {
   RuleAnswer,
   RuleCheck,
 } from './rules/evaluation/rule-answer.ts'
+export type { KeyUsage, LimitUsage, UsageRequest } from './rules/evaluation/usage.ts'
 export { RulesError } from './rules/loading/rules-error.ts'
 export type { RequestFacts } from './rules/matching/request-facts.ts'
 export type { Forgotten, Joined, RefusedOrder } from './runtime/cluster/cluster-admin.ts'

@@ -54,6 +54,8 @@ export class ReplicaSets {
   /** The time of the last change of the ring that `takeRingChanged` has reported. */
   #comparedRingMs = Number.NEGATIVE_INFINITY
   #ringWithJoiners = { view: 0, joining: NO_NODES, placement: new Placement([]) }
+  /** The ring with the members in `ids`, which are unreachable. */
+  #wholeRing = { view: 0, ids: NO_NODES, placement: new Placement([]) }
 
   /**
    * `stableAfterMs`: a ring that has not changed for this long is most likely the same on all
@@ -147,6 +149,24 @@ export class ReplicaSets {
     const { placement, joining } = this.#withJoiners()
     const first = placement.preferenceList(hashHi, this.replicationFactor, joining)
     return this.zones.spread(first, placement, hashHi, joining)
+  }
+
+  /**
+   * Whether this node knows what a key has used. It does not if it is no replica, or has become one because
+   * all replicas are on the other side of a split.
+   */
+  hasCounts(hashHi: number, nowMs: number): boolean {
+    if (!this.#isPartial) return true
+    const { self, placement, ring } = this.#membership
+    if (!this.replicas(hashHi).includes(self.id)) return false
+    const unreachable = this.#membership.unreachable(nowMs)
+    if (unreachable.size === 0) return true
+    const [{ view }, ids] = [placement, [...unreachable.keys()]]
+    if (this.#wholeRing.view !== view || !isSameList(this.#wholeRing.ids, ids))
+      this.#wholeRing = { view, ids, placement: ring.placementOf([...placement.members, ...ids]) }
+    const whole = this.#wholeRing.placement
+    const first = whole.preferenceList(hashHi, this.replicationFactor)
+    return this.zones.spread(first, whole, hashHi, NO_NODES).some((id) => !unreachable.has(id))
   }
 
   /**

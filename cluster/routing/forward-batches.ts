@@ -17,6 +17,9 @@ interface Batch {
   /** The sum of the lengths of `rules`. */
   ruleNamesLength: number
   checkedKeys: KeyRef[]
+  /** The accounts of `checks`, and the limits in the usage of `decisions`. Each has the room of a check. */
+  accounts: number
+  usages: number
   decisions: ForwardedDecision[]
   decidedKeys: KeyRef[]
 }
@@ -46,8 +49,9 @@ export class ForwardBatches {
       batch.ruleNamesLength += check.rule.length
     }
     checkedKeys.push(check)
+    if (check.account !== undefined) batch.accounts += 1
     const isFull =
-      checks.length >= FRAME_CHECKS_MAX ||
+      checks.length + batch.accounts >= FRAME_CHECKS_MAX ||
       rules.length >= MESSAGE_RULES_MAX ||
       batch.ruleNamesLength > FRAME_RULE_NAMES_LENGTH_MAX
     if (isFull) this.#sendChecks(peer, batch, nowMs)
@@ -57,7 +61,9 @@ export class ForwardBatches {
     const batch = this.#batchFor(peer)
     batch.decisions.push(decision)
     batch.decidedKeys.push(key)
-    if (batch.decisions.length >= FRAME_CHECKS_MAX) this.#sendDecisions(peer, batch, nowMs)
+    batch.usages += decision.usage?.length ?? 0
+    if (batch.decisions.length + batch.usages >= FRAME_CHECKS_MAX)
+      this.#sendDecisions(peer, batch, nowMs)
   }
 
   /** Sends nothing to this peer. */
@@ -88,6 +94,7 @@ export class ForwardBatches {
     batch.rules = []
     batch.ruleNamesLength = 0
     batch.checkedKeys = []
+    batch.accounts = 0
   }
 
   #sendDecisions(peer: NodeId, batch: Batch, nowMs: number): void {
@@ -96,6 +103,7 @@ export class ForwardBatches {
     this.#outbox.send(peer, { type: 'reply', view: this.view, decisions, counts })
     batch.decisions = []
     batch.decidedKeys = []
+    batch.usages = 0
   }
 
   #batchFor(peer: NodeId): Batch {
@@ -106,6 +114,8 @@ export class ForwardBatches {
         rules: [],
         ruleNamesLength: 0,
         checkedKeys: [],
+        accounts: 0,
+        usages: 0,
         decisions: [],
         decidedKeys: [],
       }

@@ -226,6 +226,7 @@ export class Forwarder {
         requestedLeaseTokens,
         trace,
         modifiers,
+        account: check.account,
       },
       nowMs,
     )

@@ -106,6 +106,7 @@ export class RequestRouter {
         requestedLeaseTokens,
         trace,
         modifiers,
+        account: forwarded.account,
         forwardedBy: from,
         triedNodes: NO_TRIED_NODES,
         deadline: undefined,

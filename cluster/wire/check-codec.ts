@@ -1,3 +1,4 @@
+import { type Account, USAGE_REQUESTS, type UsedLimit } from '../../crdt/account.ts'
 import { ACTIONS, type ForwardedCheck, type ForwardedDecision, VERDICTS } from '../message.ts'
 import {
   COST_MAX,
@@ -18,6 +19,8 @@ import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
 const DRAIN_AGE_MS = 2 ** 40
 /** A check for a holder has made one hop. It is sent with this number, which no other check has. */
 const HOLDER_HOPS = 0
+/** In the year 8940, so that every such time is a valid date. */
+const TIME_MS_MAX = 220_000_000_000_000
 
 /**
  * Encodes checks into a flat array that has its final size from the start, because most frames
@@ -78,6 +81,7 @@ export function decodeCheck(item: FrameReader, rules: readonly string[]): Forwar
     requestedLeaseTokens: undefined,
     trace: undefined,
     modifiers: undefined,
+    account: undefined,
   }
   if (check.hops === HOLDER_HOPS) {
     check.hops = 1
@@ -99,6 +103,7 @@ export function decodeDecision(item: FrameReader): ForwardedDecision {
     resetMs: item.uint(),
     delayMs: item.uint(),
     lease: undefined,
+    usage: undefined,
   }
 }
 
@@ -145,6 +150,16 @@ export function encodeExpiries(checks: readonly ForwardedCheck[]): number[] {
   return flat
 }
 
+/** Three numbers for each check with an account: its index, its billing day or 0, and its `usage`. */
+export function encodeAccounts(checks: readonly ForwardedCheck[]): number[] {
+  const flat: number[] = []
+  checks.forEach(({ account }, at) => {
+    if (account !== undefined)
+      flat.push(at, account.billingDay ?? 0, USAGE_REQUESTS.indexOf(account.usage))
+  })
+  return flat
+}
+
 /** Adds the optional fields at the end of the frame to the checks. */
 export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[]): ForwardedCheck[] {
   const requests = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeLeaseRequest))
@@ -161,6 +176,8 @@ export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[])
   const expiries = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeExpiry))
   for (const { at, validForMs } of expiries ?? [])
     checks[at] = { ...itemAt(checks, at), validForMs }
+  const accounts = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeAccount))
+  for (const { at, account } of accounts ?? []) Object.assign(itemAt(checks, at), { account })
   return checks
 }
 
@@ -183,7 +200,19 @@ export function encodeLeases(decisions: readonly ForwardedDecision[]): number[] 
   return flat
 }
 
-export function decodeLeases(
+/** For each decision with a usage: its index, the number of its limits, and two numbers for each. */
+export function encodeUsages(decisions: readonly ForwardedDecision[]): number[] {
+  const flat: number[] = []
+  decisions.forEach(({ usage }, at) => {
+    if (usage === undefined) return
+    flat.push(at, usage.length)
+    for (const { used, renewsMs } of usage) flat.push(used, renewsMs)
+  })
+  return flat
+}
+
+/** Adds the optional fields at the end of the frame to the decisions. */
+export function decodeDecisionOptions(
   frame: FrameReader,
   decisions: ForwardedDecision[],
 ): ForwardedDecision[] {
@@ -191,7 +220,24 @@ export function decodeLeases(
   for (const { at, lease } of leases ?? []) {
     decisions[at] = { ...itemAt(decisions, at), lease }
   }
+  const usages = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeUsage))
+  for (const { at, usage } of usages ?? []) Object.assign(itemAt(decisions, at), { usage })
   return decisions
+}
+
+function decodeAccount(item: FrameReader) {
+  const at = decodeIndex(item)
+  const billingDay = item.uint(TIME_MS_MAX) || undefined
+  const usage = USAGE_REQUESTS[item.uint(USAGE_REQUESTS.length - 1)] as Account['usage']
+  return { at, account: { billingDay, usage } }
+}
+
+function decodeUsage(item: FrameReader) {
+  const at = decodeIndex(item)
+  const length = item.uint(RULE_LIMITS_MAX)
+  const usage: UsedLimit[] = []
+  while (usage.length < length) usage.push({ used: item.uint(), renewsMs: item.uint(TIME_MS_MAX) })
+  return { at, usage }
 }
 
 function decodeIndex(item: FrameReader): number {

@@ -29,7 +29,8 @@ import {
   decodeCheck,
   decodeCheckOptions,
   decodeDecision,
-  decodeLeases,
+  decodeDecisionOptions,
+  encodeAccounts,
   encodeChecks,
   encodeDecisions,
   encodeExpiries,
@@ -38,6 +39,7 @@ import {
   encodeModifiers,
   encodeSettlements,
   encodeTraces,
+  encodeUsages,
 } from './check-codec.ts'
 import {
   decodeCounts,
@@ -176,7 +178,8 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'reply': {
       const { view, decisions, counts } = message
       const head = [version, kind, view, encodeDecisions(decisions), encodeCounts(counts, sender)]
-      return withOptionalField(head, encodeLeases(decisions))
+      const [leases, usages] = [encodeLeases(decisions), encodeUsages(decisions)]
+      return usages.length > 0 ? [...head, leases, usages] : withOptionalField(head, leases)
     }
     case 'digest': {
       const fields = [version, kind, message.round, message.blocks.map(encodeDigestBlock)]
@@ -251,6 +254,9 @@ function encodeForward(
   const modifiers = encodeModifiers(checks)
   const settlements = encodeSettlements(checks)
   const expiries = encodeExpiries(checks)
+  const accounts = encodeAccounts(checks)
+  if (accounts.length > 0)
+    return [...head, leaseRequests, traces, modifiers, settlements, expiries, accounts]
   if (expiries.length > 0) return [...head, leaseRequests, traces, modifiers, settlements, expiries]
   if (settlements.length > 0) return [...head, leaseRequests, traces, modifiers, settlements]
   if (modifiers.length > 0) return [...head, leaseRequests, traces, modifiers]
@@ -307,7 +313,7 @@ function decodeFields(
       const view = frame.uint32()
       const decisions = frame.tuples(FRAME_CHECKS_MAX, decodeDecision)
       const counts = frame.nested(decodeSenderCounts)
-      return { type, view, decisions: decodeLeases(frame, decisions), counts }
+      return { type, view, decisions: decodeDecisionOptions(frame, decisions), counts }
     }
     case 'digest':
       return {

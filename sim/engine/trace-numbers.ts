@@ -56,6 +56,7 @@ const ANSWER_NUMBERS: Readonly<Record<Reason | RejectionCode, number>> = {
   invalid_limits: 411,
   invalid_wait: 412,
   invalid_steps: 413,
+  invalid_billing_day: 414,
 }
 
 const FAULT_NUMBERS: Readonly<Record<FaultAction['type'], number>> = {

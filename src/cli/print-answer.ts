@@ -1,6 +1,7 @@
 import { COUNT_MAX } from '../../crdt/sliced-counter.ts'
 import type { OutputFormat } from '../base/terminal/output.ts'
 import type { Terminal } from '../base/terminal/terminal.ts'
+import type { LimitUsage } from '../rules/evaluation/usage.ts'
 
 /** The fields of an answer that are printed, in this order. */
 const ANSWER_FIELDS = [
@@ -22,6 +23,8 @@ const ANSWER_FIELDS = [
 export interface CheckAnswer extends Readonly<Record<(typeof ANSWER_FIELDS)[number], unknown>> {
   readonly allowed: boolean
   readonly adapt?: { readonly text?: string }
+  readonly used?: number
+  readonly usage?: readonly LimitUsage[]
 }
 
 export function printAnswer(
@@ -41,9 +44,20 @@ export function printAnswer(
     if (value !== undefined) terminal.print(`  ${field.padEnd(width)}  ${value}`)
   }
   if (answer.adapt?.text) terminal.print(`  ${'adapt'.padEnd(width)}  ${answer.adapt.text}`)
+  for (const usage of answer.usage ?? [])
+    terminal.print(`  ${'usage'.padEnd(width)}  ${usageText(usage)}`)
 }
 
-/** The remaining tokens of a key as text. */
-export function remainingText({ limit, remaining }: CheckAnswer): string {
-  return limit === COUNT_MAX ? 'not limited' : `${remaining} of ${limit} left`
+/** `1000/month: 621 used, 379 left, renews 2026-02-28T00:00:00.000Z` */
+export function usageText({ rate, used, remaining, renews, assumed }: LimitUsage): string {
+  const doubt = assumed ? ' (the billing day is assumed)' : ''
+  return `${rate}: ${used} used, ${remaining} left, renews ${renews}${doubt}`
+}
+
+/** The remaining tokens of a key as text. In a split, `remaining` is only the share of one side. */
+export function remainingText({ limit, remaining, used, weight }: CheckAnswer): string {
+  if (limit === COUNT_MAX) return 'not limited'
+  if (weight === 1 || used === undefined) return `${remaining} of ${limit} left`
+  const left = Math.max(0, Number(limit) - used)
+  return `${left} of ${limit} left; this side of a split may admit ${remaining}`
 }

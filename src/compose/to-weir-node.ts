@@ -12,7 +12,7 @@ import {
 import { OVERLOADED_REJECTION, overloadedAnswer } from '../runtime/checks/check-shedding.ts'
 import type { CheckInput, Checks } from '../runtime/checks/checks.ts'
 import type { Runtime } from '../runtime/open-runtime.ts'
-import type { JointNode } from './weir-node.ts'
+import type { UsageNode } from './weir-node.ts'
 
 export interface WeirNodeComponents {
   readonly checks: Checks
@@ -39,11 +39,12 @@ const CHECK_FIELDS = [
   'wait',
   'signal',
   'priority',
+  'usage',
 ]
 const CHECK_WORDS = new Map([['compare', OTHER_DECISIONS]])
 
 /** The library: what a program sees of the components of its node. */
-export function toWeirNode(components: WeirNodeComponents): JointNode {
+export function toWeirNode(components: WeirNodeComponents): UsageNode {
   const { checks, runtime, control, listeners, credentials, peerAddresses, close } = components
   const { driver, status, clusterAdmin } = runtime
   const fieldWarnings = new FieldWarnings('node.check', CHECK_FIELDS, CHECK_WORDS)
@@ -88,6 +89,7 @@ export function toWeirNode(components: WeirNodeComponents): JointNode {
     settle: (id: string, cost: number | Readonly<Record<string, number>>) =>
       checks.settle(id, cost),
     adjust: (action, request) => checks.adjust(action, request),
+    usage: (request) => checks.usage(request),
     mistake: (request) => checks.validate(request),
     atOnce: (ask) => driver.atOnce(ask),
     report: (report) => control.adaptiveLimits.report(report),

@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import type { LoadReport } from '../control/adaptive/controller/load-totals.ts'
 import type { Reloaded, RulesSource } from '../control/reload/rules-reloader.ts'
 import type { Rejection } from '../core/limiter/check.ts'
-import type { JointNodeCalls, ListeningNode } from '../runtime/node-api.ts'
+import type { JointNodeCalls, ListeningNode, UsageNodeCalls } from '../runtime/node-api.ts'
 
 /** A node in this process. */
 export interface WeirNode extends ListeningNode {
@@ -34,5 +34,8 @@ export interface WeirNode extends ListeningNode {
   close(): Promise<void>
 }
 
-/** What `createNode` returns: a `WeirNode` that also takes several rules in one check. */
+/** A `WeirNode` that also takes several rules in one check. */
 export type JointNode = WeirNode & JointNodeCalls
+
+/** What `createNode` returns: a `JointNode` that also reads the usage of keys. */
+export type UsageNode = JointNode & UsageNodeCalls

@@ -69,8 +69,9 @@ export async function openControl(
     if (isLimit) metrics.events.limits.inc()
   })
 
+  const hasOlderPeer = () => replica.peerMetadata.hasPeerBeforeFleets
   const hashesKeys = options.limitKeys === 'hash'
-  const limits = new ManagedLimits(file, { store, log, nowMs, ids, hashesKeys })
+  const limits = new ManagedLimits(file, { store, log, nowMs, ids, hashesKeys, hasOlderPeer })
   limits.start((book) => driver.changeRules(book))
   await limits.load()
   store.subscribe((writes) => driver.changeKeys(changedKeysOfTiers(writes, limits)))

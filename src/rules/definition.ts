@@ -87,6 +87,8 @@ export interface RuleDefinition {
   /** Absent: the rule only applies to checks that name it. */
   readonly key?: KeyTemplate
   readonly onMissingKey: 'deny' | 'skip' | KeyTemplate
+  /** Gives the day on which the months and years of a key begin. Absent: they follow the calendar. */
+  readonly billingDay?: KeyTemplate
   /** Limits, or the choice of a tier. */
   readonly limits: LimitSet | TierChoice
 }
@@ -107,6 +109,8 @@ export interface OverrideDefinition {
   readonly limits: LimitSet
   /** Time in milliseconds since 1970 at which the override ends. Absent: never. */
   readonly expiresMs?: number | undefined
+  /** As it is written. It has precedence over that of a check. */
+  readonly billingDay?: string | undefined
   readonly reason?: string
 }
 

@@ -1,7 +1,7 @@
 import type { LimitPolicy } from '../core/limiter/policy.ts'
 import { BLOCKED, type LimitSet } from './definition.ts'
 import type { LimitsShape } from './validation/schema.ts'
-import { UTC } from './values/calendar-unit.ts'
+import { parseCalendarName, UTC } from './values/calendar-unit.ts'
 import { renderDuration } from './values/duration.ts'
 import { renderRate } from './values/rate.ts'
 
@@ -20,11 +20,23 @@ export function renderLimit({ rate, burst, algorithm }: LimitPolicy): string {
       return `${text} sliding-window`
     case 'fixed-window':
       return `${text} fixed-window ${algorithm.opens}`
-    case 'calendar-window':
-      return `${rate.count}/${algorithm.calendar.name}`
+    case 'calendar-window': {
+      const { unit, timeZone, hasBillingDay } = parseCalendarName(algorithm.calendar.name)
+      const name = hasBillingDay
+        ? `${unit} ${timeZone} from the billing day`
+        : algorithm.calendar.name
+      return `${rate.count}/${name}`
+    }
     case 'concurrency':
       return `${rate.count} at once, each for ${renderDuration(rate.periodMs)}`
   }
+}
+
+/** The rate as a rules file has it, such as `100/m` or `1000/month`. For permits: `10 at once`. */
+export function renderRateOf({ rate, algorithm }: LimitPolicy): string {
+  if (algorithm?.type === 'concurrency') return `${rate.count} at once`
+  if (algorithm?.type !== 'calendar-window') return renderRate(rate)
+  return `${rate.count}/${parseCalendarName(algorithm.calendar.name).unit}`
 }
 
 export function renderLimits(limits: LimitSet): string {
@@ -43,7 +55,7 @@ function writtenLimit({ rate, burst, algorithm }: LimitPolicy, fallback: string)
     return { algorithm: type, count: rate.count, expires: renderDuration(rate.periodMs) }
   }
   if (algorithm?.type === 'calendar-window') {
-    const [unit, timezone] = algorithm.calendar.name.split(' ')
+    const { unit, timeZone: timezone } = parseCalendarName(algorithm.calendar.name)
     return { rate: `${rate.count}/${unit}`, ...(timezone !== UTC && { timezone }) }
   }
   return {

@@ -95,6 +95,7 @@ function describeRule(rule: RuleDefinition): Description {
       ? `of tier ${limits.template.text}, otherwise ${limits.fallback}`
       : renderLimits(limits),
     'use in tiers': countsTiersTogether(rule) ? 'counted together' : undefined,
+    'billing day': rule.billingDay?.text,
     mode: rule.mode,
     methods: match?.methods?.join(', '),
     path: match?.path?.text,
@@ -145,11 +146,19 @@ function overrideDescriber(): (override: OverrideDefinition) => Description {
     descriptions.set(id, description)
     return description
   }
-  return ({ limits, expiresMs }) => {
-    if (expiresMs !== undefined) return describe(limits, new Date(expiresMs).toISOString())
+  const describeUnending = (limits: LimitSet) => {
     const description = unending.get(limits) ?? describe(limits, NEVER)
     unending.set(limits, description)
     return description
+  }
+  return ({ limits, expiresMs, billingDay }) => {
+    const description =
+      expiresMs === undefined
+        ? describeUnending(limits)
+        : describe(limits, new Date(expiresMs).toISOString())
+    return billingDay === undefined
+      ? description
+      : new Map([...description, ['billing day', billingDay]])
   }
 }
 

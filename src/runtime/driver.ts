@@ -209,7 +209,7 @@ export class Driver implements LimiterBackend {
       this.core.validate(request) ??
       this.#afterCarrying(request, request.cost > 0, (inTime) => {
         const withoutTier = request.cost === 0 && this.#carriedUse.checkWithoutTier(request)
-        if (withoutTier) return this.execute('check', withoutTier)
+        if (withoutTier) return this.execute('check', { ...withoutTier, account: request.account })
         return this.#awaitAnswer(this.core.check(inTime, this.timeMs(), span))
       })
     )

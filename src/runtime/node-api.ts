@@ -3,6 +3,7 @@ import type { Adaptation, Adjustment, Rejection } from '../core/limiter/check.ts
 import type { OnPartition, PartitionWeights, Rule } from '../core/limiter/policy.ts'
 import type { RuleBook } from '../rules/book/rule-book.ts'
 import type { JointCheck, RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
+import type { KeyUsage, UsageRequest } from '../rules/evaluation/usage.ts'
 import type { RequestFacts } from '../rules/matching/request-facts.ts'
 import type { MissingMember } from '../telemetry/timeline/timeline.ts'
 import type { Reserved, Settled, Unsettled } from './checks/reservations.ts'
@@ -85,6 +86,12 @@ export interface JointNodeCalls {
     id: string,
     cost: number | Readonly<Record<string, number>>,
   ): Promise<Settled<RuleAnswer> | Unsettled | Rejection>
+}
+
+/** Like `JointNodeCalls`, for the usage of keys. */
+export interface UsageNodeCalls {
+  /** What up to 1,000 keys have used of each limit, in their order. It changes nothing. */
+  usage(request: UsageRequest): Promise<KeyUsage[] | Rejection>
 }
 
 /** A running node with listeners for other programs. */

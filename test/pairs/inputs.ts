@@ -68,6 +68,8 @@ export const RULES_FILE: Meanings = {
   'overrides.key': 'overrides',
   'overrides.expires': 'overrides',
   'overrides.reason': 'description',
+  billing_day: 'billing_day',
+  'overrides.billing_day': 'billing_day',
   limits_from_request: 'request_limits',
   adapt: 'adapt',
   'adapt.down_to': 'adapt',
@@ -118,7 +120,7 @@ export const HTTP: Meanings = {
   '/api/v1/cluster/join': 'on_partition',
   ...alike('selection', ['rule', 'key', 'keys', 'key_hash', 'name', 'checks']),
   ...alike('selection', ['method', 'path', 'host', 'ip', 'headers', 'domain']),
-  ...alike('description', ['explain', 'compare', 'reason']),
+  ...alike('description', ['/v1/usage', 'usage', 'explain', 'compare', 'reason']),
   ...alike('reservations', ['forMs', 'reservation', 'costs']),
   ...alike('adapt', ['requests', 'latencyMs', 'count', 'errors', 'order', 'for']),
   ...alike('on_partition', ['node', 'address']),
@@ -129,6 +131,7 @@ export const HTTP: Meanings = {
   limits: 'request_limits',
   maxWaitMs: 'waiting',
   expires: 'run_time_limits',
+  billing_day: 'billing_day',
   observe: 'rollouts',
 }
 
@@ -148,6 +151,7 @@ export const CHECK: Meanings<keyof RuleCheck | keyof JointCheck | Adjustment> = 
   priority: 'adapt',
   traceparent: 'description',
   compare: 'description',
+  usage: 'description',
   refund: 'debts',
   penalise: 'debts',
   undo: 'several_rules',
@@ -163,6 +167,7 @@ export const ENTRIES: Meanings<Target['kind'] | KeysOfAll<Exclude<LimitEntry, { 
     key_hash: 'selection',
     limits: 'several_limits',
     expires: 'run_time_limits',
+    billing_day: 'billing_day',
   }
 
 /** The fields of Envoy's calls and reports. */

@@ -15,6 +15,8 @@ import type { UsageView } from './usage-view.ts'
 
 interface InspectedKey extends KeyInspection {
   readonly refusals: RefusalsOfKey
+  /** Of `limits`, and then of those in the region. */
+  readonly usage?: readonly { readonly used: number }[]
   readonly tiers?: readonly { readonly tier: string }[]
   readonly parts?: readonly AllotmentOfKey[]
   /** Present if the limits were set at run time. */
@@ -126,9 +128,16 @@ export class KeyView {
 }
 
 /** Also the limits per region, which say so in their text. */
-function allLimits({ limits, perRegion, inRegion }: InspectedKey): readonly LimitInspection[] {
+function allLimits({
+  limits,
+  perRegion,
+  inRegion,
+  usage,
+}: InspectedKey): readonly LimitInspection[] {
   const marked = (one: LimitInspection) => ({ ...one, limit: `${one.limit} per region` })
-  return perRegion ? limits.map(marked) : [...limits, ...(inRegion?.limits ?? []).map(marked)]
+  const all = perRegion ? limits.map(marked) : [...limits, ...(inRegion?.limits ?? []).map(marked)]
+  // The usage comes from the owner. In a large cluster, the asked node may have no counts of the key.
+  return all.map((one, index) => ({ ...one, level: usage?.[index]?.used ?? one.level }))
 }
 
 /** The tokens that a limit allows at once, from its text: `100/m burst 20`, `30/h sliding-window`. */

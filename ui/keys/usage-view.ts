@@ -99,7 +99,8 @@ export function usageBars(
 }
 
 export function usageText(usage: UsageList, range: string): string {
-  const { used, refused, usedMore, refusedMore, missing } = usage
+  const { refused, usedMore, refusedMore, missing } = usage
+  const used = usage.used ?? 0
   const tokens = amountText(used, usedMore, 'token')
   const checks = amountText(refused, refusedMore, 'check')
   const sums = `Used ${tokens} in the ${range}, without the present minute. Refused ${checks}.`

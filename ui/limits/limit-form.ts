@@ -80,6 +80,14 @@ export class LimitForm {
     return Array.isArray(written) ? written : []
   }
 
+  /** New limits replace the whole entry of a key. Its billing day has to stay. */
+  async #billingDayOf(rule: string, key: string): Promise<object> {
+    const query = new URLSearchParams({ origin: 'all', rule, key })
+    const page = await this.#api.request<LimitPage>(`rate-limits?${query}`).catch(() => undefined)
+    const { billing_day } = (page?.limits[0] ?? {}) as { readonly billing_day?: string }
+    return billing_day === undefined ? {} : { billing_day }
+  }
+
   async #submit(action: string): Promise<void> {
     const values = new FormData(this.#form)
     const value = (name: string) => `${values.get(name) ?? ''}`.trim()
@@ -110,6 +118,7 @@ export class LimitForm {
         : value('rate') === 'unlimited'
           ? 'unlimited'
           : [limit, ...others],
+      ...(key !== '' && action !== 'try' && (await this.#billingDayOf(value('rule'), key))),
       ...(hours > 0 && key !== '' && { expires }),
       ...(value('reason') !== '' && { reason: value('reason') }),
     }

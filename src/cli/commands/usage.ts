@@ -1,8 +1,9 @@
 import type { ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import type { UsageList } from '../../insight/keys/usage/cluster-usage.ts'
+import type { KeyReport } from '../../insight/keys/usage/cluster-usage.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'
+import { usageText } from '../print-answer.ts'
 import { printTable } from '../print-list.ts'
 
 interface UsageOptions extends AdminCommandOptions {
@@ -14,7 +15,7 @@ interface UsageOptions extends AdminCommandOptions {
 /** `weir usage` */
 export async function showUsage(options: UsageOptions, terminal: Terminal): Promise<ExitCode> {
   const { rule, key, since, output } = options
-  const list = await readAdmin<UsageList>(options, '/api/v1/usage', { rule, key, since }, 'rows')
+  const list = await readAdmin<KeyReport>(options, '/api/v1/usage', { rule, key, since }, 'rows')
   if (output === 'json') terminal.print(JSON.stringify(list))
   else printUsage(list, terminal)
   return 'ok'
@@ -28,16 +29,28 @@ export function printMissing(nodes: readonly string[], terminal: Terminal): void
 }
 
 function printUsage(
-  { rows, used, refused, usedMore, refusedMore, storedSince, missing }: UsageList,
+  { rows, used, refused, usedMore, refusedMore, storedSince, missing, present }: KeyReport,
   terminal: Terminal,
 ): void {
   const texts = rows.map((row) => [row.time, `${row.used}`, `${row.refused}`])
   const heading = ['TIME', 'USED', 'REFUSED']
-  printTable(heading, [...texts, ['all', `${used}`, `${refused}`]], terminal)
+  printTable(heading, [...texts, ['all', `${used ?? 'not recorded'}`, `${refused}`]], terminal)
   if (storedSince !== undefined) terminal.print(`stored since ${storedSince}`)
   if (usedMore + refusedMore > 0) {
     const more = `up to ${usedMore} tokens and ${refusedMore} refusals may be missing`
     terminal.print(`not for invoices: nodes store only the first keys of each minute, so ${more}`)
   }
+  for (const line of presentLines(present)) terminal.print(line)
   printMissing(missing, terminal)
+}
+
+/** What the limits count. Unlike the rows, it is complete. Nodes of release 0.4.0 do not send it. */
+function presentLines(present: KeyReport['present']): string[] {
+  if (present === undefined) return []
+  const { usage, tier, isTierAssumed } = present
+  if (usage === undefined) return ['now: not known, because no node with its counts has answered']
+  if (usage.length === 0)
+    return ['now: not counted, unless its checks contain limits: see weir peek --limits']
+  const ofTier = tier === undefined ? '' : `, in ${isTierAssumed ? 'the assumed ' : ''}tier ${tier}`
+  return usage.map((one) => `now${ofTier}: ${usageText(one)}`)
 }

@@ -18,6 +18,7 @@ export interface KeyEntry {
   readonly key: string
   readonly limits: Limits
   readonly expires?: string
+  readonly billing_day?: string
 }
 
 /** The limits of one key whose text is not stored; see `LimitIds.hashOf`. */
@@ -74,8 +75,10 @@ export function parseEntry(value: string | null | undefined): LimitEntry | undef
 /** Equal limits of a key have equal texts, whatever the order of their properties was. */
 export function entryText(entry: LimitEntry): string {
   if (!isOfOneKey(entry)) return JSON.stringify(entry)
-  const { rule, key, key_hash, limits, expires } = entry as Partial<KeyEntry & HashedKeyEntry>
-  return JSON.stringify({ rule, key, key_hash, limits, expires: expires && exactTime(expires) })
+  const ofKey = entry as Partial<KeyEntry & HashedKeyEntry>
+  const { rule, key, key_hash, limits, billing_day } = ofKey
+  const expires = ofKey.expires && exactTime(ofKey.expires)
+  return JSON.stringify({ rule, key, key_hash, limits, expires, billing_day })
 }
 
 /** A day becomes the time at which it ends. */

@@ -122,17 +122,19 @@ export class LimitIndex {
     const key = isKeyEntry(entry) ? entry.key : entry.key_hash
     const compiled = this.#compiled.get(limits)
     const expiresMs = expires === undefined ? undefined : parseExpiry(expires)
-    return compiled && { rule, key, limits: compiled.limits, expiresMs }
+    const billingDay = entry.billing_day
+    return compiled && { rule, key, limits: compiled.limits, expiresMs, billingDay }
   }
 
   /** Undefined if the limits change the rules, or are not valid. */
   #singleKeyLimit(entry: KeyEntry | HashedKeyEntry): KeyLimit | undefined {
-    const { limits, expires } = entry
+    const { limits, expires, billing_day: billingDay } = entry
     const compiled = this.#compiled.get(limits)
     if (compiled === undefined) return undefined
     if (!isSingleKey(this.rule(entry.rule), entry, compiled.limits)) return undefined
     const expiresMs = expires === undefined ? undefined : parseExpiry(expires)
-    return expiresMs === undefined ? compiled : { limits: compiled.limits, expiresMs }
+    if (expiresMs === undefined && billingDay === undefined) return compiled
+    return { limits: compiled.limits, expiresMs, billingDay }
   }
 }
 

@@ -163,11 +163,15 @@ function refuse(
   let remaining = Number.POSITIVE_INFINITY
   let tightestWaitMs = 0
   let retryAfterMs = 0
+  const isForShare = fitsFullLimits(store, row, cost, nowMs)
   for (let index = 0; index < store.limits.length; index++) {
     const limit = store.limits[index] as Limit
     const level = levels[index] as number
     const excess = level + requiredUnits(limit, cost, partitionLimit) - limit.capacityUnits
-    const waitMs = excess > 0 ? store.timeToFreeMs(row, index, excess, nowMs) : 0
+    let waitMs = excess > 0 ? store.timeToFreeMs(row, index, excess, nowMs) : 0
+    // Another limit is used up. This one lacks only a share, which may end at any moment.
+    if (!isForShare && waitMs > SHARE_RETRY_MS && fitsFullLimit(store, row, index, cost, nowMs))
+      waitMs = SHARE_RETRY_MS
     retryAfterMs = Math.max(retryAfterMs, waitMs)
     const left = remainingTokens(limit, level, partitionLimit)
     if (left > remaining || (left === remaining && waitMs <= tightestWaitMs)) continue
@@ -181,7 +185,7 @@ function refuse(
     remaining,
     resetMs: store.timeToFreeMs(row, tightest, levels[tightest] as number, nowMs),
     retryAfterMs,
-    reason: fitsFullLimits(store, row, cost, nowMs) ? 'partition_share' : 'over_limit',
+    reason: isForShare ? 'partition_share' : 'over_limit',
   }
 }
 
@@ -190,13 +194,26 @@ function refuse(
  * refused.
  */
 function fitsFullLimits(store: Meters, row: number, cost: number, nowMs: number): boolean {
-  if (!store.table.hasFlag(row, PARTITION_MULTIPLIED)) return false
   for (let index = 0; index < store.limits.length; index++) {
-    const { tokenUnits, capacityUnits } = store.limits[index] as Limit
-    if (store.replicatedLevel(row, index, nowMs) + cost * tokenUnits > capacityUnits) return false
+    if (!fitsFullLimit(store, row, index, cost, nowMs)) return false
   }
   return true
 }
+
+function fitsFullLimit(
+  store: Meters,
+  row: number,
+  index: number,
+  cost: number,
+  nowMs: number,
+): boolean {
+  if (!store.table.hasFlag(row, PARTITION_MULTIPLIED)) return false
+  const { tokenUnits, capacityUnits } = store.limits[index] as Limit
+  return store.replicatedLevel(row, index, nowMs) + cost * tokenUnits <= capacityUnits
+}
+
+/** The longest wait for tokens that a key has, but this side of a split may not admit. */
+export const SHARE_RETRY_MS = 2_000
 
 /** `levels` are the levels before the admission. */
 function admit(

@@ -1,3 +1,4 @@
+import type { Account, UsedLimit } from '../../../crdt/account.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { RefusalReason } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
@@ -39,6 +40,7 @@ export interface CheckRequest {
   readonly maxWaitMs?: number | undefined
   /** While an adaptive limit is lowered, `low` is refused first. */
   readonly priority?: 'low' | 'normal' | 'high' | undefined
+  readonly account?: Account | undefined
 }
 
 export const MAX_WAIT_MS = 60_000
@@ -86,6 +88,7 @@ export interface HashedCheckRequest {
   readonly ageMs?: number | undefined
   /** For `undo`: the work was done, so only permits return, as by a refund. See `permits.ts`. */
   readonly isSettlement?: true | undefined
+  readonly account?: Account | undefined
 }
 
 /**
@@ -151,6 +154,17 @@ export interface Answer {
    * return it with a refund of the same rule, key and cost, or settle the reservation.
    */
   readonly permit?: boolean | undefined
+  /**
+   * Only if the check asks for its usage: the tokens in use of the limit that the numbers describe. Unlike
+   * `limit - remaining`, it does not depend on a lease, a lowered limit or the share of a split.
+   */
+  readonly used?: number | undefined
+  /** With `used`: the state of each limit. Not part of the JSON. */
+  readonly limitStates?: readonly LimitState[] | undefined
+}
+
+export interface LimitState extends UsedLimit {
+  readonly policy: LimitPolicy
 }
 
 /**
@@ -169,6 +183,7 @@ export type RejectionCode =
   | 'limits_not_accepted'
   | 'invalid_limits'
   | 'too_many_limits'
+  | 'invalid_billing_day'
 
 /** The request cannot be decided. Nothing was counted. */
 export interface Rejection {

@@ -2,6 +2,7 @@ import { type Actor, compareNodeIds } from '../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
 import type { TableRow } from './changes/use-elsewhere.ts'
 import type { KeyHash } from './key-hash.ts'
+import { usageOf } from './key-usage.ts'
 import type { Limit } from './limit.ts'
 import { type ActorTable, ELSEWHERE } from './store/actor-table.ts'
 import { netCountHere } from './store/credit.ts'
@@ -49,13 +50,13 @@ export function inspectKey(
     ...(state.tables?.otherRows(present, key) ?? []),
   ]
   const { store, row } = places.find((place) => hasCounts(place, nowMs)) ?? (places[0] as TableRow)
-  const used = state.useOf(key, nowMs)
+  const usage = usageOf(state, key, nowMs)
   return state.rule.limits.map((_, index) => {
     const limit = state.store.limits[index] as Limit
     const counted = Math.min(index, store.limits.length - 1)
     const { sliceMs } = store.limits[counted] as Limit
     const counts = row === NO_ROW ? [] : liveCounts(store, actors, row, counted, nowMs)
-    return { limit, sliceMs, level: used[index] as number, acting, counts }
+    return { limit, sliceMs, level: usage[index]?.used ?? 0, acting, counts }
   })
 }
 

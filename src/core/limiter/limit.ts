@@ -1,5 +1,6 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import { alignedWindow } from './algorithms/aligned-window.ts'
+import { BILLING_SLICES, billingWindow } from './algorithms/billing-window.ts'
 import { firstHitWindow } from './algorithms/first-hit-window.ts'
 import type { Limit } from './algorithms/limit-algorithm.ts'
 import { slidingWindow } from './algorithms/sliding-window.ts'
@@ -116,7 +117,8 @@ function windowLimit(policy: LimitPolicy, gossipIntervalMs: number, isShared: bo
   if (algorithm?.type === 'calendar-window') {
     const { calendar } = algorithm
     const slices = slicesPerWindow(rate.periodMs, rate.periodMs, gossipIntervalMs)
-    return limitOf({ ...common, sliceMs: calendarId(calendar), slices, calendar })
+    const billing = calendar.billing && { slices: BILLING_SLICES, algorithm: billingWindow }
+    return limitOf({ ...common, sliceMs: calendarId(calendar), slices, calendar, ...billing })
   }
   if (algorithm?.type === 'fixed-window' && algorithm.opens === 'aligned') {
     const slices = slicesPerWindow(rate.periodMs, rate.periodMs, gossipIntervalMs)

@@ -6,8 +6,9 @@ import {
 } from '../../../cluster/partition/partition-policy.ts'
 import type { Replica } from '../../../cluster/replica.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { SHARE_RETRY_MS } from '../limiter/admission.ts'
 import type { Answer, DecidedBy } from '../limiter/check.ts'
-import type { Decision } from '../limiter/decision.ts'
+import type { Decision, Refused } from '../limiter/decision.ts'
 import type { LocalModePeers } from '../limiter/local-mode.ts'
 import { DEFAULT_ON_PARTITION, type LimitPolicy } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
@@ -63,7 +64,7 @@ export class AnswerBuilder {
       rule: state.rule.name,
       limit: policy.burst,
       remaining: decision.remaining,
-      retryAfterMs: decision.type === 'refused' ? decision.retryAfterMs : 0,
+      retryAfterMs: decision.type === 'refused' ? retryAfterMsOf(decision) : 0,
       resetMs: decision.resetMs,
       reason: decision.type === 'refused' ? decision.reason : 'under_limit',
       decidedBy: consistency.decidedBy,
@@ -159,6 +160,11 @@ export class AnswerBuilder {
  */
 export function inRegionBy(decider: NodeId, { state, owner }: RemoteCheck): DecidedBy {
   return state.isPerRegion && decider !== owner ? 'replica' : 'region'
+}
+
+/** A split usually ends long before the share of a monthly limit returns. */
+function retryAfterMsOf({ reason, retryAfterMs }: Refused): number {
+  return reason === 'partition_share' ? Math.min(retryAfterMs, SHARE_RETRY_MS) : retryAfterMs
 }
 
 function tokenRate({ rate, burst }: LimitPolicy): TokenRate {

@@ -1,5 +1,6 @@
 import type { ForwardedDecision, Lease } from '../../../cluster/message.ts'
 import { isUndecided } from '../../../cluster/message.ts'
+import type { UsedLimit } from '../../../crdt/account.ts'
 import type { Decision } from '../limiter/decision.ts'
 import type { LimitPolicy } from '../limiter/policy.ts'
 
@@ -8,13 +9,14 @@ export function toForwardedDecision(
   id: number,
   decision: Decision,
   lease?: Lease,
+  usage?: readonly UsedLimit[],
 ): ForwardedDecision {
   const { limit, remaining, resetMs } = decision
   const isAllowed = decision.type === 'allowed'
   const verdict = isAllowed ? 'allowed' : decision.reason
   const retryAfterMs = isAllowed ? 0 : decision.retryAfterMs
   const delayMs = isAllowed ? decision.delayMs : 0
-  return { id, verdict, limit, remaining, retryAfterMs, resetMs, delayMs, lease }
+  return { id, verdict, limit, remaining, retryAfterMs, resetMs, delayMs, lease, usage }
 }
 
 /** The reply if this node does not know the rule, or if the cost exceeds the limits of its rule. */

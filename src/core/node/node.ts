@@ -34,6 +34,7 @@ import type { KeyHash } from '../limiter/key-hash.ts'
 import { Limiter } from '../limiter/limiter.ts'
 import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
+import { asksForUsage, openAccount, usageAfter, usageInReply, withUsage } from './account.ts'
 import { Allotments } from './allotments/allotments.ts'
 import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
 import { Compactor } from './compactor.ts'
@@ -256,6 +257,7 @@ export class Node {
       deadline,
       trace,
       modifiers,
+      account: request.account,
     }
 
     // An adjustment may give tokens back, which ends a cached refusal.
@@ -278,7 +280,7 @@ export class Node {
       return this.#decideHere(check, 'owner')
     }
 
-    if (action === 'check') {
+    if (action === 'check' && !asksForUsage(check)) {
       // A lease or a cached refusal saves the forward. A check that may wait for a slot ignores
       // cached refusals, because the owner may still give it a slot.
       const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
@@ -320,7 +322,8 @@ export class Node {
     const share = limitShare(this.#replica, state, owner, nowMs)
     const decision = this.#decide(state, key, check, share, nowMs)
     recordDecider(check, this.#self.id)
-    return this.#buildAnswer(check, decision, decidedBy, nowMs, share)
+    const answer = this.#buildAnswer(check, decision, decidedBy, nowMs, share)
+    return withUsage(answer, state, usageAfter(this.#replica, state, key, check, nowMs))
   }
 
   /** Forwards to the owner or the next available node. If there is none, this node decides. */
@@ -343,7 +346,9 @@ export class Node {
     inRegion?: InFlightCheck['inRegion'],
   ): PendingAnswer {
     const id = ++this.#lastCheckId
-    const leaseTokens = this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
+    const leaseTokens = asksForUsage(check)
+      ? undefined
+      : this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
     const inFlight = toInFlightCheck(id, check, leaseTokens, triedNodes, inRegion)
     const peer = route === 'wait' ? check.owner : route
     if (check.hasOwnLimits || this.#replica.peerMetadata.lacksCounter(peer, inFlight.rule))
@@ -382,13 +387,14 @@ export class Node {
     const owner = this.#replica.membership.placement.owner(key.hi) ?? this.#self.id
     const share = limitShare(this.#replica, state, owner, nowMs)
     const decision = this.#decide(state, key, check, share, nowMs)
+    const usage = usageAfter(this.#replica, state, key, check, nowMs)
     if (forwardedBy === undefined)
-      return Object.assign(toForwardedDecision(id, decision), { owner, share })
+      return Object.assign(toForwardedDecision(id, decision, undefined, usage), { owner, share })
     const mayLease = check.requestedLeaseTokens !== undefined && this.#mayLease(state, key, nowMs)
     const lease = mayLease
       ? grantLease(this.#replica, state, check, decision, owner, nowMs)
       : undefined
-    return toForwardedDecision(id, decision, lease)
+    return toForwardedDecision(id, decision, lease, usage)
   }
 
   /** Decides as the owner of the key or in its place, for this node's client or for a peer. */
@@ -399,7 +405,9 @@ export class Node {
     share: LimitShare,
     nowMs: number,
   ): Decision {
-    const { action, cost } = check
+    const { action, cost, account } = check
+    const unchanged = account && openAccount(state, key, check, account, nowMs)
+    if (unchanged !== undefined) return unchanged
     const modifiers = this.modifiers.ofDecision(state, key, check.modifiers, share)
     if (action !== 'check') {
       const adjusted = adjustWithShare(state, action, key, check, share, nowMs, modifiers)
@@ -452,7 +460,10 @@ export class Node {
       const { id } = outcome
       const pending = this.#pendingChecks.take(id)
       if (pending === undefined) continue
-      answers.push({ id, answer: this.#completeCheck(pending, outcome, nowMs) })
+      const answer = this.#completeCheck(pending, outcome, nowMs)
+      const usage =
+        pending.account && usageInReply(this.#replica, pending, outcome.decision.usage, nowMs)
+      answers.push({ id, answer: withUsage(answer, pending.state, usage) })
     }
     // These clients cannot wait any longer for the other node.
     for (const { id, check } of this.#pendingChecks.takeOverdue(nowMs)) {

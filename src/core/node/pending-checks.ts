@@ -1,6 +1,7 @@
 import type { CheckModifiers, TraceContext } from '../../../cluster/message.ts'
 import type { Deadline, InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import { InFlightTable } from '../../../cluster/routing/in-flight-table.ts'
+import type { Account } from '../../../crdt/account.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Receipt } from '../limiter/check.ts'
 import type { RemoteCheck } from './remote-decision-cache.ts'
@@ -18,6 +19,7 @@ export interface CountedCheck extends RemoteCheck {
   /** Undefined if the check is not traced. */
   readonly trace: TraceContext | undefined
   readonly modifiers: CheckModifiers | undefined
+  readonly account: Account | undefined
 }
 
 /** No spread: copying an object and adding properties takes V8 some microseconds. */
@@ -32,6 +34,7 @@ export function toInFlightCheck(
     isSettlement,
     trace,
     modifiers,
+    account,
     deadline,
     receipt,
   }: CountedCheck,
@@ -53,6 +56,7 @@ export function toInFlightCheck(
     requestedLeaseTokens: leaseTokens,
     trace,
     modifiers,
+    account,
     forwardedBy: undefined,
     triedNodes,
     deadline,

@@ -4,6 +4,7 @@ import type { Unmatched } from '../../rules/book/rule-book.ts'
 import type { Change } from '../../rules/book/run-time-limits.ts'
 import type { Mode, OverrideDefinition } from '../../rules/definition.ts'
 import type { AnswerReason, RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
+import type { LimitUsage } from '../../rules/evaluation/usage.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import type {
   KeyInspection,
@@ -166,14 +167,20 @@ function countExplanations(
 ): Pick<RuleExplanation, 'hash' | 'limits' | 'perRegion' | 'inRegion'> {
   const { members } = node.cluster()
   const isOfRegion = answer.matched?.everywhere !== undefined
+  const usage = answer.usage ?? []
   return {
     hash,
-    limits: limitExplanations(limits, members, isOfRegion ? undefined : answer),
+    limits: limitExplanations(limits, members, isOfRegion ? undefined : answer, usage),
     ...(perRegion && { perRegion }),
     ...(inRegion && {
       inRegion: {
         owners: inRegion.owners,
-        limits: limitExplanations(inRegion.limits, members, isOfRegion ? answer : undefined),
+        limits: limitExplanations(
+          inRegion.limits,
+          members,
+          isOfRegion ? answer : undefined,
+          usage.slice(limits.length),
+        ),
       },
     }),
   }
@@ -196,6 +203,7 @@ function limitExplanations(
   limits: KeyInspection['limits'],
   members: ReturnType<RunningNode['cluster']>['members'],
   answer: RuleAnswer | undefined,
+  usage: readonly LimitUsage[],
 ): LimitExplanation[] {
   // A node that has restarted with a new identity is listed twice. The map keeps the one heard
   // last.
@@ -207,13 +215,15 @@ function limitExplanations(
     const nodes = tokensByNode(counts).map(([node, tokens]) => {
       return { node, tokens, heardMsAgo: heardMsAgoOf.get(node) ?? null }
     })
-    const inUse = index === answer?.limitIndex ? tokensInUse(answer, level) : level
+    const inUse =
+      usage[index]?.used ?? (index === answer?.limitIndex ? tokensInUse(answer, level) : level)
     return { limit, inUse, nodes }
   })
 }
 
 /**
- * `remaining` comes from the decider and is exact. But it does not show debts, and in a split it
+ * For a check that has not asked for its usage. `remaining` comes from the decider and is exact.
+ * But it does not show debts, and in a split it
  * belongs to a share of the limit. Then `level`, this node's own value, is used.
  */
 function tokensInUse({ limit, remaining, weight, adapt }: RuleAnswer, level: number): number {

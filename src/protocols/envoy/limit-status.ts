@@ -7,6 +7,7 @@ import {
 } from '../../rules/envoy/descriptor-tree.ts'
 import { enforcedAnswer } from '../../rules/evaluation/combined-answer.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
+import { parseCalendarName } from '../../rules/values/calendar-unit.ts'
 import type { Status } from '../../runtime/status/status.ts'
 import type { DescriptorDecision } from './decisions.ts'
 import type { DescriptorCheck } from './descriptor-check.ts'
@@ -106,7 +107,7 @@ const UNITS = Object.keys(DESCRIPTOR_UNITS) as (keyof typeof DESCRIPTOR_UNITS)[]
 /** The protocol has no other periods than its units. */
 function unitOf({ rate, algorithm }: LimitPolicy): RateLimitUnit {
   if (algorithm?.type === 'calendar-window') {
-    const unit = algorithm.calendar.name.split(' ', 1)[0]?.toUpperCase() ?? ''
+    const unit = parseCalendarName(algorithm.calendar.name).unit.toUpperCase()
     return unit in RATE_LIMIT_UNITS ? (unit as RateLimitUnit) : 'UNKNOWN'
   }
   return UNITS.find((unit) => DESCRIPTOR_UNITS[unit].periodMs === rate.periodMs) ?? 'UNKNOWN'

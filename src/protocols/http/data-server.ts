@@ -22,6 +22,7 @@ import { addForwardAuthRoutes, respondToMalformedPath } from './routes/check/for
 import { addGateRoute } from './routes/check/gate.ts'
 import { HeldRequests } from './routes/check/held-requests.ts'
 import { addReservationRoutes } from './routes/check/reservations.ts'
+import { addUsageRoute } from './routes/check/usage.ts'
 import { addReportRoute } from './routes/control/adaptive-limits.ts'
 import { addStreamRoute, CheckStreams } from './stream/check-streams.ts'
 
@@ -80,6 +81,7 @@ export function buildDataServer(
       addGuarded('client', addGateRoute, { checks, headers })
       addGuarded('proxy', addForwardAuthRoutes, proxyOptions)
       addGuarded('client', addAdjustmentRoutes, checks)
+      addGuarded('client', addUsageRoute, checks)
       addGuarded('client', addReservationRoutes, { checks, headers, heldRequests })
       if (adaptiveLimits !== undefined) addGuarded('client', addReportRoute, adaptiveLimits)
       addGuarded('client', addStreamRoute, { streams })

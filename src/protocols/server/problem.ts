@@ -23,6 +23,7 @@ export const PROBLEMS = {
   limits_not_accepted: { status: 400 },
   invalid_limits: { status: 400 },
   too_many_limits: { status: 400 },
+  invalid_billing_day: { status: 400 },
   invalid_reservation: { status: 400 },
   invalid_address: { status: 400 },
   unauthorized: { status: 401 },

@@ -16,6 +16,8 @@ export interface Matched extends Counting {
   readonly key: string
   readonly tier?: string | undefined
   readonly override?: OverrideDefinition | undefined
+  /** Only if the rule has `billing_day`: the text of the key's day, or empty if it has none. */
+  readonly billingDay?: string
   /** Present if the limits that apply to the key are being changed for some keys first. */
   readonly group?: KeyGroup
   /** In an answer that describes a limit per region: how all regions together count the key. */
@@ -47,13 +49,29 @@ export function findLimits(
   facts: RequestFacts,
   nowMs: number,
   ofRequest?: LimitSet,
-  { configured, tier }: KnownLimits = NOTHING_KNOWN,
+  known: KnownLimits = NOTHING_KNOWN,
+): Matched {
+  const matched = limitsOfKey(entry, key, facts, nowMs, ofRequest, known)
+  const { name, billingDay: template } = entry.rule
+  if (template === undefined) return matched
+  const given = expandText(template, name, facts)
+  const billingDay = matched.override?.billingDay ?? (given.type === 'key' ? given.key : '')
+  return Object.assign(matched, { billingDay })
+}
+
+function limitsOfKey(
+  entry: CountedRule,
+  key: string,
+  facts: RequestFacts,
+  nowMs: number,
+  ofRequest: LimitSet | undefined,
+  { configured, tier }: KnownLimits,
 ): Matched {
   const { rule, runTimeKeys, overrides } = entry
   const changed = runTimeKeys?.find(key)
   if (changed !== undefined && isInForce(changed, nowMs)) {
-    const { limits, expiresMs } = changed
-    const override = { rule: rule.name, key, limits, expiresMs }
+    const { limits, expiresMs, billingDay } = changed
+    const override = { rule: rule.name, key, limits, expiresMs, billingDay }
     return createMatched(rule, key, individualCounting(rule, limits), override)
   }
   if (configured) return createMatched(rule, key, individualCounting(rule, configured))

@@ -367,7 +367,7 @@ function distinct(found: readonly RuleResolution[]): readonly RuleResolution[] {
 
 function isSimple({ rule, tiers, overrides, runTimeKeys, canaries }: CountedRule): boolean {
   if ((overrides ?? runTimeKeys ?? canaries) !== undefined) return false
-  if (hasDenyActions(rule) || rule.regionLimits !== undefined) return false
+  if (hasDenyActions(rule) || (rule.regionLimits ?? rule.billingDay) !== undefined) return false
   if (rule.adapt !== undefined && rule.priority === 'low') return false
   return rule.mode === 'enforce' && tiers.get(NO_TIER)?.counter === rule.name
 }

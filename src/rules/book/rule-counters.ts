@@ -1,6 +1,6 @@
 import { RULES_MAX } from '../../../cluster/resource-limits.ts'
 import { KEY_RULE_BYTES_MAX } from '../../../crdt/counts.ts'
-import type { Rule } from '../../core/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../core/limiter/policy.ts'
 import { limitsName } from '../../core/limiter/tables/limits-name.ts'
 import {
   BLOCKED,
@@ -15,6 +15,7 @@ import {
   type RuleDefinition,
   type RulesDefinition,
 } from '../definition.ts'
+import { withBillingDays } from '../values/billing-calendar.ts'
 import {
   blockCounterName,
   canHaveOtherLimits,
@@ -90,7 +91,10 @@ export function createRuleEntries(
     const individual = sharedCountings(rule)
     const entries = (overridesOf.get(rule.name) ?? []).map((override): OverrideEntry => {
       const { key, limits, expiresMs } = override
-      const isRule = countsOverridesAsRules || rule.local || areTooLongForName(rule.name, limits)
+      const isRule =
+        countsOverridesAsRules ||
+        rule.local ||
+        areTooLongForName(rule.name, countedLimits(rule, limits))
       const counting = isRule
         ? add(overrideCounterName(rule.name, key), limits)
         : individual(limits)
@@ -162,8 +166,17 @@ function addCoreRule(
   limits: LimitSet,
 ): Counting {
   if (typeof limits === 'string' || rule.mode === 'off') return individualCounting(rule, limits)
-  coreRules.set(name, { name, limits, ...partitionFields(rule), ...decisionFields(rule) })
+  const counted = { name, limits: countedLimits(rule, limits) }
+  coreRules.set(name, { ...counted, ...partitionFields(rule), ...decisionFields(rule) })
   return { counter: name }
+}
+
+/** The limits as the rule counts them: with `billing_day`, its months and years begin on that day. */
+export function countedLimits<Limits extends LimitSet>(
+  { billingDay }: RuleDefinition,
+  limits: Limits,
+): Limits | readonly LimitPolicy[] {
+  return billingDay === undefined || typeof limits === 'string' ? limits : withBillingDays(limits)
 }
 
 /** For a key with other limits than most keys of the rule. */
@@ -173,7 +186,7 @@ export function individualCounting(
   counter = rule.name,
 ): Counting {
   if (rule.mode === 'off') return {}
-  if (typeof limits !== 'string') return { counter, limits }
+  if (typeof limits !== 'string') return { counter, limits: countedLimits(rule, limits) }
   return limits === BLOCKED ? { isBlocked: true } : {}
 }
 

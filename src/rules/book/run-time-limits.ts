@@ -60,6 +60,8 @@ export interface KeyLimit {
   readonly limits: LimitSet
   /** Time in milliseconds since 1970 from which the rules file applies again. */
   readonly expiresMs: number | undefined
+  /** See `OverrideDefinition`. */
+  readonly billingDay?: string | undefined
 }
 
 /** Who has changed a limit at run time, when and why. */

@@ -3,6 +3,7 @@ import { regionCounterName } from '../book/counter-name.ts'
 import type { Matched } from '../book/find-limits.ts'
 import type { CounterResult } from './backend.ts'
 import type { RuleAnswer, RuleCheckResult } from './rule-answer.ts'
+import { toUsage } from './usage.ts'
 
 // Answers are copied with `Object.assign`: an object literal with a spread and more properties takes
 // V8 some microseconds.
@@ -58,9 +59,16 @@ function isLessExact(a: Answer | RuleAnswer, b: Answer | RuleAnswer): boolean {
 export function combineRules(each: readonly RuleAnswer[]): RuleAnswer {
   const answer = enforcedAnswer(each)
   const shadow = answer.allowed ? each.find(({ reason }) => reason === 'shadow') : undefined
-  if (shadow === undefined) return withPermitOf(each, Object.assign({}, answer, { each }))
+  const combined = withPermitOf(each, Object.assign({}, answer, { each }))
+  if (answer.usage !== undefined) {
+    const isComplete = each.every(({ usage }) => usage !== undefined)
+    Object.assign(combined, {
+      usage: isComplete ? each.flatMap(({ usage }) => usage ?? []) : undefined,
+    })
+  }
+  if (shadow === undefined) return combined
   const { rule, reason, shadowed } = shadow
-  return withPermitOf(each, Object.assign({}, answer, { each, rule, reason, shadowed }))
+  return Object.assign(combined, { rule, reason, shadowed })
 }
 
 /** What the rules that are not in shadow mode answer together. */
@@ -89,6 +97,7 @@ export function toRuleAnswer(result: CounterResult, matched: Matched): RuleCheck
     ? { ...matched, counter: result.rule, limits: undefined, everywhere: matched }
     : matched
   const answer: RuleAnswer = Object.assign(result, { rule: name, matched: counted })
+  if (result.limitStates) Object.assign(answer, { usage: toUsage(result.limitStates, matched) })
   if (mode !== 'shadow') return answer
   if (!result.allowed) return applyShadowMode(answer)
   // A rule in shadow mode must not delay the request, neither by a slot nor by a leaky bucket.

@@ -1,4 +1,5 @@
 import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
+import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { RuleBook } from '../book/rule-book.ts'
 import { allOf, type CounterResult, type Flow, type LimiterBackend, run } from './backend.ts'
 import { combineRules, toRuleAnswer } from './combined-answer.ts'
@@ -187,6 +188,8 @@ export class Evaluator {
     const { estimate } = this.#dependencies
     const order = new StepOrder(rules, this.#openCosts, options.isLikelyRefused)
     if (estimate === undefined || options.isProbe || rules.length < 2) return order
+    if (rules[0]?.check.request.account?.usage === 'also')
+      order.putQuotaLast(rules, (request) => this.#limitsOf(request))
     if (options.undoesAll !== undefined) order.protectScarceKeys(rules, estimate)
     else {
       for (const trial of trials) {
@@ -237,18 +240,29 @@ export class Evaluator {
 
   #stepsOf(check: CountedCheck, maxWaitMs: number | undefined, hasOtherRules = false): RuleSteps {
     const { consequences, regionCounters } = this.#dependencies.book
-    const { rule, key, cost, limits, ageMs, timeoutMs, priority } = check.request
+    const { rule, key, cost, limits, ageMs, timeoutMs, priority, account } = check.request
     const consequence = consequences.get(rule)
     // A cached refusal may be older than a reset, and must not start a block. If a check has other rules
     // or may wait, the refusal before it may have been its own, which has drained nothing.
     const waitMs = check.request.maxWaitMs
     const isAskedTwice = consequence !== undefined && (hasOtherRules || waitMs !== undefined)
     const needsOwner = consequence?.block !== undefined || !!waitMs || isAskedTwice
-    const own = { rule, key, cost, limits, ageMs, timeoutMs, maxWaitMs, priority, needsOwner }
+    const own = {
+      rule,
+      key,
+      cost,
+      limits,
+      ageMs,
+      timeoutMs,
+      maxWaitMs,
+      priority,
+      needsOwner,
+      account,
+    }
     const steps = [new Step(own)]
     const inRegion = regionCounters.get(rule)
     if (inRegion !== undefined)
-      steps.push(new Step({ rule: inRegion, key, cost, ageMs, timeoutMs }))
+      steps.push(new Step({ rule: inRegion, key, cost, ageMs, timeoutMs, account }))
     return new RuleSteps(check, steps, consequence)
   }
 
@@ -271,10 +285,13 @@ export class Evaluator {
   /** Undefined if the adjustment changes all steps. */
   #changedSteps(action: Adjustment, { check, steps }: RuleSteps): readonly boolean[] | undefined {
     if (steps.length === 1 || (action !== 'refund' && action !== 'penalise')) return undefined
-    const { rule, limits } = check.request
-    const ofCounter = () =>
-      this.#dependencies.book.coreRules.find(({ name }) => name === rule)?.limits
-    return correctedCounters(limits ?? ofCounter() ?? [], action === 'refund')
+    return correctedCounters(this.#limitsOf(check.request), action === 'refund')
+  }
+
+  #limitsOf({ rule, limits }: CheckRequest): readonly LimitPolicy[] {
+    return (
+      limits ?? this.#dependencies.book.coreRules.find(({ name }) => name === rule)?.limits ?? []
+    )
   }
 }
 

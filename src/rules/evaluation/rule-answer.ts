@@ -2,6 +2,7 @@ import type { Answer, CheckRequest, Reason, Rejection } from '../../core/limiter
 import type { Matched } from '../book/find-limits.ts'
 import type { LimitSet } from '../definition.ts'
 import type { LimitsInput } from '../limits-input.ts'
+import type { LimitUsage } from './usage.ts'
 
 export type { LimitsInput } from '../limits-input.ts'
 
@@ -34,6 +35,11 @@ export interface RuleAnswer extends Omit<Answer, 'reason'> {
    * rule, or only one rule matches.
    */
   readonly each?: readonly RuleAnswer[]
+  /**
+   * Each limit of each rule, if the check has asked for it. Absent if no node with the counts of a key has
+   * answered.
+   */
+  readonly usage?: readonly LimitUsage[] | undefined
 }
 
 /** A check whose limits are known: from a configuration of envoyproxy/ratelimit, Envoy's call, or a tier. */
@@ -54,7 +60,7 @@ export const OTHER_DECISIONS = ['allowed', 'denied'] as const
 export type OtherDecision = (typeof OTHER_DECISIONS)[number]
 
 /** A check of one rule and one key. */
-export interface RuleCheck extends Omit<CheckRequest, 'cost' | 'ageMs' | 'limits'> {
+export interface RuleCheck extends Omit<CheckRequest, 'cost' | 'ageMs' | 'limits' | 'account'> {
   /** Default: the `cost` of the rule, which is 1 unless it is set. */
   readonly cost?: number | undefined
   /** More values of the request. A rule may select its tier by them. */
@@ -73,6 +79,8 @@ export interface RuleCheck extends Omit<CheckRequest, 'cost' | 'ageMs' | 'limits
    * checks pass in order. Default: the answer comes at once.
    */
   readonly wait?: boolean | undefined
+  /** If true, the answer has `used` and `usage`. */
+  readonly usage?: boolean | undefined
   /** Ends the wait of a held check. It is then refused, and frees its place. */
   readonly signal?: AbortSignal | undefined
 }

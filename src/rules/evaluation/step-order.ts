@@ -1,4 +1,5 @@
 import type { CheckRequest, KeyEstimate } from '../../core/limiter/check.ts'
+import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { Flow } from './backend.ts'
 import type { RuleSteps, Step, StepRunner } from './steps.ts'
 
@@ -18,6 +19,8 @@ const CONTESTED_SHARE = 1 / 4
 const DISTANT_TIMEOUT_MS_MIN = 900
 /** Earlier checks need up to three rounds until they have taken their tokens. */
 const PROBE_REPEATS_MAX = 3
+/** A limit with a shorter period is a rate. */
+const QUOTA_PERIOD_MS_MIN = 3_600_000
 /** A power of two. */
 const OPEN_COST_CELLS = 4_096
 
@@ -28,10 +31,12 @@ const ROUND = {
   /** Limits per region, so that a region does not waste the tokens of all regions, and steps that will probably refuse. */
   early: 1,
   ordinary: 2,
-  /** The last round before `punishing`: the only scarce step, or a contested one that punishes. */
+  /** The only scarce step, or a contested one that punishes. */
   late: 3,
+  /** The longest limit of a check that asks for its usage. */
+  quota: 4,
   /** Rules with `block` or `drain_on_deny`, which would punish a key for tokens that it does not keep. */
-  punishing: 4,
+  punishing: 5,
 } as const
 export const ROUNDS: readonly number[] = Object.values(ROUND)
 
@@ -81,6 +86,27 @@ export class StepOrder {
         if (punishesTwice && consequence !== undefined) this.#addProbe(step)
       }
     }
+  }
+
+  /**
+   * An application acts on the `used` of a quota, for example with a mail at 80 %. So the quota must not
+   * count a token that another rule then refuses: the next check would skip a number, or repeat one.
+   */
+  putQuotaLast(
+    rules: readonly RuleSteps[],
+    limitsOf: (request: CheckRequest) => readonly LimitPolicy[],
+  ): void {
+    let quota: Step | undefined
+    let longestMs = QUOTA_PERIOD_MS_MIN - 1
+    for (const { steps, isEnforced } of rules) {
+      const step = steps[0] as Step
+      const periodMs = Math.max(...limitsOf(step.request).map(({ rate }) => rate.periodMs))
+      if (isEnforced && periodMs > longestMs) [quota, longestMs] = [step, periodMs]
+    }
+    if (quota?.round !== ROUND.ordinary) return
+    quota.round = ROUND.quota
+    for (const { steps, consequence } of rules)
+      if (consequence !== undefined) this.#addProbe(steps[0] as Step)
   }
 
   /**
@@ -137,7 +163,7 @@ export class StepOrder {
     for (const steps of this.#unordered) {
       const contested = steps.filter((one) => this.#asksForMoreThan(CONTESTED_SHARE, one))
       const [first] = contested.sort((a, b) => checksLeft(a) - checksLeft(b))
-      if (first === undefined) continue
+      if (first === undefined || first.step.round === ROUND.quota) continue
       first.step.round = first.step.round === ROUND.punishing ? ROUND.late : ROUND.contested
     }
   }

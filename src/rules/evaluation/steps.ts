@@ -86,6 +86,8 @@ export class RuleSteps {
     const answers = this.steps.map(({ result }) => result as Answer)
     // The answer names the owner of the key, for which a check waits longer than for its region.
     const answer = strictest(answers, answers[0])
+    if (answers.length > 1 && answer.limitStates !== undefined)
+      Object.assign(answer, { limitStates: answers.flatMap((one) => one.limitStates ?? []) })
     if (block === undefined) return answer
     return refusalOf(answer, Math.max(answer.retryAfterMs, block.resetMs), {
       remaining: 0,
@@ -108,7 +110,7 @@ export class StepRunner {
 
   /** Asks one counter. An earlier question of the same check has used some of its `timeoutMs`. */
   ask(request: BackendCheck, cost: number, maxWaitMs?: number, receipt?: Receipt): BackendResult {
-    const { rule, key, limits, priority, needsOwner } = request
+    const { rule, key, limits, priority, needsOwner, account } = request
     const timeoutMs = request.timeoutMs && Math.max(1, request.timeoutMs - this.#ageMs)
     return this.backend.check({
       rule,
@@ -120,6 +122,7 @@ export class StepRunner {
       priority,
       needsOwner,
       receipt,
+      account,
     })
   }
 
@@ -172,7 +175,13 @@ export class StepRunner {
     void this.backend.adjust('undo', { rule, key, cost, limits, ageMs, receipt: step.receipt })
     const answer = step.result as Answer
     const remaining = Math.min(answer.limit, answer.remaining + cost)
-    if (answer.allowed) step.result = Object.assign({}, withoutPermit(answer), { remaining })
+    if (!answer.allowed) return
+    step.result = Object.assign(
+      {},
+      withoutPermit(answer),
+      { remaining },
+      usageWithout(answer, cost),
+    )
   }
 
   /**
@@ -182,8 +191,8 @@ export class StepRunner {
    */
   *charge(steps: readonly Step[]): Flow<void> {
     const states = yield* allOf<CounterResult | undefined>(
-      steps.map(({ request: { rule, key, cost, limits }, exceedsBurst, result }) => {
-        const penalty = { rule, key, cost: Math.min(cost, COUNT_MAX), limits }
+      steps.map(({ request: { rule, key, cost, limits, account }, exceedsBurst, result }) => {
+        const penalty = { rule, key, cost: Math.min(cost, COUNT_MAX), limits, account }
         const state = this.backend.adjust('penalise', penalty)
         return exceedsBurst || (result as Answer).decidedBy === 'cache' ? state : undefined
       }),
@@ -220,6 +229,16 @@ export function refusalOf(state: Answer, retryAfterMs: number, more?: Partial<An
     delayMs: undefined,
   } as const
   return Object.assign({}, withoutPermit(state), refusal, more)
+}
+
+/** The usage in an answer after its tokens were given back. */
+function usageWithout({ used, limitStates }: Answer, cost: number): Partial<Answer> | undefined {
+  if (used === undefined) return undefined
+  const lower = (tokens: number) => Math.max(0, tokens - cost)
+  return {
+    used: lower(used),
+    limitStates: limitStates?.map((state) => ({ ...state, used: lower(state.used) })),
+  }
 }
 
 function withoutPermit(answer: Answer): Answer {

@@ -51,11 +51,12 @@ export function createCompiler(shape: Omit<RulesShape, 'overrides'>): RulesCompi
         limits: compile(tier.limits),
       })),
     },
-    compileOverride({ rule, key, limits, expires, reason }) {
+    compileOverride({ rule, key, limits, expires, reason, billing_day: billingDay }) {
       const override = { rule, key, limits: compile(limits) }
-      if (expires === undefined && reason === undefined) return override
+      if ((expires ?? reason ?? billingDay) === undefined) return override
       return {
         ...override,
+        ...(billingDay !== undefined && { billingDay }),
         ...(reason !== undefined && { reason }),
         ...(expires !== undefined && { expiresMs: required(parseExpiry(expires)) }),
       }
@@ -114,6 +115,7 @@ function compileRule(
     ...(key !== undefined && { key: compileKey(key, hasLoosePaths) }),
     onMissingKey:
       missing === 'deny' || missing === 'skip' ? missing : compileKey(missing, hasLoosePaths),
+    ...(rule.billing_day !== undefined && { billingDay: compileTemplate(rule.billing_day) }),
     ...(rule.regions === 'lease' && { regions: rule.regions }),
     ...(rule.tier === undefined
       ? compileOwnLimits(required(rule.limits), compile)

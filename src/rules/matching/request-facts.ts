@@ -35,6 +35,8 @@ export interface RequestFacts {
   readonly maxWaitMs?: number | undefined
   /** See `RuleCheck.wait`. */
   readonly wait?: boolean | undefined
+  /** See `RuleCheck.usage`. */
+  readonly usage?: boolean | undefined
   /** See `RuleCheck.signal`. */
   readonly signal?: AbortSignal | undefined
   /** See `CheckRequest.priority`. */

@@ -13,6 +13,7 @@ export const FEATURES = {
   fixed_window: 'fixed-window',
   first_hit_window: 'opens: first-hit',
   calendar_window: 'calendar-window',
+  billing_day: 'billing_day',
   concurrency: 'concurrency',
   several_limits: 'several limits',
   several_rules: 'several rules',
@@ -111,6 +112,15 @@ export const REFUSALS: readonly Refusal[] = [
     reason: 'all keys of a local rule need the same limits',
     message: (_, rule) =>
       `every node decides the keys of rule ${rule} itself ("decided_by: local"), so all need the same limits: change them for all keys at once`,
+  },
+  {
+    feature: 'billing_day',
+    others: ['local', 'leases', 'regions', 'per_region', 'adapt'],
+    code: 'needs_an_owner',
+    reason:
+      'only the owner of a key knows when its period ends, and a quota that is sold stays whole',
+    message: (other) =>
+      `billing_day needs an owner that decides each check by the whole quota, so it does not work with ${other}: move the quota into a rule of its own`,
   },
   {
     feature: 'on_partition',
@@ -242,6 +252,7 @@ export const REFUSALS: readonly Refusal[] = [
     ),
     only: 'no_strictest',
   },
+  withQuotas(['billing_day'], 'Envoy has only token buckets', 'the billing day has no effect'),
   withQuotas(['shadow'], 'Envoy enforces every quota', 'the rule does not limit the bucket'),
   withQuotas(
     ['block', 'drain'],

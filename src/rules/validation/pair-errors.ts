@@ -144,6 +144,7 @@ function settingsOf({ rule, written, path }: Pick<RuleInFile, 'rule' | 'written'
     ['leases', 'leases', rule.leases === true],
     ['regions', 'regions', written.regions === 'lease'],
     ['per_region', 'limits', rule.regions === 'each' || rule.regionLimits !== undefined],
+    ['billing_day', 'billing_day', rule.billingDay !== undefined],
     ['adapt', 'adapt', rule.adapt !== undefined],
     ['drain', 'drain_on_deny', rule.drainOnDeny],
     ['block', 'block', rule.blockMs !== undefined],

@@ -10,6 +10,7 @@ import { suggestion } from '../../base/documents/suggestion.ts'
 import type { LimitSet, RulesDefinition } from '../definition.ts'
 import { parseNetwork } from '../matching/ip-network.ts'
 import { hasVariables, type KeyTemplate, parseKeyTemplate } from '../matching/key-template.ts'
+import { BILLING_DAY_FORMS, parseBillingDay } from '../values/billing-day.ts'
 import { parseExpiry, parseTimestamp } from '../values/timestamp.ts'
 import { isMapping, type Mapping, validateDuration, validateLimit } from './limit-errors.ts'
 import { TIER_NAME } from './tier-names.ts'
@@ -110,8 +111,10 @@ function validateNetworks(path: Path, networks: unknown): UnlocatedError[] {
   })
 }
 
+const TEMPLATE_FIELDS = ['key', 'on_missing_key', 'tier', 'billing_day'] as const
+
 function validateTemplates(path: Path, rule: Mapping): UnlocatedError[] {
-  return (['key', 'on_missing_key', 'tier'] as const).flatMap((field): UnlocatedError[] => {
+  return TEMPLATE_FIELDS.flatMap((field): UnlocatedError[] => {
     const text = rule[field]
     if (typeof text !== 'string' || text === '') return []
     if (field === 'on_missing_key' && (text === 'deny' || text === 'skip')) return []
@@ -127,11 +130,16 @@ function validateTemplates(path: Path, rule: Mapping): UnlocatedError[] {
 }
 
 function missingVariableError(
-  field: 'key' | 'on_missing_key' | 'tier',
+  field: (typeof TEMPLATE_FIELDS)[number],
   template: KeyTemplate,
 ): Mistake | undefined {
   const { text } = template
   if (field === 'tier' || hasVariables(template)) return undefined
+  if (field === 'billing_day') {
+    if (parseBillingDay(text) !== undefined) return undefined
+    const message = `${quote(text)} has no variable and is no date: write "{descriptor.since}" for a date in each check, or one for all keys such as 2026-01-31`
+    return { code: 'time_malformed', message }
+  }
   if (field === 'on_missing_key') {
     const hint = suggestion(text, ['deny', 'skip'])
     const message = `${quote(text)} is not deny, skip or a template with a variable ${hint}`
@@ -221,7 +229,7 @@ function validateOverride(
   rules: readonly string[],
 ): UnlocatedError[] {
   const errors: UnlocatedError[] = []
-  const { rule, expires } = override
+  const { rule, expires, billing_day: billingDay } = override
   if (typeof rule === 'string') {
     const rulePath = [...path, 'rule']
     if (!rules.includes(rule)) {
@@ -229,11 +237,25 @@ function validateOverride(
       errors.push(errorAt('rule_unknown', rulePath, 'value', message))
     }
   }
+  if (typeof billingDay === 'string' && parseBillingDay(billingDay) === undefined) {
+    const message = `billing_day ${quote(billingDay)} is not a date: ${BILLING_DAY_FORMS}`
+    errors.push(errorAt('time_malformed', [...path, 'billing_day'], 'value', message))
+  }
   if (typeof expires === 'string' && parseExpiry(expires) === undefined) {
     const message = `expires ${quote(expires)} is not a time: write it like ${similarTime(expires)}`
     errors.push(errorAt('time_malformed', [...path, 'expires'], 'value', message))
   }
   return errors
+}
+
+/** Finds the overrides with a billing day that their rule would ignore. */
+export function validateBillingDays({ rules, overrides }: RulesDefinition): UnlocatedError[] {
+  const accepting = new Set(rules.flatMap(({ name, billingDay }) => (billingDay ? name : [])))
+  return overrides.flatMap(({ rule, billingDay }, index) => {
+    if (billingDay === undefined || accepting.has(rule)) return []
+    const message = `the limits of rule ${quote(rule)} follow the calendar: give the rule billing_day: "{descriptor.since}", or remove this one`
+    return errorAt('property_alone', ['overrides', `${index}`, 'billing_day'], 'key', message)
+  })
 }
 
 /** The time in UTC if only parts are missing, otherwise an example. */

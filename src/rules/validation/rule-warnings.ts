@@ -9,6 +9,7 @@ import {
 } from '../definition.ts'
 import { literalText } from '../matching/wildcard.ts'
 import { renderLimit } from '../render-limit.ts'
+import { followsBillingDay } from '../values/billing-calendar.ts'
 import { mayChoose } from './tier-names.ts'
 
 /**
@@ -30,10 +31,36 @@ export function findWarnings(definition: RulesDefinition, nowMs: number): Unloca
     ...overrides.flatMap(({ limits }, index) =>
       warnAboutRedundantLimits(['overrides', `${index}`], limits),
     ),
+    ...warnAboutUnusedBillingDays(definition),
     ...warnAboutUnusedTiers(definition),
     ...warnAboutExpiredOverrides(overrides, nowMs),
     ...warnAboutShadowedOverrides(overrides),
   ]
+}
+
+/** A typical cause is `1000/30d` in place of `1000/month`. */
+function warnAboutUnusedBillingDays({
+  rules,
+  tiers,
+  overrides,
+}: RulesDefinition): UnlocatedError[] {
+  const hasQuota = ({ limits }: { readonly limits: RuleDefinition['limits'] }) =>
+    Array.isArray(limits) && limits.some(followsBillingDay)
+  return rules.flatMap((rule, index): UnlocatedError[] => {
+    if (rule.billingDay === undefined || rule.limitsFromRequest || rule.mode === 'off') return []
+    const ofKeys = overrides.filter((override) => override.rule === rule.name)
+    if ((isTiered(rule.limits) ? tiers : [rule]).some(hasQuota) || ofKeys.some(hasQuota)) return []
+    const message =
+      'billing_day has no effect, because the rule has no limit per month or year: write a rate such as 1000/month, or remove it'
+    return [
+      {
+        path: ['rules', `${index}`, 'billing_day'],
+        at: 'key',
+        code: 'billing_day_unused',
+        message,
+      },
+    ]
+  })
 }
 
 /**

@@ -47,6 +47,15 @@ const DecidedBySchema = Type.Enum(['owner', 'local'], {
   default: 'owner',
 })
 
+const BillingDayTemplateSchema = Type.String({
+  title: 'a template such as {descriptor.since}, or a date',
+  description:
+    'The start of the subscription of a key. Its limits per month and year renew on that day. Default: they follow the calendar.',
+  minLength: 1,
+  maxLength: TEXT_CHARACTERS_MAX,
+  examples: ['{descriptor.since}'],
+})
+
 const TiersCountSchema = Type.Enum(['apart', 'together'], {
   type: 'string',
   title: 'one of apart and together',
@@ -276,6 +285,7 @@ function ruleSchema<L extends TSchema>(limits: L) {
         }),
       ),
       tiers_count: Type.Optional(TiersCountSchema),
+      billing_day: Type.Optional(BillingDayTemplateSchema),
       limits_from_request: Type.Optional(
         Type.Boolean({
           title: 'true or false',
@@ -399,6 +409,15 @@ function overridesSchema<L extends TSchema>(limits: L) {
         examples: ['acme-*'],
       }),
       limits,
+      billing_day: Type.Optional(
+        Type.String({
+          title: 'a date such as 2026-01-31',
+          description:
+            'The start of the subscription, for a rule with `billing_day`. Default: that of the check.',
+          maxLength: TEXT_CHARACTERS_MAX,
+          examples: ['2026-01-31', '2026-01-31T09:30:00Z'],
+        }),
+      ),
       expires: Type.Optional(
         Type.String({
           title: 'a time such as 2026-12-31T00:00:00Z',

@@ -4,7 +4,7 @@ import { SHARED_TABLES_MAX } from '../../core/limiter/check-validation.ts'
 import { createLimit } from '../../core/limiter/limit.ts'
 import { sharedTableName } from '../../core/limiter/tables/shared-table.ts'
 import { canHaveOtherLimits, SHARED_NAME_LENGTH_MAX } from '../book/counter-name.ts'
-import { areTooLongForName } from '../book/rule-counters.ts'
+import { areTooLongForName, countedLimits } from '../book/rule-counters.ts'
 import { countsTiersTogether, type LimitSet, type RulesDefinition } from '../definition.ts'
 
 /** Finds rules whose names are too long for individual limits. */
@@ -27,7 +27,7 @@ export function validateNameLengths({ rules, overrides }: RulesDefinition): Unlo
 export function validateTierLengths({ rules, tiers }: RulesDefinition): UnlocatedError[] {
   const together = rules.filter(countsTiersTogether)
   return tiers.flatMap(({ name, limits }): UnlocatedError[] => {
-    const rule = together.find((one) => areTooLongForName(one.name, limits))
+    const rule = together.find((one) => areTooLongForName(one.name, countedLimits(one, limits)))
     if (rule === undefined) return []
     const message = `tier "${name}" has too many limits for rule "${rule.name}" with tiers_count: together: use fewer`
     return [{ path: ['tiers', name, 'limits'], at: 'key', code: 'malformed_value', message }]

@@ -3,7 +3,12 @@ import { removeDuplicates, toSchemaErrors } from '../../base/documents/schema-er
 import type { RulesDefinition } from '../definition.ts'
 import { compileRules } from '../loading/compile.ts'
 import { findPairErrors, withPairReason } from './pair-errors.ts'
-import { validateCosts, validateLimitList, validateSemantics } from './rule-errors.ts'
+import {
+  validateBillingDays,
+  validateCosts,
+  validateLimitList,
+  validateSemantics,
+} from './rule-errors.ts'
 import type { RulesShape } from './schema.ts'
 import {
   validateNameLengths,
@@ -39,6 +44,7 @@ export function validateRules(
   const limitErrors = [
     ...removeDuplicates(misplaced),
     ...validateCosts(definition),
+    ...validateBillingDays(definition),
     ...findPairErrors(definition, value as RulesShape),
     ...validateNameLengths(definition),
     ...validateTierLengths(definition),

@@ -4,6 +4,18 @@ export type CalendarUnitName = (typeof CALENDAR_UNITS)[number]
 
 export const UTC = 'UTC'
 
+/** Begins the name of a `Calendar` whose months or years follow the billing day of each key. */
+export const BILLING_PREFIX = 'billing-'
+
+/** Splits a name such as `month Europe/Berlin` or `billing-year UTC`. */
+export function parseCalendarName(name: string) {
+  const hasBillingDay = name.startsWith(BILLING_PREFIX)
+  const [unit = '', timeZone = ''] = name
+    .slice(hasBillingDay ? BILLING_PREFIX.length : 0)
+    .split(' ')
+  return { unit, timeZone, hasBillingDay }
+}
+
 export const MINUTE_MS = 60_000
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS
@@ -25,8 +37,8 @@ export function longestUnitMs(unit: CalendarUnitName, timeZone: string): number 
  * nodes must agree on, it has no additional hour in zones without clock changes.
  */
 export function calendarWindowMs(name: string): number {
-  const [unit = '', timeZone = UTC] = name.split(' ')
-  return longestUnitMs(unit as CalendarUnitName, changesClocks(timeZone) ? timeZone : UTC)
+  const { unit, timeZone } = parseCalendarName(name)
+  return longestUnitMs(unit as CalendarUnitName, changesClocks(timeZone || UTC) ? timeZone : UTC)
 }
 
 /** Compares the offsets in all months, because some zones change their clocks for one month only. */

@@ -1,11 +1,14 @@
 import { Temporal } from 'temporal-polyfill'
 import type { Calendar, CalendarUnit } from '../../core/limiter/policy.ts'
+import { BILLING_UNITS, createBillingCalendar, isBillingUnit } from './billing-calendar.ts'
 import {
+  BILLING_PREFIX,
   CALENDAR_UNITS,
   type CalendarUnitName,
   DAY_MS,
   HOUR_MS,
   MINUTE_MS,
+  parseCalendarName,
   UTC,
 } from './calendar-unit.ts'
 
@@ -72,9 +75,11 @@ export function createCalendar(unit: CalendarUnitName, timeZone: string): Calend
 
 /** The calendar with this name. Undefined if the unit or the time zone does not exist. */
 export function calendarNamed(name: string): Calendar | undefined {
-  const [unitName, timeZone = ''] = name.split(' ')
+  const { unit: unitName, timeZone, hasBillingDay } = parseCalendarName(name)
   const unit = CALENDAR_UNITS.find((known) => known === unitName)
-  return unit !== undefined && timeZones.has(timeZone) ? createCalendar(unit, timeZone) : undefined
+  if (unit === undefined || !timeZones.has(timeZone)) return undefined
+  if (!hasBillingDay) return createCalendar(unit, timeZone)
+  return isBillingUnit(unit) ? createBillingCalendar(unit, timeZone) : undefined
 }
 
 /** The names of all calendars, except those with former names of time zones. */
@@ -82,6 +87,7 @@ export const calendarNames: Iterable<string> = {
   *[Symbol.iterator]() {
     for (const zone of timeZones.names) {
       for (const unit of CALENDAR_UNITS) yield `${unit} ${zone}`
+      for (const unit in BILLING_UNITS) yield `${BILLING_PREFIX}${unit} ${zone}`
     }
   },
 }

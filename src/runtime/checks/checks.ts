@@ -15,6 +15,7 @@ import {
   type RuleCheck,
   type RuleCheckResult,
 } from '../../rules/evaluation/rule-answer.ts'
+import type { KeyUsage } from '../../rules/evaluation/usage.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { CheckResult, Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
@@ -24,6 +25,7 @@ import { type CheckShedding, OVERLOADED_REJECTION } from './check-shedding.ts'
 import { EnvoyCalls } from './envoy-calls.ts'
 import { KeyResets } from './key-resets.ts'
 import { LastTiers } from './last-tiers.ts'
+import { readUsage } from './read-usage.ts'
 import { RegionResets } from './region-resets.ts'
 import type { ReservationIds } from './reservation-ids.ts'
 import {
@@ -199,7 +201,12 @@ export class Checks {
 
   /** The state of a key, for the node's own use. It takes no tokens, and does not count as a check. */
   peek(check: ConfiguredCheck): RuleCheckResult | Promise<RuleCheckResult> {
-    return this.#evaluator.check({ ...check, cost: 0 })
+    return this.#evaluator.check({ ...check, cost: 0, usage: true })
+  }
+
+  /** See `readUsage`. */
+  usage(request: Parameters<typeof readUsage>[1]): Promise<KeyUsage[] | Rejection> {
+    return readUsage(this.#evaluator, request)
   }
 
   /** See `Driver.awaitsTier`. */
@@ -333,9 +340,9 @@ export class Checks {
     input: CheckInput,
     decide: (group: CheckGroup, options: VerdictOptions) => Verdict | Promise<Verdict>,
   ): Promise<Verdict | Rejection> {
-    const { maxWaitMs = 0, signal, timeoutMs, priority } = subjectOf(input)
+    const { maxWaitMs = 0, signal, timeoutMs, priority, usage } = subjectOf(input)
     const prepare = (delayMs: number) =>
-      this.#evaluator.prepare(input, { timeoutMs, priority, maxWaitMs: delayMs })
+      this.#evaluator.prepare(input, { timeoutMs, priority, usage, maxWaitMs: delayMs })
     const held = await this.#waitingRoom.hold({
       maxWaitMs,
       signal,

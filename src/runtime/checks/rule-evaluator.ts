@@ -26,6 +26,7 @@ import {
 } from '../../rules/evaluation/rule-answer.ts'
 import type { EstimateKey } from '../../rules/evaluation/step-order.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
+import { accountOf, type UsageOption } from './accounts.ts'
 import { unknownRule } from './unknown-rule.ts'
 
 export interface RuleEvaluatorDependencies {
@@ -48,7 +49,9 @@ export type CheckInput =
   | { readonly facts: RequestFacts; readonly cost?: number | undefined }
 
 /** What applies to all steps of a check. */
-type CheckOptions = Pick<CheckRequest, 'timeoutMs' | 'maxWaitMs' | 'priority'>
+interface CheckOptions extends Pick<CheckRequest, 'timeoutMs' | 'maxWaitMs' | 'priority'> {
+  readonly usage?: UsageOption
+}
 
 const noDescriptor = (): undefined => undefined
 
@@ -122,13 +125,16 @@ export class RuleEvaluator {
     known: KnownLimits,
   ): PreparedCheck | undefined {
     const matched = this.book.named(rule, key, noDescriptor, this.#nowMs(), limits, known)
-    return matched && this.#prepareMatched(matched, 0, {})
+    const prepared = matched && this.#prepareMatched(matched, 0, {})
+    return prepared?.type === 'rejected' ? undefined : prepared
   }
 
   /** Most checks name a rule that has nothing but its limits. Its counter answers them directly. */
   #simpleRequest(input: CheckInput): CheckRequest | undefined {
     if (!('rule' in input) || isJoint(input)) return undefined
-    if (input.limits !== undefined || input.configured) return undefined
+    if (input.limits !== undefined || input.configured || input.usage) return undefined
+    // The counter gets the check itself, in which a program may have any field.
+    if ((input as CheckRequest).account !== undefined) return undefined
     const cost = this.book.simpleCost(input.rule)
     return cost === undefined ? undefined : withDefaultCost(input, cost)
   }
@@ -156,11 +162,14 @@ export class RuleEvaluator {
     const limits = this.book.readLimits(undefined, facts.limits)
     if (isRejection(limits)) return limits
     const { matched, missing } = this.book.resolve(facts, this.#nowMs(), limits)
-    const checks = [
-      ...missing.map((one) => answered(this.#missingKeyAnswer(one))),
-      ...matched.map((one) => this.#prepareMatched(one, cost, options)),
-    ]
-    if (checks.length === 0) checks.push(answered(uncountedAnswer(this.#nodeName, '', 'no_rule')))
+    const checks = missing.map((one) => answered(this.#missingKeyAnswer(one), options.usage))
+    for (const one of matched) {
+      const prepared = this.#prepareMatched(one, cost, options)
+      if (prepared.type === 'rejected') return prepared
+      checks.push(prepared)
+    }
+    if (checks.length === 0)
+      checks.push(answered(uncountedAnswer(this.#nodeName, '', 'no_rule'), options.usage))
     return { checks: this.#withValidShadows(checks) }
   }
 
@@ -197,7 +206,10 @@ export class RuleEvaluator {
       const { matched } = check
       const reason = code === 'invalid_key' ? 'key_missing' : 'overloaded'
       const refusal = uncountedAnswer(this.#nodeName, matched.rule.name, reason)
-      return answered(applyShadowMode({ ...refusal, matched }))
+      return answered(
+        applyShadowMode({ ...refusal, matched }),
+        check.request.account?.usage === 'also',
+      )
     })
   }
 
@@ -213,19 +225,22 @@ export class RuleEvaluator {
     const matched = this.book.named(rule, key, descriptor, this.#nowMs(), limits, known)
     if (matched === undefined) return unknownRule(rule, this.book, this.#areRulesDiffering())
     const prepared = this.#prepareMatched(matched, cost, options)
-    if (prepared.type === 'counted') return prepared
+    if (prepared.type !== 'answered') return prepared
     return validateAdjustment({ rule, key, cost: cost ?? matched.rule.cost }) ?? prepared
   }
 
   #prepareMatched(
     matched: Matched,
     cost: number | undefined,
-    { timeoutMs, maxWaitMs, priority }: CheckOptions,
-  ): PreparedCheck {
+    { timeoutMs, maxWaitMs, priority, usage }: CheckOptions,
+  ): PreparedCheck | Rejection {
     const { counter, key, rule, limits, isBlocked } = matched
     if (counter === undefined) {
-      return answered(isBlocked ? this.#blockedAnswer(matched) : this.#unlimitedAnswer(matched))
+      const answer = isBlocked ? this.#blockedAnswer(matched) : this.#unlimitedAnswer(matched)
+      return answered(answer, usage)
     }
+    const account = accountOf(matched, usage)
+    if (account !== undefined && 'code' in account) return account
     const request = {
       rule: counter,
       key,
@@ -234,6 +249,7 @@ export class RuleEvaluator {
       timeoutMs,
       maxWaitMs,
       priority: rule.priority === 'low' ? rule.priority : priority,
+      account,
     }
     return { type: 'counted', matched, request }
   }
@@ -304,8 +320,9 @@ export function onlyResult({ results }: Verdict): RuleCheckResult {
   return results[0] as RuleCheckResult
 }
 
-function answered(answer: RuleAnswer): PreparedCheck {
-  return { type: 'answered', answer }
+/** A rule that counts nothing has no limits to list in the usage. */
+function answered(answer: RuleAnswer, usage: UsageOption): PreparedCheck {
+  return { type: 'answered', answer: usage ? Object.assign(answer, { usage: [] }) : answer }
 }
 
 function matchedOf(check: PreparedCheck): Matched | undefined {
@@ -317,7 +334,7 @@ function isSameKey(a: Matched | undefined, b: Matched | undefined): boolean {
 }
 
 const STEP_FIELDS = ['rule', 'key', 'cost', 'descriptor', 'limits']
-const CHECK_FIELDS = ['timeoutMs', 'maxWaitMs', 'wait', 'signal', 'priority']
+const CHECK_FIELDS = ['timeoutMs', 'maxWaitMs', 'wait', 'signal', 'priority', 'usage']
 
 /** A program without types can pass any value. A misplaced field would silently have no effect. */
 function findJointMistake(check: JointCheck): string | undefined {

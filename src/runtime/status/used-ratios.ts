@@ -1,9 +1,9 @@
 import { oldestLive, sliceAt } from '../../../crdt/sliced-counter.ts'
-import { countedLevel } from '../../core/limiter/algorithms/counted-level.ts'
+import { unitsInUse } from '../../core/limiter/key-usage.ts'
 import type { Limit } from '../../core/limiter/limit.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import type { KeyStore } from '../../core/limiter/store/key-store.ts'
-import { ACTING, PARTITION_MULTIPLIED } from '../../core/limiter/store/key-table.ts'
+import { ACTING } from '../../core/limiter/store/key-table.ts'
 
 /** Maximum number of table rows that are sampled for each rule. */
 const SAMPLE_ROWS = 1_000
@@ -38,16 +38,12 @@ function highestRatio(store: KeyStore, nowMs: number): number {
 }
 
 /**
- * The level of a bucket is made for safe decisions, and can be above the use: a share of a third
- * charges each token three times, and a new decider assumes that tokens were taken as late as
- * possible. So the counts replace the charges, and must prove every excess.
+ * The level of a bucket is made for safe decisions, and can be above the use: a new decider assumes that
+ * tokens were taken as late as possible. So the counts must prove every excess.
  */
 function usedUnits(store: KeyStore, row: number, index: number, nowMs: number): number {
   const limit = store.limits[index] as Limit
-  let level = store.level(row, index, nowMs)
-  if (store.table.hasFlag(row, PARTITION_MULTIPLIED)) {
-    level = Math.min(level, countedLevel(limit, store, row, index, nowMs))
-  }
+  const level = unitsInUse(store, row, index, nowMs)
   if (level <= limit.capacityUnits || limit.drainPerMs === 0) return level
   const lowest = lowestLevel(store, row, index, nowMs)
   if (lowest <= limit.capacityUnits) return limit.capacityUnits

@@ -1,10 +1,11 @@
 import type { RejectionCode } from '../../core/limiter/check.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
+import type { KeyUsage } from '../../rules/evaluation/usage.ts'
 import { type FailureCode, LimiterFailure } from './failure.ts'
 
 /** The decision of a node, as in its response. */
 export interface Decided
-  extends Omit<RuleAnswer, 'type' | 'limitIndex' | 'matched' | 'missing' | 'each'> {
+  extends Omit<RuleAnswer, 'type' | 'limitIndex' | 'limitStates' | 'matched' | 'missing' | 'each'> {
   /** Only for a check with `all`: the answer of each step, in their order. */
   readonly steps?: readonly Decided[]
   readonly failure?: undefined
@@ -27,6 +28,7 @@ export interface FallbackAnswer {
   /** 0 if allowed. Otherwise the milliseconds after which a retry is useful. */
   readonly retryAfterMs: number
   readonly failure: { readonly code: FailureCode; readonly detail: string }
+  readonly usage?: undefined
 }
 
 export type ClientAnswer = NodeAnswer | FallbackAnswer
@@ -68,6 +70,11 @@ export interface FailedAdjustment {
   }
 }
 
+/** The answer to `usage`: one element for each key in their order, or why there are none. */
+export type UsageAnswer =
+  | { readonly keys: readonly KeyUsage[]; readonly failure?: undefined }
+  | { readonly keys?: undefined; readonly failure: FallbackAnswer['failure'] }
+
 const LIMIT_HEADER = /^(x-)?ratelimit(-|$)|^retry-after$/
 
 /** The header fields of a response, with names in lower case. */
@@ -99,6 +106,15 @@ export function parseBatchAnswers(body: unknown, count: number): (Decided | Reje
   if (!answers.every((answer) => isDecision(answer) || isRejectedCheck(answer)))
     throw invalidAnswer()
   return answers
+}
+
+/** @throws LimiterFailure if this is not the response of a node. */
+export function parseKeyUsages(body: unknown, keys: readonly string[]): KeyUsage[] {
+  const found = isObject(body) ? body.keys : undefined
+  if (!Array.isArray(found) || found.length !== keys.length || !found.every(isObject))
+    throw invalidAnswer()
+  // The node knows only the hash of a long key.
+  return found.map((one, index) => ({ ...one, key: keys[index] }) as KeyUsage)
 }
 
 /** Checks only the fields that programs rely on, because other versions may have different ones. */

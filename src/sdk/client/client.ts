@@ -7,6 +7,7 @@ import type {
   FailedAdjustment,
   ReserveAnswer,
   SettledReservation,
+  UsageAnswer,
 } from './answer.ts'
 import type { KeysAnswer } from './keys-answer.ts'
 import type { Priority } from './priority.ts'
@@ -21,7 +22,7 @@ export interface Check {
    * Default: the cost of the rule.
    */
   readonly cost?: number | undefined
-  /** Names and values by which the rule can choose its tier. */
+  /** Names and values by which the rule can choose its tier and billing day. */
   readonly descriptors?: Readonly<Record<string, string>> | undefined
   /**
    * The limits of this key, such as `[{ rate: '5000/m', burst: 500 }]`. The rule must allow it with
@@ -35,21 +36,32 @@ export interface Check {
    * `slot`, `check`, `checkAll` and `reserve`.
    */
   readonly maxWaitMs?: number | undefined
+  /**
+   * If true, the answer says what the key has used of each limit. Only for `slot`, `check`, `checkAll` and
+   * `reserve`.
+   */
+  readonly usage?: boolean | undefined
 }
 
 /** One rule of a joint check, with its own key and cost. */
-export type Step = Omit<Check, 'compare' | 'maxWaitMs'>
+export type Step = Omit<Check, 'compare' | 'maxWaitMs' | 'usage'>
 
 /** Several rules with one verdict: all steps take their tokens, or none does. */
-export interface StepsCheck extends Pick<Check, 'maxWaitMs'> {
+export interface StepsCheck extends Pick<Check, 'maxWaitMs' | 'usage'> {
   /** 1 to 8 steps. No two of them have the same rule and key. */
   readonly all: readonly Step[]
 }
 
 /** The same check for many keys of one rule. */
-export interface KeysCheck extends Omit<Check, 'key' | 'compare' | 'maxWaitMs'> {
+export interface KeysCheck extends Omit<Check, 'key' | 'compare' | 'maxWaitMs' | 'usage'> {
   /** 1 to 1,000 keys. */
   readonly keys: readonly string[]
+}
+
+/** A question about keys of one rule. A key's own values have precedence over those for all keys. */
+export interface UsageQuestion extends Pick<Check, 'rule' | 'descriptors' | 'limits'> {
+  /** Up to 1,000 keys. */
+  readonly keys: readonly (string | Pick<Check, 'key' | 'descriptors' | 'limits'>)[]
 }
 
 /** A check whose cost is an estimate. */
@@ -153,10 +165,18 @@ export interface Client {
 }
 
 /**
- * What `createClient` returns: a `Client` that also takes several rules in one check. `Client` itself
- * does not require this, because programs implement it.
+ * A `Client` that also takes several rules in one check. `Client` itself does not require this, because
+ * programs implement it.
  */
 export type JointClient = Client & JointClientCalls
+
+/** What `createClient` returns: a `JointClient` that also reads the usage of keys. */
+export type UsageClient = JointClient & UsageClientCalls
+
+interface UsageClientCalls {
+  /** What keys have used of each limit. It changes nothing. `onFailure` does not apply. */
+  usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer>
+}
 
 interface JointClientCalls {
   check(check: Check | StepsCheck, options?: CallOptions): Promise<ClientAnswer>

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
 import { FieldWarnings } from '../../base/options/field-warnings.ts'
-import type { JointClient } from './client.ts'
+import type { UsageClient } from './client.ts'
 import {
   COMMON_OPTIONS,
   type CommonClientOptions,
@@ -43,6 +43,7 @@ const CHECK_FIELDS = [
   'forMs',
   'compare',
   'maxWaitMs',
+  'usage',
 ]
 
 /**
@@ -50,7 +51,7 @@ const CHECK_FIELDS = [
  *
  * @throws Error for an invalid option.
  */
-export function createClient(options: ClientOptions): JointClient {
+export function createClient(options: ClientOptions): UsageClient {
   assertOptions('createClient', options, CLIENT_OPTIONS)
   const { onFailure, deadlineMs, token } = readCommonOptions(options)
   const upstreams = readEndpoints(options.url, ENDPOINT_FORMAT).map((endpoint) => {

@@ -13,20 +13,24 @@ import {
   parseAnswer,
   parseBatchAnswers,
   parseDecision,
+  parseKeyUsages,
   type RejectedCheck,
   type ReserveAnswer,
   type SettledReservation,
+  type UsageAnswer,
 } from './answer.ts'
 import type {
   CallOptions,
   Check,
-  JointClient,
   KeysCheck,
   ReserveCheck,
   ReserveStepsCheck,
   Settlement,
+  Step,
   StepsCheck,
   StepsSettlement,
+  UsageClient,
+  UsageQuestion,
 } from './client.ts'
 import { type FailureCode, LimiterFailure } from './failure.ts'
 import { fittingKey, type Sha256 } from './keys.ts'
@@ -74,6 +78,7 @@ type ProbeRequest = Pick<NodeRequest<unknown>, 'path' | 'body'>
 const NO_OPTIONS: CallOptions = {}
 const CHECK_PATH = '/v1/check'
 const RESERVE_PATH = '/v1/reserve'
+const USAGE_PATH = '/v1/usage'
 /** The longest `maxWaitMs` that nodes accept. */
 const MAX_WAIT_MS = 60_000
 /** Characters of a check on a stream. A longer one may be above the limit of a request. */
@@ -82,7 +87,7 @@ const STREAMED_LENGTH_MAX = 4_096
 const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}(?:-[\w-]{0,64})?$/
 
 /** The calls of `weir/client` and `weir/fetch`, which bring their own pools. */
-export class HttpClient implements JointClient {
+export class HttpClient implements UsageClient {
   readonly #upstreams: readonly Upstream[]
   readonly #router: Router
   readonly #options: HttpClientOptions
@@ -152,7 +157,10 @@ export class HttpClient implements JointClient {
         path: CHECK_PATH,
         body: JSON.stringify({ checks: bodies }),
         isRepeatable: true,
-        newField: checks.some(isJoint) ? 'all' : undefined,
+        newField: bodies
+          .map((body) => newFieldOf(CHECK_PATH, body))
+          .sort()
+          .findLast(Boolean),
         parse: ({ body }) =>
           parseBatchAnswers(body, checks.length).map((answer, index) =>
             this.#withFallback(answer, firstStepOf(checks[index]).rule),
@@ -183,6 +191,35 @@ export class HttpClient implements JointClient {
     )
   }
 
+  async usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer> {
+    const { rule, descriptors, limits } = question
+    if (!Array.isArray(question.keys)) throw new Error('usage: "keys" must be a list of keys')
+    const asked = (question.keys as UsageQuestion['keys']).map((one): Omit<Step, 'rule'> => {
+      return typeof one === 'object' && one !== null ? one : { key: one }
+    })
+    const keys = asked.map((one) => {
+      const key = fittingKey(one.key, this.#options.sha256)
+      return { key, descriptors: one.descriptors, limits: one.limits }
+    })
+    return this.#call<UsageAnswer>(
+      {
+        path: USAGE_PATH,
+        body: JSON.stringify({ rule, keys, descriptors, limits }),
+        isRepeatable: true,
+        newField: USAGE_PATH,
+        parse: ({ body }) => ({
+          keys: parseKeyUsages(
+            body,
+            asked.map(({ key }) => key),
+          ),
+        }),
+        probe: () => probeOf({ rule, key: rule }),
+        fallback: ({ code, message }) => ({ failure: { code, detail: message } }),
+      },
+      options,
+    )
+  }
+
   async reserve(
     check: ReserveCheck | ReserveStepsCheck,
     options?: CallOptions,
@@ -195,7 +232,7 @@ export class HttpClient implements JointClient {
         if (canNodesWait) return await this.#reserve({ ...body, maxWaitMs }, options)
       } catch (error) {
         const isTooOld = error instanceof WeirRequestError && error.code === NODE_TOO_OLD
-        if (!isTooOld || isJoint(check)) throw error
+        if (!isTooOld || isJoint(check) || check.usage) throw error
         canNodesWait = false
       }
       return this.#reserve({ ...body, maxWaitMs: undefined }, options)
@@ -255,14 +292,14 @@ export class HttpClient implements JointClient {
 
   async refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
     return this.#callForKey<FailedAdjustment>(
-      { ...ADJUSTMENT, path: '/v1/refund', check: this.#toBody(check) },
+      { ...ADJUSTMENT, path: '/v1/refund', check: this.#toAdjustment(check) },
       options,
     )
   }
 
   async penalty(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
     return this.#callForKey<FailedAdjustment>(
-      { ...ADJUSTMENT, path: '/v1/penalty', check: this.#toBody(check) },
+      { ...ADJUSTMENT, path: '/v1/penalty', check: this.#toAdjustment(check) },
       options,
     )
   }
@@ -287,6 +324,11 @@ export class HttpClient implements JointClient {
       for (const step of check.all) this.#options.fieldWarnings?.examine(step)
     }
     return toRequestBody(check, this.#options.sha256)
+  }
+
+  /** Programs often give back what they have checked, with the same object. */
+  #toAdjustment(check: Check): Check | StepsCheck {
+    return { ...this.#toBody(check), usage: undefined }
   }
 
   close(): Promise<void> {
@@ -441,9 +483,10 @@ function toFailedAdjustment(failure: LimiterFailure): FailedAdjustment {
 
 const ADJUSTMENT = { isRepeatable: false, fallback: toFailedAdjustment }
 
-/** The field of a check that nodes of release 0.3.0 do not know at this path. */
+/** The newest field of a check that nodes of earlier releases do not know at this path. */
 function newFieldOf(path: string, check: CheckBody): string | undefined {
   if (path !== CHECK_PATH && path !== RESERVE_PATH) return undefined
+  if (check.usage) return 'usage'
   if (isJoint(check)) return 'all'
   return path === RESERVE_PATH && check.maxWaitMs !== undefined ? 'maxWaitMs' : undefined
 }

@@ -1,4 +1,5 @@
 export type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
+export type { KeyUsage, LimitUsage } from '../../rules/evaluation/usage.ts'
 export type {
   BatchAnswer,
   ClientAnswer,
@@ -11,6 +12,7 @@ export type {
   RejectedCheck,
   ReserveAnswer,
   SettledReservation,
+  UsageAnswer,
 } from './answer.ts'
 export type {
   CallOptions,
@@ -24,6 +26,8 @@ export type {
   Step,
   StepsCheck,
   StepsSettlement,
+  UsageClient,
+  UsageQuestion,
 } from './client.ts'
 export { type ClientOptions, createClient } from './create-client.ts'
 export type { FailureCode } from './failure.ts'

@@ -14,12 +14,14 @@ export function isJoint(check: Check | StepsCheck): check is StepsCheck {
  */
 export function toRequestBody(check: Check | StepsCheck, sha256: Sha256): Check | StepsCheck {
   const { rule, cost, descriptors, limits, compare, maxWaitMs } = check as Check
+  // Release 0.4.0 would reject `false`, too.
+  const usage = check.usage || undefined
   const key = fittingKey((check as Check).key, sha256)
-  if (!isJoint(check)) return { rule, key, cost, descriptors, limits, compare, maxWaitMs }
+  if (!isJoint(check)) return { rule, key, cost, descriptors, limits, compare, maxWaitMs, usage }
   const all = Array.isArray(check.all)
     ? check.all.map((step) => toStepBody(step, fittingKey(step.key, sha256)))
     : check.all
-  return { all, rule, key, cost, descriptors, limits, compare, maxWaitMs }
+  return { all, rule, key, cost, descriptors, limits, compare, maxWaitMs, usage }
 }
 
 function toStepBody({ rule, cost, descriptors, limits }: Step, key: string): Step {

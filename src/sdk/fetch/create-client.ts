@@ -1,5 +1,5 @@
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
-import type { JointClient } from '../client/client.ts'
+import type { UsageClient } from '../client/client.ts'
 import {
   COMMON_OPTIONS,
   type CommonClientOptions,
@@ -35,7 +35,7 @@ const CLIENT_OPTIONS: OptionSpec<ClientOptions> = {
  *
  * @throws Error for an invalid option.
  */
-export function createClient(options: ClientOptions): JointClient {
+export function createClient(options: ClientOptions): UsageClient {
   assertOptions('createClient', options, CLIENT_OPTIONS)
   const { onFailure, deadlineMs, token } = readCommonOptions(options)
   const upstreams = readEndpoints(options.url, URL_FORMAT).map(({ origin, socketPath }) => {

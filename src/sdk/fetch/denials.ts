@@ -1,3 +1,4 @@
+import { denialText } from '../../rules/evaluation/denial-text.ts'
 import type { ClientAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
 
@@ -39,8 +40,7 @@ export function deniedResponse(answer: ClientAnswer): Response {
     return problemResponse('overloaded', { detail, retryAfterMs }, headers)
   }
   const policy = /^"([^"\\]*)"/.exec(own?.ratelimit ?? '')?.[1] ?? answer.rule
-  const cause = reason === 'blocked' ? 'allows no request' : 'is used up'
-  const detail = `The limit "${policy}" ${cause}: retry in ${seconds} s.`
+  const detail = denialText(reason, policy, seconds)
   const fields = { detail, 'violated-policies': [policy], retryAfterMs }
   return problemResponse('quota_exceeded', fields, headers)
 }

@@ -1,11 +1,20 @@
+export type { KeyUsage, LimitUsage } from '../../rules/evaluation/usage.ts'
 export type {
   BatchAnswer,
   ClientAnswer,
   FallbackAnswer,
   NodeAnswer,
   ReserveAnswer,
+  UsageAnswer,
 } from '../client/answer.ts'
-export type { CallOptions, Check, Client, JointClient } from '../client/client.ts'
+export type {
+  CallOptions,
+  Check,
+  Client,
+  JointClient,
+  UsageClient,
+  UsageQuestion,
+} from '../client/client.ts'
 export type { FailureCode } from '../client/failure.ts'
 export { addressKey } from '../client/keys.ts'
 export { WeirRequestError } from '../client/request-error.ts'

@@ -27,7 +27,7 @@ export interface RateLimitOptions {
   readonly onMissingKey?: 'deny' | 'skip'
   /** Tokens that a request takes. Default: the cost of the rule. */
   readonly cost?: number | OfRequest<number>
-  /** Names and values by which the rule can choose its tier. */
+  /** Names and values by which the rule can choose its tier and billing day. */
   readonly descriptors?: OfRequest<Check['descriptors']>
   /** The limits of the key, for a rule with `limits_from_request`. */
   readonly limits?: Check['limits'] | OfRequest<Check['limits']>
@@ -35,6 +35,8 @@ export interface RateLimitOptions {
   readonly priority?: Priority
   /** How long a request above the limit may wait for its turn, 0 to 60,000. */
   readonly maxWaitMs?: number
+  /** If true, the answer that the handler gets says what the key has used of each limit. */
+  readonly usage?: boolean
   /** Returns `true` for requests that are not limited. */
   readonly skip?: OfRequest<boolean>
   readonly count?: Count
@@ -68,6 +70,7 @@ const OPTIONS: OptionSpec<RateLimitOptions> = {
   limits: undefined,
   priority: undefined,
   maxWaitMs: undefined,
+  usage: undefined,
   skip: undefined,
   count: undefined,
   onDenied: undefined,

@@ -106,7 +106,7 @@ class FetchGuard {
 
   /** Undefined if the request has no key. */
   async #checkOf(request: Request, context: RequestContext): Promise<Check | undefined> {
-    const { rule, key: keyOf, cost, descriptors, limits } = this.#options
+    const { rule, key: keyOf, cost, descriptors, limits, usage } = this.#options
     if (keyOf === undefined && !('address' in context)) {
       throw new Error(
         'rateLimit: a Request has no address: pass { address } after the handler, or set the option "key"',
@@ -122,6 +122,7 @@ class FetchGuard {
       cost: (typeof cost === 'function' ? await cost(request) : cost) ?? undefined,
       descriptors: (await descriptors?.(request)) ?? undefined,
       limits: (typeof limits === 'function' ? await limits(request) : limits) ?? undefined,
+      ...(usage && { usage }),
     }
   }
 

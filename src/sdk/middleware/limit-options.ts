@@ -19,7 +19,7 @@ export interface LimitOptions<Request> {
    * rule.
    */
   readonly cost?: number | ((request: Request) => number | undefined | Promise<number | undefined>)
-  /** Names and values by which the rule can choose its tier. */
+  /** Names and values by which the rule can choose its tier and billing day. */
   readonly descriptors?: (request: Request) => Descriptors | Promise<Descriptors>
   /**
    * The limits of the request's key, such as `[{ rate: '5000/m', burst: 500 }]`. The rule must allow
@@ -39,6 +39,8 @@ export interface LimitOptions<Request> {
   readonly maxWaitMs?: number
   /** How many requests may wait at a time. Further ones do not wait. Default: 1,000. */
   readonly maxWaiting?: number
+  /** If true, `answerOf(request).usage` says what the key has used of each limit. */
+  readonly usage?: boolean
   /** Returns `true` for requests that are not limited. */
   readonly skip?: (request: Request) => boolean | Promise<boolean>
   /**

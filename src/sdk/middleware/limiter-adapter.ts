@@ -189,10 +189,10 @@ function toNodeCheck(
   priority: Priority | undefined,
   { traceparent, signal }: RequestContext,
 ): RuleCheck | JointCheck {
-  const { maxWaitMs } = check
+  const { maxWaitMs, usage } = check
   const wait = signal !== undefined
   if (isJoint(check)) {
-    return { all: check.all.map(toNodeStep), maxWaitMs, wait, signal, priority, traceparent }
+    return { all: check.all.map(toNodeStep), maxWaitMs, usage, wait, signal, priority, traceparent }
   }
   if ((check.descriptors ?? priority ?? traceparent ?? signal) === undefined) return check
   const { rule, key, cost, descriptor, limits } = toNodeStep(check)
@@ -205,6 +205,7 @@ function toNodeCheck(
     limits,
     compare,
     maxWaitMs,
+    usage,
     wait,
     signal,
     priority,

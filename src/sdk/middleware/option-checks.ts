@@ -69,6 +69,7 @@ export const LIMIT_OPTIONS = {
   priority: oneOf('low', 'normal', 'high'),
   maxWaitMs: wholeNumber(MAX_WAIT_MS),
   maxWaiting: wholeNumber(WAITING_MAX),
+  usage: { expected: 'true or false', accepts: (value) => typeof value === 'boolean' },
   skip: FUNCTION,
   allowList: {
     expected: 'a list of addresses and networks, such as "10.0.0.0/8" (for other conditions: skip)',

@@ -94,7 +94,7 @@ export class RateLimitGuard<Request extends object> {
 
   /** Calls the functions of the app. */
   prepare(request: Request): Awaitable<Prepared> {
-    const { skip, all } = this.#options
+    const { skip, all, usage } = this.#options
     if (this.#allowList.includes(request) && this.#proxyTrust.isClientAddress(request)) {
       return NOT_LIMITED
     }
@@ -103,7 +103,8 @@ export class RateLimitGuard<Request extends object> {
       return whenKnown(this.#steps.of(request), (steps): Prepared => {
         if ('missingFor' in steps) return missingKeyDenial(steps.missingFor)
         if (steps[0] === undefined) return NOT_LIMITED
-        return all === undefined ? steps[0] : { all: steps }
+        const check = all === undefined ? steps[0] : { all: steps }
+        return usage ? Object.assign(check, { usage }) : check
       })
     })
   }

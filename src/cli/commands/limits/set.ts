@@ -24,11 +24,12 @@ interface SetOptions extends ChangeOptions {
   readonly limits: LimitsInput
   readonly burst?: number
   readonly until?: string
+  readonly billingDay?: string
 }
 
 /** `weir limits set` */
 export function setLimits(options: SetOptions, terminal: Terminal): Promise<ExitCode> {
-  const { rule, key, tier, limits, burst, until } = options
+  const { rule, key, tier, limits, burst, until, billingDay } = options
   if (!namesOneTarget(options)) {
     const message = 'say whose limits to set: --rule with or without --key, or --tier'
     throw new CommandError(message, { exit: 'usage' })
@@ -37,6 +38,7 @@ export function setLimits(options: SetOptions, terminal: Terminal): Promise<Exit
     ...(tier === undefined ? { rule, key } : { tier }),
     limits: withBurst(limits, burst),
     ...(until !== undefined && { expires: timeOf(until) }),
+    ...(billingDay !== undefined && { billing_day: billingDay }),
   }
   return change({ method: 'POST', path: '', body }, options, terminal)
 }

@@ -15,6 +15,7 @@ export const COLUMNS = [
   'author',
   'changed',
   'key_hash',
+  'billing_day',
 ] as const
 type Column = (typeof COLUMNS)[number]
 

@@ -10,7 +10,9 @@ import type { ManagedLimits } from '../managed-limits.ts'
 import { type LimitView, problemInRules, problemOfMode } from './limit-view.ts'
 
 /** The limits of a rule, a tier or an override in the rules file. */
-interface FileLimit extends Target, Pick<OverrideDefinition, 'expiresMs' | 'reason'> {
+interface FileLimit
+  extends Target,
+    Pick<OverrideDefinition, 'expiresMs' | 'billingDay' | 'reason'> {
   readonly limits: RuleDefinition['limits']
 }
 
@@ -58,7 +60,7 @@ export function findOverride(
 /** Undefined if other limits were set at run time in their place. */
 export function fileLimitView(managed: ManagedLimits, limit: FileLimit): LimitView | undefined {
   if (managed.changeOf(limit) !== undefined) return undefined
-  const { limits, expiresMs, reason = '' } = limit
+  const { limits, expiresMs, billingDay, reason = '' } = limit
   const { file } = managed
   const entry = {
     ...propertiesOf(limit),
@@ -66,6 +68,7 @@ export function fileLimitView(managed: ManagedLimits, limit: FileLimit): LimitVi
       ? { tier: limits.template.text, tier_default: limits.fallback }
       : writtenLimits(limits, defaultAlgorithm(file)),
     ...(expiresMs !== undefined && { expires: new Date(expiresMs).toISOString() }),
+    ...(billingDay !== undefined && { billing_day: billingDay }),
   } as LimitEntry
   const problem = problemInRules(managed, entry) ?? problemOfMode(managed, limit)
   return {

@@ -1,5 +1,6 @@
-import { type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { hasRoom } from '../admission.ts'
+import { sliceToCount } from '../algorithms/billing-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { neededMs } from '../changes/source-limit.ts'
 import { SELF } from '../store/actor-table.ts'
@@ -29,7 +30,7 @@ export function drain(store: KeyStore, key: number, refusedCost: number, nowMs: 
     if (forMs > longest.forMs) longest = { forMs, tokens }
     if (tokens <= 0) continue
     if (row !== NO_ROW) {
-      const slice = sliceAt(limit, nowMs)
+      const slice = sliceToCount(limit, store, key, index, nowMs)
       const counted = (store.counters[index] as SlicedCounters).count(row, slice)
       store.raiseCount(row, index, slice, counted + tokens)
     }

@@ -1,5 +1,6 @@
-import { COUNT_MAX, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { COUNT_MAX, type SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { currentDecision, overloadedDecision } from '../admission.ts'
+import { sliceToCount } from '../algorithms/billing-window.ts'
 import { decideFromNowOn } from '../changes/limit-change.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
@@ -66,7 +67,7 @@ function countPenalty(
   nowMs: number,
 ): void {
   const counters = store.counters[index] as SlicedCounters
-  const slice = sliceAt(store.limits[index] as Limit, nowMs)
+  const slice = sliceToCount(store.limits[index] as Limit, store, key, index, nowMs)
   const countMax = validCountMax(store, key, index, slice)
   const count = (actors: readonly number[], tokens: number) => {
     let counted = 0

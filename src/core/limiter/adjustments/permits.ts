@@ -1,3 +1,4 @@
+import { hasBillingDay } from '../algorithms/billing-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import type { Limit } from '../algorithms/limit-algorithm.ts'
 import type { CounterAdjustment } from '../check.ts'
@@ -45,8 +46,18 @@ export function returnsOnlyPermits(
 /**
  * Those of `limits` whose counts say what `reader` has to count. Returned permits are missing in
  * the counts of one kind and present in those of the other, so a limit reads only its own kind.
+ *
+ * A limit with a billing day needs to know when each period has begun. So a month reads only months,
+ * and a year only years. There may be none.
  */
 export function readableBy(reader: Limit, limits: readonly Limit[]): readonly Limit[] {
+  if (hasBillingDay(reader)) return limits.filter((limit) => hasSameUnit(limit, reader))
   if (!hasPermitsAndTokens(limits)) return limits
   return limits.filter((limit) => countsPermits(limit) === countsPermits(reader))
+}
+
+/** The lengths of months or of years differ a little between time zones. */
+function hasSameUnit({ calendar, policy }: Limit, other: Limit): boolean {
+  const ratio = policy.rate.periodMs / other.policy.rate.periodMs
+  return calendar !== undefined && ratio > 1 / 2 && ratio < 2
 }

@@ -128,7 +128,7 @@ function creditTables(
       return creditTokens(store, row, index, rest, nowMs, takenMs, isNewestFirst, sinceMs)
     })
     for (const [at, source] of sources.entries()) {
-      left[at] = (left[at] as number) - (credited[source] as number)
+      left[at] = (left[at] as number) - (credited[source] ?? 0)
     }
   }
   return tokens - Math.min(...left)

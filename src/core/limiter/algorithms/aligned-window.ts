@@ -49,7 +49,7 @@ function windowStartMs({ calendar, sliceMs }: Limit, atMs: number): number {
   return calendar === undefined ? Math.floor(atMs / sliceMs) * sliceMs : calendar.at(atMs).startMs
 }
 
-function windowEndMs(limit: Limit, atMs: number): number {
+export function windowEndMs(limit: Limit, atMs: number): number {
   const { calendar, sliceMs } = limit
   return calendar === undefined ? windowStartMs(limit, atMs) + sliceMs : calendar.at(atMs).endMs
 }

@@ -38,12 +38,10 @@ export function findCalendarPolicy(
   for (const name of calendarNames) {
     const calendar = calendarId({ name }) === id ? createCalendar?.(name) : undefined
     if (calendar === undefined) continue
-    // The period determines the number of slices. Limits of this calendar must not need more.
+    // The period shows other limits how long these counts are kept.
     const { startMs, endMs } = calendar.at(0)
-    const rate = { count: 1, periodMs: Math.min(MINUTE_MS, endMs - startMs) }
+    const rate = { count: 1, periodMs: calendar.billing?.periodMs ?? endMs - startMs }
     return { rate, burst: 1, algorithm: { type: 'calendar-window', calendar } }
   }
   return undefined
 }
-
-const MINUTE_MS = 60_000

@@ -30,6 +30,10 @@ export interface KeyRows {
  * algorithm.
  */
 export interface Buckets {
+  /** One for each limit. */
+  readonly counters: readonly SlicedCounters[]
+  /** The rows of all actors of a key. Valid until the next call. */
+  rows(key: number): KeyRows
   bucketLevel(key: number, limit: number): number
   bucketTimeMs(key: number, limit: number): number
   setBucket(key: number, limit: number, level: number, atMs: number): void
@@ -55,7 +59,7 @@ export interface LimitAlgorithm {
   readonly opensOnFirstHit: boolean
   /**
    * Units in use by the replicated counts alone, which a replica must assume. Never less than the
-   * true level of these counts.
+   * true level of these counts. `bucketMs`: the time in the key's bucket.
    */
   fold(
     limit: Limit,
@@ -63,6 +67,7 @@ export interface LimitAlgorithm {
     rows: KeyRows,
     nowMs: number,
     elsewhere?: SlicedTokens,
+    bucketMs?: number,
   ): number
   /** The oldest slice whose admissions may still be in use. */
   oldestActiveSlice(

@@ -15,7 +15,8 @@ import { type TableRow, tokensInUse } from './use-elsewhere.ts'
 export function countedUnits(store: KeyStore, row: number, index: number, nowMs: number): number {
   const limit = limitOf({ ...(store.limits[index] as Limit), sinceMs: 0 })
   const counters = store.counters[index] as SlicedCounters
-  return limit.algorithm.fold(limit, counters, store.rows(row), nowMs)
+  const bucketMs = store.bucketTimeMs(row, index)
+  return limit.algorithm.fold(limit, counters, store.rows(row), nowMs, undefined, bucketMs)
 }
 
 /** Tokens of penalties that are in the level, but did not fit into the counts of any table. */

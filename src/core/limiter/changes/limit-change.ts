@@ -1,6 +1,7 @@
 import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { tokensSince } from '../../../../crdt/window-fold.ts'
 import { countsPenalties } from '../adjustments/permits.ts'
+import { hasBillingDay } from '../algorithms/billing-window.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
 import type { KeyHash } from '../key-hash.ts'
@@ -298,6 +299,8 @@ function addUncounted(
   const usedMs = lastChargedMs(store, row, nowMs)
   for (const [index, used] of elsewhere.entries()) {
     const limit = limits[index] as Limit
+    // Its slices say when a period has begun, and not when tokens were used.
+    if (hasBillingDay(limit)) continue
     const tokens = uncounted[sourceIndexOfKey(limit, { store, row }, nowMs)] as number
     const at = sliceAt(limit, usedMs) - used.first
     if (at >= 0 && tokens > 0) used.tokens[at] = (used.tokens[at] as number) + tokens

@@ -1,4 +1,5 @@
 import { readableBy } from '../adjustments/permits.ts'
+import { hasBillingDay } from '../algorithms/billing-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import type { Limit } from '../limit.ts'
 
@@ -14,7 +15,7 @@ import type { Limit } from '../limit.ts'
 const OTHER_KIND_FACTOR = 8
 
 /**
- * The index of the best source among `limits`. In this order, the source
+ * The index of the best source among `limits`, or -1 if the reader can use none. In this order, the source
  *
  * 1. remembers use as long as the reader needs it, or else as long as possible;
  * 2. has the shortest slices, which give the most exact times;
@@ -62,6 +63,7 @@ export function neededMs(limit: Limit): number {
 
 /** How long the counts of a limit are kept at least: the newest slice has just begun. */
 export function rememberedMs(limit: Limit): number {
+  if (hasBillingDay(limit)) return 2 * periodMs(limit)
   return (limit.slices - 1) * sliceLengthMs(limit)
 }
 

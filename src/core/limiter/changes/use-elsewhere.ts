@@ -8,6 +8,7 @@ import {
 } from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
 import { countsPenalties, countsPermits } from '../adjustments/permits.ts'
+import { hasBillingDay, periodOf } from '../algorithms/billing-window.ts'
 import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
 import { ELSEWHERE, SELF } from '../store/actor-table.ts'
@@ -45,6 +46,7 @@ export function otherRows(
 /**
  * What a key has used by its counts in other tables, in the slices of `limit`. Each token counts at
  * the latest time at which it can have been used. For a bucket, the result also has the debts.
+ * A limit with a billing day counts each token at the start of its period.
  */
 export function usedElsewhere(
   limit: Limit,
@@ -61,7 +63,9 @@ export function usedElsewhere(
   let owed: number[] | undefined
   for (const other of others) {
     const source = sourceIndexOfKey(limit, other, nowMs)
-    forEachSlice(other, source, nowMs, addTo(all))
+    if (source < 0) continue
+    if (hasBillingDay(limit)) forEachPeriod(other, source, nowMs, addTo(all))
+    else forEachSlice(other, source, nowMs, addTo(all))
     const debtSource = debtSourceIndex(limit, other, source, nowMs)
     if (debtSource === undefined) continue
     owed ??= emptySlices()
@@ -78,6 +82,7 @@ export function usedElsewhere(
 export function sourceIndexOfKey(reader: Limit, place: TableRow, nowMs: number): number {
   const { limits } = place.store
   const index = sourceIndex(reader, limits)
+  if (hasBillingDay(reader)) return index
   const source = limits[index] as Limit
   if (countsPermits(source) || rememberedMs(source) >= neededMs(reader)) return index
   const ofPermits = sourceIndexAmong(reader, limits, (limit) => {
@@ -182,7 +187,7 @@ export function tokensInUse(
 
 /**
  * Calls `visit` with the tokens of each slice and the latest time at which they can have been used,
- * newest first.
+ * newest first. Of a limit with a billing day, only the running period counts.
  */
 function forEachSlice(
   { store, row }: TableRow,
@@ -193,6 +198,12 @@ function forEachSlice(
   const limit = store.limits[index] as Limit
   const { calendar, sliceMs } = limit
   const lastMs = lastUseMs(store, row, nowMs)
+  if (hasBillingDay(limit)) {
+    const { tokens, slice } = periodOf(limit, store, row, index, nowMs)
+    const here = Math.min(tokens, netCountHere(store, row, index, slice))
+    if (here > 0) visit(here, lastMs, slice)
+    return
+  }
   const current = sliceAt(limit, nowMs)
   const { debits } = store.rows(row)
   let slice = newestSlice(store.counters[index] as SlicedCounters, debits, current)
@@ -203,6 +214,22 @@ function forEachSlice(
     if (tokens > 0) visit(tokens, hasLastUse ? lastMs : endMs, slice)
     if (calendar === undefined) endMs -= sliceMs
     else if (slice <= current) endMs = calendar.at(endMs).startMs - 1
+  }
+}
+
+/** Calls `visit` with the tokens in each unit of a calendar, and the start of that unit. */
+function forEachPeriod(
+  { store, row }: TableRow,
+  index: number,
+  nowMs: number,
+  visit: (tokens: number, startMs: number) => void,
+): void {
+  const { calendar, slices } = store.limits[index] as Limit
+  let unit = calendar?.at(nowMs)
+  for (let age = 0; unit !== undefined && age < slices; age++) {
+    const tokens = netCountHere(store, row, index, unit.index)
+    if (tokens > 0) visit(tokens, unit.startMs)
+    unit = calendar?.at(unit.startMs - 1)
   }
 }
 

@@ -2,6 +2,7 @@ import { owedTokens } from '../../../../crdt/fold.ts'
 import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
+import { hasBillingDay, periodOf } from '../algorithms/billing-window.ts'
 import { countedSince } from '../algorithms/counted-level.ts'
 import type { Limit } from '../limit.ts'
 import { DEBT_CREDIT, ELSEWHERE } from './actor-table.ts'
@@ -113,6 +114,8 @@ export function creditEndedWindow(
   nowMs: number,
   takenMs: number,
 ): number {
+  // No limit reads an ended billing period, and `takenMs` may be in the slice of the next one.
+  if (hasBillingDay(store.limits[index] as Limit)) return tokens
   const row = tokens === 0 ? NO_ROW : store.ensureCreditRow(key, nowMs)
   if (row === NO_ROW) return 0
   const slice = sliceAt(store.limits[index] as Limit, takenMs)
@@ -146,6 +149,7 @@ function* slicesAround(
 /** The time of the oldest admission that the limit may still count. */
 export function inUseSinceMs(store: KeyStore, key: number, index: number, nowMs: number): number {
   const limit = store.limits[index] as Limit
+  if (hasBillingDay(limit)) return periodOf(limit, store, key, index, nowMs).startMs
   if (limit.calendar !== undefined) return limit.calendar.at(nowMs).startMs
   return limit.algorithm.oldestActiveSlice(limit, store, key, index, nowMs) * limit.sliceMs
 }
@@ -168,6 +172,7 @@ export function mayBeInUse(
   const limit = store.limits[index] as Limit
   const { algorithm, drainPerMs } = limit
   if (drainPerMs > 0) return true
+  if (hasBillingDay(limit)) return takenMs >= inUseSinceMs(store, key, index, nowMs)
   const slice = sliceAt(limit, takenMs)
   const isActive = slice >= algorithm.oldestActiveSlice(limit, store, key, index, nowMs)
   const isOlder = algorithm.opensOnFirstHit && takenMs < store.bucketTimeMs(key, index)

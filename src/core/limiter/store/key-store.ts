@@ -8,6 +8,7 @@ import {
   sliceAt,
 } from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
+import { sliceToCount } from '../algorithms/billing-window.ts'
 import { countedLevel } from '../algorithms/counted-level.ts'
 import type { Buckets, KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
 import { inOrder, type Order, type Roles, rolesOf } from '../tables/limit-roles.ts'
@@ -277,14 +278,16 @@ export class KeyStore implements Buckets {
    */
   replicatedLevel(key: number, index: number, nowMs: number, elsewhere?: SlicedTokens): number {
     const limit = this.#limits[index] as Limit
-    const all = key === NO_ROW ? NO_ROWS : this.rows(key)
-    const rows = elsewhere === undefined ? all : this.#withoutCopies(all)
+    const rows = elsewhere === undefined && key !== NO_ROW ? this.rows(key) : this.ownRows(key)
     const counters = this.counters[index] as SlicedCounters
-    return limit.algorithm.fold(limit, counters, rows, nowMs, elsewhere)
+    const bucketMs = key === NO_ROW ? 0 : this.bucketTimeMs(key, index)
+    return limit.algorithm.fold(limit, counters, rows, nowMs, elsewhere, bucketMs)
   }
 
-  /** Without the row of `ELSEWHERE`, which is a copy of counts in other tables. */
-  #withoutCopies({ debits, credits, debts }: KeyRows): KeyRows {
+  /** Without the row of `ELSEWHERE`, which is a copy of counts in other tables. Accepts NO_ROW. */
+  ownRows(key: number): KeyRows {
+    if (key === NO_ROW) return NO_ROWS
+    const { debits, credits, debts } = this.rows(key)
     return { debits: debits.filter((row) => this.table.actor(row) !== ELSEWHERE), credits, debts }
   }
 
@@ -460,7 +463,7 @@ export class KeyStore implements Buckets {
     const row = this.ensureActorRow(key, SELF, nowMs)
     if (row === NO_ROW) return
     for (let index = 0; index < this.limits.length; index++) {
-      const slice = sliceAt(this.limits[index] as Limit, nowMs)
+      const slice = sliceToCount(this.limits[index] as Limit, this, key, index, nowMs)
       const rise = (this.counters[index] as SlicedCounters).add(row, slice, cost)
       this.#updateDigest(row, index, slice, rise)
     }
@@ -546,7 +549,6 @@ export class KeyStore implements Buckets {
     digest.add(this.table.hi(row), this.table.lo(row), tag, slice, change)
   }
 
-  /** The rows of all actors of a key. Valid until the next call. */
   rows(key: number): KeyRows {
     return this.#memory.rows(key)
   }

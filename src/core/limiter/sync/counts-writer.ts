@@ -1,6 +1,11 @@
 import type { Counts, CountsBlock, KeyRef } from '../../../../crdt/counts.ts'
 import type { Actor, NodeId } from '../../../../crdt/node-id.ts'
-import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import {
+  oldestChanged,
+  oldestLive,
+  type SlicedCounters,
+  sliceAt,
+} from '../../../../crdt/sliced-counter.ts'
 import { SLOTS_RULE } from '../modifiers/slot-record.ts'
 import { type ActorTable, DEBT_CREDIT, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -133,7 +138,7 @@ export class CountsWriter {
     const current = sliceAt(counters.slicing, this.#nowMs)
     const base = oldestLive(counters.slicing, current)
     const slicesMax = Math.floor((this.#bounds.numbersMax - 3) / store.limits.length) - 2
-    let first = Math.max(base, sliceAt(counters.slicing, sinceMs), current - slicesMax + 1)
+    let first = Math.max(base, oldestChanged(counters.slicing, sinceMs), current - slicesMax + 1)
     while (first <= current && counters.count(row, first) === 0) first += 1
     let last = current
     while (last > first && counters.count(row, last) === 0) last -= 1

@@ -1,6 +1,6 @@
 import type { DigestBlock, RequestedBuckets } from '../../../../crdt/counts.ts'
 import { ALL_BUCKETS, DIGEST_BUCKETS, type SliceDigest } from '../../../../crdt/slice-digest.ts'
-import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { oldestChanged, oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import { ruleOfSharedTable } from '../tables/shared-table.ts'
@@ -14,7 +14,7 @@ export function runningDigests(store: KeyStore, untilMs: number, nowMs: number):
     const from = oldestLive(limit, sliceAt(limit, nowMs)) + 1
     // No calendar can convert an infinite time into a slice.
     const isAll = untilMs > nowMs
-    const to = isAll ? sliceAt(limit, nowMs) : sliceAt(limit, untilMs) - 1
+    const to = isAll ? sliceAt(limit, nowMs) : oldestChanged(limit, untilMs) - 1
     if (from > to) return []
     const buckets = (store.digests[index] as SliceDigest).between(from, to)
     return { rule: store.tableName, limit: index, sliceMs: limit.sliceMs, from, to, buckets }

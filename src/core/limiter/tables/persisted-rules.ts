@@ -45,5 +45,7 @@ export function retentionMs({ limits }: { readonly limits: readonly Limit[] }): 
 
 /** How long the counts of a limit are kept. The slices of a calendar are its units. */
 function limitRetentionMs({ calendar, policy, sliceMs, slices }: Limit): number {
-  return slices * (calendar === undefined ? sliceMs : policy.rate.periodMs)
+  return (
+    slices * (calendar === undefined ? sliceMs : (calendar.billing?.unitMs ?? policy.rate.periodMs))
+  )
 }

@@ -2,7 +2,9 @@ import { KEY_RULE_BYTES_MAX } from '../../../../crdt/counts.ts'
 import { adjust } from '../adjustments/adjustment.ts'
 import { hasPermits } from '../adjustments/permits.ts'
 import { decide, type PartitionLimit, UNPARTITIONED } from '../admission.ts'
+import { hasBillingDay, setBillingDay } from '../algorithms/billing-window.ts'
 import type { CalendarSource } from '../algorithms/calendars.ts'
+import { decideFromNowOn } from '../changes/limit-change.ts'
 import { type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
 import type { CheckRequest, CounterAdjustment, Rejection } from '../check.ts'
 import { validateCheck, validateQuota } from '../check-validation.ts'
@@ -25,6 +27,7 @@ import {
   supportsLocalMode,
 } from '../local-mode.ts'
 import type { Rule } from '../policy.ts'
+import { SELF } from '../store/actor-table.ts'
 import { removeExpired } from '../store/expiry.ts'
 import type { KeyMemoryOptions } from '../store/key-memory.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -113,7 +116,7 @@ export class RuleState {
   }
 
   /** The store that decides the key, if this node decides it by these limits at present. */
-  #presentStore(key: KeyHash): KeyStore | undefined {
+  presentStore(key: KeyHash): KeyStore | undefined {
     const { store, tables } = this
     if (tables !== undefined) return tables.presentStore(store, key)
     const row = store.table.find(key.hi, key.lo)
@@ -121,7 +124,19 @@ export class RuleState {
   }
 
   isDeciding(key: KeyHash): boolean {
-    return this.#presentStore(key) !== undefined
+    return this.presentStore(key) !== undefined
+  }
+
+  /** Call it before a check or an adjustment that has a billing day. `takesTokens`: it may need a row. */
+  setBillingDay(key: KeyHash, billingDay: number, takesTokens: boolean, nowMs: number): void {
+    const store = this.claim(key, nowMs)
+    const { hi, lo } = key
+    const row = takesTokens ? store.ensureKey(hi, lo, SELF, nowMs) : store.table.find(hi, lo)
+    if (row === NO_ROW) return
+    decideFromNowOn(store, row, nowMs)
+    for (let index = 0; index < store.limits.length; index++) {
+      if (hasBillingDay(store.limits[index] as Limit)) setBillingDay(store, row, index, billingDay)
+    }
   }
 
   /** Removes expired entries. Checks at most `rowsMax` rows. */
@@ -241,7 +256,7 @@ export class RuleState {
   }
 
   exactUseOf(key: KeyHash, nowMs: number): readonly number[] {
-    const present = this.#presentStore(key)
+    const present = this.presentStore(key)
     const store = present ?? this.store
     const row = store.table.find(key.hi, key.lo)
     const others = present === undefined ? (this.tables?.otherRows(store, key) ?? []) : []

@@ -25,6 +25,7 @@ import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { asksForUsage } from '../account.ts'
 import { decideWithShare, type LimitShare } from '../limit-share.ts'
 import type { ModifierSource } from '../modifier-source.ts'
 import { AllotmentLedger, type GrantedAllotment } from './allotment-ledger.ts'
@@ -40,7 +41,7 @@ import {
 } from './held-allotment.ts'
 import { RegionAllotment } from './region-allotment.ts'
 
-type Check = Pick<InFlightCheck, 'action' | 'cost' | 'modifiers'> & {
+type Check = Pick<InFlightCheck, 'action' | 'cost' | 'modifiers' | 'account'> & {
   readonly forwardedBy?: NodeId | undefined
 }
 
@@ -134,7 +135,7 @@ export class Allotments implements AllotmentHandler {
    */
   isForRegion(state: RuleState, check: Check): boolean {
     if (!state.hasAllotments || check.action !== 'check' || check.cost === 0) return false
-    return this.#replica.regions.areKnown && this.#isPlain(state, check)
+    return this.#replica.regions.areKnown && this.#isPlain(state, check) && !asksForUsage(check)
   }
 
   #dividedLimitsId(state: RuleState): number {

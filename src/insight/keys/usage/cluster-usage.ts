@@ -7,6 +7,7 @@ import {
   orNull,
   withFields,
 } from '../../../runtime/cluster/node-reports.ts'
+import type { PresentUsage } from '../tiers-of-key.ts'
 import { TOP_ORDERS, type TopOrder } from '../top/top-keys.ts'
 import {
   askStoredUsage,
@@ -33,7 +34,8 @@ export interface UsageRow {
 export interface UsageList {
   /** The minutes or hours in which the key was among the top keys, the earliest first. */
   readonly rows: readonly UsageRow[]
-  readonly used: number
+  /** The sum of the rows. Null if they have no use, although the key may have had some. */
+  readonly used: number | null
   readonly refused: number
   /**
    * The tokens that the key may have used in addition, because nodes store only the top keys of
@@ -46,6 +48,17 @@ export interface UsageList {
   readonly storedSince?: string
   /** The nodes that have not answered, or store no usage. Their checks are missing. */
   readonly missing: readonly string[]
+}
+
+/** The stored usage of a key, and what its limits count at present. */
+export interface KeyReport extends UsageList {
+  readonly present?: PresentUsage | undefined
+}
+
+/** The last minute is not stored yet. So a key with tokens in use is never reported as unused. */
+export function withPresentUsage(stored: UsageList, present: PresentUsage | undefined): KeyReport {
+  const isInUse = present?.usage?.some(({ used }) => used > 0) === true
+  return { present, ...stored, used: stored.used === 0 && isInUse ? null : stored.used }
 }
 
 interface Question {
@@ -106,11 +119,13 @@ export class ClusterUsage {
     }
     const sinceMs = Math.max(0, ...known.map((usage) => usage.sinceMs))
     const sorted = [...rows].sort(([a], [b]) => a - b)
+    const used = sorted.reduce((sum, [, row]) => sum + row.used, 0)
+    const isComplete = more.used === 0 && missing.length === 0
     return {
-      rows: sorted.map(([startMs, { used, refused }]) => {
-        return { time: new Date(startMs).toISOString(), used, refused }
+      rows: sorted.map(([startMs, sums]) => {
+        return { time: new Date(startMs).toISOString(), used: sums.used, refused: sums.refused }
       }),
-      used: sorted.reduce((sum, [, { used }]) => sum + used, 0),
+      used: used > 0 || isComplete ? used : null,
       refused: sorted.reduce((sum, [, { refused }]) => sum + refused, 0),
       usedMore: more.used,
       refusedMore: more.refused,

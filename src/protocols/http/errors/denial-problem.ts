@@ -1,3 +1,4 @@
+import { denialText } from '../../../rules/evaluation/denial-text.ts'
 import type { AnswerReason } from '../../../rules/evaluation/rule-answer.ts'
 import { type Problem, problem } from '../../server/problem.ts'
 import { retryAfterSeconds } from '../rate-limit-headers.ts'
@@ -20,8 +21,7 @@ export function deniedCheckProblem({ reason, retryAfterMs, policy }: DeniedCheck
       { retryAfterMs },
     )
   }
-  const cause = reason === 'blocked' ? 'allows no request' : 'is used up'
-  return problem('quota_exceeded', `The limit "${policy}" ${cause}: retry in ${seconds} s.`, {
+  return problem('quota_exceeded', denialText(reason, policy, seconds), {
     'violated-policies': [policy],
     retryAfterMs,
   })

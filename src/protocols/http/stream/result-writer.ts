@@ -27,7 +27,7 @@ export class ResultWriter {
   }
 
   addAnswer(id: number, answer: RuleAnswer, headers: HeaderFields): void {
-    if (answer.adapt !== undefined || 'steps' in answer) {
+    if ((answer.adapt ?? answer.used ?? answer.usage) !== undefined || 'steps' in answer) {
       this.#add(JSON.stringify([id, bodyOf(answer, headers)]))
       return
     }
@@ -81,6 +81,8 @@ function bodyOf(answer: RuleAnswer & { steps?: RuleAnswer[] }, headers?: HeaderF
     delayMs: answer.delayMs,
     adapt: answer.adapt,
     permit: answer.permit,
+    used: answer.used,
+    usage: answer.usage,
     steps: answer.steps?.map((step) => bodyOf(step)),
     headers,
   }

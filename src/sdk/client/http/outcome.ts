@@ -61,8 +61,10 @@ export function problemOutcome(
       rejectedPriority: PRIORITIES.find((priority) => priority === headers[PRIORITY_HEADER]),
     })
   }
-  if (newField !== undefined && isUnknownField(body, newField)) {
-    const advice = `The node does not know "${newField}", which needs release 0.4.0 or later: upgrade it. Nothing was counted.`
+  const isUnknownPath = code === 'not_found' && newField?.startsWith('/')
+  if (newField !== undefined && (isUnknownPath || isUnknownField(body, newField))) {
+    const release = newField.endsWith('usage') ? '0.5.0' : '0.4.0'
+    const advice = `The node does not know "${newField}", which needs release ${release} or later: upgrade it. Nothing was counted.`
     return new WeirRequestError(NODE_TOO_OLD, advice, status)
   }
   const isTransient = TRANSIENT_STATUSES.has(status)

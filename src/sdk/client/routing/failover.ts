@@ -19,7 +19,7 @@ export interface NodeRequest<Result> {
   readonly fitsStream?: boolean | undefined
   /** Present if the node holds the request until its turn. */
   readonly hold?: Hold | undefined
-  /** A field of the body that nodes of release 0.3.0 reject. Then the next node is asked. */
+  /** A field of the body, or the path, that nodes of earlier releases reject. Then the next node is asked. */
   readonly newField?: string | undefined
   /** @throws LimiterFailure if this is not the response of a node. */
   parse(reply: Reply, upstream: Upstream): Result

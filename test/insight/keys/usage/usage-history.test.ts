@@ -197,7 +197,7 @@ test('a lower limit applies at the start, and what it leaves out is not taken fo
   const usage = cluster([small.history])
   expect(await usage.find('per-user', 'key-0', HOUR_MS)).toMatchObject({ used: 20 * 100 })
   const last = await usage.find('per-user', 'key-19', HOUR_MS)
-  expect(last.used + last.usedMore).toBeGreaterThanOrEqual(20 * 81)
+  expect((last.used ?? 0) + last.usedMore).toBeGreaterThanOrEqual(20 * 81)
 })
 
 test('the oldest days make room for the present one', async () => {

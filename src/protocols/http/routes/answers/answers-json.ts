@@ -18,7 +18,12 @@ export function answersJson(
     if (list !== '') list += ','
     if (result.type === 'rejected') {
       list += json.rejected({ error: { code: result.code, detail: result.detail } })
-    } else if ('explain' in result || 'steps' in result) list += json.answer(result)
+    } else if (
+      'explain' in result ||
+      'steps' in result ||
+      (result.used ?? result.usage) !== undefined
+    )
+      list += json.answer(result)
     else {
       let frame = frames.get(result.owner)
       if (frame === undefined || !differOnlyInNumbers(result, frame.answer)) {

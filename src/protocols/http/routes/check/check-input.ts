@@ -48,14 +48,15 @@ export function toCheckInput(body: NamedBody | RequestBody, context?: CheckConte
 
 /** A check that names its rule, or the rules of its steps. */
 export function toNamedCheck(
-  body: NamedBody & Pick<RuleCheck, 'maxWaitMs'>,
+  body: NamedBody & Pick<RuleCheck, 'maxWaitMs' | 'usage'>,
   context: CheckContext = {},
 ): RuleCheck | JointCheck {
   if (!('all' in body)) return toRuleCheck(body, context)
   const { timeoutMs, traceparent, priority, signal } = context
   const all = body.all.map((step) => toRuleCheck(step))
   const wait = signal !== undefined
-  return { all, maxWaitMs: body.maxWaitMs, wait, signal, timeoutMs, traceparent, priority }
+  const { maxWaitMs, usage } = body
+  return { all, maxWaitMs, usage, wait, signal, timeoutMs, traceparent, priority }
 }
 
 /** Gives the answer of a joint check its field `steps`. */
@@ -65,10 +66,10 @@ export function withSteps(answer: RuleAnswer): RuleAnswer {
 
 /** A check that names its rule. */
 export function toRuleCheck(
-  body: CheckBody & Pick<RuleCheck, 'compare' | 'maxWaitMs'>,
+  body: CheckBody & Pick<RuleCheck, 'compare' | 'maxWaitMs' | 'usage'>,
   { timeoutMs, traceparent, priority, signal }: CheckContext = {},
 ): RuleCheck {
-  const { rule, key, cost, descriptors, limits, compare, maxWaitMs } = body
+  const { rule, key, cost, descriptors, limits, compare, maxWaitMs, usage } = body
   if ((descriptors ?? timeoutMs ?? traceparent ?? priority ?? signal) === undefined) return body
   const descriptor = descriptors && ownPropertyReader(descriptors)
   return {
@@ -81,6 +82,7 @@ export function toRuleCheck(
     traceparent,
     compare,
     maxWaitMs,
+    usage,
     // Not `false`, because a step of a joint check must not have this field.
     wait: signal === undefined ? undefined : true,
     signal,
@@ -112,6 +114,7 @@ function factsFromBody(
     limits,
     timeoutMs,
     maxWaitMs: body.maxWaitMs,
+    usage: body.usage,
     wait: signal !== undefined,
     signal,
     priority,
@@ -129,7 +132,7 @@ function lowerCaseNames(headers: Readonly<Record<string, string>>): Record<strin
   return Object.fromEntries(entries)
 }
 
-function ownPropertyReader(values: Readonly<Record<string, string>>) {
+export function ownPropertyReader(values: Readonly<Record<string, string>>) {
   return (name: string): string | undefined => {
     return Object.hasOwn(values, name) ? values[name] : undefined
   }

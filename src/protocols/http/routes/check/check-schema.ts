@@ -16,6 +16,7 @@ import {
   type OtherDecision,
   STEPS_MAX,
 } from '../../../../rules/evaluation/rule-answer.ts'
+import type { LimitUsage } from '../../../../rules/evaluation/usage.ts'
 import { PRIORITY_HEADER } from '../../../../rules/priority.ts'
 import { BATCH_CHECKS_MAX } from '../../../server/resource-limits.ts'
 import { STREAM_HEADER, STREAM_PROTOCOL } from '../../stream/protocol.ts'
@@ -25,8 +26,8 @@ import { optionalText, strictObject } from '../shared-schemas.ts'
  * The schemas of the check API. They are used for validation, serialisation and the documentation.
  */
 
-const KEY_DESCRIPTION = `the client that is limited, a string of 1 to ${KEY_BYTES_MAX} bytes in UTF-8`
-const RULE_DESCRIPTION = 'the name of a rule'
+export const KEY_DESCRIPTION = `the client that is limited, a string of 1 to ${KEY_BYTES_MAX} bytes in UTF-8`
+export const RULE_DESCRIPTION = 'the name of a rule'
 
 /** An object of strings. It comes from parsed JSON: read only its own properties. */
 const StringMap = (description: string) =>
@@ -47,7 +48,10 @@ export const MaxWait = Type.Integer({
   description: `how long the work may wait for its slot, a whole number of milliseconds from 0 to ${MAX_WAIT_MS}`,
 })
 const Explain = Type.Boolean({ description: 'whether the answer explains the decision' })
-const Descriptors = StringMap('names and values for the rules')
+export const Usage = Type.Boolean({
+  description: 'whether the answer says what the key has used of each limit',
+})
+export const Descriptors = StringMap('names and values for the rules')
 const Compare = Type.Unsafe<OtherDecision>({
   type: 'string',
   enum: [...OTHER_DECISIONS],
@@ -55,7 +59,7 @@ const Compare = Type.Unsafe<OtherDecision>({
     'what another limiter decided about the same request; weir compare shows how often both decide equally',
 })
 /** `RequestLimits` validates them, with the errors of a rules file. */
-const Limits = Type.Unsafe<LimitsInput>({
+export const Limits = Type.Unsafe<LimitsInput>({
   description:
     'the limits of the key, as in a rules file: a list such as [{"rate":"5000/m","burst":500}], or "unlimited"; only for rules with limits_from_request',
 })
@@ -104,6 +108,7 @@ const BELONGS_IN_STEP = excluded('cannot be beside "all": move it into a step')
 
 const ExplainableCheckBody = namedBody({
   maxWaitMs: Type.Optional(MaxWait),
+  usage: Type.Optional(Usage),
   explain: Type.Optional(Explain),
   compare: Type.Optional(Compare),
 })
@@ -121,6 +126,7 @@ const RequestBody = strictObject({
   cost: Type.Optional(Cost),
   limits: Type.Optional(Limits),
   maxWaitMs: Type.Optional(MaxWait),
+  usage: Type.Optional(Usage),
   explain: Type.Optional(Explain),
   compare: Type.Optional(Compare),
 })
@@ -354,6 +360,26 @@ const ExplanationBody = Type.Object({
   ),
 })
 
+export const UsageBody = Type.Unsafe<readonly LimitUsage[] | undefined>(
+  Type.Array(
+    Type.Object({
+      rule: Type.String(),
+      rate: Type.String({ description: 'as in the rules file, such as 1000/month' }),
+      limit: Type.Integer(),
+      used: Type.Integer(),
+      remaining: Type.Integer(),
+      renews: Type.String({
+        description: 'when the period ends, or else when all used tokens are back, in UTC',
+      }),
+      assumed: Type.Optional(
+        Type.Boolean({ description: 'the limit follows a billing day, and the request had none' }),
+      ),
+    }),
+  ),
+)
+
+export const ConsistencyBody = oneOf<Consistency>('exact', 'degraded', 'partitioned')
+
 /** The fields of `Answer`, without those for internal use. */
 const DecisionBody = Type.Object({
   allowed: Type.Boolean(),
@@ -364,7 +390,7 @@ const DecisionBody = Type.Object({
   resetMs: Type.Integer(),
   reason: Reason,
   decidedBy: oneOf<DecidedBy>('owner', 'lease', 'replica', 'cache', 'local', 'region'),
-  consistency: oneOf<Consistency>('exact', 'degraded', 'partitioned'),
+  consistency: ConsistencyBody,
   overshootBound: Type.Integer(),
   weight: Type.Number(),
   owner: Type.String(),
@@ -372,6 +398,8 @@ const DecisionBody = Type.Object({
   delayMs: Type.Optional(Type.Unsafe<number | undefined>({ type: 'integer' })),
   adapt: Type.Optional(AdaptBody),
   permit: Type.Optional(Type.Unsafe<boolean | undefined>({ type: 'boolean' })),
+  used: Type.Optional(Type.Unsafe<number | undefined>({ type: 'integer' })),
+  usage: Type.Optional(UsageBody),
 })
 
 /** An answer as JSON. */
@@ -400,6 +428,7 @@ export const RejectionBody = Type.Object({
       'limits_not_accepted',
       'invalid_limits',
       'too_many_limits',
+      'invalid_billing_day',
     ),
     detail: Type.String(),
   }),

@@ -99,7 +99,8 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
       const tiers =
         isQuestion && 'rule' in body ? await findTiersOfKey(options, toRuleCheck(body)) : undefined
       const check = (signal?: AbortSignal) => {
-        const input = toCheckInput(body, checkContext(headers, signal))
+        const asked = isQuestion ? { ...body, usage: true } : body
+        const input = toCheckInput(asked, checkContext(headers, signal))
         return checks.check(tiers?.[0] === undefined ? input : { ...input, tier: tiers[0].tier })
       }
       const waits = asksToWait(headers) && Boolean(body.maxWaitMs)
@@ -224,6 +225,8 @@ function toFieldError({ index, rejection }: IndexedRejection): FieldError {
     case 'invalid_cost':
       // The limits of this key may differ from the limits of the rule.
       return { in: 'body', pointer: '/cost', detail: `${detail} (for ${key})` }
+    case 'invalid_billing_day':
+      return { in: 'body', pointer: '/descriptors', detail }
     case 'invalid_key':
       return { in: 'body', pointer: key, detail }
     default:

@@ -8,7 +8,14 @@ import { addJsonParser } from '../../body/json-parser.ts'
 import { sendRejection } from '../answers/send-result.ts'
 import { strictObject } from '../shared-schemas.ts'
 import { checkContext, toNamedCheck, withSteps } from './check-input.ts'
-import { CheckHeaders, excluded, JointAnswerBody, MaxWait, namedBody } from './check-schema.ts'
+import {
+  CheckHeaders,
+  excluded,
+  JointAnswerBody,
+  MaxWait,
+  namedBody,
+  Usage,
+} from './check-schema.ts'
 import type { StatusRouteOptions } from './gate.ts'
 import { asksToWait, type HeldRequests } from './held-requests.ts'
 
@@ -27,6 +34,7 @@ const ReserveBody = namedBody({
     }),
   ),
   maxWaitMs: Type.Optional(MaxWait),
+  usage: Type.Optional(Usage),
 })
 
 type Settlement = { readonly reservation: string } & (

@@ -31,6 +31,10 @@ export const LimitBody = Type.Unsafe<object>({
       description:
         'when the rules file applies to the key again: a time, or after a day such as 2026-12-31, in UTC',
     },
+    billing_day: {
+      description:
+        'of a key: the start of its subscription, such as 2026-01-31; of a complete rule: a template',
+    },
     reason: { description: 'why it changes, for the history' },
   },
 })
@@ -108,6 +112,7 @@ const STORED_LIMIT = {
   tier: Type.Optional(Type.String()),
   limits: Type.Optional(Type.Unknown()),
   expires: Type.Optional(Type.String()),
+  billing_day: Type.Optional(Type.String()),
   reason: Type.String(),
   author: Type.String({ description: 'the name of the token, or what the request says' }),
   changed: Type.String({ description: 'when it was changed, in UTC' }),

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { Type } from 'typebox'
-import { findTiersOfKey } from '../../../../insight/keys/tiers-of-key.ts'
+import { findPresentUsage, findTiersOfKey } from '../../../../insight/keys/tiers-of-key.ts'
 import { problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
@@ -26,7 +26,8 @@ export function addInspectionRoutes(
     const { rule: name, tier, override, rollout } = inspection
     const source = override === undefined ? undefined : { key: override }
     const change = status.book.changeOf({ rule: { name }, tier, override: source })
-    const [refusals, allotments] = await Promise.all([
+    const [present, refusals, allotments] = await Promise.all([
+      findPresentUsage({ checks, status }, { rule: ruleName, key }, tiers),
       keyInsight.keyRefusals.find(name, key),
       keyAllotments?.find(inspection.hash),
     ])
@@ -36,6 +37,7 @@ export function addInspectionRoutes(
       ...inspection,
       ...(!rollout?.canary && { change }),
       ...(tiers.length > 0 && { tiers }),
+      usage: present?.usage,
       refusals,
       parts: allotments,
     })

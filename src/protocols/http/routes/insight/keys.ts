@@ -2,15 +2,17 @@ import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import type { RefusalList } from '../../../../insight/keys/refusals/cluster-refusals.ts'
 import { decodeCursor } from '../../../../insight/keys/refusals/refusal-cursor.ts'
+import { findPresentUsage, findTiersOfKey } from '../../../../insight/keys/tiers-of-key.ts'
 import type { TopList } from '../../../../insight/keys/top/cluster-top-keys.ts'
 import { TOP_ORDERS } from '../../../../insight/keys/top/top-keys.ts'
 import { PERIODS_MS, type PeakList } from '../../../../insight/keys/usage/cluster-peaks.ts'
-import type { UsageList } from '../../../../insight/keys/usage/cluster-usage.ts'
+import { type KeyReport, withPresentUsage } from '../../../../insight/keys/usage/cluster-usage.ts'
 import { MODES } from '../../../../rules/definition.ts'
 import { problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
+import { KEY_USAGE } from '../check/usage.ts'
 import { KeyHash, keysLimit, LISTED_KEYS, optionalText, strictObject } from '../shared-schemas.ts'
 import { assertKnownRule, parseStoredTime, storedTime } from './query-values.ts'
 
@@ -140,8 +142,14 @@ const PeaksBody = Type.Unsafe<PeakList>(
   }),
 )
 
-const UsageBody = Type.Unsafe<UsageList>(
+const UsageBody = Type.Unsafe<KeyReport>(
   Type.Object({
+    present: Type.Optional(
+      Type.Object(
+        { ...KEY_USAGE, isTierAssumed: Type.Optional(Type.Boolean()) },
+        { description: 'what the limits of the key count at present, as in POST /v1/usage' },
+      ),
+    ),
     rows: Type.Array(
       Type.Object({
         time: Type.String({ description: 'when the minute or hour began, in UTC' }),
@@ -152,7 +160,10 @@ const UsageBody = Type.Unsafe<UsageList>(
       }),
       { description: 'the earliest comes first' },
     ),
-    used: Type.Integer(),
+    used: Type.Unsafe({
+      type: ['integer', 'null'],
+      description: 'the sum of the rows; null if the use of the key was not recorded',
+    }),
     refused: Type.Integer(),
     usedMore: Type.Integer({
       description: 'tokens that the key may have used in addition, when it was not among the first',
@@ -168,7 +179,7 @@ const UsageBody = Type.Unsafe<UsageList>(
 /** Who is being limited in the whole cluster. */
 export function addKeyRoutes(
   app: FastifyInstance,
-  { status, keyInsight }: AdminServerDependencies,
+  { checks, status, keyInsight }: AdminServerDependencies,
 ): void {
   addRoute(app, 'GET', '/api/v1/top', {
     summary: 'List the keys that are refused most, or use most, on all nodes',
@@ -186,7 +197,12 @@ export function addKeyRoutes(
     response: { 200: UsageBody },
     handler: async ({ query: { rule, key, since = SINCE } }, reply) => {
       assertKnownRule(status.book, rule)
-      return reply.send(await keyInsight.usage.find(rule, key, parseStoredTime(since)))
+      const [stored, tiers] = await Promise.all([
+        keyInsight.usage.find(rule, key, parseStoredTime(since)),
+        findTiersOfKey({ checks, status }, { rule, key }),
+      ])
+      const present = await findPresentUsage({ checks, status }, { rule, key }, tiers)
+      return reply.send(withPresentUsage(stored, present))
     },
   })
 

@@ -43,6 +43,8 @@ const OTHER: Record<keyof typeof AnswerBody.properties, unknown> = {
   delayMs: 5,
   adapt: { percent: 70, text: 'why' },
   permit: true,
+  used: 3,
+  usage: [],
   explain: { rules: [], unmatched: [] },
 }
 

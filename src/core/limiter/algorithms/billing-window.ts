@@ -1,0 +1,158 @@
+import type { BillingPeriods } from '../../../../crdt/calendar.ts'
+import {
+  oldestLive,
+  type SlicedCounters,
+  type SlicedTokens,
+  sliceAt,
+} from '../../../../crdt/sliced-counter.ts'
+import { newestSlice } from '../../../../crdt/window-fold.ts'
+import type { Buckets, KeyRows, Limit, LimitAlgorithm } from './limit-algorithm.ts'
+
+/**
+ * Months or years that begin on the billing day of each key. The day is no part of the limit: it comes
+ * with each check, so keys with different days share their limits and their table.
+ *
+ * All tokens of a period are counted in the slice in which the period has begun. So the counts show when
+ * the key was last renewed, and no other day can renew it again before a whole period has passed. For
+ * example, a key was renewed on 10 March, and its day changes to the 25th. It keeps its use until 25 April.
+ *
+ * The level comes from the counts. The bucket has the last billing day that this node has seen, and
+ * what checks charge in addition to the counts, as for a sliding window.
+ */
+export const billingWindow: LimitAlgorithm = {
+  derivesLevelFromCounts: true,
+  opensOnFirstHit: false,
+  fold(limit, counters, rows, nowMs, elsewhere, bucketMs = 0) {
+    return findPeriod(limit, counters, rows, billingDayIn(bucketMs), nowMs, elsewhere).tokens
+  },
+  oldestActiveSlice: (limit, buckets, key, index, nowMs) =>
+    periodOf(limit, buckets, key, index, nowMs).firstSlice,
+  lastUseMs: () => 0,
+  level(limit, buckets, key, index, nowMs) {
+    const { tokens, slice } = periodOf(limit, buckets, key, index, nowMs)
+    const added = buckets.bucketLevel(key, index)
+    return added % 1 === markOf(slice) ? tokens + Math.floor(added) : tokens
+  },
+  setLevel(limit, buckets, key, index, level, nowMs) {
+    const { tokens, slice } = periodOf(limit, buckets, key, index, nowMs)
+    const added = Math.max(0, Math.ceil(level - tokens)) + markOf(slice)
+    buckets.setBucket(key, index, added, Math.min(0, buckets.bucketTimeMs(key, index)))
+  },
+  initialiseBucket: (_, buckets, key, index) => buckets.setBucket(key, index, 0, 0),
+  timeToFreeMs: (limit, buckets, key, index, units, nowMs) =>
+    units > 0 ? periodOf(limit, buckets, key, index, nowMs).endMs - nowMs : 0,
+}
+
+/** Two periods of 16 slices: a changed day can make one period last almost twice as long. */
+export const BILLING_SLICES = 34
+/** Periods begin at least 13 slices apart. Nearer counts come from nodes that had different days. */
+const SAME_PERIOD_SLICES = 8
+
+/** The running period of a key. */
+export interface BillingPeriod {
+  /** The slice that counts its tokens. */
+  readonly slice: number
+  /** Counts in earlier slices belong to periods that have ended. */
+  readonly firstSlice: number
+  readonly startMs: number
+  readonly endMs: number
+  readonly tokens: number
+}
+
+export function hasBillingDay({ calendar }: Limit): boolean {
+  return calendar?.billing !== undefined
+}
+
+/** The billing day is stored as a negative time, because other code stores the last use there. */
+export function setBillingDay(buckets: Buckets, key: number, index: number, day: number): void {
+  buckets.setBucket(key, index, buckets.bucketLevel(key, index), -day)
+}
+
+export function billingDayIn(bucketMs: number): number | undefined {
+  return bucketMs < 0 ? -bucketMs : undefined
+}
+
+/** The slice in which a limit counts the tokens that a key takes now. */
+export function sliceToCount(
+  limit: Limit,
+  buckets: Buckets,
+  key: number,
+  index: number,
+  nowMs: number,
+): number {
+  return hasBillingDay(limit)
+    ? periodOf(limit, buckets, key, index, nowMs).slice
+    : sliceAt(limit, nowMs)
+}
+
+/** The period of a key, by the billing day in its bucket. */
+export function periodOf(
+  limit: Limit,
+  buckets: Buckets,
+  key: number,
+  index: number,
+  nowMs: number,
+): BillingPeriod {
+  const day = billingDayIn(buckets.bucketTimeMs(key, index))
+  return findPeriod(limit, buckets.counters[index] as SlicedCounters, buckets.rows(key), day, nowMs)
+}
+
+/** `elsewhere`: what the key has used in other tables, unless its rows have a copy of that. */
+export function findPeriod(
+  limit: Limit,
+  counters: SlicedCounters,
+  rows: KeyRows,
+  billingDay: number | undefined,
+  nowMs: number,
+  elsewhere?: SlicedTokens,
+): BillingPeriod {
+  const periods = limit.calendar?.billing as BillingPeriods
+  const { unitMs } = periods
+  const current = Math.floor(nowMs / unitMs)
+  const oldest = oldestLive(limit, current)
+  let last = newestSlice(counters, rows.debits, elsewhere === undefined ? oldest : current)
+  while (last >= oldest && tokensIn(counters, rows, elsewhere, last) === 0) last -= 1
+  const isUsed = last >= oldest
+  const day = billingDay ?? (isUsed ? estimateBillingDay(periods, last) : undefined)
+  let period = periods.periodAt(day, nowMs)
+  const slice = Math.floor(period.startMs / unitMs)
+  const isRunning =
+    isUsed &&
+    (last >= slice || last > Math.floor(periods.periodAt(day, period.startMs - 1).startMs / unitMs))
+  if (!isRunning)
+    return { slice, firstSlice: slice, startMs: period.startMs, endMs: period.endMs, tokens: 0 }
+
+  const startMs = last === slice ? period.startMs : last * unitMs
+  while (period.startMs < last * unitMs) period = periods.periodAt(day, period.endMs)
+  const firstSlice = last - SAME_PERIOD_SLICES + 1
+  let tokens = 0
+  for (let at = firstSlice; at <= last; at++) tokens += tokensIn(counters, rows, elsewhere, at)
+  return { slice: last, firstSlice, startMs, endMs: period.endMs, tokens }
+}
+
+function tokensIn(
+  counters: SlicedCounters,
+  { debits, credits }: KeyRows,
+  elsewhere: SlicedTokens | undefined,
+  slice: number,
+): number {
+  const admitted = counters.sum(debits, slice)
+  const here = admitted === 0 ? 0 : Math.max(0, admitted - counters.sum(credits, slice))
+  return here + (elsewhere?.tokens[slice - elsewhere.first] ?? 0)
+}
+
+/**
+ * The billing day of a key whose last period began in this slice: none if a month or year of the
+ * calendar begins in it. Otherwise the earliest one, because a later one would postpone the true renewal.
+ */
+function estimateBillingDay(periods: BillingPeriods, slice: number): number | undefined {
+  const startMs = slice * periods.unitMs
+  const ofCalendar = periods.periodAt(undefined, startMs + periods.unitMs - 1)
+  return ofCalendar.startMs >= startMs ? undefined : startMs
+}
+
+/** The fraction of the bucket's level says to which period the additional charge belongs. */
+function markOf(slice: number): number {
+  return (slice % MARKS) / MARKS
+}
+const MARKS = 256

@@ -1,0 +1,64 @@
+import type { FastifyInstance } from 'fastify'
+import { type Static, Type } from 'typebox'
+import { type KeyUsage, USAGE_KEYS_MAX } from '../../../../rules/evaluation/usage.ts'
+import type { Checks } from '../../../../runtime/checks/checks.ts'
+import { addRoute } from '../../add-route.ts'
+import { addJsonParser } from '../../body/json-parser.ts'
+import { sendRejection } from '../answers/send-result.ts'
+import { strictObject } from '../shared-schemas.ts'
+import { ownPropertyReader } from './check-input.ts'
+import {
+  ConsistencyBody,
+  Descriptors,
+  KEY_DESCRIPTION,
+  Limits,
+  RULE_DESCRIPTION,
+  UsageBody,
+} from './check-schema.ts'
+
+const SUBJECT = { descriptors: Type.Optional(Descriptors), limits: Type.Optional(Limits) }
+const KeyBody = strictObject({ key: Type.String({ description: KEY_DESCRIPTION }), ...SUBJECT })
+type KeyBody = Static<typeof KeyBody>
+
+const RequestBody = strictObject({
+  rule: Type.String({ description: RULE_DESCRIPTION }),
+  // Each keyword of JSON Schema applies only to its own type.
+  keys: Type.Array(Type.Unsafe<string | KeyBody>({ ...KeyBody, type: ['string', 'object'] }), {
+    maxItems: USAGE_KEYS_MAX,
+    description:
+      'Each is the text of a key, or an object with the key and its own descriptors or limits.',
+  }),
+  ...SUBJECT,
+})
+
+/** The fields of `KeyUsage`. */
+export const KEY_USAGE = {
+  key: Type.String(),
+  tier: Type.Optional(Type.String()),
+  usage: Type.Optional(UsageBody),
+  consistency: ConsistencyBody,
+}
+
+/** `POST /v1/usage`: what keys have used of each limit. It changes nothing. */
+export function addUsageRoute(app: FastifyInstance, checks: Pick<Checks, 'usage'>): void {
+  addJsonParser(app)
+
+  addRoute(app, 'POST', '/v1/usage', {
+    summary: 'Read what keys have used of each limit',
+    body: RequestBody,
+    response: {
+      200: Type.Object({ keys: Type.Array(Type.Unsafe<KeyUsage>(Type.Object(KEY_USAGE))) }),
+    },
+    handler: async ({ body }, reply) => {
+      const keys = body.keys.map((one) => {
+        return typeof one === 'string' ? one : { key: one.key, ...subjectOf(one) }
+      })
+      const result = await checks.usage({ rule: body.rule, keys, ...subjectOf(body) })
+      return 'code' in result ? sendRejection(reply, result) : reply.send({ keys: result })
+    },
+  })
+}
+
+function subjectOf({ descriptors, limits }: Omit<KeyBody, 'key'>) {
+  return { descriptor: descriptors && ownPropertyReader(descriptors), limits }
+}

@@ -1,0 +1,60 @@
+import type { Consistency, LimitState } from '../../core/limiter/check.ts'
+import type { Matched } from '../book/find-limits.ts'
+import type { LimitsInput } from '../limits-input.ts'
+import { renderRateOf } from '../render-limit.ts'
+
+/** What a key has used of one limit. It describes the whole key, also in a split. */
+export interface LimitUsage {
+  readonly rule: string
+  /** As in the rules file, such as `5/s` or `1000/month`. For `concurrency`: `10 at once`. */
+  readonly rate: string
+  /** The burst of a bucket, or the count of another limit. */
+  readonly limit: number
+  /** Includes an admitted check. It exceeds `limit` after a penalty or a downgrade. */
+  readonly used: number
+  readonly remaining: number
+  /** When the period ends, or else when all used tokens are back. In UTC. */
+  readonly renews: string
+  /** Present if the limit follows a billing day, and the request had none. `renews` may then be wrong. */
+  readonly assumed?: true
+}
+
+/** The maximum number of keys in one `UsageRequest`. */
+export const USAGE_KEYS_MAX = 1_000
+
+/** What selects the limits of a key, as in a check. */
+export interface UsageSubject {
+  readonly descriptor?: ((name: string) => string | undefined) | undefined
+  readonly limits?: LimitsInput | undefined
+}
+
+/** A question about keys of one rule. A key's own values have precedence over those for all keys. */
+export interface UsageRequest extends UsageSubject {
+  readonly rule: string
+  readonly keys: readonly (string | (UsageSubject & { readonly key: string }))[]
+}
+
+export interface KeyUsage {
+  readonly key: string
+  /** The tier whose limits are shown. Absent if the key has none. */
+  readonly tier?: string | undefined
+  /** Empty if the key is unlimited or blocked. Absent if no node with its counts has answered. */
+  readonly usage?: readonly LimitUsage[] | undefined
+  readonly consistency: Consistency
+}
+
+export function toUsage(states: readonly LimitState[], matched: Matched): LimitUsage[] {
+  return states.map(({ policy, used, renewsMs }) => {
+    const usage: LimitUsage = {
+      rule: matched.rule.name,
+      rate: renderRateOf(policy),
+      limit: policy.burst,
+      used,
+      remaining: Math.max(0, policy.burst - used),
+      renews: new Date(renewsMs).toISOString(),
+    }
+    const { algorithm } = policy
+    const hasBillingDay = algorithm?.type === 'calendar-window' && algorithm.calendar.billing
+    return hasBillingDay && !matched.billingDay ? Object.assign(usage, { assumed: true }) : usage
+  })
+}
