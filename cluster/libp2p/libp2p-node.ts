@@ -7,11 +7,11 @@ import {
   type ConnectionGater,
   FaultTolerance,
   type Libp2p,
+  type MultiaddrConnection,
   type PrivateKey,
   type PubSub,
 } from '@libp2p/interface'
 import { ping } from '@libp2p/ping'
-import { preSharedKey } from '@libp2p/pnet'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
@@ -25,6 +25,8 @@ import {
   PING_INTERVAL_MS,
   REGION_DIAL_TIMEOUT_MS,
 } from './resource-limits.ts'
+import { AcceptedKeys } from './security/accepted-keys.ts'
+import { KeyringProtector } from './security/connection-protector.ts'
 
 /**
  * The addresses on which the node listens, with their actual ports, even if no peer has confirmed
@@ -38,7 +40,8 @@ export type Libp2pNode = Libp2p<{ pubsub: PubSub<GossipsubEvents>; listening: Li
 
 export interface CreateLibp2pOptions {
   readonly privateKey: PrivateKey
-  readonly preSharedKey: Uint8Array | undefined
+  /** The only pre-shared key, or keys that may change. */
+  readonly preSharedKey: Uint8Array | AcceptedKeys | undefined
   readonly listen: readonly string[]
   readonly topic: string
   readonly fanout: number
@@ -63,7 +66,12 @@ const EXCLUSIVE_PORT = { noDelay: true, exclusive: true }
  * defaults, with the reason.
  */
 export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNode> {
-  const { sharedPort = new SharedPort() } = options
+  const { sharedPort = new SharedPort(), preSharedKey } = options
+  const keys =
+    preSharedKey instanceof AcceptedKeys
+      ? preSharedKey
+      : new AcceptedKeys(preSharedKey && [preSharedKey])
+  const protector = new KeyringProtector(keys)
   return createLibp2p({
     start: false,
     privateKey: options.privateKey,
@@ -83,10 +91,8 @@ export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNo
         enableKeepAlive: false,
       }),
     ],
-    ...(options.preSharedKey !== undefined && {
-      connectionProtector: preSharedKey({ psk: options.preSharedKey }),
-    }),
-    connectionGater: createConnectionGater(options),
+    ...(keys.all.length > 0 && { connectionProtector: protector.create }),
+    connectionGater: createConnectionGater(options, keys, protector),
     connectionManager: {
       // Above this number libp2p closes connections by itself, which would look like lost links.
       maxConnections: MEMBERS_MAX,
@@ -120,8 +126,14 @@ export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNo
   })
 }
 
-function createConnectionGater({ isAllowed, onAccepted }: CreateLibp2pOptions): ConnectionGater {
+function createConnectionGater(
+  { isAllowed, onAccepted }: CreateLibp2pOptions,
+  keys: AcceptedKeys,
+  protector: KeyringProtector,
+): ConnectionGater {
   const denies = (peer: { toString(): string }) => !isAllowed(peer.toString() as NodeId)
+  const lacksKey = (peer: { toString(): string }, connection: MultiaddrConnection) =>
+    !keys.admit(peer.toString() as NodeId, protector.keyOf(connection))
   return {
     // The default of some builds refuses private addresses, which clusters use.
     denyDialMultiaddr: () => false,
@@ -132,5 +144,8 @@ function createConnectionGater({ isAllowed, onAccepted }: CreateLibp2pOptions): 
       onAccepted?.(peer.toString() as NodeId)
       return denies(peer)
     },
+    // The last step of a handshake, during which its key may have been removed.
+    denyInboundUpgradedConnection: lacksKey,
+    denyOutboundUpgradedConnection: lacksKey,
   }
 }

@@ -37,6 +37,7 @@ import {
   STOP_CLOSE_MS,
   STOP_FLUSH_MS,
 } from './resource-limits.ts'
+import { AcceptedKeys } from './security/accepted-keys.ts'
 import {
   assertSecretConfigured,
   createAllowList,
@@ -55,6 +56,8 @@ export interface Libp2pTransportOptions {
    * addresses.
    */
   readonly preSharedKey?: Uint8Array
+  /** Further keys with which peers may connect. This node dials with `preSharedKey`. */
+  readonly acceptedKeys?: readonly Uint8Array[]
   /** Where to accept peers, as multiaddrs or `host:port`. With port 0 the system chooses one. */
   readonly listen: readonly string[]
   /** Addresses to announce to peers instead of the listening addresses, for nodes behind NAT. */
@@ -100,6 +103,17 @@ export interface Libp2pTransport extends Transport, Discovery {
    */
   readonly addresses: readonly string[]
   /**
+   * For a transport with a `preSharedKey`: from now on it dials with the first of these keys, and
+   * accepts all of them. Open links stay; see `peersWithoutKey`.
+   */
+  replaceKeys(keys: readonly Uint8Array[]): void
+  /** The peers with a link or a connection whose last shown key is no longer accepted. */
+  peersWithoutKey(): NodeId[]
+  /** Records that a peer has proven outside of a handshake that it has this key. */
+  admit(peer: NodeId, key: Uint8Array): void
+  /** Closes the link and all connections to a peer. Both may dial again. */
+  disconnect(peer: NodeId, reason: string): void
+  /**
    * Sends queued frames, closes everything, and stops calling the listener. Takes at most about a
    * second.
    */
@@ -116,7 +130,9 @@ export async function createLibp2pTransport(
   const listen = options.listen.map(parsePeerAddress)
   const announce = (options.announce ?? []).map(parsePeerAddress)
   const seeds = parseSeedAddresses(options.seeds)
-  assertSecretConfigured(listen, options.preSharedKey)
+  const { preSharedKey, acceptedKeys = [] } = options
+  assertSecretConfigured(listen, preSharedKey)
+  const keys = new AcceptedKeys(preSharedKey && [preSharedKey, ...acceptedKeys])
   const privateKey = options.privateKey ?? (await createIdentity())
   const self = nodeIdOf(privateKey)
   const onFault = options.onFault ?? (() => undefined)
@@ -127,7 +143,7 @@ export async function createLibp2pTransport(
   const duplicateIdentity = new DuplicateIdentity(self)
   const node = await createLibp2pNode({
     privateKey,
-    preSharedKey: options.preSharedKey,
+    preSharedKey: keys,
     listen: await Promise.all(listen.map(findListenAddress)),
     topic: options.topic,
     fanout: options.fanout,
@@ -138,7 +154,7 @@ export async function createLibp2pTransport(
     isSilent: (peer) => silentPeers.isSilent(peer),
   })
   const adapter = new Libp2pAdapter(
-    { node, sharedPort, silentPeers, self, isAllowed, blocklist, duplicateIdentity, onFault },
+    { node, sharedPort, silentPeers, self, keys, isAllowed, blocklist, duplicateIdentity, onFault },
     { ...options, privateKey, announce, seeds },
   )
   await adapter.start().catch((thrown) => {
@@ -163,6 +179,7 @@ interface AdapterDependencies {
   readonly sharedPort: SharedPort
   readonly silentPeers: SilentPeers
   readonly self: NodeId
+  readonly keys: AcceptedKeys
   readonly isAllowed: (peer: NodeId) => boolean
   readonly blocklist: PeerBlocklist
   readonly duplicateIdentity: DuplicateIdentity
@@ -173,7 +190,7 @@ interface AdapterDependencies {
 interface AdapterOptions
   extends Pick<
     Libp2pTransportOptions,
-    'topic' | 'fanout' | 'preSharedKey' | 'nameServers' | 'discoveryPollMs' | 'dialTimeoutMs'
+    'topic' | 'fanout' | 'nameServers' | 'discoveryPollMs' | 'dialTimeoutMs'
   > {
   readonly privateKey: PrivateKey
   readonly announce: readonly PeerAddress[]
@@ -183,6 +200,7 @@ interface AdapterOptions
 class Libp2pAdapter implements Libp2pTransport {
   readonly self: NodeId
   readonly #node: Libp2pNode
+  readonly #keys: AcceptedKeys
   readonly #isAllowed: (peer: NodeId) => boolean
   readonly #blocklist: PeerBlocklist
   readonly #onFault: OnFault
@@ -204,9 +222,11 @@ class Libp2pAdapter implements Libp2pTransport {
   #stopping: Promise<void> | undefined
 
   constructor(dependencies: AdapterDependencies, options: AdapterOptions) {
-    const { node, sharedPort, silentPeers, self, isAllowed, blocklist, onFault } = dependencies
+    const { node, sharedPort, silentPeers, self, keys, isAllowed, blocklist, onFault } =
+      dependencies
     this.self = self
     this.#node = node
+    this.#keys = keys
     this.#isAllowed = isAllowed
     this.#blocklist = blocklist
     this.#onFault = onFault
@@ -231,10 +251,11 @@ class Libp2pAdapter implements Libp2pTransport {
         self,
         links: this.#links,
         sharedPort,
+        keys,
         isAllowed: (peer) => isAllowed(peer) && isNotBlocked(peer, blocklist, onFault),
         onAccepted: (peer) => dependencies.duplicateIdentity.onAccepted(peer),
       },
-      { identity: options.privateKey, secret: options.preSharedKey, topic: options.topic },
+      { identity: options.privateKey, topic: options.topic },
     )
     this.#overlay = new GossipOverlay({
       self,
@@ -367,6 +388,26 @@ class Libp2pAdapter implements Libp2pTransport {
     this.#knownPeers.delete(peer)
     this.#redialLoop.remove(peer)
     this.#links.disconnect(peer, 'this peer is forgotten')
+  }
+
+  replaceKeys(keys: readonly Uint8Array[]): void {
+    if (keys.length === 0 || this.#keys.all.length === 0)
+      throw new Error('a transport has keys for its whole life, or never')
+    this.#keys.replace(keys)
+    this.#directLinks.onKeysChanged()
+  }
+
+  peersWithoutKey(): NodeId[] {
+    const peers = new Set([...this.#links.peers(), ...this.#links.connectedPeers()])
+    return [...peers].filter((peer) => !this.#keys.isAdmitted(peer))
+  }
+
+  admit(peer: NodeId, key: Uint8Array): void {
+    this.#keys.admit(peer, key)
+  }
+
+  disconnect(peer: NodeId, reason: string): void {
+    this.#links.disconnect(peer, reason)
   }
 
   reportMalformedFrame(peer: NodeId): boolean {

@@ -43,6 +43,7 @@ const KEY_EXCHANGE = { ecdhCurve: 'X25519' }
 export class DirectHandshake {
   /** The first bytes on such a socket; see `SharedPort`. */
   readonly token: Buffer
+  readonly secret: Uint8Array | undefined
   readonly #key: Buffer
   readonly #identity: PrivateKey
   #context: SecureContext | undefined
@@ -51,13 +52,16 @@ export class DirectHandshake {
 
   /** `onAccepted` gets each socket of `accept` whose other end has the secret. */
   constructor(
-    { identity, secret = new Uint8Array(), topic }: DirectHandshakeOptions,
+    { identity, secret, topic }: DirectHandshakeOptions,
     onAccepted: (socket: TLSSocket) => void,
   ) {
     const derive = (purpose: string) =>
-      createHmac('sha256', secret).update(`weir link ${purpose} ${topic}`).digest()
+      createHmac('sha256', secret ?? new Uint8Array())
+        .update(`weir link ${purpose} ${topic}`)
+        .digest()
     // libp2p reads the first bytes as a length that is too large, so release 0.4.0 refuses at once.
     this.token = derive('token').subarray(0, TOKEN_BYTES).fill(0xff, 0, 2)
+    this.secret = secret
     this.#key = derive('key')
     this.#identity = identity
     this.#onAccepted = onAccepted
@@ -110,7 +114,7 @@ export class DirectHandshake {
 
 export interface DirectHandshakeOptions {
   readonly identity: PrivateKey
-  /** The cluster's pre-shared key. Absent if all nodes are on one host. */
+  /** One of the cluster's pre-shared keys. Absent if all nodes are on one host. */
   readonly secret: Uint8Array | undefined
   readonly topic: string
 }

@@ -5,6 +5,7 @@ import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
 import { MEMBERS_MAX } from '../../resource-limits.ts'
 import type { PeerAddress } from '../discovery/peer-address.ts'
 import { DIRECT_HANDSHAKE_TIMEOUT_MS } from '../resource-limits.ts'
+import type { AcceptedKeys } from '../security/accepted-keys.ts'
 import { DialQueue, type DialTurn } from './dial-queue.ts'
 import { DirectHandshake, type DirectHandshakeOptions, readBytes } from './direct-handshake.ts'
 import type { Links } from './links.ts'
@@ -14,10 +15,13 @@ export interface DirectLinksDependencies {
   readonly self: NodeId
   readonly links: Links
   readonly sharedPort: SharedPort
+  readonly keys: AcceptedKeys
   readonly isAllowed: (peer: NodeId) => boolean
   /** Called for each peer that has connected to this node, before `isAllowed`. */
   readonly onAccepted: (peer: NodeId) => void
 }
+
+type DirectLinksOptions = Omit<DirectHandshakeOptions, 'secret'>
 
 /** The acceptor's last word in a handshake. */
 const [REFUSED, LINKED] = [0, 1]
@@ -36,22 +40,36 @@ const [REFUSED, LINKED] = [0, 1]
  */
 export class DirectLinks {
   readonly #dependencies: DirectLinksDependencies
-  readonly #handshake: DirectHandshake
+  readonly #options: DirectLinksOptions
+  /** One for each key, with a token of its own. This node dials with the first. */
+  #handshakes: readonly DirectHandshake[] = []
   /** Peers that have got this node's greeting as a dialler, and have not answered yet. */
   readonly #greeted = new Set<NodeId>()
   /** Accepted sockets, with or without a link. */
   readonly #accepted = new Set<Socket>()
   readonly #queue = new DialQueue()
 
-  constructor(dependencies: DirectLinksDependencies, options: DirectHandshakeOptions) {
+  constructor(dependencies: DirectLinksDependencies, options: DirectLinksOptions) {
     this.#dependencies = dependencies
-    this.#handshake = new DirectHandshake(options, (socket) => {
-      const timer = setTimeout(() => socket.destroy(), DIRECT_HANDSHAKE_TIMEOUT_MS).unref()
-      this.#answer(socket)
-        .catch(() => socket.destroy())
-        .finally(() => clearTimeout(timer))
+    this.#options = options
+    this.onKeysChanged()
+  }
+
+  /** New handshakes use the present keys. */
+  onKeysChanged(): void {
+    const { sharedPort, keys } = this.#dependencies
+    for (const { token } of this.#handshakes) sharedPort.stopAccepting(token)
+    const secrets = keys.all.length > 0 ? keys.all : [undefined]
+    this.#handshakes = secrets.map((secret) => {
+      const handshake = new DirectHandshake({ ...this.#options, secret }, (socket) => {
+        const timer = setTimeout(() => socket.destroy(), DIRECT_HANDSHAKE_TIMEOUT_MS).unref()
+        this.#answer(handshake, socket)
+          .catch(() => socket.destroy())
+          .finally(() => clearTimeout(timer))
+      })
+      sharedPort.acceptAll(handshake.token, (socket) => this.#accept(handshake, socket))
+      return handshake
     })
-    dependencies.sharedPort.acceptAll(this.#handshake.token, (socket) => this.#accept(socket))
   }
 
   /**
@@ -98,7 +116,8 @@ export class DirectLinks {
       turn.onConnected()
       clearTimeout(timer)
       timer = setTimeout(abort, DIRECT_HANDSHAKE_TIMEOUT_MS)
-      return await this.#greet(await this.#handshake.connect(socket, timeout.signal), peer)
+      const handshake = this.#handshakes[0] as DirectHandshake
+      return await this.#greet(handshake, await handshake.connect(socket, timeout.signal), peer)
     } catch (error) {
       socket.destroy()
       if (timeout.signal.aborted) throw timeout.signal.reason
@@ -115,12 +134,16 @@ export class DirectLinks {
     for (const socket of this.#accepted) socket.destroy()
   }
 
-  async #greet(socket: TLSSocket, expected: NodeId | undefined): Promise<NodeId> {
-    const { self, links, isAllowed } = this.#dependencies
-    const { peer, version } = await this.#handshake.readGreeting(socket, 'acceptor')
+  async #greet(
+    handshake: DirectHandshake,
+    socket: TLSSocket,
+    expected: NodeId | undefined,
+  ): Promise<NodeId> {
+    const { self, links, keys, isAllowed } = this.#dependencies
+    const { peer, version } = await handshake.readGreeting(socket, 'acceptor')
     if ((expected ?? peer) !== peer || (peer !== self && !isAllowed(peer)))
       throw new Error('this peer must not be linked')
-    const greeting = await this.#handshake.greeting(socket, 'dialler')
+    const greeting = await handshake.greeting(socket, 'dialler')
     if (links.hasOrOpens(peer) || this.#greeted.has(peer)) {
       socket.destroy()
       return peer
@@ -129,7 +152,8 @@ export class DirectLinks {
     try {
       socket.write(greeting)
       const [answer] = await readBytes(socket, 1)
-      if (answer === LINKED) links.addDirect(peer, socket, version)
+      if (answer === LINKED && keys.admit(peer, handshake.secret))
+        links.addDirect(peer, socket, version)
       else socket.destroy()
       return peer
     } finally {
@@ -137,21 +161,23 @@ export class DirectLinks {
     }
   }
 
-  #accept(socket: Socket): void {
+  #accept(handshake: DirectHandshake, socket: Socket): void {
     if (this.#accepted.size >= 2 * MEMBERS_MAX) {
       socket.destroy()
       return
     }
     this.#accepted.add(socket)
     socket.on('close', () => this.#accepted.delete(socket))
-    this.#handshake.accept(socket)
+    handshake.accept(socket)
   }
 
-  async #answer(socket: TLSSocket): Promise<void> {
-    const { self, links, isAllowed, onAccepted } = this.#dependencies
+  async #answer(handshake: DirectHandshake, socket: TLSSocket): Promise<void> {
+    const { self, links, keys, isAllowed, onAccepted } = this.#dependencies
     await links.waitForStart()
-    socket.write(await this.#handshake.greeting(socket, 'acceptor'))
-    const { peer, version } = await this.#handshake.readGreeting(socket, 'dialler')
+    socket.write(await handshake.greeting(socket, 'acceptor'))
+    const { peer, version } = await handshake.readGreeting(socket, 'dialler')
+    if (!keys.admit(peer, handshake.secret))
+      throw new Error('the key of this handshake was removed')
     onAccepted(peer)
     const keepsOwnDial = this.#greeted.has(peer) && compareNodeIds(self, peer) < 0
     if (peer === self || keepsOwnDial || links.hasOrOpens(peer) || !isAllowed(peer)) {

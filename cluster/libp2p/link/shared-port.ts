@@ -37,6 +37,11 @@ export class SharedPort {
     this.#expectedTokens.set(tokenKey(token), accept)
   }
 
+  /** Undoes `acceptAll`. */
+  stopAccepting(token: Uint8Array): void {
+    this.#expectedTokens.delete(tokenKey(token))
+  }
+
   /** Shares the ports on which this transport will listen. */
   share(transport: Transport): Transport {
     const createListener = transport.createListener.bind(transport)

@@ -80,6 +80,15 @@ test('a greeting of another session, or of the other role, opens no link', async
   expect(node.heard.linkEvents).toEqual([])
 })
 
+test('a handshake that began before its key was removed opens no link', async () => {
+  const a = await start('a')
+  const { handshake, socket, self } = await greetedBy(a)
+  a.transport.replaceKeys([generatePreSharedKey()])
+  socket.write(await handshake.greeting(socket, 'dialler'))
+  await expect(readBytes(socket, 1)).rejects.toThrow('closed')
+  expect(a.heard.isLinked(self)).toBe(false)
+})
+
 test('a peer with another secret gets no greeting', async () => {
   await expect(greetedBy(await start('a'), generatePreSharedKey())).rejects.toThrow()
 })
