@@ -11,8 +11,6 @@ import { type CredentialFiles, Credentials } from '../protocols/server/auth/cred
 import { Shedding } from '../protocols/server/overload/shedding.ts'
 import { OVERLOAD_REQUESTS_MIN } from '../protocols/server/resource-limits.ts'
 import { Checks } from '../runtime/checks/checks.ts'
-import { ReservationIds } from '../runtime/checks/reservation-ids.ts'
-import { deriveHashKey } from '../runtime/cluster/cluster-secret.ts'
 import { LoneNodeWarning } from '../runtime/cluster/lone-node.ts'
 import { openNetwork } from '../runtime/cluster/open-network.ts'
 import { createCoreNode } from '../runtime/create-core.ts'
@@ -76,9 +74,9 @@ async function composeNode(
 
   // The core, and what gives it time and sockets.
   const network = opened.add(await openNetwork(options.cluster, log))
-  const { transport, clusterSecret, joinProblems } = network
+  const { transport, hashSecrets, reservationIds, joinProblems } = network
   const nowMs = Math.floor(clock.nowMs())
-  const hashKey = deriveHashKey(clusterSecret)
+  const { hashKey } = hashSecrets
   const isWorker = options.sharesDoors
   const core = createCoreNode({ name, book, transport, cluster, hashKey, keysMax, isWorker }, nowMs)
   const { replica } = core
@@ -97,14 +95,15 @@ async function composeNode(
     waitsForSeeds: cluster.waitForSeeds,
   })
   const { driver } = runtime
+  const keyring = opened.add(network.followKeyring(runtime.queries))
 
   // Stored counts need the stored limits, so the snapshot is loaded after them.
   const control = opened.add(
-    await openControl({ runtime, recorders, rules, clusterSecret, joinsCluster, log }, options),
+    await openControl({ runtime, recorders, rules, hashSecrets, joinsCluster, log }, options),
   )
-  const snapshots = { driver, clock, metrics, log, clusterSecret }
+  const snapshots = { driver, clock, metrics, log, hashSecrets }
   opened.add(await openSnapshots(options.snapshotFile, snapshots))
-  const insight = opened.add(openInsight({ runtime, recorders, control, log }, options))
+  const insight = opened.add(openInsight({ runtime, recorders, control, keyring, log }, options))
 
   // All protocols and the library share one `Checks`.
   // In a program of the user, a few requests may cause the lag.
@@ -113,7 +112,7 @@ async function composeNode(
   const checks = new Checks({
     driver,
     queries: runtime.queries,
-    reservationIds: new ReservationIds(clusterSecret),
+    reservationIds,
     metrics,
     tracing,
     shedding,
@@ -136,9 +135,20 @@ async function composeNode(
     await setImmediate()
     await opened.close()
   }
+  const renewCredentials = async () => {
+    await Promise.all([credentials.renew(), keyring?.reload()])
+  }
   const peerAddresses = transport?.addresses ?? []
   return {
-    node: toWeirNode({ checks, runtime, control, listeners, credentials, peerAddresses, close }),
+    node: toWeirNode({
+      checks,
+      runtime,
+      control,
+      listeners,
+      renewCredentials,
+      peerAddresses,
+      close,
+    }),
     listeners,
     start: () => driver.start(),
   }

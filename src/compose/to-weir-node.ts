@@ -2,7 +2,6 @@ import { FieldWarnings } from '../base/options/field-warnings.ts'
 import type { Control } from '../control/open-control.ts'
 import type { Rejection } from '../core/limiter/check.ts'
 import type { Listeners } from '../protocols/listeners.ts'
-import type { Credentials } from '../protocols/server/auth/credentials.ts'
 import {
   type JointCheck,
   OTHER_DECISIONS,
@@ -19,7 +18,7 @@ export interface WeirNodeComponents {
   readonly runtime: Runtime
   readonly control: Control
   readonly listeners: Listeners
-  readonly credentials: Credentials
+  readonly renewCredentials: () => Promise<void>
   readonly peerAddresses: readonly string[]
   /** Called once at most. */
   readonly close: () => Promise<void>
@@ -45,7 +44,7 @@ const CHECK_WORDS = new Map([['compare', OTHER_DECISIONS]])
 
 /** The library: what a program sees of the components of its node. */
 export function toWeirNode(components: WeirNodeComponents): UsageNode {
-  const { checks, runtime, control, listeners, credentials, peerAddresses, close } = components
+  const { checks, runtime, control, listeners, renewCredentials, peerAddresses, close } = components
   const { driver, status, clusterAdmin } = runtime
   const fieldWarnings = new FieldWarnings('node.check', CHECK_FIELDS, CHECK_WORDS)
   const examine = (request: RuleCheck | JointCheck) => {
@@ -105,7 +104,7 @@ export function toWeirNode(components: WeirNodeComponents): UsageNode {
     listenAdmin: (address) => listeners.listenAdmin(address),
     listenRls: (address) => listeners.listenEnvoy(address),
     listenRedis: (address) => listeners.listenRedis(address),
-    renewCredentials: () => credentials.renew(),
+    renewCredentials,
     drain: () => listeners.drain(),
     close() {
       closed ??= close()

@@ -20,7 +20,10 @@ export interface WeirNode extends ListeningNode {
   reload(rules?: RulesSource): Promise<Reloaded>
   /** Says how a service has answered, for a rule with `adapt`. Rejects only an unknown rule. */
   report(report: LoadReport): Rejection | undefined
-  /** Reloads tokens and certificates. This also happens when their files change. Logs errors. */
+  /**
+   * Reloads tokens, certificates and the secret file. This also happens when their files change. Logs
+   * errors.
+   */
   renewCredentials(): Promise<void>
   /**
    * Reports not ready, and closes each connection after its response. Checks are still answered.

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino'
+import type { HashSecrets } from '../runtime/cluster/hash-secrets.ts'
 import type { Runtime } from '../runtime/open-runtime.ts'
 import { registerAdaptiveMetrics } from '../telemetry/metrics/adaptive-metrics.ts'
 import { registerRolloutMetrics } from '../telemetry/metrics/rollout-metrics.ts'
@@ -18,7 +19,7 @@ export interface ControlDependencies {
   readonly recorders: Pick<Recorders, 'metrics' | 'timeline'>
   /** The rules of the file, which the driver has already. */
   readonly rules: FirstRules
-  readonly clusterSecret: Uint8Array
+  readonly hashSecrets: HashSecrets
   /** Whether the node has seeds. */
   readonly joinsCluster: boolean
   readonly log: Logger
@@ -44,7 +45,7 @@ export interface Control {
 
 /** Resolves when the limits that the node has stored in its last run are in force. */
 export async function openControl(
-  { runtime, recorders, rules, clusterSecret, joinsCluster, log }: ControlDependencies,
+  { runtime, recorders, rules, hashSecrets, joinsCluster, log }: ControlDependencies,
   options: ControlOptions,
 ): Promise<Control> {
   const { driver, status, queries } = runtime
@@ -53,7 +54,7 @@ export async function openControl(
   const { book: file, readOptions } = rules
   const nowMs = () => readOptions.clock.nowMs()
 
-  const ids = new LimitIds(clusterSecret)
+  const ids = new LimitIds(hashSecrets)
   const store = await openEntryStore({
     replica,
     nowMs: () => driver.timeMs(),

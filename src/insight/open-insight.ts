@@ -9,12 +9,13 @@ import type { Recorders } from '../telemetry/open-recorders.ts'
 import { ClusterQuotas, type QuotaStreamView } from './allotments/cluster-quotas.ts'
 import { KeyAllotments } from './allotments/key-allotments.ts'
 import { ClusterTimeline } from './cluster-timeline.ts'
+import type { ClusterHealthDependencies } from './health/cluster-health.ts'
 import { KeyInsight } from './keys/key-insight.ts'
 import { ClusterOverview } from './overview/cluster-overview.ts'
 
 const BYTES_PER_MB = 1_000_000
 
-export interface InsightDependencies {
+export interface InsightDependencies extends Pick<ClusterHealthDependencies, 'keyring'> {
   readonly runtime: Runtime
   readonly recorders: Pick<Recorders, 'metrics' | 'timeline'>
   readonly control: Pick<Control, 'limits' | 'rollouts' | 'adaptiveLimits'>
@@ -46,7 +47,7 @@ export interface Insight {
 }
 
 export function openInsight(
-  { runtime, recorders, control, log }: InsightDependencies,
+  { runtime, recorders, control, keyring, log }: InsightDependencies,
   { usageFolder: folder, usageMb = USAGE_MB, logKeys }: InsightOptions,
 ): Insight {
   const { driver, status, clusterAdmin, queries } = runtime
@@ -106,6 +107,7 @@ export function openInsight(
       timeline,
       limits,
       adaptiveLimits,
+      keyring,
       nowMs: () => driver.timeMs(),
     }),
     timeline: clusterTimeline,

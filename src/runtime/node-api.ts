@@ -188,6 +188,8 @@ export interface NodeStatus extends Readiness {
   readonly leasedRules?: readonly string[]
   /** The rules with `adapt`; only the admin listener has them. */
   readonly adaptiveLimits?: readonly (Adaptation & { readonly rule: string })[]
+  /** The keys of the nodes that have reported them, with this one; only the admin listener has it. */
+  readonly keyrings?: readonly (KeyringStatus & { readonly id: string })[]
   /** What other nodes report about themselves; only the admin listener has it. */
   readonly nodeProblems?: readonly (DoctorResult & { readonly node: string })[]
   /**
@@ -200,6 +202,14 @@ export interface NodeStatus extends Readiness {
     readonly complete: boolean
     readonly withoutEffect?: readonly string[]
   }
+}
+
+/** The keys of the cluster that a node has. */
+export interface KeyringStatus {
+  /** Their ids, beginning with the primary key. */
+  readonly keys: readonly string[]
+  /** Why the node has not applied its present secret file. Absent if it has. */
+  readonly refused?: string
 }
 
 /** A member and the data it has sent about itself. Null: it has not sent them yet. */

@@ -1,5 +1,4 @@
 import '../promise-with-resolvers.ts'
-import { readFile } from 'node:fs/promises'
 import { generateKey } from '@libp2p/pnet'
 
 /** Three lines: the type, the encoding, and 32 random bytes in hexadecimal. */
@@ -16,20 +15,16 @@ export function generatePreSharedKey(): Uint8Array {
 }
 
 /**
- * Reads the key file. Throws an error that describes the expected format.
+ * Returns the key in the content of a key file. Throws an error that describes the expected format,
+ * and begins with `where`.
  *
  * All bytes of the file decide where keys are placed, also line breaks. Therefore a file in the
  * standard format is returned as it is, and others are converted to it.
  */
-export async function readPreSharedKey(file: string): Promise<Uint8Array> {
-  let bytes: Buffer
-  try {
-    bytes = await readFile(file)
-  } catch (error) {
-    throw new Error(`pre-shared key file ${file}: cannot be read`, { cause: error })
-  }
-  if (!PRE_SHARED_KEY_FORMAT.test(bytes.toString('latin1'))) bytes = toStandardFormat(bytes)
-  assertPreSharedKey(bytes, `pre-shared key file ${file}`)
+export function toPreSharedKey(content: Buffer, where: string): Uint8Array {
+  const isStandard = PRE_SHARED_KEY_FORMAT.test(content.toString('latin1'))
+  const bytes = isStandard ? content : toStandardFormat(content)
+  assertPreSharedKey(bytes, where)
   return bytes
 }
 

@@ -6,8 +6,8 @@ export interface ClusterOptions {
   /** Nodes with the same name form a cluster. Default `weir`. */
   readonly name?: string
   /**
-   * File with the shared key of the cluster, from `weir keygen`. Without it, peers are accepted on
-   * loopback only.
+   * File with the shared key of the cluster, from `weir keygen` or `weir keyring`. The node reads it
+   * again when it changes. Without it, peers are accepted on loopback only.
    */
   readonly secretFile?: string
   /**

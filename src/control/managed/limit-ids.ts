@@ -1,6 +1,6 @@
-import { createHash } from 'node:crypto'
 import { ENTRY_ID_LENGTH } from '../../../cluster/entries/entry-id.ts'
 import { canonicalKey } from '../../rules/book/override-table.ts'
+import type { HashSecrets } from '../../runtime/cluster/hash-secrets.ts'
 import { SECRET_NAME_LENGTH } from '../store/log-format.ts'
 import { hashedId, type KeyedRule, type Target } from './limit-entry.ts'
 
@@ -16,9 +16,8 @@ export class LimitIds {
   /** Differs for each secret, and does not reveal it. */
   readonly secretName: string
 
-  /** `secret`: the cluster's secret, or its name if it has none. */
-  constructor(secret: Uint8Array) {
-    this.#secret = createHash('sha256').update('weir limit ids').update(secret).digest('base64url')
+  constructor({ limitIdSecret }: HashSecrets) {
+    this.#secret = Buffer.from(limitIdSecret).toString('base64url')
     this.secretName = hashedId('secret of limits', this.#secret).slice(0, SECRET_NAME_LENGTH)
   }
 

@@ -1,8 +1,15 @@
 import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
 import type { ClusterAdmin, Forgotten, RefusedOrder } from '../../runtime/cluster/cluster-admin.ts'
 import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
-import { isText, listOf, oneOf, orNull, withFields } from '../../runtime/cluster/node-reports.ts'
-import type { NodeStatus } from '../../runtime/node-api.ts'
+import {
+  isText,
+  listOf,
+  oneOf,
+  optional,
+  orNull,
+  withFields,
+} from '../../runtime/cluster/node-reports.ts'
+import type { KeyringStatus, NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 import type { Status } from '../../runtime/status/status.ts'
 import type { MissingMember, Timeline } from '../../telemetry/timeline/timeline.ts'
@@ -19,12 +26,16 @@ export interface ClusterHealthDependencies {
   readonly limits: Pick<ManagedLimits, 'problems' | 'size'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly adaptiveLimits: { list(): NonNullable<NodeStatus['adaptiveLimits']> }
+  /** Absent without a secret file. */
+  readonly keyring?: { readonly status: KeyringStatus } | undefined
 }
 
 /** What a node says about itself to others. */
 interface HealthReport {
   readonly problems: readonly DoctorResult[]
   readonly missing: readonly MissingMember[]
+  /** Absent without a secret file, and in release 0.4.0. */
+  readonly keyring?: KeyringStatus | undefined
 }
 
 const isProblem = withFields<DoctorResult>({
@@ -34,6 +45,7 @@ const isProblem = withFields<DoctorResult>({
   mend: isText,
 })
 const isMissingMember = withFields<MissingMember>({ id: isText, name: isText, since: isText })
+const isKeyring = withFields<KeyringStatus>({ keys: listOf(isText), refused: optional(isText) })
 
 const HEALTH = defineQuery({
   subject: 'health',
@@ -41,6 +53,7 @@ const HEALTH = defineQuery({
   isReport: withFields<HealthReport>({
     problems: listOf(isProblem),
     missing: listOf(isMissingMember),
+    keyring: optional(isKeyring),
   }),
   // The live page asks every second, so it cannot wait long for a node that hangs.
   timeoutMs: 500,
@@ -64,7 +77,8 @@ export class ClusterHealth {
     const { queries, timeline, nowMs } = dependencies
     queries.answer(HEALTH, () => {
       const status = dependencies.status.node()
-      return { problems: ownProblems(status), missing: status.missing ?? [] }
+      const keyring = dependencies.keyring?.status
+      return { problems: ownProblems(status), missing: status.missing ?? [], keyring }
     })
     queries.answer(FORGET_MISSING, (member) => timeline.forget(member, nowMs()) ?? null)
   }
@@ -84,6 +98,9 @@ export class ClusterHealth {
       missing: [...new Map(missing.map((member) => [member.id, member])).values()],
       nodeProblems: others.flatMap(({ name, problems }) => {
         return problems.map((problem) => ({ node: name, ...problem }))
+      }),
+      keyrings: reports.flatMap(({ id, value: { keyring } }) => {
+        return keyring === undefined ? [] : [{ ...keyring, id }]
       }),
       adaptiveLimits: this.#dependencies.adaptiveLimits.list(),
       // Replaces the node's own count, which includes entries that are not limits, such as

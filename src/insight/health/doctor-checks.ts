@@ -3,6 +3,7 @@ import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { MemberReport, NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
+import { checkKeyring } from './keyring-check.ts'
 import { checkCapacities, checkRegions } from './region-checks.ts'
 
 /**
@@ -67,6 +68,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['gossip', checkGossipSettings],
   ['settings', checkClusterSettings],
   ['releases', checkReleases],
+  ['keyring', checkKeyring],
   ['regions', checkRegions],
   ['capacity', checkCapacities],
   ['nodes', checkOtherNodes],

@@ -68,13 +68,32 @@ const SIGNATURE_BYTES = 12
  */
 const FIXED_BYTES = 1 + 4 + 4 + 4 + 4 + 6 + 4
 
+/** A key whose ids a node accepts. */
+export interface ReservationKey {
+  /** See `signingKeyOf`. */
+  readonly signingKey: Uint8Array
+  /** Its ids expire at this time at the latest, whatever they say. */
+  readonly untilMs: number
+}
+
+/** The key that signs ids. It does not reveal the secret. */
+export function signingKeyOf(secret: Uint8Array): Uint8Array {
+  return createHmac('sha256', secret).update('weir reservations').digest()
+}
+
 /** Encodes reservations as ids in base64url, of about 80 characters for one rule, and decodes them. */
 export class ReservationIds {
-  readonly #secret: Uint8Array
+  /** The first one signs. */
+  #keys: readonly [ReservationKey, ...ReservationKey[]]
 
   /** Nodes with equal secrets accept each other's ids. */
   constructor(secret: Uint8Array) {
-    this.#secret = createHmac('sha256', secret).update('weir reservations').digest()
+    this.#keys = [lastingKeyOf(secret)]
+  }
+
+  /** Signs with another secret from now on, and also accepts the ids of `others`. */
+  replaceKeys(secret: Uint8Array, others: readonly ReservationKey[]): void {
+    this.#keys = [lastingKeyOf(secret), ...others]
   }
 
   encode({ tokens: [first, ...more], uncounted, askedMs, expiresMs }: NewReservation): string {
@@ -93,7 +112,7 @@ export class ReservationIds {
       uncounted,
     ]
     const signed = Buffer.concat([fixed, Buffer.from(JSON.stringify(isJoint ? joint : joint[0]))])
-    return Buffer.concat([signed, this.#sign(signed)]).toString('base64url')
+    return Buffer.concat([signed, sign(signed, this.#keys[0])]).toString('base64url')
   }
 
   /** Undefined if the id is not from a node of this cluster. */
@@ -104,7 +123,8 @@ export class ReservationIds {
     const isKnown = Object.values(VERSIONS).includes(version)
     if (end <= FIXED_BYTES || !isKnown || bytes.toString('base64url') !== id) return undefined
     const signed = bytes.subarray(0, end)
-    if (!timingSafeEqual(this.#sign(signed), bytes.subarray(end))) return undefined
+    const key = this.#keys.find((one) => timingSafeEqual(sign(signed, one), bytes.subarray(end)))
+    if (key === undefined) return undefined
     const askedMs = signed.readUIntBE(17, 6)
     return {
       ...readText(version, signed.toString('utf8', FIXED_BYTES)),
@@ -112,13 +132,18 @@ export class ReservationIds {
       key: { hi: signed.readUInt32BE(5), lo: signed.readUInt32BE(9) },
       cost: signed.readUInt32BE(13),
       askedMs,
-      expiresMs: askedMs + signed.readUInt32BE(23),
+      expiresMs: Math.min(askedMs + signed.readUInt32BE(23), key.untilMs),
     }
   }
+}
 
-  #sign(signed: Uint8Array): Buffer {
-    return createHmac('sha256', this.#secret).update(signed).digest().subarray(0, SIGNATURE_BYTES)
-  }
+/** The key of a secret that is not removed. */
+export function lastingKeyOf(secret: Uint8Array): ReservationKey {
+  return { signingKey: signingKeyOf(secret), untilMs: Number.POSITIVE_INFINITY }
+}
+
+function sign(signed: Uint8Array, { signingKey }: ReservationKey): Buffer {
+  return createHmac('sha256', signingKey).update(signed).digest().subarray(0, SIGNATURE_BYTES)
 }
 
 /** `tier` is null if there is none, and a region follows. */

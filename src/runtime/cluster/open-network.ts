@@ -3,17 +3,27 @@ import { REGION_DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.
 import type { Libp2pTransport } from '../../../cluster/libp2p/transport.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
-import { CLUSTER_NAME, readSecret } from './cluster-secret.ts'
+import { ReservationIds } from '../checks/reservation-ids.ts'
+import type { ClusterQueries } from './cluster-queries.ts'
+import { deriveHashSecrets, type HashSecrets } from './hash-secrets.ts'
 import { JoinProblems } from './join-problems.ts'
+import { type Keyring, primaryFirst } from './keyring/keyring.ts'
+import { KeyringReloader } from './keyring/keyring-reloader.ts'
+import { readFirstKeyring } from './keyring/secret-file.ts'
 import { createFaultLog } from './transport-fault-log.ts'
+
+const CLUSTER_NAME = 'weir'
 
 /** How a node reaches the other nodes. */
 export interface Network {
   /** Undefined for a single node without a cluster. */
   readonly transport: Libp2pTransport | undefined
-  /** What all nodes of the cluster share: its secret, or its name if it has none. */
-  readonly clusterSecret: Uint8Array
+  /** Equal on all nodes, for the whole life of the cluster. */
+  readonly hashSecrets: HashSecrets
+  readonly reservationIds: ReservationIds
   readonly joinProblems: JoinProblems
+  /** Applies the keyring and its changes until the result is closed. Undefined without a secret file. */
+  followKeyring(queries: ClusterQueries): KeyringReloader | undefined
   close(): Promise<void> | undefined
 }
 
@@ -23,22 +33,31 @@ export async function openNetwork(
   log: Logger,
 ): Promise<Network> {
   const cluster = options || {}
-  const secret = await readSecret(cluster, log)
-  const joinProblems = new JoinProblems(log, cluster.seeds ?? [], secret !== undefined)
+  const { secretFile } = cluster
+  const keyring = secretFile === undefined ? undefined : await readFirstKeyring(secretFile, log)
+  const joinProblems = new JoinProblems(log, cluster.seeds ?? [], keyring !== undefined)
   const transport = options
-    ? await openTransport(cluster, secret, { log, joinProblems })
+    ? await openTransport(cluster, keyring, { log, joinProblems })
     : undefined
+  // A cluster without a secret uses its name instead.
+  const name = Buffer.from(cluster.name ?? CLUSTER_NAME)
+  const reservationIds = new ReservationIds(keyring?.primary.bytes ?? name)
   return {
     transport,
-    clusterSecret: secret ?? Buffer.from(cluster.name ?? CLUSTER_NAME),
+    hashSecrets: keyring?.hashSecrets ?? deriveHashSecrets(name),
+    reservationIds,
     joinProblems,
+    followKeyring(queries) {
+      if (secretFile === undefined || keyring === undefined || transport === undefined) return
+      return new KeyringReloader({ transport, reservationIds, queries, log }, secretFile, keyring)
+    },
     close: () => transport?.stop(),
   }
 }
 
 async function openTransport(
   cluster: ClusterOptions,
-  secret: Uint8Array | undefined,
+  keyring: Keyring | undefined,
   { log, joinProblems }: { readonly log: Logger; readonly joinProblems: JoinProblems },
 ): Promise<Libp2pTransport> {
   // Loaded on demand: a single node, and all commands except `serve`, do not need libp2p.
@@ -46,10 +65,12 @@ async function openTransport(
   const { parsePeerId } = await import('../../../cluster/libp2p/discovery/peer-address.ts')
   const { loadOrCreateIdentity } = await import('./identity-file.ts')
   const { allowPeers = [], identityFile } = cluster
+  const [preSharedKey, ...acceptedKeys] =
+    keyring === undefined ? [] : primaryFirst(keyring).map(({ bytes }) => bytes)
   const logFault = createFaultLog(log)
   return createLibp2pTransport({
     ...(identityFile !== undefined && { privateKey: await loadOrCreateIdentity(identityFile) }),
-    ...(secret !== undefined && { preSharedKey: secret }),
+    ...(preSharedKey !== undefined && { preSharedKey, acceptedKeys }),
     listen: cluster.listen ?? ['127.0.0.1:0'],
     announce: cluster.advertise ?? [],
     topic: `/${cluster.name ?? CLUSTER_NAME}/rl/1/delta`,

@@ -13,10 +13,11 @@ import type { LimitView } from '../../../src/control/managed/views/limit-view.ts
 import { ReplicatedEntryStore } from '../../../src/control/store/replicated-entry-store.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { deriveHashSecrets } from '../../../src/runtime/cluster/hash-secrets.ts'
 import { MemoryNode } from '../../support/in-process/memory-node.ts'
 import { fileOf, resultsOf } from '../../support/limits/limit-imports.ts'
 
-const SECRET = new LimitIds(Buffer.from('a secret'))
+const SECRET = new LimitIds(deriveHashSecrets(Buffer.from('a secret')))
 const BOOK = parseRulesValue({
   rules: [
     { name: 'per-user', limits: [{ rate: '5/m' }] },
@@ -105,7 +106,9 @@ describe('if only hashes of keys are stored', () => {
       const same = world({ hashesKeys: false })
       await importInto(same)
       expect(same.limitOf('acme')).toBe(50)
-      const other = await importInto(world({ ids: new LimitIds(Buffer.from('another')) }))
+      const other = await importInto(
+        world({ ids: new LimitIds(deriveHashSecrets(Buffer.from('another'))) }),
+      )
       expect(JSON.stringify(other)).toMatch('was not made with the secret of this cluster')
     }
   })
@@ -123,7 +126,7 @@ describe('if only hashes of keys are stored', () => {
   test('the limits of another secret cannot be found by trying keys', () => {
     const target = { kind: 'key', name: 'per-user', key: 'acme' } as const
     const rule = { name: 'per-user' }
-    const other = new LimitIds(Buffer.from('another'))
+    const other = new LimitIds(deriveHashSecrets(Buffer.from('another')))
     expect(other.idOf(target, rule)).not.toBe(SECRET.idOf(target, rule))
     expect(other.secretName).not.toBe(SECRET.secretName)
   })
@@ -170,7 +173,7 @@ test('after a change of the secret, limits with texts apply, and others are coun
   const hash = `${'a'.repeat(16)}.${SECRET.secretName}`
   await before.set({ rule: 'per-user', key_hash: hash, limits: 'unlimited' })
 
-  const ids = new LimitIds(Buffer.from('another'))
+  const ids = new LimitIds(deriveHashSecrets(Buffer.from('another')))
   const former = new EntryVersions()
   for (const write of before.node.replica.entries.versions.all()) former.merge(write)
   const { writes, lost } = convertEntries(former, BOOK, ids)

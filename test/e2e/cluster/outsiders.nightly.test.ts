@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { readPreSharedKey } from '../../../cluster/libp2p/security/pre-shared-key.ts'
 import { createLibp2pTransport, type Libp2pTransport } from '../../../cluster/libp2p/transport.ts'
 import { FRAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
@@ -70,7 +70,7 @@ describe('a peer that has the key and talks rubbish', () => {
 
   beforeAll(async () => {
     rubbish = await createLibp2pTransport({
-      preSharedKey: await readPreSharedKey(cluster.secretFile),
+      preSharedKey: readFileSync(cluster.secretFile),
       listen: ['127.0.0.1:0'],
       topic: '/weir/rl/1/delta',
       fanout: 3,

@@ -35,9 +35,9 @@ const LATER_RELEASES: Readonly<Record<string, Edit>> = {
 }
 
 const OTHER_SALT: Edit = {
-  file: 'src/runtime/cluster/cluster-secret.ts',
-  find: "update('weir key placement')",
-  replace: "update('another key placement')",
+  file: 'src/runtime/cluster/hash-secrets.ts',
+  find: "derive('weir key placement')",
+  replace: "derive('another key placement')",
 }
 
 /** Two current nodes, and `n3` with the edit. */

@@ -41,6 +41,29 @@ const PROBLEMS: [
 ][] = [
   ['ready', 'warn', 'n1 is joining', { ready: false, state: 'joining' }],
   [
+    'keyring',
+    'warn',
+    'n1: primary key aa, also accepts bb; n2: primary key aa',
+    {
+      keyrings: [
+        { id: 'id-1', keys: ['aa', 'bb'] },
+        { id: 'id-2', keys: ['aa'] },
+      ],
+    },
+  ],
+  [
+    'keyring',
+    'warn',
+    'n2: has reported no keys',
+    { keyrings: [{ id: 'id-1', keys: ['aa', 'bb'] }] },
+  ],
+  [
+    'keyring',
+    'fail',
+    'refused by n2: it is incomplete',
+    { keyrings: [{ id: 'id-2', keys: ['aa'], refused: 'it is incomplete' }] },
+  ],
+  [
     'adapt',
     'warn',
     'shop: 70 %',
@@ -208,6 +231,11 @@ describe('the checks of weir doctor', () => {
     expect(new Set([...PROBLEMS.map(([check]) => check), 'capacity'])).toEqual(
       new Set(DOCTOR_CHECKS.keys()),
     )
+  })
+
+  it('do not need the keys of all members while no key is changed', () => {
+    const results = runDoctorChecks({ ...HEALTHY, keyrings: [{ id: 'id-1', keys: ['aa'] }] })
+    expect(results.filter(({ result }) => result !== 'pass')).toEqual([])
   })
 
   it('ignore a member that has left', () => {

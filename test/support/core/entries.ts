@@ -4,9 +4,10 @@ import { ENTRY_ID_LENGTH } from '../../../cluster/entries/entry-id.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { LimitIds } from '../../../src/control/managed/limit-ids.ts'
 import type { IdSecret } from '../../../src/control/store/entry-log.ts'
+import { deriveHashSecrets } from '../../../src/runtime/cluster/hash-secrets.ts'
 
 /** The ids of limits in tests without a cluster's secret. */
-export const LIMIT_IDS = new LimitIds(Buffer.from('weir'))
+export const LIMIT_IDS = new LimitIds(deriveHashSecrets(Buffer.from('weir')))
 
 /** For logs whose ids are always made with the same secret. */
 export const ID_SECRET: IdSecret = {

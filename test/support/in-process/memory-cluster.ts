@@ -14,6 +14,7 @@ import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { Checks } from '../../../src/runtime/checks/checks.ts'
 import { ReservationIds } from '../../../src/runtime/checks/reservation-ids.ts'
+import { deriveHashSecrets } from '../../../src/runtime/cluster/hash-secrets.ts'
 import { createCoreNode } from '../../../src/runtime/create-core.ts'
 import { openRuntime } from '../../../src/runtime/open-runtime.ts'
 import { openSnapshots } from '../../../src/runtime/snapshots/open-snapshots.ts'
@@ -299,6 +300,7 @@ async function openNode(
   const book = parseRulesValue(rules)
   const hashKey = { hi: 1, lo: 2 }
   const clusterSecret = new Uint8Array(32)
+  const hashSecrets = deriveHashSecrets(clusterSecret)
   const clock = { nowMs: () => Date.now() }
   const core = createCoreNode(
     { name, book, transport, cluster, hashKey, keysMax: 2_000 },
@@ -311,10 +313,10 @@ async function openNode(
   const first = { book, readOptions: { clock, log, mode: undefined } }
   const joinsCluster = cluster.seeds.length > 0
   const control = await openControl(
-    { runtime, recorders, rules: first, clusterSecret, joinsCluster, log },
+    { runtime, recorders, rules: first, hashSecrets, joinsCluster, log },
     { rules, ...files },
   )
-  const storing = { driver, clock, metrics, log, clusterSecret, joinsCluster }
+  const storing = { driver, clock, metrics, log, hashSecrets, joinsCluster }
   const snapshots = await openSnapshots(files.snapshotFile, storing)
   /** The answers that operators see. */
   const observed: RuleAnswer[] = []

@@ -80,6 +80,13 @@ export const StatusBody = Type.Object({
       text: Type.Optional(Type.String()),
     }),
   ),
+  keyrings: optionalList(
+    Type.Object({
+      id: Type.String({ description: 'the member' }),
+      keys: Type.Array(Type.String(), { description: 'ids of keys; the primary one is first' }),
+      refused: Type.Optional(Type.String({ description: 'why its secret file is not applied' })),
+    }),
+  ),
   nodeProblems: optionalList(
     Type.Object({
       node: Type.String(),

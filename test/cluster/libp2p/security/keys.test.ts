@@ -7,9 +7,9 @@ import { nodeIdOf } from '../../../../cluster/libp2p/security/identity.ts'
 import {
   assertPreSharedKey,
   generatePreSharedKey,
-  readPreSharedKey,
 } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
 import { loadOrCreateIdentity } from '../../../../src/runtime/cluster/identity-file.ts'
+import { readSecretFile } from '../../../../src/runtime/cluster/keyring/secret-file.ts'
 
 let directory: string
 
@@ -65,6 +65,9 @@ describe('the identity file', () => {
 })
 
 describe('the pre-shared key', () => {
+  const readPreSharedKey = async (file: string) =>
+    (await readSecretFile(file)).keyring.primary.bytes
+
   test('has 95 bytes in three lines, and differs each time', async () => {
     const key = generatePreSharedKey()
     expect(key.byteLength).toBe(95)

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, expect, test } from 'vitest'
-import { preSharedKeyText } from '../../../src/cli/commands/keygen.ts'
-import { readSecret } from '../../../src/runtime/cluster/cluster-secret.ts'
+import { preSharedKeyText } from '../../../../src/cli/commands/keygen.ts'
+import { readFirstKeyring } from '../../../../src/runtime/cluster/keyring/secret-file.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'weir-secret-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -18,7 +18,7 @@ async function warningsOf(text: string): Promise<string[]> {
   writeFileSync(secretFile, text)
   const lines: string[] = []
   const log = pino({}, { write: (line) => lines.push(JSON.parse(line).msg) })
-  expect(Buffer.from((await readSecret({ secretFile }, log)) ?? []).toString()).toBe(text)
+  expect(Buffer.from((await readFirstKeyring(secretFile, log)).primary.bytes).toString()).toBe(text)
   return lines
 }
 
@@ -43,7 +43,9 @@ test('the file that weir keygen writes causes no warning', async () => {
 test('the private key of a certificate gives a secret, whatever its line ends are', async () => {
   const secretOf = async (text: string) => {
     writeFileSync(secretFile, text)
-    return Buffer.from((await readSecret({ secretFile }, pino({ level: 'silent' }))) ?? [])
+    return Buffer.from(
+      (await readFirstKeyring(secretFile, pino({ level: 'silent' }))).primary.bytes,
+    )
   }
   const { privateKey } = generateKeyPairSync('ed25519')
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()

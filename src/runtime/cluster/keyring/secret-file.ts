@@ -1,0 +1,90 @@
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import type { Logger } from 'pino'
+import { encodingOf } from '../../../base/documents/text-encoding.ts'
+import { type Keyring, keyringOf } from './keyring.ts'
+import { isKeyringText, parseKeyring } from './keyring-format.ts'
+
+/** A file in PEM may have many certificates beside its private key. */
+export const SECRET_FILE_BYTES_MAX = 1024 * 1024
+
+type Chunks = AsyncIterable<Buffer>
+
+export interface SecretFile {
+  /** `key`: a file of `weir keygen`. `pem`: a private key, such as that of a certificate. */
+  readonly format: 'keyring' | 'key' | 'pem'
+  readonly keyring: Keyring
+}
+
+/**
+ * `content`: its bytes, if they do not come from the path.
+ *
+ * @throws Error that names the file, and says what is wrong with it. It never quotes the file.
+ */
+export async function readSecretFile(path: string, content?: Chunks): Promise<SecretFile> {
+  const where = `pre-shared key file ${path}`
+  const bytes = await readAtMost(content ?? createReadStream(path)).catch((cause) => {
+    throw new Error(`${where}: cannot be read`, { cause })
+  })
+  if (bytes === undefined) {
+    throw new Error(
+      `${where}: is larger than 1 MiB: name the file that "weir keygen" or "weir keyring" has written`,
+    )
+  }
+  const { assertPreSharedKey, toPreSharedKey } = await import(
+    '../../../../cluster/libp2p/security/pre-shared-key.ts'
+  )
+  const text = new TextDecoder(encodingOf(bytes)).decode(bytes)
+  if (isKeyringText(text)) {
+    const keyring = parseKeyring(text, `keyring ${path}`)
+    for (const key of keyring.keys) assertPreSharedKey(key.bytes, `keyring ${path}, key ${key.id}`)
+    return { format: 'keyring', keyring }
+  }
+  const derived = secretOfPrivateKey(bytes.toString('latin1'))
+  if (derived !== undefined) return { format: 'pem', keyring: keyringOf(derived) }
+  return { format: 'key', keyring: keyringOf(toPreSharedKey(bytes, where)) }
+}
+
+/** Reads the file when a node starts. Warns if its copies are likely to differ. */
+export async function readFirstKeyring(path: string, log: Logger): Promise<Keyring> {
+  const { format, keyring } = await readSecretFile(path)
+  const difference = differenceFromUsual(Buffer.from(keyring.primary.bytes).toString('latin1'))
+  if (format === 'key' && difference !== undefined) {
+    log.warn(
+      { event: 'secret_unusual', path },
+      `${path} ${difference}, and nodes refuse each other if their files differ in one character. Copy this file unchanged to all nodes, or change the key with "weir keyring", whose files may have any line ends. Or replace it on all nodes, which loses all counts: write it again with (umask 077; (cat '${path}'; echo) | tr -s '[:space:]' '\\n' > new.key)`,
+    )
+  }
+  return keyring
+}
+
+/** Undefined if there are more than `SECRET_FILE_BYTES_MAX`. */
+async function readAtMost(content: Chunks): Promise<Buffer | undefined> {
+  let bytes = Buffer.alloc(0)
+  for await (const chunk of content) {
+    bytes = Buffer.concat([bytes, chunk])
+    if (bytes.length > SECRET_FILE_BYTES_MAX) return undefined
+  }
+  return bytes
+}
+
+/**
+ * Derives the secret from a PEM private key, so that nodes that share a certificate need no other
+ * secret. Undefined if the file has no private key.
+ */
+function secretOfPrivateKey(text: string): Uint8Array | undefined {
+  if (!text.includes('PRIVATE KEY-----')) return undefined
+  const key = text.replace(/\s/g, '')
+  const secret = createHash('sha256').update('weir cluster secret').update(key).digest('hex')
+  return Buffer.from(`/key/swarm/psk/1.0.0/\n/base16/\n${secret}\n`)
+}
+
+/**
+ * Says how the line ends of a secret file differ from the usual ones. They cannot be corrected
+ * silently, because every character of the file affects where keys are placed.
+ */
+function differenceFromUsual(text: string): string | undefined {
+  if (text.includes('\r')) return 'has the line ends of Windows'
+  if (!text.endsWith('\n')) return 'has no line end after the key'
+  return /\s\n$/.test(text) ? 'has more than one line end after the key' : undefined
+}
