@@ -27,6 +27,11 @@ const REQUEST_LIMITS = new Option(
 ).argParser(parseLimits)
 
 const ID = new Argument('[id]', 'the id, instead of --rule and --key')
+const SECRET_FILE = new Argument('<file>', 'the secret file of the nodes')
+const READ_SECRET_FILE = new Argument(
+  '<file>',
+  'the secret file of the nodes; - for standard input',
+)
 const UNTIL = new Option(
   '--until <time>',
   'when the rules file applies again: a time, a duration such as 2h, or after a day such as 2026-12-31, in UTC (default: never)',
@@ -52,7 +57,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Prepare rules': ['rules', 'suggest', 'compare', 'sim'],
   'Change limits at run time': ['limits', 'rollout', 'adapt', 'reset'],
   'See who is limited': ['top', 'tail', 'usage', 'quotas'],
-  'Operate a cluster': ['doctor', 'cluster', 'events'],
+  'Operate a cluster': ['doctor', 'cluster', 'events', 'keyring'],
 }
 
 /** By all words after `weir`. */
@@ -408,6 +413,44 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       ),
     ],
     load: async () => (await import('./commands/keygen.ts')).keygen,
+  },
+  keyring: {
+    description: 'change the key of a cluster, without downtime and without losing counts',
+  },
+  'keyring add': {
+    description: 'step 1: add a new key, which nodes accept but do not use yet',
+    parameters: [SECRET_FILE],
+    options: [new Option('--out <file>', 'write to a new file (default: replace the file)')],
+    load: async () => (await import('./commands/keyring.ts')).addKey,
+  },
+  'keyring use': {
+    description: 'step 2: make the new key the primary one, which nodes use',
+    parameters: [SECRET_FILE, new Argument('[id]', 'the id of the key (default: the newest)')],
+    load: async () => (await import('./commands/keyring.ts')).useKey,
+  },
+  'keyring remove': {
+    description: 'step 3: remove the old key, so that no node can join with it',
+    parameters: [
+      SECRET_FILE,
+      new Argument('[id]', 'the id of the key (default: all that are older than the primary one)'),
+    ],
+    load: async () => (await import('./commands/keyring.ts')).removeKey,
+  },
+  'keyring wait': {
+    description: 'after each step: wait until all nodes have the keys of the file',
+    parameters: [READ_SECRET_FILE],
+    options: [
+      ...ADMIN,
+      new Option('--timeout <seconds>', 'how long to wait at most; 0 asks once')
+        .argParser(wholeNumber(0, 86_400))
+        .default(300),
+    ],
+    load: async () => (await import('./commands/keyring.ts')).waitForKeys,
+  },
+  'keyring list': {
+    description: 'list the ids of the keys in the file',
+    parameters: [READ_SECRET_FILE],
+    load: async () => (await import('./commands/keyring.ts')).listKeys,
   },
   sim: {
     description: 'simulate clusters in virtual time, and measure the effect of faults',

@@ -78,7 +78,7 @@ describe('the reference of the command line', () => {
   it('lists the commands', async () => {
     // This table leaves out the commands of these groups.
     const listed = Object.entries(COMMANDS).filter(([name]) => {
-      return !/^(limits|rollout|cluster) /.test(name)
+      return !/^(limits|rollout|cluster|keyring) /.test(name)
     })
     const rows = listed.map(([name, { description }]) => {
       const page = PAGES.get(name)

@@ -60,7 +60,7 @@ async function probeReadiness(admin: string, access: AccessOptions): Promise<Doc
   return { check: 'ready', result: 'fail', detail: `${path} answered ${status}`, mend }
 }
 
-async function fetchNodeStatus(admin: string, access: AccessOptions): Promise<NodeStatus> {
+export async function fetchNodeStatus(admin: string, access: AccessOptions): Promise<NodeStatus> {
   const body = await requestOrFail(admin, { method: 'GET', path: '/api/v1/status' }, access)
   if (typeof body === 'object' && body !== null && 'partition' in body) return body as NodeStatus
   throw new CommandError(`${admin} is not the admin address of a Weir node: check --admin`, {

@@ -164,7 +164,10 @@ export const OPTIONS = defineOptions({
     summary: 'nodes with the same cluster name form a cluster',
     defaultText: 'weir',
   },
-  secretFile: { ...FILE, summary: 'file with the key that all nodes share, from weir keygen' },
+  secretFile: {
+    ...FILE,
+    summary: 'file with the key that all nodes share, from weir keygen or weir keyring',
+  },
   allowPeers: {
     parse: listOf(validatedBy(parsePeerId)),
     placeholder: 'ids',
