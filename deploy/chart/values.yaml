@@ -27,7 +27,7 @@ replicas: 3
 checkRules: true
 
 # The Secret with `secret.key`, which `weir keygen` makes. Default: the name of the release and
-# `-cluster-key`, such as `weir-cluster-key`.
+# `-cluster-key`, such as `weir-cluster-key`. Change its key with `weir keyring`: running nodes apply that.
 secretName: ""
 
 # Addresses and networks of your ingress, such as [10.244.0.0/16]. Without them, all its clients have

@@ -123,7 +123,7 @@ test('two regions run on one machine', async (context) => {
 
 test('the data listener asks for its token', async (context) => {
   const shell = await shellWith(PER_USER, context)
-  await shell.run(example('docs/operation/security.md', 'sh'))
+  await shell.run(example('docs/operation/security.md', 'sh', 'data.token'))
   expect(await shell.run(GATE)).toContain('HTTP/1.1 401')
   expect(await shell.run(`${GATE} -H "Weir-Token: $(cat data.token)"`)).toContain('HTTP/1.1 204')
 })

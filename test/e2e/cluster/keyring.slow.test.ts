@@ -1,0 +1,157 @@
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, onTestFinished, test } from 'vitest'
+import { startWeir, WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
+import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
+import { outputOf } from '../../cli/command-output.ts'
+import { example } from '../../support/manual/page-examples.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
+import {
+  Customers,
+  eventsOf,
+  expectRefused,
+  HASHED_LIMITS,
+  keepSecret,
+  QUOTA_RULES,
+  weir,
+} from '../../support/processes/key-change.ts'
+import { clusterOf, keyOwnedBy, reachedMembers } from '../../support/processes/real-cluster.ts'
+import { endNode, type RealNode, stopProcess, within } from '../../support/processes/real-node.ts'
+import { clusterOfTest, emptyCluster } from '../../support/processes/test-clusters.ts'
+
+// The key of a cluster changes under traffic.
+
+const STEPS = ['add', 'use', 'remove']
+
+const hasNoLinks = async (node: RealNode) => reachedMembers(await clusterOf(node)) === 1
+
+/** Returns a function that lists the peers in all later log lines of an event. */
+function watchPeers(nodes: readonly RealNode[], event: string): () => string[] {
+  const before = new Set(nodes.flatMap((node) => eventsOf(node, event)))
+  return () => {
+    const lines = nodes.flatMap((node) => eventsOf(node, event)).filter((it) => !before.has(it))
+    return [...new Set(lines.map((line) => JSON.parse(line).peer))]
+  }
+}
+
+test('running nodes follow the steps of the manual, and keep all counts and links', async () => {
+  const cluster = await clusterOfTest(3, QUOTA_RULES, HASHED_LIMITS)
+  const nodes = cluster.live
+  const [first] = nodes as [RealNode]
+  const oldSecret = keepSecret(cluster, 'old.key')
+  const customers = await Customers.start(nodes)
+  const unlinked = watchPeers(nodes, 'link_down')
+
+  for (const line of example('docs/operation/security.md', 'sh', 'weir keyring use')
+    .trim()
+    .split('\n')) {
+    const words = line.replace(/ +#.*/, '').replace('secret.key', cluster.secretFile).split(' ')
+    const isWait = words.includes('wait')
+    await weir(...words.slice(1), ...(isWait ? ['--admin', first.admin] : []))
+    if (isWait) await customers.reserve()
+  }
+
+  expect(await expectRefused(cluster, first, oldSecret)).toContain('weir keyring')
+  await writePreSharedKey(join(cluster.folder, 'other.key'))
+  const otherSecret = ['--secret-file', join(cluster.folder, 'other.key')]
+  expect(await expectRefused(cluster, first, otherSecret)).toContain('weir keyring')
+  await customers.expectExact()
+  expect(unlinked()).toEqual([])
+})
+
+test('a linked node that has only the removed key is cut off, and the others stay linked', async () => {
+  // The last nodes know enough members to open direct links.
+  const cluster = await clusterOfTest(4, QUOTA_RULES, HASHED_LIMITS)
+  const nodes = cluster.live
+  const [first] = nodes as [RealNode]
+  const holder = await cluster.launch('holder', first.peer, keepSecret(cluster, 'old.key'))
+  await cluster.settled(5)
+  // A node that is cut off takes its last counts with it, as in a crash.
+  const keys = await Promise.all(nodes.map((node) => keyOwnedBy(node, 'quota', node.name)))
+  const customers = await Customers.start(nodes, keys)
+  const unlinked = watchPeers(nodes, 'link_down')
+  const cutOff = watchPeers(nodes, 'peer_key_removed')
+
+  for (const [at, step] of STEPS.entries()) {
+    await weir('keyring', step, cluster.secretFile)
+    await within(PATIENCE_MS, async () =>
+      nodes.every((node) => eventsOf(node, 'keyring_changed').length > at),
+    )
+    if (step !== 'add') continue
+    const wait = ['keyring', 'wait', cluster.secretFile, '--admin', first.admin, '--timeout', '0']
+    expect((await outputOf(...wait)).join('\n')).toMatch(/^unwell\n.*holder/s)
+  }
+
+  await within(PATIENCE_MS, () => hasNoLinks(holder))
+  await within(PATIENCE_MS, async () => eventsOf(holder, 'handshake_failed').length > 0)
+  expect(await hasNoLinks(holder)).toBe(true)
+  const { id } = await clusterOf(holder)
+  await endNode(holder, 'SIGKILL')
+  await customers.expectExact()
+  expect([unlinked(), cutOff()]).toEqual([[id], [id]])
+})
+
+test('nodes without disks are replaced for each step, and keep all counts', async () => {
+  const cluster = await emptyCluster(QUOTA_RULES)
+  const oldSecret = keepSecret(cluster, 'old.key')
+  const launch = async (name: string, seed: RealNode | undefined, secret: readonly string[]) => {
+    const node = await cluster.launch(name, seed?.peer, [...HASHED_LIMITS, ...secret])
+    await within(PATIENCE_MS, async () => (await fetch(`${node.url}/readyz`)).ok)
+    return node
+  }
+  const first = await launch('n1', undefined, oldSecret)
+  await Promise.all(['n2', 'n3'].map((name) => launch(name, first, oldSecret)))
+  await cluster.settled(3)
+  const customers = await Customers.start(cluster.live)
+
+  for (const step of STEPS) {
+    await weir('keyring', step, cluster.secretFile)
+    // Running nodes do not see this copy.
+    const secret = keepSecret(cluster, `${step}.key`)
+    // The old key is still accepted, so this node becomes a member.
+    const seed = customers.nodes[0]
+    const holder = step === 'remove' ? await launch('holder', seed, oldSecret) : undefined
+    if (holder !== undefined) await cluster.settled(4)
+    for (const [at, old] of customers.nodes.entries()) {
+      const next = await launch(`${step}-${at}`, old, secret)
+      if (holder === undefined) await cluster.settled(4)
+      customers.nodes = [...customers.nodes, next]
+      await customers.avoid(old)
+      expect(await endNode(old, 'SIGTERM')).toBe(0)
+    }
+    const admin = ['--admin', customers.nodes[0]?.admin ?? '']
+    if (holder !== undefined) {
+      await within(PATIENCE_MS, () => hasNoLinks(holder))
+      await endNode(holder, 'SIGKILL')
+      const forget = () => outputOf('cluster', 'forget', 'holder', ...admin)
+      await expect.poll(forget, { interval: 250 }).toContain('ok')
+    }
+    await weir('keyring', 'wait', cluster.secretFile, ...admin)
+    await customers.reserve()
+  }
+
+  await expectRefused(cluster, customers.nodes[0] as RealNode, oldSecret)
+  await customers.expectExact()
+  expect(cluster.nodes.flatMap((node) => eventsOf(node, 'keyring_changed'))).toEqual([])
+})
+
+test('each worker follows the file, and a command in its container reads the wanted keys from a pipe', async () => {
+  const cluster = await emptyCluster(QUOTA_RULES)
+  const { process: parent, announcement } = await startWeir<{ workers: { admin: string }[] }>([
+    ...['serve', '--json', '--workers', '2', '--rules', cluster.rulesFile],
+    ...['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0', '--peer-listen', '127.0.0.1:0'],
+    ...['--secret-file', cluster.secretFile],
+  ])
+  onTestFinished(() => stopProcess(parent, 'SIGKILL'))
+  const { admin } = announcement.workers[0] as { admin: string }
+  await within(PATIENCE_MS, async () => reachedMembers(await clusterOf({ admin })) === 2)
+  for (const step of STEPS) {
+    await weir('keyring', step, cluster.secretFile)
+    const words = [WEIR_COMMAND, 'keyring', 'wait', '-', '--admin', admin]
+    const waiting = promisify(execFile)(process.execPath, words)
+    waiting.child.stdin?.end(readFileSync(cluster.secretFile))
+    expect((await waiting).stdout).toMatch(/^all 2 nodes: primary key/)
+  }
+})
