@@ -36,6 +36,10 @@ const UNTIL = new Option(
   '--until <time>',
   'when the rules file applies again: a time, a duration such as 2h, or after a day such as 2026-12-31, in UTC (default: never)',
 )
+const BILLING_DAY = new Option(
+  '--billing-day <date>',
+  'the start of the subscription of the key, such as 2026-01-31, for rules with billing_day (default: that of each check)',
+)
 const CHANGE = [...AUTHOR, DRY_RUN]
 const WAITING_CHANGE = [...CHANGE, new Option('--wait-all', 'wait until all nodes have the change')]
 
@@ -212,7 +216,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   },
   'limits set': {
     description: 'set the limits of a key, a rule or a tier',
-    options: [...SELECTION, LIMITS, BURST, UNTIL, ...WAITING_CHANGE],
+    options: [...SELECTION, LIMITS, BURST, BILLING_DAY, UNTIL, ...WAITING_CHANGE],
     load: async () => (await import('./commands/limits/set.ts')).setLimits,
   },
   'limits block': {

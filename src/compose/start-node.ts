@@ -21,7 +21,7 @@ import { openRecorders } from '../telemetry/open-recorders.ts'
 import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
 import { toWeirNode } from './to-weir-node.ts'
-import type { JointNode } from './weir-node.ts'
+import type { UsageNode } from './weir-node.ts'
 
 const loneNodeWarning = new LoneNodeWarning()
 const HAND_OVER_INCOMPLETE =
@@ -30,9 +30,9 @@ const HAND_OVER_INCOMPLETE =
 /** `createNode` for `weir serve`, which has more kinds of listeners than the library. */
 export async function startNode(
   options: NodeOptions,
-  beforeJoin: (node: JointNode, listeners: Listeners) => void | Promise<void>,
+  beforeJoin: (node: UsageNode, listeners: Listeners) => void | Promise<void>,
   hasOwnProcess = false,
-): Promise<JointNode> {
+): Promise<UsageNode> {
   const unsupported = describeUnsupportedRuntime(process.versions)
   if (unsupported !== undefined) throw new Error(`createNode: ${unsupported}`)
   assertNodeOptions(options)
@@ -59,7 +59,7 @@ async function composeNode(
   options: NodeOptions,
   hasOwnProcess: boolean,
   opened: OpenComponents,
-): Promise<{ node: JointNode; listeners: Listeners; start: () => void }> {
+): Promise<{ node: UsageNode; listeners: Listeners; start: () => void }> {
   const { name = 'weir', clock = createWallClock(), keysMax = KEYS_MAX, mode } = options
   const log = options.log ?? pino({ level: 'silent' })
   const cluster = options.cluster || {}

@@ -77,7 +77,9 @@ describe('a quota with a billing day', () => {
       '40 27-06-12T00, 40 27-07-10T12, 40 28-06-10T12',
     ])
   })
+})
 
+describe('a billing day that changes or is missing', () => {
   test.each([
     ['today', '2027-03-20', '2027-04-20'],
     ['tomorrow', '2027-03-21', '2027-04-21'],
@@ -145,7 +147,9 @@ describe('a quota with a billing day', () => {
     })
     expect(await quotaOf(cluster, use('2026-05-10', 0))).toBe('90 until 2027-04-10')
   })
+})
 
+describe('a billing day with other features', () => {
   test('takes the day from the limits of the key, before that of the check', async () => {
     const overrides = [
       { rule: 'api', key: 'acme', limits: [{ rate: '500/month' }], billing_day: '2026-05-10' },
