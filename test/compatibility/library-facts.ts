@@ -37,7 +37,13 @@ export function libraryFacts(lines: readonly string[], known: ReadonlySet<string
       const [, , name = '', , declared = name] = EXPORT.exec(line) ?? []
       return known.has(name) ? [[declared, name] as const] : []
     })
-    const factsOf = createDescriber(checker, new Map(imported))
+    const intersections = imported.flatMap(([declared, name]) => {
+      const symbol = namesIn(first).get(declared)
+      const isAlias = symbol !== undefined && symbol.flags & SymbolFlags.TypeAlias
+      const type = isAlias ? checker.getDeclaredTypeOfSymbol(symbol) : undefined
+      return type?.isIntersectionType() ? [[name, type.getTypes()] as const] : []
+    })
+    const factsOf = createDescriber(checker, new Map(imported), new Map(intersections))
     return lines.flatMap((line) => {
       const [, entry, name = '', kind, declared = name] = EXPORT.exec(line) ?? []
       if (entry === undefined) return /^(export|augment) /.test(line) ? [line] : []
@@ -81,8 +87,15 @@ export function declarationsOf(lines: readonly string[]): string {
   return `${PACKAGES}\nexport declare ${scopes.join('\n')}`
 }
 
-/** Returns a function that lists the facts of a type. `imported`: the names of types in programs. */
-function createDescriber(checker: Checker, imported: ReadonlyMap<string, string>) {
+/**
+ * Returns a function that lists the facts of a type. `imported`: the names of types in programs.
+ * `intersections`: the parts of those that are intersections. `A & B & C` is also an `A & B`.
+ */
+function createDescriber(
+  checker: Checker,
+  imported: ReadonlyMap<string, string>,
+  intersections: ReadonlyMap<string, readonly Type[]>,
+) {
   /** By the id of the type. Inside itself, a type has no facts. */
   const described = new Map<number, readonly string[]>()
   const factsOf = (type: Type): readonly string[] => {
@@ -96,7 +109,13 @@ function createDescriber(checker: Checker, imported: ReadonlyMap<string, string>
     if (type === undefined || type.isTypeParameter()) return []
     const name = imported.get((type.getAliasSymbol() ?? type.getSymbol())?.name ?? '')
     if (name !== undefined) return [`${place}: ${name}`]
-    return factsOf(type).map((fact) => place + fact)
+    return [...factsOf(type), ...includedIn(type)].map((fact) => place + fact)
+  }
+  const includedIn = (type: Type): string[] => {
+    const ids = new Set(type.isIntersectionType() ? type.getTypes().map(({ id }) => id) : [])
+    return [...intersections].flatMap(([name, parts]) =>
+      parts.every(({ id }) => ids.has(id)) ? [`: ${name}`] : [],
+    )
   }
   const otherFacts = (type: Type): string[] => {
     const parts = type.isUnionType() || type.isIntersectionType() ? type.getTypes() : undefined

@@ -1,5 +1,4 @@
 export type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
-export type { KeyUsage, LimitUsage } from '../../rules/evaluation/usage.ts'
 export type {
   BatchAnswer,
   ClientAnswer,
@@ -8,6 +7,8 @@ export type {
   FailedAdjustment,
   FallbackAnswer,
   FallbackReservation,
+  KeyUsage,
+  LimitUsage,
   NodeAnswer,
   RejectedCheck,
   ReserveAnswer,

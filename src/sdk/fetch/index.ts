@@ -1,8 +1,9 @@
-export type { KeyUsage, LimitUsage } from '../../rules/evaluation/usage.ts'
 export type {
   BatchAnswer,
   ClientAnswer,
   FallbackAnswer,
+  KeyUsage,
+  LimitUsage,
   NodeAnswer,
   ReserveAnswer,
   UsageAnswer,

@@ -376,6 +376,12 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     ' and remove the tier',
   ],
   [
+    'billing_day_unused',
+    rule(`${ONE}\n    billing_day: 2026-01-31`),
+    `${AT}:5:5`,
+    ': write a rate such as 1000/month',
+  ],
+  [
     'tier_unused',
     rule(
       'tier: gold\n    tier_default: gold',

@@ -9,7 +9,7 @@ import {
   ENTRY_TIME_MS_MAX,
   ENTRY_VALUE_BYTES_MAX,
 } from '../../../cluster/entries/resource-limits.ts'
-import type { MemberRecord, Message } from '../../../cluster/message.ts'
+import type { ForwardMessage, MemberRecord, Message } from '../../../cluster/message.ts'
 import {
   ADDRESS_BYTES_MAX,
   COST_MAX,
@@ -49,6 +49,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
  */
 
 const INTEGER_MAX = Number.MAX_SAFE_INTEGER
+const YEAR_3000_MS = Date.UTC(3000, 0)
 const WORD_MAX = 0xffff_ffff
 
 function times<Item>(count: number, make: (index: number) => Item): Item[] {
@@ -136,6 +137,29 @@ function forward(rules: number, nameBytes: number): Message {
   }
 }
 
+/** Each account takes the room of a check. */
+function forwardWithAccounts(): Message {
+  const message = forward(MESSAGE_RULES_MAX, RULE_NAME_BYTES_MAX) as ForwardMessage
+  const account = { billingDay: YEAR_3000_MS, usage: 'only' } as const
+  const checks = message.checks.slice(0, FRAME_CHECKS_MAX / 2 + 1)
+  return { ...message, checks: checks.map((check) => ({ ...check, account })) }
+}
+
+/** Each limit in a usage takes the room of a decision. */
+function replyWithUsages(limits: number): Message {
+  const usage = times(limits, () => ({ used: INTEGER_MAX, renewsMs: YEAR_3000_MS }))
+  const numbers = {
+    limit: 0,
+    remaining: INTEGER_MAX,
+    retryAfterMs: INTEGER_MAX,
+    resetMs: INTEGER_MAX,
+  }
+  const decisions = times(Math.ceil(FRAME_CHECKS_MAX / (1 + limits)) + 1, () => {
+    return { id: INTEGER_MAX, verdict: 'allowed', ...numbers, delayMs: INTEGER_MAX, usage } as const
+  })
+  return { type: 'reply', view: WORD_MAX, decisions, counts: counts() }
+}
+
 /** A write with every text at its maximum. */
 function largeWrite(index: number): EntryWrite {
   return {
@@ -166,6 +190,9 @@ function fullFrame(write: (index: number) => EntryWrite): EntryWrite[] {
 }
 
 const largest: readonly Message[] = [
+  forwardWithAccounts(),
+  replyWithUsages(1),
+  replyWithUsages(RULE_LIMITS_MAX),
   {
     type: 'gossip',
     incarnation: INTEGER_MAX,

@@ -114,6 +114,7 @@ describe('the OpenAPI description', () => {
       '/v1/reset',
       '/v1/settle',
       '/v1/stream',
+      '/v1/usage',
     ])
     expect(Object.keys(paths['/v1/gate'])).toHaveLength(8)
   })

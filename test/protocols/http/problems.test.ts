@@ -81,6 +81,7 @@ describe('a path', () => {
       'ANY /v1/ext-authz/*',
       'POST /v1/refund',
       'POST /v1/penalty',
+      'POST /v1/usage',
       'POST /v1/reserve',
       'POST /v1/settle',
       'POST /v1/report',

@@ -8,7 +8,7 @@ import {
   type Client,
   type ClientOptions,
   createClient,
-  type JointClient,
+  type UsageClient,
 } from '../../../src/sdk/client/index.ts'
 import { PATIENCE_MS } from '../patience.ts'
 import { buildServers } from './http-servers.ts'
@@ -52,7 +52,7 @@ export async function serveHttp(listener: RequestListener): Promise<string> {
 export function openClient(
   url: ClientOptions['url'],
   options: Partial<ClientOptions> = {},
-): JointClient {
+): UsageClient {
   const client = createClient({ url, onFailure: 'open', deadlineMs: PATIENCE_MS, ...options })
   onTestFinished(() => client.close())
   return client
