@@ -9,6 +9,14 @@ from socketserver import StreamRequestHandler, ThreadingTCPServer
 from typing import Any
 
 PATIENCE_MS = 20_000
+MONTH = {
+    "rule": "api",
+    "rate": "1000/month",
+    "limit": 1000,
+    "used": 800,
+    "remaining": 200,
+    "renews": "2027-02-28T09:30:00.000Z",
+}
 
 
 def response(body: object, status: int = 200, headers: str = "") -> bytes:

@@ -183,7 +183,7 @@ def test_waits_by_itself_if_the_node_answers_at_once(node: ScriptedNode) -> None
         ([decision()[:-1], b""], "unreachable"),
         ([decision() + decision()], "bad_answer"),
         ([b"-ERR unknown command\r\n"], "bad_answer"),
-        ([b"HTTP/1.0 200 OK\r\n\r\n", b" " * 2**21], "bad_answer"),
+        ([b"HTTP/1.0 200 OK\r\n\r\n", b" " * 2**23], "bad_answer"),
     ],
 )
 def test_reads_what_proxies_send(node: ScriptedNode, parts: list[bytes], code: str | None) -> None:

@@ -5,7 +5,7 @@ from contextlib import closing
 from typing import Any, NamedTuple
 
 import pytest
-from scripted_node import PATIENCE_MS, ScriptedNode, decision, response
+from scripted_node import MONTH, PATIENCE_MS, ScriptedNode, decision, response
 
 from weir import AsyncClient, Client, RequestError, asgi, wsgi
 
@@ -21,6 +21,8 @@ class Reply(NamedTuple):
 
 
 Get = Callable[..., Reply]
+answers: list[Any] = []
+"""What the handlers have found."""
 
 
 def get_asgi(
@@ -30,6 +32,7 @@ def get_asgi(
 
     async def app(scope: asgi.Scope, receive: asgi.Receive, send: asgi.Send) -> None:
         handler()
+        answers.append(scope.get("weir.answer"))
         headers = [(b"x-ratelimit-limit", b"9")]
         await send({"type": "http.response.start", "status": 200, "headers": headers})
         await send({"type": "http.response.body", "body": b"hello"})
@@ -53,6 +56,7 @@ def get_wsgi(
 
     def app(environ: wsgi.Environ, start_response: wsgi.StartResponse) -> list[bytes]:
         handler()
+        answers.append(environ.get("weir.answer"))
         start_response("200 OK", [("x-ratelimit-limit", "9")])
         return [b"hello"]
 
@@ -78,6 +82,7 @@ def paths_of(node: ScriptedNode) -> list[str]:
 
 @pytest.fixture(params=[get_asgi, get_wsgi])
 def get(request: pytest.FixtureRequest) -> Any:
+    answers.clear()
     return request.param
 
 
@@ -107,6 +112,45 @@ def test_denies_with_a_problem(get: Get, node: ScriptedNode) -> None:
         "violated-policies": ["api/2"],
         "retryAfterMs": 1200,
     }
+
+
+SPLIT = 'The service cannot admit more requests under the limit "api/2" at the moment'
+
+
+@pytest.mark.parametrize(
+    ("reason", "words"),
+    [
+        ("partition_share", SPLIT),
+        ("partition_closed", SPLIT),
+        ("blocked", 'The limit "api/2" allows no request'),
+    ],
+)
+def test_says_why_it_denies(get: Get, node: ScriptedNode, reason: str, words: str) -> None:
+    node.always(decision(False, reason=reason, retryAfterMs=2000))
+    status, _, body = get(node.url, pytest.fail)
+    assert (status, json.loads(body)["detail"]) == (429, f"{words}: retry in 2 s.")
+
+
+@pytest.mark.parametrize("descriptors", [{"plan": "pro"}, lambda _: {"plan": "pro"}])
+def test_sends_descriptors_and_asks_for_the_usage_only_in_the_check(
+    get: Get, node: ScriptedNode, descriptors: object
+) -> None:
+    node.always(decision(permit=True, used=800, usage=[MONTH]))
+    get(node.url, descriptors=descriptors, usage=True)
+    check = {"rule": "api", "key": "192.0.2.1/32", "descriptors": {"plan": "pro"}}
+    assert node.requests == [("/v1/check", check | {"usage": True}), ("/v1/refund", check)]
+    assert [(one.used, one.usage[0].rate) for one in answers] == [(800, "1000/month")]
+
+
+def test_passes_no_new_arguments_to_the_client_of_an_older_program(
+    get: Get, node: ScriptedNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def wrap(inner: Any) -> Any:
+        return lambda self, rule, key, cost, limits: inner(self, rule, key)
+
+    for kind in (Client, AsyncClient):
+        monkeypatch.setattr(kind, "check", wrap(kind.check))
+    assert get(node.url).status == 200
 
 
 def test_answers_503_and_warns_if_it_fails_closed(
@@ -226,6 +270,8 @@ def test_asgi_returns_the_permit_before_the_response_is_complete(node: ScriptedN
 def test_asgi_awaits_functions(node: ScriptedNode) -> None:
     get_asgi(node.url, key=lambda _: asyncio.sleep(0, "alice"))
     assert node.requests[0][1]["key"] == "alice"
+    get_asgi(node.url, descriptors=lambda _: asyncio.sleep(0, {"plan": "pro"}))
+    assert node.requests[1][1]["descriptors"] == {"plan": "pro"}
 
 
 def test_asgi_refuses_a_client_that_blocks() -> None:

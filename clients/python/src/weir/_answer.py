@@ -1,11 +1,19 @@
 """What a call returns or raises, and how a response becomes that."""
 
 import json
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypeVar
 
 from ._http import Response
+from ._usage import KeyUsage, LimitUsage, read_usage
 
+T = TypeVar("T")
+Reader = Callable[[dict[str, Any], dict[str, str]], T]
+"""Reads the body and headers of a response with status 200. It raises if no node has sent it."""
+
+USAGE_PATH = "/v1/usage"
 _LIMIT_HEADERS = ("ratelimit", "x-ratelimit-", "retry-after")
 
 
@@ -17,6 +25,13 @@ class Failure:
     detail: str
     may_be_counted: bool = False
     """If false, the call can be repeated without counting twice."""
+
+
+@dataclass(frozen=True, slots=True)
+class TooOld(Failure):
+    """A node of release 0.4.0 has rejected the usage. Another node may know it."""
+
+    status: int = 400
 
 
 @dataclass(slots=True)
@@ -39,10 +54,23 @@ class Answer:
     failure: Failure | None = None
     body: dict[str, Any] = field(default_factory=dict, repr=False)
     """All that the node has sent."""
+    used: int | None = field(default=None, kw_only=True)
+    """With `usage=True`: what the key has used of the tightest limit."""
+    usage: list[LimitUsage] | None = field(default=None, kw_only=True)
+    """With `usage=True`: each limit of the key. Empty if the key is unlimited or blocked. None if
+    the limiter fails, or if no node with the counts of the key has answered."""
 
     def __bool__(self) -> bool:
         # Otherwise `if client.check(...)` would allow everything.
         return self.allowed
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UsageAnswer:
+    """One element of `keys` for each key in their order, or else the `failure`."""
+
+    keys: list[KeyUsage] | None = None
+    failure: Failure | None = None
 
 
 class RequestError(Exception):
@@ -58,7 +86,9 @@ class RequestError(Exception):
         return f"{self.code}: {self.detail}"
 
 
-def read_outcome(response: Response, url: str) -> Answer | Failure | RequestError:
+def read_outcome(
+    response: Response, url: str, path: str, read: Reader[T]
+) -> T | Failure | RequestError:
     try:
         body = json.loads(response.body.decode())
     except (ValueError, RecursionError):
@@ -66,8 +96,9 @@ def read_outcome(response: Response, url: str) -> Answer | Failure | RequestErro
     if not isinstance(body, dict):
         body = {}
     status = response.status
-    if status == 200 and type(body.get("allowed")) is bool and type(body.get("reason")) is str:
-        return _read_answer(body, response.headers)
+    if status == 200:
+        with suppress(LookupError, TypeError, ValueError):
+            return read(body, response.headers)
     code, detail = body.get("code"), body.get("detail")
     is_problem = isinstance(code, str) and isinstance(detail, str)
     text = f"{url} answers with status {status}." + (f" {detail}" if is_problem else "")
@@ -77,12 +108,26 @@ def read_outcome(response: Response, url: str) -> Answer | Failure | RequestErro
     if status >= 500 or status in (408, 429):
         return Failure("server_error", text, status >= 500)
     if status >= 400 and is_problem:
+        if (path == USAGE_PATH and code == "not_found") or _rejects_usage(body.get("errors")):
+            advice = "which needs release 0.5.0 or later: upgrade it. Nothing was counted."
+            return TooOld("node_too_old", f'{url} does not know "usage", {advice}', status=status)
         return RequestError(body["code"], body["detail"], status)
     advice = f"{text} This is not the answer of a Weir node: check which server uses this address."
     return Failure("bad_answer", advice, status < 400)
 
 
-def _read_answer(body: dict[str, Any], headers: dict[str, str]) -> Answer:
+def _rejects_usage(errors: object) -> bool:
+    return isinstance(errors, list) and any(
+        isinstance(one, dict)
+        and one.get("pointer") == "/usage"
+        and str(one.get("detail")).startswith("unknown property")
+        for one in errors
+    )
+
+
+def read_answer(body: dict[str, Any], headers: dict[str, str]) -> Answer:
+    if type(body["allowed"]) is not bool or type(body["reason"]) is not str:
+        raise TypeError("The body is not a decision.")
     return Answer(
         allowed=body["allowed"],
         reason=body["reason"],
@@ -95,4 +140,6 @@ def _read_answer(body: dict[str, Any], headers: dict[str, str]) -> Answer:
         reservation=body.get("reservation"),
         headers={name: text for name, text in headers.items() if name.startswith(_LIMIT_HEADERS)},
         body=body,
+        used=body.get("used"),
+        usage=read_usage(body.get("usage")),
     )

@@ -4,17 +4,15 @@ import itertools
 import math
 import re
 import ssl
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from time import monotonic
 from typing import Any, Literal
 
-from ._answer import Answer
+from ._answer import USAGE_PATH, Answer, Failure, UsageAnswer, read_answer
 from ._failover import Call, Node, post
 from ._http import Pool
 from ._keys import fit_key
-
-Limits = Sequence[Mapping[str, object]] | Literal["unlimited"]
-"""In the syntax of the rules file, such as `[{"rate": "100/m"}]`."""
+from ._usage import Limits, UsageKey, read_keys
 
 COST_MAX = 2**32 - 1
 _DEADLINE_MS_MAX = 60_000
@@ -63,9 +61,13 @@ class Calls:
         descriptors: Mapping[str, str] | None = None,
         limits: Limits | None = None,
         max_wait_ms: int | None = None,
+        usage: bool = False,
     ) -> Call[Answer]:
-        """Takes tokens if there is room. With `max_wait_ms`, the caller has to wait `delay_ms`."""
-        body = _body(rule, key, cost, descriptors, limits, maxWaitMs=max_wait_ms)
+        """Takes tokens if there is room. With `max_wait_ms`, the caller has to wait `delay_ms`.
+
+        With `usage`, the answer says what the key has used of each limit.
+        """
+        body = _body(rule, key, cost, descriptors, limits, usage, maxWaitMs=max_wait_ms)
         return self._post("/v1/check", body, is_repeatable=True)
 
     def _wait(
@@ -77,9 +79,11 @@ class Calls:
         cost: int | None = None,
         descriptors: Mapping[str, str] | None = None,
         limits: Limits | None = None,
+        usage: bool = False,
     ) -> Call[Answer]:
         """Returns when the work may start, or with a refusal as soon as that is too late."""
-        return self._queue("/v1/check", _body(rule, key, cost, descriptors, limits), max_wait_ms)
+        body = _body(rule, key, cost, descriptors, limits, usage)
+        return self._queue("/v1/check", body, max_wait_ms)
 
     def _reserve(
         self,
@@ -91,9 +95,10 @@ class Calls:
         limits: Limits | None = None,
         for_ms: int | None = None,
         max_wait_ms: int | None = None,
+        usage: bool = False,
     ) -> Call[Answer]:
         """Takes an estimate, which `settle` corrects. With `max_wait_ms`, it waits like `wait`."""
-        body = _body(rule, key, cost, descriptors, limits, forMs=for_ms)
+        body = _body(rule, key, cost, descriptors, limits, usage, forMs=for_ms)
         if max_wait_ms is None:
             return self._post("/v1/reserve", body, is_repeatable=False)
         return self._queue("/v1/reserve", body, max_wait_ms)
@@ -131,6 +136,36 @@ class Calls:
         body = _body(rule, key, cost, descriptors, limits)
         return self._post("/v1/penalty", body, is_repeatable=False)
 
+    def _usage(
+        self,
+        rule: str,
+        keys: Iterable[str | UsageKey],
+        *,
+        descriptors: Mapping[str, str] | None = None,
+        limits: Limits | None = None,
+    ) -> Call[UsageAnswer]:
+        """Reads what up to 1,000 keys have used. It changes nothing, and ignores `on_failure`."""
+        if isinstance(keys, str):
+            raise TypeError("keys must be a list of keys, not a str: write [key].")
+        asked = [one if isinstance(one, UsageKey) else UsageKey(one) for one in keys]
+        own = [{"key": fit_key(one.key), **_subject(one.descriptors, one.limits)} for one in asked]
+        outcome = yield from post(
+            self._next_nodes(),
+            USAGE_PATH,
+            {"rule": rule, "keys": own, **_subject(descriptors, limits)},
+            lambda body, _: read_keys(body["keys"], [one.key for one in asked]),
+            self._deadline,
+            is_repeatable=True,
+        )
+        if isinstance(outcome, Failure):
+            return UsageAnswer(failure=outcome)
+        return UsageAnswer(keys=outcome)
+
+    def _next_nodes(self) -> list[Node]:
+        """Each call begins with another node."""
+        first = next(self._turns) % len(self._nodes)
+        return self._nodes[first:] + self._nodes[:first]
+
     def _queue(self, path: str, body: dict[str, Any], left_ms: int) -> Call[Answer]:
         end = monotonic() + left_ms / 1000
         while True:
@@ -155,10 +190,9 @@ class Calls:
     def _post(
         self, path: str, body: dict[str, Any], *, is_repeatable: bool, hold: float = 0
     ) -> Call[Answer]:
-        first = next(self._turns) % len(self._nodes)
-        nodes = self._nodes[first:] + self._nodes[:first]
+        nodes = self._next_nodes()
         outcome = yield from post(
-            nodes, path, body, self._deadline, is_repeatable=is_repeatable, hold=hold
+            nodes, path, body, read_answer, self._deadline, is_repeatable=is_repeatable, hold=hold
         )
         if isinstance(outcome, Answer):
             return outcome
@@ -175,6 +209,7 @@ def _body(
     cost: int | None,
     descriptors: Mapping[str, str] | None,
     limits: Limits | None,
+    usage: bool = False,
     **more: int | None,
 ) -> dict[str, Any]:
     body: dict[str, Any] = {"rule": rule, "key": fit_key(key)}
@@ -183,4 +218,12 @@ def _body(
     for name, value in (("cost", cost), ("limits", limits), *more.items()):
         if value is not None:
             body[name] = value
+    if usage:  # Release 0.4.0 would reject `false`, too.
+        body["usage"] = True
     return body
+
+
+def _subject(descriptors: Mapping[str, str] | None, limits: Limits | None) -> dict[str, Any]:
+    """What selects the limits of a key."""
+    fields = {"descriptors": None if descriptors is None else dict(descriptors), "limits": limits}
+    return {name: value for name, value in fields.items() if value is not None}

@@ -79,6 +79,7 @@ class Client(Calls):
     settle = _blocking(Calls._settle)
     refund = _blocking(Calls._refund)
     penalty = _blocking(Calls._penalty)
+    usage = _blocking(Calls._usage)
 
 
 class AsyncClient(Calls):
@@ -90,3 +91,4 @@ class AsyncClient(Calls):
     settle = _awaiting(Calls._settle)
     refund = _awaiting(Calls._refund)
     penalty = _awaiting(Calls._penalty)
+    usage = _awaiting(Calls._usage)

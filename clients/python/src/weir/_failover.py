@@ -4,9 +4,9 @@ import json
 import math
 from collections.abc import Generator
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 
-from ._answer import Answer, Failure, RequestError, read_outcome
+from ._answer import Failure, Reader, RequestError, TooOld, read_outcome
 from ._http import Interest, NotHttpError, Pool, Response, Steps, send
 
 T = TypeVar("T")
@@ -17,6 +17,7 @@ _BREAKER_FAILURES = 5
 _BREAKER_SECONDS = 1
 _BUSY_SECONDS = 0.02  # A call that is resumed so much too late has met a busy program.
 _PAUSE_SECONDS_MAX = 3600
+_PARTIAL_FAILURES = ("rule_not_loaded", "node_too_old")
 _CIRCUIT_OPEN = Failure("circuit_open", "The limiter failed recently, so it was not asked.")
 
 _encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
@@ -51,14 +52,14 @@ class Node:
             self._paused_until = monotonic() + min(float(retry_after), _PAUSE_SECONDS_MAX)
 
 
-class _Attempt:
+class _Attempt(Generic[T]):
     """One request to one node."""
 
-    def __init__(self, node: Node, request: bytes) -> None:
+    def __init__(self, node: Node, path: str, request: bytes, read: Reader[T]) -> None:
         self.node = node
         self.sent_at = math.inf
         self._has_failed = False
-        self.steps = self._run(request)
+        self.steps = self._run(path, request, read)
 
     @property
     def is_sent(self) -> bool:
@@ -71,7 +72,7 @@ class _Attempt:
             self.node.record(has_failed=True)
         return failure
 
-    def _run(self, request: bytes) -> Steps[Answer | Failure]:
+    def _run(self, path: str, request: bytes, read: Reader[T]) -> Steps[T | Failure]:
         pool = self.node.pool
         connection = None
         try:
@@ -91,9 +92,9 @@ class _Attempt:
         finally:
             if connection is not None:
                 connection.close()
-        outcome = read_outcome(response, pool.url)
-        # A node that lacks one rule still answers checks of the others.
-        if isinstance(outcome, Failure) and outcome.code != "rule_not_loaded":
+        outcome = read_outcome(response, pool.url, path, read)
+        # A node that lacks one rule, or the usage, still answers other checks.
+        if isinstance(outcome, Failure) and outcome.code not in _PARTIAL_FAILURES:
             if response.status == 503:
                 self.node.pause(response.headers.get("retry-after", ""))
             return self.fail(outcome)
@@ -107,11 +108,12 @@ def post(
     nodes: list[Node],
     path: str,
     body: dict[str, Any],
+    read: Reader[T],
     deadline: float,
     *,
     is_repeatable: bool,
     hold: float = 0,
-) -> Call[Answer | Failure]:
+) -> Call[T | Failure]:
     """A silent node has half of the remaining time before the next one is asked, too.
 
     A request that is not repeatable goes on only if it was certainly not executed. A node may
@@ -119,8 +121,9 @@ def post(
     a turn.
     """
     end = monotonic() + deadline + hold
-    pending: list[_Attempt] = []
-    outcome: Answer | Failure = _CIRCUIT_OPEN
+    pending: list[_Attempt[T]] = []
+    failure = _CIRCUIT_OPEN
+    too_old: TooOld | None = None
     may_be_counted = False
     try:
         for index, node in enumerate(nodes):
@@ -132,9 +135,9 @@ def post(
             headers = f"Weir-Timeout-Ms: {math.ceil(share * 1000)}\r\n"
             if hold:
                 headers += "Weir-Wait: true\r\n"
-                if outcome is not _CIRCUIT_OPEN:
+                if too_old or failure is not _CIRCUIT_OPEN:
                     body = {**body, "maxWaitMs": max(0, int((end - deadline - now) * 1000))}
-            attempt = _Attempt(node, node.pool.request(path, headers, _encode(body)))
+            attempt = _Attempt(node, path, node.pool.request(path, headers, _encode(body)), read)
             pending.append(attempt)
             result = yield from _advance(pending, now + share)
             if result is None and min(attempt.sent_at, monotonic()) > now + share + _BUSY_SECONDS:
@@ -147,25 +150,33 @@ def post(
                 if result is None:
                     pending.pop().steps.close()
             outcome = _silence(attempt) if result is None else result
-            if isinstance(outcome, Answer) or (outcome.may_be_counted and not is_repeatable):
+            if not isinstance(outcome, Failure) or (outcome.may_be_counted and not is_repeatable):
                 return outcome
-            may_be_counted |= outcome.may_be_counted
+            if isinstance(outcome, TooOld):
+                too_old = outcome
+            else:
+                failure = outcome
+                may_be_counted |= failure.may_be_counted
         # Until the deadline, the answer of a silent node still counts.
         while pending:
             result = yield from _advance(pending, end)
-            if isinstance(result, Answer):
-                return result
             if result is None:
-                outcome = _silence(pending[-1])
+                failure = _silence(pending[-1])
+                may_be_counted |= failure.may_be_counted
                 break
-        assert isinstance(outcome, Failure)
-        return Failure(outcome.code, outcome.detail, may_be_counted or outcome.may_be_counted)
+            if not isinstance(result, Failure):
+                return result
+        # A missing upgrade must not look like a failure, which `on_failure` may let pass. But the
+        # error says that nothing was counted.
+        if too_old and not may_be_counted:
+            raise RequestError(too_old.code, too_old.detail, too_old.status)
+        return Failure(failure.code, failure.detail, may_be_counted)
     finally:
         for attempt in pending:
             attempt.steps.close()
 
 
-def _advance(pending: list[_Attempt], until: float) -> Call[Answer | Failure | None]:
+def _advance(pending: list[_Attempt[T]], until: float) -> Call[T | Failure | None]:
     """Returns the answer of any attempt, the failure of the last one, or None at `until`."""
     last = pending[-1]
     while True:
@@ -176,8 +187,8 @@ def _advance(pending: list[_Attempt], until: float) -> Call[Answer | Failure | N
                 interests.append(next(attempt.steps))
             except StopIteration as stop:
                 pending.remove(attempt)
-                outcome: Answer | Failure = stop.value
-                if attempt is last or isinstance(outcome, Answer):
+                outcome: T | Failure = stop.value
+                if attempt is last or not isinstance(outcome, Failure):
                     return outcome
         left = until - monotonic()
         if left <= 0:
@@ -185,6 +196,6 @@ def _advance(pending: list[_Attempt], until: float) -> Call[Answer | Failure | N
         yield interests, left
 
 
-def _silence(attempt: _Attempt) -> Failure:
+def _silence(attempt: _Attempt[T]) -> Failure:
     detail = f"{attempt.node.pool.url} has not responded within the deadline."
     return attempt.fail(Failure("deadline", detail, attempt.is_sent))

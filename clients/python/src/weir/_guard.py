@@ -30,17 +30,24 @@ class Denial:
 
 
 class Guard:
-    def __init__(self, rule: str) -> None:
+    def __init__(self, rule: str, usage: bool) -> None:
         self._rule = rule
+        # A program may override `check` without the newer arguments, so unused ones are left out.
+        self.only_for_check: dict[str, Any] = {"usage": True} if usage else {}
         self._next_warnings: dict[str, float] = {}
 
-    def check_of(self, key: str, address: str | None, cost: object, limits: object) -> Any:
+    def check_of(
+        self, key: str, address: str | None, cost: object, limits: object, descriptors: object
+    ) -> Any:
         """The arguments of `check`, and of the `refund` that returns its permit."""
         if key == address:
             key = address_key(key) or key
         if type(cost) is int:
             cost = min(cost, COST_MAX)  # A larger one is also above the limit, and not malformed.
-        return {"rule": self._rule, "key": key, "cost": cost, "limits": limits}
+        check = {"rule": self._rule, "key": key, "cost": cost, "limits": limits}
+        if descriptors is not None:
+            check["descriptors"] = descriptors
+        return check
 
     def missing_key(self) -> Denial:
         detail = (
@@ -79,8 +86,7 @@ class Guard:
             return _denial(HTTPStatus.SERVICE_UNAVAILABLE, "overloaded", detail, headers, more)
         name = re.match(r'"([^"]*)"', answer.headers.get("ratelimit", ""))
         policy = name[1] if name else self._rule
-        cause = "allows no request" if answer.reason == "blocked" else "is used up"
-        detail = f'The limit "{policy}" {cause}: retry in {seconds} s.'
+        detail = f"{_cause_of(answer.reason, policy)}: retry in {seconds} s."
         more["violated-policies"] = [policy]
         return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, headers, more)
 
@@ -100,6 +106,14 @@ def headers_to_add(answer: Answer, present: set[str]) -> list[tuple[str, str]]:
     return [
         one for one in answer.headers.items() if one[0] in _LIST_HEADERS or one[0] not in present
     ]
+
+
+def _cause_of(reason: str, policy: str) -> str:
+    # The client may have tokens left. The service cannot hand them out while its nodes are split.
+    if reason in ("partition_share", "partition_closed"):
+        return f'The service cannot admit more requests under the limit "{policy}" at the moment'
+    cause = "allows no request" if reason == "blocked" else "is used up"
+    return f'The limit "{policy}" {cause}'
 
 
 def _denial(

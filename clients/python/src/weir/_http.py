@@ -25,7 +25,7 @@ Steps = Generator[Interest, None, T]
 
 _IDLE_CONNECTIONS_MAX = 128
 _IDLE_SECONDS_MAX = 60  # A node closes an idle connection after 72 s.
-_RESPONSE_BYTES_MAX = 1 << 20
+_RESPONSE_BYTES_MAX = 4 << 20  # Enough for the usage of 1,000 keys with 8 limits.
 
 
 class NotHttpError(Exception):

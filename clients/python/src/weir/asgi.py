@@ -1,15 +1,15 @@
 """Middleware for FastAPI, Starlette, Django and other ASGI applications."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, MutableMapping
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, MutableMapping
 from contextlib import suppress
 from inspect import isawaitable
 from typing import Any, TypeVar
 
 from ._answer import Answer, RequestError
-from ._calls import Limits
 from ._client import AsyncClient
 from ._guard import Denial, Guard, headers_to_add
+from ._usage import Limits
 
 __all__ = ["RateLimitMiddleware", "client_address"]
 
@@ -40,13 +40,16 @@ class RateLimitMiddleware:
         cost: int | OfScope[int | None] | None = None,
         limits: Limits | OfScope[Limits | None] | None = None,
         skip: OfScope[bool] | None = None,
+        descriptors: Mapping[str, str] | OfScope[Mapping[str, str] | None] | None = None,
+        usage: bool = False,
     ) -> None:
         if not isinstance(client, AsyncClient):
             raise TypeError("client must be a weir.AsyncClient, which does not block the loop.")
         self.app = app
         self._client = client
-        self._guard = Guard(rule)
+        self._guard = Guard(rule, usage)
         self._key, self._cost, self._limits, self._skip = key, cost, limits, skip
+        self._descriptors = descriptors
         # The loop refers to its tasks only weakly.
         self._tasks: set[asyncio.Task[Any]] = set()
 
@@ -60,7 +63,8 @@ class RateLimitMiddleware:
                 return await self.app(scope, receive, send)
             return await _deny(self._guard.missing_key(), send)
         cost, limits = await _value(self._cost, scope), await _value(self._limits, scope)
-        check = self._guard.check_of(key, client_address(scope), cost, limits)
+        descriptors = await _value(self._descriptors, scope)
+        check = self._guard.check_of(key, client_address(scope), cost, limits, descriptors)
         try:
             answer = scope["weir.answer"] = await self._check(check)
         except RequestError as error:
@@ -98,7 +102,7 @@ class RateLimitMiddleware:
         return task
 
     async def _check(self, check: dict[str, Any]) -> Answer:
-        asked = self._start(self._client.check(**check))
+        asked = self._start(self._client.check(**check, **self._guard.only_for_check))
         try:
             return await asyncio.shield(asked)
         except asyncio.CancelledError:

@@ -1,12 +1,12 @@
 """Middleware for Flask, Django and other WSGI applications."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from ._answer import RequestError
-from ._calls import Limits
 from ._client import Client
 from ._guard import Denial, Guard, headers_to_add
+from ._usage import Limits
 
 __all__ = ["RateLimitMiddleware", "client_address"]
 
@@ -33,13 +33,18 @@ class RateLimitMiddleware:
         cost: int | Callable[[Environ], int | None] | None = None,
         limits: Limits | Callable[[Environ], Limits | None] | None = None,
         skip: Callable[[Environ], bool] | None = None,
+        descriptors: Mapping[str, str]
+        | Callable[[Environ], Mapping[str, str] | None]
+        | None = None,
+        usage: bool = False,
     ) -> None:
         if not isinstance(client, Client):
             raise TypeError("client must be a weir.Client. An AsyncClient belongs to weir.asgi.")
         self.app = app
         self._client = client
-        self._guard = Guard(rule)
+        self._guard = Guard(rule, usage)
         self._key, self._cost, self._limits, self._skip = key, cost, limits, skip
+        self._descriptors = descriptors
 
     def __call__(self, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
         if self._skip is not None and self._skip(environ):
@@ -50,11 +55,13 @@ class RateLimitMiddleware:
             if is_options and "HTTP_ACCESS_CONTROL_REQUEST_METHOD" in environ:
                 return self.app(environ, start_response)
             return _deny(self._guard.missing_key(), start_response)
-        cost = self._cost(environ) if callable(self._cost) else self._cost
-        limits = self._limits(environ) if callable(self._limits) else self._limits
-        check = self._guard.check_of(key, client_address(environ), cost, limits)
+        cost, limits = _value(self._cost, environ), _value(self._limits, environ)
+        descriptors = _value(self._descriptors, environ)
+        check = self._guard.check_of(key, client_address(environ), cost, limits, descriptors)
         try:
-            answer = environ["weir.answer"] = self._client.check(**check)
+            answer = environ["weir.answer"] = self._client.check(
+                **check, **self._guard.only_for_check
+            )
         except RequestError as error:
             return _deny(self._guard.rejected(error, cost), start_response)
         if denial := self._guard.judge(answer):
@@ -98,6 +105,10 @@ class _ClosingBody:
                 self._body.close()
         finally:
             on_close()
+
+
+def _value(option: object, environ: Environ) -> Any:
+    return option(environ) if callable(option) else option
 
 
 def _deny(denial: Denial, start_response: StartResponse) -> Iterable[bytes]:
