@@ -13,7 +13,7 @@ type Check struct {
 	Key string
 	// Cost is the number of tokens, such as Tokens(2). Tokens(0) only asks. Default: the cost of the rule.
 	Cost *int
-	// Descriptors may choose a tier of the rule.
+	// Descriptors may choose a tier and a billing day of the rule.
 	Descriptors map[string]string
 	// Limits are those of this key, if the rule has limits_from_request.
 	Limits []Limit
@@ -90,11 +90,15 @@ type requestBody struct {
 	Limits      []Limit           `json:"limits,omitempty"`
 	MaxWaitMs   int64             `json:"maxWaitMs,omitempty"`
 	ForMs       int64             `json:"forMs,omitempty"`
+	// Release 0.4.0 would reject false, too.
+	Usage bool `json:"usage,omitempty"`
+	// A pointer, so that an empty list is sent.
+	Keys *[]requestBody `json:"keys,omitempty"`
 }
 
-func (c Check) body() requestBody {
+func (c Check) body(usage bool) requestBody {
 	return requestBody{
 		Rule: c.Rule, Key: validKey(c.Key), Cost: c.Cost, Descriptors: c.Descriptors, Limits: c.Limits,
-		MaxWaitMs: c.MaxWait.Milliseconds(), ForMs: c.SettleWithin.Milliseconds(),
+		MaxWaitMs: c.MaxWait.Milliseconds(), ForMs: c.SettleWithin.Milliseconds(), Usage: usage,
 	}
 }

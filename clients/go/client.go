@@ -2,6 +2,7 @@
 //
 // If the limiter fails, a call returns no error: [Options.OnFailure] decides, and
 // [Answer.Failure] has the cause. An error is a [*RequestError], or that of the context.
+// Only [Client.Usage], which decides nothing, returns a failure as its error.
 package weir
 
 import (
@@ -26,6 +27,12 @@ const (
 const (
 	defaultDeadline = 500 * time.Millisecond
 	maxDeadline     = time.Minute
+)
+
+const (
+	checkPath   = "/v1/check"
+	reservePath = "/v1/reserve"
+	usagePath   = "/v1/usage"
 )
 
 // Options configure a [Client]. URLs and OnFailure are required.
@@ -90,21 +97,21 @@ func (c *Client) Close() {
 // Check takes tokens of a key if there is room, and answers at once.
 // If a node's answer is lost or late, the check may count twice.
 func (c *Client) Check(ctx context.Context, check Check) (Answer, error) {
-	return c.decide(ctx, call{path: "/v1/check", body: check.body(), repeatable: true})
+	answer, err := c.check(ctx, check, false)
+	return answer.Answer, err
 }
 
 // Wait is like Check, but returns when the work may start. It refuses the check
 // if its turn cannot come within [Check.MaxWait]. Ending the context frees its place.
 func (c *Client) Wait(ctx context.Context, check Check) (Answer, error) {
-	return c.wait(ctx, "/v1/check", check)
+	answer, err := c.wait(ctx, checkPath, check, false)
+	return answer.Answer, err
 }
 
 // Reserve takes an estimate that Settle corrects. With [Check.MaxWait] it waits like Wait.
 func (c *Client) Reserve(ctx context.Context, check Check) (Answer, error) {
-	if check.MaxWait > 0 {
-		return c.wait(ctx, "/v1/reserve", check)
-	}
-	return c.decide(ctx, call{path: "/v1/reserve", body: check.body()})
+	answer, err := c.reserve(ctx, check, false)
+	return answer.Answer, err
 }
 
 // Settle sets the actual cost of a reservation. Only the first settlement counts.
@@ -114,19 +121,33 @@ func (c *Client) Settle(ctx context.Context, reservation string, cost int) (Answ
 		return Answer{}, nil
 	}
 	body := requestBody{Reservation: reservation, Cost: &cost}
-	return c.send(ctx, call{path: "/v1/settle", body: body, repeatable: true})
+	reply, err := c.send(ctx, call{path: "/v1/settle", body: body, repeatable: true})
+	return reply.Answer, err
 }
 
 // Refund returns the tokens of a check, or only its permits if it has taken some.
 // If the limiter fails, the answer has only Failure.
 func (c *Client) Refund(ctx context.Context, check Check) (Answer, error) {
 	check.MaxWait = 0
-	return c.send(ctx, call{path: "/v1/refund", body: check.body()})
+	reply, err := c.send(ctx, call{path: "/v1/refund", body: check.body(false)})
+	return reply.Answer, err
+}
+
+func (c *Client) check(ctx context.Context, check Check, usage bool) (AnswerWithUsage, error) {
+	return c.decide(ctx, call{path: checkPath, body: check.body(usage), repeatable: true})
+}
+
+func (c *Client) reserve(ctx context.Context, check Check, usage bool) (AnswerWithUsage, error) {
+	if check.MaxWait > 0 {
+		return c.wait(ctx, reservePath, check, usage)
+	}
+	return c.decide(ctx, call{path: reservePath, body: check.body(usage)})
 }
 
 // decide is send with the answer of OnFailure.
-func (c *Client) decide(ctx context.Context, call call) (Answer, error) {
-	answer, err := c.send(ctx, call)
+func (c *Client) decide(ctx context.Context, call call) (AnswerWithUsage, error) {
+	reply, err := c.send(ctx, call)
+	answer := reply.AnswerWithUsage
 	if answer.Failure == nil {
 		return answer, err
 	}
@@ -141,17 +162,17 @@ func (c *Client) decide(ctx context.Context, call call) (Answer, error) {
 
 // wait lets a node hold the check until its turn. A node with too many waiters, or of
 // release 0.3.0, answers at once. It is asked again when the limit has room.
-func (c *Client) wait(ctx context.Context, path string, check Check) (Answer, error) {
+func (c *Client) wait(ctx context.Context, path string, check Check, usage bool) (AnswerWithUsage, error) {
 	end := time.Now().Add(check.MaxWait)
 	for {
-		answer, err := c.decide(ctx, call{path: path, body: check.body(), repeatable: true, hold: check.MaxWait})
+		answer, err := c.decide(ctx, call{path: path, body: check.body(usage), repeatable: true, hold: check.MaxWait})
 		if err != nil || answer.Failure != nil {
 			return answer, err
 		}
 		if answer.Allowed {
 			if err := sleep(ctx, answer.Delay); err != nil {
-				c.release(ctx, check, answer)
-				return Answer{}, err
+				c.release(ctx, check, answer.Answer)
+				return AnswerWithUsage{}, err
 			}
 			answer.Delay = 0
 			return answer, nil
@@ -160,7 +181,7 @@ func (c *Client) wait(ctx context.Context, path string, check Check) (Answer, er
 			return answer, nil
 		}
 		if err := sleep(ctx, answer.RetryAfter); err != nil {
-			return Answer{}, err
+			return AnswerWithUsage{}, err
 		}
 		check.MaxWait = max(0, time.Until(end))
 	}

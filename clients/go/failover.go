@@ -25,32 +25,50 @@ type call struct {
 	hold time.Duration
 }
 
+// A reply is the result of any call.
+type reply struct {
+	AnswerWithUsage
+	// keys is all that a call of usagePath returns.
+	keys []KeyUsage
+}
+
+func failed(failure *Failure) (r reply) {
+	r.Failure = failure
+	return r
+}
+
 // send asks one node after the other, until one answers or the deadline passes.
 // If none answers, the answer has only Failure.
-func (c *Client) send(ctx context.Context, call call) (Answer, error) {
+func (c *Client) send(ctx context.Context, call call) (reply, error) {
 	if err := ctx.Err(); err != nil {
-		return Answer{}, err
+		return reply{}, err
 	}
 	end := time.Now().Add(c.options.Deadline + call.hold)
 	var failure *Failure
+	var tooOld error
 	for nodes := c.healthyNodes(call); len(nodes) > 0; nodes = nodes[1:] {
 		rest := time.Until(end)
-		if failure != nil && rest < time.Millisecond {
+		isRetry := failure != nil || tooOld != nil
+		if isRetry && rest < time.Millisecond {
 			break
 		}
-		if failure != nil && call.hold > 0 {
+		if isRetry && call.hold > 0 {
 			call.body.MaxWaitMs = max(0, rest-c.options.Deadline).Milliseconds()
 		}
 		body, err := json.Marshal(call.body)
 		if err != nil {
-			return Answer{}, &RequestError{Code: "invalid_limits", Detail: fmt.Sprintf("Check.Limits is not JSON: %v", err)}
+			return reply{}, &RequestError{Code: "invalid_limits", Detail: fmt.Sprintf("Check.Limits is not JSON: %v", err)}
 		}
 		answer, err := nodes[0].ask(ctx, call, body, rest, len(nodes) > 1)
 		if answer.Failure != nil && ctx.Err() != nil {
 			// The caller has given up, which says nothing about the node.
-			return Answer{}, ctx.Err()
+			return reply{}, ctx.Err()
 		}
 		nodes[0].breaker.record(time.Now(), answer.Failure)
+		if rejected, ok := err.(*RequestError); ok && rejected.Code == nodeTooOld {
+			tooOld = err
+			continue
+		}
 		if answer.Failure == nil {
 			return answer, err
 		}
@@ -59,10 +77,15 @@ func (c *Client) send(ctx context.Context, call call) (Answer, error) {
 			break
 		}
 	}
+	// A missing upgrade must not look like a failure, which OnFailure may let pass.
+	// But the error says that nothing was counted.
+	if tooOld != nil && (failure == nil || !failure.MayBeCounted) {
+		return reply{}, tooOld
+	}
 	if failure == nil {
 		failure = &Failure{Code: "circuit_open", Detail: "The limiter failed recently, so it was not asked."}
 	}
-	return Answer{Failure: failure}, nil
+	return failed(failure), nil
 }
 
 // healthyNodes lists the nodes to ask. Each call begins with another one.
@@ -88,7 +111,7 @@ func (c *Client) healthyNodes(call call) []*node {
 // An error of the caller is an answer, too.
 func (c *Client) probe(node *node, like requestBody) {
 	body, _ := json.Marshal(requestBody{Rule: like.Rule, Key: like.Key, Cost: Tokens(0)})
-	answer, _ := node.ask(context.Background(), call{path: "/v1/check", repeatable: true}, body, c.options.Deadline, false)
+	answer, _ := node.ask(context.Background(), call{path: checkPath, repeatable: true}, body, c.options.Deadline, false)
 	node.breaker.record(time.Now(), answer.Failure)
 }
 

@@ -25,6 +25,15 @@ import (
 //		check.Key = r.Header.Get("X-Api-Key")
 //	})
 func (c *Client) Limit(rule string, customize ...func(*http.Request, *Check)) func(http.Handler) http.Handler {
+	return c.limit(rule, false, customize)
+}
+
+// LimitWithUsage is like [Client.Limit], and its handlers also get [UsageOf].
+func (c *Client) LimitWithUsage(rule string, customize ...func(*http.Request, *Check)) func(http.Handler) http.Handler {
+	return c.limit(rule, true, customize)
+}
+
+func (c *Client) limit(rule string, usage bool, customize []func(*http.Request, *Check)) func(http.Handler) http.Handler {
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			check := Check{Rule: rule, Key: r.RemoteAddr}
@@ -44,12 +53,15 @@ func (c *Client) Limit(rule string, customize ...func(*http.Request, *Check)) fu
 					return
 				}
 			}
-			c.serve(w, r, check, next)
+			c.serve(w, r, check, usage, next)
 		})
 	}
 }
 
-type answerKey struct{}
+type (
+	answerKey  struct{}
+	usageOfKey struct{}
+)
 
 // AnswerOf returns the answer that has let a request pass, from the context of the request.
 func AnswerOf(ctx context.Context) (answer Answer, ok bool) {
@@ -57,15 +69,22 @@ func AnswerOf(ctx context.Context) (answer Answer, ok bool) {
 	return answer, ok
 }
 
-func (c *Client) serve(w http.ResponseWriter, r *http.Request, check Check, next http.Handler) {
+// UsageOf returns [AnswerWithUsage.Usage] of the innermost [Client.LimitWithUsage],
+// from the context of the request. Without such a middleware it is nil.
+func UsageOf(ctx context.Context) []LimitUsage {
+	usage, _ := ctx.Value(usageOfKey{}).([]LimitUsage)
+	return usage
+}
+
+func (c *Client) serve(w http.ResponseWriter, r *http.Request, check Check, usage bool, next http.Handler) {
 	ctx := r.Context()
-	var answer Answer
+	var answer AnswerWithUsage
 	var err error
 	if check.MaxWait > 0 {
-		answer, err = c.Wait(ctx, check)
+		answer, err = c.wait(ctx, checkPath, check, usage)
 	} else {
 		// A check that ends early would not learn of its permit.
-		answer, err = c.Check(context.WithoutCancel(ctx), check)
+		answer, err = c.check(context.WithoutCancel(ctx), check, usage)
 	}
 	if err != nil {
 		c.writeError(w, r, check, err)
@@ -82,15 +101,18 @@ func (c *Client) serve(w http.ResponseWriter, r *http.Request, check Check, next
 		w.Header()[name] = values
 	}
 	if !answer.Allowed {
-		writeRefusal(w, answer)
+		writeRefusal(w, answer.Answer)
 		return
 	}
 	if answer.Delay > 0 {
 		advice := errors.New("set Check.MaxWait, or wait for the Delay of AnswerOf in the handler")
 		c.log.print(ctx, slog.LevelWarn, "weir: requests start before their turn in a leaky bucket", check.Rule, advice)
 	}
-	defer c.release(ctx, check, answer)
-	next.ServeHTTP(w, r.WithContext(context.WithValue(ctx, answerKey{}, answer)))
+	defer c.release(ctx, check, answer.Answer)
+	if usage {
+		ctx = context.WithValue(ctx, usageOfKey{}, answer.Usage)
+	}
+	next.ServeHTTP(w, r.WithContext(context.WithValue(ctx, answerKey{}, answer.Answer)))
 }
 
 // problem is a body as in RFC 9457.
@@ -130,6 +152,10 @@ func writeRefusal(w http.ResponseWriter, answer Answer) {
 	switch answer.Reason {
 	case "blocked":
 		body = quotaExceeded(policy, fmt.Sprintf("The limit %q allows no request: retry in %d s.", policy, seconds))
+	case "partition_share", "partition_closed":
+		// The client may have tokens left. The service cannot hand them out while its nodes are split.
+		detail := "The service cannot admit more requests under the limit %q at the moment: retry in %d s."
+		body = quotaExceeded(policy, fmt.Sprintf(detail, policy, seconds))
 	case "overloaded":
 		body = overloaded()
 	}

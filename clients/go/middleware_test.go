@@ -39,6 +39,7 @@ func get(ctx context.Context, handler http.Handler) *httptest.ResponseRecorder {
 }
 
 func TestResponses(t *testing.T) {
+	const split = `"The service cannot admit more requests under the limit \"api/2\" at the moment: retry in 2 s."`
 	for _, c := range []struct {
 		name, answer, body, retryAfter string
 		onFailure                      FailureMode
@@ -47,6 +48,10 @@ func TestResponses(t *testing.T) {
 		{name: "allowed", nodeStatus: 200, answer: allowed, status: 200, body: "hello"},
 		{name: "refused", nodeStatus: 200, answer: `{"allowed":false,"reason":"over_limit","retryAfterMs":1001}`,
 			status: 429, body: `"violated-policies":["api/2"],"retryAfterMs":1001`, retryAfter: "2"},
+		{name: "no share in a split", nodeStatus: 200, answer: `{"allowed":false,"reason":"partition_share","retryAfterMs":2000}`,
+			status: 429, body: split, retryAfter: "2"},
+		{name: "closed in a split", nodeStatus: 200, answer: `{"allowed":false,"reason":"partition_closed","retryAfterMs":2000}`,
+			status: 429, body: split, retryAfter: "2"},
 		{name: "open", onFailure: Open, nodeStatus: 404, status: 200, body: "hello"},
 		{name: "closed", nodeStatus: 404, status: 503, body: `"code":"overloaded"`, retryAfter: "1"},
 		{name: "cost above the limit", cost: 9, nodeStatus: 400, answer: `{"code":"invalid_cost","detail":"x"}`,

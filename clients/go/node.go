@@ -21,8 +21,9 @@ const (
 	// A node closes idle connections after 72 s.
 	idleTimeout = time.Minute
 	// A connection may outlast the call that began it, and serve a later one.
-	connectTimeout   = 5 * time.Second
-	maxResponseBytes = 1 << 20
+	connectTimeout = 5 * time.Second
+	// Enough for the usage of 1,000 keys with 8 limits.
+	maxResponseBytes = 4 << 20
 	// A longer pause is an error of a proxy.
 	maxPause = time.Hour
 )
@@ -59,7 +60,7 @@ func newNode(address string, options Options) (_ *node, ok bool) {
 
 // ask sends a call, which has the time rest. If another node can be asked, this one has half
 // of it. It keeps all of it once it has a call that waits for its turn or cannot be repeated.
-func (n *node) ask(ctx context.Context, call call, body []byte, rest time.Duration, hasNext bool) (Answer, error) {
+func (n *node) ask(ctx context.Context, call call, body []byte, rest time.Duration, hasNext bool) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, rest)
 	defer cancel()
 	var sent atomic.Bool
@@ -90,12 +91,12 @@ func (n *node) ask(ctx context.Context, call call, body []byte, rest time.Durati
 	response, text, err := n.post(ctx, call, body, timeout)
 	switch {
 	case err == nil:
-		return parseResponse(response, text)
+		return parseResponse(call, response, text)
 	case ctx.Err() != nil:
 		detail := fmt.Sprintf("No response within %v.", n.options.Deadline+call.hold)
-		return Answer{Failure: &Failure{Code: "deadline", Detail: detail, MayBeCounted: sent.Load()}}, nil
+		return failed(&Failure{Code: "deadline", Detail: detail, MayBeCounted: sent.Load()}), nil
 	}
-	return Answer{Failure: &Failure{Code: "unreachable", Detail: err.Error(), MayBeCounted: sent.Load()}}, nil
+	return failed(&Failure{Code: "unreachable", Detail: err.Error(), MayBeCounted: sent.Load()}), nil
 }
 
 // post follows no redirect and uses no proxy of the environment.
@@ -127,14 +128,14 @@ func (n *node) post(ctx context.Context, call call, body []byte, timeout time.Du
 }
 
 // parseResponse returns an answer of Weir, a problem of Weir as an error, and all else as a failure.
-func parseResponse(response *http.Response, text []byte) (Answer, error) {
+func parseResponse(call call, response *http.Response, text []byte) (reply, error) {
 	status := response.StatusCode
 	if status < 400 {
-		if answer, ok := parseAnswer(response.Header, text); ok && status == http.StatusOK {
+		if answer, ok := parseReply(call, response.Header, text); ok && status == http.StatusOK {
 			return answer, nil
 		}
 		detail := "The response is not from a Weir node: check which server uses this address."
-		return Answer{Failure: &Failure{Code: "bad_answer", Detail: detail, MayBeCounted: true}}, nil
+		return failed(&Failure{Code: "bad_answer", Detail: detail, MayBeCounted: true}), nil
 	}
 	var problem struct{ Code, Detail string }
 	isProblem := json.Unmarshal(text, &problem) == nil && problem.Code != "" && problem.Detail != ""
@@ -145,8 +146,11 @@ func parseResponse(response *http.Response, text []byte) (Answer, error) {
 	switch {
 	case status == http.StatusRequestTimeout || status == http.StatusTooManyRequests:
 		// These are not about the check: the request was slow, or a proxy is busy.
+	case status < 500 && isProblem && isTooOldFor(call, problem.Code, text):
+		detail := `The node does not know "usage", which needs release 0.5.0 or later: upgrade it. Nothing was counted.`
+		return reply{}, &RequestError{Status: status, Code: nodeTooOld, Detail: detail}
 	case status < 500 && isProblem:
-		return Answer{}, &RequestError{Status: status, Code: problem.Code, Detail: problem.Detail}
+		return reply{}, &RequestError{Status: status, Code: problem.Code, Detail: problem.Detail}
 	case status < 500:
 		failure.Code = "bad_answer"
 	case status == http.StatusServiceUnavailable:
@@ -157,35 +161,41 @@ func parseResponse(response *http.Response, text []byte) (Answer, error) {
 			failure.Code = problem.Code
 		}
 	}
-	return Answer{Failure: failure}, nil
+	return failed(failure), nil
 }
 
-func parseAnswer(header http.Header, text []byte) (_ Answer, ok bool) {
-	var body struct {
-		Allowed      *bool   `json:"allowed"`
-		Rule         string  `json:"rule"`
-		Reason       string  `json:"reason"`
-		Limit        int64   `json:"limit"`
-		Remaining    int64   `json:"remaining"`
-		RetryAfterMs float64 `json:"retryAfterMs"`
-		ResetMs      float64 `json:"resetMs"`
-		DelayMs      float64 `json:"delayMs"`
-		Permit       bool    `json:"permit"`
-		Reservation  string  `json:"reservation"`
+func parseReply(call call, header http.Header, text []byte) (_ reply, ok bool) {
+	if call.path == usagePath {
+		return parseKeys(text, len(*call.body.Keys))
 	}
-	if json.Unmarshal(text, &body) != nil || body.Allowed == nil || body.Reason == "" {
-		return Answer{}, false
+	var body struct {
+		Allowed      *bool        `json:"allowed"`
+		Rule         string       `json:"rule"`
+		Reason       string       `json:"reason"`
+		Limit        int64        `json:"limit"`
+		Remaining    int64        `json:"remaining"`
+		RetryAfterMs float64      `json:"retryAfterMs"`
+		ResetMs      float64      `json:"resetMs"`
+		DelayMs      float64      `json:"delayMs"`
+		Permit       bool         `json:"permit"`
+		Reservation  string       `json:"reservation"`
+		Used         int64        `json:"used"`
+		Usage        []LimitUsage `json:"usage"`
+	}
+	if json.Unmarshal(text, &body) != nil || body.Allowed == nil || body.Reason == "" || !isValidUsage(body.Usage) {
+		return reply{}, false
 	}
 	for name := range header {
 		if !strings.HasPrefix(strings.TrimPrefix(name, "X-"), "Ratelimit") && name != "Retry-After" {
 			delete(header, name)
 		}
 	}
-	return Answer{
+	answer := Answer{
 		Allowed: *body.Allowed, Rule: body.Rule, Reason: body.Reason, Limit: body.Limit, Remaining: body.Remaining,
 		RetryAfter: milliseconds(body.RetryAfterMs), Reset: milliseconds(body.ResetMs), Delay: milliseconds(body.DelayMs),
 		Header: header, Permit: body.Permit, Reservation: body.Reservation,
-	}, true
+	}
+	return reply{AnswerWithUsage: AnswerWithUsage{Answer: answer, Used: body.Used, Usage: body.Usage}}, true
 }
 
 // milliseconds stays within the 292 years of a Duration.

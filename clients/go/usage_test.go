@@ -1,0 +1,106 @@
+package weir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	month        = `{"rule":"api","rate":"1000/month","limit":1000,"used":800,"remaining":200,"renews":"2027-02-28T09:30:00.000Z"}`
+	unknownField = `{"code":"invalid_request","detail":"x","errors":[{"pointer":"/usage","detail":"unknown property"}]}`
+)
+
+// Programs of release 0.4.0 may write these types without the names of their fields.
+var (
+	_ = Check{"api", "ada", nil, nil, nil, 0, 0}
+	_ = Answer{true, "api", "under_limit", 5, 4, 0, 0, 0, nil, false, "", nil}
+	_ = Options{nil, Open, 0, "", nil, nil}
+	_ = RequestError{400, "", ""} == RequestError{}
+)
+
+func allowedWith(usage string) string {
+	return `{"allowed":true,"reason":"under_limit","permit":true,"usage":` + usage + `}`
+}
+
+func TestTheHandlerGetsTheUsageAndTheRefundDoesNotAskForIt(t *testing.T) {
+	client, requests := recording(t, Options{}, 200, allowedWith("["+month+"]"))
+	want := []LimitUsage{{
+		Rule: "api", Rate: "1000/month", Limit: 1000, Used: 800, Remaining: 200,
+		Renews: time.Date(2027, 2, 28, 9, 30, 0, 0, time.UTC),
+	}}
+	for maxWait, field := range map[time.Duration]string{0: "", time.Second: `,"maxWaitMs":1000`} {
+		var answer Answer
+		var usage []LimitUsage
+		limit := client.LimitWithUsage("api", func(_ *http.Request, check *Check) {
+			check.Descriptors, check.MaxWait = map[string]string{"plan": "pro"}, maxWait
+		})
+		get(context.Background(), limit(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			answer, _ = AnswerOf(r.Context())
+			usage = UsageOf(r.Context())
+		})))
+		if !answer.Allowed || !slices.Equal(usage, want) {
+			t.Errorf("got %+v and %+v", answer, usage)
+		}
+		body := ` {"rule":"api","key":"192.0.2.1/32","descriptors":{"plan":"pro"}`
+		sent := []string{"/v1/check" + body + field + `,"usage":true}`, "/v1/refund" + body + "}"}
+		if got := requests(); !slices.Equal(got, sent) {
+			t.Errorf("got %q", got)
+		}
+	}
+}
+
+func TestOnlyALimitWithUsageReplacesTheUsageOfAnOuterOne(t *testing.T) {
+	outer, _ := recording(t, Options{}, 200, allowedWith("["+month+"]"))
+	inner, _ := recording(t, Options{}, 200, allowed)
+	count := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, len(UsageOf(r.Context()))) })
+	for want, handler := range map[string]http.Handler{"1": inner.Limit("b")(count), "0": inner.LimitWithUsage("b")(count)} {
+		if got := get(context.Background(), outer.LimitWithUsage("a")(handler)); got.Body.String() != want {
+			t.Errorf("got %s, want %s", got.Body, want)
+		}
+	}
+}
+
+func TestAMalformedUsageIsAFailure(t *testing.T) {
+	for _, usage := range []string{`7`, `[7]`, `[{}]`, `[{"renews":7}]`} {
+		keys := `,"keys":[{"key":"ada","consistency":"exact","usage":` + usage + `}]`
+		client, _ := recording(t, Options{}, 200, allowedWith(usage+keys))
+		answer, _ := client.CheckWithUsage(context.Background(), Check{})
+		read, err := client.Usage(context.Background(), UsageQuestion{Keys: []UsageKey{{Key: "ada"}}})
+		var failure *Failure
+		if answer.Failure == nil || read != nil || !errors.As(err, &failure) || failure.Code != "bad_answer" {
+			t.Errorf("%s: got %+v, and %+v, %v", usage, answer, read, err)
+		}
+	}
+}
+
+func TestOnlyARejectionOfTheUsageMeansAnOldNode(t *testing.T) {
+	for problem, want := range map[string]string{
+		unknownField: "node_too_old",
+		strings.Replace(unknownField, "/usage", "/limits/0/usage", 1): "invalid_request",
+		`{"code":"invalid_request","detail":"x","errors":7}`:          "invalid_request",
+	} {
+		client, _ := recording(t, Options{}, 400, problem)
+		_, err := client.CheckWithUsage(context.Background(), Check{})
+		var rejected *RequestError
+		if !errors.As(err, &rejected) || rejected.Code != want {
+			t.Errorf("%s: got %v", problem, err)
+		}
+	}
+}
+
+func TestAnOldNodeIsNotBlamedIfAnotherMayHaveCounted(t *testing.T) {
+	old := serve(t, func(w http.ResponseWriter, _ *http.Request, _ string) { http.Error(w, unknownField, 400) })
+	failing := serve(t, func(w http.ResponseWriter, _ *http.Request, _ string) { w.WriteHeader(http.StatusBadGateway) })
+	client := newClient(t, Options{URLs: []string{old, failing}})
+	for range 2 {
+		if answer, err := client.CheckWithUsage(context.Background(), Check{}); answer.Failure == nil || !answer.Failure.MayBeCounted {
+			t.Errorf("got %+v, %v", answer, err)
+		}
+	}
+}
