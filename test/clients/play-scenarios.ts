@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, test } from 'vitest'
+import { releaseMissing } from '../e2e/upgrade/released-build.ts'
 import { Player } from './player.ts'
 import { ScenarioNodes } from './scenario-nodes.ts'
 import { SCENARIOS, type Transport } from './scenarios.ts'
@@ -30,7 +31,9 @@ export function playScenarios(name: string, { command, lacks = [], skip }: Playe
 
     for (const { title, needs, play } of SCENARIOS) {
       test(title, async (context) => {
-        if (needs !== undefined && lacks.includes(needs)) context.skip(`${name} lacks ${needs}`)
+        if (lacks.some((one) => one === needs)) context.skip(`${name} lacks ${needs}`)
+        const missing = needs === '0.4.0' ? releaseMissing(needs) : undefined
+        if (missing !== undefined) context.skip(missing)
         await play({ player, nodes, node: await nodes.healthy(), key: randomUUID() })
       })
     }

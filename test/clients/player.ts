@@ -1,6 +1,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import type { KeyUsage, LimitUsage, UsageQuestion } from '../../src/sdk/client/index.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { stopProcess } from '../support/processes/real-node.ts'
 
@@ -19,6 +20,8 @@ export interface PlayedCheck {
   readonly cost?: number
   readonly maxWaitMs?: number
   readonly limits?: readonly { readonly rate: string; readonly burst?: number }[]
+  readonly descriptors?: Readonly<Record<string, string>>
+  readonly usage?: boolean
 }
 
 /** `create` replaces the client of the player. */
@@ -26,6 +29,7 @@ export type Command =
   | ({ readonly op: 'create' } & ClientSettings)
   | ({ readonly op: 'check' | 'wait' | 'reserve' } & PlayedCheck)
   | { readonly op: 'settle'; readonly reservation: string | undefined; readonly cost: number }
+  | ({ readonly op: 'usage' } & UsageQuestion)
   | { readonly op: 'address'; readonly address: string }
 
 /** What the client has returned. A field that is null counts as absent. */
@@ -37,6 +41,10 @@ export interface Result {
   /** With names in lower case. */
   readonly headers?: Readonly<Record<string, string>>
   readonly reservation?: string
+  readonly used?: number
+  /** `renews` is written from the client's own type for times. */
+  readonly usage?: readonly LimitUsage[]
+  readonly keys?: readonly KeyUsage[]
   /** The code of the failure. */
   readonly failure?: string
   /** The key of an address. */
@@ -98,6 +106,10 @@ export class Player {
 
   settle({ reservation }: Result, cost: number): Promise<Result> {
     return this.play({ op: 'settle', reservation, cost })
+  }
+
+  usage(question: UsageQuestion): Promise<Result> {
+    return this.play({ op: 'usage', ...question })
   }
 
   /** Like a program that computes, the player notices nothing during `work`. */

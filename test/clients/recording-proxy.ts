@@ -14,6 +14,7 @@ export class RecordingProxy {
   url = ''
   connections = 0
   readonly requests: IncomingHttpHeaders[] = []
+  readonly bodies: string[] = []
   /** `lose`: the node executes the request, and then the connection to the client breaks. */
   behaviour: 'forward' | 'lose' | OwnResponse = 'forward'
   readonly #server
@@ -23,6 +24,7 @@ export class RecordingProxy {
       const { behaviour } = this
       const body = await text(request).catch(() => '')
       this.requests.push(request.headers)
+      this.bodies.push(body)
       if (typeof behaviour === 'object') {
         response.writeHead(behaviour.status, behaviour.headers).end(behaviour.body)
         return

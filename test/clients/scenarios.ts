@@ -8,7 +8,7 @@ import { fetchJson } from '../support/http/json-requests.ts'
 import { endNode, type RealNode } from '../support/processes/real-node.ts'
 import type { Player, Result } from './player.ts'
 import { type OwnResponse, RecordingProxy } from './recording-proxy.ts'
-import type { ScenarioNodes } from './scenario-nodes.ts'
+import { type ScenarioNodes, WIDE_RULE } from './scenario-nodes.ts'
 
 export type Transport = 'unix' | 'tls'
 
@@ -23,13 +23,14 @@ interface Stage {
 
 interface Scenario {
   readonly title: string
-  readonly needs: Transport | undefined
+  /** A transport of the client, or a release in the history. */
+  readonly needs: Transport | '0.4.0' | undefined
   play(stage: Stage): Promise<void>
 }
 
 export const SCENARIOS: Scenario[] = []
 
-function scenario(title: string, play: Scenario['play'], needs?: Transport): void {
+function scenario(title: string, play: Scenario['play'], needs?: Scenario['needs']): void {
   SCENARIOS.push({ title, play, needs })
 }
 
@@ -132,6 +133,187 @@ scenario('does not wait for a turn that comes too late', async ({ player, node, 
   const answer = await player.wait({ rule: 'three', key, maxWaitMs: 200 })
   expect(answer).toMatchObject({ allowed: false, reason: 'over_limit' })
 })
+
+// Usage
+
+/** The start of a subscription that renews in ten days. 2020 has every day of a year. */
+function subscription(): { since: string; renews: string } {
+  const renews = new Date(Math.floor(Date.now() / 1_000 + 10 * 86_400) * 1_000).toISOString()
+  return { since: `2020${renews.slice(4)}`, renews }
+}
+
+const SOME_TIME = expect.stringMatching(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/)
+
+for (const op of ['check', 'wait', 'reserve'] as const) {
+  scenario(`${op} returns the usage of each limit on request`, async ({ player, node, key }) => {
+    await player.create({ urls: [node.url] })
+    const { since, renews } = subscription()
+    const descriptors = { plan: 'pro', since }
+    const check = {
+      rule: 'plans',
+      key,
+      cost: 30,
+      descriptors,
+      usage: true,
+      ...(op === 'wait' && { maxWaitMs: 100 }),
+    }
+    for (const allowed of [true, false]) {
+      const answer = await player[op](check)
+      expect(answer).toMatchObject({ allowed, used: 30 })
+      expect(answer.usage).toEqual([
+        { rule: 'plans', rate: '50/d', limit: 50, used: 30, remaining: 20, renews: SOME_TIME },
+        { rule: 'plans', rate: '1000/month', limit: 1_000, used: 30, remaining: 970, renews },
+      ])
+    }
+  })
+}
+
+scenario('a reservation that waits returns the usage', async ({ player, node, key }) => {
+  await player.create({ urls: [node.url] })
+  const reserved = await player.reserve({ rule: 'hundred', key, maxWaitMs: 100, usage: true })
+  expect(reserved).toMatchObject({ reservation: expect.any(String), usage: [{ used: 1 }] })
+})
+
+scenario('does not mention the usage unless it is asked for', async ({ player, node, key }) => {
+  const proxy = await RecordingProxy.start(node.url)
+  await player.create({ urls: [proxy.url] })
+  for (const more of [{}, { usage: false }]) {
+    const answer = await player.check({ rule: 'hundred', key, ...more })
+    expect([answer.allowed, answer.used, answer.usage]).toEqual([true, undefined, undefined])
+    expect(proxy.bodies.pop()).toBe(`{"rule":"hundred","key":"${key}"}`)
+  }
+})
+
+scenario('tells an empty usage from an unknown one', async ({ player, node, key }) => {
+  const proxy = await RecordingProxy.start(node.url)
+  await player.create({ urls: [proxy.url] })
+  const descriptors = { plan: 'staff' }
+  const check = { rule: 'plans', key, descriptors, usage: true }
+  const question = { rule: 'plans', keys: [key], descriptors }
+  expect((await player.check(check)).usage).toEqual([])
+  expect((await player.usage(question)).keys).toMatchObject([{ usage: [] }])
+
+  // What a node sends if none with the counts has answered.
+  const keys = [{ key, consistency: 'degraded' }]
+  proxy.behaviour = { status: 200, headers: JSON_TYPE, body: JSON.stringify({ keys }) }
+  expect(await player.usage(question)).toEqual({ keys })
+
+  proxy.behaviour = { status: 502 }
+  const answer = await player.check(check)
+  expect(answer).toMatchObject(failedOpen('server_error'))
+  expect([answer.used, answer.usage]).toEqual([undefined, undefined])
+  expect(await player.usage(question)).toEqual({ failure: 'server_error' })
+})
+
+scenario(
+  'marks an assumed billing day, and throws for a wrong one',
+  async ({ player, node, key }) => {
+    await player.create({ urls: [node.url] })
+    const { usage } = await player.check({ rule: 'plans', key, usage: true })
+    expect(usage?.map(({ assumed }) => assumed)).toEqual([undefined, true])
+    const wrong = { rule: 'plans', descriptors: { since: 'None' } }
+    expect(await player.check({ ...wrong, key })).toEqual({ error: 'invalid_billing_day' })
+    expect(await player.usage({ ...wrong, keys: [key] })).toEqual({ error: 'invalid_billing_day' })
+  },
+)
+
+scenario('reads the usage of keys, each with its own values', async ({ player, node, key }) => {
+  await player.create({ urls: [node.url] })
+  const { since, renews } = subscription()
+  const long = key.repeat(10)
+  await player.check({ rule: 'plans', key, cost: 3, descriptors: { since } })
+  await player.check({ rule: 'plans', key: long, cost: 7, descriptors: { since, plan: 'pro' } })
+  const keys = [{ key: long, descriptors: { plan: 'pro' } }, key, `${key}-new`]
+  expect((await player.usage({ rule: 'plans', keys, descriptors: { since } })).keys).toMatchObject([
+    {
+      key: long,
+      tier: 'pro',
+      consistency: 'exact',
+      usage: [{}, { limit: 1_000, used: 7, renews }],
+    },
+    { key, tier: 'free', usage: [{}, { limit: 100, used: 3, renews }] },
+    { key: `${key}-new`, usage: [{}, { used: 0, remaining: 100 }] },
+  ])
+  const own = [key, { key, limits: [{ rate: '7/d' }] }]
+  const read = await player.usage({ rule: 'own', keys: own, limits: [{ rate: '9/d' }] })
+  expect(read.keys).toMatchObject([{ usage: [{ limit: 9 }] }, { usage: [{ limit: 7 }] }])
+})
+
+scenario('reads the usage of 0 to 1,000 keys', async ({ player, node, key }) => {
+  await player.create({ urls: [node.url] })
+  expect(await player.usage({ rule: 'hundred', keys: [] })).toEqual({ keys: [] })
+  // The response has more than 1 MiB.
+  const keys = Array.from({ length: 1_000 }, (_, at) => `${key}-${at}`)
+  const read = await player.usage({ rule: WIDE_RULE, keys })
+  expect(read.keys?.map((one) => [one.key, one.usage?.length])).toEqual(keys.map((one) => [one, 8]))
+  const tooMany = { rule: 'hundred', keys: [...keys, key] }
+  expect(await player.usage(tooMany)).toEqual({ error: 'invalid_request' })
+  expect(await player.usage({ rule: 'none', keys: [key] })).toEqual({ error: 'unknown_rule' })
+})
+
+scenario(
+  'reads the usage from the next node after a wrong response',
+  async ({ player, node, key }) => {
+    const question = { rule: 'hundred', keys: [key] }
+    for (const body of [
+      '{}',
+      '{"keys":[]}',
+      '{"keys":[7]}',
+      '{"keys":[null]}',
+      '{"allowed":true,"reason":"under_limit"}',
+    ]) {
+      const proxy = await RecordingProxy.start(node.url, { status: 200, headers: JSON_TYPE, body })
+      await player.create({ urls: [proxy.url] })
+      expect(await player.usage(question), body).toEqual({ failure: 'bad_answer' })
+      await player.create({ urls: [proxy.url, node.url] })
+      expect((await player.usage(question)).keys, body).toHaveLength(1)
+    }
+  },
+)
+
+scenario(
+  'throws if no node that answers knows the usage',
+  async ({ player, nodes, node, key }) => {
+    const old = await nodes.old()
+    const busy = await RecordingProxy.start(node.url, { status: 429 })
+    const check = { rule: 'hundred', key, usage: true }
+    const tooOld = { error: 'node_too_old' }
+    for (const urls of [[old.url], [old.url, busy.url], [busy.url, old.url]]) {
+      await player.create({ urls })
+      for (let call = 0; call < 2; call++) {
+        expect(await player.check(check)).toEqual(tooOld)
+        expect(await player.wait({ ...check, maxWaitMs: 100 })).toEqual(tooOld)
+        expect(await player.reserve(check)).toEqual(tooOld)
+        expect(await player.reserve({ ...check, maxWaitMs: 100 })).toEqual(tooOld)
+        expect(await player.usage({ rule: 'hundred', keys: [key] })).toEqual(tooOld)
+      }
+      // Nothing was counted, and the node does not count as failing.
+      expect(await player.check({ ...check, cost: 0, usage: false })).toMatchObject({
+        remaining: 100,
+      })
+    }
+  },
+  '0.4.0',
+)
+
+scenario(
+  'asks the next node if one does not know the usage',
+  async ({ player, nodes, node, key }) => {
+    const old = await RecordingProxy.start((await nodes.old()).url)
+    await player.create({ urls: [old.url, node.url] })
+    let used = 0
+    for (const op of ['check', 'check', 'wait', 'wait', 'reserve', 'reserve'] as const) {
+      const check = { rule: 'hundred', key, usage: true, ...(op === 'wait' && { maxWaitMs: 100 }) }
+      expect(await player[op](check)).toMatchObject({ used: ++used })
+    }
+    for (let call = 0; call < 2; call++) {
+      const { keys } = await player.usage({ rule: 'hundred', keys: [key] })
+      expect(keys).toMatchObject([{ usage: [{ used }] }])
+    }
+    expect(old.requests).not.toEqual([])
+  },
+  '0.4.0',
+)
 
 // Keys
 

@@ -23,6 +23,9 @@ type command struct {
 	DeadlineMs, MaxWaitMs           time.Duration
 	Cost                            *int
 	Limits                          []weir.Limit
+	Descriptors                     map[string]string
+	Usage                           bool
+	Keys                            []json.RawMessage
 }
 
 type result map[string]any
@@ -53,7 +56,17 @@ func main() {
 
 func play(c command) (result, error) {
 	ctx := context.Background()
-	check := weir.Check{Rule: c.Rule, Key: c.Key, Cost: c.Cost, Limits: c.Limits, MaxWait: c.MaxWaitMs * time.Millisecond}
+	check := weir.Check{Rule: c.Rule, Key: c.Key, Cost: c.Cost, Descriptors: c.Descriptors, Limits: c.Limits, MaxWait: c.MaxWaitMs * time.Millisecond}
+	if c.Usage {
+		switch c.Op {
+		case "check":
+			return withUsage(client.CheckWithUsage(ctx, check))
+		case "wait":
+			return withUsage(client.WaitWithUsage(ctx, check))
+		case "reserve":
+			return withUsage(client.ReserveWithUsage(ctx, check))
+		}
+	}
 	switch c.Op {
 	case "create":
 		return result{}, create(c)
@@ -66,6 +79,8 @@ func play(c command) (result, error) {
 	case "settle":
 		answer, err := client.Settle(ctx, c.Reservation, *c.Cost)
 		return state(answer), err
+	case "usage":
+		return readUsage(ctx, c)
 	case "address":
 		if key, ok := weir.AddressKey(c.Address); ok {
 			return result{"key": key}, nil
@@ -90,6 +105,59 @@ func create(c command) (err error) {
 	}
 	client, err = weir.New(options)
 	return err
+}
+
+func readUsage(ctx context.Context, c command) (result, error) {
+	question := weir.UsageQuestion{Rule: c.Rule, Descriptors: c.Descriptors, Limits: c.Limits}
+	for _, text := range c.Keys {
+		var key weir.UsageKey
+		if json.Unmarshal(text, &key.Key) != nil {
+			if err := json.Unmarshal(text, &key); err != nil {
+				return nil, err
+			}
+		}
+		question.Keys = append(question.Keys, key)
+	}
+	read, err := client.Usage(ctx, question)
+	var failure *weir.Failure
+	if errors.As(err, &failure) {
+		return result{"failure": failure.Code}, nil
+	}
+	keys := []result{}
+	for _, key := range read {
+		keys = append(keys, result{"key": key.Key, "tier": orNil(key.Tier), "usage": limits(key.Usage), "consistency": key.Consistency})
+	}
+	return result{"keys": keys}, err
+}
+
+func withUsage(answer weir.AnswerWithUsage, err error) (result, error) {
+	line, err := decision(answer.Answer, err)
+	if answer.Usage != nil {
+		line["used"], line["usage"] = answer.Used, limits(answer.Usage)
+	}
+	return line, err
+}
+
+func limits(usage []weir.LimitUsage) []result {
+	if usage == nil {
+		return nil
+	}
+	lines := []result{}
+	for _, one := range usage {
+		lines = append(lines, result{
+			"rule": one.Rule, "rate": one.Rate, "limit": one.Limit, "used": one.Used, "remaining": one.Remaining,
+			"renews": one.Renews.Format("2006-01-02T15:04:05.000Z07:00"), "assumed": orNil(one.Assumed),
+		})
+	}
+	return lines
+}
+
+func orNil[T comparable](value T) any {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return value
 }
 
 func state(answer weir.Answer) result {

@@ -1,6 +1,7 @@
 """Plays the scenarios with `Client` or `AsyncClient`, as its argument says. See `player.ts`."""
 
 import asyncio
+import dataclasses
 import json
 import ssl
 import sys
@@ -10,6 +11,17 @@ import weir
 NAMES = {"onFailure": "on_failure", "deadlineMs": "deadline_ms", "maxWaitMs": "max_wait_ms"}
 loop = asyncio.new_event_loop()
 client = None
+
+
+def usage_of(limits):
+    return limits and [
+        dataclasses.asdict(one)
+        | {
+            "renews": one.renews.isoformat(timespec="milliseconds").replace("+00:00", "Z"),
+            "assumed": one.assumed or None,
+        }
+        for one in limits
+    ]
 
 
 def play(op, **fields):
@@ -23,10 +35,19 @@ def play(op, **fields):
             client.close()
         client = getattr(weir, sys.argv[1])(fields.pop("urls"), **fields)
         return {}
+    if op == "usage":
+        keys = fields["keys"]
+        fields["keys"] = [one if isinstance(one, str) else weir.UsageKey(**one) for one in keys]
     answer = getattr(client, op)(**fields)
     if isinstance(client, weir.AsyncClient):
         answer = loop.run_until_complete(answer)
-    result = {"remaining": answer.remaining, "failure": answer.failure and answer.failure.code}
+    result = {"failure": answer.failure and answer.failure.code}
+    if op == "usage":
+        keys = answer.keys and [
+            dataclasses.asdict(one) | {"usage": usage_of(one.usage)} for one in answer.keys
+        ]
+        return result | {"keys": keys}
+    result["remaining"] = answer.remaining
     if op == "settle":
         return result
     return result | {
@@ -35,6 +56,8 @@ def play(op, **fields):
         "retryAfterMs": answer.retry_after_ms,
         "headers": answer.headers,
         "reservation": answer.reservation,
+        "used": answer.used,
+        "usage": usage_of(answer.usage),
     }
 
 
