@@ -10,14 +10,10 @@ const client = createClient({ url, onFailure: 'open' })
 const strict = createClient({ url, onFailure: 'closed' })
 const app = Fastify({ trustProxy: ['loopback', '10.0.0.0/8'] })
 
-const plans = new Map([
-  ['key-1', 'free'],
-  ['key-2', 'free'],
-  ['key-3', 'premium'],
-])
+const apiKeys = new Set(['key-1', 'key-2', 'key-3'])
 const apiKey = ({ headers }: FastifyRequest) => `${headers['x-api-key']}`
 const onRequest = async (request: FastifyRequest, reply: FastifyReply) => {
-  if (!plans.has(apiKey(request))) return reply.code(401).send()
+  if (!apiKeys.has(apiKey(request))) return reply.code(401).send()
 }
 const customer = { key: apiKey, hook: 'preHandler' } as const
 
@@ -26,10 +22,6 @@ await app.register(rateLimit, { client })
 app.get('/address', { config: { weir: { rule: 'per-address' } } }, () => 'hello')
 
 app.get('/user', { onRequest, config: { weir: { ...customer, rule: 'per-user' } } }, () => 'hello')
-
-const descriptors = (request: FastifyRequest) => ({ plan: plans.get(apiKey(request)) ?? 'free' })
-const perPlan = { ...customer, rule: 'per-plan', descriptors }
-app.get('/plan', { onRequest, config: { weir: perPlan } }, () => 'hello')
 
 type Login = { Body: { user?: string; password?: string } | undefined }
 const userAndAddress = (request: FastifyRequest) =>

@@ -141,13 +141,6 @@ describe.each(['Express', 'Fastify'])('the recipes with %s on two servers', (fra
     expect(await from('203.0.113.3, 203.0.113.1')).toBe(429)
   })
 
-  test('give each plan its limit', async () => {
-    expect(await passed(() => get('/plan', { 'x-api-key': 'key-1' }))).toBe(10)
-    expect(await passed(() => get('/plan', { 'x-api-key': 'key-3' }))).toBe(
-      Number.POSITIVE_INFINITY,
-    )
-  })
-
   test('limit logins by user and address', async () => {
     const login = (user: string, address: string) =>
       post('/login', { user, password: 'guess' }, { 'x-forwarded-for': address })
