@@ -6,6 +6,7 @@ export const VALIDATOR_OPTIONS = {
   coerceTypes: false,
   removeAdditional: false,
   allErrors: true,
+  allowUnionTypes: true,
   // Errors carry the value and its schema, so that the message can say how to fix it.
   verbose: true,
 } as const

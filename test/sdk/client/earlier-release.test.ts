@@ -43,6 +43,14 @@ test('`all` is an error also if the other node is down', async () => {
   await expect(client.check({ all })).rejects.toMatchObject(TOO_OLD)
 })
 
+test('`all` is a failure if a node before the old one may have counted it', async () => {
+  const broken = await startScripted(() => ({ status: 502, body: {} }))
+  const old = await startScripted(() => unknownField('/all'))
+  const answer = await openClient([broken.url, old.url]).check({ all })
+  expect(answer).toMatchObject({ allowed: true, failure: { detail: expect.stringMatching('502') } })
+  expect(old.asked).toHaveLength(1)
+})
+
 test('a reservation that waits is repeated without maxWaitMs until it is allowed', async () => {
   const replies = [unknownField('/maxWaitMs'), REFUSED]
   const old = await startScripted(() => replies.shift() ?? ALLOWED)

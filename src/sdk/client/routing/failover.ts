@@ -108,6 +108,8 @@ class Failover<Result> {
   #isFirstNode = true
   /** The error of a node that may be too old for the request. */
   #tooOld: WeirRequestError | undefined
+  /** The failure of a node that may have executed the request. */
+  #uncertain: LimiterFailure | undefined
   readonly #onAbort: (() => void) | undefined
 
   constructor(
@@ -180,6 +182,7 @@ class Failover<Result> {
         : this.#pending.filter((one) => one.upstream !== upstream)
     const result = outcome instanceof Error ? outcome : this.#parse(outcome, upstream)
     upstream.recordResult(result)
+    if (result instanceof LimiterFailure && result.mayBeCounted) this.#uncertain = result
     if (result instanceof WeirRequestError && CODES_OF_OLDER_NODES.has(result.code)) {
       this.#tooOld = result
       if (upstream === this.#latest || this.#pending.length === 0) this.askNext()
@@ -254,7 +257,8 @@ class Failover<Result> {
     this.#stop()
     // A missing upgrade must not look like a failure, which `onFailure` may let pass. But the error
     // says that nothing was counted.
-    this.#settle.reject(failure.mayBeCounted ? failure : (this.#tooOld ?? failure))
+    const error = this.#tooOld && (this.#uncertain ?? this.#tooOld)
+    this.#settle.reject(failure.mayBeCounted ? failure : (error ?? failure))
   }
 
   #stop(): void {
