@@ -182,6 +182,28 @@ describe('a billing day with other features', () => {
     expect(await cluster.check(use(undefined, 1))).toMatchObject({ used: 46 })
   })
 
+  test('refunds the use of this month after its rule has gained a billing day', async () => {
+    const cluster = await MemoryCluster.start(1, monthly(undefined, { billing_day: undefined }))
+    await skipTo(cluster, '2027-04-20')
+    await cluster.check(use(undefined, 100))
+    await skipTo(cluster, '2027-05-20')
+    await cluster.check(use(undefined, 40))
+    await cluster.reload(monthly())
+    await cluster.until(cluster.node().checks.adjust('refund', use('2026-05-25', 30)))
+    expect(await quotaOf(cluster, use('2026-05-25', 0))).toBe('10 until 2027-06-25')
+  })
+
+  test('refunds the use of the period after its rule has lost the billing day', async () => {
+    const cluster = await MemoryCluster.start(1, monthly())
+    await cluster.check(use('2026-05-25', 100))
+    await skipTo(cluster, '2027-02-05')
+    await cluster.check(use('2026-05-25', 40))
+    await cluster.reload(monthly(undefined, { billing_day: undefined }))
+    await cluster.until(cluster.node().checks.adjust('refund', use(undefined, 30)))
+    await replaceAll(cluster)
+    expect(await quotaOf(cluster, use(undefined, 0))).toBe('10 until 2027-03-01')
+  })
+
   test('counts penalties, refunds and resets in the running period', async () => {
     const cluster = await usedInMarch()
     const adjust = async (action: 'penalise' | 'refund' | 'reset', cost: number) => {

@@ -1,3 +1,4 @@
+import { hasBillingDay } from '../algorithms/billing-window.ts'
 import { countedLevel } from '../algorithms/counted-level.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { countedUnits } from '../changes/derived-level.ts'
@@ -10,6 +11,7 @@ import {
   type TableRow,
   tokensInUse,
 } from '../changes/use-elsewhere.ts'
+import type { Limit } from '../limit.ts'
 import {
   creditEndedWindow,
   creditTokens,
@@ -125,13 +127,35 @@ function creditTables(
       if (leftOfReaders.length === 0 && !appliesTo(limit)) return 0
       // Of several limits that read these counts, the longest knows best what is still to return.
       const rest = Math.max(0, leftOfReaders[0] ?? left[0] ?? 0)
-      return creditTokens(store, row, index, rest, nowMs, takenMs, isNewestFirst, sinceMs)
+      const readers = limits.filter((_, at) => sources[at] === index)
+      const fromMs = readFromMs({ store, row }, index, readers, sinceMs, nowMs)
+      return creditTokens(store, row, index, rest, nowMs, takenMs, isNewestFirst, fromMs)
     })
     for (const [at, source] of sources.entries()) {
       left[at] = (left[at] as number) - (credited[source] ?? 0)
     }
   }
   return tokens - Math.min(...left)
+}
+
+/**
+ * A time in the oldest slice of a source that its readers count, if they count use from `sinceMs` on.
+ * With a billing day, a slice is the start of a period, and not the time of its use:
+ *
+ * - Other limits count the running period of such a source, however long ago it has begun.
+ * - Such a reader counts the month that begins in its slice, although the slice may begin the day before.
+ */
+function readFromMs(
+  { store, row }: TableRow,
+  index: number,
+  readers: readonly Limit[],
+  sinceMs: number,
+  nowMs: number,
+): number {
+  const reader = readers.find((limit) => hasBillingDay(limit) && !isHistory(limit))
+  if (hasBillingDay(store.limits[index] as Limit))
+    return reader === undefined ? inUseSinceMs(store, row, index, nowMs) : sinceMs
+  return sinceMs + (reader?.calendar?.billing?.unitMs ?? 0)
 }
 
 /** Sorts the tables by the time at which the key was last used in them. */
