@@ -1,14 +1,19 @@
 import type { UsedLimit } from '../../../crdt/account.ts'
 import type { SlicedCounters } from '../../../crdt/sliced-counter.ts'
 import { alignedWindow, windowEndMs } from './algorithms/aligned-window.ts'
-import { billingDayIn, findPeriod, hasBillingDay } from './algorithms/billing-window.ts'
+import {
+  addedTokens,
+  billingDayOf,
+  findPeriod,
+  hasBillingDay,
+} from './algorithms/billing-window.ts'
 import { countedLevel } from './algorithms/counted-level.ts'
 import { neededMs } from './changes/source-limit.ts'
 import { type TableRow, usedElsewhere } from './changes/use-elsewhere.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
 import type { KeyStore } from './store/key-store.ts'
-import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
+import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
 import type { RuleState } from './tables/rule-state.ts'
 
 /**
@@ -60,16 +65,18 @@ function billingUsage(
   const day = billingDay ?? lastBillingDay([{ store, row }, ...(others ?? [])])
   const counters = store.counters[index] as SlicedCounters
   const rows = others === undefined ? store.rows(row) : store.ownRows(row)
-  const { tokens, endMs } = findPeriod(limit, counters, rows, day, nowMs, elsewhere)
-  return { used: tokens, renewsMs: endMs }
+  const { tokens, slice, endMs } = findPeriod(limit, counters, rows, day, nowMs, elsewhere)
+  // Outside a split, the level exceeds the counts only by penalties that did not fit into them.
+  const isExact = others === undefined && !store.table.hasFlag(row, PARTITION_MULTIPLIED)
+  const uncounted = isExact ? addedTokens(store, row, index, slice) : 0
+  return { used: Math.min(Number.MAX_SAFE_INTEGER, tokens + uncounted), renewsMs: endMs }
 }
 
 /** The billing day of the last check that this node has decided, under any limits. */
 function lastBillingDay(places: readonly TableRow[]): number | undefined {
   for (const { store, row } of places) {
-    if (row === NO_ROW || !store.table.hasFlag(row, ACTING)) continue
-    const index = store.limits.findIndex(hasBillingDay)
-    if (index >= 0) return billingDayIn(store.bucketTimeMs(row, index))
+    const day = row === NO_ROW ? undefined : billingDayOf(store.ofKey(row), row)
+    if (day !== undefined) return day
   }
   return undefined
 }

@@ -123,6 +123,29 @@ describe('a billing day that changes or is missing', () => {
     expect(await quotaOf(cluster, use('2026-05-10', 0))).toBe('30 until 2027-05-10')
   })
 
+  test.each([
+    ['shares its slice with a first of the month', 'UTC', '2026-05-30', '05-05', '06-02', '06-30'],
+    ['is cut short by February', 'America/New_York', '2026-05-30', '02-05', '03-02', '03-30'],
+  ])(
+    'costs no renewal if a new owner begins a period without a day that %s',
+    async (_, timezone, since, usedOn, renewedOn, renewal) => {
+      const cluster = await MemoryCluster.start(1, monthly([{ rate: '100/month', timezone }]))
+      await skipTo(cluster, `2027-${usedOn}`)
+      await cluster.check(use(since, 100))
+      await replaceAll(cluster)
+      await skipTo(cluster, `2027-${renewedOn}`)
+      await cluster.check(use(undefined, 30))
+      expect(await quotaOf(cluster, use(since, 0))).toBe(`30 until 2027-${renewal}`)
+    },
+  )
+
+  test('without a day, uses the last one also under another plan', async () => {
+    const cluster = await MemoryCluster.start(1, planRules())
+    await cluster.check(planCheck('acme', 'pro', '2026-05-10T13:00:00Z', 300))
+    const { usage } = await cluster.check(planCheck('acme', 'team', undefined))
+    expect(usage?.[1]).toMatchObject({ used: 301, renews: '2027-02-10T13:00:00.000Z' })
+  })
+
   test('follows the calendar for a key that never has a day', async () => {
     const cluster = await MemoryCluster.start(
       1,
@@ -202,6 +225,14 @@ describe('a billing day with other features', () => {
     await cluster.until(cluster.node().checks.adjust('refund', use(undefined, 30)))
     await replaceAll(cluster)
     expect(await quotaOf(cluster, use(undefined, 0))).toBe('10 until 2027-03-01')
+  })
+
+  test('reports a penalty of ten quotas in full, and keeps it under other limits', async () => {
+    const cluster = await MemoryCluster.start(1, monthly(undefined, { limits_from_request: true }))
+    await cluster.until(cluster.node().checks.adjust('penalise', use('2026-05-10', 1_000)))
+    expect.soft(await quotaOf(cluster, use('2026-05-10', 0))).toBe('1000 until 2027-02-10')
+    const upgraded = { ...use('2026-05-10', 1), limits: [{ rate: '5000/month' }] }
+    expect(await cluster.check(upgraded)).toMatchObject({ used: 1_001 })
   })
 
   test('counts penalties, refunds and resets in the running period', async () => {

@@ -1,4 +1,4 @@
-import type { BillingPeriods } from '../../../../crdt/calendar.ts'
+import type { BillingPeriods, Period } from '../../../../crdt/calendar.ts'
 import {
   oldestLive,
   type SlicedCounters,
@@ -30,8 +30,7 @@ export const billingWindow: LimitAlgorithm = {
   lastUseMs: () => 0,
   level(limit, buckets, key, index, nowMs) {
     const { tokens, slice } = periodOf(limit, buckets, key, index, nowMs)
-    const added = buckets.bucketLevel(key, index)
-    return added % 1 === markOf(slice) ? tokens + Math.floor(added) : tokens
+    return tokens + addedTokens(buckets, key, index, slice)
   },
   setLevel(limit, buckets, key, index, level, nowMs) {
     const { tokens, slice } = periodOf(limit, buckets, key, index, nowMs)
@@ -63,12 +62,24 @@ export function hasBillingDay({ calendar }: Limit): boolean {
   return calendar?.billing !== undefined
 }
 
+/** The buckets of a table, with the limits that a key has there. */
+type LimitedBuckets = Buckets & { readonly limits: readonly Limit[] }
+
 /** The billing day is stored as a negative time, because other code stores the last use there. */
-export function setBillingDay(buckets: Buckets, key: number, index: number, day: number): void {
-  buckets.setBucket(key, index, buckets.bucketLevel(key, index), -day)
+export function setBillingDay(buckets: LimitedBuckets, key: number, day: number): void {
+  for (let index = 0; index < buckets.limits.length; index++) {
+    if (hasBillingDay(buckets.limits[index] as Limit))
+      buckets.setBucket(key, index, buckets.bucketLevel(key, index), -day)
+  }
 }
 
-export function billingDayIn(bucketMs: number): number | undefined {
+/** Undefined unless this node decides the key by these limits, and a check has had a billing day. */
+export function billingDayOf(buckets: LimitedBuckets, key: number): number | undefined {
+  const index = buckets.limits.findIndex(hasBillingDay)
+  return index < 0 ? undefined : billingDayIn(buckets.bucketTimeMs(key, index))
+}
+
+function billingDayIn(bucketMs: number): number | undefined {
   return bucketMs < 0 ? -bucketMs : undefined
 }
 
@@ -114,20 +125,42 @@ export function findPeriod(
   while (last >= oldest && tokensIn(counters, rows, elsewhere, last) === 0) last -= 1
   const isUsed = last >= oldest
   const day = billingDay ?? (isUsed ? estimateBillingDay(periods, last) : undefined)
-  let period = periods.periodAt(day, nowMs)
-  const slice = Math.floor(period.startMs / unitMs)
-  const isRunning =
-    isUsed &&
-    (last >= slice || last > Math.floor(periods.periodAt(day, period.startMs - 1).startMs / unitMs))
-  if (!isRunning)
-    return { slice, firstSlice: slice, startMs: period.startMs, endMs: period.endMs, tokens: 0 }
+  const { startMs, endMs } = periods.periodAt(day, nowMs)
+  const slice = Math.floor(startMs / unitMs)
+  const isUsedIn = (at: number) => tokensIn(counters, rows, elsewhere, at) > 0
+  const lastEndMs = !isUsed
+    ? 0
+    : last === slice
+      ? endMs
+      : countedEndMs(periods, day, last, isUsedIn)
+  if (lastEndMs <= nowMs) return { slice, firstSlice: slice, startMs, endMs, tokens: 0 }
 
-  const startMs = last === slice ? period.startMs : last * unitMs
-  while (period.startMs < last * unitMs) period = periods.periodAt(day, period.endMs)
   const firstSlice = last - SAME_PERIOD_SLICES + 1
   let tokens = 0
   for (let at = firstSlice; at <= last; at++) tokens += tokensIn(counters, rows, elsewhere, at)
-  return { slice: last, firstSlice, startMs, endMs: period.endMs, tokens }
+  const lastStartMs = last === slice ? startMs : last * unitMs
+  return { slice: last, firstSlice, startMs: lastStartMs, endMs: lastEndMs, tokens }
+}
+
+/**
+ * When the period ends that is counted in `slice`: with the first period of the day that begins in this
+ * slice or later.
+ *
+ * The exception is a period that a check without a day has begun. Its estimate can be one slice late: 30
+ * April shares a slice with 1 May, so the key seems to follow the calendar, and is renewed on 1 June. The
+ * use in the period before shows that the day has not changed, and the key is renewed again on 30 June.
+ */
+function countedEndMs(
+  periods: BillingPeriods,
+  day: number | undefined,
+  slice: number,
+  isUsedIn: (slice: number) => boolean,
+): number {
+  const sliceOf = ({ startMs }: Period) => Math.floor(startMs / periods.unitMs)
+  const earlier = periods.periodAt(day, slice * periods.unitMs - 1)
+  const isLate =
+    sliceOf(earlier) === slice - 1 && isUsedIn(sliceOf(periods.periodAt(day, earlier.startMs - 1)))
+  return isLate ? earlier.endMs : periods.periodAt(day, earlier.endMs).endMs
 }
 
 function tokensIn(
@@ -149,6 +182,12 @@ function estimateBillingDay(periods: BillingPeriods, slice: number): number | un
   const startMs = slice * periods.unitMs
   const ofCalendar = periods.periodAt(undefined, startMs + periods.unitMs - 1)
   return ofCalendar.startMs >= startMs ? undefined : startMs
+}
+
+/** What the level of the period in `slice` has in addition to the counts. */
+export function addedTokens(buckets: Buckets, key: number, index: number, slice: number): number {
+  const added = buckets.bucketLevel(key, index)
+  return added % 1 === markOf(slice) ? Math.floor(added) : 0
 }
 
 /** The fraction of the bucket's level says to which period the additional charge belongs. */

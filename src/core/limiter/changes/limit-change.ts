@@ -1,12 +1,13 @@
 import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { tokensSince } from '../../../../crdt/window-fold.ts'
 import { countsPenalties } from '../adjustments/permits.ts'
-import { hasBillingDay } from '../algorithms/billing-window.ts'
+import { billingDayOf, hasBillingDay, setBillingDay } from '../algorithms/billing-window.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { hasExtendedHorizon, type Limit, limitOf } from '../limit.ts'
 import { ELSEWHERE, SELF } from '../store/actor-table.ts'
+import { inUseSinceMs } from '../store/credit.ts'
 import type { KeyShare } from '../store/key-memory.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
@@ -139,6 +140,7 @@ function lastUseOfBuckets(store: KeyStore, row: number, nowMs: number): number {
  * 4. A bucket contains that use up to its burst. Only a debt goes beyond the burst.
  * 5. A limit that the key had until now keeps its exact level.
  * 6. During a partition, the key keeps its share, and its use counts with the weight of the share.
+ * 7. The key keeps the last billing day that this node has seen.
  */
 export function changeLimitsOfKey(
   store: KeyStore,
@@ -148,9 +150,11 @@ export function changeLimitsOfKey(
 ): number {
   const row = store.ensureKey(hi, lo, SELF, nowMs)
   if (row === NO_ROW) return NO_ROW
-  const { elsewhere, buckets, lastMs, share } = endFormerLimits({ store, row }, others, nowMs)
+  const former = endFormerLimits({ store, row }, others, nowMs)
+  const { elsewhere, buckets, lastMs, share, billingDay } = former
   store.assignKey(row)
   startFromCounts({ store, row }, elsewhere, lastMs, nowMs)
+  if (billingDay !== undefined) setBillingDay(store, row, billingDay)
   continueBuckets({ store, row }, buckets, lastMs, nowMs)
   markOverfilledInLocalMode({ store, row }, nowMs)
   if (share !== undefined) applyShare({ store, row }, share, lastMs || nowMs, nowMs)
@@ -166,6 +170,7 @@ interface FormerUse {
   /** The time of the last use in any table, or 0. */
   readonly lastMs: number
   readonly share: KeyShare | undefined
+  readonly billingDay: number | undefined
 }
 
 /** Reads what the key has used, and stops deciding it in all tables. `store` has the new limits. */
@@ -186,6 +191,7 @@ function endFormerLimits(
     const formerOthers = places.filter((place) => place !== former)
     addUncounted(former, formerOthers, store.limits, elsewhere, nowMs)
   }
+  const billingDay = former && billingDayOf(former.store, former.row)
   former?.store.deactivateBucket(former.row, nowMs)
   // Clears all rows, not only the deciding one: after a change of the rule, a row that this node no
   // longer decides can still have a partition multiplier.
@@ -195,7 +201,7 @@ function endFormerLimits(
   for (const [index, other] of others.entries()) {
     other.store.setLastUse(other.row, usedMs[index] as number)
   }
-  return { elsewhere, buckets, lastMs: Math.max(...usedMs), share }
+  return { elsewhere, buckets, lastMs: Math.max(...usedMs), share, billingDay }
 }
 
 /** Gives each limit the level that follows from its own counts and from `elsewhere`. */
@@ -299,11 +305,12 @@ function addUncounted(
   const usedMs = lastChargedMs(store, row, nowMs)
   for (const [index, used] of elsewhere.entries()) {
     const limit = limits[index] as Limit
-    // Its slices say when a period has begun, and not when tokens were used.
-    if (hasBillingDay(limit)) continue
-    const tokens = uncounted[sourceIndexOfKey(limit, { store, row }, nowMs)] as number
-    const at = sliceAt(limit, usedMs) - used.first
-    if (at >= 0 && tokens > 0) used.tokens[at] = (used.tokens[at] as number) + tokens
+    const source = sourceIndexOfKey(limit, { store, row }, nowMs)
+    const tokens = uncounted[source] ?? 0
+    if (tokens === 0) continue
+    const countedMs = hasBillingDay(limit) ? inUseSinceMs(store, row, source, nowMs) : usedMs
+    const at = sliceAt(limit, countedMs) - used.first
+    if (at >= 0) used.tokens[at] = (used.tokens[at] as number) + tokens
   }
 }
 

@@ -2,7 +2,7 @@ import { KEY_RULE_BYTES_MAX } from '../../../../crdt/counts.ts'
 import { adjust } from '../adjustments/adjustment.ts'
 import { hasPermits } from '../adjustments/permits.ts'
 import { decide, type PartitionLimit, UNPARTITIONED } from '../admission.ts'
-import { hasBillingDay, setBillingDay } from '../algorithms/billing-window.ts'
+import { setBillingDay } from '../algorithms/billing-window.ts'
 import type { CalendarSource } from '../algorithms/calendars.ts'
 import { decideFromNowOn } from '../changes/limit-change.ts'
 import { type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
@@ -134,9 +134,7 @@ export class RuleState {
     const row = takesTokens ? store.ensureKey(hi, lo, SELF, nowMs) : store.table.find(hi, lo)
     if (row === NO_ROW) return
     decideFromNowOn(store, row, nowMs)
-    for (let index = 0; index < store.limits.length; index++) {
-      if (hasBillingDay(store.limits[index] as Limit)) setBillingDay(store, row, index, billingDay)
-    }
+    setBillingDay(store, row, billingDay)
   }
 
   /** Removes expired entries. Checks at most `rowsMax` rows. */
