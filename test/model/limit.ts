@@ -69,6 +69,10 @@ export function isPermits({ algorithm }: Limit): boolean {
   return algorithm === 'concurrency'
 }
 
+export function isMonthly(limit: Limit): boolean {
+  return rateOf(limit).per === 'month'
+}
+
 export function hasPermitsAndOthers(limits: readonly Limit[]): boolean {
   return limits.some(isPermits) && !limits.every(isPermits)
 }

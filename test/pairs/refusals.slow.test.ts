@@ -85,7 +85,8 @@ test.each(PAIRS.filter(isOfQuotas))(
       .open({ address: 'envoy', send: () => undefined })
       .onReport({ domain: 'edge', usages: [usage] })
     await cluster.pause(100)
-    expect([...quotaWarnings]).toHaveLength(1)
+    // A month with a billing day is also a calendar window, which has a warning of its own.
+    expect([...quotaWarnings]).toHaveLength(pair.other === 'billing_day' ? 2 : 1)
     expectReason([...quotaWarnings].join(), pair)
   },
 )

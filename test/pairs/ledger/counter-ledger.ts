@@ -104,6 +104,13 @@ export class CounterLedger {
     return least(this.#meters.map((meter) => this.#freeOf(meter)))
   }
 
+  /** The value of `used` for each slow limit. A bucket has only the use that fits into it, and its debt. */
+  used(): readonly Range[] {
+    return this.#meters.map(({ limit, min, max, burst, owed }) => {
+      return { min: isBucket(limit) ? Math.min(min, burst + owed) : min, max }
+    })
+  }
+
   /** The value of `remaining`. */
   remaining(nowMs: number): Range {
     const pace = this.#allowed(burstOf(PACE))

@@ -1,7 +1,7 @@
 import type { Random } from '../../../cluster/random.ts'
 import { FEATURES, type Feature, findRefusal } from '../../../src/rules/validation/feature-pairs.ts'
-import { isPermits, type Limit } from '../../model/limit.ts'
-import { ALGORITHMS, PERIOD, PROPERTIES } from './feature-settings.ts'
+import { isMonthly, isPermits, type Limit } from '../../model/limit.ts'
+import { ALGORITHMS, monthly, PERIOD, PROPERTIES } from './feature-settings.ts'
 import {
   type Check,
   type Limits,
@@ -64,13 +64,14 @@ class Draw {
     this.#random = random
     this.#features = features
     const properties = Object.assign({}, ...[...features].map((feature) => PROPERTIES[feature]))
-    const free = this.#limitsOfRule()
+    const free = this.#withBillingMonth(this.#limitsOfRule())
     if (features.has('on_partition') && !free.every(({ per }) => per)) {
       properties.on_partition = this.#oneOf(['majority', 'share', 'share', 'closed', 'open'])
     }
     const other = [{ rate: `${this.#oneOf(BURSTS)}/${PERIOD}` }]
     const paced = features.has('waiting') ? [...other, PACE] : other
-    this.file = { properties, limits: { free, pro: this.#limits() }, other: paced }
+    const pro = this.#withBillingMonth(this.#limits())
+    this.file = { properties, limits: { free, pro }, other: paced }
   }
 
   /** Each feature acts at least once. At the end, a patient client takes what is left. */
@@ -82,9 +83,9 @@ class Draw {
     const others = [1, 2, 3].map(() => () => this.#anyEpisode())
     const steps = shuffle(this.#random, [...episodes, ...others]).flatMap((episode) => [
       ...episode(),
-      this.#oneIn(2) ? this.#at('read') : this.#request(),
+      this.#oneIn(2) ? this.#read() : this.#request(),
     ])
-    return [this.#check(), ...this.#withOneSum(steps), this.#at('read'), this.#at('use up')]
+    return [this.#check(), ...this.#withOneSum(steps), this.#read(), this.#at('use up')]
   }
 
   /**
@@ -236,7 +237,12 @@ class Draw {
 
   #check(): Check {
     const isHeld = this.#features.has('waiting') && this.#oneIn(5)
-    return { ...this.#at('check'), cost: this.#cost(), isJoint: this.#isJoint(), isHeld }
+    const asksUsage = this.#oneIn(3)
+    return { ...this.#at('check'), cost: this.#cost(), isJoint: this.#isJoint(), isHeld, asksUsage }
+  }
+
+  #read(): Step {
+    return { ...this.#at('read'), asksUsage: this.#oneIn(2) }
   }
 
   #budget(): Extract<Step, { action: 'budget' }> {
@@ -264,8 +270,20 @@ class Draw {
     hasPace = this.#features.has('waiting') && !this.#features.has('leases') && this.#oneIn(2),
   ): Limits {
     const hasTwo = this.#features.has('several_limits') && !this.#oneIn(3)
-    const limits = hasTwo ? [this.#limit(), this.#limit()] : [this.#limit()]
+    const drawn = hasTwo ? [this.#limit(), this.#limit()] : [this.#limit()]
+    // A tier that counts apart may get other limits before its first use.
+    const countsApart = this.#features.has('tiers') && !this.#features.has('tiers_together')
+    const limits = countsApart ? this.#withBillingMonth(drawn) : drawn
     return hasPace ? [...limits, PACE] : limits
+  }
+
+  /**
+   * A month with a billing day counts use under other limits only after the key has had such a month. So
+   * the key begins with one, and its use is a plain sum.
+   */
+  #withBillingMonth(limits: Limits): Limits {
+    if (!this.#features.has('billing_day') || limits.some(isMonthly)) return limits
+    return limits.with(0, monthly(this.#oneOf(BURSTS)))
   }
 
   #limit(): Limit {

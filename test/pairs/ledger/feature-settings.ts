@@ -6,6 +6,10 @@ import { BLOCK_MS, LOWERED_SHARE, PERIOD_DAYS, type Properties } from './sequenc
 
 export const PERIOD = `${PERIOD_DAYS}d`
 
+export function monthly(count: number): Limit {
+  return { algorithm: 'calendar-window', rate: `${count}/month` }
+}
+
 export const ALGORITHMS: Partial<Record<Feature, (count: number) => Limit>> = {
   token_bucket: (count) => ({ rate: `${count}/${PERIOD}` }),
   leaky_bucket: (count) => ({ algorithm: 'leaky-bucket', rate: `${count}/${PERIOD}` }),
@@ -14,13 +18,15 @@ export const ALGORITHMS: Partial<Record<Feature, (count: number) => Limit>> = {
   first_hit_window: (count) => {
     return { algorithm: 'fixed-window', opens: 'first-hit', rate: `${count}/${PERIOD}` }
   },
-  calendar_window: (count) => ({ algorithm: 'calendar-window', rate: `${count}/month` }),
+  calendar_window: monthly,
+  billing_day: monthly,
   concurrency: (count) => ({ algorithm: 'concurrency', count, expires: PERIOD }),
 }
 
 export const PROPERTIES: Partial<Record<Feature, Properties>> = {
   tiers: { tier: '{descriptor.plan}' },
   tiers_together: { tier: '{descriptor.plan}', tiers_count: 'together' },
+  billing_day: { billing_day: '{descriptor.since}' },
   request_limits: { limits_from_request: true },
   shadow: { mode: 'shadow' },
   block: { block: `${BLOCK_MS}ms` },

@@ -111,7 +111,9 @@ export class Operator {
       if (started.type === 'refused') return started.detail
       this.#ids.set(tier, started.rollout?.id ?? '')
       await this.#cluster.pause(SPREAD_MS)
-      const inspection = this.#cluster.node(node).status.inspect('main', this.#key, () => tier)
+      const inspection = this.#cluster
+        .node(node)
+        .status.inspect('main', this.#key, (name) => (name === 'plan' ? tier : undefined))
       const rollout = 'rollout' in inspection ? inspection.rollout : undefined
       if (rollout === undefined) return 'the rollout has no effect'
       if (rollout.canary) return undefined

@@ -156,14 +156,14 @@ class Play {
 
   /** A cost above the burst is lowered to it. */
   async #check(check: Check, more: Partial<Request> = {}): Promise<RuleAnswer> {
-    const { action, node, isHeld } = check
+    const { action, node, isHeld, asksUsage } = check
     const accounts = this.#accountsOf(check)
     const cost = Math.min(check.cost, ...accounts.map(costMaxOf))
     const sentMs = Date.now()
     const { answer, id } = await this.#requests.check({ ...check, cost })
     const acted = this.#takeDeciders(node)
     if (isHeld && Date.now() - sentMs > HELD_MS) acted.push('waiting')
-    this.#judge({ accounts, cost, isHeld, side: sideOf(check), ...more }, answer, acted)
+    this.#judge({ accounts, cost, isHeld, asksUsage, side: sideOf(check), ...more }, answer, acted)
     if (action !== 'reserve' || id === undefined || answer.reason === 'shadow') return answer
     const { tier, sent } = this.#main.sources
     const [, other] = accounts

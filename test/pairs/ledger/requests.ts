@@ -20,6 +20,8 @@ const RESERVATION_MS = 3_600_000
 const ASSIGNMENT_MS = 1_500
 /** Until the allotment of an Envoy that has left has ended. */
 const ALLOTMENT_END_MS = 7_000
+/** The cost of a request selects its billing day. Use stays if the day changes or is missing. */
+const BILLING_DAYS = ['2026-05-20', '2026-05-20', '2026-08-25T09:30:00Z', undefined]
 
 /** The node has rejected a valid request. */
 export class UnexpectedError extends Error {}
@@ -37,11 +39,11 @@ export class Requests {
     this.#asker = asker
   }
 
-  async check({ action, node, cost, isJoint, isHeld }: Check) {
+  async check({ action, node, cost, isJoint, isHeld, asksUsage }: Check) {
     const { checks } = this.#cluster.node(node)
     const main = this.#subject(cost)
     const steps = isJoint ? { all: [main, { rule: 'other', key: this.#key, cost }] } : main
-    const check = { ...steps, ...(isHeld && { wait: true, maxWaitMs: WAIT_MS }) }
+    const check = { ...steps, usage: asksUsage, ...(isHeld && { wait: true, maxWaitMs: WAIT_MS }) }
     if (action === 'check') return { answer: await this.#answerOf(checks.check(check)) }
     const reserved = await this.#cluster.until(checks.reserve(check, RESERVATION_MS))
     if (reserved.type === 'rejected') throw new UnexpectedError(reserved.detail)
@@ -119,7 +121,9 @@ export class Requests {
 
   #subject(cost: number): RuleCheck {
     const { tier, sent } = this.#asker
-    return { rule: 'main', key: this.#key, cost, descriptor: () => tier, limits: sent }
+    const since = BILLING_DAYS[cost % BILLING_DAYS.length]
+    const descriptor = (name: string) => (name === 'since' ? since : tier)
+    return { rule: 'main', key: this.#key, cost, descriptor, limits: sent }
   }
 
   async #answerOf(asked: ReturnType<MemoryCluster['nodes'][0]['checks']['check']>) {

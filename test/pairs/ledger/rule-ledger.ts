@@ -1,5 +1,5 @@
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
-import type { Limit } from '../../model/limit.ts'
+import { isMonthly, type Limit } from '../../model/limit.ts'
 import { exactly, least, type Range } from '../../model/usage-log.ts'
 import { CounterLedger } from './counter-ledger.ts'
 import { type Asker, LimitSources } from './limit-sources.ts'
@@ -72,6 +72,7 @@ export class RuleLedger {
     const slow = limits.filter(({ rate }) => rate !== PACE.rate)
     const features: Feature[] = slow.map(algorithmOf)
     features.push(...applied.features)
+    if (this.properties.billing_day && limits.some(isMonthly)) features.push('billing_day')
     if (limits.length > 1) features.push('several_limits')
     if (inRegion.length > 0) features.push('per_region')
     if (this.sources.isLowered) features.push('adapt')

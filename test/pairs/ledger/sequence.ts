@@ -30,6 +30,7 @@ export interface Properties {
   readonly adapt?: object
   readonly tier?: string
   readonly tiers_count?: 'together'
+  readonly billing_day?: string
   readonly on_partition?: 'majority' | 'share' | 'open' | 'closed'
 }
 
@@ -56,6 +57,7 @@ export interface Check extends Request {
   readonly action: 'check' | 'reserve'
   readonly cost: number
   readonly isHeld?: boolean
+  readonly asksUsage?: boolean
 }
 
 /** Checks in quick succession, so that nodes get leases and allotments. */
@@ -111,7 +113,8 @@ export type Step =
   | Correction
   | Change
   /** `read`: a check with cost 0 in a quiet cluster. `use up`: a patient client takes all that is left. */
-  | { readonly action: 'read' | 'use up' | 'reset' | 'restart'; readonly node: number }
+  | { readonly action: 'read'; readonly node: number; readonly asksUsage?: boolean }
+  | { readonly action: 'use up' | 'reset' | 'restart'; readonly node: number }
   | { readonly action: 'pause'; readonly ms: number }
 
 export interface Sequence {

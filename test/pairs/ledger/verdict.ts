@@ -1,15 +1,17 @@
+import type { LimitUsage } from '../../../src/rules/evaluation/usage.ts'
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import { differenceOf } from '../../model/expected-answer.ts'
 import { hasPermitsAndOthers, isPermits } from '../../model/limit.ts'
-import { exactly, least } from '../../model/usage-log.ts'
+import { exactly, least, type Range } from '../../model/usage-log.ts'
 import { type Account, blockMsOf, CACHE_MS, costMaxOf, freeOf, remainingOf } from './rule-ledger.ts'
-import { BLOCK_MS, NODES, WAIT_MS } from './sequence.ts'
+import { BLOCK_MS, NODES, PACE, WAIT_MS } from './sequence.ts'
 
 /** A request to the accounts of one or two rules. The first is `main`. */
 export interface Request {
   readonly accounts: readonly [Account, ...Account[]]
   readonly cost: number
   readonly isHeld?: boolean | undefined
+  readonly asksUsage?: boolean | undefined
   /** Whether its cost counts even without room, as Envoy's reports do. */
   readonly isReport?: boolean
   /** Whether other nodes have just admitted checks. */
@@ -29,6 +31,7 @@ export interface Outcome {
   readonly remaining: number
   readonly decidedBy?: string
   readonly retryAfterMs?: number
+  readonly usage?: readonly LimitUsage[] | undefined
 }
 
 /** Allotments and quotas of nodes move within this time. */
@@ -63,6 +66,7 @@ export class Verdict {
     if (main.rule.isShadow) this.#enterShadow(main)
     for (const account of enforced) this.#enter(account, outcome.allowed)
     if (this.wrong.length === 0) this.#expectRemaining()
+    if (this.wrong.length === 0 && request.asksUsage) this.#expectUsed()
   }
 
   #expectRoom(account: Account): void {
@@ -235,6 +239,28 @@ export class Verdict {
     this.isExact = expected.min === expected.max
     const differences = differenceOf('remaining', remaining, expected)
     this.wrong.push(...differences.map((text) => `${text}: ${this.#describe(account)}`))
+  }
+
+  /** Unlike `remaining`, it is known for each limit, also after a refusal, in a block and in a split. */
+  #expectUsed(): void {
+    const { accounts, isQuiet } = this.#request
+    const slow = (this.#outcome.usage ?? []).filter(({ rate }) => rate !== PACE.rate)
+    for (const [at, account] of accounts.entries()) {
+      const name = at === 0 ? 'main' : 'other'
+      const usage = slow.filter(({ rule }) => rule === name)
+      const expected = account.counters.flatMap((counter) => counter.used())
+      if (usage.length !== expected.length) {
+        this.wrong.push(`usage: ${usage.length} limits of ${name}, expected ${expected.length}`)
+        continue
+      }
+      const { regions, decided_by } = account.rule.properties
+      const mayLackUse = (regions ?? decided_by) !== undefined && !isQuiet
+      for (const [index, { rate, used }] of usage.entries()) {
+        const { min, max } = expected[index] as Range
+        const range = { min: mayLackUse ? 0 : min, max }
+        this.wrong.push(...differenceOf(`used of ${rate} in ${name}`, used, range))
+      }
+    }
   }
 
   #describe(account: Account): string {
