@@ -80,7 +80,7 @@ class Draw {
       this.#keys.map((key) => ({ ...this.#request(key), action, cost: this.#cost() }))
     const ownerless = this.#choices.algorithms.filter((one) => one === 'token-bucket')
     const isLocal = this.#kind.startsWith('local') && !isLarge && ownerless.length > 0
-    return {
+    const drawn = {
       nodes: this.#nodes,
       algorithm: this.#oneOf(isLocal ? ownerless : this.#choices.algorithms),
       isLocal,
@@ -93,6 +93,8 @@ class Draw {
         ...forAllKeys('use up'),
       ],
     }
+    // It is drawn last, so that saved seeds keep their steps.
+    return { ...drawn, hasBillingDay: drawn.algorithm === 'calendar-window' && this.#oneIn(2) }
   }
 
   /** Often no request follows a change, so that a key misses some. */

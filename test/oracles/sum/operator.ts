@@ -2,7 +2,7 @@ import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { targetOf } from '../../../src/control/managed/limit-entry.ts'
 import type { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import type { Action, Delivery } from './oracle.ts'
-import { ALGORITHMS, type Algorithm, RESTARTS } from './sequence.ts'
+import { ALGORITHMS, type Algorithm, RESTARTS, type Sequence } from './sequence.ts'
 import type { OwnLimit, Settings } from './settings.ts'
 
 const OPTIONS = { author: '' }
@@ -15,12 +15,14 @@ const RESTART_MS_MAX = 4_000
 /** Writes rules files, and brings changes to the nodes. */
 export class Operator {
   readonly #algorithm: Algorithm
+  readonly #hasBillingDay: boolean
   readonly #expiriesMs = new Map<number, number>()
   /** The actions that are not finished. */
   #rest: readonly Action[]
 
-  constructor(algorithm: Algorithm, script: readonly Action[]) {
+  constructor({ algorithm, hasBillingDay }: Sequence, script: readonly Action[]) {
     this.#algorithm = algorithm
+    this.#hasBillingDay = hasBillingDay
     this.#rest = script
   }
 
@@ -31,6 +33,7 @@ export class Operator {
     const rule = {
       name: 'main',
       ...(isLocal && { decided_by: 'local' }),
+      ...(this.#hasBillingDay && { billing_day: '{descriptor.since}' }),
       ...(tiers === 'none' ? free : { tier: '{descriptor.plan}', tier_default: 'free' }),
       ...(tiers === 'together' && { tiers_count: tiers }),
     }

@@ -1,3 +1,4 @@
+import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import type { Result } from '../../model/play.ts'
 import { describe } from '../../pairs/ledger/sequence.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
@@ -12,11 +13,14 @@ const CACHE_MS = 510
 const LOCAL_MS = 150
 /** In local mode, a new node "refuses checks until all members were connected once". */
 const CONNECT_MS = 1_500
+/** All sequences run on 15 January 2027. */
+const BILLING_DAY = '2026-05-20T09:30:00Z'
+const RENEWALS = { calendar: '2027-02-01T00:00:00.000Z', billingDay: '2027-01-20T09:30:00.000Z' }
 
 /** Plays a sequence until an answer differs from the sum. */
 export async function play(sequence: Sequence, seed: number): Promise<Result> {
   const script = scriptOf(sequence)
-  const operator = new Operator(sequence.algorithm, script.flat())
+  const operator = new Operator(sequence, script.flat())
   const rules = operator.rulesOf(firstSettings(sequence))
   const cluster = await MemoryCluster.startWithDisks(sequence.nodes, rules, seed)
   const startMs = Date.now()
@@ -36,7 +40,7 @@ export async function play(sequence: Sequence, seed: number): Promise<Result> {
         else if (action.action === 'expire') await operator.expire(cluster, action.expiry)
         else {
           asked.push(action)
-          await ask(cluster, action)
+          await ask(cluster, action, sequence)
         }
       }
     }
@@ -50,10 +54,11 @@ export async function play(sequence: Sequence, seed: number): Promise<Result> {
 }
 
 /** @throws Error if the answer is wrong. */
-async function ask(cluster: MemoryCluster, question: Question): Promise<void> {
+async function ask(cluster: MemoryCluster, question: Question, sequence: Sequence): Promise<void> {
   const { action, key, tier, cost, node, allowed, limit, remaining } = question
   const { checks } = cluster.node(node)
-  const check = { rule: 'main', key, cost, descriptor: () => tier }
+  const descriptor = (name: string) => (name === 'since' ? BILLING_DAY : tier)
+  const check = { rule: 'main', key, cost, descriptor, usage: asksUsage(question) }
   const answer = await cluster.until(
     action === 'check' ? checks.check(check) : checks.adjust(action, check),
   )
@@ -65,7 +70,29 @@ async function ask(cluster: MemoryCluster, question: Question): Promise<void> {
       `${actual} (${answer.reason} by ${answer.decidedBy}), expected ${expected.join(' or ')}`,
     )
   }
+  if (check.usage) expectUsage(answer, question, sequence)
   if (!allowed) await cluster.pause(CACHE_MS)
+}
+
+/** No cached refusal answers a check that asks for its usage, so most checks do not ask. */
+function asksUsage({ action, cost, node }: Question): boolean {
+  return action === 'check' && (cost + node) % 3 === 0
+}
+
+/** @throws Error unless `used` is the sum. A bucket forgets what a lowered limit has no room for. */
+function expectUsage(
+  { usage }: RuleAnswer,
+  { sum }: Question,
+  { algorithm, mayExceed, hasBillingDay }: Sequence,
+): void {
+  const { used, limit = 0, renews } = usage?.[0] ?? {}
+  const isCapped = mayExceed && algorithm === 'token-bucket'
+  const least = isCapped ? Math.min(sum, limit) : sum
+  if (used === undefined || used < least || used > sum)
+    throw new Error(`used: ${used} of ${limit}, expected ${sum}`)
+  const renewal = hasBillingDay ? RENEWALS.billingDay : RENEWALS.calendar
+  if (algorithm === 'calendar-window' && renews !== renewal)
+    throw new Error(`renews: ${renews}, expected ${renewal}`)
 }
 
 /** Whether only one answer is right, and no quota of local mode hides the sum. */

@@ -62,6 +62,8 @@ export interface Sequence {
   readonly nodes: number
   readonly algorithm: Algorithm
   readonly isLocal: boolean
+  /** Whether months begin on a day that each request contains. */
+  readonly hasBillingDay: boolean
   /**
    * Whether a limit may fall below the sum. Such a sequence has no restarts and no refunds, after which
    * the manual does not promise to remember the excess.
