@@ -35,16 +35,22 @@ const RENAMED_ZONES = [
   'Pacific/Pohnpei',
 ]
 
+/** In lower case, of which there are a few hundred. An import asks for the zone of each key's limits. */
+const VALID_ZONES = new Set<string>()
+
 /** The time zones that this machine knows, by their IANA names. */
 export const timeZones = {
   has(name: string): boolean {
     // Only some versions of Node accept an offset such as +02:00.
-    if (!/^[A-Za-z]/.test(name)) return false
+    if (!/^[A-Za-z][ -~]*$/.test(name)) return false
+    if (VALID_ZONES.has(name.toLowerCase())) return true
     try {
-      return new Intl.DateTimeFormat('en', { timeZone: name }).resolvedOptions().timeZone !== ''
+      new Intl.DateTimeFormat('en', { timeZone: name })
     } catch {
       return false
     }
+    VALID_ZONES.add(name.toLowerCase())
+    return true
   },
   get names(): readonly string[] {
     return [...new Set([UTC, ...Intl.supportedValuesOf('timeZone'), ...RENAMED_ZONES])]
