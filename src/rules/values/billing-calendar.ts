@@ -1,7 +1,8 @@
 import type { BillingPeriods, Period } from '../../../crdt/calendar.ts'
 import type { Calendar, LimitPolicy } from '../../core/limiter/policy.ts'
-import { daysInMonth, OF_ZONE } from './billing-day.ts'
+import { OF_ZONE } from './billing-day.ts'
 import { BILLING_PREFIX, DAY_MS, longestUnitMs, parseCalendarName, UTC } from './calendar-unit.ts'
+import { firstDayOf, monthOf } from './months.ts'
 import { ZoneOffsets } from './zone-offsets.ts'
 
 /**
@@ -97,11 +98,13 @@ class Periods implements BillingPeriods {
   #find(billingDay: number, atMs: number): Period {
     const isOfZone = billingDay % 2 === OF_ZONE
     const clockMs = isOfZone ? billingDay - OF_ZONE : this.#zone.toClock(billingDay)
-    const first = new Date(clockMs)
-    const [day, timeMs] = [first.getUTCDate(), clockMs - Math.floor(clockMs / DAY_MS) * DAY_MS]
-    const now = new Date(atMs)
+    const firstDay = Math.floor(clockMs / DAY_MS)
+    const firstMonth = monthOf(firstDay)
+    const day = firstDay - firstDayOf(firstMonth)
+    const timeMs = clockMs - firstDay * DAY_MS
     const step = this.#months
-    let months = now.getUTCFullYear() * 12 + (step === 1 ? now : first).getUTCMonth()
+    const passed = monthOf(Math.floor(atMs / DAY_MS)) - firstMonth
+    let months = firstMonth + step * Math.floor(passed / step)
     let startMs = this.#startMs(months, day, timeMs)
     let endMs = startMs
     while (startMs > atMs) {
@@ -117,9 +120,9 @@ class Periods implements BillingPeriods {
     return { startMs, endMs }
   }
 
-  /** `months`: since January of the year 0. */
+  /** `months`: since January of the year 0. `day`: 0 for the first of the month. */
   #startMs(months: number, day: number, timeMs: number): number {
-    const dayMs = Date.UTC(Math.floor(months / 12), months % 12, Math.min(day, daysInMonth(months)))
-    return this.#zone.fromClock(dayMs + timeMs)
+    const startDay = Math.min(firstDayOf(months) + day, firstDayOf(months + 1) - 1)
+    return this.#zone.fromClock(startDay * DAY_MS + timeMs)
   }
 }

@@ -1,4 +1,5 @@
-import { MINUTE_MS } from './calendar-unit.ts'
+import { DAY_MS, MINUTE_MS } from './calendar-unit.ts'
+import { daysInMonth, firstDayOf } from './months.ts'
 
 /**
  * The start of a subscription, as one number that checks can carry. A time is in milliseconds since 1970,
@@ -9,7 +10,7 @@ export const OF_ZONE = 1
 
 /** What billing systems and databases print: ISO 8601, also with a space for the `T`. */
 const DATE_AND_TIME =
-  /^(\d{4})-(\d\d)-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,]\d{1,9})?)? ?(?:(Z|UTC)|([+-])(\d\d)(?::?(\d\d))?)?)?$/i
+  /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)? ?(?:(Z|UTC)|([+-])(\d\d)(?::?(\d\d))?)?)?$/i
 /** Seconds or milliseconds since 1970. Eight digits would be a date without hyphens. */
 const UNIX_TIME = /^(?:(\d{9,10})(?:\.\d+)?|(\d{9,10})\d{3})$/
 
@@ -28,27 +29,28 @@ export function parseBillingDay(text: string): number | undefined {
     const unixTime = UNIX_TIME.exec(trimmed)
     return (unixTime && Number(unixTime[1] ?? unixTime[2]) * 1_000) || undefined
   }
-  const [year, month, day] = [Number(parts[1]), Number(parts[2]) - 1, Number(parts[3])]
-  const [hour, minute, second] = [
-    Number(parts[4] ?? 0),
-    Number(parts[5] ?? 0),
-    Number(parts[6] ?? 0),
-  ]
-  const [offsetHours, offsetMinutes] = [Number(parts[9] ?? 0), Number(parts[10] ?? 0)]
+  const year = 100 * twoDigitsAt(trimmed, 0) + twoDigitsAt(trimmed, 2)
+  const month = twoDigitsAt(trimmed, 5) - 1
+  const day = twoDigitsAt(trimmed, 8)
+  const hour = trimmed.length > 10 ? twoDigitsAt(trimmed, 11) : 0
+  const minute = trimmed.length > 10 ? twoDigitsAt(trimmed, 14) : 0
+  const second = trimmed[16] === ':' ? twoDigitsAt(trimmed, 17) : 0
+  const offsetHours = Number(parts[3] ?? 0)
+  const offsetMinutes = Number(parts[4] ?? 0)
   const isDate = year >= FIRST_YEAR && year <= LAST_YEAR && month >= 0 && month < 12 && day >= 1
   const isTime = Math.max(hour, offsetHours) < 24 && Math.max(minute, second, offsetMinutes) < 60
-  if (!isDate || !isTime || day > daysInMonth(year * 12 + month)) return undefined
-  const clockMs = Date.UTC(year, month, day, hour, minute, second)
-  if (parts[7] === undefined && parts[8] === undefined) return clockMs + OF_ZONE
+  const months = year * 12 + month
+  if (!isDate || !isTime || day > daysInMonth(months)) return undefined
+  const timeMs = ((hour * 60 + minute) * 60 + second) * 1_000
+  const clockMs = (firstDayOf(months) + day - 1) * DAY_MS + timeMs
+  if (parts[1] === undefined && parts[2] === undefined) return clockMs + OF_ZONE
   const offsetMs = (offsetHours * 60 + offsetMinutes) * MINUTE_MS
-  return parts[8] === '-' ? clockMs + offsetMs : clockMs - offsetMs
+  return parts[2] === '-' ? clockMs + offsetMs : clockMs - offsetMs
 }
 
-const DAYS_IN_MONTH = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
-
-/** `months`: since January of the year 0. */
-export function daysInMonth(months: number): number {
-  const year = Math.floor(months / 12)
-  const isLeapYear = year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0)
-  return months % 12 === 1 && isLeapYear ? 29 : (DAYS_IN_MONTH[months % 12] as number)
+/** Each check has a date to read. Groups of the pattern would make a string for each of its numbers. */
+function twoDigitsAt(text: string, at: number): number {
+  return 10 * (text.charCodeAt(at) - ZERO) + text.charCodeAt(at + 1) - ZERO
 }
+
+const ZERO = 48
