@@ -32,6 +32,8 @@ const READY_MS = 3_000
 const RESTART_STEP_MS = 500
 const READY_POLL_MS = 100
 const READY_MS_MAX = 30_000
+/** The rows of each table. Each node that has counted a key needs one. */
+const KEYS_MAX = 2_000
 
 export type ClusterNode = Awaited<ReturnType<typeof openNode>>
 
@@ -51,6 +53,7 @@ export class MemoryCluster {
   /** Absent if the nodes have no data directories. */
   #restoreDisk: (() => void) | undefined
   #replacements = 0
+  #keysMax = KEYS_MAX
 
   private constructor(rules: object, regionOf: RegionOf | undefined, seed: number) {
     this.#rules = rules
@@ -67,6 +70,20 @@ export class MemoryCluster {
     seed = 1,
   ): Promise<MemoryCluster> {
     const cluster = new MemoryCluster(rules, regionOf, seed)
+    await cluster.#openAll(namesOf(count))
+    await cluster.pause(READY_MS)
+    return cluster
+  }
+
+  /** Like `start`, with tables for many keys. */
+  static async startWithRoom(
+    count: number,
+    rules: object,
+    keysMax: number,
+    seed = 1,
+  ): Promise<MemoryCluster> {
+    const cluster = new MemoryCluster(rules, undefined, seed)
+    cluster.#keysMax = keysMax
     await cluster.#openAll(namesOf(count))
     await cluster.pause(READY_MS)
     return cluster
@@ -173,7 +190,7 @@ export class MemoryCluster {
     const options = { seeds, ...(region && { region }) }
     const transport = transportOf(name as NodeId, this.#links)
     this.nodes[index] = await this.until(
-      openNode(this.#rules, transport, options, this.#filesOf(name)),
+      openNode(this.#rules, transport, options, this.#filesOf(name), this.#keysMax),
     )
   }
 
@@ -295,6 +312,7 @@ async function openNode(
   transport: ReturnType<typeof transportOf>,
   cluster: { readonly seeds: string[]; readonly region?: string },
   files: DataFiles,
+  keysMax: number,
 ) {
   const name = transport.self
   const book = parseRulesValue(rules)
@@ -302,10 +320,7 @@ async function openNode(
   const clusterSecret = new Uint8Array(32)
   const hashSecrets = deriveHashSecrets(clusterSecret)
   const clock = { nowMs: () => Date.now() }
-  const core = createCoreNode(
-    { name, book, transport, cluster, hashKey, keysMax: 2_000 },
-    Date.now(),
-  )
+  const core = createCoreNode({ name, book, transport, cluster, hashKey, keysMax }, Date.now())
   const metrics = createMetrics({ book })
   const recorders = { metrics, timeline: new Timeline(), tracing: undefined, tick: () => undefined }
   const runtime = openRuntime({ core, book, clock, log, recorders, transport })

@@ -1,0 +1,9 @@
+import { test } from 'vitest'
+import { expectExactMonths } from './billing-months/play.ts'
+import { TIMEOUT_MS } from './run-oracle.ts'
+
+test(
+  'the quotas of customers add up around the change of clocks, and each mail is sent once',
+  () => expectExactMonths({ seed: 1, nodes: 3, customers: 124, firstDay: '2027-03-23', days: 10 }),
+  TIMEOUT_MS,
+)
