@@ -36,6 +36,8 @@ export interface Outcome {
 
 /** Allotments and quotas of nodes move within this time. */
 const PATIENCE_MS = 10_000
+/** A split may end at any moment, so a side without a share asks for a retry within this time. */
+const SHARE_RETRY_MS = 2_000
 
 /** Compares an answer with the ledger, and enters what the request has changed. */
 export class Verdict {
@@ -78,6 +80,10 @@ export class Verdict {
     const { retryAfterMs, reason } = this.#outcome
     const { isHeld } = this.#request
     const used = accounts.map((account) => this.#describe(account)).join('; ')
+    // Another counter may need a longer wait.
+    const hasOneCounter = accounts.flatMap(({ counters }) => counters).length === 1
+    if (reason === 'partition_share' && hasOneCounter && (retryAfterMs ?? 0) > SHARE_RETRY_MS)
+      this.wrong.push(`retryAfterMs: ${retryAfterMs} for lack of a share: ${used}`)
     if (accounts.some((account) => this.#mayLackRoom(account))) {
       const isLowered = accounts.some(({ rule }) => rule.sources.isLowered)
       const isBlocked = accounts.some((account) => blockMsOf(account, this.#nowMs).max > 0)
