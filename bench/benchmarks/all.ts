@@ -1,5 +1,6 @@
 import type { Benchmark } from '../results/row.ts'
 import { batch } from './batch.ts'
+import { billing } from './billing.ts'
 import { decision } from './decision.ts'
 import { eviction } from './eviction.ts'
 import { fleet } from './fleet.ts'
@@ -20,6 +21,7 @@ import { workers } from './workers.ts'
 export const BENCHMARKS: readonly Benchmark[] = [
   decision,
   memory,
+  billing,
   eviction,
   stall,
   http,
