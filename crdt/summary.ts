@@ -24,16 +24,22 @@ export interface Scope extends StartRange {
   readonly isSummary: boolean
   /** Admissions, credits, debts and credits of debts have separate summaries. */
   readonly kind: number
+  /** A summary of the processes of a lost cluster, from a backup. Compaction leaves it as it is. */
+  readonly isRestored: boolean
 }
 
-const SUMMARY_NODE = /^former:([1-9]\d{0,14})$/
+const SUMMARY_NODE = /^(former|restored):([1-9]\d{0,14})$/
 
 /** The name under which operators see the counts of summaries. */
 export const SUMMARY_NAME = 'former nodes'
 
 /** The summary of a range, for counts of the same kind as those of `like`. */
-export function summaryOf({ fromMs, toMs }: StartRange, like: Actor): Actor {
-  const plain = { node: `former:${fromMs}` as NodeId, incarnation: incarnationAt(toMs, 0) }
+export function summaryOf(
+  { fromMs, toMs, isRestored }: StartRange & Pick<Scope, 'isRestored'>,
+  like: Actor,
+): Actor {
+  const node = `${isRestored ? 'restored' : 'former'}:${fromMs}` as NodeId
+  const plain = { node, incarnation: incarnationAt(toMs, 0) }
   const actor = countsDebts(like) ? (debtActorsOf(plain)[0] as Actor) : plain
   return like.credit ? { ...actor, credit: true } : actor
 }
@@ -41,11 +47,12 @@ export function summaryOf({ fromMs, toMs }: StartRange, like: Actor): Actor {
 export function scopeOf(actor: Actor): Scope {
   const startMs = startOfIncarnation(actor.incarnation)
   const kind = (actor.credit ? 1 : 0) + (countsDebts(actor) ? 2 : 0)
-  const fromMs = Number(SUMMARY_NODE.exec(actor.node)?.[1] ?? startMs)
+  const [, origin, from = startMs] = SUMMARY_NODE.exec(actor.node) ?? []
+  const fromMs = Number(from)
   const isSummary = fromMs < startMs
   return isSummary
-    ? { fromMs, toMs: startMs, isSummary, kind }
-    : { fromMs: startMs, toMs: startMs + 1, isSummary, kind }
+    ? { fromMs, toMs: startMs, isSummary, kind, isRestored: origin === 'restored' }
+    : { fromMs: startMs, toMs: startMs + 1, isSummary, kind, isRestored: false }
 }
 
 /** Whether the counts of two different actors may contain the same tokens. */

@@ -25,7 +25,8 @@ interface Pass {
 /**
  * Decides when the counts of former nodes become summaries. The starts of the members divide time into
  * ranges, and all processes inside a range have ended. Nodes with the same members get the same
- * ranges, so each node writes the same summaries without sending them.
+ * ranges, so each node writes the same summaries without sending them. Only the first range may begin
+ * later at a node that has never had counts of the first process, until it gets a summary from a peer.
  */
 export class Compactor {
   readonly #limiter: Limiter
@@ -97,7 +98,8 @@ export class Compactor {
     const { actors } = this.#limiter
     const { membership, seedContact } = this.#replica
     const former = actors.nodes().filter((id) => !membership.possiblyAlive().has(id))
-    const hasMany = actors.hasSummaries || former.length >= COMPACTION_NODES_MIN
+    const hasOwn = actors.scopes().some(({ isSummary, isRestored }) => isSummary && !isRestored)
+    const hasMany = hasOwn || former.length >= COMPACTION_NODES_MIN
     const needsRoom = former.length > 0 && this.#slowStores().some(isHalfFull)
     return (
       (needsRoom || (hasMany && this.#isCalm(this.#afterMs, nowMs))) && !seedContact.mayHideNodes
@@ -107,16 +109,22 @@ export class Compactor {
   /** The range of each actor that is inside one, unless it is the summary of that range. */
   #findRanges(): Map<Scope, StartRange> {
     const { membership } = this.#replica
+    const scopes = this.#limiter.actors
+      .scopes()
+      .filter(({ fromMs, isRestored }) => fromMs > 0 && !isRestored)
+    // The first range claims no time before this cluster, or the use in a backup would seem to be in it.
+    const firstMs = Math.min(...scopes.map(({ fromMs }) => fromMs))
     const startsMs = membership.records
       .filter(({ state }) => state !== 'left')
       .map(({ incarnation }) => startOfIncarnation(incarnation))
       .concat(0, ...this.#vanished.values())
       .sort((a, b) => a - b)
     const ranges = new Map<Scope, StartRange>()
-    for (const scope of this.#limiter.actors.scopes()) {
+    for (const scope of scopes) {
       const next = startsMs.findIndex((startMs) => startMs >= scope.fromMs)
       if (next < 1) continue
-      const range = { fromMs: (startsMs[next - 1] as number) + 1, toMs: startsMs[next] as number }
+      const fromMs = next === 1 ? firstMs : (startsMs[next - 1] as number) + 1
+      const range = { fromMs, toMs: startsMs[next] as number }
       const isEqual = range.fromMs === scope.fromMs && range.toMs === scope.toMs
       if (scope.toMs <= range.toMs && !isEqual) ranges.set(scope, range)
     }

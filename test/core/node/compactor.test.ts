@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { COMPACTION_AFTER_MS } from '../../../cluster/resource-limits.ts'
+import { SELF } from '../../../src/core/limiter/store/actor-table.ts'
 import { Generations, PLAN_KEYS, PLAN_TOKENS } from '../../support/core/generations.ts'
 
 test('the counts of a few former nodes do not push keys out of a table', () => {
@@ -17,4 +18,16 @@ test('nodes with enough room write no summaries between the steps of a deploymen
   expect(haveSummaries()).toEqual([false, false])
   fleet.world.runFor(COMPACTION_AFTER_MS)
   expect(haveSummaries()).toEqual([true, true])
+})
+
+test('no summary claims the time before its cluster, in which a lost cluster may have run', () => {
+  const fleet = new Generations(4 * PLAN_KEYS.length)
+  const [founder] = fleet.limiters
+  const foundedMs = founder?.actors.scope(SELF).fromMs as number
+  for (let generation = 0; generation < 3; generation++) fleet.next(15_000)
+  const summaries = fleet.limiters
+    .flatMap(({ actors }) => actors.scopes())
+    .filter((one) => one.isSummary)
+  expect(summaries.length).toBeGreaterThan(0)
+  expect(summaries.filter(({ fromMs }) => fromMs < foundedMs)).toEqual([])
 })

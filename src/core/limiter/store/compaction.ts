@@ -84,7 +84,8 @@ function summarise(store: KeyStore, key: number, scope: Scope, nowMs: number): n
   })
   const overflows = rings.some(({ tokens }) => tokens.some((count) => count > COUNT_MAX))
   if (overflows && !rows.some((row) => overlapsRow(store, key, table.actor(row)))) return undefined
-  const summary = actors.register(summaryOf(scope, actors.get(table.actor(rows[0] as number))))
+  const range = { fromMs, toMs, isRestored: scopes.every(({ isRestored }) => isRestored) }
+  const summary = actors.register(summaryOf(range, actors.get(table.actor(rows[0] as number))))
   if (summary === undefined) return undefined
   return store.replaceRows(rows, summary, rings, nowMs)
 }
