@@ -24,10 +24,13 @@ export interface Actor {
 }
 
 /**
- * The actor of use that was carried from another counter. It is the only actor that any node may write:
+ * The actor of use that was carried from another counter. Any node may write its counts:
  * two nodes that carry the same use write the same count, so their maximum has the use once.
  */
 export const CARRIER: Actor = { node: 'carried' as NodeId, incarnation: 0 }
+
+/** The actor with which replicas fit restored counts to what has happened since. They all write it, too. */
+export const CORRECTOR: Actor = { node: 'restore' as NodeId, incarnation: 0 }
 
 /** Random bits below the start time, so that two starts in the same millisecond differ. */
 export const INCARNATION_RANDOM_BITS = 12

@@ -1,4 +1,4 @@
-import { CARRIER } from '../../../crdt/node-id.ts'
+import { CARRIER, CORRECTOR } from '../../../crdt/node-id.ts'
 import { SUMMARY_NAME } from '../../../crdt/summary.ts'
 import { countText } from '../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
@@ -150,7 +150,7 @@ function changeText({ author, reason, changed }: NonNullable<RuleExplanation['ch
 
 function limitText({ limit, inUse, nodes }: LimitExplanation, isPerRegion = false): string {
   const shares = nodes.map(({ node, tokens, heardMsAgo }) => {
-    if (heardMsAgo === 0 || node === CARRIER.node || node === SUMMARY_NAME)
+    if (heardMsAgo === 0 || [CARRIER.node, CORRECTOR.node, SUMMARY_NAME].includes(node))
       return `${node} ${tokens}`
     const age = heardMsAgo === null ? 'no message yet' : `heard ${heardMsAgo} ms ago`
     return `${node} ${tokens} (${age})`

@@ -413,7 +413,7 @@ function reorderedEntry(
 }
 
 /** Where the entry that starts at `at` ends. The decoder has checked that it is complete. */
-function entryEnd(entries: readonly number[], at: number, limits: number): number {
+export function entryEnd(entries: readonly number[], at: number, limits: number): number {
   let cursor = at + 3
   for (let limit = 0; limit < limits; limit++) cursor += 2 + (entries[cursor + 1] as number)
   return cursor
