@@ -5,6 +5,7 @@ import { registerAdaptiveMetrics } from '../telemetry/metrics/adaptive-metrics.t
 import { registerRolloutMetrics } from '../telemetry/metrics/rollout-metrics.ts'
 import type { Recorders } from '../telemetry/open-recorders.ts'
 import { AdaptiveLimits } from './adaptive/adaptive-limits.ts'
+import { Backups } from './backups/backups.ts'
 import { changedKeysOfTiers } from './managed/changed-keys.ts'
 import { convertEntries } from './managed/converted-entries.ts'
 import { parseEntry } from './managed/limit-entry.ts'
@@ -32,7 +33,7 @@ export interface ControlOptions {
   readonly limitKeys?: 'text' | 'hash'
 }
 
-/** The four ways in which limits change while a node runs. */
+/** The ways in which limits change while a node runs. */
 export interface Control {
   /** Reads the rules file again. */
   readonly reloader: RulesReloader
@@ -40,6 +41,7 @@ export interface Control {
   readonly limits: ManagedLimits
   readonly rollouts: Rollouts
   readonly adaptiveLimits: AdaptiveLimits
+  readonly backups: Backups
   close(): Promise<void>
 }
 
@@ -98,6 +100,7 @@ export async function openControl(
     limits,
     rollouts,
     adaptiveLimits,
+    backups: new Backups({ runtime, limits, hashSecrets, log }),
     close() {
       rollouts.stop()
       limits.stop()

@@ -175,6 +175,11 @@ export class Driver implements LimiterBackend {
     this.#carriedUse.changeKeys(keys)
   }
 
+  /** Call it when the cluster has merged a backup: keys may have further use in former counters. */
+  onCountsRestored(): void {
+    this.#carriedUse.forgetAll()
+  }
+
   /** The time by which the node decides, in milliseconds since 1970. */
   timeMs(): number {
     return this.#frozenMs ?? Math.floor(this.#clock.nowMs())

@@ -36,6 +36,16 @@ export interface EntryStore {
     options?: WriteOptions,
   ): Promise<Acknowledgement>
   /**
+   * Merges at most 250 writes of a backup. They keep their stamps, so later changes and removals stay.
+   * Resolves when all living members have them, or after `ENTRY_ACKNOWLEDGE_MS`. `missing` names the
+   * members that have not confirmed them.
+   *
+   * @throws EntryError if there is no room for them, or the disk cannot be written.
+   */
+  restore(
+    writes: readonly EntryWrite[],
+  ): Promise<RestoredEntries & { readonly missing: readonly string[] }>
+  /**
    * Whether the write is on the disk of this node and, in a cluster, on one more member. Only recent
    * writes can be in doubt.
    */
@@ -75,6 +85,13 @@ export interface Acknowledgement {
    * node, and others receive them as soon as they can be reached.
    */
   readonly isReplicated: boolean
+}
+
+/** How many writes of a backup, without removals, were new, current already, or replaced since. */
+export interface RestoredEntries {
+  readonly restored: number
+  readonly known: number
+  readonly outdated: number
 }
 
 /** A write that cannot be stored. The message says why and what to do. */

@@ -20,6 +20,7 @@ import {
   type EntryStore,
   type EntryWrite,
   type HistoryItem,
+  type RestoredEntries,
   type WriteOptions,
 } from './entry-store.ts'
 import { UnconfirmedWrites } from './unconfirmed-writes.ts'
@@ -141,6 +142,43 @@ export class ReplicatedEntryStore implements EntryStore {
     }
   }
 
+  async restore(
+    writes: readonly EntryWrite[],
+  ): Promise<RestoredEntries & { readonly missing: readonly string[] }> {
+    const orders = writes.map(({ id, stamp }) => {
+      const current = this.get(id)
+      return current === undefined ? 1 : Math.sign(compareStamps(stamp, current.stamp))
+    })
+    const withOrder = (order: number) => writes.filter((_, at) => orders[at] === order)
+    const [added, known] = [withOrder(1), withOrder(0)]
+    this.#assertRoomFor(added)
+    const { entryLog } = this.#dependencies
+    try {
+      if (entryLog !== undefined && added.length > 0) await entryLog.append(added)
+    } catch (cause) {
+      throw notStored(0, added.length, cause)
+    }
+    // Other members may lack the known ones, if an earlier restore was interrupted.
+    const published = this.#publish([...added, ...known])
+    const { sequences } = published
+    try {
+      const isReplicated = await this.#waitForPeers(sequences, { waitForAll: true })
+      this.#unconfirmed.end(published.writes, isReplicated)
+      const count = (some: readonly EntryWrite[]) => some.filter(({ value }) => value).length
+      const missing = this.#otherMembers()
+        .filter(({ id, state }) => state !== 'dead' && !this.#has(id, sequences))
+        .map(({ name }) => name)
+      return {
+        restored: count(added),
+        known: count(known),
+        outdated: count(withOrder(-1)),
+        missing,
+      }
+    } finally {
+      this.#replication.release(sequences)
+    }
+  }
+
   onClusterEvent(event: ClusterEvent): void {
     const { log } = this.#dependencies
     switch (event.type) {
@@ -208,7 +246,7 @@ export class ReplicatedEntryStore implements EntryStore {
     })
   }
 
-  #assertRoomFor(changes: readonly ConditionalChange[]): void {
+  #assertRoomFor(changes: readonly { readonly id: string }[]): void {
     const { table } = this.#replication.versions
     if (table.rows + changes.length <= ENTRIES_MAX) return
     const added = changes.filter(({ id }) => table.get(id) === undefined)

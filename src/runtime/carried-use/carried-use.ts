@@ -67,7 +67,7 @@ export class CarriedUse {
     const { book } = this.#host
     for (const name of rearrangedRules(previous, book)) this.#rearranged.add(name)
     this.#idle.update(book, this.#host.timeMs(), true)
-    this.#forgetAll()
+    this.forgetAll()
     this.#markOverrides(book)
   }
 
@@ -76,7 +76,7 @@ export class CarriedUse {
     const known = this.#idle.ofPeers
     this.#idle.update(this.#host.book, this.#host.timeMs())
     this.#counters = undefined
-    if (hasOtherRules || [...this.#idle.ofPeers].some((name) => !known.has(name))) this.#forgetAll()
+    if (hasOtherRules || [...this.#idle.ofPeers].some((name) => !known.has(name))) this.forgetAll()
   }
 
   /** Call it when keys have got, changed or lost limits of their own. */
@@ -84,7 +84,7 @@ export class CarriedUse {
     const { core, book } = this.#host
     for (const { rule, key, isExact } of changes) {
       this.#keyChanges += 1
-      if (!isExact) this.#forgetAll()
+      if (!isExact) this.forgetAll()
       for (const name of isExact ? [rule, ...book.countersOfTiers(rule)] : []) {
         const hash = core.limiter.rule(name)?.hash(key)
         if (hash !== undefined) this.#marks.set(hash, 'changed')
@@ -322,7 +322,8 @@ export class CarriedUse {
       this.changeKeys(book.overridesCountedApart().filter(({ rule }) => rules.includes(rule)))
   }
 
-  #forgetAll(): void {
+  /** The next check of each key looks for former use again. */
+  forgetAll(): void {
     this.#marks.generation += 1
     this.#unsureUntilMs = this.#host.timeMs() + this.#gossipMs
   }
