@@ -43,6 +43,13 @@ const BILLING_DAY = new Option(
 const CHANGE = [...AUTHOR, DRY_RUN]
 const WAITING_CHANGE = [...CHANGE, new Option('--wait-all', 'wait until all nodes have the change')]
 
+const MEMBERS_TIMEOUT = new Option(
+  '--timeout <seconds>',
+  'how long to wait for members that change or do not answer',
+)
+  .argParser(wholeNumber(0, 3_600))
+  .default(60)
+
 function limitOption(description: string, max: number, fallback: number): Option {
   return new Option('--limit <count>', description).argParser(wholeNumber(1, max)).default(fallback)
 }
@@ -61,7 +68,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Prepare rules': ['rules', 'suggest', 'compare', 'sim'],
   'Change limits at run time': ['limits', 'rollout', 'adapt', 'reset'],
   'See who is limited': ['top', 'tail', 'usage', 'quotas'],
-  'Operate a cluster': ['doctor', 'cluster', 'events', 'keyring'],
+  'Operate a cluster': ['doctor', 'cluster', 'events', 'keyring', 'backup', 'restore'],
 }
 
 /** By all words after `weir`. */
@@ -455,6 +462,36 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     description: 'list the ids of the keys in the file',
     parameters: [READ_SECRET_FILE],
     load: async () => (await import('./commands/keyring.ts')).listKeys,
+  },
+  backup: {
+    description: 'write the counts of slow limits and the run-time limits of all nodes to a file',
+    parameters: [
+      new Argument('<path>', 'a file; a folder, for a file with the date; - for standard output'),
+    ],
+    options: [
+      ...ADMIN,
+      OUTPUT,
+      new Option(
+        '--keep <count>',
+        'remove older backups from the folder, except the last one of a lost cluster',
+      ).argParser(wholeNumber(1, 100_000)),
+      MEMBERS_TIMEOUT,
+    ],
+    load: async () => (await import('./commands/backups/backup.ts')).backup,
+  },
+  restore: {
+    description: 'merge a backup into a running cluster; newer use and later changes stay',
+    parameters: [
+      new Argument('<path>', 'a file; a folder, for its last backups; - for standard input'),
+    ],
+    options: [
+      ...ADMIN,
+      OUTPUT,
+      new Option('--dry-run', 'only verify the file, without a node'),
+      new Option('--accept-old', 'also restore the limits of a backup that is older than 90 days'),
+      MEMBERS_TIMEOUT,
+    ],
+    load: async () => (await import('./commands/backups/restore.ts')).restore,
   },
   sim: {
     description: 'simulate clusters in virtual time, and measure the effect of faults',

@@ -12,7 +12,9 @@ import {
 export interface StreamRequest {
   readonly path: string
   /** Sent with POST. Absent: GET. */
-  readonly content?: Readable
+  readonly content?: Readable | Uint8Array
+  /** The request fails if the node sends nothing for this long. Default: it waits for ever. */
+  readonly silenceMs?: number
 }
 
 const NO_LIMIT = -1
@@ -21,26 +23,26 @@ const NO_LIMIT = -1
  * Sends a request to the admin server at `address`, and calls `read` with the body of the response.
  * The response can begin while the content is still being sent. Throws `CommandError`.
  */
-export async function streamRequest(
+export async function streamRequest<Result>(
   address: string,
-  { path, content }: StreamRequest,
+  { path, content, silenceMs = 0 }: StreamRequest,
   access: AccessOptions,
-  read: (body: Readable) => Promise<void>,
-): Promise<void> {
+  read: (body: Readable) => Promise<Result>,
+): Promise<Result> {
   const { origin, headers, agent } = await openConnection(address, access, NO_LIMIT)
   try {
     const response = await request(`${origin}${path}`, {
       dispatcher: agent,
       headers,
-      headersTimeout: 0,
-      bodyTimeout: 0,
+      headersTimeout: silenceMs,
+      bodyTimeout: silenceMs,
       ...(content !== undefined && { method: 'POST', body: content }),
     })
     const { statusCode: status, headers: fields, body } = response
     if (status !== 200) {
       throw errorFromResponse(address, { status, headers: fields, body: await body.json() })
     }
-    await read(body)
+    return await read(body)
   } catch (error) {
     throw error instanceof CommandError ? error : unreachableError(address, error)
   } finally {

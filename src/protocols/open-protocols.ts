@@ -43,6 +43,7 @@ export function openProtocols(
       tracing: recorders.tracing,
       limits: control.limits,
       rollouts: control.rollouts,
+      backups: control.backups,
       adaptiveLimits: control.adaptiveLimits,
       keyInsight: insight.keys,
       keyAllotments: insight.keyAllotments,

@@ -1,4 +1,5 @@
 import type { AdaptiveLimits } from '../../control/adaptive/adaptive-limits.ts'
+import type { Backups } from '../../control/backups/backups.ts'
 import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
 import type { Rollouts } from '../../control/rollouts/rollouts.ts'
 import type { ClusterQuotas } from '../../insight/allotments/cluster-quotas.ts'
@@ -14,6 +15,7 @@ export interface AdminServerDependencies extends HttpServerDependencies {
   /** The limits that operators set at run time. */
   readonly limits: ManagedLimits
   readonly rollouts: Rollouts
+  readonly backups: Backups
   readonly clusterAdmin: Pick<ClusterAdmin, 'join'>
   readonly quotas: Pick<ClusterQuotas, 'list'>
   readonly keyInsight: Pick<

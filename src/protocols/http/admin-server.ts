@@ -11,6 +11,7 @@ import { requireBearerToken } from './auth/bearer-auth.ts'
 import { sendProblem } from './errors/send-problem.ts'
 import { buildHttpServer, type HttpServer } from './http-server.ts'
 import { addAdaptiveLimitRoutes } from './routes/control/adaptive-limits.ts'
+import { addBackupRoutes } from './routes/control/backups.ts'
 import { addClusterAdminRoutes } from './routes/control/cluster-admin.ts'
 import { addLimitFileRoutes, IMPORT_PATH } from './routes/control/limit-files.ts'
 import { addLimitHistoryRoutes, addLimitRoutes } from './routes/control/limits.ts'
@@ -48,6 +49,7 @@ const GUARDED_ROUTES = [
   addMetricsRoute,
   addEnvoyConfigRoute,
   addResetRoute,
+  addBackupRoutes,
 ]
 
 /**

@@ -26,6 +26,7 @@ export const PROBLEMS = {
   invalid_billing_day: { status: 400 },
   invalid_reservation: { status: 400 },
   invalid_address: { status: 400 },
+  invalid_backup: { status: 400 },
   unauthorized: { status: 401 },
   read_only_token: { status: 403 },
   foreign_origin: { status: 403 },
@@ -53,6 +54,7 @@ export const PROBLEMS = {
   draining: { status: 503 },
   rule_not_loaded: { status: 503 },
   not_stored: { status: 503 },
+  cluster_not_ready: { status: 503 },
   overloaded: {
     status: 503,
     problemType: 'temporary-reduced-capacity',

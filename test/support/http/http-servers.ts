@@ -1,6 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { pino } from 'pino'
 import { AdaptiveLimits } from '../../../src/control/adaptive/adaptive-limits.ts'
+import { Backups } from '../../../src/control/backups/backups.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { openInsight } from '../../../src/insight/open-insight.ts'
 import { buildAdminServer } from '../../../src/protocols/http/admin-server.ts'
@@ -10,6 +11,7 @@ import { Openings } from '../../../src/protocols/server/openings.ts'
 import type { HeaderFamily } from '../../../src/rules/definition.ts'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { deriveHashSecrets } from '../../../src/runtime/cluster/hash-secrets.ts'
 import { registerRolloutMetrics } from '../../../src/telemetry/metrics/rollout-metrics.ts'
 import { MemoryNode, type MemoryNodeOptions } from '../in-process/memory-node.ts'
 import { memoryLimits, memoryRollouts } from '../limits/memory-limits.ts'
@@ -60,11 +62,14 @@ export function buildServers({
   const control = { limits, rollouts, adaptiveLimits }
   const log = pino({ level: 'silent' })
   const insight = openInsight({ runtime: node, recorders: node, control, log }, {})
+  const hashSecrets = deriveHashSecrets(Buffer.from('weir'))
+  const backups = new Backups({ runtime: node, limits, hashSecrets, log })
   const draining = new Draining()
   const openings = new Openings()
   const internalErrors: unknown[] = []
   const dependencies = {
     ...control,
+    backups,
     checks,
     driver,
     status,

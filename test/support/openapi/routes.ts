@@ -136,6 +136,7 @@ const ANSWERS: Readonly<Record<string, Json>> = {
   '/api/v1/debug': answered(InspectionBody),
   '/api/v1/debug/{key}': answered(InspectionBody),
   '/api/v1/rate-limits/export': answeredText('One limit per line.', NDJSON, 'text/csv'),
+  '/api/v1/backup': answeredText('A backup.', 'application/octet-stream'),
   '/api/v1/rate-limits/import': IMPORT_EVENTS,
   '/api/v1/rate-limits/import/{import}/undo': IMPORT_EVENTS,
   '/rlconfig': answeredText('One limit per line.', 'text/plain'),

@@ -42,7 +42,7 @@ const ResetAnswer = Type.Object({
 /** Resets a key to its full burst; for operators. */
 export function addResetRoute(
   app: FastifyInstance,
-  { checks, status, keyInsight }: AdminServerDependencies,
+  { checks, status, keyInsight, backups }: AdminServerDependencies,
 ): void {
   addJsonParser(app)
   addRoute(app, 'POST', '/v1/reset', {
@@ -55,6 +55,7 @@ export function addResetRoute(
       const tiers = found.map(({ tier }) => tier)
       const isCountedHere = tiers.length > 0 || (await isCounted(check))
       const [first, ...others] = tiers
+      backups.noteReset(check)
       const [result] = await Promise.all([
         checks.adjust('reset', { ...check, tier: first }),
         ...others.map((tier) => checks.adjust('reset', { ...check, tier })),

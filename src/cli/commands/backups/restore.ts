@@ -1,0 +1,210 @@
+import { open, stat } from 'node:fs/promises'
+import { json } from 'node:stream/consumers'
+import { countText } from '../../../base/terminal/count-text.ts'
+import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
+import type { Terminal } from '../../../base/terminal/terminal.ts'
+import { InvalidBackupError } from '../../../control/backups/backup-error.ts'
+import {
+  type BackupDescription,
+  encodePart,
+  splitIntoParts,
+  verifyBackup,
+} from '../../../control/backups/backup-format.ts'
+import {
+  addReports,
+  type DroppedCounts,
+  type DropReason,
+  type RestoreReport,
+} from '../../../control/backups/restore-report.ts'
+import { isObject } from '../../../sdk/client/answer.ts'
+import { expandHome } from '../../expand-home.ts'
+import { type AdminCommandOptions, unexpectedResponseError } from '../../node-client.ts'
+import { queryText } from '../../node-requests.ts'
+import { streamRequest } from '../../node-stream.ts'
+import {
+  chunksOf,
+  contentFields,
+  contentText,
+  describeFile,
+  fileError,
+  listBackups,
+  STANDARD_STREAM,
+  silenceMsOf,
+} from './backup-files.ts'
+
+interface RestoreOptions extends AdminCommandOptions {
+  readonly path: string
+  readonly acceptOld?: boolean
+  readonly dryRun?: boolean
+  /** In seconds. */
+  readonly timeout: number
+}
+
+/** Each call reads the backup from its beginning. */
+type Source = () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+
+const NODES_LISTED_MAX = 3
+
+/** `weir restore`: merges a backup into a running cluster. */
+export async function restore(options: RestoreOptions, terminal: Terminal): Promise<ExitCode> {
+  if (options.path === STANDARD_STREAM)
+    return restoreFrom('standard input', readTwice(process.stdin), options, terminal)
+  const path = expandHome(options.path)
+  try {
+    const isFolder = (await stat(path)).isDirectory()
+    return await (isFolder ? restoreFolder : restoreFile)(path, options, terminal)
+  } catch (cause) {
+    throw fileError(path, 'cannot be read', cause)
+  }
+}
+
+/**
+ * The newest backup may be that of an empty cluster, which has started after the loss. So this also restores
+ * the last backup before each such start. The newest comes first, because it has the latest removals.
+ */
+async function restoreFolder(folder: string, options: RestoreOptions, terminal: Terminal) {
+  const files = (await listBackups(folder)).reverse()
+  if (files.length === 0)
+    throw new CommandError(`${folder}: has no file of "weir backup"`, { exit: 'configuration' })
+  let exit: ExitCode = 'ok'
+  let later: BackupDescription | undefined
+  for (const file of files) {
+    const found = await describeFile(file)
+    if (found instanceof InvalidBackupError) {
+      terminal.printError(`weir: ${refusal(file, found).message}`)
+      exit = 'configuration'
+      continue
+    }
+    const isLastOfCluster = found.cluster !== later?.cluster || later.firstStartMs > found.endMs
+    later = found
+    if (!isLastOfCluster) continue
+    const result = await restoreFile(file, options, terminal).catch((error: unknown) => {
+      // A foreign or old file must not keep the others from being restored.
+      if (!(error instanceof CommandError) || error.exit !== 'rejected') throw error
+      terminal.printError(...`weir: ${file}: ${error.message}`.split('\n'))
+      return error.exit
+    })
+    if (result !== 'ok') exit = result
+  }
+  return exit
+}
+
+async function restoreFile(path: string, options: RestoreOptions, terminal: Terminal) {
+  // An open file stays the same if a scheduled backup replaces it.
+  const handle = await open(path, 'r')
+  try {
+    const isFile = (await handle.stat()).isFile()
+    const source = isFile ? () => chunksOf(handle) : readTwice(handle.createReadStream())
+    return await restoreFrom(path, source, options, terminal)
+  } finally {
+    await handle.close()
+  }
+}
+
+/** Keeps a pipe in memory, because nothing is merged before its end is verified. */
+function readTwice(stream: AsyncIterable<Uint8Array>): Source {
+  let chunks: Uint8Array[] | undefined
+  async function* readAndKeep(kept: Uint8Array[]) {
+    for await (const chunk of stream) {
+      kept.push(chunk)
+      yield chunk
+    }
+  }
+  return () => {
+    if (chunks !== undefined) return chunks
+    chunks = []
+    return readAndKeep(chunks)
+  }
+}
+
+async function restoreFrom(
+  name: string,
+  source: Source,
+  options: RestoreOptions,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const backup = await verifyBackup(source()).catch((cause: unknown) => {
+    throw cause instanceof InvalidBackupError ? refusal(name, cause) : cause
+  })
+  const report = options.dryRun ? undefined : await send(source, backup, options)
+  const fields = contentFields(backup)
+  if (options.output === 'json') {
+    const restored = report && { restored: report }
+    terminal.print(JSON.stringify({ file: name, ...fields, ...restored }))
+  } else {
+    terminal.print(`${name}: ${contentText(backup)}, from ${fields.time}`)
+    terminal.print(report === undefined ? 'it is intact; nothing has changed' : resultText(report))
+  }
+  for (const warning of backup.warnings) terminal.printError(`warning: at that time, ${warning}`)
+  for (const line of droppedLines(report?.dropped ?? [])) terminal.printError(line)
+  return report?.dropped.some(isLoss) ? 'unwell' : 'ok'
+}
+
+async function send(
+  source: Source,
+  backup: BackupDescription,
+  { admin, timeout, acceptOld, ...access }: RestoreOptions,
+): Promise<RestoreReport> {
+  const path = `/api/v1/restore${queryText({ timeout, accept_old: acceptOld ? 'true' : undefined })}`
+  // A node waits for the members before the limits, and again before the counts.
+  const silenceMs = 3 * silenceMsOf(timeout)
+  const sendPart = async (content: Uint8Array) => {
+    const answer = await streamRequest(admin, { path, content, silenceMs }, access, json)
+    if (!isObject(answer) || !Array.isArray(answer.dropped)) throw unexpectedResponseError(admin)
+    return answer as unknown as RestoreReport
+  }
+  // If this fails, nothing has changed.
+  let report = await sendPart(encodePart(backup, []))
+  try {
+    for await (const part of splitIntoParts(source(), backup))
+      report = addReports(report, await sendPart(part))
+  } catch (cause) {
+    if (!(cause instanceof CommandError)) throw cause
+    const advice = 'a part may be restored: run the command again, which counts nothing twice'
+    throw new CommandError([...cause.message.split('\n'), advice], { cause, exit: cause.exit })
+  }
+  return report
+}
+
+function refusal(name: string, cause: InvalidBackupError): CommandError {
+  const message = `${name} is refused, because ${cause.message}`
+  return new CommandError(message, { cause, exit: 'configuration' })
+}
+
+function isLoss({ reason }: DroppedCounts): boolean {
+  return reason !== 'expired'
+}
+
+function resultText({ limits: { restored, known, outdated }, dropped }: RestoreReport): string {
+  const counts = dropped.some(isLoss) ? 'restored in part' : 'restored'
+  return `${counts}; limits: ${restored} set, ${known} set already, ${outdated} changed or removed since`
+}
+
+const DROP_TEXTS: Readonly<Record<DropReason, string>> = {
+  unknown_rule: 'not restored, because the rule is not defined: add it, and restore again',
+  other_limits:
+    'not restored, because the rule has too many different limits, or another calendar: give it its former limits, and restore again',
+  table_full:
+    'not restored, because its table is full: raise --keys-max or add nodes, and restore again',
+  future: 'not restored, because they lie in the future: correct the clock, and restore again',
+  expired: 'expired since the backup',
+}
+
+/** One line for each rule and reason. */
+function droppedLines(dropped: readonly DroppedCounts[]): string[] {
+  const groups = new Map<string, DroppedCounts[]>()
+  for (const one of dropped) {
+    const id = `${one.reason} ${one.rule}`
+    groups.set(id, [...(groups.get(id) ?? []), one])
+  }
+  return [...groups.values()].map((group) => {
+    const [{ rule, reason }] = group as [DroppedCounts]
+    const listed = group
+      .slice(0, NODES_LISTED_MAX)
+      .map(({ node, counts }) => `${countText(counts, 'count')} at ${node}`)
+    const rest = group.length - listed.length
+    const others = rest > 0 ? ` and some at ${countText(rest, 'more node')}` : ''
+    // Earlier releases of this command may not know the reason.
+    return `rule ${rule}: ${listed.join(', ')}${others}: ${DROP_TEXTS[reason] ?? reason}`
+  })
+}
