@@ -111,6 +111,18 @@ persistence:
   size: 64Mi
   storageClass: ""
 
+# A CronJob saves the counts of slow limits and the limits that were set at run time. Without it, sidecars and
+# the DaemonSet lose them when all pods stop: docs/operation/backups.md.
+backups:
+  enabled: false
+  schedule: "17 * * * *"
+  # Files to keep. The last one of a lost cluster stays, too, until it is restored.
+  keep: 48
+  # Your PersistentVolumeClaim for the files. A file needs about 15 bytes for each key.
+  claimName: ""
+  # A Secret with `admin.token`. Nodes open their admin listener to the Jobs, with this token.
+  tokenSecretName: ""
+
 # 250m is about twice what a sidecar needs in a deployment: docs/operation/overload.md#sizing.
 resources:
   requests: { cpu: 250m, memory: 512Mi }

@@ -21,6 +21,7 @@ const WITH_ALL = [
   'monitoring={"serviceMonitor":true,"alerts":true,"dashboard":true}',
   'pod={"nodeSelector":{"disk":"fast"},"tolerations":[{"operator":"Exists"}]}',
   'persistence.storageClass="fast"',
+  'backups={"enabled":true,"claimName":"weir-backups","tokenSecretName":"weir-admin"}',
 ]
 const VARIANTS = {
   'a cluster': [],

@@ -38,6 +38,8 @@
 {{- end }}
 {{- end }}
 {{- range $variable, $value := dict
+  "WEIR_ADMIN" (and (.Values.backups).enabled "backups.enabled")
+  "WEIR_ADMIN_TOKEN_FILE" (and (.Values.backups).enabled "backups.tokenSecretName")
   "WEIR_TLS_CERT" (and .Values.tls.secretName "tls.secretName")
   "WEIR_TLS_KEY" (and .Values.tls.secretName "tls.secretName")
   "WEIR_TRUSTED_PROXIES" (and .Values.trustedProxies "trustedProxies")
@@ -53,6 +55,14 @@
 {{- end }}
 {{- if and .Values.tls.requireClientCertificate (not .Values.tls.secretName) }}
 {{- fail "tls.requireClientCertificate: needs tls.secretName, a Secret with tls.crt, tls.key and ca.crt" }}
+{{- end }}
+{{- if (.Values.backups).enabled }}
+{{- if not .Values.backups.claimName }}
+{{- fail "backups.claimName: name a PersistentVolumeClaim for the files" }}
+{{- end }}
+{{- if not .Values.backups.tokenSecretName }}
+{{- fail "backups.tokenSecretName: name a Secret with `admin.token`, because backups open the admin listener to their Jobs" }}
+{{- end }}
 {{- end }}
 {{- if and (eq .Values.mode "cluster") (not .Values.replicas) (not .Values.autoscaling.enabled) }}
 {{- fail "replicas: set a number, or autoscaling.enabled" }}

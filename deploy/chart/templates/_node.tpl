@@ -65,6 +65,9 @@
     {{- if and .Values.redis.enabled .Values.redis.tokenSecretName }}
     - { name: {{ $volume }}redis-token, mountPath: /run/secrets/weir-redis, readOnly: true }
     {{- end }}
+    {{- if (.Values.backups).enabled }}
+    - { name: weir-admin-token, mountPath: /run/secrets/weir-admin, readOnly: true }
+    {{- end }}
     {{- if .Values.tls.secretName }}
     - { name: weir-certificate, mountPath: /run/secrets/weir-certificate, readOnly: true }
     {{- end }}
@@ -83,6 +86,9 @@
 - { name: {{ $volume }}rules, configMap: { name: {{ $name }}-rules } }
 {{- if and .Values.redis.enabled .Values.redis.tokenSecretName }}
 - { name: {{ $volume }}redis-token, secret: { secretName: {{ .Values.redis.tokenSecretName }}, defaultMode: 292 } }
+{{- end }}
+{{- if (.Values.backups).enabled }}
+- { name: weir-admin-token, secret: { secretName: {{ quote .Values.backups.tokenSecretName }}, defaultMode: 292 } }
 {{- end }}
 {{- with .Values.tls.secretName }}
 - { name: weir-certificate, secret: { secretName: {{ . }}, defaultMode: 292 } }

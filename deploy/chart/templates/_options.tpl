@@ -5,11 +5,16 @@
 {{- with .Values.trustedProxies }}
 {{- $_ := set $options "WEIR_TRUSTED_PROXIES" (concat (list "127.0.0.0/8" "::1/128") . | join ",") }}
 {{- end }}
+{{- $hasBackups := (.Values.backups).enabled }}
+{{- if $hasBackups }}
+{{- $_ := set $options "WEIR_ADMIN" ":9090" }}
+{{- $_ := set $options "WEIR_ADMIN_TOKEN_FILE" "/run/secrets/weir-admin/admin.token" }}
+{{- end }}
 {{- if .Values.tls.secretName }}
 {{- $_ := set $options "WEIR_TLS_CERT" "/run/secrets/weir-certificate/tls.crt" }}
 {{- $_ := set $options "WEIR_TLS_KEY" "/run/secrets/weir-certificate/tls.key" }}
 {{- /* The admin listener needs none on loopback. */}}
-{{- if not (hasKey .Values.env "WEIR_ADMIN") }}
+{{- if not (or $hasBackups (hasKey .Values.env "WEIR_ADMIN")) }}
 {{- $_ := set $options "WEIR_TLS_LISTENERS" "listen,rls,redis" }}
 {{- end }}
 {{- if .Values.tls.requireClientCertificate }}

@@ -12,6 +12,11 @@ spec:
   ingress:
     - ports: [{ port: 4001 }]
       from: [{ podSelector: { matchLabels: { {{ include "weir.selector" . }} } } }]
+    {{- if (.Values.backups).enabled }}
+    # Only the Jobs of backups reach the admin listener.
+    - ports: [{ port: 9090 }]
+      from: [{ podSelector: { matchLabels: { weir-backups: {{ include "weir.name" . }} } } }]
+    {{- end }}
     {{- /* An empty list `from` would mean everybody. */}}
     {{- if or (not $isSidecar) (and .Values.monitoring.serviceMonitor .Values.networkPolicy.namespaces) }}
     # For clients and Prometheus.

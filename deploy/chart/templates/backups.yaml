@@ -1,0 +1,104 @@
+{{- if (.Values.backups).enabled }}
+{{- $name := include "weir.name" . }}
+# Any node that is ready writes and restores backups of the whole cluster.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-admin
+  {{- include "weir.metadata" . | nindent 2 }}
+spec:
+  ipFamilyPolicy: PreferDualStack
+  selector: { {{ include "weir.selector" . }} }
+  ports: [{ name: admin, port: 9090 }]
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ include "weir.backupsName" . }}-backup
+  {{- include "weir.metadata" . | nindent 2 }}
+spec:
+  schedule: {{ quote .Values.backups.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 2
+      # A Job that cannot start must not keep later ones from running.
+      activeDeadlineSeconds: 1800
+      {{- $args := list "backup" "/backups" "--keep" (.Values.backups.keep | int | toString) }}
+      template: {{- include "weir.backupsPod" (list . $args) | nindent 8 }}
+---
+# It never runs by itself. It is a template for `kubectl create job --from`.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ include "weir.backupsName" . }}-restore
+  {{- include "weir.metadata" . | nindent 2 }}
+spec:
+  suspend: true
+  # 31 February
+  schedule: "0 0 31 2 *"
+  jobTemplate:
+    spec:
+      backoffLimit: 0
+      template: {{- include "weir.backupsPod" (list . (list "restore" "/backups")) | nindent 8 }}
+{{- end }}
+
+{{- /* The name of a CronJob has at most 52 characters. */}}
+{{- define "weir.backupsName" -}}
+{{ include "weir.name" . | trunc 44 | trimSuffix "-" }}
+{{- end }}
+
+{{- /* A pod that runs a command with the volume of the backups. Gets the chart and the arguments. */}}
+{{- define "weir.backupsPod" -}}
+{{- $args := last . }}
+{{- with first . }}
+{{- $name := include "weir.name" . }}
+{{- $node := include "weir.container" . | fromYamlArray | first }}
+{{- $mounts := list }}
+{{- $volumes := list }}
+{{- if .Values.tls.secretName }}
+{{- $mounts = list (dict "name" "certificate" "mountPath" "/run/secrets/weir-certificate" "readOnly" true) }}
+{{- $volumes = list (dict "name" "certificate" "secret" (dict "secretName" .Values.tls.secretName)) }}
+{{- else if hasKey .Values.env "WEIR_TLS_CERT" }}
+{{- $mounts = .Values.volumeMounts }}
+{{- $volumes = .Values.volumes }}
+{{- end -}}
+metadata:
+  labels:
+    weir-backups: {{ $name }}
+    {{- include "weir.hookLabels" . | nindent 4 }}
+  annotations: {{- include "weir.hookAnnotations" . | nindent 4 }}
+spec:
+  {{- include "weir.hookPod" . | nindent 2 }}
+  containers:
+    - args: {{ toJson $args }}
+      {{- include "weir.hookContainer" . | nindent 6 }}
+      # With these variables, the command sends the token, and accepts exactly the certificate of the nodes.
+      env:
+        - { name: WEIR_ADMIN, value: "{{ $name }}-admin:9090" }
+        {{- range $node.env }}
+        {{- if or (eq .name "WEIR_ADMIN_TOKEN_FILE") (hasPrefix "WEIR_TLS_" .name) }}
+        - {{ toJson . }}
+        {{- end }}
+        {{- end }}
+      volumeMounts:
+        - { name: weir-backups, mountPath: /backups }
+        - { name: weir-admin-token, mountPath: /run/secrets/weir-admin, readOnly: true }
+        {{- range $mounts }}
+        - {{ toJson . }}
+        {{- end }}
+  volumes:
+    - { name: weir-backups, persistentVolumeClaim: { claimName: {{ quote .Values.backups.claimName }} } }
+    - { name: weir-admin-token, secret: { secretName: {{ quote .Values.backups.tokenSecretName }}, defaultMode: 292 } }
+    {{- range $volumes }}
+    - {{ toJson . }}
+    {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Not empty if the rules have a limit of a day or longer. Comments do not count. */}}
+{{- define "weir.hasLongLimits" -}}
+{{- $rules := regexReplaceAll "(?m)(^|\\s)#.*$" (include "weir.rules" .) "" }}
+{{- $period := "([0-9]*d|day|week|month|year|(2[4-9]|[3-9][0-9]|[0-9]{3,})h)" }}
+{{- if regexMatch (printf "rate[\"']?\\s*:\\s*[\"']?[1-9][0-9]*/%s\\b" $period) $rules }}true{{ end }}
+{{- end }}
