@@ -1,4 +1,5 @@
 import type { Benchmark } from '../results/row.ts'
+import { backups } from './backups.ts'
 import { batch } from './batch.ts'
 import { billing } from './billing.ts'
 import { decision } from './decision.ts'
@@ -36,4 +37,5 @@ export const BENCHMARKS: readonly Benchmark[] = [
   workers,
   weight,
   sizing,
+  backups,
 ]

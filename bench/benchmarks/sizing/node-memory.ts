@@ -48,7 +48,12 @@ async function measure(stand: TestBed, keys: number): Promise<NodeMemory> {
 }
 
 /** Sends every `step`th list of keys, from the list `start`. */
-async function fill({ url }: ServedNode, keys: number, start: number, step: number): Promise<void> {
+export async function fill(
+  { url }: ServedNode,
+  keys: number,
+  start: number,
+  step: number,
+): Promise<void> {
   for (let list = start; list * KEYS_PER_REQUEST < keys; list += step) {
     const first = list * KEYS_PER_REQUEST
     const length = Math.min(KEYS_PER_REQUEST, keys - first)
@@ -57,7 +62,7 @@ async function fill({ url }: ServedNode, keys: number, start: number, step: numb
   }
 }
 
-async function keyCount({ admin }: ServedNode): Promise<number> {
+export async function keyCount({ admin }: ServedNode): Promise<number> {
   const metrics = await (await fetch(`${admin}/metrics`)).text()
   return Number(/^rate_limiter_keys (\d+)$/m.exec(metrics)?.[1])
 }
