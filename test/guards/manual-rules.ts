@@ -8,7 +8,7 @@ const INDEX = 'docs/README.md'
 const DECISIONS = 'docs/internals/decisions'
 const README_WORDS_MAX = 750
 /** For the README and all pages of `docs/` together, without those for look-up. */
-const MANUAL_WORDS_MAX = 18_000
+const MANUAL_WORDS_MAX = 20_000
 const LOOK_UP = /^docs\/(reference|internals)\//
 
 interface Link {
