@@ -87,10 +87,10 @@ describe('a planted violation is seen', () => {
       page('docs/internals/a.md', 'word'),
       page('CHANGELOG.md', 'word'),
     ]
-    expect(exceededBudgets(tree(750, 17_250))).toEqual([])
+    expect(exceededBudgets(tree(750, 19_250))).toEqual([])
     expect(exceededBudgets(tree(751, 0))).toEqual([expect.stringContaining('README.md: 751 words')])
-    expect(exceededBudgets(tree(750, 17_251))).toEqual([
-      expect.stringContaining('the manual: 18001 words'),
+    expect(exceededBudgets(tree(750, 19_251))).toEqual([
+      expect.stringContaining('the manual: 20001 words'),
     ])
   })
 })

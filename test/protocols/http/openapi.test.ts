@@ -70,6 +70,7 @@ describe('the OpenAPI description', () => {
     const { paths } = JSON.parse(await readFile(REFERENCE, 'utf8'))
     expect(Object.keys(paths).sort()).toEqual([
       '/api/v1/adaptive-limits',
+      '/api/v1/backup',
       '/api/v1/cluster',
       '/api/v1/cluster/forget',
       '/api/v1/cluster/join',
@@ -89,6 +90,7 @@ describe('the OpenAPI description', () => {
       '/api/v1/rate-limits/{id}/history',
       '/api/v1/rate-limits/{id}/undo',
       '/api/v1/refusals',
+      '/api/v1/restore',
       '/api/v1/rollouts',
       '/api/v1/rollouts/{id}',
       '/api/v1/rollouts/{id}/abort',
