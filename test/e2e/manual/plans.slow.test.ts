@@ -33,6 +33,7 @@ const { folder, write } = temporaryFolder()
 /** The customers, with what each has used earlier in the period. All are like the one of the page. */
 const EARLIER_USE = {
   new: 0,
+  undated: 0,
   reader: 621,
   crossing: 795,
   stopping: 790,
@@ -44,12 +45,15 @@ const EARLIER_USE = {
 type Customer = keyof typeof EARLIER_USE
 const SINCE = '2026-01-31'
 
-/** Repeats the entry of `key-1` for each customer, whose API key is `key-` and the name. */
-function withCustomers(code: string, entry: RegExp): string {
+/** Repeats the entry of `key-1` for each customer, whose API key is `key-` and the name. `undated` has `noDate`. */
+function withCustomers(code: string, entry: RegExp, noDate: string): string {
   expect(code).toMatch(entry)
   return code.replace(entry, (text) =>
     Object.keys(EARLIER_USE)
-      .map((name) => text.replace('key-1', `key-${name}`).replace('acme', name))
+      .map((name) => {
+        const own = text.replace('key-1', `key-${name}`).replace('acme', name)
+        return name === 'undated' ? own.replace(new RegExp(`['"]${SINCE}['"]`), noDate) : own
+      })
       .join(', '),
   )
 }
@@ -70,7 +74,7 @@ const APPLICATIONS: readonly Application[] = [
       mkdirSync(join(folder, 'node_modules'))
       symlinkSync(repository, join(folder, 'node_modules/weir'))
       symlinkSync(join(repository, 'node_modules/express'), join(folder, 'node_modules/express'))
-      const program = withCustomers(code, /\['key-1', \{.*?\}\]/)
+      const program = withCustomers(code, /\['key-1', \{.*?\}\]/, 'null')
         .replace('onFailure:', `deadlineMs: ${PATIENCE_MS}, $&`)
         .replace('3000', `${port}, '127.0.0.1'`)
       write('plans.mjs', program)
@@ -83,7 +87,7 @@ const APPLICATIONS: readonly Application[] = [
     skip: noPython,
     async install(code, port) {
       await installPython(folder, PYTHON_PACKAGE, 'flask')
-      const program = withCustomers(code, /"key-1": \{.*?\}/)
+      const program = withCustomers(code, /"key-1": \{.*?\}/, 'None')
       write('app.py', program.replace('on_failure=', `deadline_ms=${PATIENCE_MS}, $&`))
       return [...pythonWith(folder), '-m', 'flask', 'run', '--port', `${port}`]
     },
@@ -231,6 +235,11 @@ for (const application of APPLICATIONS) {
           { rate: '1000/month', limit: 1_000, used: 621, remaining: 379 },
         ])
       }
+    })
+
+    test('follow the calendar for a customer whose date is NULL in the database', async () => {
+      expect((await api.send('undated')).status).toBe(200)
+      expect(await api.quotaOf('undated')).toBe('1 of 1000 until 2027-03-01')
     })
 
     test('keep the use and the billing day after an upgrade', async () => {
