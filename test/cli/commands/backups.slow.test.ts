@@ -160,9 +160,10 @@ test('paths that cannot work are refused with their reason', async () => {
   const missing = join(folder, 'missing', 'file')
   for (const [words, exit, reason] of [
     [['backup', missing], 'failure', 'cannot be written (ENOENT)'],
-    [['backup', missing, '--keep', '3'], 'usage', '--keep needs a folder'],
+    [['backup', missing, '--keep', '3'], 'usage', `${missing}: is no folder, which --keep needs`],
+    [['backup', `${missing}/`], 'usage', `${missing}/: is no folder: create it first`],
     [['restore', missing], 'configuration', 'cannot be read (ENOENT)'],
-    [['restore', folder], 'configuration', 'has no file of "weir backup"'],
+    [['restore', folder], 'configuration', 'has no file named weir-TIME.backup: give'],
   ] as const) {
     expect(await weir(...words)).toEqual([exit, expect.stringContaining(reason)])
   }

@@ -44,8 +44,11 @@ export async function backup(options: BackupOptions, terminal: Terminal): Promis
   const { keep, output } = options
   const path = options.path === STANDARD_STREAM ? undefined : expandHome(options.path)
   const isFolder = path !== undefined && (await isExistingFolder(path))
-  if (keep !== undefined && !isFolder)
-    throw new CommandError('--keep needs a folder that exists', { exit: 'usage' })
+  if (!isFolder && (keep !== undefined || path?.endsWith('/'))) {
+    const need = keep === undefined ? '' : ', which --keep needs'
+    const message = `${options.path}: is no folder${need}: create it first, or name one that exists`
+    throw new CommandError(message, { exit: 'usage' })
+  }
   const file = isFolder ? join(path, datedName(Date.now())) : path
   const written = await (file === undefined ? print(options) : save(file, options, terminal))
   const result =

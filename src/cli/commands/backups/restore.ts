@@ -64,8 +64,10 @@ export async function restore(options: RestoreOptions, terminal: Terminal): Prom
  */
 async function restoreFolder(folder: string, options: RestoreOptions, terminal: Terminal) {
   const files = (await listBackups(folder)).reverse()
-  if (files.length === 0)
-    throw new CommandError(`${folder}: has no file of "weir backup"`, { exit: 'configuration' })
+  if (files.length === 0) {
+    const message = `${folder}: has no file named weir-TIME.backup: give another folder, or the path of a file`
+    throw new CommandError(message, { exit: 'configuration' })
+  }
   let exit: ExitCode = 'ok'
   let later: BackupDescription | undefined
   for (const file of files) {
