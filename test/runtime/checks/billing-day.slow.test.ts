@@ -274,6 +274,30 @@ describe('a change of the plan in mid-month', () => {
     expect(await quotaOf(cluster, upgraded)).toBe(`${count === 'apart' ? 7 : 307} until 2027-04-10`)
   })
 
+  test.each([
+    ['500/h', 'the same nodes'],
+    ['500/d', 'new nodes'],
+    ['500/day', 'the same nodes'],
+    ['500/day', 'new nodes'],
+  ])('to %s counts only recent use against it, on %s', async (rate, nodes) => {
+    const tiers = {
+      free: { limits: [{ rate: '10/s' }, { rate: '1000/month' }] },
+      pro: { limits: [{ rate }, { rate: '100000/month' }] },
+    }
+    const cluster = await MemoryCluster.start(2, { ...planRules(), tiers })
+    const useFree = (cost: number) => cluster.check(planCheck('acme', 'free', '2026-05-10', cost))
+    await skipTo(cluster, '2027-03-12')
+    for (let second = 0; second < 60; second++) {
+      await useFree(10)
+      await cluster.pause(1_100)
+    }
+    await skipTo(cluster, '2027-03-20T12:00:00Z')
+    await useFree(7)
+    if (nodes === 'new nodes') await replaceAll(cluster)
+    const { allowed, usage } = await cluster.check(planCheck('acme', 'pro', '2026-05-10', 1))
+    expect([allowed, usage?.map(({ used }) => used)]).toEqual([true, [8, 608]])
+  })
+
   test('from a plan without a quota does not move the renewal', async () => {
     const cluster = await MemoryCluster.start(
       3,

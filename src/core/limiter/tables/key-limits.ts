@@ -1,5 +1,5 @@
 import { BLOCK_LIMITS_MAX } from '../../../../crdt/counts.ts'
-import { readableBy } from '../adjustments/permits.ts'
+import { countsPermits, readableBy } from '../adjustments/permits.ts'
 import { historyOf, isHistory } from '../algorithms/history.ts'
 import { neededMs, rememberedMs, sliceLengthMs } from '../changes/source-limit.ts'
 import { createLimit, type Limit, SLICES_PER_REFILL } from '../limit.ts'
@@ -9,6 +9,8 @@ import { unknownLimit } from './shared-table.ts'
 
 /** Shared tables have up to twice as long slices: see `createLimit`. */
 const SHARED_SLICES_PER_REFILL_MIN = SLICES_PER_REFILL / 2
+/** A limit that recovers within this time may start too strict after a change of the plan. */
+const QUICK_RECOVERY_MS = 60_000
 
 /**
  * The limits of a key with individual limits. If the rule's own limits remember use for longer, the
@@ -44,6 +46,26 @@ export function limitsWithHistories(
     shared.push(historyOf(unknownLimit(other.policy, gossipIntervalMs)))
   }
   return shared
+}
+
+/**
+ * The limits of these plans for which keys with a billing day keep a history, one of each slicing. The
+ * counts of a period do not show when they were used. So after an upgrade to 500 a day, all use of
+ * the month would count as that of today.
+ */
+export function slowRatesOfPlans(
+  plans: readonly (readonly LimitPolicy[])[],
+  gossipIntervalMs: number,
+): readonly Limit[] {
+  const isBilled = ({ algorithm }: LimitPolicy) =>
+    algorithm?.type === 'calendar-window' && algorithm.calendar.billing !== undefined
+  if (!plans.some((plan) => plan.some(isBilled))) return []
+  const rates = plans
+    .flatMap((plan) => plan.filter((policy) => !isBilled(policy)))
+    .map((policy) => createLimit(policy, gossipIntervalMs, true))
+    .filter((limit) => !countsPermits(limit) && neededMs(limit) > QUICK_RECOVERY_MS)
+    .sort((a, b) => neededMs(a) - neededMs(b))
+  return [...new Map(rates.map((limit) => [limit.sliceMs, limit])).values()]
 }
 
 /** Whether `variant` consists of `limits` and further histories. */

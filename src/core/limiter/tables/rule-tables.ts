@@ -30,6 +30,7 @@ import {
   limitsOfKey,
   limitsWithHistories,
   longestOf,
+  slowRatesOfPlans,
 } from './key-limits.ts'
 import { limitsInOrderOf, type Roles, rolesOf, withRoles } from './limit-roles.ts'
 import { limitsName, limitsOfName } from './limits-name.ts'
@@ -93,6 +94,8 @@ export class RuleTables implements KeyTables {
    * used meanwhile.
    */
   #formerLimits: readonly FormerLimit[] = []
+  /** See `slowRatesOfPlans`. */
+  #ratesOfPlans: readonly Limit[] = []
   /** The stores of all tables. */
   #stores: readonly KeyStore[] = []
   /** For each store, the variants of it that also have histories. */
@@ -175,9 +178,10 @@ export class RuleTables implements KeyTables {
   }
 
   #prepare(): void {
-    for (const policies of this.own.rule.individualLimits ?? []) {
-      this.#tableFor(this.#createLimits(policies))
-    }
+    const { limits, individualLimits = [] } = this.own.rule
+    for (const policies of individualLimits) this.#tableFor(this.#createLimits(policies))
+    const plans = [limits, ...individualLimits]
+    this.#ratesOfPlans = slowRatesOfPlans(plans, this.#options.gossipIntervalMs)
     this.#listStores()
   }
 
@@ -337,20 +341,23 @@ export class RuleTables implements KeyTables {
   /**
    * Returns `store`, or a variant of it with histories. The key needs these if it has used tokens
    * under other limits that remember for longer or in shorter slices. Those limits may apply again,
-   * and must then know what was used meanwhile.
+   * and must then know what was used meanwhile. The same holds for the rates of other plans.
    */
   #withHistory(store: KeyStore, others: readonly TableRow[], nowMs: number): KeyStore {
     if (this.own.isLocalMode) return store
     const former = this.#formerLimits.filter(({ untilMs }) => nowMs < untilMs)
     const formerLimits = former.map(({ limit }) => limit)
     const longest = longestOf([...formerLimits, ...others.flatMap((other) => other.store.limits)])
-    if (longest === undefined) return store
+    if (longest === undefined && this.#ratesOfPlans.length === 0) return store
     const inUse = this.#stores.filter(({ table }) => table.keyCount > 0).length
-    const returning = (inUse < TABLES_WITH_FINE_HISTORIES_MAX ? others : [])
+    const usedLimits = others
       .filter((other) => !this.#isFormer(other.store))
       .flatMap((other) => other.store.limits)
-      .filter((limit) => !knowUseFor(store.limits, limit))
-    if (forgetTooSoon(store.limits, longest)) returning.push(longest)
+    const wanted = [...usedLimits, ...this.#ratesOfPlans]
+    const returning = (inUse < TABLES_WITH_FINE_HISTORIES_MAX ? wanted : []).filter(
+      (limit) => !knowUseFor(store.limits, limit),
+    )
+    if (longest !== undefined && forgetTooSoon(store.limits, longest)) returning.push(longest)
     if (returning.length === 0) return store
     const limits = limitsWithHistories(store.limits, returning, this.#options.gossipIntervalMs)
     const known = this.#storesWithHistory.get(store) ?? []
