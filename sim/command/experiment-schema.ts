@@ -108,7 +108,7 @@ const rule = mapping('a rule with name and limits', {
   regions: Optional(words('lease', 'each')),
   local: Optional(flag),
   isInternal: Optional(flag),
-} satisfies FieldSchemas<Omit<Rule, 'isIdle' | 'hasUnknownLimits'>>)
+} satisfies FieldSchemas<Omit<Rule, 'isIdle' | 'hasUnknownLimits' | 'hasPlans'>>)
 const rules = list('a list of rules', rule)
 
 const network = mapping('a mapping of network options', {

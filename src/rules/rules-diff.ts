@@ -60,7 +60,8 @@ function describeChanges<Item>(
     if (previous === undefined) {
       const expiry = fields.get('expiry') ?? NEVER
       const until = expiry === NEVER ? '' : ` until ${expiry}`
-      changes.push(`${title(item)} is added: ${fields.get('limits')}${until}`)
+      const day = fields.has('billing day') ? `, billing day ${fields.get('billing day')}` : ''
+      changes.push(`${title(item)} is added: ${fields.get('limits')}${until}${day}`)
       continue
     }
     kept++

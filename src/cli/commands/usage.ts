@@ -24,7 +24,7 @@ export async function showUsage(options: UsageOptions, terminal: Terminal): Prom
 /** Nodes that have not said what keys have used. */
 export function printMissing(nodes: readonly string[], terminal: Terminal): void {
   if (nodes.length === 0) return
-  const why = 'they are not running, or store no usage because they have no --data-dir'
+  const why = 'they store no usage because they have no --data-dir, or are not running'
   terminal.printError(`without ${nodes.join(', ')}: ${why}`)
 }
 

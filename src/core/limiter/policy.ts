@@ -84,6 +84,8 @@ export interface Rule {
   readonly individualLimits?: readonly (readonly LimitPolicy[])[]
   /** Whether a check may also contain other limits. Default: no. */
   readonly acceptsLimits?: boolean
+  /** Keys change between the `individualLimits` in daily use, as customers change their plans. */
+  readonly hasPlans?: true
   /** A rule that Weir itself uses. No request may name it. */
   readonly isInternal?: true
   /** No check uses it at present. It keeps its counts, and passes them to nodes that join. */

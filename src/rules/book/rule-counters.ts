@@ -224,6 +224,7 @@ function addIndividualLimits(
     ...(coreRules.get(name) as Rule),
     ...(sets.size > 0 && { individualLimits: [...sets] }),
     ...(acceptsLimits && { acceptsLimits }),
+    ...((rule.billingDay !== undefined || countsTiersTogether(rule)) && { hasPlans: true }),
   })
 }
 

@@ -298,6 +298,24 @@ describe('a change of the plan in mid-month', () => {
     expect([allowed, usage?.map(({ used }) => used)]).toEqual([true, [8, 608]])
   })
 
+  test.each(['500/h', '500/day'])('to %s does so without a billing day, too', async (rate) => {
+    const tiers = {
+      free: { limits: [{ rate: '10/s' }, { rate: '1000/month' }] },
+      pro: { limits: [{ rate }, { rate: '100000/month' }] },
+    }
+    const rules = { ...planRules('UTC', { billing_day: undefined }), tiers }
+    const cluster = await MemoryCluster.start(2, rules)
+    await skipTo(cluster, '2027-03-12')
+    for (let second = 0; second < 60; second++) {
+      await cluster.check(planCheck('acme', 'free', '', 10))
+      await cluster.pause(1_100)
+    }
+    await skipTo(cluster, '2027-03-20T12:00:00Z')
+    await cluster.check(planCheck('acme', 'free', '', 7))
+    const { allowed, usage } = await cluster.check(planCheck('acme', 'pro', '', 1))
+    expect([allowed, usage?.map(({ used }) => used)]).toEqual([true, [8, 608]])
+  })
+
   test('from a plan without a quota does not move the renewal', async () => {
     const cluster = await MemoryCluster.start(
       3,

@@ -15,7 +15,7 @@ export function rowOf(limit: LimitView): string[] {
     target ?? '(unknown)',
     key ?? (target === undefined ? '(unknown)' : '*'),
     // A removal has the properties of what it removed.
-    removed ? '-' : limitsText(limits) + regionsText(limit),
+    removed ? '-' : limitsText(limits) + regionsText(limit) + billingText(limit),
     (removed ? undefined : expires) ?? '-',
     changed || '-',
     origin === 'file' ? 'rules file' : author || '-',
@@ -27,6 +27,10 @@ export function rowOf(limit: LimitView): string[] {
 function regionsText({ per, limits_per_region: besides }: LimitView): string {
   if (per !== undefined) return ' per region'
   return besides === undefined ? '' : `; ${limitsText(besides)} per region`
+}
+
+function billingText({ billing_day: day }: LimitView): string {
+  return day === undefined ? '' : `, billing day ${day}`
 }
 
 export function impactText({ keys, refused }: LimitImpact): string {

@@ -17,6 +17,7 @@ export interface LimitView {
   readonly key_hash?: string
   readonly tier?: string
   readonly limits?: unknown
+  readonly billing_day?: string
   readonly reason: string
   readonly author: string
   /** When it was changed, in UTC. */

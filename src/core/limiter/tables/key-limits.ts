@@ -11,6 +11,8 @@ import { unknownLimit } from './shared-table.ts'
 const SHARED_SLICES_PER_REFILL_MIN = SLICES_PER_REFILL / 2
 /** A limit that recovers within this time may start too strict after a change of the plan. */
 const QUICK_RECOVERY_MS = 60_000
+/** Months and years are quotas. Days and weeks are rates here. */
+const QUOTA_PERIOD_MS_MIN = 28 * 86_400_000
 
 /**
  * The limits of a key with individual limits. If the rule's own limits remember use for longer, the
@@ -49,19 +51,19 @@ export function limitsWithHistories(
 }
 
 /**
- * The limits of these plans for which keys with a billing day keep a history, one of each slicing. The
- * counts of a period do not show when they were used. So after an upgrade to 500 a day, all use of
- * the month would count as that of today.
+ * The limits of these plans for which all keys keep a history, one of each slicing. The counts of a
+ * month do not show when they were used. So after an upgrade to 500 a day, all use of the month would
+ * count as that of today.
  */
 export function slowRatesOfPlans(
   plans: readonly (readonly LimitPolicy[])[],
   gossipIntervalMs: number,
 ): readonly Limit[] {
-  const isBilled = ({ algorithm }: LimitPolicy) =>
-    algorithm?.type === 'calendar-window' && algorithm.calendar.billing !== undefined
-  if (!plans.some((plan) => plan.some(isBilled))) return []
+  const isQuota = ({ algorithm, rate }: LimitPolicy) =>
+    algorithm?.type === 'calendar-window' && rate.periodMs >= QUOTA_PERIOD_MS_MIN
+  if (!plans.some((plan) => plan.some(isQuota))) return []
   const rates = plans
-    .flatMap((plan) => plan.filter((policy) => !isBilled(policy)))
+    .flatMap((plan) => plan.filter((policy) => !isQuota(policy)))
     .map((policy) => createLimit(policy, gossipIntervalMs, true))
     .filter((limit) => !countsPermits(limit) && neededMs(limit) > QUICK_RECOVERY_MS)
     .sort((a, b) => neededMs(a) - neededMs(b))

@@ -178,9 +178,9 @@ export class RuleTables implements KeyTables {
   }
 
   #prepare(): void {
-    const { limits, individualLimits = [] } = this.own.rule
+    const { limits, individualLimits = [], hasPlans } = this.own.rule
     for (const policies of individualLimits) this.#tableFor(this.#createLimits(policies))
-    const plans = [limits, ...individualLimits]
+    const plans = hasPlans ? [limits, ...individualLimits] : []
     this.#ratesOfPlans = slowRatesOfPlans(plans, this.#options.gossipIntervalMs)
     this.#listStores()
   }

@@ -208,7 +208,9 @@ describe('the usage for operators', () => {
       )
     expect((await set('api', '31.12.2026')).join()).toContain('is not a date')
     expect((await set('plain', '2026-12-31')).join()).toContain('give the rule billing_day')
-    await set('api', descriptors.since)
+    const shown = `billing day ${descriptors.since}`
+    expect((await set('api', descriptors.since)).join()).toContain(shown)
+    expect((await outputOf('limits', 'list', ...admin)).join()).toContain(shown)
     const answer = await post('/v1/check', { rule: 'api', key: 'acme', usage: true })
     expect(answer.json().usage).toEqual([quotaOf(1)])
     const exported = await node.admin.inject({ url: '/api/v1/rate-limits/export?format=csv' })
