@@ -15,10 +15,12 @@ async function install(name: string, version: string, printPath: string[]): Prom
 }
 
 playScenarios('weir/fetch on Bun', {
+  lacks: ['own connections'],
   command: async () => [await install('bun', '1', ['-p', 'process.execPath']), player, 'fetch'],
 })
 
 playScenarios('weir/fetch on Deno', {
+  lacks: ['own connections'],
   command: async () => {
     const deno = await install('deno', '2', ['eval', '-p', 'Deno.execPath()'])
     return [deno, 'run', '--quiet', '--no-lock', '--allow-all', player, 'fetch']

@@ -6,7 +6,10 @@ import { playScenarios } from './play-scenarios.ts'
 
 const player = join(import.meta.dirname, 'javascript-player.mjs')
 
-playScenarios('weir/fetch on Node', { command: async () => [process.execPath, player, 'fetch'] })
+playScenarios('weir/fetch on Node', {
+  command: async () => [process.execPath, player, 'fetch'],
+  lacks: ['own connections'],
+})
 
 test('the bundle of weir/fetch imports only its own files, and uses no global of Node', () => {
   const files = new Set(['./fetch.js'])

@@ -1,12 +1,13 @@
 // Plays the scenarios with `weir/client` or `weir/fetch`, as its argument says. See `player.ts`.
 
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync } from 'node:fs'
 import process from 'node:process'
 import { createInterface } from 'node:readline'
 
 const [, , name] = process.argv
 const { addressKey, createClient } = await import(`../../dist/bin/${name}.js`)
 let client
+const files = []
 
 /** The options of `weir/fetch` for a Unix socket or an own authority, as in its documentation. */
 async function transportOf([url = ''], ca) {
@@ -36,16 +37,40 @@ async function create({ urls, caFile, ...options }) {
   return {}
 }
 
-async function play({ op, ...fields }) {
-  if (op === 'create') return create(fields)
+async function many({ count, call, freezes }) {
+  const results = Array.from({ length: count }, () => resultOf(call))
+  if (freezes) process.kill(process.pid, 'SIGSTOP')
+  return { results: await Promise.all(results) }
+}
+
+function exhaust() {
+  try {
+    for (;;) files.push(openSync('/dev/null'))
+  } catch {
+    return {}
+  }
+}
+
+function release() {
+  for (const file of files.splice(0)) closeSync(file)
+  return {}
+}
+
+async function play({ op, timeoutMs, ...fields }) {
+  const own = { create, many, exhaust, release }[op]
+  if (own) return own(fields)
   if (op === 'address') return { key: addressKey(fields.address) }
-  const answer = await client[op === 'wait' ? 'slot' : op](fields)
+  const signal = timeoutMs && AbortSignal.timeout(timeoutMs)
+  const answer = await client[op === 'wait' ? 'slot' : op](fields, { signal })
   return { ...answer, failure: answer.failure?.code }
 }
 
-for await (const line of createInterface({ input: process.stdin })) {
-  const result = await play(JSON.parse(line)).catch((error) => ({
-    error: error.code ?? error.message,
+function resultOf(command) {
+  return play(command).catch(({ name, code, message }) => ({
+    error: name === 'TimeoutError' ? 'timeout' : (code ?? message),
   }))
-  process.stdout.write(`${JSON.stringify(result)}\n`)
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  process.stdout.write(`${JSON.stringify(await resultOf(JSON.parse(line)))}\n`)
 }

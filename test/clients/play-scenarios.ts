@@ -2,13 +2,15 @@ import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, test } from 'vitest'
 import { releaseMissing } from '../e2e/upgrade/released-build.ts'
 import { Player } from './player.ts'
+import { type Ability, SCENARIOS } from './scenario.ts'
 import { ScenarioNodes } from './scenario-nodes.ts'
-import { SCENARIOS, type Transport } from './scenarios.ts'
+import './scenarios.ts'
+import './trouble-scenarios.ts'
 
 export interface PlayedClient {
   /** Installs or builds the player, and returns the words that start it: see `Player`. */
   command(): Promise<readonly string[]>
-  readonly lacks?: readonly Transport[]
+  readonly lacks?: readonly Ability[]
   /** The reason why this machine cannot run the client. */
   readonly skip?: string | undefined
 }

@@ -22,13 +22,29 @@ export interface PlayedCheck {
   readonly limits?: readonly { readonly rate: string; readonly burst?: number }[]
   readonly descriptors?: Readonly<Record<string, string>>
   readonly usage?: boolean
+  /** The caller gives up after this time, in the usual way of its language. The `error` is `timeout`. */
+  readonly timeoutMs?: number
 }
 
-/** `create` replaces the client of the player. */
+type Call = { readonly op: 'check' | 'wait' | 'reserve' } & (
+  | PlayedCheck
+  | { readonly all: readonly PlayedCheck[]; readonly maxWaitMs?: number }
+)
+
+/**
+ * - `create` replaces the client of the player.
+ * - `many` starts `count` calls at once. With `freezes`, the player then sends itself `SIGSTOP`, at once.
+ * - `exhaust` opens files until the system refuses one, and `release` closes them.
+ */
 export type Command =
   | ({ readonly op: 'create' } & ClientSettings)
-  | ({ readonly op: 'check' | 'wait' | 'reserve' } & PlayedCheck)
-  | { readonly op: 'settle'; readonly reservation: string | undefined; readonly cost: number }
+  | Call
+  | { readonly op: 'many'; readonly count: number; readonly call: Call; readonly freezes?: true }
+  | { readonly op: 'exhaust' | 'release' }
+  | ({ readonly op: 'settle'; readonly reservation: string | undefined } & (
+      | { readonly cost: number }
+      | { readonly costs: Readonly<Record<string, number>> }
+    ))
   | ({ readonly op: 'usage' } & UsageQuestion)
   | { readonly op: 'address'; readonly address: string }
 
@@ -45,6 +61,10 @@ export interface Result {
   /** `renews` is written from the client's own type for times. */
   readonly usage?: readonly LimitUsage[]
   readonly keys?: readonly KeyUsage[]
+  /** For `all`. Each has at least `remaining`. */
+  readonly steps?: readonly Result[]
+  /** For `many`. */
+  readonly results?: readonly Result[]
   /** The code of the failure. */
   readonly failure?: string
   /** The key of an address. */
@@ -52,6 +72,9 @@ export interface Result {
   /** The code of what was thrown, or else its message. */
   readonly error?: string
 }
+
+/** The open files that many systems allow a program. */
+const FILES_MAX = 1_024
 
 /**
  * A program that uses one client, in any language. It reads a command from each line of its input,
@@ -62,8 +85,8 @@ export class Player {
   readonly #lines: AsyncIterator<string>
   #log = ''
 
-  private constructor([program = '', ...args]: readonly string[]) {
-    this.#process = spawn(program, args)
+  private constructor(command: readonly string[]) {
+    this.#process = spawn('sh', ['-c', `ulimit -n ${FILES_MAX} && exec "$@"`, 'sh', ...command])
     this.#process.stdin.on('error', () => undefined)
     this.#process.stderr.on('data', (bytes) => {
       this.#log += bytes
@@ -110,6 +133,26 @@ export class Player {
 
   usage(question: UsageQuestion): Promise<Result> {
     return this.play({ op: 'usage', ...question })
+  }
+
+  async many(count: number, call: Call): Promise<readonly Result[]> {
+    return (await this.play({ op: 'many', count, call })).results ?? []
+  }
+
+  /** The player starts the calls, and then does not run for about `frozenMs`. */
+  async manyAndFreeze(count: number, call: Call, frozenMs: number): Promise<readonly Result[]> {
+    const timer = setInterval(() => this.#process.kill('SIGCONT'), frozenMs)
+    try {
+      return (await this.play({ op: 'many', count, call, freezes: true })).results ?? []
+    } finally {
+      clearInterval(timer)
+    }
+  }
+
+  /** Returns a function for the lines that the player writes to its standard error from now on. */
+  watchLog(): () => string[] {
+    const start = this.#log.length
+    return () => this.#log.slice(start).split('\n')
   }
 
   /** Like a program that computes, the player notices nothing during `work`. */

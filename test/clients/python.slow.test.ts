@@ -18,7 +18,11 @@ async function command(script: string, ...words: string[]): Promise<string[]> {
 }
 
 // `AsyncClient` has the same logic, and plays them each night.
-playScenarios('Client of Python', { command: () => command('player.py', 'Client'), skip: noPython })
+playScenarios('Client of Python', {
+  command: () => command('player.py', 'Client'),
+  lacks: ['timeouts'],
+  skip: noPython,
+})
 
 describe('the storage for limits, beside its memory storage', () => {
   const seed = process.env.MODEL_SEED ?? '1'

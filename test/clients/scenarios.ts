@@ -3,51 +3,13 @@
 
 import { createHash } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
-import { expect, onTestFinished } from 'vitest'
+import { expect } from 'vitest'
 import { fetchJson } from '../support/http/json-requests.ts'
-import { endNode, type RealNode } from '../support/processes/real-node.ts'
-import type { Player, Result } from './player.ts'
+import { endNode } from '../support/processes/real-node.ts'
+import type { Result } from './player.ts'
 import { type OwnResponse, RecordingProxy } from './recording-proxy.ts'
-import { type ScenarioNodes, WIDE_RULE } from './scenario-nodes.ts'
-
-export type Transport = 'unix' | 'tls'
-
-interface Stage {
-  readonly player: Player
-  readonly nodes: ScenarioNodes
-  /** The healthy node. */
-  readonly node: RealNode
-  /** No other scenario uses it. */
-  readonly key: string
-}
-
-interface Scenario {
-  readonly title: string
-  /** A transport of the client, or a release in the history. */
-  readonly needs: Transport | '0.4.0' | undefined
-  play(stage: Stage): Promise<void>
-}
-
-export const SCENARIOS: Scenario[] = []
-
-function scenario(title: string, play: Scenario['play'], needs?: Scenario['needs']): void {
-  SCENARIOS.push({ title, play, needs })
-}
-
-/** What the node itself says about a key of the rule `hundred`. */
-async function remainingAt({ url }: RealNode, key: string): Promise<number | undefined> {
-  const answer: Result = await fetchJson(`${url}/v1/check`, { rule: 'hundred', key, cost: 0 })
-  return answer.remaining
-}
-
-function hang({ process }: RealNode): void {
-  process.kill('SIGSTOP')
-  onTestFinished(() => void process.kill('SIGCONT'))
-}
-
-function failedOpen(failure: string) {
-  return { allowed: true, reason: 'fallback_open', retryAfterMs: 0, failure }
-}
+import { failedOpen, hang, remainingAt, scenario } from './scenario.ts'
+import { WIDE_RULE } from './scenario-nodes.ts'
 
 // Options
 
@@ -132,6 +94,39 @@ scenario('does not wait for a turn that comes too late', async ({ player, node, 
   await player.check({ rule: 'three', key, cost: 3 })
   const answer = await player.wait({ rule: 'three', key, maxWaitMs: 200 })
   expect(answer).toMatchObject({ allowed: false, reason: 'over_limit' })
+})
+
+// Several rules
+
+scenario('checks several rules with one verdict', async ({ player, node, key }) => {
+  await player.create({ urls: [node.url] })
+  const all = [
+    { rule: 'hundred', key, cost: 10 },
+    { rule: 'three', key, cost: 2 },
+  ]
+  const allowed = await player.play({ op: 'check', all })
+  expect(allowed).toMatchObject({ allowed: true, steps: [{ remaining: 90 }, { remaining: 1 }] })
+  expect(allowed.headers?.['ratelimit-policy']).toMatch(/"hundred".*"three"/)
+  for (const op of ['check', 'reserve'] as const) {
+    expect(await player.play({ op, all })).toMatchObject({ allowed: false, reason: 'over_limit' })
+  }
+  expect(await player.play({ op: 'wait', all, maxWaitMs: 100 })).toMatchObject({ allowed: false })
+  expect(await remainingAt(node, key)).toBe(90)
+  const unknown = [...all, { rule: 'none', key }]
+  expect(await player.play({ op: 'check', all: unknown })).toEqual({ error: 'unknown_rule' })
+})
+
+scenario('reserves several rules, and settles each', async ({ player, node, key }) => {
+  await player.create({ urls: [node.url] })
+  const long = key.repeat(10)
+  const all = [
+    { rule: 'three', key: long },
+    { rule: 'hundred', key, cost: 40 },
+  ]
+  const { reservation } = await player.play({ op: 'reserve', all, maxWaitMs: 100 })
+  await player.play({ op: 'settle', reservation, costs: { hundred: 5 } })
+  expect(await remainingAt(node, key)).toBe(95)
+  expect(await player.check({ rule: 'three', key: long, cost: 0 })).toMatchObject({ remaining: 2 })
 })
 
 // Usage

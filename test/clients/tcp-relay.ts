@@ -1,0 +1,70 @@
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { onTestFinished } from 'vitest'
+
+interface Link {
+  readonly sockets: readonly [client: Socket, node: Socket]
+  isSilent: boolean
+}
+
+/** Passes on bytes, like a NAT or a Service of Kubernetes. It ends with the running test. */
+export class TcpRelay {
+  url = ''
+  /** Where new connections go. */
+  target: string
+  /** Each response is this much late. */
+  delayMs = 0
+  /** The most connections that were open at once. */
+  peak = 0
+  /** Called for all bytes of a client. */
+  onRequest: (() => void) | undefined
+  readonly #links = new Set<Link>()
+  readonly #server = createServer({ noDelay: true }, (client) => this.#link(client))
+
+  private constructor(target: string) {
+    this.target = target
+  }
+
+  static async start(target: string): Promise<TcpRelay> {
+    const relay = new TcpRelay(target)
+    const server = relay.#server.listen({ host: '127.0.0.1', port: 0, backlog: 2_048 })
+    await once(server, 'listening')
+    relay.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    onTestFinished(() => {
+      server.close()
+      for (const { sockets } of relay.#links) for (const socket of sockets) socket.destroy()
+    })
+    return relay
+  }
+
+  /** The open connections carry nothing any more, and are not closed. New ones work. */
+  forgetConnections(): void {
+    for (const link of this.#links) link.isSilent = true
+  }
+
+  #link(client: Socket): void {
+    const { hostname, port } = new URL(this.target)
+    const node = connect({ host: hostname, port: Number(port), noDelay: true })
+    const link: Link = { sockets: [client, node], isSilent: false }
+    this.peak = Math.max(this.peak, this.#links.add(link).size)
+    const toClient = (act: () => void) => {
+      if (link.isSilent) return
+      if (this.delayMs === 0) act()
+      else setTimeout(act, this.delayMs)
+    }
+    client
+      .on('data', (bytes) => {
+        this.onRequest?.()
+        if (!link.isSilent) node.write(bytes)
+      })
+      .on('error', () => undefined)
+      .on('close', () => {
+        this.#links.delete(link)
+        node.destroy()
+      })
+    node
+      .on('data', (bytes) => toClient(() => client.write(bytes)))
+      .on('error', () => undefined)
+      .on('close', () => toClient(() => client.end()))
+  }
+}
