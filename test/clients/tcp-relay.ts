@@ -2,9 +2,12 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { onTestFinished } from 'vitest'
 
+/** What happens to the next bytes of a connection that a NAT has forgotten. */
+export type Fate = 'silence' | 'a reset'
+
 interface Link {
   readonly sockets: readonly [client: Socket, node: Socket]
-  isSilent: boolean
+  fate?: Fate
 }
 
 /** Passes on bytes, like a NAT or a Service of Kubernetes. It ends with the running test. */
@@ -37,25 +40,26 @@ export class TcpRelay {
     return relay
   }
 
-  /** The open connections carry nothing any more, and are not closed. New ones work. */
-  forgetConnections(): void {
-    for (const link of this.#links) link.isSilent = true
+  /** The open connections carry nothing any more, and their clients do not know it. New ones work. */
+  forgetConnections(fate: Fate): void {
+    for (const link of this.#links) link.fate = fate
   }
 
   #link(client: Socket): void {
     const { hostname, port } = new URL(this.target)
     const node = connect({ host: hostname, port: Number(port), noDelay: true })
-    const link: Link = { sockets: [client, node], isSilent: false }
+    const link: Link = { sockets: [client, node] }
     this.peak = Math.max(this.peak, this.#links.add(link).size)
     const toClient = (act: () => void) => {
-      if (link.isSilent) return
+      if (link.fate !== undefined) return
       if (this.delayMs === 0) act()
       else setTimeout(act, this.delayMs)
     }
     client
       .on('data', (bytes) => {
         this.onRequest?.()
-        if (!link.isSilent) node.write(bytes)
+        if (link.fate === undefined) node.write(bytes)
+        else if (link.fate === 'a reset') client.resetAndDestroy()
       })
       .on('error', () => undefined)
       .on('close', () => {

@@ -33,15 +33,19 @@ async function fillPool(player: Player, relay: TcpRelay, key: string): Promise<v
 
 // Connections
 
-for (const count of [1, 10]) {
+for (const [fate, count] of [
+  ['silence', 1],
+  ['silence', 10],
+  ['a reset', 10],
+] as const) {
   scenario(
-    `needs one deadline to replace kept connections that fall silent, with ${count} at once`,
+    `replaces all kept connections when ${count} of them meet ${fate}`,
     async ({ player, node, key }) => {
       const relay = await TcpRelay.start(node.url)
       await player.create({ urls: [relay.url], deadlineMs: 1_500 })
       await fillPool(player, relay, key)
       expect(relay.peak).toBeGreaterThanOrEqual(20)
-      relay.forgetConnections()
+      relay.forgetConnections(fate)
       await player.many(count, checkOf(key))
       for (const op of ['check', 'reserve', 'check'] as const) {
         expect(troubleOf(await player.many(30, { ...checkOf(key), op }), 30)).toEqual([])

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
 import { FieldWarnings } from '../../base/options/field-warnings.ts'
 import type { UsageClient } from './client.ts'
@@ -12,7 +13,7 @@ import { type ClientTls, Connector } from './http/connector.ts'
 import { ENDPOINT_FORMAT } from './http/endpoint.ts'
 import { HttpPool } from './http/http-pool.ts'
 import { HttpClient } from './http-client.ts'
-import { HELD_CALLS_MAX, Upstream } from './routing/upstream.ts'
+import { Upstream } from './routing/upstream.ts'
 import { CheckPool } from './stream/check-pool.ts'
 
 export interface ClientOptions extends CommonClientOptions {
@@ -46,6 +47,19 @@ const CHECK_FIELDS = [
   'usage',
 ]
 
+const HELD_CALLS_MAX = 2_000
+
+/** Node has no function for this limit. Other systems than Linux let it have many files. */
+function openFilesMax(): number {
+  try {
+    const [, files] =
+      /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
+    return Number(files ?? Number.POSITIVE_INFINITY)
+  } catch {
+    return Number.POSITIVE_INFINITY
+  }
+}
+
 /**
  * Connects only when the first check is sent.
  *
@@ -54,10 +68,11 @@ const CHECK_FIELDS = [
 export function createClient(options: ClientOptions): UsageClient {
   assertOptions('createClient', options, CLIENT_OPTIONS)
   const { onFailure, deadlineMs, token } = readCommonOptions(options)
+  const heldCallsMax = Math.min(HELD_CALLS_MAX, Math.floor(openFilesMax() / 4))
   const upstreams = readEndpoints(options.url, ENDPOINT_FORMAT).map((endpoint) => {
     const connector = new Connector(endpoint, options.tls, token)
     const httpPool = new HttpPool(connector, deadlineMs)
-    const heldPool = new HttpPool(connector, deadlineMs, HELD_CALLS_MAX)
+    const heldPool = new HttpPool(connector, deadlineMs, heldCallsMax)
     return new Upstream({ httpPool, heldPool, checkPool: new CheckPool(httpPool, connector) })
   })
   return new HttpClient(upstreams, {
@@ -65,6 +80,7 @@ export function createClient(options: ClientOptions): UsageClient {
     deadlineMs,
     sha256: (text) => createHash('sha256').update(text).digest('hex'),
     isLongLived: true,
+    heldCallsMax,
     fieldWarnings: new FieldWarnings('client', CHECK_FIELDS),
   })
 }

@@ -36,12 +36,15 @@ export class LimiterFailure extends Error {
   readonly rejectedPriority: Priority | undefined
   /** Whether a node may have executed the request. */
   readonly mayBeCounted: boolean
+  /** The cause is in this program or in an old connection, so the node may well be healthy. */
+  readonly isLocal: boolean
 
   constructor(
     detail: string,
     options: {
       code: FailureCode
       mayBeCounted: boolean
+      isLocal?: boolean
       retryAfterMs?: number
       rejectedPriority?: Priority | undefined
       cause?: unknown
@@ -51,6 +54,7 @@ export class LimiterFailure extends Error {
     this.name = 'LimiterFailure'
     this.code = options.code
     this.mayBeCounted = options.mayBeCounted
+    this.isLocal = options.isLocal ?? false
     this.retryAfterMs = options.retryAfterMs ?? 0
     this.rejectedPriority = options.rejectedPriority
   }
@@ -85,9 +89,22 @@ function parseHttpDate(text: string, wallMs: number): number {
   return Date.parse(`${day}${lastYear - ((lastYear - Number(digits)) % 100)}${time}`)
 }
 
-export function connectionFailure(error: Error, mayBeCounted: boolean): LimiterFailure {
+/** `wasKept`: the connection has carried a request before, so a new one may work. */
+export function connectionFailure(
+  error: Error,
+  mayBeCounted: boolean,
+  wasKept = false,
+): LimiterFailure {
   const detail = `The connection to the limiter failed: ${errorMessage(error)}.`
-  return new LimiterFailure(detail, { code: 'unreachable', mayBeCounted, cause: error })
+  const isLocal = wasKept || isExhaustion(error)
+  return new LimiterFailure(detail, { code: 'unreachable', mayBeCounted, isLocal, cause: error })
+}
+
+const EXHAUSTION = /^E(?:MFILE|NFILE|NOBUFS|NOMEM|ADDRNOTAVAIL|BUSY)$|Too many open files/
+
+/** Whether this program or its machine has no files, ports or memory for a connection. */
+export function isExhaustion(error: Error): boolean {
+  return EXHAUSTION.test('code' in error ? String(error.code) : error.message)
 }
 
 function errorMessage(error: Error): string {

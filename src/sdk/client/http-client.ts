@@ -35,13 +35,15 @@ import type {
 import { type FailureCode, LimiterFailure } from './failure.ts'
 import { fittingKey, type Sha256 } from './keys.ts'
 import { fallbackKeys, type KeysAnswer, parseKeysAnswer } from './keys-answer.ts'
+import { OutageLog } from './outage-log.ts'
+import { isLikeNode } from './platform.ts'
 import { PRIORITIES } from './priority.ts'
 import { type CheckBody, firstStepOf, isJoint, probeBodyOf, toRequestBody } from './request-body.ts'
 import { NODE_TOO_OLD, WeirRequestError } from './request-error.ts'
 import { CIRCUIT_PROBE_MS } from './routing/circuit-breaker.ts'
 import { type Hold, type NodeRequest, sendWithFailover } from './routing/failover.ts'
 import { Router } from './routing/router.ts'
-import { HELD_CALLS_MAX, type Upstream } from './routing/upstream.ts'
+import type { Upstream } from './routing/upstream.ts'
 import { waitForSlot } from './wait-for-slot.ts'
 
 export interface HttpClientOptions {
@@ -50,10 +52,15 @@ export interface HttpClientOptions {
   readonly sha256: Sha256
   /**
    * Whether the program runs between its requests. Only then the client learns the owners of keys,
-   * and probes failed nodes in the background. A serverless host would cancel such a probe.
+   * and always probes failed nodes in the background. A serverless host would cancel such a probe.
    */
   readonly isLongLived: boolean
   readonly fieldWarnings?: FieldWarnings
+  /**
+   * Maximum number of calls that nodes hold until their turn. Each needs a connection. Further calls
+   * get an answer at once and ask again, so they lose their place in the order.
+   */
+  readonly heldCallsMax?: number
 }
 
 /** One call: its request, and the answer if the limiter fails. */
@@ -75,6 +82,8 @@ interface KeyCall<Fallback> extends Pick<Call<Fallback>, 'path' | 'isRepeatable'
 
 type ProbeRequest = Pick<NodeRequest<unknown>, 'path' | 'body'>
 
+/** A quarter of the open files that many systems allow a program. */
+const HELD_CALLS_DEFAULT = 256
 const NO_OPTIONS: CallOptions = {}
 const CHECK_PATH = '/v1/check'
 const RESERVE_PATH = '/v1/reserve'
@@ -91,6 +100,8 @@ export class HttpClient implements UsageClient {
   readonly #upstreams: readonly Upstream[]
   readonly #router: Router
   readonly #options: HttpClientOptions
+  readonly #outageLog: OutageLog
+  readonly #probesInBackground: boolean
   #running = 0
   #held = 0
   #onIdle: (() => void) | undefined
@@ -100,6 +111,9 @@ export class HttpClient implements UsageClient {
     this.#upstreams = upstreams
     this.#router = new Router(upstreams, options.isLongLived)
     this.#options = options
+    // While another node answers the call, a probe has time even if the host freezes the program afterwards.
+    this.#probesInBackground = options.isLongLived || (isLikeNode && upstreams.length > 1)
+    this.#outageLog = new OutageLog(options.onFailure)
   }
 
   check(check: Check | StepsCheck, options?: CallOptions): Promise<ClientAnswer> {
@@ -185,7 +199,8 @@ export class HttpClient implements UsageClient {
         isRepeatable: true,
         parse: ({ body }) => parseKeysAnswer(body, keys.length),
         probe: () => probeOf({ rule, key: keys?.[0] ?? '', descriptors, limits }),
-        fallback: (failure) => fallbackKeys(this.#fallback(rule, failure), keys.length),
+        fallback: (failure) =>
+          fallbackKeys(this.#fallback(rule, failure, keys.length), keys.length),
       },
       options,
     )
@@ -356,6 +371,7 @@ export class HttpClient implements UsageClient {
         // A held call that loses its node has almost certainly not had its turn yet.
         isRepeatable: isRepeatable || hold !== undefined,
         hold,
+        queueMs: waits && hold === undefined ? check.maxWaitMs : undefined,
         newField: newFieldOf(path, check),
         slot,
         parse: (reply, upstream) => {
@@ -374,7 +390,8 @@ export class HttpClient implements UsageClient {
   #holdOf(check: CheckBody, signal: AbortSignal | undefined): Hold | undefined {
     const { maxWaitMs = 0 } = check
     const mayWait = Number.isInteger(maxWaitMs) && maxWaitMs > 0 && maxWaitMs <= MAX_WAIT_MS
-    if (!mayWait || this.#held >= HELD_CALLS_MAX) return undefined
+    const { heldCallsMax = HELD_CALLS_DEFAULT } = this.#options
+    if (!mayWait || this.#held >= heldCallsMax) return undefined
     const bodyFor = (leftMs: number) =>
       JSON.stringify({ ...check, maxWaitMs: Math.min(leftMs, maxWaitMs) })
     return { maxWaitMs, bodyFor, signal }
@@ -391,7 +408,7 @@ export class HttpClient implements UsageClient {
     // The value usually comes from a header of the application's client, so a wrong one is no error.
     const traceparent = options.traceparent ? TRACEPARENT.exec(options.traceparent)?.[0] : undefined
     const sendOptions = { deadlineMs: this.#options.deadlineMs, priority, traceparent }
-    const onProbe = this.#options.isLongLived
+    const onProbe = this.#probesInBackground
       ? (upstream: Upstream) => this.#probe(upstream, call.probe())
       : undefined
     const candidates = this.#router.candidates(call.slot, priority, onProbe)
@@ -402,6 +419,7 @@ export class HttpClient implements UsageClient {
       sendWithFailover(call, candidates, sendOptions, {
         resolve: (value) => {
           this.#onEnd(held)
+          this.#outageLog.onAnswer()
           resolve(value)
         },
         reject: (error) => {
@@ -459,8 +477,9 @@ export class HttpClient implements UsageClient {
     return this.#fallback(rule, new LimiterFailure(detail, { code, mayBeCounted: false }))
   }
 
-  #fallback(rule: string, { code, message }: LimiterFailure): FallbackAnswer {
-    const failure = { code, detail: message }
+  #fallback(rule: string, cause: LimiterFailure, checks = 1): FallbackAnswer {
+    this.#outageLog.onFallback(cause, checks)
+    const failure = { code: cause.code, detail: cause.message }
     if (this.#options.onFailure === 'open') {
       return { allowed: true, rule, reason: 'fallback_open', retryAfterMs: 0, failure }
     }

@@ -5,19 +5,40 @@ import { type Outcome, toOutcome } from '../client/http/outcome.ts'
 import {
   BODY_BYTES_MAX,
   type HttpRequest,
+  isOwnDelay,
   type PendingRequest,
   type RequestPool,
 } from '../client/http/request-pool.ts'
+import { isLikeNode } from '../client/platform.ts'
 import { PRIORITY_HEADER } from '../client/priority.ts'
 
 type Fetch = (url: string, init: RequestInit) => Promise<Response>
+
+/** Further requests wait, unless the node holds them. Each needs a connection, and so a file. */
+const RUNNING_MAX = 192
+/** A node closes a connection that has been idle for 72 s. */
+const KEPT_MS = 75_000
+
+interface Running {
+  readonly controller: AbortController
+  /** That of the pool when it has started. */
+  readonly generation: number
+  readonly mayBeOnKept: boolean
+}
 
 /** Sends requests to one node with `fetch`, which keeps the connections. */
 export class FetchPool implements RequestPool {
   readonly #origin: string
   readonly #token: string | undefined
   readonly #fetch: Fetch | undefined
-  readonly #running = new Map<PendingRequest, AbortController>()
+  readonly #running = new Map<PendingRequest, Running>()
+  readonly #waiting = new Set<PendingRequest>()
+  #unheld = 0
+  /** How many connections `fetch` may have kept, and when so many were last in use. */
+  #kept = 0
+  #keptMs = 0
+  #generation = 0
+  #heardMs = Number.NEGATIVE_INFINITY
 
   constructor(origin: string, token: string | undefined, ownFetch: Fetch | undefined) {
     this.#origin = origin
@@ -26,27 +47,87 @@ export class FetchPool implements RequestPool {
   }
 
   post(request: PendingRequest): void {
+    // Other platforms limit connections by themselves, and let no request start the work of another.
+    if (request.isHeld || !isLikeNode || this.#unheld < RUNNING_MAX) this.#start(request)
+    else {
+      request.hasQueued = true
+      this.#waiting.add(request)
+    }
+  }
+
+  cancel(request: PendingRequest): void {
+    this.#waiting.delete(request)
+    this.#running.get(request)?.controller.abort()
+    this.#remove(request)
+  }
+
+  onSilence(request: PendingRequest): boolean {
+    return !isOwnDelay(request, this.#heardMs) && !this.#distrustIfKept(request)
+  }
+
+  destroy(): void {
+    this.#waiting.clear()
+    for (const request of this.#running.keys()) this.cancel(request)
+  }
+
+  #start(request: PendingRequest): void {
     const controller = new AbortController()
-    this.#running.set(request, controller)
+    const mayBeOnKept = this.#kept > 0 && performance.now() - this.#keptMs < KEPT_MS
+    this.#running.set(request, { controller, generation: this.#generation, mayBeOnKept })
+    if (!request.isHeld) this.#unheld += 1
     // Otherwise `fetch` may choose a connection that was closed while the program was busy.
     const later = needsBlob(request) ? afterPause : afterPendingInput
     later(() => {
       if (!this.#running.has(request)) return
       request.isSent = true
-      request.sentMs = performance.now()
       void this.#send(request, controller.signal).then((outcome) => {
-        if (this.#running.delete(request)) request.onEnd(outcome)
+        if (this.#remove(request)) request.onEnd(outcome)
       })
     })
   }
 
-  cancel(request: PendingRequest): void {
-    this.#running.get(request)?.abort()
-    this.#running.delete(request)
+  #remove(request: PendingRequest): boolean {
+    if (!this.#running.delete(request)) return false
+    if (request.isHeld) return true
+    this.#unheld -= 1
+    const [next] = this.#waiting
+    if (next !== undefined && this.#waiting.delete(next)) this.#start(next)
+    return true
   }
 
-  destroy(): void {
-    for (const request of this.#running.keys()) this.cancel(request)
+  #onResponse(): void {
+    const nowMs = performance.now()
+    this.#heardMs = nowMs
+    if (this.#running.size < this.#kept && nowMs - this.#keptMs < KEPT_MS) return
+    this.#kept = this.#running.size
+    this.#keptMs = nowMs
+  }
+
+  /**
+   * The request has failed. Returns whether a kept connection may have carried it. `fetch` cannot close
+   * the other ones, so each gets a request without effect. That keeps checks off a silent connection, and
+   * closes it in the end.
+   */
+  #distrustIfKept(request: PendingRequest): boolean {
+    const running = this.#running.get(request)
+    if (running?.mayBeOnKept !== true) return false
+    if (running.generation !== this.#generation) return true
+    // `fetch` opens some more than it needs, because a connection is free only after its response.
+    const idle = isLikeNode ? Math.floor(1.5 * this.#kept) - this.#running.size : 0
+    this.#generation += 1
+    this.#kept = 0
+    for (let sent = 0; sent < idle; sent++) void this.#occupyConnection(request.timeoutMs)
+    return true
+  }
+
+  async #occupyConnection(timeoutMs: number): Promise<void> {
+    const send = this.#fetch ?? fetch
+    const init = { redirect: 'manual', signal: AbortSignal.timeout(timeoutMs) } as const
+    try {
+      await textOf(await send(`${this.#origin}/livez`, init))
+    } catch {
+      // The connection is closed, which is the purpose.
+    }
   }
 
   async #send(request: PendingRequest, signal: AbortSignal): Promise<Outcome> {
@@ -61,12 +142,15 @@ export class FetchPool implements RequestPool {
       })
       const headers = Object.fromEntries(response.headers)
       const text = await textOf(response)
+      this.#onResponse()
       return toOutcome({ status: response.status, headers, text }, request.newField)
     } catch (error) {
       // The error of Node only says "fetch failed".
       const root = error instanceof Error && error.cause instanceof Error ? error.cause : error
       const cause = root instanceof Error ? root : new Error(String(root))
-      return connectionFailure(cause, !isConnectError(error) && !isConnectError(cause))
+      const isSent = !isConnectError(error) && !isConnectError(cause)
+      const wasKept = isSent && !signal.aborted && this.#distrustIfKept(request)
+      return connectionFailure(cause, isSent, wasKept)
     }
   }
 

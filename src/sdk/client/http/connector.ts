@@ -1,6 +1,7 @@
 import { connect, isIP, type OnReadOpts, Socket, type TcpNetConnectOpts } from 'node:net'
 import { createSecureContext, type SecureContext, connect as tlsConnect } from 'node:tls'
 import type { Endpoint } from './endpoint.ts'
+import { lookupWithMemory } from './name-lookup.ts'
 
 /** The TLS files of the client, as text in PEM. */
 export interface ClientTls {
@@ -17,6 +18,20 @@ export interface ClientTls {
  */
 const received = Buffer.allocUnsafeSlow(64 * 1024)
 
+/**
+ * No connection takes a request after this time. Otherwise a busy one would stay with a node that a
+ * proxy or a Service has removed.
+ */
+const CONNECTION_AGE_MS_MAX = 15_000
+/** Connections end up to this much sooner, so that they are not all replaced at once. */
+const AGE_SPREAD_MS = 3_000
+
+/** For how long one connection may take requests. */
+export interface Lifetime {
+  readonly endMs: number
+  readonly generation: number
+}
+
 /** Opens connections to one address. */
 export class Connector {
   /** The header fields of every request, each with its line end. */
@@ -29,6 +44,7 @@ export class Connector {
   readonly #address: TcpNetConnectOpts
   readonly #tls: ClientTls
   #secureContext: SecureContext | undefined
+  #generation = 0
 
   constructor({ origin, socketPath }: Endpoint, tls: ClientTls = {}, token?: string) {
     const { protocol, host, hostname, port } = new URL(origin)
@@ -44,8 +60,24 @@ export class Connector {
       host: address,
       port: Number(port) || (isSecure ? 443 : 80),
       noDelay: true,
+      lookup: lookupWithMemory(),
     }
     this.#tls = tls
+  }
+
+  /** For a connection that has opened now. */
+  beginLifetime(nowMs: number): Lifetime {
+    const endMs = nowMs + CONNECTION_AGE_MS_MAX - Math.random() * AGE_SPREAD_MS
+    return { endMs, generation: this.#generation }
+  }
+
+  allows({ endMs, generation }: Lifetime, nowMs: number): boolean {
+    return nowMs < endMs && generation === this.#generation
+  }
+
+  /** A kept connection has failed. Gives up all open ones, unless that was done since it opened. */
+  distrust({ generation }: Lifetime): void {
+    if (generation === this.#generation) this.#generation += 1
   }
 
   /** The socket emits all errors, also those of the TLS files. The bytes for `onData` are valid until it returns. */

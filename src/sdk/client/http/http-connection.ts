@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 import { STREAM_HEADER, STREAM_PROTOCOL } from '../../../protocols/http/stream/protocol.ts'
-import { QUIET_MS_MAX } from '../event-loop.ts'
+import { QUIET_MS_MAX, Timeout } from '../event-loop.ts'
 import { PRIORITY_HEADER } from '../priority.ts'
-import type { Connector } from './connector.ts'
+import type { Connector, Lifetime } from './connector.ts'
 import type { HttpRequest } from './request-pool.ts'
 import { type HttpResponse, ResponseParser } from './response-parser.ts'
 
@@ -16,11 +16,16 @@ export interface ConnectionListener {
 
 /** One connection, with one request at a time. */
 export class HttpConnection {
+  /** Whether it has waited for a request. */
+  wasIdle = false
   readonly #socket: Socket
-  readonly #headerLines: string
+  readonly #connector: Connector
   readonly #listener: ConnectionListener
   readonly #connectMs: number
-  #connectTimer: NodeJS.Timeout | undefined
+  #connectTimer: Timeout | undefined
+  /** Present when it is open. */
+  #lifetime: Lifetime | undefined
+  #requests = 0
   /** Present while a response is expected. */
   #parser: ResponseParser | undefined
   #reusableUntilMs = Number.POSITIVE_INFINITY
@@ -28,7 +33,7 @@ export class HttpConnection {
   #isClosed = false
 
   constructor(connector: Connector, connectMs: number, listener: ConnectionListener) {
-    this.#headerLines = connector.headerLines
+    this.#connector = connector
     this.#connectMs = connectMs
     this.#listener = listener
     this.#socket = connector.open((bytes) => this.#onData(bytes))
@@ -42,9 +47,18 @@ export class HttpConnection {
       .on('close', () => this.#onEnd())
   }
 
-  /** False if the server may close the connection before it reads another request. */
+  /** False if it is too old, or the server may close it before it reads another request. */
   isReusable(nowMs: number): boolean {
-    return nowMs < this.#reusableUntilMs
+    return (
+      nowMs < this.#reusableUntilMs && this.#connector.allows(this.#lifetime as Lifetime, nowMs)
+    )
+  }
+
+  /** Its request has failed. Returns whether it was a kept connection, and then gives up all of them. */
+  distrustIfKept(): boolean {
+    const wasKept = this.#requests > 1 || this.wasIdle
+    if (wasKept) this.#connector.distrust(this.#lifetime as Lifetime)
+    return wasKept
   }
 
   /** Whether the server may have closed it without this program having noticed. */
@@ -58,26 +72,28 @@ export class HttpConnection {
     const priorityLine = priority === undefined ? '' : `${PRIORITY_HEADER}: ${priority}\r\n`
     const waitLine = isHeld ? 'weir-wait: true\r\n' : ''
     this.#parser = new ResponseParser()
+    this.#requests += 1
     this.#socket.write(
-      `POST ${path} HTTP/1.1\r\n${this.#headerLines}content-type: application/json\r\nweir-timeout-ms: ${timeoutMs}\r\n${priorityLine}${waitLine}${traceLine}${streamLine}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+      `POST ${path} HTTP/1.1\r\n${this.#connector.headerLines}content-type: application/json\r\nweir-timeout-ms: ${timeoutMs}\r\n${priorityLine}${waitLine}${traceLine}${streamLine}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
     )
   }
 
   destroy(): void {
     this.#isClosed = true
-    clearTimeout(this.#connectTimer)
+    this.#connectTimer?.cancel()
     this.#socket.destroy()
   }
 
   #limitTime(): void {
     if (this.#isClosed) return
-    this.#connectTimer = setTimeout(() => {
+    this.#connectTimer = new Timeout(performance.now(), this.#connectMs, () => {
       this.#fail(new Error(`no connection within ${this.#connectMs} ms`))
-    }, this.#connectMs)
+    })
   }
 
   #onOpen(): void {
-    clearTimeout(this.#connectTimer)
+    this.#connectTimer?.cancel()
+    this.#lifetime = this.#connector.beginLifetime(performance.now())
     // An idle connection does not keep the program running. Requests have a timer of their caller.
     this.#socket.unref()
     this.#listener.onOpen(this)

@@ -1,10 +1,10 @@
 import { STREAM_HEADER, STREAM_PROTOCOL } from '../../../protocols/http/stream/protocol.ts'
 import { afterPendingInput } from '../event-loop.ts'
-import { connectionFailure } from '../failure.ts'
+import { connectionFailure, isExhaustion } from '../failure.ts'
 import type { Connector } from './connector.ts'
 import { type ConnectionListener, HttpConnection } from './http-connection.ts'
 import { toOutcome } from './outcome.ts'
-import type { PendingRequest, RequestPool } from './request-pool.ts'
+import { isOwnDelay, type PendingRequest, type RequestPool } from './request-pool.ts'
 import type { HttpResponse } from './response-parser.ts'
 
 /**
@@ -27,6 +27,7 @@ export class HttpPool implements RequestPool, ConnectionListener {
   readonly #idle: HttpConnection[] = []
   readonly #waiting = new Set<PendingRequest>()
   #offerMs = Number.NEGATIVE_INFINITY
+  #heardMs = Number.NEGATIVE_INFINITY
 
   constructor(connector: Connector, connectMs: number, connectionsMax = CONNECTIONS_MAX) {
     this.#connectionsMax = connectionsMax
@@ -50,18 +51,18 @@ export class HttpPool implements RequestPool, ConnectionListener {
     }
     this.#waiting.add(request)
     if (connection === undefined) this.#openConnections()
-    else this.#useIfOpen(connection, request)
+    else this.#useIfOpen(connection)
+    request.hasQueued ||= this.#waiting.size > this.#opening.size + this.#doubted.size
   }
 
   /**
    * After a request is written, the end of the connection does not say whether it was executed. So
    * the end must be noticed before. The request then gets a new connection.
    */
-  #useIfOpen(connection: HttpConnection, request: PendingRequest): void {
+  #useIfOpen(connection: HttpConnection): void {
     this.#doubted.add(connection)
     afterPendingInput(() => {
-      request.sentMs ||= performance.now()
-      if (this.#doubted.delete(connection)) this.#onFree(connection)
+      if (this.#doubted.delete(connection)) this.#onUsed(connection, performance.now())
     })
   }
 
@@ -72,6 +73,12 @@ export class HttpPool implements RequestPool, ConnectionListener {
     if (connection === undefined || !this.#busy.delete(connection)) return
     connection.destroy()
     this.#openConnections()
+  }
+
+  onSilence(request: PendingRequest): boolean {
+    if (isOwnDelay(request, this.#heardMs)) return false
+    const { connection } = request
+    return !(connection instanceof HttpConnection && connection.distrustIfKept())
   }
 
   destroy(): void {
@@ -88,12 +95,9 @@ export class HttpPool implements RequestPool, ConnectionListener {
   onResponse(connection: HttpConnection, response: HttpResponse): void {
     const request = this.#busy.get(connection)
     this.#busy.delete(connection)
-    if (response.headers[STREAM_HEADER] === STREAM_PROTOCOL) this.#offerMs = performance.now()
-    if (response.reusableMs > 0) this.#onFree(connection)
-    else {
-      connection.destroy()
-      this.#openConnections()
-    }
+    this.#heardMs = performance.now()
+    if (response.headers[STREAM_HEADER] === STREAM_PROTOCOL) this.#offerMs = this.#heardMs
+    this.#onUsed(connection, this.#heardMs)
     request?.onEnd(toOutcome(response, request.newField))
   }
 
@@ -103,12 +107,25 @@ export class HttpPool implements RequestPool, ConnectionListener {
     this.#doubted.delete(connection)
     const sent = this.#busy.get(connection)
     this.#busy.delete(connection)
+    if (isExhaustion(error) && this.#busy.size + this.#doubted.size > 0) {
+      // The program has no file for a further connection, so requests share those that exist.
+      if (this.#opening.delete(connection)) return
+    }
     // Each waiting request has opened one connection, and does not wait for more than one to fail.
     const unsent = this.#opening.delete(connection) ? first(this.#waiting) : undefined
     if (unsent !== undefined) this.#waiting.delete(unsent)
+    const wasKept = sent !== undefined && connection.distrustIfKept()
     this.#openConnections()
     const request = sent ?? unsent
-    request?.onEnd(connectionFailure(error, sent !== undefined))
+    request?.onEnd(connectionFailure(error, sent !== undefined, wasKept))
+  }
+
+  #onUsed(connection: HttpConnection, nowMs: number): void {
+    if (connection.isReusable(nowMs)) this.#onFree(connection)
+    else {
+      connection.destroy()
+      this.#openConnections()
+    }
   }
 
   #onFree(connection: HttpConnection): void {
@@ -116,8 +133,10 @@ export class HttpPool implements RequestPool, ConnectionListener {
     if (request !== undefined) {
       this.#waiting.delete(request)
       this.#send(connection, request)
-    } else if (this.#idle.length < CONNECTIONS_MAX) this.#idle.push(connection)
-    else connection.destroy()
+    } else if (this.#idle.length < CONNECTIONS_MAX) {
+      connection.wasIdle = true
+      this.#idle.push(connection)
+    } else connection.destroy()
   }
 
   #send(connection: HttpConnection, request: PendingRequest): void {

@@ -31,11 +31,17 @@ export interface PendingRequest extends HttpRequest {
   /** What carries it. Destroying that ends only this request. */
   connection?: { destroy(): void } | undefined
   /** In place of `connection`, if a stream has taken it. */
-  stream?: Pick<RequestPool, 'cancel'> | undefined
+  stream?: Pick<RequestPool, 'cancel' | 'onSilence'> | undefined
   /** Present when the stream has sent it. */
   streamId?: number | undefined
-  /** When it was sent, if it had to wait for the end of a turn of the event loop. */
-  sentMs?: number
+  /** It has found the pool full, and has waited for other requests of this program. */
+  hasQueued?: boolean
+}
+
+/** Whether a request has lost its time in the queue of a pool, which last had a response at `heardMs`. */
+export function isOwnDelay(request: PendingRequest, heardMs: number): boolean {
+  if (!request.hasQueued) return false
+  return !request.isSent || performance.now() - heardMs < request.timeoutMs
 }
 
 export interface RequestPool {
@@ -43,6 +49,11 @@ export interface RequestPool {
   post(request: PendingRequest): void
   /** The node may still execute a request that was sent. */
   cancel(request: PendingRequest): void
+  /**
+   * The request has had its time. If a kept connection has carried it, the pool gives up all kept ones,
+   * because a NAT or a lost machine silences them together. Returns whether the node is to blame.
+   */
+  onSilence(request: PendingRequest): boolean
   /** Closes all connections. */
   destroy(): void
 }

@@ -1,4 +1,4 @@
-import { afterPendingInput } from '../event-loop.ts'
+import { Timeout } from '../event-loop.ts'
 import { LimiterFailure } from '../failure.ts'
 import type { Outcome, Reply } from '../http/outcome.ts'
 import type { PendingRequest, RequestPool } from '../http/request-pool.ts'
@@ -19,6 +19,8 @@ export interface NodeRequest<Result> {
   readonly fitsStream?: boolean | undefined
   /** Present if the node holds the request until its turn. */
   readonly hold?: Hold | undefined
+  /** How much longer than its deadline it may wait for a free connection. */
+  readonly queueMs?: number | undefined
   /** A field of the body, or the path, that nodes of earlier releases reject. Then the next node is asked. */
   readonly newField?: string | undefined
   /** @throws LimiterFailure if this is not the response of a node. */
@@ -103,8 +105,8 @@ class Failover<Result> {
   #pending: readonly Attempt[] = NO_ATTEMPTS
   /** The node that was asked last, while it has time to respond before the next one is asked. */
   #latest: Upstream | undefined
-  #timer: ReturnType<typeof setTimeout> | undefined
-  #timerStartMs = 0
+  #timer: Timeout | undefined
+  #queuedMs = 0
   #isFirstNode = true
   /** The error of a node that may be too old for the request. */
   #tooOld: WeirRequestError | undefined
@@ -161,7 +163,7 @@ class Failover<Result> {
       connection: undefined,
       stream: undefined,
       streamId: undefined,
-      sentMs: 0,
+      hasQueued: false,
       upstream,
       onEnd: (outcome: Outcome) => this.#onEnd(upstream, outcome),
     }
@@ -202,44 +204,33 @@ class Failover<Result> {
     }
   }
 
-  /**
-   * Before the timer has an effect, it reads what has already arrived, so that a busy event loop
-   * does not look like a slow limiter. Returns the duration of the timer in milliseconds.
-   */
+  /** Returns the duration of the timer in milliseconds. */
   #startTimer(shareOfRemainingTime: number): number {
     this.#stopTimer()
-    this.#timerStartMs = performance.now()
-    const remainingMs = this.#endMs - this.#timerStartMs
-    const waitMs = Math.max(1, Math.ceil(remainingMs * shareOfRemainingTime))
-    this.#awaitSilence(waitMs)
+    const nowMs = performance.now()
+    const waitMs = Math.max(1, Math.ceil((this.#endMs - nowMs) * shareOfRemainingTime))
+    this.#timer = new Timeout(nowMs, waitMs, () => this.#onSilence())
     return waitMs
   }
 
-  #awaitSilence(waitMs: number): void {
-    const timer = setTimeout(() => {
-      afterPendingInput(() => this.#timer === timer && this.#onSilence())
-    }, waitMs)
-    this.#timer = timer
-  }
-
-  /** A long turn of this process has delayed the check. That time is not the node's. */
-  #extendByOwnDelay(): boolean {
-    const request = this.#pending.find(({ upstream }) => upstream === this.#latest)
-    const delayMs = (request?.sentMs ?? 0) - this.#timerStartMs
-    if (request === undefined || delayMs <= TIMER_PRECISION_MS) return false
-    this.#endMs += delayMs
-    request.sentMs = 0
-    this.#awaitSilence(Math.min(delayMs, request.timeoutMs))
-    return true
-  }
-
   #onSilence(): void {
-    if (this.#extendByOwnDelay()) return
-    const { hold } = this.#request
+    this.#stopTimer()
+    const { hold, queueMs = 0 } = this.#request
+    const silent = this.#pending.find(({ upstream }) => upstream === this.#latest)
+    if (silent?.hasQueued && this.#queuedMs < queueMs) {
+      // One that has left the queue meanwhile gets its whole time once more.
+      silent.hasQueued = !silent.isSent
+      this.#queuedMs += silent.timeoutMs
+      this.#endMs += silent.timeoutMs
+      this.#timer = new Timeout(performance.now(), silent.timeoutMs, () => this.#onSilence())
+      return
+    }
+    const isLocal = silent !== undefined && !this.#poolOf(silent.upstream).onSilence(silent)
     const allowedMs = this.#deadlineMs + (hold?.maxWaitMs ?? 0)
     const failure = new LimiterFailure(`No response within ${allowedMs} ms.`, {
       code: 'deadline',
       mayBeCounted: this.#pending.some(({ isSent }) => isSent),
+      isLocal,
     })
     this.#latest?.recordResult(failure)
     this.#latest = undefined
@@ -268,7 +259,8 @@ class Failover<Result> {
   }
 
   #stopTimer(): void {
-    clearTimeout(this.#timer)
+    this.#timer?.cancel()
+    this.#endMs += this.#timer?.addedMs ?? 0
     this.#timer = undefined
   }
 

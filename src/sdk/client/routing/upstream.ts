@@ -2,12 +2,6 @@ import { LimiterFailure } from '../failure.ts'
 import type { RequestPool } from '../http/request-pool.ts'
 import { LimiterCircuit } from './circuit-breaker.ts'
 
-/**
- * Maximum number of calls of one client that nodes hold until their turn. Each needs a connection.
- * Further calls get an answer at once and ask again, so they lose their place in the order.
- */
-export const HELD_CALLS_MAX = 2_000
-
 /** What carries the requests to one address. */
 export interface Pools {
   readonly httpPool: RequestPool
@@ -32,6 +26,7 @@ export class Upstream {
 
   /** Records how a request ended. An error of the caller is a response, too. */
   recordResult(result: unknown): void {
+    if (result instanceof LimiterFailure && result.isLocal) return
     // A node that lacks one rule still answers checks of the others.
     if (result instanceof LimiterFailure && result.code !== 'rule_not_loaded') {
       const { retryAfterMs, rejectedPriority } = result

@@ -18,6 +18,8 @@ export class CheckPool implements RequestPool {
   readonly #httpPool: HttpPool
   readonly #connector: Connector
   #stream: StreamConnection | undefined
+  /** Opens while an old stream still takes checks, so that none needs a request of its own. */
+  #successor: StreamConnection | undefined
   #pausedUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(httpPool: HttpPool, connector: Connector) {
@@ -26,6 +28,7 @@ export class CheckPool implements RequestPool {
   }
 
   post(request: PendingRequest): void {
+    if (this.#stream?.needsSuccessor) this.#renew(this.#stream)
     if (this.#stream?.post(request)) return
     this.#httpPool.post(request)
     if (this.#stream?.state !== 'opening') this.#replaceStream()
@@ -36,8 +39,25 @@ export class CheckPool implements RequestPool {
     else request.stream.cancel(request)
   }
 
+  onSilence(request: PendingRequest): boolean {
+    return (request.stream ?? this.#httpPool).onSilence(request)
+  }
+
   destroy(): void {
     this.#stream?.destroy()
+    this.#successor?.destroy()
+  }
+
+  #renew(old: StreamConnection): void {
+    if (old.state === 'open') this.#successor ??= this.#open()
+    if (this.#successor?.state !== 'open') return
+    old.retire()
+    this.#stream = this.#successor
+    this.#successor = undefined
+  }
+
+  #open(): StreamConnection {
+    return new StreamConnection(this.#connector, (request) => this.#httpPool.post(request))
   }
 
   #replaceStream(): void {
@@ -48,7 +68,9 @@ export class CheckPool implements RequestPool {
     // An offer from before the end of a stream is out of date: the node may be draining.
     const isOffered = nowMs - this.#httpPool.takeOfferMs() <= OFFER_MS && this.#stream === undefined
     this.#stream = undefined
+    this.#successor?.destroy()
+    this.#successor = undefined
     if (!isOffered || nowMs < this.#pausedUntilMs) return
-    this.#stream = new StreamConnection(this.#connector, (request) => this.#httpPool.post(request))
+    this.#stream = this.#open()
   }
 }

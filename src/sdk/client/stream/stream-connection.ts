@@ -6,9 +6,9 @@ import {
   STREAM_PATH,
   STREAM_PROTOCOL,
 } from '../../../protocols/http/stream/protocol.ts'
-import { QUIET_MS_MAX } from '../event-loop.ts'
+import { atEndOfTurn, QUIET_MS_MAX } from '../event-loop.ts'
 import { connectionFailure } from '../failure.ts'
-import type { Connector } from '../http/connector.ts'
+import type { Connector, Lifetime } from '../http/connector.ts'
 import { BODY_BYTES_MAX, type PendingRequest } from '../http/request-pool.ts'
 import { UpgradeParser, UpgradeRefusedError } from '../http/response-parser.ts'
 import { invalidResult, ResultReader } from './result-reader.ts'
@@ -22,6 +22,8 @@ const SENT_MAX = 256
 const LINE_LENGTH_MAX = 64 * 1024
 /** No check waits for this time, so it does not depend on their deadline. */
 const OPEN_MS_MAX = 5_000
+/** So long before the end of its lifetime, a busy stream asks for a successor. */
+const RENEWAL_MS = 1_000
 
 /**
  * One check stream to a node. The checks of one turn of the event loop leave together, and each gets its
@@ -33,6 +35,10 @@ export class StreamConnection {
    * - `ending`: it takes no more checks, and closes when those in flight have ended.
    */
   state: 'opening' | 'open' | 'refused' | 'ending' = 'opening'
+  /** Whether its lifetime ends soon. */
+  needsSuccessor = false
+  readonly #connector: Connector
+  readonly #lifetime: Lifetime
   readonly #socket: Socket
   readonly #handshake = new UpgradeParser(STREAM_PROTOCOL)
   readonly #lines = new LineReader(BODY_BYTES_MAX)
@@ -56,6 +62,8 @@ export class StreamConnection {
   /** `sendElsewhere` gets the checks that are not sent when the stream ends. */
   constructor(connector: Connector, sendElsewhere: (request: PendingRequest) => void) {
     this.#sendElsewhere = sendElsewhere
+    this.#connector = connector
+    this.#lifetime = connector.beginLifetime(performance.now())
     this.#socket = connector.open((bytes) => this.#onData(bytes))
     this.#openTimer = setTimeout(() => this.destroy(), OPEN_MS_MAX).unref()
     // The stream does not keep the program running. Checks have a timer of their caller.
@@ -75,12 +83,14 @@ export class StreamConnection {
     if (this.#queued.length === 0) {
       const nowMs = performance.now()
       // The server may close an idle connection before it reads the check.
-      if (nowMs - this.#usedMs >= this.#reusableMs) {
+      const isIdle = nowMs - this.#usedMs >= this.#reusableMs
+      if (isIdle || !this.#connector.allows(this.#lifetime, nowMs)) {
         this.#end()
         return false
       }
       this.#usedMs = nowMs
-      setImmediate(this.#onEndOfTurn)
+      this.needsSuccessor = nowMs > this.#lifetime.endMs - RENEWAL_MS
+      atEndOfTurn(this.#onEndOfTurn)
     }
     request.stream = this
     this.#queued.push(request)
@@ -98,6 +108,19 @@ export class StreamConnection {
     else this.#flush()
   }
 
+  onSilence({ streamId, hasQueued }: PendingRequest): boolean {
+    if (streamId === undefined) return false
+    if (streamId <= this.#heardAfterId) return !hasQueued
+    this.#connector.distrust(this.#lifetime)
+    return false
+  }
+
+  /** Takes no more checks, and closes when it has answered those that it has. */
+  retire(): void {
+    this.state = 'ending'
+    this.#closeIfDone()
+  }
+
   destroy(): void {
     this.#fail(new Error('the client has closed the connection'))
   }
@@ -107,15 +130,17 @@ export class StreamConnection {
     const nowMs = performance.now()
     const wasQuiet = nowMs - this.#turnEndMs > QUIET_MS_MAX
     this.#turnEndMs = nowMs
-    if (wasQuiet) setImmediate(() => this.#sendQueued(performance.now()))
-    else this.#sendQueued(nowMs)
+    if (wasQuiet) atEndOfTurn(() => this.#sendQueued())
+    else this.#sendQueued()
   }
 
-  #sendQueued(sentMs: number): void {
+  #sendQueued(): void {
     const requests = this.#takeQueued()
-    for (const request of requests) request.sentMs = sentMs
     const room = this.#backlog.size > 0 ? 0 : SENT_MAX - this.#sent.size
-    for (const request of requests.splice(room)) this.#backlog.add(request)
+    for (const request of requests.splice(room)) {
+      request.hasQueued = true
+      this.#backlog.add(request)
+    }
     this.#send(requests)
     this.#flush()
   }
@@ -208,8 +233,6 @@ export class StreamConnection {
   #handOverUnsent(): void {
     for (const request of this.#takeUnsent()) {
       request.stream = undefined
-      // A check of the backlog has waited for the node, and not for this program.
-      request.sentMs ||= performance.now()
       this.#sendElsewhere(request)
     }
   }
@@ -224,9 +247,10 @@ export class StreamConnection {
     clearTimeout(this.#openTimer)
     if (this.state !== 'refused') this.state = 'ending'
     this.#socket.destroy()
+    if (this.#sent.size > 0) this.#connector.distrust(this.#lifetime)
     this.#handOverUnsent()
     this.#sent.forEach((_, id) => {
-      this.#sent.take(id)?.onEnd(connectionFailure(error, true))
+      this.#sent.take(id)?.onEnd(connectionFailure(error, true, true))
     })
   }
 }

@@ -169,10 +169,38 @@ test('a stream that goes silent is replaced', async () => {
   const { client, relay } = await start({ deadlineMs: DEADLINE_MS })
   relay.forgetConnections()
   expect(await client.check(CHECK)).toMatchObject({ failure: { code: 'deadline' } })
-  // The idle HTTP connection is silent, too.
-  await client.check(CHECK)
-  await openStreams(client, relay)
+  // The idle HTTP connection is silent, too, and is not used.
   expect(await client.check(CHECK)).toMatchObject({ remaining: 2 })
+  await openStreams(client, relay)
+  expect(await client.check(CHECK)).toMatchObject({ remaining: 1 })
+})
+
+test('an old stream gets a successor before it ends, so that no check needs a request', async () => {
+  usePatientTimers()
+  const { client, relay } = await start()
+  for (let passedMs = 0; passedMs < 31_000; passedMs += 100) {
+    const answers = await checkMany(client, 2)
+    expect(answers.flatMap(({ failure }) => failure ?? [])).toEqual([])
+    vi.advanceTimersByTime(100)
+  }
+  expect(relay.count('GET /v1/stream')).toBeGreaterThanOrEqual(2)
+  expect(relay.count('POST /v1/check')).toBe(0)
+})
+
+test('a silent node is given up although more calls arrive than the pool carries', async () => {
+  const { client, relay } = await start({ deadlineMs: 100 })
+  relay.pause()
+  let isGivenUp = false
+  await expect
+    .poll(() => {
+      for (let call = 0; call < 100; call++) {
+        void client.reserve(CHECK).then(({ failure }) => {
+          isGivenUp ||= failure?.code === 'circuit_open'
+        })
+      }
+      return isGivenUp
+    })
+    .toBe(true)
 })
 
 test('a late answer does not end a stream that still brings others', async () => {

@@ -1,0 +1,53 @@
+import type { LimiterFailure } from './failure.ts'
+import { warn } from './warn.ts'
+
+/** The beginning of an outage is logged at most this often. */
+const PAUSE_MS = 10_000
+
+/** Says once that checks get the answer of `onFailure`, and once that this has ended. */
+export class OutageLog {
+  readonly #text: string
+  /** The checks without a node that no line has counted yet. */
+  #checks = 0
+  #firstMs = 0
+  #lastMs = 0
+  #isAnnounced = false
+  #pausedUntilMs = Number.NEGATIVE_INFINITY
+  /** The last failure that says more than that the node was not asked. */
+  #cause: LimiterFailure | undefined
+
+  constructor(onFailure: 'open' | 'closed') {
+    const effect = onFailure === 'open' ? 'nothing is limited' : 'all checks are refused'
+    this.#text = `Weir fails ${onFailure}, so ${effect}`
+  }
+
+  onFallback(failure: LimiterFailure, checks: number): void {
+    const nowMs = performance.now()
+    if (this.#checks === 0) this.#firstMs = nowMs
+    this.#checks += checks
+    this.#lastMs = nowMs
+    if (failure.code !== 'circuit_open' || this.#cause === undefined) this.#cause = failure
+    if (this.#isAnnounced || nowMs < this.#pausedUntilMs) return
+    this.#announce(nowMs)
+  }
+
+  /** A short outage during the pause is reported after it. */
+  onAnswer(): void {
+    if (this.#checks === 0) return
+    if (!this.#isAnnounced) {
+      const nowMs = performance.now()
+      if (nowMs < this.#pausedUntilMs) return
+      this.#announce(nowMs)
+    }
+    const seconds = ((this.#lastMs - this.#firstMs) / 1_000).toFixed(1)
+    warn(`Weir decides again, after ${this.#checks} checks in ${seconds} s without a node.`)
+    this.#checks = 0
+    this.#isAnnounced = false
+  }
+
+  #announce(nowMs: number): void {
+    this.#isAnnounced = true
+    this.#pausedUntilMs = nowMs + PAUSE_MS
+    warn(`${this.#text} (${this.#cause?.code}): ${this.#cause?.message}`)
+  }
+}
