@@ -1,3 +1,4 @@
+import { isIPv4 } from 'node:net'
 import { canonicalKey } from '../../rules/book/override-table.ts'
 import type { OwnLimits } from '../../rules/book/rule-book.ts'
 import { countsTiersApart } from '../../rules/definition.ts'
@@ -22,6 +23,8 @@ export function* changedKeysOfTiers(
     const entry = starts.some((start) => text?.startsWith(start)) ? parseEntry(text) : undefined
     if (entry === undefined || !isOfOneKey(entry) || limits.changes.has(id)) continue
     const { rule } = entry
+    // The limits of an address also apply to its network of one address.
+    if ('key' in entry && isIPv4(entry.key)) yield { rule, key: `${entry.key}/32`, isExact: true }
     yield 'key' in entry
       ? { rule, key: canonicalKey(limits.rule(rule), entry.key), isExact: true }
       : { rule, key: entry.key_hash, isExact: false }

@@ -5,6 +5,7 @@ import {
   type OverrideDefinition,
   type RuleDefinition,
 } from '../definition.ts'
+import { addressOfNetwork } from '../matching/ip-address.ts'
 import { expandText } from '../matching/key-template.ts'
 import type { RequestFacts } from '../matching/request-facts.ts'
 import { type CountedRule, individualCounting, NO_TIER } from './rule-counters.ts'
@@ -68,11 +69,12 @@ function limitsOfKey(
   { configured, tier }: KnownLimits,
 ): Matched {
   const { rule, runTimeKeys, overrides } = entry
-  const changed = runTimeKeys?.find(key)
-  if (changed !== undefined && isInForce(changed, nowMs)) {
-    const { limits, expiresMs, billingDay } = changed
-    const override = { rule: rule.name, key, limits, expiresMs, billingDay }
-    return createMatched(rule, key, individualCounting(rule, limits), override)
+  // Middleware counts the address 192.0.2.3 as 192.0.2.3/32, and operators write it in both ways.
+  const changed =
+    runTimeKeys &&
+    (runTimeOverride(entry, key, nowMs) ?? runTimeOverride(entry, addressOfNetwork(key), nowMs))
+  if (changed !== undefined) {
+    return createMatched(rule, key, individualCounting(rule, changed.limits), changed)
   }
   if (configured) return createMatched(rule, key, individualCounting(rule, configured))
   const match = configured === null ? undefined : overrides?.find(key, nowMs)
@@ -81,6 +83,18 @@ function limitsOfKey(
     return createMatched(rule, key, individualCounting(rule, ofRequest))
   }
   return limitsOfTier(entry, key, facts, tier)
+}
+
+function runTimeOverride(
+  { rule, runTimeKeys }: CountedRule,
+  key: string | undefined,
+  nowMs: number,
+): OverrideDefinition | undefined {
+  if (key === undefined) return undefined
+  const changed = runTimeKeys?.find(key)
+  if (changed === undefined || !isInForce(changed, nowMs)) return undefined
+  const { limits, expiresMs, billingDay } = changed
+  return { rule: rule.name, key, limits, expiresMs, billingDay }
 }
 
 function limitsOfTier(

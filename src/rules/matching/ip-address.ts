@@ -7,6 +7,20 @@ export interface PrefixLengths {
   readonly v6: number
 }
 
+/** Providers give each customer at least a /64 of IPv6, so one address of it means nothing. */
+export const CLIENT_PREFIX: PrefixLengths = { v4: 32, v6: 64 }
+
+/** The key under which middleware counts an address. Undefined if the key is no plain address. */
+export function countedNetwork(key: string): string | undefined {
+  return isIP(key) === 0 ? undefined : canonicalAddress(key, CLIENT_PREFIX)
+}
+
+/** `192.0.2.3` for `192.0.2.3/32`. Undefined for other keys. */
+export function addressOfNetwork(key: string): string | undefined {
+  const address = key.endsWith('/32') ? key.slice(0, -'/32'.length) : ''
+  return isIP(address) === 4 ? address : undefined
+}
+
 /** The longest address with brackets, a zone and a port is far shorter. */
 const NOTATION_LENGTH_MAX = 256
 

@@ -27,6 +27,7 @@ import {
 import type { EstimateKey } from '../../rules/evaluation/step-order.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { accountOf, type UsageOption } from './accounts.ts'
+import { secondKeyOf, stricterOf } from './address-keys.ts'
 import { unknownRule } from './unknown-rule.ts'
 
 export interface RuleEvaluatorDependencies {
@@ -104,6 +105,19 @@ export class RuleEvaluator {
 
   /** See `RunningNode.adjust`. */
   adjust(action: Adjustment, check: ConfiguredCheck): RuleCheckResult | Promise<RuleCheckResult> {
+    const named = this.#adjustKey(action, check)
+    const key = secondKeyOf(action, check)
+    if (key === undefined || (!(named instanceof Promise) && named.type === 'rejected'))
+      return named
+    const second = this.#adjustKey(action, { ...check, key })
+    if (!(named instanceof Promise || second instanceof Promise)) return stricterOf(named, second)
+    return Promise.all([named, second]).then((both) => stricterOf(...both))
+  }
+
+  #adjustKey(
+    action: Adjustment,
+    check: ConfiguredCheck,
+  ): RuleCheckResult | Promise<RuleCheckResult> {
     const prepared = this.#prepareNamed(check, check)
     if (prepared.type === 'counted') return this.verdicts.adjust(action, prepared)
     return prepared.type === 'answered' ? prepared.answer : prepared

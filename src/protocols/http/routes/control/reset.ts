@@ -2,6 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import { findTiersOfKey, isInUse } from '../../../../insight/keys/tiers-of-key.ts'
 import type { RuleCheck } from '../../../../rules/evaluation/rule-answer.ts'
+import { secondKeyOf } from '../../../../runtime/checks/address-keys.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
@@ -51,11 +52,16 @@ export function addResetRoute(
     response: { 200: ResetAnswer },
     handler: async ({ body }, reply) => {
       const check = { ...toRuleCheck(body), cost: 0 }
-      const found = await findTiersOfKey({ checks, status }, check)
-      const tiers = found.map(({ tier }) => tier)
-      const isCountedHere = tiers.length > 0 || (await isCounted(check))
+      const key = secondKeyOf('reset', check)
+      const all = key === undefined ? [check] : [check, { ...check, key }]
+      const found = (
+        await Promise.all(all.map((one) => findTiersOfKey({ checks, status }, one)))
+      ).flat()
+      const tiers = [...new Set(found.map(({ tier }) => tier))]
+      const isCountedHere =
+        tiers.length > 0 || (await Promise.all(all.map(isCounted))).includes(true)
       const [first, ...others] = tiers
-      backups.noteReset(check)
+      for (const one of all) backups.noteReset(one)
       const [result] = await Promise.all([
         checks.adjust('reset', { ...check, tier: first }),
         ...others.map((tier) => checks.adjust('reset', { ...check, tier })),
