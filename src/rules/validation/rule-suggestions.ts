@@ -1,13 +1,38 @@
 import { quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import type { RuleDefinition, RulesDefinition } from '../definition.ts'
+import { limitSetsOf } from './rule-warnings.ts'
 import type { RulesShape } from './schema.ts'
 
 /** Finds settings of valid rules for which many users prefer an alternative. */
 export function findSuggestions(
-  { rules }: RulesDefinition,
+  definition: RulesDefinition,
   shape: RulesShape,
 ): readonly UnlocatedError[] {
-  return [...rules.flatMap(suggestNetworks), ...suggestLoosePaths(shape)]
+  const { rules } = definition
+  return [
+    ...rules.flatMap(suggestNetworks),
+    ...suggestLoosePaths(shape),
+    ...rules.flatMap((rule, index) => suggestTwoRules(rule, index, definition)),
+  ]
+}
+
+/** Programs for release 0.3.0 expect that a refund returns the tokens of all limits. */
+function suggestTwoRules(
+  rule: RuleDefinition,
+  index: number,
+  definition: RulesDefinition,
+): UnlocatedError[] {
+  const hasBoth = limitSetsOf(rule, definition).some((limits) => {
+    if (typeof limits === 'string') return false
+    const permits = limits.filter(({ algorithm }) => algorithm?.type === 'concurrency').length
+    return permits > 0 && (permits < limits.length || rule.regionLimits !== undefined)
+  })
+  if (!hasBoth || rule.mode === 'off') return []
+  const message =
+    'beside concurrency, a refund or a plain settlement returns only permits, and the other limits keep their tokens: to return both, put the limits into two rules'
+  return [
+    { path: ['rules', `${index}`, 'name'], at: 'value', code: 'refund_keeps_tokens', message },
+  ]
 }
 
 /** Only for the first path, because the routers behind Weir are usually the same for all. */

@@ -121,7 +121,7 @@ function warnAboutDrain(
 }
 
 /** The limits that keys of a rule can have by the file. */
-function limitSetsOf(
+export function limitSetsOf(
   { name, limits }: RuleDefinition,
   { tiers, overrides }: RulesDefinition,
 ): readonly LimitSet[] {

@@ -42,10 +42,14 @@ export class RegionAdjustments {
     return this.#driver.core.replica.regions.own ?? ''
   }
 
-  here({ action, rule, key, cost, ageMs }: Correction): ReturnType<Driver['execute']> {
+  /** `returnsAll`: beside permits, the tokens of the other limits return, too. */
+  here(
+    { action, rule, key, cost, ageMs }: Correction,
+    returnsAll = false,
+  ): ReturnType<Driver['execute']> {
     const request =
       action === 'undo'
-        ? ({ rule, key, cost, ageMs, isSettlement: true } as const)
+        ? ({ rule, key, cost, ageMs, isSettlement: returnsAll ? undefined : true } as const)
         : { rule, key, cost }
     return this.#driver.execute(action, request)
   }

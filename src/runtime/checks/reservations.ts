@@ -57,11 +57,16 @@ export interface Settled<Said = Answer> {
 /** The tokens that were used: under all rules of a reservation, or by the name of the rule. */
 export type UsedTokens = number | Readonly<Record<string, number>>
 
+/** In the costs, `login/tokens` names the limits that the rule `login` has beside its permits. */
+const TOKENS_SUFFIX = '/tokens'
+
 type ResetCounts = readonly [all: number, inRegion?: number]
 
 /** What a settlement says about one rule. */
 interface Change {
   readonly used: number
+  /** Whether unused tokens return beside permits. */
+  readonly namesTokens: boolean
   /** False if its unused tokens have returned before. */
   readonly isReturned: boolean
   /** The same for its limits per region. A reset changes them only in one region. */
@@ -175,7 +180,8 @@ export class Reservations {
         const isReturned = claim.allowed && !isReset && !hasExpired
         const isReturnedInRegion = claim.allowed && !isResetInRegion && !hasExpired
         const excess = claim.allowed ? Math.max(0, cost - tokens.cost) : 0
-        const change = { used: cost, isReturned, isReturnedInRegion, excess, ageMs }
+        const namesTokens = tokensNamed(tokens, used) !== undefined
+        const change = { used: cost, namesTokens, isReturned, isReturnedInRegion, excess, ageMs }
         return this.#correct(tokens, change, evaluator())
       }),
     )
@@ -251,16 +257,19 @@ export class Reservations {
     const name = ruleNameOf(tokens.rule)
     const hasPermits = permitDurationsMs(this.#limitsOf(tokens)).length > 0
     if (hasPermits && !this.#hasOtherLimits(tokens)) return 0
+    const named = tokensNamed(tokens, used)
+    if (named !== undefined) return named
     if (Object.hasOwn(used, name)) return used[name] as number
     return hasPermits ? 0 : tokens.cost
   }
 
   /** Beside other limits, the work has used their tokens and all its permits return. */
   #returnedOf(tokens: ReservedTokens, used: number): number {
-    const hasPermits = permitDurationsMs(this.#limitsOf(tokens)).length > 0
-    return hasPermits && this.#hasOtherLimits(tokens)
-      ? tokens.cost
-      : Math.max(0, tokens.cost - used)
+    return this.#hasPermitsAndTokens(tokens) ? tokens.cost : Math.max(0, tokens.cost - used)
+  }
+
+  #hasPermitsAndTokens(tokens: ReservedTokens): boolean {
+    return permitDurationsMs(this.#limitsOf(tokens)).length > 0 && this.#hasOtherLimits(tokens)
   }
 
   /** Whether the key has limits besides those of `concurrency`. */
@@ -275,7 +284,7 @@ export class Reservations {
   /** Gives back and takes tokens under one rule, and returns its new state. */
   async #correct(
     tokens: ReservedTokens,
-    { used, isReturned, isReturnedInRegion, excess, ageMs }: Change,
+    { used, namesTokens, isReturned, isReturnedInRegion, excess, ageMs }: Change,
     evaluator: RuleEvaluator,
   ): Promise<RuleCheckResult> {
     const { rule: reserved, source } = tokens
@@ -303,8 +312,16 @@ export class Reservations {
     if (excess > 0 && hasMoved && [undefined, source?.tier].includes(present.matched.tier))
       // This comes first, because the key would otherwise carry the other penalty here as well.
       await this.#driver.adjust('penalise', { ...present.request, cost: excess })
-    const inRegion = isReturnedInRegion ? unused : 0
-    const returning = this.#adjust(counted, 'undo', isReturned ? unused : 0, ageMs, inRegion)
+    const spare =
+      namesTokens && this.#hasPermitsAndTokens(counted) ? Math.max(0, tokens.cost - used) : 0
+    // These return under all limits, so fewer permits are left to return.
+    if (spare > 0) {
+      const [own, ofRegion] = [isReturned ? spare : 0, isReturnedInRegion ? spare : 0]
+      await this.#adjust(counted, 'undo', own, ageMs, { costInRegion: ofRegion, returnsAll: true })
+    }
+    const returning = this.#adjust(counted, 'undo', isReturned ? unused - spare : 0, ageMs, {
+      costInRegion: isReturnedInRegion ? unused - spare : 0,
+    })
     const state = await (excess > 0 ? this.#adjust(counted, 'penalise', excess, ageMs) : returning)
     if (state.type === 'rejected') return state
 
@@ -328,29 +345,30 @@ export class Reservations {
     action: Correction['action'],
     cost: number,
     ageMs: number,
-    costInRegion = cost,
+    { costInRegion = cost, returnsAll = false } = {},
   ): Promise<CounterResult> {
     const { rule, key, source } = tokens
     const regions = this.#regions
     const own = { action, rule, key, cost, ageMs }
     // Ids of release 0.3.0 do not say which region has counted their tokens.
-    if (source?.region === undefined) return regions.here(own)
+    if (source?.region === undefined) return regions.here(own, returnsAll)
     const [region, hi, lo] = source.region
     const inRegion = (correction: Correction) => {
-      if (region === regions.ownRegion) return regions.here(correction)
+      if (region === regions.ownRegion) return regions.here(correction, returnsAll)
       if (correction.cost > 0) void regions.elsewhere(region, correction)
       return regions.here({ ...correction, cost: 0 })
     }
     const second = this.#regionCounterOf(tokens)
     if (second === undefined) {
-      return this.#driver.core.limiter.rule(rule)?.isPerRegion ? inRegion(own) : regions.here(own)
+      return this.#driver.core.limiter.rule(rule)?.isPerRegion
+        ? inRegion(own)
+        : regions.here(own, returnsAll)
     }
-    const [isChanged, isRegionChanged] = correctedCounters(
-      this.#limitsOf(tokens) ?? [],
-      action === 'undo',
-    )
+    const [isChanged, isRegionChanged] = returnsAll
+      ? [true, true]
+      : correctedCounters(this.#limitsOf(tokens) ?? [], action === 'undo')
     const [state] = await Promise.all([
-      regions.here(isChanged ? own : { ...own, cost: 0 }),
+      regions.here(isChanged ? own : { ...own, cost: 0 }, returnsAll),
       isRegionChanged && inRegion({ ...own, rule: second, key: { hi, lo }, cost: costInRegion }),
     ])
     return state
@@ -381,6 +399,11 @@ function uncountedRule(check: PreparedCheck, cost: number | undefined): Uncounte
   return [check.answer.rule, cost ?? check.answer.matched?.rule.cost ?? 1]
 }
 
+function tokensNamed({ rule }: ReservedTokens, used: UsedTokens): number | undefined {
+  const name = ruleNameOf(rule) + TOKENS_SUFFIX
+  return typeof used === 'object' && Object.hasOwn(used, name) ? used[name] : undefined
+}
+
 /** For each concurrency limit, the time until its permits expire. */
 function permitDurationsMs(limits: Rule['limits'] = []): number[] {
   return limits.flatMap(({ algorithm, rate }) =>
@@ -408,7 +431,7 @@ function findCostMistake(
   }
   for (const [name, cost] of Object.entries(used)) {
     const quoted = JSON.stringify(name)
-    if (!names.includes(name))
+    if (!names.some((one) => name === one || name === one + TOKENS_SUFFIX))
       return `the reservation has no rule ${quoted}: name one of ${names.join(', ')}`
     if (!isCost(cost))
       return `the cost of rule ${quoted} must be a whole number from 0 to ${COUNT_MAX}`

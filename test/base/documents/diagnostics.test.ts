@@ -428,6 +428,12 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     ': write defaults: { loose_paths: true }',
   ],
   ['ip_not_grouped', rule(`${ONE}\n    key: "{ip}"`), `${AT}:5:10`, ': write {ip/32,64}'],
+  [
+    'refund_keeps_tokens',
+    rule('limits: [{ rate: 3/d }, { algorithm: concurrency, count: 1, expires: 1m }]'),
+    `${AT}:3:11`,
+    ': to return both, put the limits into two rules',
+  ],
 ]
 
 describe('an error in files and options has a place, a fix and a code', () => {
