@@ -4,6 +4,7 @@ import type { LimitPolicy, Rule } from '../../core/limiter/policy.ts'
 import { regionCounterName, ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { HeaderFamily, RuleDefinition } from '../../rules/definition.ts'
+import { retryAfterSeconds } from '../../rules/evaluation/denial-text.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import { calendarWindowMs } from '../../rules/values/calendar-unit.ts'
 
@@ -37,14 +38,6 @@ interface RuleFields {
  */
 export function policyName(rule: Rule, limitIndex: number): string {
   return rule.limits.length === 1 ? rule.name : `${rule.name}/${limitIndex + 1}`
-}
-
-/**
- * Whole seconds until a denied check may be repeated. At least 1, because 0 would invite an
- * immediate retry.
- */
-export function retryAfterSeconds({ retryAfterMs }: Pick<Answer, 'retryAfterMs'>): number {
-  return Math.max(1, Math.ceil(retryAfterMs / MS_PER_SECOND))
 }
 
 /**

@@ -1,4 +1,3 @@
-import { STATUS_CODES } from 'node:http'
 import { printable } from '../../base/terminal/printable.ts'
 import type { RejectionCode } from '../../core/limiter/check.ts'
 import type { RefusedOrderCode } from '../../runtime/cluster/cluster-admin.ts'
@@ -72,6 +71,24 @@ interface ProblemDefinition {
   readonly title?: string
 }
 
+/** Not those of `node:http`, because `weir/fetch` sends problems without Node. */
+const STATUS_PHRASES: ReadonlyMap<number, string> = new Map([
+  [400, 'Bad Request'],
+  [401, 'Unauthorized'],
+  [403, 'Forbidden'],
+  [404, 'Not Found'],
+  [405, 'Method Not Allowed'],
+  [408, 'Request Timeout'],
+  [409, 'Conflict'],
+  [410, 'Gone'],
+  [412, 'Precondition Failed'],
+  [413, 'Payload Too Large'],
+  [415, 'Unsupported Media Type'],
+  [431, 'Request Header Fields Too Large'],
+  [500, 'Internal Server Error'],
+  [503, 'Service Unavailable'],
+])
+
 const PROBLEM_TYPE_BASE = 'https://iana.org/assignments/http-problem-types#'
 export const PROBLEM_MEDIA_TYPE = 'application/problem+json; charset=utf-8'
 
@@ -91,7 +108,7 @@ export function problem(code: ProblemCode, detail: string, extra?: object): Prob
   const { status, problemType, title }: ProblemDefinition = PROBLEMS[code]
   return {
     type: problemType === undefined ? 'about:blank' : PROBLEM_TYPE_BASE + problemType,
-    title: title ?? STATUS_CODES[status] ?? 'Error',
+    title: title ?? STATUS_PHRASES.get(status) ?? 'Error',
     status,
     code,
     detail: printable(detail),

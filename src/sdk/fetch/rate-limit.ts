@@ -1,10 +1,24 @@
 import { printable } from '../../base/terminal/printable.ts'
+import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
 import { isPreflight } from '../../rules/matching/request-facts.ts'
-import type { ClientAnswer, FallbackAnswer, ReserveAnswer } from '../client/answer.ts'
+import type { ClientAnswer, ReserveAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
 import { addressKey } from '../client/keys.ts'
 import { WeirRequestError } from '../client/request-error.ts'
-import { deniedResponse, excessiveCostResponse, missingKeyResponse } from './denials.ts'
+import { AllowedOrigins } from '../guard/cors-headers.ts'
+import { costDenial, type Denial, limitDenial, missingKeyDenial } from '../guard/denial.ts'
+import { HeldTokens, warnAboutKeptTokens } from '../guard/held-tokens.ts'
+import {
+  adjustWith,
+  RESERVATION_MS_MAX,
+  settleWith,
+  type UsedTokens,
+} from '../guard/limiter-result.ts'
+import { Preflights } from '../guard/preflights.ts'
+import { reportRejection, reportUnavailable } from '../guard/reports.ts'
+import { UnreportedPermits } from '../guard/unreported-permits.ts'
+import { usedTokens } from '../guard/used-tokens.ts'
+import { WarningLog } from '../guard/warnings.ts'
 import {
   type Awaitable,
   assertCount,
@@ -42,10 +56,8 @@ export function createGuard(options: RateLimitOptions): Guard {
 
 /** What nginx logs for a client that has left. It is never sent. */
 const CLIENT_LEFT = 499
-const FAILED_STATUS_MIN = 400
-/** The longest `forMs` that nodes accept. */
-const RESERVATION_MS_MAX = 3_600_000
-const WARNING_PAUSE_MS = 60_000
+/** The status of a handler that throws. */
+const FAILED = 500
 
 /** An allowed request that may have to return tokens or permits. */
 interface Admitted {
@@ -53,6 +65,7 @@ interface Admitted {
   readonly check: Check
   readonly answer: ReserveAnswer
   readonly count: Count
+  readonly held: HeldTokens
 }
 
 /** How a request has ended. */
@@ -66,42 +79,95 @@ interface Ending {
 
 class FetchGuard {
   readonly #options: RateLimitOptions
-  readonly #nextWarningMs = new Map<string, number>()
+  // biome-ignore lint/plugin: It is the only log that all hosts have.
+  readonly #warnings = new WarningLog((text) => console.warn(`WeirWarning: ${printable(text)}`))
+  readonly #origins = new AllowedOrigins()
+  readonly #preflights = new Preflights()
+  readonly #permits: UnreportedPermits
 
   constructor(options: RateLimitOptions) {
     this.#options = options
+    this.#permits = new UnreportedPermits(options.client, this.#warnings)
   }
 
   async handle(request: Request, handler: Handler, context: RequestContext): Promise<Response> {
-    const { rule, skip, onMissingKey, maxWaitMs } = this.#options
+    const response = await this.#respond(request, handler, context)
+    const origin = request.headers.get('origin')
+    // The app's `onDenied` may return anything.
+    if (origin !== null) this.#origins.note(origin, (name) => response?.headers?.get(name))
+    return response
+  }
+
+  async #respond(request: Request, handler: Handler, context: RequestContext): Promise<Response> {
     const count = context.count ?? this.#options.count ?? 'all'
     assertCount(count)
-    if ((await skip?.(request)) === true) return handler(undefined)
+    if ((await this.#options.skip?.(request)) === true) return handler(undefined)
     const check = await this.#checkOf(request, context)
-    if (check === undefined) {
-      const header = (name: string) => request.headers.get(name) ?? undefined
-      const passes = onMissingKey === 'skip' || isPreflight({ method: request.method, header })
-      return passes ? handler(undefined) : this.#deny(request, missingKeyResponse(rule))
+    const header = (name: string) => request.headers.get(name) ?? undefined
+    const isCors = isPreflight({ method: request.method, header })
+    if (check === undefined) return isCors ? handler(undefined) : this.#withoutKey(request, handler)
+    const charge = async () => this.#hold(check, await this.#ask(request, check, 'all'))?.release()
+    const endPreflight = isCors ? await this.#preflights.admit(check, charge) : undefined
+    if (endPreflight === undefined) return this.#limit({ request, check, count }, handler, context)
+    let response: Response | undefined
+    try {
+      response = await handler(undefined)
+      return response
+    } finally {
+      await endPreflight(response?.status ?? FAILED, (name) => response?.headers.get(name))
     }
+  }
+
+  #withoutKey(request: Request, handler: Handler): Awaitable<Response> {
+    const { rule, key, onMissingKey } = this.#options
+    if (key === undefined) {
+      const text = `A request has no client address, as on a Unix socket. So it has no key for the rule "${rule}": pass the address that your proxy sends as { address }, or count something else with the option "key".`
+      this.#warnings.everyMinute(text, 'no address')
+    }
+    if (onMissingKey === 'skip') return handler(undefined)
+    return this.#deny(request, missingKeyDenial(rule, key === undefined))
+  }
+
+  async #limit(
+    { request, check, count }: Pick<Admitted, 'request' | 'check' | 'count'>,
+    handler: Handler,
+    context: RequestContext,
+  ): Promise<Response> {
+    const { rule, maxWaitMs } = this.#options
     let answer: ReserveAnswer
     try {
-      answer = await this.#ask(request, check, count)
+      answer = await this.#permits.mark(check, await this.#ask(request, check, count))
     } catch (error) {
-      if (isAboveLimit(error, check)) return this.#deny(request, excessiveCostResponse(check))
+      const denial = costDenial(error, [check], this.#warnings)
+      if (denial !== undefined) return this.#deny(request, denial)
+      if (error instanceof WeirRequestError) reportRejection(error, this.#warnings)
       if (!request.signal.aborted || error !== request.signal.reason) throw error
       return new Response(null, { status: CLIENT_LEFT })
     }
-    if (answer.failure !== undefined) this.#reportFailure(request, answer)
-    if (!answer.allowed) return this.#deny(request, deniedResponse(answer), answer)
+    if (answer.failure !== undefined) {
+      reportUnavailable(this.#options, request, answer, this.#warnings)
+    }
+    if (!answer.allowed) {
+      const headers = answer.failure === undefined ? answer.headers : {}
+      const policy = /^"([^"\\]*)"/.exec(headers.ratelimit ?? '')?.[1] ?? answer.rule
+      return this.#deny(request, limitDenial({ answer, headers, policy }), answer)
+    }
     if (answer.failure !== undefined) return handler(answer)
     if (answer.delayMs && maxWaitMs === undefined) {
-      this.#warn('delay', `The rule "${rule}" spaces requests, but none waits: set "maxWaitMs".`)
+      this.#warnings.once(`The rule "${rule}" spaces requests, but none waits: set "maxWaitMs".`)
     }
+    const held = this.#hold(check, answer)
     const response =
-      answer.reservation === undefined && !answer.permit
+      held === undefined
         ? await handler(answer)
-        : await this.#runAndRelease({ request, check, answer, count }, handler, context)
-    return withHeaders(response, answer.headers)
+        : await this.#runAndRelease({ request, check, answer, count, held }, handler, context)
+    return withHeaders(response, answer.headers, request.headers.has('origin'))
+  }
+
+  #hold(check: Check, answer: ReserveAnswer): HeldTokens | undefined {
+    const { client } = this.#options
+    const result = { answer, headers: {}, settle: settleWith(client, answer.reservation) }
+    return HeldTokens.of([check], result, { adjust: adjustWith(client), warnings: this.#warnings })
   }
 
   /** Undefined if the request has no key. */
@@ -171,82 +237,46 @@ class FetchGuard {
       await release(ending)
       return response
     } catch (error) {
-      await release(endingOf(new Response(null, { status: 500 })))
+      await release(endingOf(new Response(null, { status: FAILED })))
       throw error
     }
   }
 
   /** Returns permits, and tokens that do not count. It reports its errors as warnings. */
   async #release(admitted: Admitted, ending: Ending): Promise<void> {
-    const { client } = this.#options
-    const { check, answer } = admitted
-    const { reservation } = answer
-    const warn = (error: unknown) => this.#warn('settle', `A request keeps its tokens. ${error}`)
-    const cost = await usedTokens(admitted, ending).catch(warn)
-    const hasPermit = answer.failure === undefined && answer.permit
-    if (cost === undefined && !hasPermit) return
-    // A plain cost would keep permits.
-    const used =
-      hasPermit || cost === undefined
-        ? { costs: cost === undefined ? {} : { [check.rule]: cost } }
-        : { cost }
-    try {
-      const result =
-        reservation === undefined
-          ? await client.refund(check)
-          : await client.settle({ reservation, ...used })
-      if (result?.failure !== undefined) warn(result.failure.detail)
-    } catch (error) {
-      warn(error)
+    const used = await tokensOfEnding(admitted, ending).catch((error) =>
+      warnAboutKeptTokens(this.#warnings, error),
+    )
+    await admitted.held.release(used)
+  }
+
+  async #deny(request: Request, denial: Denial, answer?: ClientAnswer): Promise<Response> {
+    const { status, headers, problem } = denial
+    const origin = request.headers.get('origin')
+    const withCors = (response: Response) => {
+      if (origin === null || !response?.headers) return response
+      const missing = this.#origins.missingFields(origin, (name) => response.headers.get(name))
+      return withHeaders(response, Object.fromEntries(missing), true)
     }
-  }
-
-  #deny(request: Request, denial: Response, answer?: ClientAnswer): Awaitable<Response> {
-    return this.#options.onDenied?.(request, denial, answer) ?? denial
-  }
-
-  #reportFailure(request: Request, answer: FallbackAnswer): void {
-    const { code, detail } = answer.failure
-    const effect = answer.allowed ? 'Requests pass without a limit' : 'Requests are denied'
-    this.#warn('failure', `${effect}, because the limiter fails (${code}): ${detail}`)
-    const report = async () => this.#options.onUnavailable?.(request, answer)
-    report().catch((error) => this.#warn('onUnavailable', `onUnavailable failed: ${error}`))
-  }
-
-  #warn(topic: string, text: string): undefined {
-    const nowMs = performance.now()
-    if (nowMs < (this.#nextWarningMs.get(topic) ?? 0)) return
-    this.#nextWarningMs.set(topic, nowMs + WARNING_PAUSE_MS)
-    // biome-ignore lint/plugin: It is the only log that all hosts have.
-    console.warn(`WeirWarning: ${printable(text)}`)
+    const init = { status, headers: { ...headers, 'content-type': PROBLEM_MEDIA_TYPE } }
+    const response = new Response(JSON.stringify(problem), init)
+    return withCors(await (this.#options.onDenied?.(request, response, answer) ?? response))
   }
 }
 
-/** Whether the cost is a valid number that the limit of this key can never admit. */
-function isAboveLimit(error: unknown, { cost = 1 }: Check): boolean {
-  return error instanceof WeirRequestError && error.code === 'invalid_cost' && isCost(cost)
-}
-
-/**
- * Undefined if the request keeps its tokens. A client must not lower its cost by leaving: so only a
- * number lowers that of a request without an answer, and only a promise that of a cut body.
- */
-async function usedTokens(
+/** The writer of a cut body may still work, so only a promise lowers the cost of its request. */
+async function tokensOfEnding(
   { request, check, count }: Admitted,
   { response, isAnswered, isCut }: Ending,
-): Promise<number | undefined> {
-  if (count === 'all') return undefined
-  const given =
-    typeof count === 'function'
-      ? count(request, response)
-      : response.status >= FAILED_STATUS_MIN === (count === 'failed')
-  const counted = await given
-  if (typeof counted === 'boolean') return counted || !isAnswered ? undefined : 0
-  const mayGrow = isCut && typeof given === 'number'
-  if (isCost(counted)) return mayGrow && counted <= (check.cost ?? 1) ? undefined : counted
-  throw new TypeError(`\`count\` returned ${counted}: it must be true, false or a whole number`)
-}
-
-function isCost(value: number): boolean {
-  return Number.isSafeInteger(value) && value >= 0
+): Promise<UsedTokens | undefined> {
+  if (typeof count !== 'function') {
+    return usedTokens({ request, response, count }, response.status, isAnswered)
+  }
+  const given = count(request, response)
+  const used = await usedTokens(
+    { request, response, count: () => given },
+    response.status,
+    isAnswered,
+  )
+  return isCut && typeof given === 'number' && given <= (check.cost ?? 1) ? undefined : used
 }

@@ -1,13 +1,21 @@
-/** Adds the fields of a limit. Draft fields are lists, so those of several limits are appended. */
+import { EXPOSE_HEADERS, exposedHeaders } from '../guard/cors-headers.ts'
+import { isListField } from '../guard/limiter-result.ts'
+
+/**
+ * Adds the fields of a limit. Draft fields are lists, so those of several limits are appended. With
+ * `hasOrigin`, scripts may read them: the app can add its CORS fields later.
+ */
 export function withHeaders(
   response: Response,
   fields: Readonly<Record<string, string>>,
+  hasOrigin: boolean,
 ): Response {
   const add = (target: Response) => {
     for (const [name, value] of Object.entries(fields)) {
-      const isList = name === 'ratelimit' || name === 'ratelimit-policy'
-      target.headers[isList ? 'append' : 'set'](name, value)
+      target.headers[isListField(name) ? 'append' : 'set'](name, value)
     }
+    const exposed = hasOrigin ? exposedHeaders((name) => target.headers.get(name)) : undefined
+    if (exposed !== undefined) target.headers.set(EXPOSE_HEADERS, exposed)
     return target
   }
   // The `Response` of @hono/node-server 1 forgets changed headers when its body is first looked at.

@@ -1,8 +1,14 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
-import type { Denial } from './denial.ts'
+import {
+  ALLOW_ORIGIN,
+  AllowedOrigins,
+  EXPOSE_HEADERS,
+  exposedHeaders,
+} from '../guard/cors-headers.ts'
+import type { Denial } from '../guard/denial.ts'
+import { runHandler } from '../guard/reports.ts'
 import { callBeforeBody, hasUnreadBody } from './early-body.ts'
-import { EXPOSE_HEADERS, exposedHeaders } from './exposed-headers.ts'
 import type { ExpressRequest, ExpressResponse } from './express-types.ts'
 import {
   type Awaitable,
@@ -16,19 +22,14 @@ import type { Source } from './limiter-adapter.ts'
 import { checkSourceAndRules, LIMIT_OPTIONS, OptionError, validOptions } from './option-checks.ts'
 import { compareAfterResponse } from './outcome/compare-after-response.ts'
 import { publicError } from './public-error.ts'
-import {
-  type GuardResult,
-  mergeHeader,
-  RateLimitGuard,
-  runDecision,
-  runHandler,
-} from './rate-limit-guard.ts'
+import { type GuardResult, mergeHeader, RateLimitGuard, runDecision } from './rate-limit-guard.ts'
 import { Warnings } from './warnings.ts'
 
 export { WeirRequestError } from '../client/request-error.ts'
-export type { Denial } from './denial.ts'
+export type { Denial } from '../guard/denial.ts'
+export type { LimitAnswer } from '../guard/limiter-result.ts'
 export type { Count, JointLimitOptions, LimitOptions, StepOptions } from './limit-options.ts'
-export type { LimitAnswer, Source } from './limiter-adapter.ts'
+export type { Source } from './limiter-adapter.ts'
 export { answerOf } from './rate-limit-guard.ts'
 export { clientNetworkKey } from './request-key.ts'
 
@@ -72,6 +73,7 @@ export function rateLimit<
     throw new OptionError('rateLimit: missing option "rule"')
   }
   const guard = new RateLimitGuard<Request>(valid, limits, warnings)
+  const origins = new AllowedOrigins()
 
   function limit(request: Request, response: Response, next: (error?: unknown) => void): void {
     if (deniedStatus !== undefined) {
@@ -80,9 +82,11 @@ export function rateLimit<
       return
     }
     const applyResult = (result: GuardResult) => {
-      if (response.headersSent && result.allowed) result.held?.release()
+      if (response.headersSent && result.allowed) void result.held?.release()
       if (response.headersSent || 'isAbandoned' in result) return
-      setHeaders(request, response, result.headers)
+      setHeaders(response, result.headers)
+      const { origin } = request.headers
+      if (origin !== undefined) followCors(origin, response, origins, !result.allowed)
       if (!result.allowed) {
         runHandler(() => deny(request, response, result), next)
         return
@@ -124,23 +128,26 @@ export function rateLimit<
 const UNREAD_BODY =
   'rateLimit reads `request.body` before it is parsed, so it is undefined: add express.json() before rateLimit'
 
-function setHeaders(
-  request: IncomingMessage,
-  response: ServerResponse,
-  headers: Readonly<Record<string, string>>,
-): void {
-  const fields = Object.entries(headers)
-  for (const [name, value] of fields) {
+function setHeaders(response: ServerResponse, headers: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(headers)) {
     response.setHeader(name, mergeHeader(name, response.getHeader(name), value))
   }
-  if (fields.length > 0 && request.headers.origin !== undefined) exposeWhenSent(response)
 }
 
 /** The app may set its CORS fields after the limit was checked. */
-function exposeWhenSent(response: ServerResponse): void {
+function followCors(
+  origin: string,
+  response: ServerResponse,
+  origins: AllowedOrigins,
+  isDenied: boolean,
+): void {
+  const header = (name: string) => response.getHeader(name)
+  const missing = isDenied ? origins.missingFields(origin, header) : []
+  for (const [name, value] of missing) response.setHeader(name, value)
   const { writeHead } = response
   response.writeHead = (...args: unknown[]) => {
-    const exposed = exposedHeaders(response)
+    origins.note(origin, header)
+    const exposed = header(ALLOW_ORIGIN) ? exposedHeaders(header) : undefined
     if (exposed !== undefined) response.setHeader(EXPOSE_HEADERS, exposed)
     return Reflect.apply(writeHead, response, args)
   }

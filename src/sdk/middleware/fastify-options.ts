@@ -1,5 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { Denial } from './denial.ts'
+import type { Denial } from '../guard/denial.ts'
 import type { Count, LimitOptions, StepOptions } from './limit-options.ts'
 import type { Source } from './limiter-adapter.ts'
 

@@ -8,23 +8,30 @@ import type {
 } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 import { sendProblem } from '../../protocols/http/errors/send-problem.ts'
-import type { Denial } from './denial.ts'
+import {
+  ALLOW_ORIGIN,
+  AllowedOrigins,
+  EXPOSE_HEADERS,
+  exposedHeaders,
+} from '../guard/cors-headers.ts'
+import type { Denial } from '../guard/denial.ts'
+import { runHandler } from '../guard/reports.ts'
 import { callBeforeBody, hasUnreadBody } from './early-body.ts'
-import { EXPOSE_HEADERS, exposedHeaders } from './exposed-headers.ts'
 import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
 import { type RouteGuard, RouteGuards } from './fastify-routes.ts'
 import { type Awaitable, whenKnown } from './limit-options.ts'
 import { compareAfterResponse } from './outcome/compare-after-response.ts'
 import { afterCall, ResponseWatch } from './outcome/response-watch.ts'
 import { publicError } from './public-error.ts'
-import { type GuardResult, mergeHeader, runDecision, runHandler } from './rate-limit-guard.ts'
+import { type GuardResult, mergeHeader, runDecision } from './rate-limit-guard.ts'
 import { Warnings } from './warnings.ts'
 
 export { WeirRequestError } from '../client/request-error.ts'
-export type { Denial } from './denial.ts'
+export type { Denial } from '../guard/denial.ts'
+export type { LimitAnswer } from '../guard/limiter-result.ts'
 export type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
 export type { Count, LimitOptions, StepOptions } from './limit-options.ts'
-export type { LimitAnswer, Source } from './limiter-adapter.ts'
+export type { Source } from './limiter-adapter.ts'
 export { answerOf } from './rate-limit-guard.ts'
 export { clientNetworkKey } from './request-key.ts'
 
@@ -59,13 +66,14 @@ export const rateLimit: FastifyPluginCallback<RateLimitOptions> = fastifyPlugin(
 function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings): void {
   /** The guards of requests that are checked after their body is read. */
   const postponed = new WeakMap<FastifyRequest, RouteGuard>()
+  const origins = new AllowedOrigins()
 
   app.addHook('onRoute', (route) => {
     if (guards.forRoute(route) !== undefined) route.handler = followed(route.handler)
   })
 
   app.addHook('onRequest', (request, reply, next) => {
-    const exchange = { request, reply, next, warnings }
+    const exchange = { request, reply, next, warnings, origins }
     const decide = () => {
       const routeGuard = guards.forRoute(request.routeOptions)
       if (routeGuard?.compare !== undefined) {
@@ -90,7 +98,7 @@ function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings)
   })
 
   app.addHook('preHandler', (request, reply, next) => {
-    const exchange = { request, reply, next, warnings }
+    const exchange = { request, reply, next, warnings, origins }
     const routeGuard = postponed.get(request)
     if (routeGuard === undefined) next()
     else {
@@ -103,7 +111,11 @@ function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings)
   })
 
   app.addHook('onSend', (request, reply, _payload, next) => {
-    const exposed = request.headers.origin === undefined ? undefined : exposedHeaders(reply)
+    const { origin } = request.headers
+    if (origin === undefined) return next()
+    const header = (name: string) => reply.getHeader(name)
+    origins.note(origin, header)
+    const exposed = header(ALLOW_ORIGIN) ? exposedHeaders(header) : undefined
     if (exposed !== undefined) reply.header(EXPOSE_HEADERS, exposed)
     next()
   })
@@ -151,6 +163,7 @@ interface Exchange {
   readonly reply: FastifyReply
   readonly next: HookHandlerDoneFunction
   readonly warnings: Warnings
+  readonly origins: AllowedOrigins
 }
 
 function fail({ reply, next, warnings }: Exchange, error: unknown): void {
@@ -159,12 +172,16 @@ function fail({ reply, next, warnings }: Exchange, error: unknown): void {
 
 function applyResult(exchange: Exchange, routeGuard: RouteGuard, result: GuardResult): void {
   const { request, reply, next } = exchange
-  if (reply.sent && result.allowed) result.held?.release()
+  if (reply.sent && result.allowed) void result.held?.release()
   if (reply.sent || 'isAbandoned' in result) return
   for (const [name, value] of Object.entries(result.headers)) {
     reply.header(name, mergeHeader(name, reply.getHeader(name), value))
   }
   if (!result.allowed) {
+    const missing = exchange.origins.missingFields(request.headers.origin, (name) =>
+      reply.getHeader(name),
+    )
+    for (const [name, value] of missing) reply.header(name, value)
     runHandler(
       () => sendDenial(routeGuard, request, reply, result),
       (error) => fail(exchange, error),

@@ -2,6 +2,7 @@ import type { HeaderFamily } from '../../protocols/http/rate-limit-headers.ts'
 import type { LimitsInput } from '../../rules/evaluation/rule-answer.ts'
 import type { FallbackAnswer } from '../client/answer.ts'
 import type { Priority } from '../client/priority.ts'
+import type { UsedTokens } from '../guard/limiter-result.ts'
 
 /** How the requests of an app are limited. The same for every framework. */
 export interface LimitOptions<Request> {
@@ -50,7 +51,7 @@ export interface LimitOptions<Request> {
   readonly allowList?: readonly string[]
   /**
    * What happens to a request without a key: denied with 400 (`deny`, the default), or not limited
-   * (`skip`). CORS preflights, which never have an API key, are not limited.
+   * (`skip`). CORS preflights, which never have an API key, pass.
    */
   readonly onMissingKey?: 'deny' | 'skip'
   /**
@@ -94,9 +95,6 @@ export type Awaitable<Value> = Value | Promise<Value>
 export type GuardOptions<Request> = Partial<LimitOptions<Request>> & {
   readonly all?: readonly StepOptions<Request>[]
 }
-
-/** Tokens that a request has used: one number, or one for each named rule of the option `all`. */
-export type UsedTokens = number | Readonly<Record<string, number>>
 
 /**
  * Which requests count, decided when the handler has ended:

@@ -1,12 +1,10 @@
 import { type List, parseList } from 'structured-headers'
 import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
-import { RESERVATION_MS_MAX } from '../../core/limiter/adjustments/settlement.ts'
 import type { Rejection } from '../../core/limiter/check.ts'
 import {
   type HeaderFamily,
   legacyHeaders,
   RateLimitHeaders,
-  retryAfterSeconds,
   serializeRateLimit,
 } from '../../protocols/http/rate-limit-headers.ts'
 import type {
@@ -19,9 +17,18 @@ import type { JointNodeCalls, RunningNode } from '../../runtime/node-api.ts'
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
 import type { Check, Client, JointClient, Step, StepsCheck } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
-import { isJoint } from '../client/request-body.ts'
+import { firstStepOf, isJoint } from '../client/request-body.ts'
 import { WeirRequestError } from '../client/request-error.ts'
-import type { UsedTokens } from './limit-options.ts'
+import {
+  type Adjust,
+  adjustWith,
+  type LimiterResult,
+  RESERVATION_MS_MAX,
+  settleWith,
+  type UsedTokens,
+} from '../guard/limiter-result.ts'
+import type { UnreportedPermits } from '../guard/unreported-permits.ts'
+import { hidden } from './app-calls/watch-calls.ts'
 
 interface Reporting {
   report(report: LoadReport): unknown
@@ -40,20 +47,6 @@ export type Source =
   | { readonly client: Client | LimiterClient; readonly node?: undefined }
   | { readonly node: LimiterNode; readonly client?: undefined }
 
-/** The answer to the check of a request, from a sidecar or a node in this process. */
-export type LimitAnswer = Omit<NodeAnswer, 'headers'> | FallbackAnswer
-
-/** An answer with the header fields for the limited client. */
-export interface LimiterResult {
-  readonly answer: LimitAnswer
-  /** Header fields of the response, in lower case. */
-  readonly headers: Readonly<Record<string, string>>
-  /** The name of the limit that the numbers of the answer describe. */
-  readonly policy: string
-  /** Corrects the cost of a reservation, or throws. Absent if nothing was reserved. */
-  readonly settle?: ((used: UsedTokens) => Promise<unknown>) | undefined
-}
-
 /** What the limiter needs to know about a request besides its check. */
 export interface RequestContext {
   /** The header of the request. The node continues its trace. */
@@ -67,8 +60,7 @@ export interface LimiterAdapter {
   check(check: Check | StepsCheck, context: RequestContext): LimiterResult | Promise<LimiterResult>
   /** Like `check`, for a cost that is corrected later. */
   reserve(check: Check | StepsCheck, context: RequestContext): Promise<LimiterResult>
-  /** Returns or takes tokens without a check. Also throws if the limiter fails. */
-  adjust(action: 'refund' | 'penalty', step: Step): Promise<void>
+  readonly adjust: Adjust
 }
 
 export interface AdapterOptions {
@@ -83,12 +75,19 @@ export interface AdapterOptions {
 export function createLimiterAdapter(
   source: Source,
   { headers: family, priority }: AdapterOptions,
+  permits: UnreportedPermits,
 ): LimiterAdapter {
   // The types of `Source` do not require joint checks, because programs implement them. Only the
   // option `all` leads to such calls.
-  return source.client === undefined
-    ? createNodeAdapter(source.node as JointLimiterNode, family ?? 'draft-11', priority)
-    : createClientAdapter(source.client as JointLimiterClient, family, priority)
+  const adapter =
+    source.client === undefined
+      ? createNodeAdapter(source.node as JointLimiterNode, family ?? 'draft-11', priority)
+      : createClientAdapter(source.client as JointLimiterClient, family, priority, permits)
+  return {
+    check: (check, context) => hidden(() => adapter.check(check, context)),
+    reserve: (check, context) => hidden(() => adapter.reserve(check, context)),
+    adjust: (action, step) => hidden(() => adapter.adjust(action, step)),
+  }
 }
 
 type JointLimiterClient = Pick<JointClient, 'check'> & Partial<JointClient>
@@ -100,6 +99,7 @@ function createClientAdapter(
   client: JointLimiterClient,
   family: HeaderFamily | undefined,
   priority: Priority | undefined,
+  permits: UnreportedPermits,
 ): LimiterAdapter {
   const ofLimit = priority === undefined ? undefined : { priority }
   const optionsOf = (traceparent: string | undefined) => {
@@ -112,7 +112,8 @@ function createClientAdapter(
         signal === undefined || client.slot === undefined
           ? client.check(check, callOptions)
           : client.slot({ ...check, maxWaitMs: check.maxWaitMs ?? 0 }, { ...callOptions, signal })
-      return fromClientAnswer(await answer, family)
+      const marked = permits.mark(firstStepOf(check), await answer)
+      return fromClientAnswer(marked instanceof Promise ? await marked : marked, family)
     },
     async reserve(check, { signal, traceparent }) {
       const callOptions = optionsOf(traceparent)
@@ -121,20 +122,10 @@ function createClientAdapter(
         { ...check, forMs: RESERVATION_MS_MAX },
         signal === undefined ? callOptions : { ...callOptions, signal },
       )
-      const settle = async (used: UsedTokens) => {
-        const settled = await client.settle?.(
-          typeof used === 'number' ? { reservation, cost: used } : { reservation, costs: used },
-        )
-        if (settled?.failure !== undefined) throw new Error(settled.failure.detail)
-      }
-      const result = fromClientAnswer(answer, family)
-      return reservation === undefined ? result : { ...result, settle }
+      const result = fromClientAnswer(await permits.mark(firstStepOf(check), answer), family)
+      return { ...result, settle: settleWith(client, reservation) }
     },
-    async adjust(action, { rule, key, cost, descriptors, limits }) {
-      const answer = await client[action]?.({ rule, key, cost, descriptors, limits })
-      if (answer === undefined) throw new Error(`The client has no method \`${action}\`.`)
-      if (answer.failure !== undefined) throw new Error(answer.failure.detail)
-    },
+    adjust: adjustWith(client),
   }
 }
 
@@ -179,6 +170,7 @@ function createNodeAdapter(
       )
       if (result === undefined) throw new Error('The node has no method `adjust`.')
       if (result.type === 'rejected') throw new Error(result.detail)
+      return result
     },
   }
 }
@@ -225,7 +217,6 @@ function fromClientAnswer(
   const isDecided = answer.failure === undefined
   const limits = isDecided ? parseRateLimit(answer.headers.ratelimit) : []
   const headers = isDecided ? selectHeaders(answer, limits, family) : {}
-  if (!answer.allowed) headers['retry-after'] = `${retryAfterSeconds(answer)}`
   const policy = limits[0]?.[0]
   return { answer, headers, policy: typeof policy === 'string' ? policy : answer.rule }
 }

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
 import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -49,6 +50,18 @@ export class ProxyTrust {
       `The app trusts every address as a proxy. Unless your proxy replaces X-Forwarded-For, clients can avoid limits with invented addresses: ${SETTING}.`,
     )
     return false
+  }
+
+  /** Call it for a request without a key. `isDefaultKey` is false if a function of the app gives the key. */
+  warnWithoutAddress({ ip, socket }: AddressedRequest, rule: string, isDefaultKey: boolean): void {
+    // A closed connection has no address either.
+    const { remoteAddress, destroyed } = (socket ?? {}) as Partial<Socket>
+    const isUnixSocket = remoteAddress === undefined && destroyed === false
+    if (!isUnixSocket || (!isDefaultKey && ip !== undefined)) return
+    const effect = isDefaultKey ? 'So it has no key' : 'If "key" needs the address, it has no key'
+    const text = `A request has no client address, as on a Unix socket. ${effect} for the rule "${rule}": let your proxy send X-Forwarded-For, and set "trust proxy" to 1 in Express, or "trustProxy" to (_, hop) => hop === 0 in Fastify. Or count something else with the option "key".`
+    if (isDefaultKey) this.#warnings.everyMinute(text, 'no address')
+    else this.#warnings.once(text, 'no address')
   }
 }
 

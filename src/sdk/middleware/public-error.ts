@@ -1,4 +1,5 @@
 import { WeirRequestError } from '../client/request-error.ts'
+import { reportRejection } from '../guard/reports.ts'
 import { OptionError } from './option-checks.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -11,9 +12,8 @@ const MESSAGE = 'the rate limit of this request is not configured correctly'
 export function publicError(error: unknown, warnings: Warnings): unknown {
   const isRejected = error instanceof WeirRequestError
   if (!isRejected && !(error instanceof OptionError)) return error
-  // The message may contain a cost, which can differ for each request.
-  const topic = isRejected ? error.code : error.message
-  warnings.everyMinute(`A request could not be checked. ${error.message}`, topic)
+  if (isRejected) reportRejection(error, warnings)
+  else warnings.everyMinute(`A request could not be checked. ${error.message}`, error.message)
   return isRejected ? new RejectedCheckError(error) : new Error(MESSAGE)
 }
 

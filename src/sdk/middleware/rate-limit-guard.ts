@@ -1,26 +1,32 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { OtherDecision } from '../../rules/evaluation/rule-answer.ts'
 import { containsNetwork, networkOf, parseNetwork } from '../../rules/matching/ip-network.ts'
-import type { FallbackAnswer } from '../client/answer.ts'
 import type { Check, Step, StepsCheck } from '../client/client.ts'
-import { isJoint } from '../client/request-body.ts'
+import { firstStepOf, isJoint } from '../client/request-body.ts'
 import { waitForSlot } from '../client/wait-for-slot.ts'
-import { costDenial, type Denial, limitDenial, missingKeyDenial } from './denial.ts'
-import { type Awaitable, type GuardOptions, type UsedTokens, whenKnown } from './limit-options.ts'
+import { costDenial, type Denial, limitDenial, missingKeyDenial } from '../guard/denial.ts'
+import { HeldTokens, type TokenReturn, warnAboutKeptTokens } from '../guard/held-tokens.ts'
+import {
+  isListField,
+  type LimitAnswer,
+  type LimiterResult,
+  type UsedTokens,
+} from '../guard/limiter-result.ts'
+import { type EndPreflight, Preflights } from '../guard/preflights.ts'
+import { reportUnavailable } from '../guard/reports.ts'
+import { type CountedRequest, usedTokens } from '../guard/used-tokens.ts'
+import { type Awaitable, type GuardOptions, whenKnown } from './limit-options.ts'
 import {
   createLimiterAdapter,
-  type LimitAnswer,
   type LimiterAdapter,
-  type LimiterResult,
   type RequestContext,
   type Source,
 } from './limiter-adapter.ts'
-import { HeldTokens } from './outcome/held-tokens.ts'
 import { LimiterState } from './outcome/limiter-state.ts'
 import { LoadReporter } from './outcome/load-reporter.ts'
 import { hasClientLeft, type RawResponse, ResponseWatch } from './outcome/response-watch.ts'
-import { type CountedRequest, usedTokens } from './outcome/used-tokens.ts'
 import { type AddressedRequest, ProxyTrust } from './proxy-trust.ts'
+import { isPreflightRequest } from './request-key.ts'
 import { RequestSteps } from './request-steps.ts'
 import { Warnings } from './warnings.ts'
 
@@ -32,6 +38,8 @@ interface AllowedRequest {
   readonly held?: HeldTokens | undefined
   /** The rules that were asked. */
   readonly steps?: readonly Step[]
+  /** Only for a CORS preflight that passes without a check. */
+  readonly endPreflight?: EndPreflight
 }
 
 /** The response was closed while the request waited, so there is nothing to handle or to send. */
@@ -41,6 +49,12 @@ interface AbandonedRequest {
 }
 
 export type GuardResult = AllowedRequest | Denial | AbandonedRequest
+
+/** The response of a framework. */
+interface FrameworkResponse {
+  readonly statusCode: number
+  getHeader(name: string): unknown
+}
 
 /** The check of a request, or its result if it needs none. */
 type Prepared = Check | StepsCheck | GuardResult
@@ -56,6 +70,8 @@ export class RateLimitGuard<Request extends object> {
   readonly #options: GuardOptions<Request> & { readonly count?: unknown }
   readonly #limiter: LimiterAdapter
   readonly #limiterState: LimiterState
+  readonly #tokenReturn: TokenReturn
+  readonly #preflights = new Preflights()
   readonly #allowList: AllowList
   readonly #warnings: Warnings
   readonly #proxyTrust: ProxyTrust
@@ -71,12 +87,19 @@ export class RateLimitGuard<Request extends object> {
     warnings = new Warnings(),
   ) {
     this.#options = options
-    this.#limiter = createLimiterAdapter(source, options)
-    this.#limiterState = LimiterState.of(source)
+    const state = LimiterState.of(source)
+    this.#limiter = createLimiterAdapter(source, options, state.unreportedPermits)
+    this.#limiterState = state
+    this.#tokenReturn = {
+      adjust: this.#limiter.adjust,
+      warnings: state.warnings,
+      onSent: (step, correction) => state.settlements.add(step, correction),
+      permits: state.permits,
+    }
     this.#allowList = new AllowList(options.allowList ?? [])
     this.#warnings = warnings
     this.#proxyTrust = new ProxyTrust(warnings)
-    this.#steps = new RequestSteps(options, this.#proxyTrust)
+    this.#steps = new RequestSteps(options, this.#proxyTrust, state.addresses)
     this.callsApp = this.#steps.callsApp || options.skip !== undefined
     const limiter = source.client ?? source.node
     this.#loadReporters = new Map(
@@ -101,7 +124,7 @@ export class RateLimitGuard<Request extends object> {
     return whenKnown(skip?.(request), (isSkipped) => {
       if (isSkipped === true) return NOT_LIMITED
       return whenKnown(this.#steps.of(request), (steps): Prepared => {
-        if ('missingFor' in steps) return missingKeyDenial(steps.missingFor)
+        if ('missingFor' in steps) return missingKeyDenial(steps.missingFor, steps.isAddress)
         if (steps[0] === undefined) return NOT_LIMITED
         const check = all === undefined ? steps[0] : { all: steps }
         return usage ? Object.assign(check, { usage }) : check
@@ -112,6 +135,21 @@ export class RateLimitGuard<Request extends object> {
   /** Asks the limiter, if `prepare` returned a check. A wait ends when `response` is closed. */
   check(request: Request, prepared: Prepared, response?: RawResponse): Awaitable<GuardResult> {
     if ('allowed' in prepared) return prepared
+    if (!isPreflightRequest(request)) return this.#check(request, prepared, response)
+    const charge = async () => {
+      await this.#hold(stepsOf(prepared), await this.#limiter.check(prepared, {}))?.release()
+    }
+    return this.#preflights.admit(firstStepOf(prepared), charge).then((endPreflight) => {
+      if (endPreflight === undefined) return this.#check(request, prepared, response)
+      return { allowed: true, headers: {}, endPreflight }
+    })
+  }
+
+  #check(
+    request: Request,
+    prepared: Check | StepsCheck,
+    response?: RawResponse,
+  ): Awaitable<GuardResult> {
     const { maxWaitMs, maxWaiting = WAITING_DEFAULT } = this.#options
     const traceparent = traceparentOf(request)
     const ask = (): Awaitable<LimiterResult | undefined> => {
@@ -127,7 +165,7 @@ export class RateLimitGuard<Request extends object> {
     const toResult = (result: LimiterResult | undefined) =>
       result === undefined ? ABANDONED : this.#toGuardResult(request, steps, result)
     try {
-      const result = whenKnown(settled, ask)
+      const result = whenKnown(settled, () => this.#withPlainAddresses(steps, ask))
       if (!(result instanceof Promise)) return toResult(result)
       return result.then(toResult, (error) => this.#denyCost(error, steps))
     } catch (error) {
@@ -139,11 +177,16 @@ export class RateLimitGuard<Request extends object> {
    * Call it with each result that lets a request through, before its handler starts. Most requests need
    * nothing: only permits, `count` and adaptive limits depend on how a request ends.
    */
-  follow<Response extends { readonly statusCode: number }>(
-    { answer, held, steps = [] }: AllowedRequest,
+  follow<Response extends FrameworkResponse>(
+    { answer, held, steps = [], endPreflight }: AllowedRequest,
     raw: RawResponse,
     counted: CountedRequest<Request, Response>,
   ): void {
+    const { response } = counted
+    if (endPreflight !== undefined) {
+      const onBegun = () => endPreflight(response.statusCode, (name) => response.getHeader(name))
+      ResponseWatch.listen(raw, { onBegun })
+    }
     if (answer === undefined || answer.failure !== undefined) return
     if (answer.steps !== undefined || answer.adapt !== undefined) {
       for (const [rule, reporter] of this.#loadReporters) {
@@ -153,24 +196,52 @@ export class RateLimitGuard<Request extends object> {
     }
     if (held === undefined) return
     const onEnded = async (isAnswered: boolean) => {
-      const used = await usedTokens(counted, isAnswered).catch((error) => {
-        this.#warnings.everyMinute(`A request keeps its tokens. ${error}`, 'settle')
-        return undefined
-      })
-      held.release(typeof used === 'object' ? this.#withoutSkipped(used, steps) : used)
+      const used = await usedTokens(counted, response.statusCode, isAnswered).catch((error) =>
+        warnAboutKeptTokens(this.#warnings, error),
+      )
+      await held.release(typeof used === 'object' ? this.#withoutSkipped(used, steps) : used)
     }
     ResponseWatch.listen(raw, { onEnded })
   }
 
   #denyCost(error: unknown, steps: readonly Step[]): Denial {
-    const denial = costDenial(error, steps)
+    const denial = costDenial(error, steps, this.#warnings)
     if (denial === undefined) throw error
-    this.#warnings.everyMinute(`A request is denied because of its cost. ${error}`, 'cost')
     return denial
   }
 
   #hold(steps: readonly Step[], result: LimiterResult): HeldTokens | undefined {
-    return HeldTokens.of(steps, result, this.#limiter, this.#limiterState)
+    return HeldTokens.of(steps, result, this.#tokenReturn)
+  }
+
+  /** Denies a request whose plain address is blocked. Both questions are sent at once. */
+  #withPlainAddresses(
+    steps: readonly Step[],
+    ask: () => Awaitable<LimiterResult | undefined>,
+  ): Awaitable<LimiterResult | undefined> {
+    const finding = this.#limiterState.addresses.findRefused(steps, this.#limiter.adjust)
+    if (finding === undefined) return ask()
+    return Promise.all([ask(), finding]).then(async ([result, refused]) => {
+      if (refused === undefined || !result?.answer.allowed) return result
+      const denial = await this.#limiter.check(refused, {})
+      if (denial.answer.allowed) {
+        void this.#hold([refused], denial)?.release()
+        return result
+      }
+      await this.#undo(steps, result)
+      return denial
+    })
+  }
+
+  /** Returns all that an allowed check has taken. */
+  async #undo(steps: readonly Step[], result: LimiterResult): Promise<void> {
+    const { answer, settle } = result
+    if (answer.failure !== undefined) return
+    const isHeld = (at: number) => settle !== undefined || (answer.steps?.[at] ?? answer).permit
+    const refunds = steps.flatMap((step, at) =>
+      isHeld(at) ? [] : this.#limiter.adjust('refund', step),
+    )
+    await Promise.allSettled([...refunds, this.#hold(steps, result)?.release(0)])
   }
 
   #ask(check: Check | StepsCheck, context: RequestContext): Awaitable<LimiterResult> {
@@ -204,7 +275,7 @@ export class RateLimitGuard<Request extends object> {
         abandon,
       })
       if (!hasLeft()) return result
-      abandon(result)
+      void abandon(result)
       return undefined
     } catch (error) {
       if (signal.aborted) return undefined
@@ -219,7 +290,7 @@ export class RateLimitGuard<Request extends object> {
   async compare(prepared: Prepared, other: OtherDecision): Promise<void> {
     if ('allowed' in prepared) return
     const result = await this.#limiter.check({ ...prepared, compare: other }, {})
-    this.#hold(stepsOf(prepared), result)?.release()
+    void this.#hold(stepsOf(prepared), result)?.release()
     const { answer } = result
     if (answer.failure === undefined) return
     const { code, detail } = answer.failure
@@ -230,7 +301,8 @@ export class RateLimitGuard<Request extends object> {
   #toGuardResult(request: Request, steps: readonly Step[], result: LimiterResult): GuardResult {
     const { answer, headers } = result
     answersByRequest.set(request, answer)
-    if (answer.failure !== undefined) this.#reportFailure(request, answer)
+    if (answer.failure !== undefined)
+      reportUnavailable(this.#options, request, answer, this.#warnings)
     if (!answer.allowed) return limitDenial(result)
     if (answer.failure === undefined && answer.delayMs && this.#options.maxWaitMs === undefined) {
       const rule = answer.steps?.find((step) => step.delayMs)?.rule ?? answer.rule
@@ -246,17 +318,6 @@ export class RateLimitGuard<Request extends object> {
     const isSkipped = (rule: string) =>
       this.#steps.rules.includes(rule) && !steps.some((step) => step.rule === rule)
     return Object.fromEntries(Object.entries(costs).filter(([rule]) => !isSkipped(rule)))
-  }
-
-  #reportFailure(request: Request, answer: FallbackAnswer): void {
-    const { code, detail } = answer.failure
-    const effect = answer.allowed ? 'Requests pass without a limit' : 'Requests are denied'
-    const text = `${effect}, because the limiter fails (${code}): ${detail}`
-    this.#limiterState.warnings.everyMinute(text, 'failure')
-    runHandler(
-      () => this.#options.onUnavailable?.(request, answer),
-      (error) => this.#warnings.everyMinute(`onUnavailable failed: ${error}`, 'onUnavailable'),
-    )
   }
 }
 
@@ -287,18 +348,7 @@ function stepsOf(check: Check | StepsCheck): readonly Step[] {
  * all other fields, the last value wins.
  */
 export function mergeHeader(name: string, existing: unknown, value: string): string {
-  const isList = name === 'ratelimit' || name === 'ratelimit-policy'
-  return isList && typeof existing === 'string' ? `${existing}, ${value}` : value
-}
-
-/** Runs code of the app. `onError` gets its errors, also those of a promise. */
-export function runHandler(handler: () => unknown, onError: (error: unknown) => void): void {
-  try {
-    const result = handler()
-    if (result instanceof Promise) result.catch(onError)
-  } catch (error) {
-    onError(error)
-  }
+  return isListField(name) && typeof existing === 'string' ? `${existing}, ${value}` : value
 }
 
 /**

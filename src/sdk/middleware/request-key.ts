@@ -2,12 +2,9 @@ import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
-import { canonicalAddress } from '../../rules/matching/ip-address.ts'
+import { CLIENT_PREFIX, canonicalAddress } from '../../rules/matching/ip-address.ts'
 import { isPreflight } from '../../rules/matching/request-facts.ts'
 import type { AddressedRequest } from './proxy-trust.ts'
-
-/** Providers give each customer at least a /64 of IPv6, so one address of it means nothing. */
-const CLIENT_PREFIX = { v4: 32, v6: 64 } as const
 
 /**
  * The client's network, as `{ip/32,64}` in the key of a rule: an IPv4 address, or the /64 of an IPv6
@@ -26,12 +23,15 @@ export function clientNetworkKey({ ip, socket }: AddressedRequest): string | und
  */
 export function normalizeKey(value: unknown, request: AddressedRequest): string {
   const key = typeof value === 'string' ? value : JSON.stringify(value)
-  const isOwnAddress = key === (request.ip ?? request.socket?.remoteAddress)
-  const network = isOwnAddress ? canonicalAddress(key, CLIENT_PREFIX) : undefined
+  const network = isOwnAddress(key, request) ? canonicalAddress(key, CLIENT_PREFIX) : undefined
   if (network !== undefined) return network
   if (isIP(key) === 6) return canonicalAddress(key) ?? key
   if (key !== '' && Buffer.byteLength(key) <= KEY_BYTES_MAX) return key
   return `sha256:${createHash('sha256').update(key).digest('hex')}`
+}
+
+export function isOwnAddress(key: unknown, { ip, socket }: AddressedRequest): boolean {
+  return key === (ip ?? socket?.remoteAddress)
 }
 
 /** See `isPreflight`. */

@@ -1,7 +1,9 @@
+import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { Step } from '../client/client.ts'
+import type { PlainAddresses } from './app-calls/plain-addresses.ts'
 import { type Awaitable, type StepOptions, whenKnown } from './limit-options.ts'
 import type { AddressedRequest, ProxyTrust } from './proxy-trust.ts'
-import { clientNetworkKey, isPreflightRequest, normalizeKey } from './request-key.ts'
+import { clientNetworkKey, isOwnAddress, isPreflightRequest, normalizeKey } from './request-key.ts'
 
 /** The options that say which rules apply. With `all`, the others are the defaults of its steps. */
 type RuleOptions<Request> = Omit<StepOptions<Request>, 'rule'> & {
@@ -13,6 +15,8 @@ type RuleOptions<Request> = Omit<StepOptions<Request>, 'rule'> & {
 /** The request has no key for this rule, and must be denied. */
 export interface MissingKey {
   readonly missingFor: string
+  /** Whether the key is the address of the client. */
+  readonly isAddress: boolean
 }
 
 /** Calls the functions of the app that give the key and cost of a request under each rule. */
@@ -24,8 +28,9 @@ export class RequestSteps<Request extends object> {
   readonly #steps: readonly StepOptions<Request>[]
   readonly #skipsMissingKey: boolean
   readonly #proxyTrust: ProxyTrust
+  readonly #addresses: PlainAddresses
 
-  constructor(options: RuleOptions<Request>, proxyTrust: ProxyTrust) {
+  constructor(options: RuleOptions<Request>, proxyTrust: ProxyTrust, addresses: PlainAddresses) {
     const { rule = '', all = [{ rule }] } = options
     this.#steps = all.map((step) => ({
       rule: step.rule,
@@ -38,6 +43,7 @@ export class RequestSteps<Request extends object> {
     this.callsApp = this.#steps.flatMap(Object.values).some((value) => typeof value === 'function')
     this.#skipsMissingKey = options.onMissingKey === 'skip'
     this.#proxyTrust = proxyTrust
+    this.#addresses = addresses
   }
 
   /** Leaves out the steps that have no key and do not need one. */
@@ -51,10 +57,15 @@ export class RequestSteps<Request extends object> {
     const { rule, key: keyOf = clientNetworkKey } = options
     return whenKnown(keyOf(request), (key: string | undefined | null) => {
       if (key === undefined || key === null) {
-        const isSkipped = this.#skipsMissingKey || isPreflightRequest(request)
-        return isSkipped ? this.#addFrom(index + 1, request, steps) : { missingFor: rule }
+        if (isPreflightRequest(request)) return this.#addFrom(index + 1, request, steps)
+        const isAddress = keyOf === clientNetworkKey
+        this.#proxyTrust.warnWithoutAddress(request, rule, isAddress)
+        if (this.#skipsMissingKey) return this.#addFrom(index + 1, request, steps)
+        return { missingFor: rule, isAddress }
       }
       return whenKnown(this.#toStep(options, request, key), (step) => {
+        const address = isOwnAddress(key, request) ? canonicalAddress(key) : undefined
+        if (address !== undefined) this.#addresses.note(step, address)
         steps.push(step)
         return this.#addFrom(index + 1, request, steps)
       })

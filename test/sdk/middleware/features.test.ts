@@ -44,7 +44,7 @@ describe.each(apps)('%s', (_framework, start) => {
       },
     ],
     ['in a promise', () => Promise.reject(new Error('broken'))],
-  ])('reports requests that pass without a limit, and errors of the app %s', async (_, fail) => {
+  ])('calls `onUnavailable`, and reports only errors of the app %s', async (_, fail) => {
     const client = await clientWithoutNode()
     const seen: unknown[] = []
     const onUnavailable = (_request: unknown, answer: unknown) => {
@@ -55,10 +55,7 @@ describe.each(apps)('%s', (_framework, start) => {
     expect(await statuses(url, 3)).toEqual([200, 200, 200])
     expect(seen).toHaveLength(3)
     expect(seen[0]).toMatchObject({ allowed: true, failure: { code: 'unreachable' } })
-    expect(await warnings.read()).toEqual([
-      expect.stringContaining('Requests pass without a limit'),
-      'onUnavailable failed: Error: broken',
-    ])
+    expect(await warnings.read()).toEqual(['onUnavailable failed: Error: broken'])
   })
 
   test('never sends the names of rules in an error', async () => {
@@ -70,15 +67,3 @@ describe.each(apps)('%s', (_framework, start) => {
     expect(await warnings.read()).toEqual([expect.stringContaining('known: per-user, login')])
   })
 })
-
-test.each(apps)(
-  '%s reports once that a client fails, however many limits use it',
-  async (_, start) => {
-    const client = await clientWithoutNode()
-    const url = await start(...Array.from({ length: 20 }, () => ({ client, rule: 'per-user' })))
-    expect((await fetch(url)).status).toBe(200)
-    expect(await warnings.read()).toEqual([
-      expect.stringContaining('Requests pass without a limit'),
-    ])
-  },
-)

@@ -1,7 +1,6 @@
-import { denialText } from '../../../rules/evaluation/denial-text.ts'
+import { denialText, retryAfterSeconds } from '../../../rules/evaluation/denial-text.ts'
 import type { AnswerReason } from '../../../rules/evaluation/rule-answer.ts'
 import { type Problem, problem } from '../../server/problem.ts'
-import { retryAfterSeconds } from '../rate-limit-headers.ts'
 
 /** The details of a denied check that its client gets. */
 export interface DeniedCheck {

@@ -113,6 +113,23 @@ describe.for(cases)('%s with a %s: count and permits', ([server, source]) => {
     await expect.poll(() => app.taken('jobs')).toBe(0)
   })
 
+  test('a permit that the app refunds itself returns once', async () => {
+    const app = await start({ rule: 'jobs' })
+    const [first] = [await app.begin(), await app.begin()]
+    first.respond(200)
+    await expect.poll(() => app.taken('jobs')).toBe(1)
+    const check = { rule: 'jobs', key: 'ann' }
+    await ('refund' in app.limiter
+      ? app.limiter.refund(check)
+      : app.limiter.adjust('refund', check))
+    expect(await app.taken('jobs')).toBe(1)
+  })
+
+  test('a request that does not count returns its permit and the tokens beside it', async () => {
+    const app = await start({ rule: 'daily-jobs', count: 'failed' })
+    expect(await repeat(5, app.status)).toEqual([200, 200, 200, 200, 200])
+  })
+
   test('handlers that never end their response return permits and tokens', async () => {
     const all = [{ rule: 'jobs' }, { rule: 'tokens', cost: 1_000 }]
     const app = await start({ all, count: ({ used }: { used: number }) => ({ tokens: used }) })

@@ -1,8 +1,10 @@
 import { deniedCheckProblem } from '../../protocols/http/errors/denial-problem.ts'
 import { type Problem, problem } from '../../protocols/server/problem.ts'
+import { retryAfterSeconds } from '../../rules/evaluation/denial-text.ts'
 import type { Step } from '../client/client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
-import type { LimitAnswer, LimiterResult } from './limiter-adapter.ts'
+import type { LimitAnswer, LimiterResult } from './limiter-result.ts'
+import type { WarningLog } from './warnings.ts'
 
 /** A denied request and its response. */
 export interface Denial {
@@ -24,14 +26,20 @@ export function limitDenial({ answer, headers, policy }: LimiterResult): Denial 
       : problem('overloaded', 'Requests cannot be counted at the moment: retry later.', {
           retryAfterMs,
         })
-  return { allowed: false, status: body.status, headers, problem: body, answer }
+  // A node in this process sends none if waiting does not help.
+  const isFromClient = failure !== undefined || 'headers' in answer
+  const fields = isFromClient
+    ? { ...headers, 'retry-after': `${retryAfterSeconds(answer)}` }
+    : headers
+  return { allowed: false, status: body.status, headers: fields, problem: body, answer }
 }
 
-export function missingKeyDenial(rule: string): Denial {
-  const body = problem(
-    'key_missing',
-    `The request has no key for the limit "${rule}": send what identifies you, such as your API key.`,
-  )
+/** `isAddress`: the key is the address of the client, which the client cannot send. */
+export function missingKeyDenial(rule: string, isAddress = false): Denial {
+  const advice = isAddress
+    ? 'the server does not know your address'
+    : 'send what identifies you, such as your API key'
+  const body = problem('key_missing', `The request has no key for the limit "${rule}": ${advice}.`)
   return { allowed: false, status: body.status, headers: {}, problem: body }
 }
 
@@ -40,9 +48,14 @@ export function missingKeyDenial(rule: string): Denial {
  * of the app: an operator can lower a limit at any time. Waiting does not help, so there is no
  * `Retry-After`.
  */
-export function costDenial(error: unknown, steps: readonly Step[]): Denial | undefined {
+export function costDenial(
+  error: unknown,
+  steps: readonly Step[],
+  warnings: WarningLog,
+): Denial | undefined {
   if (!(error instanceof WeirRequestError) || error.code !== 'invalid_cost') return undefined
   if (!steps.every(({ cost = 0 }) => Number.isSafeInteger(cost) && cost >= 0)) return undefined
+  warnings.everyMinute(`A request is denied because of its cost. ${error}`, 'cost')
   const [, index = 0] = /\ball\[(\d+)\]/.exec(error.detail) ?? []
   const { rule, cost } = steps[Number(index)] ?? (steps[0] as Step)
   const tokens = cost === undefined ? '' : ` ${cost} tokens,`

@@ -1,0 +1,32 @@
+import type { FallbackAnswer } from '../client/answer.ts'
+import type { WeirRequestError } from '../client/request-error.ts'
+import type { WarningLog } from './warnings.ts'
+
+/** Runs code of the app. `onError` gets its errors, also those of a promise. */
+export function runHandler(handler: () => unknown, onError: (error: unknown) => void): void {
+  try {
+    const result = handler()
+    if (result instanceof Promise) result.catch(onError)
+  } catch (error) {
+    onError(error)
+  }
+}
+
+/** The client logs the failure itself. */
+export function reportUnavailable<Request>(
+  options: { readonly onUnavailable?: (request: Request, answer: FallbackAnswer) => unknown },
+  request: Request,
+  answer: FallbackAnswer,
+  warnings: WarningLog,
+): void {
+  runHandler(
+    () => options.onUnavailable?.(request, answer),
+    (error) => warnings.everyMinute(`onUnavailable failed: ${error}`, 'onUnavailable'),
+  )
+}
+
+/** For a mistake in the setup, such as an unknown rule or a wrong token. */
+export function reportRejection(error: WeirRequestError, warnings: WarningLog): void {
+  // The message may contain a cost, which can differ for each request.
+  warnings.everyMinute(`A request could not be checked. ${error.message}`, error.code)
+}
