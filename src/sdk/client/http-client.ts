@@ -144,7 +144,7 @@ export class HttpClient implements UsageClient {
     if (answer.failure !== undefined) return
     const steps = isJoint(check) ? check.all : [{ ...check, maxWaitMs: undefined }]
     steps.forEach((step, at) => {
-      if ((answer.steps?.[at] ?? answer).permit) this.refund(step).catch(() => undefined)
+      if ((answer.steps?.[at] ?? answer).permit) this.#refund(step).catch(() => undefined)
     })
   }
 
@@ -305,7 +305,12 @@ export class HttpClient implements UsageClient {
     )
   }
 
-  async refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
+  refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
+    return this.#refund(check, options)
+  }
+
+  /** Middleware watches the public method for the refunds of the application. */
+  async #refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
     return this.#callForKey<FailedAdjustment>(
       { ...ADJUSTMENT, path: '/v1/refund', check: this.#toAdjustment(check) },
       options,

@@ -5,6 +5,9 @@ import type { Adjust } from '../../guard/limiter-result.ts'
 import type { Source } from '../limiter-adapter.ts'
 import type { Warnings } from '../warnings.ts'
 
+/** How often the release of the nodes is asked for, because they can be upgraded or rolled back. */
+const QUESTION_PAUSE_MS = 10_000
+
 /**
  * If the function `key` returns the address of the request, release 0.3.0 counts `192.0.2.3`, and later
  * ones count `192.0.2.3/32`. Apps and operators use both keys. A node of 0.5.0 relates them, except for
@@ -16,20 +19,25 @@ export class PlainAddresses {
   readonly #rules = new Set<string>()
   readonly #client: Partial<UsageClient> | undefined
   readonly #warnings: Warnings
+  #mayHaveOldNodes: boolean
+  #nextQuestionMs = 0
 
   constructor({ client }: Source, warnings: Warnings) {
     this.#client = client as Partial<UsageClient> | undefined
     this.#warnings = warnings
+    this.#mayHaveOldNodes = client !== undefined
   }
 
   /** The key of the step is the network of this address. */
   note(step: Step, address: string): void {
     const isIpv6 = address.includes(':')
     if (isIpv6) this.#warn(step, 'an IPv6 client shares its counts and limits with that network')
-    if (isIpv6 || this.#client !== undefined) this.#addresses.set(step, address)
-    if (this.#rules.has(step.rule)) return
+    if (isIpv6 || this.#mayHaveOldNodes) this.#addresses.set(step, address)
+    const nowMs = performance.now()
+    if (this.#rules.has(step.rule) && nowMs < this.#nextQuestionMs) return
     this.#rules.add(step.rule)
-    void this.#warnAboutOldNodes(step)
+    this.#nextQuestionMs = nowMs + QUESTION_PAUSE_MS
+    void this.#findOldNodes(step)
   }
 
   /** For a refund or penalty of the app. */
@@ -58,11 +66,14 @@ export class PlainAddresses {
     return Promise.all(questions).then((refused) => refused.find(Boolean))
   }
 
-  async #warnAboutOldNodes(step: Step): Promise<void> {
+  /** Only nodes of 0.5.0 and later know the usage. */
+  async #findOldNodes(step: Step): Promise<void> {
     try {
-      await this.#client?.usage?.({ rule: step.rule, keys: [step.key] })
+      const answer = await this.#client?.usage?.({ rule: step.rule, keys: [step.key] })
+      if (answer?.keys !== undefined) this.#mayHaveOldNodes = false
     } catch (error) {
       if ((error as { code?: unknown }).code !== NODE_TOO_OLD) return
+      this.#mayHaveOldNodes = true
       this.#warn(step, 'nodes before release 0.5.0 need it for resets and limits of single keys')
     }
   }
