@@ -33,7 +33,7 @@ test.each([
   [{ rate: '5/m' }, 0, 'r=5;t=0'],
   [{ rate: '1/s', burst: 100 }, 1, 'r=99;t=1'],
   [{ rate: '1000/s' }, 1, 'r=999;t=1'],
-  [{ rate: '5/m', algorithm: 'sliding-window' }, 5, 'r=0;t=62'],
+  [{ rate: '5/m', algorithm: 'sliding-window' }, 5, 'r=0;t=60'],
   [{ rate: '5/m', algorithm: 'fixed-window', opens: 'first-hit' }, 5, 'r=0;t=60'],
 ])('RateLimit has the time until more is available: %j after %i', (limit, cost, parameters) => {
   expect(start(limit).fieldsFor(cost).ratelimit).toBe(`"a";${parameters}`)

@@ -32,13 +32,25 @@ test('the hit above the limit starts a block, after which the key has its whole 
   expect(await hit(short)).toMatchObject({ totalHits: 1, isBlocked: false })
 })
 
-test('without a block, a hit expires at most 1/32 of the ttl late', async () => {
+test.each([1, 3])('%i hits every 1.002 s pass that limit per second', async (limit) => {
+  const { hit, pass } = await startStorage()
+  for (let round = 0; round < 12; round++) {
+    for (let totalHits = 1; totalHits <= limit; totalHits++) {
+      const record = await hit({ limit, ttlMs: 1_000, blockMs: 1_000 })
+      expect(record).toMatchObject({ totalHits, isBlocked: false })
+    }
+    pass(1_002)
+  }
+})
+
+test('without a block, Retry-After is the time until the hit expires', async () => {
   const { hit, pass } = await startStorage()
   const single = { limit: 1, blockMs: 0 }
   await hit(single)
+  expect(await hit(single)).toMatchObject({ isBlocked: true, timeToBlockExpire: 60 })
   pass(MINUTE_MS - 1)
-  expect(await hit(single)).toMatchObject({ isBlocked: true })
-  pass(MINUTE_MS / 32)
+  expect(await hit(single)).toMatchObject({ isBlocked: true, timeToBlockExpire: 1 })
+  pass(1)
   expect(await hit(single)).toMatchObject({ isBlocked: false })
 })
 

@@ -37,6 +37,8 @@ export interface Buckets {
   bucketLevel(key: number, limit: number): number
   bucketTimeMs(key: number, limit: number): number
   setBucket(key: number, limit: number, level: number, atMs: number): void
+  /** Undefined unless this node decides the key by a share of its limits. */
+  partitionShare(key: number): object | undefined
   /** Units in use by the replicated counts alone. */
   replicatedLevel(key: number, limit: number, nowMs: number): number
   /** Tokens that all actors together admitted in a slice, minus those given back. */

@@ -108,15 +108,58 @@ describe('a sliding window', () => {
     check(limiter, 1, START_MS)
     check(limiter, 3, START_MS + 1_000)
     const refused = check(limiter, 2, START_MS + 2_000)
-    // The slices have 100 ms. Tokens become free when the last millisecond of their slice has left
-    // the window.
-    expect(refused).toMatchObject({ type: 'refused', retryAfterMs: 1_000 + 99 + 3_200 - 2_000 })
-    expect(check(limiter, 2, START_MS + 1_000 + 99 + 3_200 - 1).type).toBe('refused')
-    expect(check(limiter, 2, START_MS + 1_000 + 99 + 3_200).type).toBe('allowed')
+    expect(refused).toMatchObject({ type: 'refused', retryAfterMs: 1_000 + 3_200 - 2_000 })
+    // The slices have 100 ms. Tokens from before the slice of the last use become free when the last
+    // millisecond of their slice has left the window.
+    expect(check(limiter, 1, START_MS + 2_000)).toMatchObject({ retryAfterMs: 99 + 3_200 - 2_000 })
+    expect(check(limiter, 2, START_MS + 1_000 + 3_200 - 1).type).toBe('refused')
+    expect(check(limiter, 2, START_MS + 1_000 + 3_200).type).toBe('allowed')
+  })
+
+  test.each([
+    [1, 1_000],
+    [5, 1_000],
+    [3, 60_000],
+  ])('of %i in %i ms has its whole count one period after the last use', (count, periodMs) => {
+    const limiter = limiterWith(SLIDING, count, periodMs)
+    for (let round = 0, atMs = START_MS; round < 60; round++, atMs += periodMs + (round % 3)) {
+      for (let remaining = count - 1; remaining >= 0; remaining--) {
+        const expected = { type: 'allowed', remaining, resetMs: periodMs }
+        expect(check(limiter, 1, atMs)).toMatchObject(expected)
+      }
+      expect(check(limiter, 1, atMs + periodMs - 1)).toMatchObject({ retryAfterMs: 1 })
+    }
+  })
+
+  test('refunds a token that is in use, and none that has just expired', () => {
+    const limiter = limiterWith(SLIDING, 5, 3_200)
+    check(limiter, 5, START_MS)
+    check(limiter, 2, START_MS + 3_200)
+    expect(adjust(limiter, 'refund', 1, START_MS + 3_201)).toMatchObject({ remaining: 4 })
+    expect(check(limiter, 0, START_MS + 4_000)).toMatchObject({ remaining: 4 })
+  })
+
+  test('counts a late admission of another node from its arrival', () => {
+    const [limiter, other] = twoLimiters(ruleOf(limitBy(SLIDING, 2, 3_200)))
+    check(limiter, 1, START_MS)
+    check(other, 1, START_MS + 50)
+    sendCounts(other, limiter, START_MS + 60)
+    expect(check(limiter, 2, START_MS + 3_249).type).toBe('refused')
+    expect(check(limiter, 2, START_MS + 3_260).type).toBe('allowed')
+  })
+
+  test('that is shorter than a slice writes only counts that a peer accepts', () => {
+    const [limiter, other] = twoLimiters(ruleOf(limitBy(SLIDING, 5, 10)))
+    for (let atMs = START_MS; atMs < START_MS + 50; atMs += 10) check(limiter, 5, atMs)
+    const results = limiter
+      .takeDelta(0, START_MS + 49)
+      .map((counts) => other.merge(counts, 'n1' as NodeId, START_MS + 49))
+    expect(results).toMatchObject([{ raised: 1, violations: 0 }])
   })
 
   test('never admits more than its count in any period of its length', () => {
-    const arrivals = fc.array(fc.tuple(fc.nat(400), fc.integer({ min: 1, max: 4 })), {
+    const gap = fc.oneof(fc.nat(400), fc.nat(30), fc.integer({ min: 1_940, max: 2_060 }))
+    const arrivals = fc.array(fc.tuple(gap, fc.integer({ min: 1, max: 4 })), {
       minLength: 1,
       maxLength: 120,
     })
@@ -157,7 +200,8 @@ describe('a sliding window', () => {
   })
 
   test('returns correct retry delays', () => {
-    const arrivals = fc.array(fc.tuple(fc.nat(300), fc.integer({ min: 1, max: 3 })), {
+    const gap = fc.oneof(fc.nat(300), fc.nat(30), fc.integer({ min: 1_940, max: 2_060 }))
+    const arrivals = fc.array(fc.tuple(gap, fc.integer({ min: 1, max: 3 })), {
       minLength: 1,
       maxLength: 60,
     })
