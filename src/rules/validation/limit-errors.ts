@@ -164,7 +164,7 @@ function validateRate({ path, limit, algorithm }: LimitContext): UnlocatedError[
         explicitBurst === undefined ? 'rate' : 'burst',
         bucketError(rate, burst, explicitBurst === undefined),
       )
-    : errorIn('rate', windowError(rate, algorithm))
+    : errorIn('rate', windowError(rate))
 }
 
 function equivalentClockPeriod({ unit }: CalendarRate): string {
@@ -200,15 +200,10 @@ function bucketError(rate: Rate, burst: number, isDefault: boolean): Mistake | u
   return undefined
 }
 
-function windowError(rate: Rate, algorithm: string): Mistake | undefined {
+function windowError(rate: Rate): Mistake | undefined {
   const tooLarge = (message: string): Mistake => ({ code: 'window_too_large', message })
   if (rate.count > BURST_MAX) {
     return tooLarge(`the count ${rate.count} is above ${BURST_MAX}: lower it`)
-  }
-  if (algorithm === 'sliding-window' && rate.count * rate.periodMs > BUCKET_LEVEL_MAX) {
-    return tooLarge(
-      `the count ${rate.count} times the period of ${rate.periodMs} ms is above ${BUCKET_LEVEL_MAX}: lower the count or shorten the period`,
-    )
   }
   if (rate.periodMs > REFILL_MS_MAX) {
     return tooLarge('the period is longer than ten years: shorten it')

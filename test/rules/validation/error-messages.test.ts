@@ -57,6 +57,10 @@ describe('the error messages of limits', () => {
     expect(problemsOf(limit(fields))).toContain(message)
   })
 
+  it('have no objection to a large sliding window', () => {
+    expect(problemsOf(limit('{ rate: 4294967295/3660d, algorithm: sliding-window }'))).toBe('')
+  })
+
   it('use the default algorithm', () => {
     const defaults = 'defaults: { algorithm: sliding-window }\n'
     const text = limit('{ rate: 5/s, burst: 5 }') + defaults
