@@ -51,6 +51,7 @@ describe('the storage for limits, beside its memory storage', () => {
   test.for([
     ['fixed-window', 'any-time'],
     ['moving-window', 'on-grid'],
+    ['sliding-window-counter', 'any-time'],
   ] as const)('decides the same with %s', async ([strategy, times], { skip }) => {
     skip(noPython !== undefined, noPython)
     const { differences, seen } = await playSequences(strategy, times)
@@ -59,6 +60,17 @@ describe('the storage for limits, beside its memory storage', () => {
       expect(seen[what], what).toBeGreaterThan(20)
     }
   })
+
+  test.for(['fixed-window', 'moving-window', 'sliding-window-counter'])(
+    'refuses no hit that comes 2 ms after the period, with %s',
+    async (strategy, { skip }) => {
+      skip(noPython !== undefined, noPython)
+      expect(await playSequences(strategy, 'steady')).toEqual({
+        differences: [],
+        seen: { 'hit True': 72, reset: 72 },
+      })
+    },
+  )
 
   test('never admits more with moving-window, at any time', async ({ skip }) => {
     skip(noPython !== undefined, noPython)

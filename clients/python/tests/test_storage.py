@@ -1,10 +1,11 @@
+import time
 from contextlib import closing
 
 import pytest
 from limits import parse
 from limits.errors import ConfigurationError, StorageError
 from limits.storage import storage_from_string
-from limits.strategies import FixedWindowRateLimiter
+from limits.strategies import STRATEGIES, FixedWindowRateLimiter
 from scripted_node import PATIENCE_MS, ScriptedNode, decision, response
 
 from weir.limits import UnavailableError, WeirStorage
@@ -37,11 +38,56 @@ def test_raises_if_the_limiter_fails(
             FixedWindowRateLimiter(storage).hit(parse("1/second"), "a")
 
 
-def test_raises_if_the_node_has_no_room(node: ScriptedNode) -> None:
+@pytest.mark.parametrize("strategy", STRATEGIES)
+@pytest.mark.parametrize(
+    ("status", "code", "remedy"),
+    [
+        (400, "unknown_rule", "{ name: limits, limits: unlimited, limits_from_request: true }"),
+        (400, "limits_not_accepted", "limits_from_request: true"),
+        (401, "unauthorized", "Set the option token"),
+        (400, "invalid_limits", "Change this limit"),
+    ],
+)
+def test_counts_a_rejected_limit_in_memory_and_says_why(
+    node: ScriptedNode,
+    caplog: pytest.LogCaptureFixture,
+    strategy: str,
+    status: int,
+    code: str,
+    remedy: str,
+) -> None:
+    node.always(response({"code": code, "detail": "The cause."}, status))
+    storage = WeirStorage(uri_of(node))
+    limiter, item = STRATEGIES[strategy](storage), parse("2/year")
+    with closing(storage.storage):
+        assert [limiter.hit(item, "a") for _ in range(3)] == [True, True, False]
+        assert limiter.get_window_stats(item, "a").remaining == 0
+        node.always(decision(remaining=2))
+        assert limiter.hit(item, "a")
+    [line] = [line for line in caplog.messages if code in line]
+    assert f"each process counts it alone ({code}): The cause. " in line
+    assert remedy in line
+
+
+def test_asks_once_for_the_time_at_which_a_refused_hit_fits(node: ScriptedNode) -> None:
+    node.always(decision(False, remaining=0, retryAfterMs=100_000, resetMs=3_000_000))
+    storage = WeirStorage(uri_of(node))
+    limiter, item = STRATEGIES["moving-window"](storage), parse("5/hour")
+    with closing(storage.storage):
+        start = time.time()
+        assert not limiter.hit(item, "a")
+        assert start + 99 < limiter.get_window_stats(item, "a").reset_time < time.time() + 101
+    assert [body["cost"] for _, body in node.requests] == [1, 0]
+
+
+def test_raises_if_the_node_has_no_room(
+    node: ScriptedNode, caplog: pytest.LogCaptureFixture
+) -> None:
     node.always(decision(False, reason="overloaded"))
     storage = WeirStorage(uri_of(node))
     with closing(storage.storage), pytest.raises(UnavailableError, match="keysMax"):
         FixedWindowRateLimiter(storage).hit(parse("1/second"), "a")
+    assert "raise keysMax" in caplog.text
 
 
 @pytest.mark.parametrize("uri", ["weir://", "weir://localhost:1?timeout=1", "weir://localhost:x"])

@@ -3,23 +3,28 @@
 Importing this module registers it. `limits` has no entry points that could do that.
 """
 
+import math
 import ssl
 import time
 from collections.abc import Callable
+from contextlib import suppress
+from functools import cached_property
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, unquote
 
 from limits.errors import ConfigurationError
 from limits.limits import GRANULARITIES
-from limits.storage import MovingWindowSupport, Storage
+from limits.storage import MemoryStorage, MovingWindowSupport, Storage
 
 from ._answer import Answer, RequestError
 from ._calls import COST_MAX
 from ._client import Client
+from ._warnings import Warnings
 
 __all__ = ["UnavailableError", "WeirStorage"]
 
 _OPTIONS = ("rule", "token", "deadline_ms", "ca_file")
+_PERIOD_SECONDS_MAX = 10 * 366 * 86_400  # The longest window of a node.
 
 
 class UnavailableError(ConnectionError):
@@ -27,19 +32,43 @@ class UnavailableError(ConnectionError):
 
 
 class _Window(NamedTuple):
+    """A node counts to `COST_MAX`. Above it, each token stands for a larger part of the amount."""
+
     key: str
     amount: int
-    limit: dict[str, str]
+    seconds: int
+    algorithm: dict[str, str]
+
+    @property
+    def tokens(self) -> int:
+        return min(self.amount, COST_MAX)
+
+    @property
+    def limit(self) -> dict[str, str]:
+        # In seconds, because `100/minute` is a minute of the calendar for Weir.
+        return {
+            "rate": f"{self.tokens}/{min(self.seconds, _PERIOD_SECONDS_MAX)}s",
+            **self.algorithm,
+        }
+
+    def tokens_of(self, cost: int) -> int:
+        if self.amount <= COST_MAX:
+            return min(math.ceil(cost), COST_MAX)
+        return min(int(-(-cost * COST_MAX // self.amount)), COST_MAX)
 
     def used(self, answer: Answer) -> int:
         # An operator can give a key more than its amount.
-        return max(0, self.amount - (answer.remaining or 0))
+        tokens = max(0, self.tokens - (answer.remaining or 0))
+        return tokens and tokens * self.amount // self.tokens
 
 
 class WeirStorage(Storage, MovingWindowSupport):
     """`weir://host:port,host:port`, `weir+https://host:port` or `weir+unix:///path`.
 
     The query or the keywords may have `rule`, `token`, `deadline_ms` and `ca_file`.
+
+    An error tells the limiter that the storage is down, and it then counts all routes in memory. So
+    a limit that the nodes reject raises none: only it counts in memory, and the log says why.
     """
 
     STORAGE_SCHEME = ["weir", "weir+https", "weir+unix"]  # noqa: RUF012
@@ -55,6 +84,9 @@ class WeirStorage(Storage, MovingWindowSupport):
         prefix = {"weir+unix": "unix:", "weir+https": "https://"}.get(scheme, "http://")
         ca_file = options.get("ca_file")
         self._rule: str = options.get("rule", "limits")
+        self._warn = Warnings().every_minute
+        self._last_refusal: tuple[str, float] | None = None
+        """The key of a moving window that has just refused one hit, and when that hit fits."""
         try:
             # The command line of Flask-Limiter reads an attribute of this name.
             self.storage = Client(
@@ -71,63 +103,162 @@ class WeirStorage(Storage, MovingWindowSupport):
     def base_exceptions(self) -> tuple[type[Exception], ...]:
         return UnavailableError, RequestError
 
-    def incr(self, key: str, expiry: int, amount: int = 1) -> int:
+    def incr(self, key: str, expiry: int, amount: int = 1, *, elastic_expiry: bool = False) -> int:
+        if elastic_expiry:
+            self._warn(
+                "elastic",
+                "Weir counts fixed-window-elastic-expiry as fixed-window, so hits do not extend a "
+                "window. Version 5 of limits has removed this strategy: choose moving-window.",
+            )
         window = _fixed_window(key)
-        answer = self._take(window, amount)
-        if answer is not None and answer.allowed:
-            return window.used(answer)
-        # In `limits`, a refused hit counts, too. So it uses up what is left of the window.
-        left = window.amount if answer is None else answer.remaining
-        if left and (answer is None or answer.reason == "over_limit"):
-            self._call(self.storage.penalty, window, left)
+        try:
+            answer = self._take(window, amount)
+            if answer is not None and answer.allowed:
+                return window.used(answer)
+            # In `limits`, a refused hit counts, too. So it uses up what is left of the window.
+            left = window.tokens if answer is None else answer.remaining
+            if left and (answer is None or answer.reason == "over_limit"):
+                self._call(self.storage.penalty, window, left)
+        except RequestError:
+            return self._memory.incr(key, expiry, amount=amount)
         return window.amount + 1
 
     def get(self, key: str) -> int:
         window = _fixed_window(key)
-        return window.used(self._call(self.storage.check, window, 0))
+        try:
+            return window.used(self._call(self.storage.check, window, 0))
+        except RequestError:
+            return self._memory.get(key)
 
     def get_expiry(self, key: str) -> float:
-        return _reset_time(self._call(self.storage.check, _fixed_window(key), 0))
+        try:
+            return _time_in(self._call(self.storage.check, _fixed_window(key), 0).reset_ms)
+        except RequestError:
+            return self._memory.get_expiry(key)
 
     def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
-        answer = self._take(_moving_window(key, limit, expiry), amount)
+        window = _moving_window(key, limit, expiry)
+        try:
+            answer = self._take(window, amount)
+        except RequestError:
+            return self._memory.acquire_entry(key, limit, expiry, amount=amount)
+        self._last_refusal = None
+        if answer is not None and not answer.allowed and amount == 1:
+            self._last_refusal = window.key, _time_in(answer.retry_after_ms)
         return answer is not None and answer.allowed
 
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
         window = _moving_window(key, limit, expiry)
-        answer = self._call(self.storage.check, window, 0)
-        return _reset_time(answer) - expiry, window.used(answer)
+        try:
+            answer = self._call(self.storage.check, window, 0)
+            used = window.used(answer)
+            if used == 0:
+                return time.time(), 0
+            is_full = used > 1 and answer.remaining == 0
+            free_at = self._first_free_time(window) if is_full else _time_in(answer.reset_ms)
+        except RequestError:
+            return self._memory.get_moving_window(key, limit, expiry)
+        return free_at - expiry, used
+
+    def acquire_sliding_window_entry(
+        self, key: str, limit: int, expiry: int, amount: int = 1
+    ) -> bool:
+        previous, current, left = _counters(key, expiry)
+        room = limit - math.floor(self.get(previous) * left / expiry)
+        if self.get(current) + amount > room:
+            return False
+        used = self.incr(current, 2 * expiry, amount)
+        if room < used <= limit:  # Another process was faster.
+            window = _fixed_window(current)
+            with suppress(RequestError, UnavailableError):
+                self._call(self.storage.refund, window, window.tokens_of(amount))
+        return used <= room
+
+    def get_sliding_window(self, key: str, expiry: int) -> tuple[int, float, int, float]:
+        previous, current, left = _counters(key, expiry)
+        before = self.get(previous)
+        return before, left if before else 0, self.get(current), left + expiry
+
+    def clear_sliding_window(self, key: str, expiry: int) -> None:
+        for counter in _counters(key, expiry)[:2]:
+            self._clear(counter, _fixed_window(counter))
 
     def clear(self, key: str) -> None:
         # The caller does not say which strategy it has.
-        for window in (_fixed_window(key), _moving_window(key, *_limit_of(key))):
-            self._call(self.storage.refund, window, COST_MAX)
+        self._clear(key, _fixed_window(key))
+        self._clear(key, _moving_window(key, *_limit_of(key)))
 
     def check(self) -> bool:
         try:
             return self.storage.check(self._rule, "health", cost=0).failure is None
-        except RequestError:
+        except RequestError as error:
+            self._report(error, "the health check")
             return False
 
     def reset(self) -> int | None:
         raise NotImplementedError("Weir does not reset all keys: use clear() for each one.")
 
+    @cached_property
+    def _memory(self) -> MemoryStorage:
+        return MemoryStorage()
+
+    def _clear(self, key: str, window: _Window) -> None:
+        try:
+            self._call(self.storage.refund, window, COST_MAX)
+        except RequestError:
+            self._memory.clear(key)
+
+    def _first_free_time(self, window: _Window) -> float:
+        """When the oldest hit leaves a full window. A node says that only in a refusal."""
+        refusal, self._last_refusal = self._last_refusal, None
+        if refusal is not None and refusal[0] == window.key and refusal[1] > time.time():
+            return refusal[1]
+        answer = self._call(self.storage.check, window, 1)
+        if answer.allowed:  # It has left in this moment.
+            self._call(self.storage.refund, window, 1)
+        return _time_in(answer.retry_after_ms)
+
     def _take(self, window: _Window, cost: int) -> Answer | None:
         """None if the cost is above the limit."""
+        if cost > window.amount >= COST_MAX:
+            return None
         try:
-            return self._call(self.storage.check, window, min(cost, COST_MAX))
+            return self._call(self.storage.check, window, window.tokens_of(cost))
         except RequestError as error:
-            if error.code == "invalid_cost" and cost > 0:
+            if _is_above_limit(error, cost):
                 return None
             raise
 
     def _call(self, method: Callable[..., Answer], window: _Window, cost: int) -> Answer:
-        answer = method(self._rule, window.key, cost=cost, limits=[window.limit])
+        try:
+            answer = method(self._rule, window.key, cost=cost, limits=[window.limit])
+        except RequestError as error:
+            if not _is_above_limit(error, cost):
+                self._report(error, f"the limit of {window.amount} in {window.seconds} s")
+            raise
         if answer.failure is not None:
             raise UnavailableError(f"{answer.failure.code}: {answer.failure.detail}")
         if answer.reason == "overloaded":
-            raise UnavailableError("overloaded: The node has no room for more keys: raise keysMax.")
+            # The limiters do not log the errors after which they count in memory.
+            detail = "The node has no room for more keys: raise keysMax."
+            self._warn("overloaded", f"Weir cannot count a limit (overloaded): {detail}")
+            raise UnavailableError(f"overloaded: {detail}")
         return answer
+
+    def _report(self, error: RequestError, subject: str) -> None:
+        rule = f"{{ name: {self._rule}, limits: unlimited, limits_from_request: true }}"
+        if error.code in ("unknown_rule", "limits_not_accepted"):
+            remedy = f"Give the nodes the rule {rule}."
+        elif error.status in (401, 403):
+            remedy = "Set the option token of the storage to a token of the nodes' dataTokenFile."
+        else:
+            remedy = "Change this limit, or upgrade the nodes if they are older than this package."
+        effect = f"Weir rejects {subject}, so each process counts it alone"
+        self._warn(error.code, f"{effect} ({error.code}): {error.detail.rstrip('.')}. {remedy}")
+
+
+def _is_above_limit(error: RequestError, cost: int) -> bool:
+    return error.code == "invalid_cost" and cost > 0
 
 
 def _limit_of(key: str) -> tuple[int, int]:
@@ -140,16 +271,22 @@ def _limit_of(key: str) -> tuple[int, int]:
 
 
 def _fixed_window(key: str) -> _Window:
-    amount, seconds = _limit_of(key)
-    # In seconds, because `100/minute` is a minute of the calendar for Weir.
-    limit = {"rate": f"{amount}/{seconds}s", "algorithm": "fixed-window", "opens": "first-hit"}
-    return _Window(key, amount, limit)
+    return _Window(key, *_limit_of(key), {"algorithm": "fixed-window", "opens": "first-hit"})
 
 
 def _moving_window(key: str, amount: int, seconds: int) -> _Window:
-    limit = {"rate": f"{amount}/{seconds}s", "algorithm": "sliding-window"}
-    return _Window(f"{key}/moving", amount, limit)
+    return _Window(f"{key}/moving", amount, seconds, {"algorithm": "sliding-window"})
 
 
-def _reset_time(answer: Answer) -> float:
-    return time.time() + (answer.reset_ms or 0) / 1000
+def _counters(key: str, seconds: int) -> tuple[str, str, float]:
+    """The previous and the current counter of a sliding window, and the seconds until the next.
+
+    They are keys of fixed windows that last for two periods.
+    """
+    number, passed = divmod(time.time(), seconds)
+    limit = f"{_limit_of(key)[0]}/{2 * seconds}/second"
+    return f"{key}/{number - 1:.0f}/{limit}", f"{key}/{number:.0f}/{limit}", seconds - passed
+
+
+def _time_in(milliseconds: int | None) -> float:
+    return time.time() + (milliseconds or 0) / 1000
