@@ -153,13 +153,14 @@ def test_passes_no_new_arguments_to_the_client_of_an_older_program(
     assert get(node.url).status == 200
 
 
-def test_answers_503_and_warns_if_it_fails_closed(
+def test_answers_503_if_it_fails_closed_and_leaves_the_log_to_the_client(
     get: Get, node: ScriptedNode, caplog: pytest.LogCaptureFixture
 ) -> None:
     node.always(response("no route", 404))
     status, headers, _ = get(node.url, pytest.fail)
     assert (status, dict(headers)["retry-after"]) == (503, "1")
-    assert "Requests are denied, because the limiter fails (bad_answer)" in caplog.text
+    assert caplog.text.count("bad_answer") <= 1
+    assert "Requests are denied" not in caplog.text
 
 
 def test_refuses_a_cost_above_the_limit(get: Get, node: ScriptedNode) -> None:

@@ -1,20 +1,22 @@
-"""What the middlewares for ASGI and WSGI share: the check of a request, and the response."""
+"""What all middlewares share: the check of a request, and the response."""
 
 import json
-import logging
 import math
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
 from http import HTTPStatus
-from time import monotonic
 from typing import Any
 
 from ._answer import Answer, RequestError
 from ._calls import COST_MAX
+from ._cors import CorsRequest, Headers, exposed
 from ._keys import address_key
+from ._warnings import Warnings
 
-_log = logging.getLogger("weir")
-_WARNING_SECONDS = 60
+Check = dict[str, Any]
+"""The arguments of `check`, and of the `refund` that returns its permit."""
+
 _LIST_HEADERS = ("ratelimit", "ratelimit-policy")
 _PROBLEM_TYPES = {
     "quota_exceeded": ("quota-exceeded", "Quota Exceeded"),
@@ -26,20 +28,29 @@ _PROBLEM_TYPES = {
 class Denial:
     status: HTTPStatus
     headers: dict[str, str]
+    code: str
+    detail: str
     body: bytes
 
 
 class Guard:
-    def __init__(self, rule: str, usage: bool) -> None:
+    def __init__(self, rule: str, usage: bool, address_remedy: str) -> None:
         self._rule = rule
+        self._address_remedy = address_remedy
         # A program may override `check` without the newer arguments, so unused ones are left out.
         self.only_for_check: dict[str, Any] = {"usage": True} if usage else {}
-        self._next_warnings: dict[str, float] = {}
+        self._warn = Warnings().every_minute
 
     def check_of(
         self, key: str, address: str | None, cost: object, limits: object, descriptors: object
-    ) -> Any:
-        """The arguments of `check`, and of the `refund` that returns its permit."""
+    ) -> Check:
+        if not key and address is None:
+            self._warn(
+                "address",
+                "The server reports no client address, as on a Unix socket, so all clients share "
+                f'one limit of the rule "{self._rule}". Let your proxy send X-Forwarded-For, and '
+                f"{self._address_remedy}.",
+            )
         if key == address:
             key = address_key(key) or key
         if type(cost) is int:
@@ -69,10 +80,6 @@ class Guard:
         return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, {}, more)
 
     def judge(self, answer: Answer) -> Denial | None:
-        if answer.failure is not None:
-            effect = "Requests pass without a limit" if answer.allowed else "Requests are denied"
-            cause = f"the limiter fails ({answer.failure.code}): {answer.failure.detail}"
-            self._warn("failure", f"{effect}, because {cause}")
         if answer.delay_ms:
             advice = "wait for delay_ms of the answer in the handler"
             self._warn("delay", f'The rule "{self._rule}" delays requests: {advice}.')
@@ -90,22 +97,17 @@ class Guard:
         more["violated-policies"] = [policy]
         return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, headers, more)
 
-    def note_refund(self, outcome: Answer | RequestError) -> None:
+    def note_release(self, outcome: Answer | RequestError | None) -> None:
         cause = outcome.failure if isinstance(outcome, Answer) else outcome
         if cause is not None:
-            self._warn("permit", f"A request keeps its permit until it expires: {cause.detail}")
-
-    def _warn(self, topic: str, text: str) -> None:
-        if monotonic() >= self._next_warnings.get(topic, 0):
-            self._next_warnings[topic] = monotonic() + _WARNING_SECONDS
-            _log.warning(text)
+            self._warn("release", f"A request keeps its permit or its tokens: {cause.detail}")
 
 
-def headers_to_add(answer: Answer, present: set[str]) -> list[tuple[str, str]]:
+def with_limit_headers(own: Headers, added: Mapping[str, str], request: CorsRequest) -> Headers:
     """Fields that are lists name several limits. For the others, an inner limit wins."""
-    return [
-        one for one in answer.headers.items() if one[0] in _LIST_HEADERS or one[0] not in present
-    ]
+    present = {name.lower() for name, _ in own}
+    new = [one for one in added.items() if one[0] in _LIST_HEADERS or one[0] not in present]
+    return exposed(request, own + new)
 
 
 def _cause_of(reason: str, policy: str) -> str:
@@ -124,6 +126,5 @@ def _denial(
     problem = {"type": kind, "title": title, "status": status, "code": code, "detail": detail}
     body = json.dumps(problem | more).encode()
     media_type = "application/problem+json; charset=utf-8"
-    return Denial(
-        status, {**headers, "content-type": media_type, "content-length": str(len(body))}, body
-    )
+    headers = {**headers, "content-type": media_type, "content-length": str(len(body))}
+    return Denial(status, headers, code, detail, body)

@@ -1,14 +1,17 @@
-"""Middleware for FastAPI, Starlette, Django and other ASGI applications."""
+"""Middleware for FastAPI, Starlette and other ASGI applications."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, MutableMapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping
 from contextlib import suppress
+from functools import partial
 from inspect import isawaitable
 from typing import Any, TypeVar
 
-from ._answer import Answer, RequestError
+from ._answer import RequestError
 from ._client import AsyncClient
-from ._guard import Denial, Guard, headers_to_add
+from ._cors import NO_RESPONSE, PRIVATE_HEADERS, CorsRequest, Head, Headers, visitors
+from ._guard import Denial, Guard, with_limit_headers
+from ._tokens import AsyncTokens
 from ._usage import Limits
 
 __all__ = ["RateLimitMiddleware", "client_address"]
@@ -20,6 +23,8 @@ Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 Application = Callable[[Scope, Receive, Send], Awaitable[None]]
 OfScope = Callable[[Scope], T | Awaitable[T]]
+
+_ADDRESS_REMEDY = "start uvicorn with --forwarded-allow-ips='*', or pass a function as key"
 
 
 def client_address(scope: Scope) -> str | None:
@@ -46,31 +51,39 @@ class RateLimitMiddleware:
         if not isinstance(client, AsyncClient):
             raise TypeError("client must be a weir.AsyncClient, which does not block the loop.")
         self.app = app
-        self._client = client
-        self._guard = Guard(rule, usage)
+        self._guard = Guard(rule, usage, _ADDRESS_REMEDY)
+        self._tokens = AsyncTokens(lambda: client, self._guard)
+        self._visitor_of = visitors()
         self._key, self._cost, self._limits, self._skip = key, cost, limits, skip
         self._descriptors = descriptors
-        # The loop refers to its tasks only weakly.
-        self._tasks: set[asyncio.Task[Any]] = set()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "http" or await _value(self._skip, scope):
             return await self.app(scope, receive, send)
         key = await _value(self._key, scope)
+        if key is None and self._key is client_address:
+            key = ""
+        fields = dict(_decode(scope["headers"]))
+        request = CorsRequest.of(scope["method"], scope.get("path", ""), fields.get)
+        deny = partial(self._deny, scope, send, key, request)
         if key is None:
-            names = {name for name, _ in scope["headers"]}
-            if scope["method"] == "OPTIONS" and b"access-control-request-method" in names:
-                return await self.app(scope, receive, send)
-            return await _deny(self._guard.missing_key(), send)
+            if request.is_preflight:
+                # In HTTP/2, a body needs no header that announces it.
+                return await self.app(scope, _without_body(receive), send)
+            return await deny(self._guard.missing_key())
+        if request.is_preflight and self._visitor_of(key).may_ask():
+            head = await self._ask_app(dict(scope), key, request)
+            if head.is_only_cors():
+                return await _respond(send, head.status, head.headers_without_body(), b"")
         cost, limits = await _value(self._cost, scope), await _value(self._limits, scope)
         descriptors = await _value(self._descriptors, scope)
         check = self._guard.check_of(key, client_address(scope), cost, limits, descriptors)
         try:
-            answer = scope["weir.answer"] = await self._check(check)
+            answer = scope["weir.answer"] = await self._tokens.take(check)
         except RequestError as error:
-            return await _deny(self._guard.rejected(error, cost), send)
+            return await deny(self._guard.rejected(error, cost))
         if denial := self._guard.judge(answer):
-            return await _deny(denial, send)
+            return await deny(denial)
 
         has_permit = answer.permit
 
@@ -78,13 +91,13 @@ class RateLimitMiddleware:
             nonlocal has_permit
             if has_permit:
                 has_permit = False
-                await asyncio.shield(self._start(self._return_permit(check)))
+                await self._tokens.release(check, answer)
 
         async def send_with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
-                own = list(message.get("headers", ()))
-                present = {name.decode("latin-1").lower() for name, _ in own}
-                message = {**message, "headers": own + _encode(headers_to_add(answer, present))}
+                own = _decode(message.get("headers", ()))
+                headers = _encode(with_limit_headers(own, answer.headers, request))
+                message = {**message, "headers": headers}
             elif message["type"] == "http.response.body" and not message.get("more_body"):
                 await release()  # Otherwise the next request of the client can overtake it.
             await send(message)
@@ -94,31 +107,38 @@ class RateLimitMiddleware:
         finally:
             await release()
 
-    def _start(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """In a task of its own, the work also ends if the request is cancelled."""
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
+    async def _deny(
+        self, scope: Scope, send: Send, key: str | None, request: CorsRequest, denial: Denial
+    ) -> None:
+        visitor = self._visitor_of(key)
+        if visitor.should_ask_for_denial(request):
+            await self._ask_app(_preflight_of(scope), key, request)
+        headers = visitor.denial_headers(request, denial.headers)
+        await _respond(send, denial.status.value, headers, denial.body)
 
-    async def _check(self, check: dict[str, Any]) -> Answer:
-        asked = self._start(self._client.check(**check, **self._guard.only_for_check))
-        try:
-            return await asyncio.shield(asked)
-        except asyncio.CancelledError:
-            self._start(self._abandon(asked, check))
-            raise
+    async def _ask_app(self, preflight: Scope, key: str | None, request: CorsRequest) -> Head:
+        head = NO_RESPONSE
+        ended = asyncio.Event()
 
-    async def _abandon(self, asked: Awaitable[Answer], check: dict[str, Any]) -> None:
-        with suppress(RequestError):
-            if (await asked).permit:
-                await self._return_permit(check)
+        async def disconnect() -> Message:
+            await ended.wait()
+            return {"type": "http.disconnect"}
 
-    async def _return_permit(self, check: dict[str, Any]) -> None:
-        try:
-            self._guard.note_refund(await self._client.refund(**check))
-        except RequestError as error:
-            self._guard.note_refund(error)
+        async def send(message: Message) -> None:
+            nonlocal head
+            if message["type"] == "http.response.start":
+                head = Head(message["status"], _decode(message.get("headers", ())))
+            elif not message.get("more_body") or not head.is_only_cors():
+                if ended.is_set():
+                    raise ConnectionResetError("The body of this response is not needed.")
+                ended.set()
+
+        visitor = self._visitor_of(key)
+        # A preflight that fails is repeated as a request that counts, and raises its error then.
+        with visitor.asking(), suppress(Exception):
+            await self.app(preflight, _without_body(disconnect), send)
+        visitor.note(request, head)
+        return head
 
 
 async def _value(option: object, scope: Scope) -> Any:
@@ -126,11 +146,33 @@ async def _value(option: object, scope: Scope) -> Any:
     return await value if isawaitable(value) else value
 
 
-def _encode(headers: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:
+def _preflight_of(scope: Scope) -> Scope:
+    headers = [one for one in _decode(scope["headers"]) if one[0] not in PRIVATE_HEADERS]
+    headers.append(("access-control-request-method", scope["method"]))
+    return {**scope, "method": "OPTIONS", "query_string": b"", "headers": _encode(headers)}
+
+
+def _without_body(receive: Receive) -> Receive:
+    messages: list[Message] = [{"type": "http.request", "body": b""}]
+
+    async def receive_without_body() -> Message:
+        if messages:
+            return messages.pop()
+        while (message := await receive())["type"] == "http.request":
+            pass
+        return message
+
+    return receive_without_body
+
+
+def _decode(headers: Iterable[tuple[bytes, bytes]]) -> Headers:
+    return [(name.decode("latin-1"), text.decode("latin-1")) for name, text in headers]
+
+
+def _encode(headers: Headers) -> list[tuple[bytes, bytes]]:
     return [(name.encode("latin-1"), text.encode("latin-1")) for name, text in headers]
 
 
-async def _deny(denial: Denial, send: Send) -> None:
-    headers = _encode(denial.headers.items())
-    await send({"type": "http.response.start", "status": denial.status.value, "headers": headers})
-    await send({"type": "http.response.body", "body": denial.body})
+async def _respond(send: Send, status: int, headers: Headers, body: bytes) -> None:
+    await send({"type": "http.response.start", "status": status, "headers": _encode(headers)})
+    await send({"type": "http.response.body", "body": body})

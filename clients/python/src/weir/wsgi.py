@@ -1,11 +1,17 @@
-"""Middleware for Flask, Django and other WSGI applications."""
+"""Middleware for Flask and other WSGI applications."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+from http.client import responses
+from io import BytesIO
 from typing import Any
 
 from ._answer import RequestError
 from ._client import Client
-from ._guard import Denial, Guard, headers_to_add
+from ._cors import NO_RESPONSE, PRIVATE_HEADERS, CorsRequest, Head, Headers, visitors
+from ._guard import Denial, Guard, with_limit_headers
+from ._tokens import Tokens
 from ._usage import Limits
 
 __all__ = ["RateLimitMiddleware", "client_address"]
@@ -13,6 +19,8 @@ __all__ = ["RateLimitMiddleware", "client_address"]
 Environ = dict[str, Any]
 StartResponse = Callable[..., Any]
 Application = Callable[[Environ, StartResponse], Iterable[bytes]]
+
+_ADDRESS_REMEDY = "wrap this middleware in Werkzeug's ProxyFix, or pass a function as key"
 
 
 def client_address(environ: Environ) -> str | None:
@@ -41,8 +49,9 @@ class RateLimitMiddleware:
         if not isinstance(client, Client):
             raise TypeError("client must be a weir.Client. An AsyncClient belongs to weir.asgi.")
         self.app = app
-        self._client = client
-        self._guard = Guard(rule, usage)
+        self._guard = Guard(rule, usage, _ADDRESS_REMEDY)
+        self._tokens = Tokens(lambda: client, self._guard)
+        self._visitor_of = visitors()
         self._key, self._cost, self._limits, self._skip = key, cost, limits, skip
         self._descriptors = descriptors
 
@@ -50,40 +59,76 @@ class RateLimitMiddleware:
         if self._skip is not None and self._skip(environ):
             return self.app(environ, start_response)
         key = self._key(environ)
+        if key is None and self._key is client_address:
+            key = ""
+        method, path = environ["REQUEST_METHOD"], environ.get("PATH_INFO", "")
+        request = CorsRequest.of(method, path, lambda name: environ.get(_variable_of(name)))
+        deny = partial(self._deny, environ, start_response, key, request)
         if key is None:
-            is_options = environ["REQUEST_METHOD"] == "OPTIONS"
-            if is_options and "HTTP_ACCESS_CONTROL_REQUEST_METHOD" in environ:
+            if request.is_preflight:
                 return self.app(environ, start_response)
-            return _deny(self._guard.missing_key(), start_response)
+            return deny(self._guard.missing_key())
+        if request.is_preflight and self._visitor_of(key).may_ask():
+            head = self._ask_app(dict(environ), key, request)
+            if head.is_only_cors():
+                start_response(_status_line(head.status), head.headers_without_body())
+                return []
         cost, limits = _value(self._cost, environ), _value(self._limits, environ)
         descriptors = _value(self._descriptors, environ)
         check = self._guard.check_of(key, client_address(environ), cost, limits, descriptors)
         try:
-            answer = environ["weir.answer"] = self._client.check(
-                **check, **self._guard.only_for_check
-            )
+            answer = environ["weir.answer"] = self._tokens.take(check)
         except RequestError as error:
-            return _deny(self._guard.rejected(error, cost), start_response)
+            return deny(self._guard.rejected(error, cost))
         if denial := self._guard.judge(answer):
-            return _deny(denial, start_response)
+            return deny(denial)
 
-        def start(status: str, headers: list[tuple[str, str]], exc_info: object = None) -> Any:
-            added = headers_to_add(answer, {name.lower() for name, _ in headers})
-            return start_response(status, [*headers, *added], exc_info)
+        def start(status: str, headers: Headers, exc_info: object = None) -> Any:
+            headers = with_limit_headers(list(headers), answer.headers, request)
+            return start_response(status, headers, exc_info)
 
         if not answer.permit:
             return self.app(environ, start)
+        release = partial(self._tokens.release, check, answer)
         try:
-            return _ClosingBody(self.app(environ, start), lambda: self._return_permit(check))
+            return _ClosingBody(self.app(environ, start), release)
         except BaseException:
-            self._return_permit(check)
+            release()
             raise
 
-    def _return_permit(self, check: dict[str, Any]) -> None:
-        try:
-            self._guard.note_refund(self._client.refund(**check))
-        except RequestError as error:
-            self._guard.note_refund(error)
+    def _deny(
+        self,
+        environ: Environ,
+        start_response: StartResponse,
+        key: str | None,
+        request: CorsRequest,
+        denial: Denial,
+    ) -> Iterable[bytes]:
+        visitor = self._visitor_of(key)
+        if visitor.should_ask_for_denial(request):
+            self._ask_app(_preflight_of(environ), key, request)
+        start_response(_status_line(denial.status), visitor.denial_headers(request, denial.headers))
+        return [denial.body]
+
+    def _ask_app(self, preflight: Environ, key: str | None, request: CorsRequest) -> Head:
+        head = NO_RESPONSE
+
+        def start(status: str, headers: Headers, exc_info: object = None) -> Any:
+            nonlocal head
+            head = Head(int(status[:3]), list(headers))
+            return lambda _: None
+
+        visitor = self._visitor_of(key)
+        # A preflight that fails is repeated as a request that counts, and raises its error then.
+        with visitor.asking(), suppress(Exception):
+            body = self.app(preflight, start)
+            try:
+                next(iter(body), None)  # A generator starts its response only when it is read.
+            finally:
+                if hasattr(body, "close"):
+                    body.close()
+        visitor.note(request, head)
+        return head
 
 
 class _ClosingBody:
@@ -111,6 +156,20 @@ def _value(option: object, environ: Environ) -> Any:
     return option(environ) if callable(option) else option
 
 
-def _deny(denial: Denial, start_response: StartResponse) -> Iterable[bytes]:
-    start_response(f"{denial.status.value} {denial.status.phrase}", list(denial.headers.items()))
-    return [denial.body]
+def _variable_of(header: str) -> str:
+    name = header.upper().replace("-", "_")
+    return name if name in ("CONTENT_LENGTH", "CONTENT_TYPE") else f"HTTP_{name}"
+
+
+def _preflight_of(environ: Environ) -> Environ:
+    private = {_variable_of(name) for name in PRIVATE_HEADERS}
+    return {name: value for name, value in environ.items() if name not in private} | {
+        "REQUEST_METHOD": "OPTIONS",
+        "HTTP_ACCESS_CONTROL_REQUEST_METHOD": environ["REQUEST_METHOD"],
+        "QUERY_STRING": "",
+        "wsgi.input": BytesIO(),
+    }
+
+
+def _status_line(status: int) -> str:
+    return f"{status:d} {responses.get(status, 'OK')}"

@@ -1,0 +1,159 @@
+"""Flask-CORS and Starlette's CORSMiddleware, before and behind the middleware."""
+
+import asyncio
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from typing import Any, NamedTuple
+
+import pytest
+from flask import Flask
+from flask_cors import CORS
+from scripted_node import PATIENCE_MS, ScriptedNode, decision
+from starlette.applications import Starlette
+from starlette.middleware import Middleware
+from starlette.middleware.cors import CORSMiddleware
+from starlette.responses import HTMLResponse, StreamingResponse
+from starlette.routing import Route
+
+from weir import AsyncClient, Client, asgi, wsgi
+
+ORIGIN = "https://app.example"
+CALL = {"origin": ORIGIN}
+PREFLIGHT = CALL | {"access-control-request-method": "POST"}
+LIMIT = 6
+
+
+class Reply(NamedTuple):
+    status: int
+    headers: dict[str, str]
+    body: bytes
+
+
+Send = Callable[[str, str, dict[str, str]], Reply]
+handled: list[str] = []
+
+
+def handle() -> str:
+    handled.append("")
+    return "ok"
+
+
+def flask_app(client: Client, is_cors_first: bool) -> Send:
+    app: Any = Flask(__name__)
+    app.add_url_rule("/api", "api", handle, methods=["POST"])
+    app.add_url_rule("/any", "any", handle, methods=["POST", "OPTIONS"])
+    if is_cors_first:
+        CORS(app, origins=[ORIGIN], supports_credentials=True)
+    app.wsgi_app = wsgi.RateLimitMiddleware(app.wsgi_app, client, "api")
+    if not is_cors_first:
+        CORS(app, origins=[ORIGIN], supports_credentials=True, expose_headers=["X-Own"])
+
+    def send(method: str, path: str, headers: dict[str, str]) -> Reply:
+        got = app.test_client().open(path, method=method, headers=headers)
+        return Reply(got.status_code, {n.lower(): text for n, text in got.headers}, got.data)
+
+    return send
+
+
+def sender_of(app: asgi.Application) -> Send:
+    def send(method: str, path: str, headers: dict[str, str]) -> Reply:
+        sent: list[asgi.Message] = []
+
+        async def receive() -> asgi.Message:
+            return {"type": "http.request"}
+
+        async def record(message: asgi.Message) -> None:
+            sent.append(message)
+
+        scope = {"type": "http", "method": method, "path": path, "client": ("192.0.2.1", 1)}
+        fields = [(name.encode(), text.encode()) for name, text in headers.items()]
+        work: Any = app(
+            scope | {"headers": fields, "asgi": {"spec_version": "2.4"}}, receive, record
+        )
+        asyncio.run(work)
+        received = {name.decode(): text.decode() for name, text in sent[0]["headers"]}
+        return Reply(sent[0]["status"], received, sent[1]["body"])
+
+    return send
+
+
+def starlette_app(client: AsyncClient, is_cors_first: bool) -> Send:
+    cors = Middleware(CORSMiddleware, [ORIGIN], ["POST"], allow_credentials=True)
+    limit = Middleware(asgi.RateLimitMiddleware, client, "api")
+    routes = [
+        Route(path, lambda _: HTMLResponse(handle()), methods=methods)
+        for path, methods in (("/api", ["POST"]), ("/any", ["POST", "OPTIONS"]))
+    ]
+    layers = [cors, limit] if is_cors_first else [limit, cors]
+    return sender_of(Starlette(routes=routes, middleware=layers))
+
+
+@pytest.fixture(params=["flask, cors", "cors, flask", "starlette, cors", "cors, starlette"])
+def send(request: pytest.FixtureRequest, node: ScriptedNode) -> Iterator[Send]:
+    handled.clear()
+    node.respond = lambda _: [decision(len(node.requests) <= LIMIT, retryAfterMs=1000)]
+    is_flask = "flask" in request.param
+    kind, build = (Client, flask_app) if is_flask else (AsyncClient, starlette_app)
+    client: Any = kind(node.url, on_failure="closed", deadline_ms=PATIENCE_MS)
+    with closing(client):
+        yield build(client, request.param.startswith("cors"))
+
+
+def readable(reply: Reply) -> set[str]:
+    assert reply.headers["access-control-allow-origin"] == ORIGIN
+    assert reply.headers["access-control-allow-credentials"] == "true"
+    return set(reply.headers["access-control-expose-headers"].split(", "))
+
+
+def test_a_browser_gets_its_whole_limit_and_reads_the_denial(send: Send) -> None:
+    replies = []
+    for _ in range(LIMIT + 2):
+        preflight = send("OPTIONS", "/api", PREFLIGHT)
+        assert (preflight.status, preflight.headers["access-control-allow-origin"]) == (200, ORIGIN)
+        replies.append(send("POST", "/api", CALL))
+    assert [reply.status for reply in replies] == [200] * LIMIT + [429] * 2
+    assert readable(replies[0]) >= {"RateLimit", "X-RateLimit-Limit"}
+    assert readable(replies[-1]) >= {"RateLimit", "Retry-After"}
+
+
+def test_only_an_allowed_origin_reads_a_denial_without_a_preflight(
+    send: Send, node: ScriptedNode
+) -> None:
+    node.always(decision(False))
+    assert "Retry-After" in readable(send("POST", "/api", CALL))
+    for headers in ({"origin": "https://other.example"}, {}):
+        assert "access-control-allow-origin" not in send("POST", "/api", headers).headers
+    assert handled == []
+
+
+@pytest.mark.parametrize(
+    "headers",
+    [{}, CALL, PREFLIGHT, {"access-control-request-method": "POST"}],
+    ids=["plain", "origin", "preflight", "no origin"],
+)
+def test_a_handler_for_options_stays_limited(send: Send, headers: dict[str, str]) -> None:
+    bodies = [send("OPTIONS", "/any", headers).body for _ in range(3 * LIMIT)]
+    assert bodies.count(b"ok") <= LIMIT
+    assert len(handled) <= LIMIT + 1
+
+
+def test_an_endless_response_to_a_preflight_is_ended(node: ScriptedNode) -> None:
+    node.always(decision(False))
+    parts: list[int] = []
+
+    def stream() -> Iterator[bytes]:
+        for part in range(1000):
+            parts.append(part)
+            yield b"secret"
+
+    with closing(AsyncClient(node.url, on_failure="closed", deadline_ms=PATIENCE_MS)) as client:
+        send = sender_of(asgi.RateLimitMiddleware(StreamingResponse(stream()), client, "api"))
+        assert send("OPTIONS", "/", PREFLIGHT).status == 429
+    assert len(parts) <= 2
+
+
+def test_a_request_with_a_body_is_no_preflight(node: ScriptedNode) -> None:
+    with closing(AsyncClient(node.url, on_failure="closed")) as client:
+        send = sender_of(asgi.RateLimitMiddleware(HTMLResponse(), client, "a", key=lambda _: None))
+        assert send("OPTIONS", "/", PREFLIGHT).status == 200
+        assert send("OPTIONS", "/", PREFLIGHT | {"content-length": "9"}).status == 400
