@@ -63,6 +63,8 @@ type Failure struct {
 
 	// pause is the time for which the node wants no requests.
 	pause time.Duration
+	// isOwn is true if the cause is in this process or in a kept connection, so that the node may be healthy.
+	isOwn bool
 }
 
 func (f *Failure) Error() string {
@@ -92,13 +94,21 @@ type requestBody struct {
 	ForMs       int64             `json:"forMs,omitempty"`
 	// Release 0.4.0 would reject false, too.
 	Usage bool `json:"usage,omitempty"`
-	// A pointer, so that an empty list is sent.
-	Keys *[]requestBody `json:"keys,omitempty"`
+	// Pointers, so that they are also sent if they are empty.
+	Keys  *[]requestBody  `json:"keys,omitempty"`
+	Costs *map[string]int `json:"costs,omitempty"`
+	All   []requestBody   `json:"all,omitempty"`
 }
 
-func (c Check) body(usage bool) requestBody {
-	return requestBody{
-		Rule: c.Rule, Key: validKey(c.Key), Cost: c.Cost, Descriptors: c.Descriptors, Limits: c.Limits,
-		MaxWaitMs: c.MaxWait.Milliseconds(), ForMs: c.SettleWithin.Milliseconds(), Usage: usage,
+// step is the part of a body that each of several checks has.
+func (c Check) step() requestBody {
+	return requestBody{Rule: c.Rule, Key: validKey(c.Key), Cost: c.Cost, Descriptors: c.Descriptors, Limits: c.Limits}
+}
+
+// first is the check of the body, or the first of several.
+func (b *requestBody) first() *requestBody {
+	if len(b.All) > 0 {
+		return &b.All[0]
 	}
+	return b
 }

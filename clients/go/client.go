@@ -41,12 +41,14 @@ type Options struct {
 	URLs      []string
 	OnFailure FailureMode
 	// Deadline is the longest duration of a call, for all nodes together. Default: 500 ms.
+	// Time in which this process does not run is added.
 	Deadline time.Duration
 	// Token is the token of the nodes' data listener, if they have one.
 	Token string
-	// TLS has the authority and the client certificate for https.
+	// TLS has the authority and the client certificate for https. The client uses a copy.
 	TLS *tls.Config
-	// Logger gets the warnings and errors of the middleware. Default: [slog.Default].
+	// Logger gets a line when OnFailure begins and ends to decide, and the errors of the middleware.
+	// Default: [slog.Default].
 	Logger *slog.Logger
 }
 
@@ -57,6 +59,7 @@ type Client struct {
 	nodes   []*node
 	turn    atomic.Uint64
 	log     throttledLog
+	outages outageLog
 }
 
 // New returns a client. It does not connect before the first call.
@@ -75,7 +78,7 @@ func New(options Options) (*Client, error) {
 	case strings.ContainsFunc(options.Token, func(r rune) bool { return r < ' ' || r > '~' }):
 		return nil, errors.New("weir: Options.Token must be one line of printable ASCII")
 	}
-	client := &Client{options: options, log: throttledLog{logger: options.Logger}}
+	client := &Client{options: options, log: throttledLog{logger: options.Logger}, outages: outageLog{logger: options.Logger}}
 	for index, address := range options.URLs {
 		node, ok := newNode(strings.TrimSpace(address), options)
 		if !ok {
@@ -87,133 +90,105 @@ func New(options Options) (*Client, error) {
 	return client, nil
 }
 
-// Close closes the connections that are not in use.
+// Close closes the connections. Those in use close when their calls have ended.
 func (c *Client) Close() {
 	for _, node := range c.nodes {
-		node.transport.CloseIdleConnections()
+		node.close()
 	}
 }
 
 // Check takes tokens of a key if there is room, and answers at once.
 // If a node's answer is lost or late, the check may count twice.
 func (c *Client) Check(ctx context.Context, check Check) (Answer, error) {
-	answer, err := c.check(ctx, check, false)
-	return answer.Answer, err
+	decision, err := c.check(ctx, Request{Checks: []Check{check}})
+	return decision.Answer, err
 }
 
 // Wait is like Check, but returns when the work may start. It refuses the check
 // if its turn cannot come within [Check.MaxWait]. Ending the context frees its place.
 func (c *Client) Wait(ctx context.Context, check Check) (Answer, error) {
-	answer, err := c.wait(ctx, checkPath, check, false)
-	return answer.Answer, err
+	decision, err := c.WaitAll(ctx, Request{Checks: []Check{check}})
+	return decision.Answer, err
 }
 
 // Reserve takes an estimate that Settle corrects. With [Check.MaxWait] it waits like Wait.
 func (c *Client) Reserve(ctx context.Context, check Check) (Answer, error) {
-	answer, err := c.reserve(ctx, check, false)
-	return answer.Answer, err
+	decision, err := c.ReserveAll(ctx, Request{Checks: []Check{check}})
+	return decision.Answer, err
 }
 
 // Settle sets the actual cost of a reservation. Only the first settlement counts.
 // It does nothing for an empty reservation. If the limiter fails, the answer has only Failure.
 func (c *Client) Settle(ctx context.Context, reservation string, cost int) (Answer, error) {
-	if reservation == "" {
-		return Answer{}, nil
-	}
-	body := requestBody{Reservation: reservation, Cost: &cost}
-	reply, err := c.send(ctx, call{path: "/v1/settle", body: body, repeatable: true})
-	return reply.Answer, err
+	decision, err := c.settle(ctx, requestBody{Reservation: reservation, Cost: &cost})
+	return decision.Answer, err
 }
 
 // Refund returns the tokens of a check, or only its permits if it has taken some.
 // If the limiter fails, the answer has only Failure.
 func (c *Client) Refund(ctx context.Context, check Check) (Answer, error) {
-	check.MaxWait = 0
-	reply, err := c.send(ctx, call{path: "/v1/refund", body: check.body(false)})
+	reply, err := c.send(ctx, call{path: "/v1/refund", body: check.step()})
 	return reply.Answer, err
 }
 
-func (c *Client) check(ctx context.Context, check Check, usage bool) (AnswerWithUsage, error) {
-	return c.decide(ctx, call{path: checkPath, body: check.body(usage), repeatable: true})
+func (c *Client) check(ctx context.Context, request Request) (Decision, error) {
+	return c.decide(ctx, call{path: checkPath, body: request.body(), repeatable: true})
 }
 
-func (c *Client) reserve(ctx context.Context, check Check, usage bool) (AnswerWithUsage, error) {
-	if check.MaxWait > 0 {
-		return c.wait(ctx, reservePath, check, usage)
+func (c *Client) settle(ctx context.Context, body requestBody) (Decision, error) {
+	if body.Reservation == "" {
+		return Decision{}, nil
 	}
-	return c.decide(ctx, call{path: reservePath, body: check.body(usage)})
+	reply, err := c.send(ctx, call{path: "/v1/settle", body: body, repeatable: true})
+	return reply.Decision, err
 }
 
 // decide is send with the answer of OnFailure.
-func (c *Client) decide(ctx context.Context, call call) (AnswerWithUsage, error) {
+func (c *Client) decide(ctx context.Context, call call) (Decision, error) {
 	reply, err := c.send(ctx, call)
-	answer := reply.AnswerWithUsage
-	if answer.Failure == nil {
-		return answer, err
-	}
-	answer.Rule = call.body.Rule
-	if c.options.OnFailure == Open {
-		answer.Allowed, answer.Reason = true, "fallback_open"
-	} else {
-		answer.Reason, answer.RetryAfter = "overloaded", c.retryIn()
-	}
-	return answer, nil
-}
-
-// wait lets a node hold the check until its turn. A node with too many waiters, or of
-// release 0.3.0, answers at once. It is asked again when the limit has room.
-func (c *Client) wait(ctx context.Context, path string, check Check, usage bool) (AnswerWithUsage, error) {
-	end := time.Now().Add(check.MaxWait)
-	for {
-		answer, err := c.decide(ctx, call{path: path, body: check.body(usage), repeatable: true, hold: check.MaxWait})
-		if err != nil || answer.Failure != nil {
-			return answer, err
-		}
-		if answer.Allowed {
-			if err := sleep(ctx, answer.Delay); err != nil {
-				c.release(ctx, check, answer.Answer)
-				return AnswerWithUsage{}, err
-			}
-			answer.Delay = 0
-			return answer, nil
-		}
-		if answer.RetryAfter == 0 || answer.RetryAfter > time.Until(end) {
-			return answer, nil
-		}
-		if err := sleep(ctx, answer.RetryAfter); err != nil {
-			return AnswerWithUsage{}, err
-		}
-		check.MaxWait = max(0, time.Until(end))
-	}
-}
-
-// release returns the reservation or the permits of an allowed check, also if ctx has ended.
-func (c *Client) release(ctx context.Context, check Check, answer Answer) {
-	var result Answer
-	var err error
-	if ctx = context.WithoutCancel(ctx); answer.Reservation != "" {
-		result, err = c.Settle(ctx, answer.Reservation, 0)
-	} else if answer.Permit {
-		result, err = c.Refund(ctx, check)
-	}
-	if result.Failure != nil {
-		err = result.Failure
-	}
 	if err != nil {
-		c.log.print(ctx, slog.LevelWarn, "weir: a permit or reservation stays taken until it expires", check.Rule, err)
+		return Decision{}, err
 	}
+	return c.conclude(ctx, call.body.first().Rule, reply.Decision), nil
 }
 
-func sleep(ctx context.Context, duration time.Duration) error {
-	if duration <= 0 {
-		return nil
+// conclude lets OnFailure decide if no node has, and logs when that begins and ends.
+func (c *Client) conclude(ctx context.Context, rule string, decision Decision) Decision {
+	if decision.Failure == nil {
+		c.outages.decided(ctx)
+		return decision
 	}
-	timer := time.NewTimer(duration)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	c.outages.failed(ctx, c.options.OnFailure, decision.Failure)
+	decision.Rule = rule
+	if c.options.OnFailure == Open {
+		decision.Allowed, decision.Reason = true, "fallback_open"
+	} else {
+		decision.Reason, decision.RetryAfter = "overloaded", c.retryIn()
+	}
+	return decision
+}
+
+// release returns the reservation or the permits of allowed checks, also if ctx has ended.
+func (c *Client) release(ctx context.Context, request Request, decision Decision) {
+	if decision.Reservation == "" && !decision.Permit {
+		return
+	}
+	ctx = context.WithoutCancel(ctx)
+	warn := func(answer Answer, err error) {
+		if answer.Failure != nil {
+			err = answer.Failure
+		}
+		if err != nil {
+			c.log.print(ctx, slog.LevelWarn, "weir: a permit or reservation stays taken until it expires", decision.Rule, err)
+		}
+	}
+	if decision.Reservation != "" {
+		warn(c.Settle(ctx, decision.Reservation, 0))
+		return
+	}
+	for index, step := range request.withSteps(decision).Steps {
+		if step.Permit && index < len(request.Checks) {
+			warn(c.Refund(ctx, request.Checks[index]))
+		}
 	}
 }

@@ -163,3 +163,29 @@ func TestPreflightWithoutKeyPasses(t *testing.T) {
 		t.Errorf("another request got %d", got.Code)
 	}
 }
+
+func TestLimitAllSendsOneRequestAndReturnsOnlyThePermits(t *testing.T) {
+	const permit = `{"allowed":true,"reason":"under_limit","permit":true`
+	client, requests := recording(t, Options{}, 200, permit+`,"steps":[`+allowed+`,`+permit+`}]}`)
+	checks := []Check{{Rule: "a", Key: "192.0.2.1:1234"}, {Rule: "b", Key: "ada"}}
+	var decision Decision
+	get(context.Background(), client.LimitAll(func(*http.Request) Request { return Request{Checks: checks} })(
+		http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { decision, _ = DecisionOf(r.Context()) })))
+	want := []string{`/v1/check {"all":[{"rule":"a","key":"192.0.2.1/32"},{"rule":"b","key":"ada"}]}`, `/v1/refund {"rule":"b","key":"ada"}`}
+	if got := requests(); !slices.Equal(got, want) || len(decision.Steps) != 2 || checks[0].Key != "192.0.2.1:1234" {
+		t.Errorf("got %q and %+v", got, decision)
+	}
+}
+
+func TestARequestWithoutChecksPassesTheMiddlewareAndIsAnErrorOfACall(t *testing.T) {
+	client, requests := recording(t, Options{}, 200, allowed)
+	got := get(context.Background(), client.LimitAll(func(*http.Request) Request { return Request{} })(hello))
+	for _, call := range []func(context.Context, Request) (Decision, error){client.CheckAll, client.WaitAll, client.ReserveAll} {
+		if _, err := call(context.Background(), Request{}); err == nil {
+			t.Error("got no error")
+		}
+	}
+	if asked := requests(); got.Body.String() != "hello" || len(asked) != 0 {
+		t.Errorf("got %s after %q", got.Body, asked)
+	}
+}

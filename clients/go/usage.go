@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// The usage has methods and types of its own. A new field in Check or Answer
-// would break programs that write them without the names of their fields.
-
 // A LimitUsage is what a key has used of one limit. It describes the whole key, also in a split.
 type LimitUsage struct {
 	Rule string
@@ -25,16 +22,6 @@ type LimitUsage struct {
 	Renews time.Time
 	// Assumed is true if the limit follows a billing day, and the request had none. Renews may then be wrong.
 	Assumed bool
-}
-
-// An AnswerWithUsage is an [Answer] with what the key has used.
-type AnswerWithUsage struct {
-	Answer
-	// Used is what the key has used of the tightest limit. It means nothing if Usage is nil.
-	Used int64
-	// Usage has each limit of the key. It is empty if the key is unlimited or blocked.
-	// It is nil if the limiter fails, or if no node with the counts of the key has answered.
-	Usage []LimitUsage
 }
 
 // A UsageQuestion asks what keys of one rule have used.
@@ -63,21 +50,6 @@ type KeyUsage struct {
 	Usage []LimitUsage
 	// Consistency is exact, degraded or partitioned.
 	Consistency string
-}
-
-// CheckWithUsage is like [Client.Check], and also says what the key has used of each limit.
-func (c *Client) CheckWithUsage(ctx context.Context, check Check) (AnswerWithUsage, error) {
-	return c.check(ctx, check, true)
-}
-
-// WaitWithUsage is like [Client.Wait], and also says what the key has used of each limit.
-func (c *Client) WaitWithUsage(ctx context.Context, check Check) (AnswerWithUsage, error) {
-	return c.wait(ctx, checkPath, check, true)
-}
-
-// ReserveWithUsage is like [Client.Reserve], and also says what the key has used of each limit.
-func (c *Client) ReserveWithUsage(ctx context.Context, check Check) (AnswerWithUsage, error) {
-	return c.reserve(ctx, check, true)
 }
 
 // Usage returns what keys have used of each limit, in their order. It changes nothing.
@@ -120,7 +92,7 @@ func isValidUsage(usage []LimitUsage) bool {
 const nodeTooOld = "node_too_old"
 
 // isTooOldFor says whether a problem is how a node of release 0.4.0 rejects the usage.
-func isTooOldFor(call call, code string, text []byte) bool {
+func isTooOldFor(call *call, code string, text []byte) bool {
 	if call.path == usagePath {
 		return code == "not_found"
 	}

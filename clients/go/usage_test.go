@@ -24,6 +24,8 @@ var (
 	_ = RequestError{400, "", ""} == RequestError{}
 )
 
+func withUsage(check Check) Request { return Request{Checks: []Check{check}, Usage: true} }
+
 func allowedWith(usage string) string {
 	return `{"allowed":true,"reason":"under_limit","permit":true,"usage":` + usage + `}`
 }
@@ -37,12 +39,13 @@ func TestTheHandlerGetsTheUsageAndTheRefundDoesNotAskForIt(t *testing.T) {
 	for maxWait, field := range map[time.Duration]string{0: "", time.Second: `,"maxWaitMs":1000`} {
 		var answer Answer
 		var usage []LimitUsage
-		limit := client.LimitWithUsage("api", func(_ *http.Request, check *Check) {
-			check.Descriptors, check.MaxWait = map[string]string{"plan": "pro"}, maxWait
+		limit := client.LimitAll(func(r *http.Request) Request {
+			return withUsage(Check{Rule: "api", Key: r.RemoteAddr, Descriptors: map[string]string{"plan": "pro"}, MaxWait: maxWait})
 		})
 		get(context.Background(), limit(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			answer, _ = AnswerOf(r.Context())
-			usage = UsageOf(r.Context())
+			decision, _ := DecisionOf(r.Context())
+			usage = decision.Usage
 		})))
 		if !answer.Allowed || !slices.Equal(usage, want) {
 			t.Errorf("got %+v and %+v", answer, usage)
@@ -55,12 +58,16 @@ func TestTheHandlerGetsTheUsageAndTheRefundDoesNotAskForIt(t *testing.T) {
 	}
 }
 
-func TestOnlyALimitWithUsageReplacesTheUsageOfAnOuterOne(t *testing.T) {
+func TestOnlyLimitAllReplacesTheDecisionOfAnOuterOne(t *testing.T) {
 	outer, _ := recording(t, Options{}, 200, allowedWith("["+month+"]"))
 	inner, _ := recording(t, Options{}, 200, allowed)
-	count := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, len(UsageOf(r.Context()))) })
-	for want, handler := range map[string]http.Handler{"1": inner.Limit("b")(count), "0": inner.LimitWithUsage("b")(count)} {
-		if got := get(context.Background(), outer.LimitWithUsage("a")(handler)); got.Body.String() != want {
+	count := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		decision, _ := DecisionOf(r.Context())
+		fmt.Fprint(w, len(decision.Usage))
+	})
+	requestOf := func(*http.Request) Request { return withUsage(Check{Key: "ada"}) }
+	for want, handler := range map[string]http.Handler{"1": inner.Limit("b")(count), "0": inner.LimitAll(requestOf)(count)} {
+		if got := get(context.Background(), outer.LimitAll(requestOf)(handler)); got.Body.String() != want {
 			t.Errorf("got %s, want %s", got.Body, want)
 		}
 	}
@@ -70,7 +77,7 @@ func TestAMalformedUsageIsAFailure(t *testing.T) {
 	for _, usage := range []string{`7`, `[7]`, `[{}]`, `[{"renews":7}]`} {
 		keys := `,"keys":[{"key":"ada","consistency":"exact","usage":` + usage + `}]`
 		client, _ := recording(t, Options{}, 200, allowedWith(usage+keys))
-		answer, _ := client.CheckWithUsage(context.Background(), Check{})
+		answer, _ := client.CheckAll(context.Background(), withUsage(Check{}))
 		read, err := client.Usage(context.Background(), UsageQuestion{Keys: []UsageKey{{Key: "ada"}}})
 		var failure *Failure
 		if answer.Failure == nil || read != nil || !errors.As(err, &failure) || failure.Code != "bad_answer" {
@@ -86,7 +93,7 @@ func TestOnlyARejectionOfTheUsageMeansAnOldNode(t *testing.T) {
 		`{"code":"invalid_request","detail":"x","errors":7}`:          "invalid_request",
 	} {
 		client, _ := recording(t, Options{}, 400, problem)
-		_, err := client.CheckWithUsage(context.Background(), Check{})
+		_, err := client.CheckAll(context.Background(), withUsage(Check{}))
 		var rejected *RequestError
 		if !errors.As(err, &rejected) || rejected.Code != want {
 			t.Errorf("%s: got %v", problem, err)
@@ -99,7 +106,7 @@ func TestAnOldNodeIsNotBlamedIfAnotherMayHaveCounted(t *testing.T) {
 	failing := serve(t, func(w http.ResponseWriter, _ *http.Request, _ string) { w.WriteHeader(http.StatusBadGateway) })
 	client := newClient(t, Options{URLs: []string{old, failing}})
 	for range 2 {
-		if answer, err := client.CheckWithUsage(context.Background(), Check{}); answer.Failure == nil || !answer.Failure.MayBeCounted {
+		if answer, err := client.CheckAll(context.Background(), withUsage(Check{})); answer.Failure == nil || !answer.Failure.MayBeCounted {
 			t.Errorf("got %+v, %v", answer, err)
 		}
 	}

@@ -10,11 +10,13 @@ export const WITHOUT_GO =
 /**
  * Builds the `main.go` of a folder to `program`, with the commands of docs/applications/go.md.
  * `origin` is the host and path of a repository with the module `weir`. Default: this clone.
+ * `modules` are other dependencies, as `path@version`.
  */
 export async function buildWithWeir(
   folder: string,
   origin?: string,
   variables: NodeJS.ProcessEnv = {},
+  modules: readonly string[] = [],
 ): Promise<void> {
   const commands = example('docs/applications/go.md', 'sh', '-replace')
   const replace =
@@ -24,6 +26,7 @@ export async function buildWithWeir(
   const lines = [
     'go mod init application',
     replace,
+    ...modules.map((module) => `go mod edit -require ${module}`),
     lineOf(commands, 'tidy'),
     'go build -o program .',
   ]

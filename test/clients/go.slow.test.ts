@@ -1,10 +1,37 @@
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { expect } from 'vitest'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { buildWithWeir, WITHOUT_GO } from './go-module.ts'
 import { playScenarios } from './play-scenarios.ts'
+import { scenario } from './scenario.ts'
+import { TcpRelay } from './tcp-relay.ts'
 
 const { folder } = temporaryFolder()
+
+for (const release of [undefined, '0.4.0'] as const) {
+  scenario(
+    `sends the checks of many goroutines on one stream to ${release ?? 'this build'}`,
+    async ({ player, nodes, node, key }) => {
+      const relay = await TcpRelay.start((release ? await nodes.old() : node).url)
+      await player.create({ urls: [relay.url] })
+      const check = { op: 'check', rule: 'hundred', key } as const
+      // The stream opens in the background.
+      for (let call = 0; call < 50; call++) await player.check({ ...check, cost: 0 })
+      relay.delayMs = 100
+      const results = await player.many(300, check)
+      const allowed = results.filter(({ reason }) => reason === 'under_limit')
+      expect(new Set(allowed.map(({ remaining }) => remaining)).size).toBe(100)
+      for (const { remaining, headers } of allowed) {
+        expect(headers?.ratelimit).toContain(`"hundred";r=${remaining};`)
+      }
+      expect(results.filter(({ headers }) => headers?.['retry-after'])).toHaveLength(200)
+      expect(await player.check({ rule: 'none', key })).toEqual({ error: 'unknown_rule' })
+      expect(relay.peak).toBe(2)
+    },
+    release,
+  )
+}
 
 playScenarios('Go', {
   skip: WITHOUT_GO,

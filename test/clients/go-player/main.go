@@ -11,26 +11,35 @@ import (
 	"log"
 	"os"
 	"strings"
+	"sync"
+	"syscall"
 	"time"
 
 	"weir"
 )
 
 type command struct {
-	Op, OnFailure, Token, CaFile    string
-	Rule, Key, Reservation, Address string
-	URLs                            []string
-	DeadlineMs, MaxWaitMs           time.Duration
-	Cost                            *int
-	Limits                          []weir.Limit
-	Descriptors                     map[string]string
-	Usage                           bool
-	Keys                            []json.RawMessage
+	Op, OnFailure, Token, CaFile     string
+	Rule, Key, Reservation, Address  string
+	URLs                             []string
+	DeadlineMs, MaxWaitMs, TimeoutMs time.Duration
+	Cost                             *int
+	Limits                           []weir.Limit
+	Descriptors                      map[string]string
+	Usage, Freezes                   bool
+	Keys                             []json.RawMessage
+	All                              []command
+	Costs                            map[string]int
+	Count                            int
+	Call                             *command
 }
 
 type result map[string]any
 
-var client *weir.Client
+var (
+	client *weir.Client
+	files  []*os.File
+)
 
 func main() {
 	input, output := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
@@ -41,44 +50,62 @@ func main() {
 		} else if err != nil {
 			log.Fatal(err)
 		}
-		line, err := play(next)
-		var rejected *weir.RequestError
-		if errors.As(err, &rejected) {
-			line = result{"error": rejected.Code}
-		} else if err != nil {
-			line = result{"error": err.Error()}
-		}
-		if err := output.Encode(line); err != nil {
+		if err := output.Encode(resultOf(next)); err != nil {
 			log.Fatal(err)
 		}
 	}
 }
 
+func resultOf(c command) result {
+	line, err := play(c)
+	var rejected *weir.RequestError
+	switch {
+	case errors.As(err, &rejected):
+		return result{"error": rejected.Code}
+	case errors.Is(err, context.DeadlineExceeded):
+		return result{"error": "timeout"}
+	case err != nil:
+		return result{"error": err.Error()}
+	}
+	return line
+}
+
 func play(c command) (result, error) {
 	ctx := context.Background()
-	check := weir.Check{Rule: c.Rule, Key: c.Key, Cost: c.Cost, Descriptors: c.Descriptors, Limits: c.Limits, MaxWait: c.MaxWaitMs * time.Millisecond}
-	if c.Usage {
-		switch c.Op {
-		case "check":
-			return withUsage(client.CheckWithUsage(ctx, check))
-		case "wait":
-			return withUsage(client.WaitWithUsage(ctx, check))
-		case "reserve":
-			return withUsage(client.ReserveWithUsage(ctx, check))
-		}
+	if c.TimeoutMs > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, c.TimeoutMs*time.Millisecond)
+		defer cancel()
 	}
 	switch c.Op {
 	case "create":
 		return result{}, create(c)
 	case "check":
-		return decision(client.Check(ctx, check))
+		return ask(ctx, c, client.Check, client.CheckAll)
 	case "wait":
-		return decision(client.Wait(ctx, check))
+		return ask(ctx, c, client.Wait, client.WaitAll)
 	case "reserve":
-		return decision(client.Reserve(ctx, check))
+		return ask(ctx, c, client.Reserve, client.ReserveAll)
 	case "settle":
+		if c.Costs != nil {
+			settled, err := client.SettleAll(ctx, c.Reservation, c.Costs)
+			return state(settled.Answer), err
+		}
 		answer, err := client.Settle(ctx, c.Reservation, *c.Cost)
 		return state(answer), err
+	case "many":
+		return many(c)
+	case "exhaust":
+		for file, err := os.Open(os.DevNull); err == nil; file, err = os.Open(os.DevNull) {
+			files = append(files, file)
+		}
+		return result{}, nil
+	case "release":
+		for _, file := range files {
+			file.Close()
+		}
+		files = nil
+		return result{}, nil
 	case "usage":
 		return readUsage(ctx, c)
 	case "address":
@@ -130,8 +157,51 @@ func readUsage(ctx context.Context, c command) (result, error) {
 	return result{"keys": keys}, err
 }
 
-func withUsage(answer weir.AnswerWithUsage, err error) (result, error) {
+func many(c command) (_ result, err error) {
+	results := make([]result, c.Count)
+	var started, ended sync.WaitGroup
+	started.Add(c.Count)
+	ended.Add(c.Count)
+	for index := range results {
+		go func() {
+			defer ended.Done()
+			started.Done()
+			results[index] = resultOf(*c.Call)
+		}()
+	}
+	if started.Wait(); c.Freezes {
+		err = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
+	}
+	ended.Wait()
+	return result{"results": results}, err
+}
+
+func ask(
+	ctx context.Context, c command,
+	one func(context.Context, weir.Check) (weir.Answer, error),
+	all func(context.Context, weir.Request) (weir.Decision, error),
+) (result, error) {
+	steps := c.All
+	if steps == nil {
+		steps = []command{c}
+	}
+	request := weir.Request{Usage: c.Usage}
+	for _, step := range steps {
+		request.Checks = append(request.Checks, weir.Check{
+			Rule: step.Rule, Key: step.Key, Cost: step.Cost, Descriptors: step.Descriptors, Limits: step.Limits,
+			MaxWait: c.MaxWaitMs * time.Millisecond,
+		})
+	}
+	if c.All == nil && !c.Usage {
+		return decision(one(ctx, request.Checks[0]))
+	}
+	answer, err := all(ctx, request)
 	line, err := decision(answer.Answer, err)
+	var states []result
+	for _, step := range answer.Steps {
+		states = append(states, state(step))
+	}
+	line["steps"] = states
 	if answer.Usage != nil {
 		line["used"], line["usage"] = answer.Used, limits(answer.Usage)
 	}

@@ -3,17 +3,13 @@
 package weir
 
 import (
-	"crypto/tls"
 	"net"
 	"syscall"
 )
 
-// isClosedByPeer looks at an idle connection, without waiting. The transport learns of the end
+// isClosedByPeer looks at an idle connection, without waiting. The client learns of the end
 // in another goroutine, which may not have run yet. Unread data is an end, too: a 408, or an alert of TLS.
 func isClosedByPeer(connection net.Conn) (closed bool) {
-	if secure, ok := connection.(*tls.Conn); ok {
-		connection = secure.NetConn()
-	}
 	socket, ok := connection.(syscall.Conn)
 	if !ok {
 		return false
@@ -27,4 +23,13 @@ func isClosedByPeer(connection net.Conn) (closed bool) {
 		})
 	}
 	return closed || err != nil
+}
+
+// openFilesLimit is how many files the process may open, or 0 if that is unknown.
+func openFilesLimit() uint64 {
+	var limit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
+		return 0
+	}
+	return uint64(limit.Cur)
 }

@@ -1,0 +1,122 @@
+package weir
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A longer pause is an error of a proxy.
+const maxPause = time.Hour
+
+// parseResponse returns an answer of Weir, a problem of Weir as an error, and all else as a failure.
+func parseResponse(call *call, status int, header http.Header, text []byte) (reply, error) {
+	if status < 400 {
+		if answer, ok := parseReply(call, header, text); ok && status == http.StatusOK {
+			return answer, nil
+		}
+		return failed(badAnswer()), nil
+	}
+	var problem struct{ Code, Detail string }
+	isProblem := json.Unmarshal(text, &problem) == nil && problem.Code != "" && problem.Detail != ""
+	if !isProblem {
+		problem.Detail = fmt.Sprintf("The response has status %d.", status)
+	}
+	failure := &Failure{Code: "server_error", Detail: problem.Detail, MayBeCounted: status >= 500}
+	switch {
+	case status == http.StatusRequestTimeout || status == http.StatusTooManyRequests:
+		// These are not about the check: the request was slow, or a proxy is busy.
+	case status < 500 && isProblem && isTooOldFor(call, problem.Code, text):
+		detail := `The node does not know "usage", which needs release 0.5.0 or later: upgrade it. Nothing was counted.`
+		return reply{}, &RequestError{Status: status, Code: nodeTooOld, Detail: detail}
+	case status < 500 && isProblem:
+		return reply{}, &RequestError{Status: status, Code: problem.Code, Detail: problem.Detail}
+	case status < 500:
+		failure.Code = "bad_answer"
+	case status == http.StatusServiceUnavailable:
+		// A node has counted nothing. A proxy may have lost the response of a node.
+		failure.Code, failure.MayBeCounted = "unavailable", !isProblem
+		failure.pause = parsePause(header.Get("Retry-After"))
+		if problem.Code == "rule_not_loaded" {
+			failure.Code = problem.Code
+		}
+	}
+	return failed(failure), nil
+}
+
+func badAnswer() *Failure {
+	detail := "The response is not from a Weir node: check which server uses this address."
+	return &Failure{Code: "bad_answer", Detail: detail, MayBeCounted: true}
+}
+
+func parseReply(call *call, header http.Header, text []byte) (_ reply, ok bool) {
+	if call.path == usagePath {
+		return parseKeys(text, len(*call.body.Keys))
+	}
+	var body answerBody
+	if json.Unmarshal(text, &body) != nil || !body.isValid() {
+		return reply{}, false
+	}
+	for name := range header {
+		if !strings.HasPrefix(strings.TrimPrefix(name, "X-"), "Ratelimit") && name != "Retry-After" {
+			delete(header, name)
+		}
+	}
+	return reply{Decision: body.decision(header)}, true
+}
+
+// answerBody is the JSON of an answer.
+type answerBody struct {
+	Allowed      *bool        `json:"allowed"`
+	Rule         string       `json:"rule"`
+	Reason       string       `json:"reason"`
+	Limit        int64        `json:"limit"`
+	Remaining    int64        `json:"remaining"`
+	RetryAfterMs float64      `json:"retryAfterMs"`
+	ResetMs      float64      `json:"resetMs"`
+	DelayMs      float64      `json:"delayMs"`
+	Permit       bool         `json:"permit"`
+	Reservation  string       `json:"reservation"`
+	Used         int64        `json:"used"`
+	Usage        []LimitUsage `json:"usage"`
+	Steps        []answerBody `json:"steps"`
+	// Only on a stream.
+	Headers map[string]string `json:"headers"`
+}
+
+func (b *answerBody) isValid() bool {
+	hasInvalidStep := slices.ContainsFunc(b.Steps, func(step answerBody) bool { return !step.isValid() })
+	return b.Allowed != nil && b.Reason != "" && isValidUsage(b.Usage) && !hasInvalidStep
+}
+
+func (b *answerBody) decision(header http.Header) Decision {
+	decision := Decision{Used: b.Used, Usage: b.Usage, Answer: Answer{
+		Allowed: *b.Allowed, Rule: b.Rule, Reason: b.Reason, Limit: b.Limit, Remaining: b.Remaining,
+		RetryAfter: milliseconds(b.RetryAfterMs), Reset: milliseconds(b.ResetMs), Delay: milliseconds(b.DelayMs),
+		Header: header, Permit: b.Permit, Reservation: b.Reservation,
+	}}
+	for _, step := range b.Steps {
+		decision.Steps = append(decision.Steps, step.decision(nil).Answer)
+	}
+	return decision
+}
+
+// milliseconds stays within the 292 years of a Duration.
+func milliseconds(count float64) time.Duration {
+	return time.Duration(min(count*float64(time.Millisecond), 1<<62))
+}
+
+// parsePause reads Retry-After: whole seconds, or a date.
+func parsePause(field string) time.Duration {
+	if seconds, err := strconv.ParseUint(field, 10, 64); err == nil {
+		return min(milliseconds(float64(seconds)*1000), maxPause)
+	}
+	if date, err := http.ParseTime(field); err == nil {
+		return min(time.Until(date), maxPause)
+	}
+	return 0
+}

@@ -1,0 +1,124 @@
+package weir
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+// "Check streams" in docs/reference/http.md describes the protocol.
+const (
+	streamProtocol = "weir-checks/1"
+	streamHeader   = "Weir-Stream"
+	// A node rejects a larger body.
+	maxStreamedBytes = 16 << 10
+
+	// A stream opens for a check that follows an offer this soon. Rarer checks gain nothing by it.
+	offerValidity = 3 * time.Second
+	// After a stream was refused, checks are requests for this long.
+	refusalPause = time.Minute
+	// The same after any other end. A failing or overloaded node gets few requests for a stream.
+	streamPause = 250 * time.Millisecond
+	// The next stream opens this long before the present one is too old.
+	streamOverlap = time.Second
+)
+
+// errRefused usually means that a proxy does not pass on the upgrade.
+var errRefused = errors.New("the server has no streams")
+
+func fitsStream(e *exchange) bool {
+	return e.call.path == checkPath && e.call.hold == 0 && len(e.body) <= maxStreamedBytes
+}
+
+// streams keeps one stream to a node while checks are frequent.
+// It asks for the first one only after the node has offered it, and no check waits until it is open.
+type streams struct {
+	// pool gets the offers, and the checks that a stream has not sent when it ends.
+	pool *pool
+
+	mutex       sync.Mutex
+	current     *stream
+	isOpening   bool
+	pausedUntil time.Time
+}
+
+// post returns false if no stream takes the exchange.
+func (s *streams) post(e *exchange) (isTaken bool) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	now, needsStream := e.posted, false
+	if s.current == nil {
+		offered := s.pool.offered.Swap(nil)
+		needsStream = offered != nil && now.Sub(*offered) <= offerValidity
+	} else if isTaken = s.current.post(e); isTaken {
+		needsStream = s.current.expires.Sub(now) < streamOverlap
+	} else {
+		s.current = nil
+		s.pause(streamPause)
+	}
+	if needsStream && !s.isOpening && now.After(s.pausedUntil) {
+		s.isOpening = true
+		go s.open()
+	}
+	return isTaken
+}
+
+// closeStale ends the stream if it takes no more calls.
+func (s *streams) closeStale() {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if s.current != nil {
+		s.current.closeStale()
+	}
+}
+
+// pause needs the mutex.
+func (s *streams) pause(duration time.Duration) {
+	if until := time.Now().Add(duration); until.After(s.pausedUntil) {
+		s.pausedUntil = until
+	}
+}
+
+func (s *streams) open() {
+	link, err := s.pool.connector.open()
+	if err == nil {
+		if err = upgrade(link); err != nil {
+			link.socket.Close()
+		}
+	}
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	s.isOpening = false
+	switch {
+	case err == nil:
+		if s.current != nil {
+			s.current.retire()
+		}
+		s.current = startStream(link, s.pool)
+	case errors.Is(err, errRefused):
+		s.pause(refusalPause)
+	default:
+		s.pause(streamPause)
+	}
+}
+
+func upgrade(link *link) error {
+	defer time.AfterFunc(connectTimeout, link.interrupt).Stop()
+	const request = "GET /v1/stream HTTP/1.1\r\n%sConnection: Upgrade\r\nUpgrade: %s\r\n\r\n"
+	if _, err := fmt.Fprintf(link.writer, request, link.connector.fields, streamProtocol); err != nil {
+		return err
+	}
+	response, err := http.ReadResponse(link.nextMessage(), nil)
+	switch {
+	case err != nil:
+		return err
+	case response.StatusCode == http.StatusServiceUnavailable:
+		return errors.New("the node is overloaded or shuts down")
+	case response.StatusCode != http.StatusSwitchingProtocols || !strings.EqualFold(response.Header.Get("Upgrade"), streamProtocol):
+		return errRefused
+	}
+	return nil
+}
