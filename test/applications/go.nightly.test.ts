@@ -11,6 +11,7 @@ import { runIn } from './install.ts'
 
 const docs = 'docs/applications/go.md'
 const source = 'test/applications/go/main.go'
+const BUILD_MS = 600_000
 
 testApplication({
   name: 'Go',
@@ -58,6 +59,7 @@ allow = always
 const RULES = `version: 1
 rules:
   - { name: per-user, limits: [{ rate: 25/d }] }
+  - { name: per-team, limits: [{ rate: 2/d }] }
   - { name: tokens, limits: [{ rate: 10000/d }] }
 `
 
@@ -80,19 +82,127 @@ func main() {
 	for _, tokens := range []int{100, 100, 6000, 100} {
 		fmt.Println(answerPrompt(context.Background(), client, "ada", func() int { return tokens }))
 	}
+	routes := http.NewServeMux()
+	routes.Handle("/{team}/{user}", limitTeams(client, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		decision, _ := weir.DecisionOf(r.Context())
+		fmt.Fprint(w, decision.Usage[0].Used, decision.Steps[1].Remaining)
+	})))
+	for _, path := range []string{"/red/ada", "/red/ada", "/red/ada", "/blue/ada"} {
+		response := httptest.NewRecorder()
+		routes.ServeHTTP(response, httptest.NewRequest("GET", path, nil))
+		fmt.Printf("%d %.3s\\n", response.Code, response.Body)
+	}
 }`
 
-test('the functions of the page limit by API key, and settle the real cost', async ({ skip }) => {
+test('the functions of the page limit by API key and by team, and settle', async ({ skip }) => {
   skip(WITHOUT_GO !== undefined, WITHOUT_GO)
   const { folder, write } = folderOfTest()
   const functions = [
     example(docs, 'go', 'func limitExports'),
     example(docs, 'go', 'func answerPrompt'),
+    example(docs, 'go', 'func limitTeams'),
   ]
   write('main.go', [CALLER, ...functions].join('\n'))
   await buildWithWeir(folder)
   const { url } = (await clusterOfTest(1, RULES)).named('n1')
   const lines = (await runIn(folder, [join(folder, 'program'), url])).trim().split('\n')
   expect(lines.slice(0, 4)).toEqual(['200', '200', '429', '200'])
-  expect(lines.slice(4)).toEqual(['<nil>', '<nil>', '<nil>', expect.stringMatching(/^retry in /)])
+  expect(lines.slice(4, 8)).toEqual([
+    '<nil>',
+    '<nil>',
+    '<nil>',
+    expect.stringMatching(/^retry in /),
+  ])
+  // The refusal of the team takes nothing from the user.
+  expect(lines.slice(8)).toEqual(['200 1 1', '200 2 0', '429 {"t', '200 3 1'])
+})
+
+test('the test of the page passes without a cluster', async ({ skip }) => {
+  skip(WITHOUT_GO !== undefined, WITHOUT_GO)
+  const { folder, write } = folderOfTest()
+  const program = 'package main\nimport ("net/http"; "time"; "weir")\nfunc main() {}'
+  write('main.go', `${program}\n${example(docs, 'go', 'func limitExports')}`)
+  const imports = 'import ("net/http"; "net/http/httptest"; "testing"; "weir"; "weir/weirtest")'
+  write('main_test.go', `package main\n${imports}\n${example(docs, 'go', 'func TestExports')}`)
+  await buildWithWeir(folder)
+  expect(await runIn(folder, ['go', 'test', '-v'])).toContain('--- PASS: TestExports')
+})
+
+const GIN_MODULES = ['github.com/gin-gonic/gin@v1.10.1', 'github.com/gin-contrib/cors@v1.7.5']
+
+/** Uploads a file from another origin, as a browser does. It prints what it gets, and the files that stay. */
+const GIN_CALLER = `package main
+import (
+	"bytes"; "fmt"; "io"; "mime/multipart"; "net/http"; "net/http/httptest"; "os"; "time"; "weir"
+	"github.com/gin-contrib/cors"; "github.com/gin-gonic/gin"
+)
+
+func main() {
+	client, _ := weir.New(weir.Options{URLs: os.Args[1:], OnFailure: weir.Closed, Deadline: time.Minute})
+	gin.SetMode(gin.ReleaseMode)
+	router, runs := gin.New(), 0
+	router.MaxMultipartMemory = 1
+	router.Use(limitGin(client.Limit("per-team")), cors.Default())
+	router.PUT("/:name", func(c *gin.Context) {
+		runs++
+		file, _ := c.FormFile("file")
+		answer, _ := weir.AnswerOf(c.Request.Context())
+		c.String(200, "%s %d %d", c.Param("name"), file.Size, answer.Remaining)
+	})
+	server := httptest.NewServer(router)
+	for _, method := range []string{"OPTIONS", "PUT", "OPTIONS", "PUT", "OPTIONS", "PUT"} {
+		var body bytes.Buffer
+		form := multipart.NewWriter(&body)
+		if method == "PUT" {
+			file, _ := form.CreateFormFile("file", "file.txt")
+			fmt.Fprint(file, "hello")
+			form.Close()
+		}
+		request, _ := http.NewRequest(method, server.URL+"/ada", &body)
+		request.Header.Set("Content-Type", form.FormDataContentType())
+		request.Header.Set("Origin", "https://app.example.test")
+		request.Header.Set("Access-Control-Request-Method", "PUT")
+		response, _ := http.DefaultClient.Do(request)
+		text, _ := io.ReadAll(response.Body)
+		fmt.Printf("%d %s %.7s\\n", response.StatusCode, response.Header.Get("Access-Control-Allow-Origin"), text)
+	}
+	server.Close()
+	files, _ := os.ReadDir(os.TempDir())
+	fmt.Println(runs, "runs,", len(files), "files")
+}`
+
+test('the function for Gin limits uploads from browsers', { timeout: BUILD_MS }, async ({
+  skip,
+}) => {
+  skip(WITHOUT_GO !== undefined, WITHOUT_GO)
+  const { folder, write } = folderOfTest()
+  write('main.go', `${GIN_CALLER}\n${example(docs, 'go', 'func limitGin')}`)
+  // This codec of Gin takes long to compile.
+  await buildWithWeir(
+    folder,
+    undefined,
+    { GOFLAGS: '-tags=nomsgpack -buildvcs=false' },
+    GIN_MODULES,
+  )
+  const { url } = (await clusterOfTest(1, RULES)).named('n1')
+  const output = await runIn(folder, [join(folder, 'program'), url], {
+    TMPDIR: folderOfTest().folder,
+  })
+  const responses = ['200 * ada 5 1', '200 * ada 5 0', '429 * {"type"'].flatMap((one) => [
+    '204 * ',
+    one,
+  ])
+  expect(output.trim().split('\n')).toEqual([...responses, '2 runs, 0 files'])
+})
+
+test('the tests of the module pass with the oldest Go that it declares', {
+  timeout: BUILD_MS,
+}, async ({ skip }) => {
+  skip(WITHOUT_GO !== undefined, WITHOUT_GO)
+  const module = join(repository, 'clients/go')
+  const [, version] = /^go (\d+\.\d+)$/m.exec(readFileSync(join(module, 'go.mod'), 'utf8')) ?? []
+  // Go gets the toolchain from its module proxy.
+  const oldest = { GOTOOLCHAIN: `go${version}.0`, CGO_ENABLED: '0' }
+  expect(await runIn(module, ['go', 'version'], oldest)).toContain(` ${oldest.GOTOOLCHAIN} `)
+  await runIn(module, ['go', 'test', '-count=1', './...'], oldest)
 })
