@@ -21,6 +21,7 @@ const ROWS = [CONNECTIONS, 1].map((inFlight): Row & { inFlight: number } => ({
   name: `go-${inFlight}`,
   measures: `a check from Go / with redis_rate and Redis, ${inFlight} at once: processor time of all processes`,
   unit: '×',
+  ...(inFlight > 1 && { target: { atMost: 1.2 } }),
   inFlight,
 }))
 
