@@ -18,21 +18,24 @@ import { runIn } from './install.ts'
 const RULES = 'version: 1\nrules: [{ name: api, limits: [{ rate: 5/h }] }]'
 
 /** The worker can reach only this machine. */
-const configOf = (port: number, urls: string, token: string) => `
+const configOf = (port: number, urls: string, token: string, date: string) => `
 using Workerd = import "/workerd/workerd.capnp";
 const config :Workerd.Config = (
   services = [
     (name = "internet", network = (allow = ["local"])),
     (name = "main", worker = (
       modules = [(name = "bundle.js", esModule = embed "bundle.js")],
-      compatibilityDate = "2025-06-01",
+      compatibilityDate = "${date}",
       bindings = [(name = "WEIR_URL", text = "${urls}"), (name = "WEIR_TOKEN", text = "${token}")],
     )),
   ],
   sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")],
 );`
 
-test('a worker limits each address, while the first node of its list is stopped', async () => {
+/** Before 2024-11-11, `fetch` throws on the field `cache`. */
+const DATES = ['2023-01-01', '2025-06-01']
+
+test.each(DATES)('a worker of %s limits each address, while a node is stopped', async (date) => {
   const { folder, write } = folderOfTest()
   write('package.json', '{}')
   await runIn(folder, [
@@ -55,7 +58,7 @@ test('a worker limits each address, while the first node of its list is stopped'
   const [port = 0, stopped] = await freePorts(2)
   const urls = `http://127.0.0.1:${stopped},${cluster.named('n1').url}`
   const workerd: string = createRequire(input)('workerd').default
-  const config = write('config.capnp', configOf(port, urls, token))
+  const config = write('config.capnp', configOf(port, urls, token, date))
   const worker = new Program(workerd, ['serve', config], folder)
   onTestFinished(() => worker.stop('SIGKILL'))
   await worker.listening(port)

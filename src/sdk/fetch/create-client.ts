@@ -10,6 +10,7 @@ import { HttpClient } from '../client/http-client.ts'
 import { Upstream } from '../client/routing/upstream.ts'
 import { FetchPool } from './fetch-pool.ts'
 import { sha256 } from './sha256.ts'
+import { uncachedFetch } from './uncached-fetch.ts'
 
 export interface ClientOptions extends CommonClientOptions {
   /**
@@ -40,7 +41,7 @@ export function createClient(options: ClientOptions): UsageClient {
   const { onFailure, deadlineMs, token } = readCommonOptions(options)
   const upstreams = readEndpoints(options.url, URL_FORMAT).map(({ origin, socketPath }) => {
     if (socketPath !== undefined) throw new Error(`url is not valid: ${URL_FORMAT}`)
-    const pool = new FetchPool(origin, token, options.fetch)
+    const pool = new FetchPool(origin, token, uncachedFetch(options.fetch))
     return new Upstream({ httpPool: pool, heldPool: pool, checkPool: pool })
   })
   return new HttpClient(upstreams, { onFailure, deadlineMs, sha256, isLongLived: false })
