@@ -4,16 +4,18 @@ import { RULES_TEXT } from '../sdk/stores/documented-rules.ts'
 import { testApplication } from './harness.ts'
 import { packedWeir, runIn } from './install.ts'
 
-testApplication({
-  name: 'express-rate-limit, as CommonJS',
-  docs: 'docs/applications/stores.md',
-  source: 'test/applications/express-rate-limit/app.cjs',
-  rules: RULES_TEXT,
-  isAsync: true,
-  async prepare(folder) {
-    writeFileSync(join(folder, 'package.json'), '{}')
-    const packages = ['express@5', 'express-rate-limit@8', await packedWeir()]
-    await runIn(folder, ['npm', 'install', '--no-audit', '--no-fund', ...packages])
-  },
-  command: () => [process.execPath, 'app.cjs'],
-})
+for (const version of ['7.5.0', '8']) {
+  testApplication({
+    name: `express-rate-limit ${version}, as CommonJS`,
+    docs: 'docs/applications/stores.md',
+    source: 'test/applications/express-rate-limit/app.cjs',
+    rules: RULES_TEXT,
+    isAsync: true,
+    async prepare(folder) {
+      writeFileSync(join(folder, 'package.json'), '{}')
+      const packages = ['express@5', `express-rate-limit@${version}`, await packedWeir()]
+      await runIn(folder, ['npm', 'install', '--no-audit', '--no-fund', ...packages])
+    },
+    command: () => [process.execPath, 'app.cjs'],
+  })
+}

@@ -12,13 +12,14 @@ const OPTIONS = {
   emitDecoratorMetadata: true,
 }
 
-// Both projects are CommonJS. With `module: commonjs`, the compiler does not read `exports`.
-for (const [version, module] of [
-  [11, 'commonjs'],
-  [12, 'nodenext'],
+// All projects are CommonJS. With `module: commonjs`, the compiler does not read `exports`.
+for (const [version, throttler, module] of [
+  [10, '6.0.0', 'commonjs'],
+  [11, '6', 'commonjs'],
+  [12, '6', 'nodenext'],
 ]) {
   testApplication({
-    name: `NestJS ${version}, compiled with module ${module}`,
+    name: `NestJS ${version} and throttler ${throttler}, compiled with module ${module}`,
     docs: 'docs/applications/stores.md',
     source: 'test/applications/nestjs/main.ts',
     rules: RULES_TEXT,
@@ -29,7 +30,7 @@ for (const [version, module] of [
       writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(project))
       const packages = [
         ...['common', 'core', 'platform-express'].map((name) => `@nestjs/${name}@${version}`),
-        ...['@nestjs/throttler@6', 'typescript@5', '@types/node@20', await packedWeir()],
+        ...[`@nestjs/throttler@${throttler}`, 'typescript@5', '@types/node@20', await packedWeir()],
       ]
       await runIn(folder, ['npm', 'install', '--no-audit', '--no-fund', ...packages])
       await runIn(folder, [process.execPath, 'node_modules/typescript/bin/tsc'])

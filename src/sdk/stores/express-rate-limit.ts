@@ -1,7 +1,7 @@
 import type { NodeAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
 import type { ClientOptions } from '../client/create-client.ts'
-import { type CounterNames, type SharedClient, StoreClient } from './store-client.ts'
+import { type CounterNames, type SharedClient, StoreClient, windowMsOf } from './store-client.ts'
 
 /**
  * A client, or the options of `createClient`. `onFailure` is `closed` by default: the store then
@@ -46,7 +46,7 @@ export class WeirStore {
 
   /** express-rate-limit calls it with its options. */
   init({ windowMs }: { readonly windowMs: number }): void {
-    this.#windowMs = Math.ceil(windowMs)
+    this.#windowMs = windowMsOf(windowMs)
     const rate = `${HITS_MAX}/${this.#windowMs}ms`
     this.#limits = [{ rate, algorithm: 'fixed-window', opens: 'first-hit' }]
     if (!this.#hasOwnPrefix) this.prefix = `rl:${this.#windowMs}:`
@@ -113,7 +113,8 @@ export class WeirStore {
  * `remaining` says how many more hits fit. Nearly all tokens are free, so the quotient is the price
  * of a hit. The result counts each hit at that price, which gives the side its share of the limit.
  */
-function hitsOf({ limit, remaining }: NodeAnswer): number {
-  const price = limit === HITS_MAX ? Math.floor(limit / Math.max(1, remaining)) : 1
+function hitsOf({ limit, remaining, consistency }: NodeAnswer): number {
+  const isShare = consistency === 'partitioned' && limit === HITS_MAX
+  const price = isShare ? Math.floor(limit / Math.max(1, remaining)) : 1
   return limit - price * remaining
 }

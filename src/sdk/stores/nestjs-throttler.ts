@@ -1,7 +1,7 @@
 import type { Decided } from '../client/answer.ts'
 import type { Step } from '../client/client.ts'
 import type { ClientOptions } from '../client/create-client.ts'
-import { type CounterNames, type SharedClient, StoreClient } from './store-client.ts'
+import { type CounterNames, type SharedClient, StoreClient, windowMsOf } from './store-client.ts'
 
 /** A client, or the options of `createClient`. */
 export type WeirThrottlerStorageOptions = CounterNames & (SharedClient | ClientOptions)
@@ -16,6 +16,8 @@ export interface ThrottlerRecord {
 
 /** The largest count of a window. */
 const COUNT_MAX = 2 ** 32 - 1
+/** The longest `expires` of a concurrency limit. */
+const EXPIRES_MS_MAX = 366 * 86_400_000
 
 /**
  * A block is a window of one token in which the key has used two. Until the window ends, the key
@@ -56,7 +58,7 @@ export class WeirThrottlerStorage {
 
     await this.#client.changesOf(hits.key)
     const answer = await this.#client.check(block === undefined ? hits : { all: [hits, block] })
-    const timeToExpire = seconds(ttlMs)
+    const timeToExpire = seconds(windowMsOf(ttlMs))
     if (answer === undefined) return allowed(1, timeToExpire)
     const [counted = answer, blocked] = answer.steps ?? []
     if (answer.allowed) return allowed(counted.limit - counted.remaining, timeToExpire)
@@ -66,7 +68,7 @@ export class WeirThrottlerStorage {
       // Hits that arrive together are refused together. One of them starts the block.
       await (this.#client.changesOf(hits.key) ??
         this.#client.change(hits.key, this.#startBlock(block, hits)))
-      waitMs = blockMs
+      waitMs = windowMsOf(blockMs)
     }
     const timeToBlockExpire = seconds(waitMs)
     return { totalHits: limit + 1, timeToExpire, isBlocked: true, timeToBlockExpire }
@@ -87,15 +89,19 @@ export class WeirThrottlerStorage {
 function hitLimits(limit: number, ttlMs: number): Step['limits'] {
   // In the library's own storage, such hits expire at once.
   if (ttlMs <= 0) return 'unlimited'
-  const periodMs = Math.ceil(ttlMs)
+  const periodMs = windowMsOf(ttlMs)
   // Applications write "no limit" as a huge number, which a node would reject.
-  const countMax = Math.min(COUNT_MAX, Math.floor(Number.MAX_SAFE_INTEGER / periodMs))
-  const count = Math.max(0, Math.min(Math.floor(limit), countMax))
-  return [{ rate: `${count}/${periodMs}ms`, algorithm: 'sliding-window' }]
+  const count = Math.max(0, Math.min(Math.floor(limit), COUNT_MAX))
+  const slidingMax = Math.floor(Number.MAX_SAFE_INTEGER / periodMs)
+  // A node rejects a sliding window of 5,000,000 a month. Permits that only expire count the same.
+  if (count > slidingMax && periodMs <= EXPIRES_MS_MAX) {
+    return [{ algorithm: 'concurrency', count, expires: `${periodMs}ms` }]
+  }
+  return [{ rate: `${Math.min(count, slidingMax)}/${periodMs}ms`, algorithm: 'sliding-window' }]
 }
 
 function blockLimits(blockMs: number): Step['limits'] {
-  return [{ rate: `1/${Math.ceil(blockMs)}ms`, algorithm: 'fixed-window', opens: 'first-hit' }]
+  return [{ rate: `1/${windowMsOf(blockMs)}ms`, algorithm: 'fixed-window', opens: 'first-hit' }]
 }
 
 /**

@@ -1,7 +1,8 @@
 import { assertOptions } from '../../base/options/assert-options.ts'
-import type { Decided, FailedAdjustment, NodeAnswer } from '../client/answer.ts'
+import type { NodeAnswer } from '../client/answer.ts'
 import type { Check, JointClient, StepsCheck } from '../client/client.ts'
 import { type ClientOptions, createClient } from '../client/create-client.ts'
+import { WeirRequestError } from '../client/request-error.ts'
 import { publicError } from '../middleware/public-error.ts'
 import { Warnings } from '../middleware/warnings.ts'
 
@@ -19,6 +20,14 @@ export interface SharedClient {
 }
 
 const DEFAULT_RULE = 'limits'
+
+/** Ten years, the longest window of a node. Applications write "forever" as a huge number. */
+const WINDOW_MS_MAX = 10 * 366 * 86_400_000
+
+/** The nearest length that a window can have. */
+export function windowMsOf(ms: number): number {
+  return Math.min(Math.ceil(ms), WINDOW_MS_MAX)
+}
 
 /** All stores of a process report a problem once a minute. */
 const warnings = new Warnings()
@@ -68,23 +77,29 @@ export class StoreClient {
    * @throws Error for any other failure, and for a check that the node rejects.
    */
   async check(check: Check | StepsCheck): Promise<NodeAnswer | undefined> {
-    const answer = await this.#client.check(check).catch(throwPublicError)
+    const answer = await this.#client.check(check).catch((error: unknown) => {
+      throw publicError(this.#withRemedy(error), warnings)
+    })
     if (answer.failure === undefined) {
       if (answer.reason !== 'overloaded') return answer
       throw new UnavailableError('overloaded', 'The node has no room for more keys: raise keysMax.')
     }
     const { code, detail } = answer.failure
     if (!answer.allowed) throw new UnavailableError(code, detail)
-    warnings.everyMinute(`Requests pass without a limit. ${detail}`, 'open')
     return undefined
   }
 
-  /** Returns whether a node has executed it. A failure is only a warning, because callers often do not wait. */
+  /**
+   * Returns whether a node has executed it. Failures and rejections are only warnings: callers often
+   * do not wait, and an unhandled error would end the process.
+   */
   async adjust(action: 'refund' | 'penalty', check: Check): Promise<boolean> {
-    const result: Decided | FailedAdjustment =
-      await this.#client[action](check).catch(throwPublicError)
-    if (result.failure === undefined) return true
-    warnings.everyMinute(`A count may not be corrected. ${result.failure.detail}`, 'adjust')
+    const problem = await this.#client[action](check).then(
+      ({ failure }) => failure?.detail,
+      (error: unknown) => String(this.#withRemedy(error)),
+    )
+    if (problem === undefined) return true
+    warnings.everyMinute(`A count may not be corrected. ${problem}`, 'adjust')
     return false
   }
 
@@ -110,8 +125,12 @@ export class StoreClient {
     await Promise.all(this.#changes.values())
     await this.#ownClient?.close()
   }
-}
 
-function throwPublicError(error: unknown): never {
-  throw publicError(error, warnings)
+  /** A node does not know which kind of rule is missing. */
+  #withRemedy(error: unknown): unknown {
+    if (!(error instanceof WeirRequestError) || error.code !== 'unknown_rule') return error
+    const rule = `{ name: ${this.rule}, limits: unlimited, limits_from_request: true }`
+    const detail = `${error.detail}: add ${rule} to the rules of the nodes`
+    return new WeirRequestError(error.code, detail, error.httpStatus)
+  }
 }

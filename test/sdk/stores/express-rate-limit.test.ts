@@ -1,6 +1,7 @@
 import express from 'express'
 import { type Options, rateLimit } from 'express-rate-limit'
 import { expect, onTestFinished, test } from 'vitest'
+import type { Check } from '../../../src/sdk/client/index.ts'
 import { WeirStore, type WeirStoreOptions } from '../../../src/sdk/stores/express-rate-limit.ts'
 import {
   openClient,
@@ -10,6 +11,7 @@ import {
 } from '../../support/http/test-servers.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { RULES } from './documented-rules.ts'
+import { recordWarnings } from './warnings.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -103,6 +105,56 @@ test.each([
 test('an unknown rule is an error, also with onFailure open', async () => {
   const store = openStore(await startNode(), { rule: 'other', onFailure: 'open' })
   expect(await (await startApp({ store })).statuses(200)).toEqual([500])
+})
+
+test.each([
+  [[{ name: 'api', limits: 'unlimited' }], 'rule "limits" is not defined'],
+  [[{ name: 'limits', limits: 'unlimited' }], 'set limits_from_request: true'],
+])('with the rules %j, one warning has the cause and the remedy', async (rules, cause) => {
+  const warnings = recordWarnings()
+  const store = openStore(await startNode({ version: 1, rules }))
+  const { statuses } = await startApp({ store, passOnStoreError: true })
+  expect(await statuses(200, 200, 200)).toEqual([200, 200, 200])
+  expect(warnings).toEqual([expect.stringContaining(cause)])
+  expect(warnings[0]).toContain('limits_from_request: true')
+})
+
+test('a rejected resetKey or decrement only warns, because callers do not catch it', async () => {
+  const warnings = recordWarnings()
+  const store = openStore(await startNode(), { rule: 'other' })
+  store.init({ windowMs: HOUR_MS })
+  await store.resetKey('alice')
+  await store.decrement('alice')
+  expect(warnings).toEqual([expect.stringContaining('rule "other" is not defined')])
+})
+
+test('a limiter that the node rejects does not disturb another one with the same client', async () => {
+  const client = openClient(await startNode())
+  const wrong = await startApp({ store: new WeirStore({ client, rule: 'other' }) })
+  const right = await startApp({ store: new WeirStore({ client }) })
+  expect(await wrong.statuses(...Array(20).fill(200))).toEqual(Array(20).fill(500))
+  expect(await right.statuses(200, 200, 200)).toEqual([200, 200, 429])
+})
+
+test('only the client reports that it fails open', async () => {
+  const warnings = recordWarnings()
+  const store = openStore((await startScripted(() => 'reset')).url, { onFailure: 'open' })
+  expect(await (await startApp({ store })).statuses(200)).toEqual([200])
+  expect(warnings.filter((text) => !text.startsWith('Weir fails open'))).toEqual([])
+})
+
+test.each([
+  [5_000_000, 720 * HOUR_MS],
+  [500_000_000, 720 * HOUR_MS],
+  [5, Number.MAX_SAFE_INTEGER],
+  [5, Number.POSITIVE_INFINITY],
+])('a limit of %d in %d ms is exact', async (limit, windowMs) => {
+  const client = openClient(await startNode())
+  const costs = [limit - 1]
+  const check = (one: Check) => client.check({ ...one, cost: costs.pop() ?? 1 })
+  const store = new WeirStore({ client: { check } as typeof client })
+  const { statuses } = await startApp({ store, limit, windowMs })
+  expect(await statuses(200, 200, 200)).toEqual([200, 200, 429])
 })
 
 test('shutdown leaves the client of the application open', async () => {

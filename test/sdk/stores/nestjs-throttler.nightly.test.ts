@@ -12,7 +12,7 @@ import { virtualClient } from './virtual-client.ts'
 const STEPS = 1_000
 /**
  * Steps begin at multiples of this time, and all durations end 20 ms after one. So no step falls
- * into the 50 ms by which a hit may expire late, which is the documented difference.
+ * into the 50 ms by which an earlier hit may expire late, which is the documented difference.
  */
 const GRID_MS = 100
 

@@ -1,12 +1,15 @@
 import { expect, test } from 'vitest'
+import type { Check, StepsCheck } from '../../../src/sdk/client/index.ts'
 import {
   WeirThrottlerStorage,
   type WeirThrottlerStorageOptions,
 } from '../../../src/sdk/stores/nestjs-throttler.ts'
 import { openClient, startScripted, startServers } from '../../support/http/test-servers.ts'
 import { RULES } from './documented-rules.ts'
+import { recordWarnings } from './warnings.ts'
 
 const MINUTE_MS = 60_000
+const MONTH_MS = 30 * 1_440 * MINUTE_MS
 
 async function startStorage() {
   const { url, node } = await startServers({ rules: RULES })
@@ -58,10 +61,50 @@ test.each([
   [{ limit: 0 }, [true, true]],
   [{ limit: 1.5, ttlMs: 1_000.5, blockMs: 1_000.5 }, [false, true]],
   [{ limit: Number.POSITIVE_INFINITY, ttlMs: 1_440 * MINUTE_MS }, [false, false]],
+  [{ limit: Number.POSITIVE_INFINITY, ttlMs: 24 * MONTH_MS }, [false, false]],
+  [{ limit: 1, ttlMs: Number.POSITIVE_INFINITY, blockMs: Number.POSITIVE_INFINITY }, [false, true]],
+  [{ limit: 1, blockMs: Number.MAX_SAFE_INTEGER }, [false, true]],
   [{ limit: 1, ttlMs: 0, blockMs: 0 }, [false, false]],
 ])('takes the unusual numbers %o', async (options, expected) => {
   const { hit } = await startStorage()
   expect([(await hit(options)).isBlocked, (await hit(options)).isBlocked]).toEqual(expected)
+})
+
+test('5,000,000 hits in a month pass, in a window that slides', async () => {
+  const { url, node } = await startServers({ rules: RULES })
+  const client = openClient(url)
+  /** Counts as `cost` hits. */
+  const hit = (cost: number, blockMs = 0) => {
+    const check = (one: Check | StepsCheck) => client.check('all' in one ? one : { ...one, cost })
+    const [refund, penalty] = [client.refund.bind(client), client.penalty.bind(client)]
+    const storage = new WeirThrottlerStorage({
+      client: { check, refund, penalty } as typeof client,
+    })
+    return storage.increment('alice', MONTH_MS, 5_000_000, blockMs, 'default')
+  }
+  await hit(1)
+  node.nowMs += MONTH_MS / 2
+  expect(await hit(4_999_999)).toMatchObject({ totalHits: 5_000_000, isBlocked: false })
+  const refused = await hit(1)
+  expect(refused.isBlocked).toBe(true)
+  expect(refused.timeToBlockExpire).toBeGreaterThanOrEqual(MONTH_MS / 2_000)
+
+  node.nowMs += refused.timeToBlockExpire * 1_000
+  expect(await hit(1, MINUTE_MS)).toMatchObject({ totalHits: 5_000_000, isBlocked: false })
+  expect(await hit(1, MINUTE_MS)).toMatchObject({ isBlocked: true, timeToBlockExpire: 60 })
+  node.nowMs += MINUTE_MS
+  expect(await hit(1, MINUTE_MS)).toMatchObject({ totalHits: 1, isBlocked: false })
+})
+
+test('a limit that the node rejects is logged, and other routes keep theirs', async () => {
+  const warnings = recordWarnings()
+  const { hit } = await startStorage()
+  for (let turn = 0; turn < 20; turn++) {
+    await expect(hit({ limit: Number.NaN })).rejects.toThrow('not configured correctly')
+  }
+  expect(warnings).toEqual([expect.stringContaining('NaN/60000ms')])
+  const hits = [await hit(), await hit(), await hit()]
+  expect(hits.map(({ isBlocked }) => isBlocked)).toEqual([false, false, true])
 })
 
 test('onFailure decides if the limiter fails', async () => {
