@@ -27,7 +27,7 @@ const (
 
 // A connector opens connections to one address. It uses no proxy of the environment.
 type connector struct {
-	network, address string
+	dialer
 	// tls is nil for http and unix.
 	tls     *tls.Config
 	timeout time.Duration
@@ -69,7 +69,7 @@ func (c *connector) open() (*link, error) {
 	l := &link{connector: c, generation: c.generation.Load(), expires: time.Now().Add(minAge + rand.N(maxAge-minAge))}
 	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
 	defer cancel()
-	socket, err := new(net.Dialer).DialContext(ctx, c.network, c.address)
+	socket, err := c.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
