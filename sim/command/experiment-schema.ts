@@ -93,7 +93,7 @@ const limit = mapping('a limit with rate and burst', {
   }),
   burst: positive,
   algorithm: Optional(algorithm),
-} satisfies FieldSchemas<LimitPolicy>)
+} satisfies FieldSchemas<Omit<LimitPolicy, 'keepsWholeSlices'>>)
 
 const limits = list('a list of limits', limit, 1)
 

@@ -39,6 +39,8 @@ export interface LimitPolicy {
   readonly burst: number
   /** Default: the token bucket. */
   readonly algorithm?: Algorithm
+  /** For a sliding window: also the tokens of the last use count until their slice has left it. */
+  readonly keepsWholeSlices?: true
 }
 
 /** What one side of a network partition may admit; see `cluster/partition/partition-policy.ts`. */

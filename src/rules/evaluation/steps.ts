@@ -186,15 +186,16 @@ export class StepRunner {
 
   /**
    * Takes the tokens of the steps although their counters have no room. A refusal has the waiting
-   * time of the debt already, unless it is cached or the cost is above the burst. Only then is the
-   * result awaited.
+   * time of the debt already, unless it is cached, the cost is above the burst, or it waits for the
+   * last use: a sliding window forgets that time with the next one. Only then is the result awaited.
    */
   *charge(steps: readonly Step[]): Flow<void> {
     const states = yield* allOf<CounterResult | undefined>(
       steps.map(({ request: { rule, key, cost, limits, account }, exceedsBurst, result }) => {
         const penalty = { rule, key, cost: Math.min(cost, COUNT_MAX), limits, account }
         const state = this.backend.adjust('penalise', penalty)
-        return exceedsBurst || (result as Answer).decidedBy === 'cache' ? state : undefined
+        const { decidedBy, retryAfterMs, resetMs } = result as Answer
+        return exceedsBurst || decidedBy === 'cache' || retryAfterMs === resetMs ? state : undefined
       }),
     )
     for (const [at, step] of steps.entries()) {

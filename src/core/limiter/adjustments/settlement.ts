@@ -19,6 +19,8 @@ export const SETTLEMENT_RULE: Rule = {
       rate: { count: 1, periodMs: RESERVATION_MS_MAX },
       burst: 1,
       algorithm: { type: 'sliding-window' },
+      // A reservation is still valid in the millisecond in which it expires.
+      keepsWholeSlices: true,
     },
   ],
   // A side of a partition cannot know whether the other side has settled the reservation. It

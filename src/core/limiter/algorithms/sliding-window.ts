@@ -136,6 +136,7 @@ function sliceExpiryMs(
 function usesLastUse({ policy }: Limit, buckets: Buckets, key: number, index: number): boolean {
   return (
     policy.algorithm?.type === 'sliding-window' &&
+    policy.keepsWholeSlices !== true &&
     buckets.bucketLevel(key, index) <= 0 &&
     buckets.partitionShare(key) === undefined
   )
