@@ -35,6 +35,13 @@ test('installs from a clone', async ({ skip }) => {
   await expectCommandToInstall(lineOf(COMMANDS, '/clients/python'))
 })
 
+test('installs from a copy of its folder', async ({ skip }) => {
+  skip(noPython !== undefined, noPython)
+  const { folder } = folderOfTest()
+  cpSync(PYTHON_PACKAGE, join(folder, 'copy'), { recursive: true, verbatimSymlinks: true })
+  await expectToInstall(join(folder, 'copy'))
+})
+
 test('installs from a git URL', async ({ skip }) => {
   skip(noPython !== undefined, noPython)
   const { folder } = folderOfTest()
@@ -42,7 +49,6 @@ test('installs from a git URL', async ({ skip }) => {
     recursive: true,
     verbatimSymlinks: true,
   })
-  cpSync(join(repository, 'LICENSE'), join(folder, 'LICENSE'))
   const git = ['git', '-c', 'user.name=Test', '-c', 'user.email=test@example.com']
   for (const words of ['init', 'add .', 'commit --no-gpg-sign -m Add']) {
     await runIn(folder, [...git, ...words.split(' ')])
