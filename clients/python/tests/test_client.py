@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from scripted_node import PATIENCE_MS, ScriptedNode, decision
 
-from weir import Answer, AsyncClient, Client
+from weir import Answer, AsyncClient, Client, Step
 
 ALLOWED = b'{"allowed":true,"reason":"under_limit"}'
 
@@ -118,8 +118,6 @@ def test_resolves_a_name_within_the_deadline(
     resolve, may_answer = socket.getaddrinfo, threading.Event()
 
     def slowly(host: str, port: int, **options: Any) -> Any:
-        if "flags" in options:
-            return resolve(host, port, **options)
         may_answer.wait()
         return resolve("127.0.0.1", port, **options)
 
@@ -191,6 +189,17 @@ def test_reads_what_proxies_send(node: ScriptedNode, parts: list[bytes], code: s
     with client_of(node.url) as client:
         answer = client.check("api", "a")
     assert (code_of(answer), bool(answer)) == (code, code is None)
+
+
+def test_leaves_out_a_descriptor_without_a_value(node: ScriptedNode) -> None:
+    descriptors: Any = {"plan": "pro", "since": None}
+    with client_of(node.url) as client:
+        client.check("api", "a", descriptors=descriptors)
+        client.refund("api", "a", descriptors=descriptors)
+        client.usage("api", ["a"], descriptors=descriptors)
+        client.check_steps([Step("api", "a", descriptors=descriptors)])
+    sent = [body.get("all", [body])[0]["descriptors"] for _, body in node.requests]
+    assert sent == [{"plan": "pro"}] * 4
 
 
 def test_replaces_lone_surrogates_in_a_key(node: ScriptedNode) -> None:

@@ -1,16 +1,36 @@
-"""Plays the scenarios with `Client` or `AsyncClient`, as its argument says. See `player.ts`."""
+"""Plays the scenarios with the client or the platform that its argument names. See `player.ts`."""
+
+import sys
+
+PLATFORM = sys.argv[1]
+"""`Client`, `AsyncClient`, `uvloop`, `gevent` or `eventlet`."""
+if PLATFORM == "gevent":
+    from gevent import Timeout, monkey
+
+    monkey.patch_all()
+if PLATFORM == "eventlet":
+    from eventlet import Timeout, monkey_patch
+
+    monkey_patch()
 
 import asyncio
+import contextlib
 import dataclasses
 import json
+import os
+import select
+import signal
 import ssl
-import sys
+import threading
 
 import weir
 
 NAMES = {"onFailure": "on_failure", "deadlineMs": "deadline_ms", "maxWaitMs": "max_wait_ms"}
-loop = asyncio.new_event_loop()
+loop = None
+if PLATFORM in ("AsyncClient", "uvloop"):
+    loop = (__import__("uvloop") if PLATFORM == "uvloop" else asyncio).new_event_loop()
 client = None
+files = []
 
 
 def usage_of(limits):
@@ -24,6 +44,95 @@ def usage_of(limits):
     ]
 
 
+def result_of(answer):
+    result = {"failure": answer.failure and answer.failure.code}
+    if isinstance(answer, weir.UsageAnswer):
+        keys = answer.keys and [
+            dataclasses.asdict(one) | {"usage": usage_of(one.usage)} for one in answer.keys
+        ]
+        return result | {"keys": keys}
+    return result | {
+        "allowed": answer.allowed,
+        "reason": answer.reason,
+        "remaining": answer.remaining,
+        "retryAfterMs": answer.retry_after_ms,
+        "headers": answer.headers,
+        "reservation": answer.reservation,
+        "used": answer.used,
+        "usage": usage_of(answer.usage),
+        "steps": answer.steps and [result_of(step) for step in answer.steps],
+    }
+
+
+def error_of(error):
+    is_timeout = isinstance(error, asyncio.TimeoutError)
+    return {"error": "timeout" if is_timeout else getattr(error, "code", str(error))}
+
+
+def arguments_of(command):
+    return {NAMES.get(name, name): one for name, one in command.items()}
+
+
+def start(op, timeoutMs=None, **fields):
+    if op == "usage":
+        keys = fields["keys"]
+        fields["keys"] = [one if isinstance(one, str) else weir.UsageKey(**one) for one in keys]
+    if "all" in fields:
+        fields["steps"] = [weir.Step(**step) for step in fields.pop("all")]
+    method = getattr(client, f"{op}_steps" if fields.keys() & {"steps", "costs"} else op)
+    if timeoutMs is None:
+        return method(**fields)
+    if loop:
+        return asyncio.wait_for(method(**fields), timeoutMs / 1000)
+    with Timeout(timeoutMs / 1000, asyncio.TimeoutError()):
+        return method(**fields)
+
+
+def call_blocking(call):
+    try:
+        return result_of(start(**call))
+    except Exception as error:
+        return error_of(error)
+
+
+async def call_in_loop(call):
+    try:
+        return result_of(await start(**call))
+    except Exception as error:
+        return error_of(error)
+
+
+def freeze():
+    os.kill(os.getpid(), signal.SIGSTOP)
+
+
+async def in_tasks(count, call, freezes):
+    results = asyncio.gather(*(call_in_loop(call) for _ in range(count)))
+    if freezes:
+        loop.call_soon(freeze)
+    return await results
+
+
+def in_threads(count, call, freezes):
+    results = []
+    go = threading.Event()
+
+    def work():
+        go.wait()
+        results.append(call_blocking(call))
+
+    threads = [threading.Thread(target=work) for _ in range(count)]
+    for thread in threads:
+        thread.start()
+    go.set()
+    if freezes:
+        select.select([], [], [], 0.0001)  # Lets the calls begin.
+        freeze()
+    for thread in threads:
+        thread.join()
+    return results
+
+
 def play(op, **fields):
     global client
     if op == "address":
@@ -33,37 +142,32 @@ def play(op, **fields):
             fields["tls"] = ssl.create_default_context(cafile=fields.pop("caFile"))
         if client is not None:
             client.close()
-        client = getattr(weir, sys.argv[1])(fields.pop("urls"), **fields)
+        client = (weir.AsyncClient if loop else weir.Client)(fields.pop("urls"), **fields)
         return {}
-    if op == "usage":
-        keys = fields["keys"]
-        fields["keys"] = [one if isinstance(one, str) else weir.UsageKey(**one) for one in keys]
-    answer = getattr(client, op)(**fields)
-    if isinstance(client, weir.AsyncClient):
-        answer = loop.run_until_complete(answer)
-    result = {"failure": answer.failure and answer.failure.code}
-    if op == "usage":
-        keys = answer.keys and [
-            dataclasses.asdict(one) | {"usage": usage_of(one.usage)} for one in answer.keys
-        ]
-        return result | {"keys": keys}
-    result["remaining"] = answer.remaining
+    if op == "exhaust":
+        with contextlib.suppress(OSError):
+            while True:
+                files.append(os.dup(0))
+        return {}
+    if op == "release":
+        while files:
+            os.close(files.pop())
+        return {}
+    if op == "many":
+        words = fields["count"], arguments_of(fields["call"]), fields.get("freezes")
+        results = loop.run_until_complete(in_tasks(*words)) if loop else in_threads(*words)
+        return {"results": results}
+    call = {"op": op, **fields}
+    result = loop.run_until_complete(call_in_loop(call)) if loop else call_blocking(call)
     if op == "settle":
-        return result
-    return result | {
-        "allowed": answer.allowed,
-        "reason": answer.reason,
-        "retryAfterMs": answer.retry_after_ms,
-        "headers": answer.headers,
-        "reservation": answer.reservation,
-        "used": answer.used,
-        "usage": usage_of(answer.usage),
-    }
+        return {name: result.get(name) for name in ("failure", "remaining", "error")}
+    return result
 
 
-for line in sys.stdin.buffer:
+# Greenlets run while `select` waits, but not while `readline` does.
+while select.select([sys.stdin], [], []) and (line := sys.stdin.buffer.readline()):
     try:
-        result = play(**{NAMES.get(name, name): one for name, one in json.loads(line).items()})
+        result = play(**arguments_of(json.loads(line)))
     except Exception as error:
-        result = {"error": getattr(error, "code", str(error))}
+        result = error_of(error)
     print(json.dumps(result), flush=True)

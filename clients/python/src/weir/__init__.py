@@ -1,6 +1,7 @@
-"""Clients of the rate limiter Weir. See also `weir.asgi`, `weir.wsgi` and `weir.limits`."""
+"""Clients of the rate limiter Weir. Its modules have middleware, a storage and a fake node."""
 
 from ._answer import Answer, Failure, RequestError, UsageAnswer
+from ._calls import Step
 from ._client import AsyncClient, Client
 from ._keys import address_key
 from ._usage import KeyUsage, Limits, LimitUsage, UsageKey
@@ -14,6 +15,7 @@ __all__ = [
     "LimitUsage",
     "Limits",
     "RequestError",
+    "Step",
     "UsageAnswer",
     "UsageKey",
     "address_key",

@@ -13,7 +13,7 @@ T = TypeVar("T")
 Reader = Callable[[dict[str, Any], dict[str, str]], T]
 """Reads the body and headers of a response with status 200. It raises if no node has sent it."""
 
-USAGE_PATH = "/v1/usage"
+_NEWER_FIELDS = {"usage": "0.5.0", "all": "0.4.0", "costs": "0.4.0"}
 _LIMIT_HEADERS = ("ratelimit", "x-ratelimit-", "retry-after")
 
 
@@ -29,9 +29,14 @@ class Failure:
 
 @dataclass(frozen=True, slots=True)
 class TooOld(Failure):
-    """A node of release 0.4.0 has rejected the usage. Another node may know it."""
+    """A node has rejected a field of a later release. Another node may know it."""
 
     status: int = 400
+
+
+@dataclass(frozen=True, slots=True)
+class OwnTrouble(Failure):
+    """This process had no connection for the call."""
 
 
 @dataclass(slots=True)
@@ -59,6 +64,8 @@ class Answer:
     usage: list[LimitUsage] | None = field(default=None, kw_only=True)
     """With `usage=True`: each limit of the key. Empty if the key is unlimited or blocked. None if
     the limiter fails, or if no node with the counts of the key has answered."""
+    steps: "list[Answer] | None" = field(default=None, kw_only=True)
+    """For several rules: the answer of each step, in their order. None if the limiter fails."""
 
     def __bool__(self) -> bool:
         # Otherwise `if client.check(...)` would allow everything.
@@ -108,18 +115,21 @@ def read_outcome(
     if status >= 500 or status in (408, 429):
         return Failure("server_error", text, status >= 500)
     if status >= 400 and is_problem:
-        if (path == USAGE_PATH and code == "not_found") or _rejects_usage(body.get("errors")):
-            advice = "which needs release 0.5.0 or later: upgrade it. Nothing was counted."
-            return TooOld("node_too_old", f'{url} does not know "usage", {advice}', status=status)
+        for name, release in _NEWER_FIELDS.items():
+            if (path == f"/v1/{name}" and code == "not_found") or _rejects(body, name):
+                advice = f"which needs release {release} or later: upgrade it. Nothing was counted."
+                detail = f'{url} does not know "{name}", {advice}'
+                return TooOld("node_too_old", detail, status=status)
         return RequestError(body["code"], body["detail"], status)
     advice = f"{text} This is not the answer of a Weir node: check which server uses this address."
     return Failure("bad_answer", advice, status < 400)
 
 
-def _rejects_usage(errors: object) -> bool:
+def _rejects(problem: dict[str, Any], name: str) -> bool:
+    errors = problem.get("errors")
     return isinstance(errors, list) and any(
         isinstance(one, dict)
-        and one.get("pointer") == "/usage"
+        and one.get("pointer") == f"/{name}"
         and str(one.get("detail")).startswith("unknown property")
         for one in errors
     )
@@ -142,4 +152,5 @@ def read_answer(body: dict[str, Any], headers: dict[str, str]) -> Answer:
         body=body,
         used=body.get("used"),
         usage=read_usage(body.get("usage")),
+        steps=[read_answer(step, {}) for step in body["steps"]] if "steps" in body else None,
     )

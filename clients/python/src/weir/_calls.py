@@ -1,21 +1,42 @@
-"""The calls of both clients, as generators that `_client` runs."""
+"""The calls of both clients, as generators that `_waiting` runs."""
 
 import itertools
 import math
 import re
 import ssl
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
 from time import monotonic
 from typing import Any, Literal
 
-from ._answer import USAGE_PATH, Answer, Failure, UsageAnswer, read_answer
-from ._failover import Call, Node, post
-from ._http import Pool
+from ._answer import Answer, Failure, UsageAnswer, read_answer
+from ._attempt import Request
+from ._failover import post
 from ._keys import fit_key
+from ._node import Node
+from ._outage_log import OutageLog
+from ._pool import Pool
+from ._process import files_max
+from ._turns import Turns
 from ._usage import Limits, UsageKey, read_keys
+from ._waiting import Call
 
 COST_MAX = 2**32 - 1
 _DEADLINE_MS_MAX = 60_000
+_CONNECTIONS_MIN = 4
+_CONNECTIONS_MAX = 128
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """One of several rules with one verdict. It has its own key and cost."""
+
+    rule: str
+    key: str
+    _: KW_ONLY
+    cost: int | None = None
+    descriptors: Mapping[str, str | None] | None = None
+    limits: Limits | None = None
 
 
 class Calls:
@@ -42,15 +63,18 @@ class Calls:
         token = token and token.strip()  # The text of a token file ends with a line break.
         if token is not None and not re.fullmatch(r"[!-~]+", token):
             raise ValueError("token must be visible ASCII: remove spaces and line breaks.")
-        self._nodes = [Node(Pool(one.strip(), token, tls)) for one in urls]
+        size = max(_CONNECTIONS_MIN, min(_CONNECTIONS_MAX, files_max() // 8 // len(urls)))
+        self._nodes = [Node(Pool(one.strip(), token, tls, size)) for one in urls]
         self._is_open = on_failure == "open"
         self._deadline = deadline_ms / 1000
-        self._turns = itertools.count()
+        self._calls = itertools.count()
+        self._turns = Turns(self._nodes)
+        self._log = OutageLog(self._is_open)
 
     def close(self) -> None:
         """Closes the kept connections, without blocking. A later call opens a new one."""
         for node in self._nodes:
-            node.pool.close()
+            node.pool.drop_connections()
 
     def _check(
         self,
@@ -68,7 +92,7 @@ class Calls:
         With `usage`, the answer says what the key has used of each limit.
         """
         body = _body(rule, key, cost, descriptors, limits, usage, maxWaitMs=max_wait_ms)
-        return self._post("/v1/check", body, is_repeatable=True)
+        return self._decide("/v1/check", body)
 
     def _wait(
         self,
@@ -83,7 +107,7 @@ class Calls:
     ) -> Call[Answer]:
         """Returns when the work may start, or with a refusal as soon as that is too late."""
         body = _body(rule, key, cost, descriptors, limits, usage)
-        return self._queue("/v1/check", body, max_wait_ms)
+        return self._decide("/v1/check", body, max_wait_ms)
 
     def _reserve(
         self,
@@ -99,16 +123,14 @@ class Calls:
     ) -> Call[Answer]:
         """Takes an estimate, which `settle` corrects. With `max_wait_ms`, it waits like `wait`."""
         body = _body(rule, key, cost, descriptors, limits, usage, forMs=for_ms)
-        if max_wait_ms is None:
-            return self._post("/v1/reserve", body, is_repeatable=False)
-        return self._queue("/v1/reserve", body, max_wait_ms)
+        return self._decide("/v1/reserve", body, max_wait_ms)
 
     def _settle(self, reservation: str | None, cost: int) -> Call[Answer | None]:
         """Corrects a reservation to the actual cost. Without a reservation it does nothing."""
         if reservation is None:
             return None
         body = {"reservation": reservation, "cost": cost}
-        return (yield from self._post("/v1/settle", body, is_repeatable=True))
+        return (yield from self._adjust("/v1/settle", body, is_repeatable=True))
 
     def _refund(
         self,
@@ -121,7 +143,7 @@ class Calls:
     ) -> Call[Answer]:
         """Returns tokens, or the permits of a `concurrency` limit."""
         body = _body(rule, key, cost, descriptors, limits)
-        return self._post("/v1/refund", body, is_repeatable=False)
+        return self._adjust("/v1/refund", body, is_repeatable=False)
 
     def _penalty(
         self,
@@ -134,7 +156,7 @@ class Calls:
     ) -> Call[Answer]:
         """Takes tokens even if there is no room."""
         body = _body(rule, key, cost, descriptors, limits)
-        return self._post("/v1/penalty", body, is_repeatable=False)
+        return self._adjust("/v1/penalty", body, is_repeatable=False)
 
     def _usage(
         self,
@@ -149,81 +171,114 @@ class Calls:
             raise TypeError("keys must be a list of keys, not a str: write [key].")
         asked = [one if isinstance(one, UsageKey) else UsageKey(one) for one in keys]
         own = [{"key": fit_key(one.key), **_subject(one.descriptors, one.limits)} for one in asked]
-        outcome = yield from post(
-            self._next_nodes(),
-            USAGE_PATH,
+        request = Request(
+            "/v1/usage",
             {"rule": rule, "keys": own, **_subject(descriptors, limits)},
             lambda body, _: read_keys(body["keys"], [one.key for one in asked]),
             self._deadline,
             is_repeatable=True,
         )
+        outcome = yield from post(self._next_nodes(), request)
         if isinstance(outcome, Failure):
             return UsageAnswer(failure=outcome)
         return UsageAnswer(keys=outcome)
 
+    def _check_steps(
+        self, steps: Iterable[Step], *, max_wait_ms: int | None = None, usage: bool = False
+    ) -> Call[Answer]:
+        """`check` for 1 to 8 rules with one verdict: all take their tokens, or none does."""
+        return self._decide("/v1/check", _steps_body(steps, usage, maxWaitMs=max_wait_ms))
+
+    def _wait_steps(
+        self, steps: Iterable[Step], *, max_wait_ms: int, usage: bool = False
+    ) -> Call[Answer]:
+        """`wait` for several rules with one verdict."""
+        return self._decide("/v1/check", _steps_body(steps, usage), max_wait_ms)
+
+    def _reserve_steps(
+        self,
+        steps: Iterable[Step],
+        *,
+        for_ms: int | None = None,
+        max_wait_ms: int | None = None,
+        usage: bool = False,
+    ) -> Call[Answer]:
+        """`reserve` for several rules with one verdict. One reservation settles all of them."""
+        return self._decide("/v1/reserve", _steps_body(steps, usage, forMs=for_ms), max_wait_ms)
+
+    def _settle_steps(
+        self, reservation: str | None, costs: Mapping[str, int]
+    ) -> Call[Answer | None]:
+        """`settle` with the cost for each rule. A rule that is not named keeps its estimate."""
+        if reservation is None:
+            return None
+        body = {"reservation": reservation, "costs": dict(costs)}
+        return (yield from self._adjust("/v1/settle", body, is_repeatable=True))
+
     def _next_nodes(self) -> list[Node]:
         """Each call begins with another node."""
-        first = next(self._turns) % len(self._nodes)
+        first = next(self._calls) % len(self._nodes)
         return self._nodes[first:] + self._nodes[:first]
 
-    def _queue(self, path: str, body: dict[str, Any], left_ms: int) -> Call[Answer]:
-        end = monotonic() + left_ms / 1000
-        while True:
-            answer = yield from self._post(
-                path,
-                {**body, "maxWaitMs": left_ms},
-                is_repeatable=left_ms > 0 or path == "/v1/check",
-                hold=max(0, left_ms / 1000),
-            )
-            # A node with too many waiters answers at once. It is asked again when there is room.
-            pause_ms = answer.delay_ms if answer.allowed else answer.retry_after_ms
-            until = monotonic() + pause_ms / 1000
-            if answer.failure or pause_ms == 0 or (not answer.allowed and until > end):
-                return answer
-            while (seconds := until - monotonic()) > 0:
-                yield [], seconds
-            if answer.allowed:
-                answer.delay_ms = 0
-                return answer
-            left_ms = max(0, int((end - monotonic()) * 1000))
+    def _decide(self, path: str, body: dict[str, Any], wait_ms: int | None = None) -> Call[Answer]:
+        """A check or a reservation. With `wait_ms`, it waits for its turn."""
 
-    def _post(
-        self, path: str, body: dict[str, Any], *, is_repeatable: bool, hold: float = 0
-    ) -> Call[Answer]:
-        nodes = self._next_nodes()
-        outcome = yield from post(
-            nodes, path, body, read_answer, self._deadline, is_repeatable=is_repeatable, hold=hold
-        )
-        if isinstance(outcome, Answer):
-            return outcome
+        def ask(hold_ms: int | None) -> Call[Answer | Failure]:
+            hold = max(0, (hold_ms or 0) / 1000)
+            sent = body | _fields(maxWaitMs=hold_ms)
+            is_repeatable = hold > 0 or path == "/v1/check"
+            request = Request(path, sent, read_answer, self._deadline, is_repeatable, hold)
+            return post(self._next_nodes(), request)
+
+        if wait_ms is None:
+            outcome = yield from ask(None)
+        else:
+            keys = tuple((str(step["rule"]), step["key"]) for step in body.get("all", [body]))
+            outcome = yield from self._turns.wait(ask, keys, wait_ms)
+        if isinstance(outcome, Failure):
+            self._log.note_failure(outcome)
+            return self._fallback(outcome)
+        self._log.note_decision()
+        return outcome
+
+    def _adjust(self, path: str, body: dict[str, Any], *, is_repeatable: bool) -> Call[Answer]:
+        request = Request(path, body, read_answer, self._deadline, is_repeatable)
+        outcome = yield from post(self._next_nodes(), request)
+        return self._fallback(outcome) if isinstance(outcome, Failure) else outcome
+
+    def _fallback(self, failure: Failure) -> Answer:
         if self._is_open:
-            return Answer(True, "fallback_open", failure=outcome)
-        seconds = min(node.available_at for node in nodes) - monotonic()
+            return Answer(True, "fallback_open", failure=failure)
+        seconds = min(node.available_at for node in self._nodes) - monotonic()
         retry_after_ms = math.ceil(seconds * 1000) if seconds > 0 else 1000
-        return Answer(False, "overloaded", retry_after_ms, failure=outcome)
+        return Answer(False, "overloaded", retry_after_ms, failure=failure)
 
 
 def _body(
     rule: str,
     key: str,
     cost: int | None,
-    descriptors: Mapping[str, str] | None,
+    descriptors: Mapping[str, str | None] | None,
     limits: Limits | None,
     usage: bool = False,
     **more: int | None,
 ) -> dict[str, Any]:
-    body: dict[str, Any] = {"rule": rule, "key": fit_key(key)}
+    subject = _subject(descriptors, limits)
+    return {"rule": rule, "key": fit_key(key)} | _fields(usage, cost=cost, **subject, **more)
+
+
+def _steps_body(steps: Iterable[Step], usage: bool, **more: int | None) -> dict[str, Any]:
+    bodies = [_body(one.rule, one.key, one.cost, one.descriptors, one.limits) for one in steps]
+    return _fields(usage, all=bodies, **more)
+
+
+def _subject(descriptors: Mapping[str, str | None] | None, limits: Limits | None) -> dict[str, Any]:
+    """What selects the limits of a key. A descriptor without a value is left out."""
     if descriptors is not None:
-        body["descriptors"] = dict(descriptors)
-    for name, value in (("cost", cost), ("limits", limits), *more.items()):
-        if value is not None:
-            body[name] = value
-    if usage:  # Release 0.4.0 would reject `false`, too.
-        body["usage"] = True
-    return body
+        descriptors = {name: text for name, text in dict(descriptors).items() if text is not None}
+    return _fields(descriptors=descriptors, limits=limits)
 
 
-def _subject(descriptors: Mapping[str, str] | None, limits: Limits | None) -> dict[str, Any]:
-    """What selects the limits of a key."""
-    fields = {"descriptors": None if descriptors is None else dict(descriptors), "limits": limits}
+def _fields(usage: bool = False, **fields: object) -> dict[str, Any]:
+    fields["usage"] = True if usage else None  # Release 0.4.0 would reject `false`, too.
     return {name: value for name, value in fields.items() if value is not None}

@@ -1,14 +1,11 @@
-"""The two clients. They differ only in how they wait for sockets."""
+"""The two clients. They differ only in how they wait."""
 
-import asyncio
-import select
 from collections.abc import Callable, Coroutine
 from functools import wraps
 from typing import Any, ParamSpec, TypeVar
 
 from ._calls import Calls
-from ._failover import Call
-from ._http import Interest
+from ._waiting import Call, run_blocking, run_in_loop
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -17,19 +14,7 @@ T = TypeVar("T")
 def _blocking(start: Callable[P, Call[T]]) -> Callable[P, T]:
     @wraps(start)
     def run(*args: P.args, **kwargs: P.kwargs) -> T:
-        call = start(*args, **kwargs)
-        try:
-            while True:
-                interests, seconds = next(call)
-                poll = select.poll()
-                for descriptor, writes in interests:
-                    poll.register(descriptor, select.POLLOUT if writes else select.POLLIN)
-                poll.poll(seconds * 1000)
-        except StopIteration as stop:
-            result: T = stop.value
-            return result
-        finally:
-            call.close()
+        return run_blocking(start(*args, **kwargs))
 
     return run
 
@@ -37,37 +22,9 @@ def _blocking(start: Callable[P, Call[T]]) -> Callable[P, T]:
 def _awaiting(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
     @wraps(start)
     async def run(*args: P.args, **kwargs: P.kwargs) -> T:
-        call = start(*args, **kwargs)
-        try:
-            while True:
-                await _until_ready(*next(call))
-        except StopIteration as stop:
-            result: T = stop.value
-            return result
-        finally:
-            # After a cancellation this closes the connection, which frees a place in a queue.
-            call.close()
+        return await run_in_loop(start(*args, **kwargs))
 
     return run
-
-
-async def _until_ready(interests: list[Interest], seconds: float) -> None:
-    loop = asyncio.get_running_loop()
-    ready: asyncio.Future[None] = loop.create_future()
-
-    def wake() -> None:
-        if not ready.done():
-            ready.set_result(None)
-
-    timer = loop.call_later(seconds, wake)
-    try:
-        for descriptor, writes in interests:
-            (loop.add_writer if writes else loop.add_reader)(descriptor, wake)
-        await ready
-    finally:
-        timer.cancel()
-        for descriptor, writes in interests:
-            (loop.remove_writer if writes else loop.remove_reader)(descriptor)
 
 
 class Client(Calls):
@@ -80,6 +37,10 @@ class Client(Calls):
     refund = _blocking(Calls._refund)
     penalty = _blocking(Calls._penalty)
     usage = _blocking(Calls._usage)
+    check_steps = _blocking(Calls._check_steps)
+    wait_steps = _blocking(Calls._wait_steps)
+    reserve_steps = _blocking(Calls._reserve_steps)
+    settle_steps = _blocking(Calls._settle_steps)
 
 
 class AsyncClient(Calls):
@@ -92,3 +53,7 @@ class AsyncClient(Calls):
     refund = _awaiting(Calls._refund)
     penalty = _awaiting(Calls._penalty)
     usage = _awaiting(Calls._usage)
+    check_steps = _awaiting(Calls._check_steps)
+    wait_steps = _awaiting(Calls._wait_steps)
+    reserve_steps = _awaiting(Calls._reserve_steps)
+    settle_steps = _awaiting(Calls._settle_steps)

@@ -1,201 +1,196 @@
 """Asks one node after the other, until one answers or the deadline passes."""
 
-import json
-import math
-from collections.abc import Generator
+from contextlib import closing, suppress
+from dataclasses import replace
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
-from ._answer import Failure, Reader, RequestError, TooOld, read_outcome
-from ._http import Interest, NotHttpError, Pool, Response, Steps, send
+from ._answer import Answer, Failure, RequestError, TooOld, read_answer
+from ._attempt import CIRCUIT_OPEN, Attempt, Request
+from ._node import Node
+from ._places import Ticket
+from ._process import start_thread
+from ._waiting import Call, Interest, run_blocking
 
 T = TypeVar("T")
-Call = Generator[tuple[list[Interest], float], None, T]
-"""Yields sockets and seconds. It is resumed when a socket is ready or the time has passed."""
 
-_BREAKER_FAILURES = 5
-_BREAKER_SECONDS = 1
-_BUSY_SECONDS = 0.02  # A call that is resumed so much too late has met a busy program.
-_PAUSE_SECONDS_MAX = 3600
-_PARTIAL_FAILURES = ("rule_not_loaded", "node_too_old")
-_CIRCUIT_OPEN = Failure("circuit_open", "The limiter failed recently, so it was not asked.")
-
-_encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
+_TICKS_PER_DEADLINE = 10
+_TIMER_SECONDS = 0.002  # Timers are so late in a process that has nothing to do.
+_MOMENT_SECONDS = 0.005
+_IMPATIENCE_SECONDS = 10  # For so long after a caller has given up, calls are no trials.
 
 
-class Node:
-    """An address with its breaker. A race between threads costs at most an additional attempt."""
+class _Attempts(Generic[T]):
+    """The running attempts of one call, and its clock.
 
-    def __init__(self, pool: Pool) -> None:
-        self.pool = pool
-        self._failures = 0
-        self._next_trial = 0.0
-        self._paused_until = 0.0
+    The clock counts only the time of the nodes. A call wakes several times within its deadline. If
+    it wakes late, its process was busy or frozen, and the clock counts only the planned time.
+    """
 
-    @property
-    def available_at(self) -> float:
-        is_open = self._failures >= _BREAKER_FAILURES
-        return max(self._paused_until, self._next_trial if is_open else 0)
+    def __init__(self, request: Request[T]) -> None:
+        self.pending: list[Attempt[T]] = []
+        self.now = 0.0
+        self._request = request
+        self._read_at = monotonic()
 
-    def admit(self, now: float) -> bool:
-        if now < self.available_at:
-            return False
-        self._next_trial = now + _BREAKER_SECONDS
-        return True
+    def advance(self, until: float) -> Call[T | Failure | None]:
+        """Returns the answer of any attempt, the failure of the last one, or None at `until`."""
+        last = self.pending[-1]
+        while True:
+            awaited = []
+            # Reads what has arrived before it looks at the clock.
+            for attempt in self.pending.copy():
+                try:
+                    awaited.append(next(attempt.steps))
+                except StopIteration as stop:
+                    self.pending.remove(attempt)
+                    outcome: T | Failure = stop.value
+                    if attempt is last or not isinstance(outcome, Failure):
+                        return outcome
+            if self.now >= until:
+                return None
+            yield from self._wait(awaited, last, until)
 
-    def record(self, has_failed: bool) -> None:
-        self._failures = self._failures + 1 if has_failed else 0
-        self._next_trial = monotonic() + _BREAKER_SECONDS
+    def close(self) -> None:
+        for attempt in self.pending:
+            attempt.steps.close()
 
-    def pause(self, retry_after: str) -> None:
-        if retry_after.isdecimal():
-            self._paused_until = monotonic() + min(float(retry_after), _PAUSE_SECONDS_MAX)
+    def _wait(
+        self, awaited: list[Interest | Ticket | None], last: Attempt[T], until: float
+    ) -> Call[None]:
+        tick = self._request.deadline / _TICKS_PER_DEADLINE
+        if isinstance(awaited[0], Ticket) and len(awaited) == 1:
+            seconds = self._request.deadline
+            yield awaited[0], seconds
+        else:
+            interests = [one for one in awaited if isinstance(one, tuple)]
+            held = self._request.hold - self.now if last.is_sent else 0
+            seconds = max(tick, held) if len(interests) == len(awaited) else _MOMENT_SECONDS
+            seconds = min(seconds, until - self.now)
+            yield interests, seconds
+        before, self._read_at = self._read_at, monotonic()
+        passed = min(self._read_at - before, max(seconds, tick) + _TIMER_SECONDS)
+        if last.is_waiting:
+            last.waited += passed
+        else:
+            self.now += passed
 
 
-class _Attempt(Generic[T]):
-    """One request to one node."""
-
-    def __init__(self, node: Node, path: str, request: bytes, read: Reader[T]) -> None:
-        self.node = node
-        self.sent_at = math.inf
-        self._has_failed = False
-        self.steps = self._run(path, request, read)
-
-    @property
-    def is_sent(self) -> bool:
-        return self.sent_at < math.inf
-
-    def fail(self, failure: Failure) -> Failure:
-        """Silence and a later error are one failure for the breaker."""
-        if not self._has_failed:
-            self._has_failed = True
-            self.node.record(has_failed=True)
-        return failure
-
-    def _run(self, path: str, request: bytes, read: Reader[T]) -> Steps[T | Failure]:
-        pool = self.node.pool
-        connection = None
+def post(nodes: list[Node], request: Request[T]) -> Call[T | Failure]:
+    attempts = _Attempts(request)
+    with closing(attempts):
         try:
-            connection = pool.take() or (yield from pool.connect())
-            yield from send(connection, request)
-            self.sent_at = monotonic()
-            response = Response()
-            yield from response.read(connection)
-            if response.keeps_connection:
-                pool.keep(connection)
-                connection = None
-        except OSError as error:
-            return self.fail(Failure("unreachable", f"{pool.url}: {error}", self.is_sent))
-        except NotHttpError as error:
-            detail = f"{pool.url} is not a Weir node ({error}): check which server listens there."
-            return self.fail(Failure("bad_answer", detail, True))
-        finally:
-            if connection is not None:
-                connection.close()
-        outcome = read_outcome(response, pool.url, path, read)
-        # A node that lacks one rule, or the usage, still answers other checks.
-        if isinstance(outcome, Failure) and outcome.code not in _PARTIAL_FAILURES:
-            if response.status == 503:
-                self.node.pause(response.headers.get("retry-after", ""))
-            return self.fail(outcome)
-        self.node.record(has_failed=False)
-        if isinstance(outcome, RequestError):
-            raise outcome
-        return outcome
+            return (yield from _ask_in_order(nodes, request, attempts))
+        except GeneratorExit:
+            # The caller gives up, which says nothing about the node. A probe finds out.
+            for attempt in attempts.pending:
+                if not attempt.is_waiting and attempt.node.answered_at < attempt.started_at:
+                    attempt.node.abandoned_at = monotonic()
+                    _start_probe(attempt.node, request, attempt.share)
+            raise
 
 
-def post(
-    nodes: list[Node],
-    path: str,
-    body: dict[str, Any],
-    read: Reader[T],
-    deadline: float,
-    *,
-    is_repeatable: bool,
-    hold: float = 0,
+def _ask_in_order(
+    nodes: list[Node], request: Request[T], attempts: _Attempts[T]
 ) -> Call[T | Failure]:
     """A silent node has half of the remaining time before the next one is asked, too.
 
-    A request that is not repeatable goes on only if it was certainly not executed. A node may
-    `hold` a request for so many seconds. It is then at one node at a time: two would both give it
-    a turn.
+    A held request is at one node at a time: two would both give it a turn.
     """
-    end = monotonic() + deadline + hold
-    pending: list[_Attempt[T]] = []
-    failure = _CIRCUIT_OPEN
+    deadline, hold = request.deadline, request.hold
+    end = deadline + hold
+    failure = CIRCUIT_OPEN
     too_old: TooOld | None = None
     may_be_counted = False
-    try:
-        for index, node in enumerate(nodes):
-            now = monotonic()
-            if now >= end or not node.admit(now):
-                continue
-            has_next = any(other.available_at <= now for other in nodes[index + 1 :])
-            share = min(end - now, deadline) / (2 if has_next else 1)
-            headers = f"Weir-Timeout-Ms: {math.ceil(share * 1000)}\r\n"
-            if hold:
-                headers += "Weir-Wait: true\r\n"
-                if too_old or failure is not _CIRCUIT_OPEN:
-                    body = {**body, "maxWaitMs": max(0, int((end - deadline - now) * 1000))}
-            attempt = _Attempt(node, path, node.pool.request(path, headers, _encode(body)), read)
-            pending.append(attempt)
-            result = yield from _advance(pending, now + share)
-            if result is None and min(attempt.sent_at, monotonic()) > now + share + _BUSY_SECONDS:
-                # The program was too busy to send the request, so the node gets its time again.
-                end += monotonic() - now
-                result = yield from _advance(pending, monotonic() + share)
-            if result is None and (hold or not is_repeatable):
-                if attempt.is_sent:
-                    result = yield from _advance(pending, end)
-                if result is None:
-                    pending.pop().steps.close()
-            outcome = _silence(attempt) if result is None else result
-            if not isinstance(outcome, Failure) or (outcome.may_be_counted and not is_repeatable):
-                return outcome
-            if isinstance(outcome, TooOld):
-                too_old = outcome
-            else:
-                failure = outcome
-                may_be_counted |= failure.may_be_counted
-        # Until the deadline, the answer of a silent node still counts.
-        while pending:
-            result = yield from _advance(pending, end)
+    for index, node in enumerate(nodes):
+        now = attempts.now
+        if now >= end or not _admit(node, nodes, request):
+            continue
+        has_next = any(_may_admit(other, nodes) for other in nodes[index + 1 :])
+        share = min(end - now, deadline) / (2 if has_next else 1)
+        if hold and now:
+            body = {**request.body, "maxWaitMs": max(0, int((hold - now) * 1000))}
+            request = replace(request, body=body)
+        attempt = Attempt(node, request, share)
+        attempts.pending.append(attempt)
+        result = yield from attempts.advance(now + share)
+        if result is None and (hold or not request.is_repeatable):
+            if attempt.is_sent:
+                result = yield from attempts.advance(end)
             if result is None:
-                failure = _silence(pending[-1])
-                may_be_counted |= failure.may_be_counted
-                break
-            if not isinstance(result, Failure):
-                return result
-        # A missing upgrade must not look like a failure, which `on_failure` may let pass. But the
-        # error says that nothing was counted.
-        if too_old and not may_be_counted:
-            raise RequestError(too_old.code, too_old.detail, too_old.status)
-        return Failure(failure.code, failure.detail, may_be_counted)
-    finally:
-        for attempt in pending:
-            attempt.steps.close()
+                attempts.pending.pop().steps.close()
+        outcome = attempt.silence() if result is None else result
+        if not isinstance(outcome, Failure):
+            return outcome
+        if outcome.may_be_counted and not request.is_repeatable:
+            return Failure(outcome.code, outcome.detail, True)
+        if isinstance(outcome, TooOld):
+            too_old = outcome
+        else:
+            failure = outcome
+            may_be_counted |= failure.may_be_counted
+    # Until the deadline, the answer of a silent node still counts.
+    while attempts.pending:
+        result = yield from attempts.advance(end)
+        if result is None:
+            failure = attempts.pending[-1].silence()
+            may_be_counted |= failure.may_be_counted
+            break
+        if not isinstance(result, Failure):
+            return result
+    # A missing upgrade must not look like a failure, which `on_failure` may let pass. But the
+    # error says that nothing was counted.
+    if too_old and not may_be_counted:
+        raise RequestError(too_old.code, too_old.detail, too_old.status)
+    return Failure(failure.code, failure.detail, True) if may_be_counted else failure
 
 
-def _advance(pending: list[_Attempt[T]], until: float) -> Call[T | Failure | None]:
-    """Returns the answer of any attempt, the failure of the last one, or None at `until`."""
-    last = pending[-1]
-    while True:
-        interests = []
-        # Reads before it looks at the clock, so that a busy program does not blame the node.
-        for attempt in pending.copy():
-            try:
-                interests.append(next(attempt.steps))
-            except StopIteration as stop:
-                pending.remove(attempt)
-                outcome: T | Failure = stop.value
-                if attempt is last or not isinstance(outcome, Failure):
-                    return outcome
-        left = until - monotonic()
-        if left <= 0:
-            return None
-        yield interests, left
+def _may_admit(node: Node, nodes: list[Node]) -> bool:
+    return node.is_healthy() or (monotonic() >= node.available_at and _needs_trial(node, nodes))
 
 
-def _silence(attempt: _Attempt[T]) -> Failure:
-    detail = f"{attempt.node.pool.url} has not responded within the deadline."
-    return attempt.fail(Failure("deadline", detail, attempt.is_sent))
+def _needs_trial(node: Node, nodes: list[Node]) -> bool:
+    """Whether a call finds out if a failing node is back, because it has nothing to lose."""
+    is_patient = monotonic() > node.abandoned_at + _IMPATIENCE_SECONDS
+    return is_patient and not any(other.is_healthy() for other in nodes)
+
+
+def _admit(node: Node, nodes: list[Node], request: Request[Any]) -> bool:
+    if node.is_healthy():
+        return True
+    if not node.admit_trial():
+        return False
+    return _needs_trial(node, nodes) or not _start_probe(node, request, request.deadline)
+
+
+def _start_probe(node: Node, request: Request[Any], share: float) -> bool:
+    """Asks in the background for the state of the key. Returns False if that is impossible."""
+    step = (request.body.get("all") or [request.body])[0]
+    if "key" not in step:
+        return False
+    if not node.admit_probe(2 * share):
+        return True
+    names = ("rule", "key", "descriptors", "limits")
+    body = {name: step[name] for name in names if name in step} | {"cost": 0}
+    probe = Request("/v1/check", body, read_answer, share, is_repeatable=True)
+    if start_thread(lambda: run_blocking(_probe(node, probe))):
+        return True
+    node.end_probe()
+    return False
+
+
+def _probe(node: Node, request: Request[Answer]) -> Call[None]:
+    # If a kept connection is silent, the second attempt has a new one.
+    for _ in range(2):
+        with closing(_Attempts(request)) as attempts, suppress(RequestError):
+            attempt = Attempt(node, request, request.deadline)
+            attempts.pending.append(attempt)
+            if (yield from attempts.advance(request.deadline)) is None:
+                attempt.silence()
+                if not attempt.is_blamed:
+                    continue
+                # It stands for the calls that have given up.
+                if node.answered_at < attempt.started_at:
+                    node.open_breaker()
+        break
+    node.end_probe()

@@ -1,0 +1,187 @@
+"""One request to one node, and who is to blame if it fails."""
+
+import json
+import math
+from collections.abc import Callable
+from contextlib import closing
+from dataclasses import dataclass, replace
+from time import monotonic
+from typing import Any, Generic, TypeVar
+
+from ._answer import Failure, OwnTrouble, Reader, RequestError, read_outcome
+from ._connection import Connection
+from ._http import NotHttpError, Response
+from ._node import Node
+from ._places import Places, Ticket
+from ._process import shortage_of
+from ._waiting import Steps
+
+T = TypeVar("T")
+
+CIRCUIT_OPEN = Failure("circuit_open", "The limiter failed recently, so it was not asked.")
+_PARTIAL_FAILURES = ("rule_not_loaded", "node_too_old")
+_QUEUE_DEADLINES_MAX = 10  # How long a call waits for a connection while other calls use them.
+_PLACE_DEADLINES_MAX = 4
+
+_encode: Callable[[object], str] = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
+
+
+@dataclass(slots=True)
+class Request(Generic[T]):
+    path: str
+    body: dict[str, Any]
+    read: Reader[T]
+    deadline: float
+    is_repeatable: bool
+    """If not, it goes to another node only if it was certainly not executed."""
+    hold: float = 0
+    """How many seconds a node may hold it until its turn."""
+
+
+class Attempt(Generic[T]):
+    def __init__(self, node: Node, request: Request[T], share: float) -> None:
+        """The node has `share` seconds to answer."""
+        self.node = node
+        self.share = share
+        self.started_at = monotonic()
+        self.is_sent = False
+        self.is_waiting = False
+        """True while it waits for its own process, which is not the time of the node."""
+        self.waited = 0.0
+        self.is_blamed = False
+        self._request = request
+        self._is_reused = False
+        self._shortage: OSError | None = None
+        self._generation = node.pool.generation
+        headers = f"Weir-Timeout-Ms: {math.ceil(share * 1000)}\r\n"
+        if request.hold:
+            headers += "Weir-Wait: true\r\n"
+        self._bytes = node.pool.request(request.path, headers, _encode(request.body))
+        self.steps = self._run()
+
+    def silence(self) -> Failure:
+        if self._shortage and not self.is_sent:
+            return self._own_trouble()
+        self._suspect_connection()
+        detail = f"{self.node.pool.url} has not responded within the deadline."
+        return Failure("deadline", detail, self.is_sent)
+
+    def _own_trouble(self) -> OwnTrouble:
+        advice = "This process lacks files, memory or ports: raise its limit."
+        detail = f"{self.node.pool.url}: {self._shortage}. {advice}"
+        return OwnTrouble("unreachable", detail, self.is_sent)
+
+    def _suspect_connection(self) -> None:
+        """A NAT or a lost machine can end all kept connections while new ones work."""
+        if self._generation != self.node.pool.generation:
+            return
+        if self._is_reused:
+            self.node.pool.drop_connections()
+        else:
+            self._blame_node()
+
+    def _blame_node(self) -> None:
+        """Silence and a later error are one failure for the breaker."""
+        if not self.is_blamed:
+            self.is_blamed = True
+            self.node.record_failure()
+
+    def _run(self) -> Steps[T | Failure]:
+        if self._request.hold:
+            return (yield from self._ask())
+        with self._join(self.node.pool.places) as ticket:
+            return (yield from self._wait_for(ticket)) or (yield from self._ask())
+
+    def _join(self, places: Places) -> closing[Ticket]:
+        return closing(places.join(_PLACE_DEADLINES_MAX * self._request.deadline))
+
+    def _wait_for(self, ticket: Ticket) -> Steps[Failure | None]:
+        if ticket.has_place:
+            return None
+        self.is_waiting = True
+        while not ticket.has_place:
+            if self.waited >= _QUEUE_DEADLINES_MAX * self._request.deadline:
+                detail = f"All connections to {self.node.pool.url} are busy: start fewer calls."
+                return OwnTrouble("deadline", detail)
+            yield ticket
+        return None if self.node.is_healthy() else CIRCUIT_OPEN
+
+    def _ask(self) -> Steps[T | Failure]:
+        pool = self.node.pool
+        queued = self.waited
+        while True:
+            try:
+                connection = yield from self._get_connection()
+                if isinstance(connection, Failure):
+                    return replace(connection, may_be_counted=self.is_sent)
+                return self._judge((yield from self._exchange(connection)))
+            except NotHttpError as error:
+                self._blame_node()
+                detail = f"is not a Weir node ({error}): check which server listens there."
+                return Failure("bad_answer", f"{pool.url} {detail}", True)
+            except OSError as error:
+                detail, shortage = f"{pool.url}: {error}", shortage_of(error)
+            may_repeat = self._request.is_repeatable or not self.is_sent
+            if shortage:
+                self._shortage, self.is_waiting = shortage, True
+                if not may_repeat or not self._may_wait_for_files(queued):
+                    return self._own_trouble()
+                yield None
+                continue
+            self._suspect_connection()
+            is_early = not self._request.hold or monotonic() < self.started_at + self.share
+            if not (self._is_reused and may_repeat and is_early):
+                return Failure("unreachable", detail, self.is_sent)
+
+    def _may_wait_for_files(self, queued: float) -> bool:
+        """It waits longer while other calls pass a connection on. A held call would keep it."""
+        if self._request.hold or self.waited >= _QUEUE_DEADLINES_MAX * self._request.deadline:
+            return False
+        is_shared = monotonic() < self.node.pool.kept_at + self._request.deadline
+        return is_shared or self.waited - queued < self.share
+
+    def _get_connection(self) -> Steps[Connection | Failure]:
+        pool = self.node.pool
+        if connection := self._take():
+            return connection
+        if pool.handshakes is None:
+            return (yield from pool.connect())
+        with self._join(pool.handshakes) as ticket:
+            failure = yield from self._wait_for(ticket)
+            return failure or self._take() or (yield from pool.connect())
+
+    def _take(self) -> Connection | None:
+        connection = self.node.pool.take()
+        self.is_waiting = False
+        self._is_reused = connection is not None
+        self._generation = self.node.pool.generation
+        return connection
+
+    def _exchange(self, connection: Connection) -> Steps[Response]:
+        pool = self.node.pool
+        try:
+            yield from connection.send(self._bytes)
+            self.is_sent = True
+            response = Response()
+            yield from response.read(connection)
+        except BaseException:
+            connection.close()
+            raise
+        if response.keeps_connection:
+            pool.keep(connection)
+        else:
+            connection.close()
+        return response
+
+    def _judge(self, response: Response) -> T | Failure:
+        outcome = read_outcome(response, self.node.pool.url, self._request.path, self._request.read)
+        # A node that lacks one rule, or a newer field, still answers other checks.
+        if isinstance(outcome, Failure) and outcome.code not in _PARTIAL_FAILURES:
+            if response.status == 503:
+                self.node.pause(response.headers.get("retry-after", ""))
+            self._blame_node()
+            return outcome
+        self.node.record_answer()
+        if isinstance(outcome, RequestError):
+            raise outcome
+        return outcome
