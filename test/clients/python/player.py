@@ -133,7 +133,7 @@ def in_threads(count, call, freezes):
     return results
 
 
-def play(op, **fields):
+async def play(op, **fields):
     global client
     if op == "address":
         return {"key": weir.address_key(fields["address"])}
@@ -155,19 +155,27 @@ def play(op, **fields):
         return {}
     if op == "many":
         words = fields["count"], arguments_of(fields["call"]), fields.get("freezes")
-        results = loop.run_until_complete(in_tasks(*words)) if loop else in_threads(*words)
+        results = await in_tasks(*words) if loop else in_threads(*words)
         return {"results": results}
     call = {"op": op, **fields}
-    result = loop.run_until_complete(call_in_loop(call)) if loop else call_blocking(call)
+    result = await call_in_loop(call) if loop else call_blocking(call)
     if op == "settle":
         return {name: result.get(name) for name in ("failure", "remaining", "error")}
     return result
 
 
-# Greenlets run while `select` waits, but not while `readline` does.
-while select.select([sys.stdin], [], []) and (line := sys.stdin.buffer.readline()):
-    try:
-        result = play(**arguments_of(json.loads(line)))
-    except Exception as error:
-        result = error_of(error)
-    print(json.dumps(result), flush=True)
+async def main():
+    # Greenlets run while `select` waits, but not while `readline` does.
+    while select.select([sys.stdin], [], []) and (line := sys.stdin.buffer.readline()):
+        try:
+            result = await play(**arguments_of(json.loads(line)))
+        except Exception as error:
+            result = error_of(error)
+        print(json.dumps(result), flush=True)
+
+
+if loop:
+    loop.run_until_complete(main())  # Only once, because uvloop needs files to start.
+else:
+    with contextlib.suppress(StopIteration):
+        main().send(None)  # With `Client`, it is never suspended.
