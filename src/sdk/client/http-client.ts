@@ -134,9 +134,18 @@ export class HttpClient implements UsageClient {
       ask: (maxWaitMs) => this.#check({ ...body, maxWaitMs }, true, options),
       answerOf: (answer) => answer,
       signal: options?.signal,
+      overloadedForMs: () => this.#overloadedForMs(),
       abandon: (answer) => this.#returnPermits(body, answer),
     })
     return last.failure === undefined && last.delayMs ? { ...last, delayMs: 0 } : last
+  }
+
+  #overloadedForMs(): number {
+    const nowMs = performance.now()
+    const pauses = this.#upstreams.map(({ circuitBreaker }) =>
+      circuitBreaker.overloadedForMs(nowMs),
+    )
+    return Math.max(0, ...pauses)
   }
 
   /** For work that has its turn, but does not start. */
@@ -257,6 +266,7 @@ export class HttpClient implements UsageClient {
       ask,
       answerOf: (answer) => answer,
       signal: options?.signal,
+      overloadedForMs: () => this.#overloadedForMs(),
       abandon: ({ reservation }) => {
         this.settle({ reservation, cost: 0 }).catch(() => undefined)
       },

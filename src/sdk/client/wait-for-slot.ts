@@ -6,11 +6,16 @@ interface TimedAnswer {
   readonly failure?: object | undefined
 }
 
+/** Calls return up to this part of a pause later, so that they do not overload the node again. */
+const SPREAD = 0.5
+
 interface SlotRequest<Result> {
   readonly maxWaitMs: number
   /** Sends the check, with the time that it may still wait. */
   ask(maxWaitMs: number): Result | Promise<Result>
   answerOf(result: Result): TimedAnswer
+  /** After a failure: how long overloaded nodes want no calls, or 0. */
+  overloadedForMs?(): number
   readonly signal?: AbortSignal | undefined
   /** Gets a result that was allowed, if the signal is aborted before the work may start. */
   abandon?(result: Result): void
@@ -31,6 +36,13 @@ export async function waitForSlot<Result>(request: SlotRequest<Result>): Promise
     signal?.throwIfAborted()
     const result = await ask(leftMs)
     const { allowed, retryAfterMs, delayMs = 0, failure } = answerOf(result)
+    // Otherwise a burst of waiting calls that overloads the node would all start at once.
+    const overloadMs = failure === undefined ? 0 : (request.overloadedForMs?.() ?? 0)
+    if (overloadMs > 0 && performance.now() + overloadMs < endMs) {
+      signal?.throwIfAborted()
+      await pause(overloadMs * (1 + Math.random() * SPREAD), signal)
+      continue
+    }
     const waitMs = allowed ? delayMs : retryAfterMs
     const isTooLate = !allowed && performance.now() + waitMs > endMs
     const isFinal = waitMs === 0 || isTooLate || failure !== undefined

@@ -99,6 +99,21 @@ test('a reservation whose connection breaks waits at the next node for the rest 
   expect(next.asked).toEqual([{ ...JOB, maxWaitMs: expect.toSatisfy(isRest) }])
 })
 
+test.for(['slot', 'reserve'] as const)(
+  '%s outlasts the pause of an overloaded node',
+  async (call) => {
+    const headers = { 'retry-after': '1', 'weir-priority': 'normal' }
+    const replies = [
+      { status: 503, headers, body: { status: 503, code: 'overloaded', detail: 'Busy.' } },
+    ]
+    const allowed = { allowed: true, reason: 'under_limit', retryAfterMs: 0 }
+    const node = await startScripted(() => replies.shift() ?? { status: 200, body: allowed })
+    const [client, check] = [openClient(node.url), { rule: 'api', key: 'a', maxWaitMs: 60_000 }]
+    const answer = await (call === 'slot' ? client.slot(check) : client.reserve(check))
+    expect([answer.reason, node.asked.length]).toEqual(['under_limit', 2])
+  },
+)
+
 test('a call whose node shuts down goes on to the next node', async () => {
   const [closing, next] = [await startNode(), await startNode()]
   await closing.node.reserve(JOB)

@@ -29,6 +29,7 @@ export type CircuitPermission = 'allow' | 'reject' | 'probe'
 export class LimiterCircuit {
   #failures = 0
   #nextProbeMs = 0
+  #overloadedUntilMs = Number.NEGATIVE_INFINITY
   readonly #retryAfterUntilMs: Record<Priority, number> = {
     low: Number.NEGATIVE_INFINITY,
     normal: Number.NEGATIVE_INFINITY,
@@ -58,7 +59,13 @@ export class LimiterCircuit {
   /** The limiter responds, but has no time for requests with this priority and lower ones. */
   onRejection(nowMs: number, retryAfterMs: number, priority: Priority): void {
     this.#failures = 0
+    this.#overloadedUntilMs = nowMs + retryAfterMs
     this.#pause(priority, nowMs + retryAfterMs)
+  }
+
+  /** The rest of the pause that an overloaded limiter has asked for. Negative or 0 without one. */
+  overloadedForMs(nowMs: number): number {
+    return this.#overloadedUntilMs - nowMs
   }
 
   #pause(highest: Priority, untilMs: number): void {
