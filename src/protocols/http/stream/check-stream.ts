@@ -21,7 +21,8 @@ import type { RateLimitHeaders } from '../rate-limit-headers.ts'
 import { rejectionHeaders } from '../routes/answers/send-result.ts'
 import { toCheckInput, withSteps } from '../routes/check/check-input.ts'
 import { type AnyCheck, type SingleCheck, TIMEOUT_MS_MAX } from '../routes/check/check-schema.ts'
-import { CLOSING, LineReader, type StreamedCheck } from './protocol.ts'
+import { LARGE_BODY, NO_ID, parseLine, type ReceivedCheck } from './check-line.ts'
+import { CLOSING, LineReader } from './protocol.ts'
 import { ResultWriter } from './result-writer.ts'
 
 /**
@@ -98,11 +99,11 @@ export class CheckStream {
   #onData(chunk: Buffer): void {
     if (this.#socket.writableEnded) return
     try {
-      for (const line of this.#lines.read(chunk)) {
+      for (const line of this.#lines.readBytes(chunk)) {
         const checks = parseLine(line)
         this.#lastLineMs = performance.now()
         this.#dependencies.checks.atOnce(() => {
-          for (const check of checks) this.#start(check, line.length > SMALL_LINE_LENGTH)
+          for (const check of checks) this.#start(check)
         })
         if (checks.length >= LINGER_CHECKS_MIN && this.#pending > 0) this.#linger()
       }
@@ -115,10 +116,7 @@ export class CheckStream {
     if (this.#lingerTimer === undefined || this.#pending >= STREAM_PENDING_MAX) this.#flush()
   }
 
-  #start(
-    [id, timeoutMs, body, priorityText, traceparent]: StreamedCheck,
-    mayBeLarge: boolean,
-  ): void {
+  #start([id, timeoutMs, body, priorityText, traceparent]: ReceivedCheck): void {
     const { checks, isShed } = this.#dependencies
     const priority = typeof priorityText === 'string' ? parsePriority(priorityText) : undefined
     if (this.#phase === 'closed') {
@@ -131,13 +129,18 @@ export class CheckStream {
       return
     }
     try {
-      const mistake = findMistake(body, mayBeLarge)
+      const mistake = isTimeout(timeoutMs) ? findMistake(body) : TIMEOUT_PROBLEM
       if (mistake !== undefined) {
         this.#line().addProblem(id, mistake, {})
         return
       }
       const check = body as SingleCheck
-      const result = checks.check(toCheckInput(check, { timeoutMs, traceparent, priority }))
+      const context = {
+        timeoutMs: timeoutMs as number,
+        traceparent: typeof traceparent === 'string' ? traceparent : undefined,
+        priority,
+      }
+      const result = checks.check(toCheckInput(check, context))
       if (result instanceof Promise) this.#await(id, check, result)
       else this.#add(id, check, result)
     } catch (defect) {
@@ -219,40 +222,18 @@ export class CheckStream {
   }
 }
 
-/** The id of a problem that concerns the whole stream. */
-const NO_ID = 0
+const TIMEOUT_PROBLEM = problem(
+  'invalid_request',
+  `A check needs a timeout from 1 to ${TIMEOUT_MS_MAX} ms after its id, as in [1,500,{"rule":"api","key":"a"}].`,
+)
 
-/** @throws Error if the line is no list of checks. Then none of them is decided. */
-function parseLine(line: string): readonly StreamedCheck[] {
-  let checks: unknown
-  try {
-    checks = JSON.parse(line)
-  } catch (cause) {
-    throw new Error(`a line is not JSON: ${(cause as Error).message}`, { cause })
-  }
-  if (Array.isArray(checks) && checks.length <= BATCH_CHECKS_MAX && checks.every(isCheck)) {
-    return checks
-  }
-  throw new Error(
-    `a line is not a list of up to ${BATCH_CHECKS_MAX} checks, such as [[1,500,{"rule":"api","key":"a"}]]: each has an id from 1, a timeout from 1 to ${TIMEOUT_MS_MAX} ms and a body`,
-  )
+function isTimeout(ms: unknown): boolean {
+  return typeof ms === 'number' && Number.isInteger(ms) && ms >= 1 && ms <= TIMEOUT_MS_MAX
 }
-
-function isCheck(check: unknown): check is StreamedCheck {
-  if (!Array.isArray(check)) return false
-  const [id, timeoutMs, , , traceparent = ''] = check
-  const hasTimeout = Number.isInteger(timeoutMs) && timeoutMs >= 1 && timeoutMs <= TIMEOUT_MS_MAX
-  return Number.isSafeInteger(id) && id > NO_ID && hasTimeout && typeof traceparent === 'string'
-}
-
-/** A shorter line has no body above the limit, because a character has up to 3 bytes. */
-const SMALL_LINE_LENGTH = BODY_BYTES_MAX / 3
 
 /** The size comes first: the schema would list every error of a large body. */
-function findMistake(body: unknown, mayBeLarge: boolean): Problem | undefined {
-  if (mayBeLarge && Buffer.byteLength(JSON.stringify(body) ?? '') > BODY_BYTES_MAX) {
-    return bodyTooLarge(BODY_BYTES_MAX).problem
-  }
+function findMistake(body: unknown): Problem | undefined {
+  if (body === LARGE_BODY) return bodyTooLarge(BODY_BYTES_MAX).problem
   const validate = validatorOf('body')
   if (!validate(body)) return invalidRequest(validate.errors as ErrorObject[], 'body')
   const check = body as AnyCheck

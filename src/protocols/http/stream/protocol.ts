@@ -78,7 +78,12 @@ export class LineReader {
    * @throws Error if a line is too long.
    */
   read(chunk: Buffer): string[] {
-    const lines: string[] = []
+    return this.readBytes(chunk).map((line) => line.toString())
+  }
+
+  /** Like `read`, but the lines can share their memory with `chunk`. */
+  readBytes(chunk: Buffer): Buffer[] {
+    const lines: Buffer[] = []
     for (let start = 0; start < chunk.length; ) {
       const end = chunk.indexOf(LINE_FEED, start)
       this.#bytes += (end < 0 ? chunk.length : end) - start
@@ -89,15 +94,14 @@ export class LineReader {
         this.#chunks.push(Buffer.from(chunk.subarray(start)))
         break
       }
-      lines.push(this.#completeLine(chunk, start, end))
+      lines.push(this.#completeLine(chunk.subarray(start, end)))
       start = end + 1
     }
     return lines
   }
 
-  #completeLine(chunk: Buffer, start: number, end: number): string {
+  #completeLine(rest: Buffer): Buffer {
     this.#bytes = 0
-    if (this.#chunks.length === 0) return chunk.toString('utf8', start, end)
-    return Buffer.concat([...this.#chunks.splice(0), chunk.subarray(start, end)]).toString()
+    return this.#chunks.length === 0 ? rest : Buffer.concat([...this.#chunks.splice(0), rest])
   }
 }

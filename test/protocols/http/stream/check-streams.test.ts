@@ -80,7 +80,6 @@ test.each([
   ['no JSON', '[[1,\n', 'is not JSON'],
   ['no list', '{}\n', 'is not a list'],
   ['a check without an id', `${JSON.stringify([CHECK, [0, 500, BODY]])}\n`, 'an id from 1'],
-  ['a check without a timeout', lineOf(1, [1, BODY]), 'a timeout from 1'],
   ['too many checks', lineOf(BATCH_CHECKS_MAX + 1), `up to ${BATCH_CHECKS_MAX} checks`],
   ['too many bytes', ' '.repeat(BATCH_BODY_BYTES_MAX + 1), 'is longer than'],
 ])('a line with %s ends the stream, and counts nothing', async (_, line, detail) => {
