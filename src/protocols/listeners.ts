@@ -107,7 +107,8 @@ export class Listeners {
   async #listenEnvoyHttp(address: string): Promise<string> {
     const { openEnvoyHttp } = await import('./envoy/open-envoy.ts')
     const certificate = this.#certificateFor('listen', address)
-    const server = openEnvoyHttp(this.#dependencies, this.#options.envoySettings, certificate)
+    const { envoySettings, sharesDoors } = this.#options
+    const server = openEnvoyHttp(this.#dependencies, envoySettings, certificate, sharesDoors)
     return this.#listenWith(server, address)
   }
 

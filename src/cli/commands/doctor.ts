@@ -2,6 +2,7 @@ import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import { renderTable } from '../../base/terminal/table.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
 import { runDoctorChecks } from '../../insight/health/doctor-checks.ts'
+import { GATEWAY_PORT_HEADER } from '../../protocols/server/gateway-port.ts'
 import type { NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 import {
@@ -53,8 +54,9 @@ async function probeReadiness(admin: string, access: AccessOptions): Promise<Doc
     path,
   })
   const first = await ask('/readyz')
-  // The health check of the image also runs for `weir ratelimit`, whose port has another path.
-  const { status, path } = first.status === 404 ? await ask('/healthcheck') : first
+  // The health check of the image also runs for `weir ratelimit`. In 0.4.0, that has no `/readyz`.
+  const isForGateways = first.status === 404 || GATEWAY_PORT_HEADER in first.headers
+  const { status, path } = isForGateways ? await ask('/healthcheck') : first
   if (status === 200) return { check: 'ready', result: 'pass', detail: 'it accepts requests' }
   const mend = 'wait until it has started and joined; its log says what is missing'
   return { check: 'ready', result: 'fail', detail: `${path} answered ${status}`, mend }

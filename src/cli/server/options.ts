@@ -100,12 +100,12 @@ export const OPTIONS = defineOptions({
   rlsHttp: {
     parse: noneOr(LISTEN_ADDRESS),
     placeholder: 'address',
-    summary: 'address that has only /json and /healthcheck of envoyproxy/ratelimit',
+    summary: 'address for /json of envoyproxy/ratelimit, probes and metrics',
   },
   rlsMetrics: {
     parse: noneOr(LISTEN_ADDRESS),
     placeholder: 'address',
-    summary: 'address that has only the metrics',
+    summary: 'address that has only metrics and probes',
   },
   redis: {
     parse: noneOr(LISTEN_ADDRESS),

@@ -3,8 +3,9 @@ import type { Certificate } from '../server/auth/certificate.ts'
 import { EnvoyLimits } from './envoy-limits.ts'
 import { Quotas } from './quotas/quotas.ts'
 import { warnOnce } from './quotas/unsupported.ts'
-import { answerHttp, answerMetrics, type EndpointRequest } from './server/http/endpoints.ts'
+import { answerHttp, type EndpointRequest, text } from './server/http/endpoints.ts'
 import { Http1Server } from './server/http/http1-server.ts'
+import { NodeEndpoints } from './server/http/node-endpoints.ts'
 import { RateLimitServer } from './server/rate-limit-server.ts'
 import type { EnvoySettings } from './settings.ts'
 
@@ -35,28 +36,39 @@ export function openEnvoy(
   )
 }
 
-/** Creates a server for `/json` and `/healthcheck`, as at the `PORT` of envoyproxy/ratelimit. */
+/**
+ * Creates a server for `/json`, as at the `PORT` of envoyproxy/ratelimit, with probes and metrics.
+ * `isShared`: whether other processes listen on the same address.
+ */
 export function openEnvoyHttp(
   dependencies: ProtocolDependencies,
   settings: EnvoySettings,
   certificate: Certificate | undefined,
+  isShared = false,
 ): ProtocolServer {
-  const { draining, openings, onInternalError } = dependencies
+  const { draining, onInternalError, isServingEnvoy, log } = dependencies
   const service = new EnvoyLimits({ ...dependencies, settings })
-  const isDraining = () => draining.active
-  const isServing = () => service.isServing && !draining.active && !openings.active
-  const answer = (request: EndpointRequest) => answerHttp(request, service, isServing)
-  return new Http1Server({ answer, isDraining, onInternalError }, certificate)
+  const endpoints = new NodeEndpoints({ ...dependencies, isShared }, log)
+  const answer = async (request: EndpointRequest) =>
+    endpoints.answer(request) ?? answerHttp(request, service, isServingEnvoy)
+  return new Http1Server(
+    { answer, isDraining: () => draining.active, onInternalError },
+    certificate,
+  )
 }
 
-/** Creates a server that has only metrics, as at its `PROMETHEUS_ADDR`. */
+/** Creates a server for metrics, as at its `PROMETHEUS_ADDR`, with probes. */
 export function openEnvoyMetrics(
-  { metrics, draining, onInternalError }: ProtocolDependencies,
-  settings: EnvoySettings,
+  dependencies: ProtocolDependencies,
+  { PROMETHEUS_PATH: metricsPath }: EnvoySettings,
   certificate: Certificate | undefined,
 ): ProtocolServer {
-  const answer = (request: EndpointRequest) =>
-    answerMetrics(request, settings.PROMETHEUS_PATH, metrics)
+  const { draining, onInternalError, log } = dependencies
+  const endpoints = new NodeEndpoints({ ...dependencies, isShared: false }, log)
+  const answer = async (request: EndpointRequest) => {
+    if (request.path?.split('?')[0] === metricsPath) return endpoints.answerMetrics()
+    return endpoints.answer(request) ?? text(404, `not found: the metrics are at ${metricsPath}\n`)
+  }
   return new Http1Server(
     { answer, isDraining: () => draining.active, onInternalError },
     certificate,

@@ -110,9 +110,7 @@ async function expectOriginalPorts({ http, metrics }: Replica): Promise<void> {
   for (const [url, request, status] of [
     [`${metrics}/v1/refund`, refund, 404],
     [`${metrics}/json`, call, 404],
-    [`${metrics}/healthcheck`, {}, 404],
     [`${http}/v1/refund`, refund, 404],
-    [`${http}/metrics`, {}, 404],
     [`${http}/json`, call, 429],
   ] as const) {
     expect([url, (await fetch(url, request)).status]).toEqual([url, status])

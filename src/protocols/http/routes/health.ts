@@ -23,7 +23,7 @@ export interface HealthRouteOptions {
 /**
  * Consecutive scrapes of a shared address would reach different processes, and counters would jump.
  */
-const SHARED_METRICS_PROBLEM = problem(
+export const SHARED_METRICS_PROBLEM = problem(
   'not_found',
   'Several processes share this address and each has its own metrics: read them at the admin address of each process.',
 )
@@ -59,17 +59,15 @@ export function addHealthRoutes(app: FastifyInstance, options: HealthRouteOption
     validatorCompiler: () => validatorOf('ready'),
     serializerCompiler,
     handler: (request, reply) => {
-      const checks = readinessChecks(options)
-      const ready = checks.every(isPassed)
-      const verbose = request.query.verbose !== undefined
-      reply.code(ready ? 200 : 503).send(verbose ? { ready, checks } : { ready })
+      const body = readiness(options, request.query.verbose !== undefined)
+      reply.code(body.ready ? 200 : 503).send(body)
     },
   })
 
   addRoute(app, 'GET', '/healthcheck', {
     summary: 'Whether this node wants calls of gateways',
     handler: (_request, reply) => {
-      const isHealthy = options.isServingEnvoy() && readinessChecks(options).every(isPassed)
+      const isHealthy = isHealthyForGateways(options)
       reply
         .code(isHealthy ? 200 : 500)
         .type('text/plain')
@@ -85,6 +83,21 @@ export function addHealthRoutes(app: FastifyInstance, options: HealthRouteOption
       return reply.type(metrics.contentType).send(text)
     },
   })
+}
+
+/** The body of `/readyz`. */
+export function readiness(
+  options: HealthRouteOptions,
+  isVerbose: boolean,
+): Static<typeof ReadyBody> {
+  const checks = readinessChecks(options)
+  const ready = checks.every(isPassed)
+  return isVerbose ? { ready, checks } : { ready }
+}
+
+/** The verdict of `/healthcheck`. */
+export function isHealthyForGateways(options: HealthRouteOptions): boolean {
+  return options.isServingEnvoy() && readinessChecks(options).every(isPassed)
 }
 
 type ReadinessCheck = NonNullable<Static<typeof ReadyBody>['checks']>[number]

@@ -1,12 +1,11 @@
 import { decodeBytes } from '../../../../base/byte-text.ts'
-import type { Metrics } from '../../../../telemetry/metrics/metrics.ts'
 import type { DescriptorStatus, RateLimitResponse, RateLimitService } from '../../protocol.ts'
 import { MESSAGE_BYTES_MAX } from '../resource-limits.ts'
 import { JsonFormError, parseRequest } from './request-json.ts'
 
 export interface HttpAnswer {
   readonly status: number
-  readonly headers: { readonly 'content-type'?: string; readonly 'content-length': number }
+  readonly headers: Readonly<Record<string, string | number>>
   readonly body: string
 }
 
@@ -34,8 +33,9 @@ export async function answerHttp(
   isServing: () => boolean,
 ): Promise<HttpAnswer> {
   const [pathname] = path.split('?')
-  if (pathname === '/healthcheck') return isServing() ? text(200, 'OK') : text(500, '')
-  if (pathname !== '/json') return text(404, 'not found: the paths are /json and /healthcheck\n')
+  if (pathname === '/healthcheck') return answerHealth(isServing())
+  if (pathname !== '/json')
+    return text(404, 'not found: the paths for gateways are /json and /healthcheck\n')
   if (method !== 'POST') return text(400, 'the method must be POST\n')
   const content = await readBody(body)
   if (content === undefined)
@@ -43,15 +43,8 @@ export async function answerHttp(
   return answerJson(content, service)
 }
 
-/** Answers at the address for metrics, which has only one path. */
-export async function answerMetrics(
-  { path = '' }: EndpointRequest,
-  metricsPath: string,
-  metrics: Pick<Metrics, 'exposition' | 'contentType'>,
-): Promise<HttpAnswer> {
-  const [pathname] = path.split('?')
-  if (pathname !== metricsPath) return text(404, `not found: the path is ${metricsPath}\n`)
-  return answer(200, metrics.contentType, await metrics.exposition())
+export function answerHealth(isServing: boolean): HttpAnswer {
+  return isServing ? text(200, 'OK') : text(500, '')
 }
 
 async function answerJson(content: string, service: RateLimitService): Promise<HttpAnswer> {
@@ -82,11 +75,11 @@ function json(response: RateLimitResponse): HttpAnswer {
   return answer(CODE_STATUSES[response.overallCode], 'application/json', body)
 }
 
-function text(status: number, body: string): HttpAnswer {
+export function text(status: number, body: string): HttpAnswer {
   return answer(status, 'text/plain; charset=utf-8', body)
 }
 
-function answer(status: number, type: string, body: string): HttpAnswer {
+export function answer(status: number, type: string, body: string): HttpAnswer {
   return {
     status,
     headers: {
