@@ -26,7 +26,15 @@ const repository = dirname(dirname(dirname(WEIR_COMMAND)))
 
 /** Why the release cannot be built here; undefined if it can, or has been. */
 export function releaseMissing(release = PREVIOUS_RELEASE): string | undefined {
-  if (existsSync(cacheFolder(release))) return undefined
+  return existsSync(cacheFolder(release)) ? undefined : commitMissing(release)
+}
+
+export function commitOf(release: Release): string {
+  return COMMITS[release]
+}
+
+/** Why the files of the release cannot be read here; undefined if they can. */
+export function commitMissing(release: Release): string | undefined {
   const commit = COMMITS[release]
   const found = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: repository })
   if (found.status === 0) return undefined

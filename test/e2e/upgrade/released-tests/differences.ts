@@ -1,0 +1,71 @@
+import type { Repair } from './mixed-tree.ts'
+
+// What this build may change for the tests of `PREVIOUS_RELEASE`. Each other failure is a defect.
+// CONTRIBUTING.md says how to use these lists.
+
+export type Runner = 'vitest' | 'pytest' | 'go test'
+
+export interface Difference {
+  /** `corrected`: the test expects a wrong result. `internal`: no program can depend on it. */
+  readonly kind: 'corrected' | 'internal'
+  readonly reason: string
+  /** The names of the tests that fail, as the output prints them. */
+  readonly tests: readonly string[]
+}
+
+export const DIFFERENCES: Readonly<Record<Runner, readonly Difference[]>> = {
+  vitest: [
+    {
+      kind: 'internal',
+      reason: 'They demand that the manual is complete. Fields, routes and options may be added.',
+      tests: [
+        'test/protocols/http/examples.test.ts > the examples in the HTTP reference match the actual responses',
+        'test/protocols/http/openapi.test.ts > the OpenAPI description > matches the schemas: `npx vitest run test/protocols/http/openapi.test.ts -u` updates it',
+        'test/sdk/middleware/migration.test.ts > the reference of the middleware lists every option',
+      ],
+    },
+    {
+      kind: 'internal',
+      reason: 'It compares the whole list of routes, to which `POST /v1/usage` is added.',
+      tests: [
+        'test/protocols/http/problems.test.ts > a path > that is unknown is answered with the known ones',
+      ],
+    },
+    {
+      kind: 'internal',
+      reason: 'They implement the internal source of the gauges, which has further methods.',
+      tests: [
+        'test/protocols/http/routes/metrics.test.ts > the reference of metrics > lists every metric with its type and labels',
+        'test/protocols/http/routes/metrics.test.ts > cluster events are counted',
+      ],
+    },
+    {
+      kind: 'corrected',
+      reason:
+        'A check with a wrong timeout gets 400 by itself, and does not fail the others of its stream.',
+      tests: [
+        'test/protocols/http/stream/check-streams.test.ts > a line with a check without a timeout ends the stream, and counts nothing',
+      ],
+    },
+  ],
+  pytest: [
+    {
+      kind: 'corrected',
+      reason: 'A valid response can be longer than 1 MiB, so the client reads up to 4 MiB.',
+      tests: [
+        'clients/python/tests/test_client.py > test_reads_what_proxies_send[parts6-bad_answer]',
+      ],
+    },
+  ],
+  'go test': [],
+}
+
+/** For a changed internal name that would keep other tests from running. */
+export const REPAIRS: readonly Repair[] = []
+
+/** A run in which fewer tests pass has lost files. */
+export const PASSED_MIN: Readonly<Record<Runner, number>> = {
+  vitest: 1_450,
+  pytest: 50,
+  'go test': 18,
+}

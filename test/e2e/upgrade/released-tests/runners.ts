@@ -1,0 +1,98 @@
+import { execFile } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { installPython, pythonWith } from '../../../clients/python-package.ts'
+import { type Release, releasedFile } from '../released-build.ts'
+import type { Outcome } from './outcome.ts'
+
+// Each function runs tests in a folder of `writeMixedTree`, and throws if they cannot start.
+
+/** Clients, middleware, stores and HTTP. `test/clients` also has scenarios for Python and Go. */
+const VITEST_FOLDERS = ['test/sdk/', 'test/clients/', 'test/protocols/http/']
+/** Long random sequences, which would take most of the time. The present suites have them, too. */
+const LEFT_OUT = ['test/sdk/stores/*.slow.test.ts', 'test/sdk/client/stream/same-as-alone.*']
+
+/** Runs the quick and the slow tests. */
+export async function runVitest(tree: string): Promise<Outcome[]> {
+  const output = await outputIn(tree, [
+    'env',
+    'DIST_IS_FRESH=true',
+    process.execPath,
+    'node_modules/vitest/vitest.mjs',
+    'run',
+    '--config=test/vitest.config.ts',
+    `--reporter=${join(import.meta.dirname, 'outcome-reporter.ts')}`,
+    '--no-cache',
+    '--update=none',
+    // A released test that depends on the load of the machine cannot be corrected.
+    '--retry=1',
+    ...LEFT_OUT.map((pattern) => `--exclude=${pattern}`),
+    ...VITEST_FOLDERS,
+  ])
+  const report = join(tree, 'outcomes.json')
+  if (!existsSync(report)) throw new Error(`Vitest has written no results:\n${output}`)
+  return JSON.parse(readFileSync(report, 'utf8'))
+}
+
+export async function runPytest(tree: string, release: Release): Promise<Outcome[]> {
+  const project = releasedFile(release, 'clients/python/pyproject.toml')
+  const tools = project.match(/\b(?:limits|pytest)==[\d.]+/g) ?? []
+  await installPython(tree, join(tree, 'clients/python'), ...new Set(tools))
+  const options = ['-rA', '--tb=no', '--show-capture=no', '--continue-on-collection-errors']
+  // With `-vv`, the summary has whole messages.
+  const words = [...pythonWith(tree), '-m', 'pytest', ...options, '-vv', 'tests']
+  const output = await outputIn(join(tree, 'clients/python'), words)
+  const lines = [...output.matchAll(/^(PASSED|FAILED|ERROR) (tests\/.*?)(?: - (.*))?$/gm)]
+  if (lines.length === 0) throw new Error(`pytest has run no tests:\n${output}`)
+  return lines.map(([, state, name = '', message = '']) => ({
+    name: `clients/python/${name.replaceAll('::', ' > ')}`,
+    state: state === 'PASSED' ? 'passed' : 'failed',
+    message,
+  }))
+}
+
+interface GoEvent {
+  readonly Action: string
+  readonly Test?: string
+  readonly Output?: string
+}
+
+const GO_STATES = new Map<string, Outcome['state']>([
+  ['pass', 'passed'],
+  ['fail', 'failed'],
+  ['skip', 'skipped'],
+])
+
+export async function runGoTest(tree: string): Promise<Outcome[]> {
+  const words = ['go', 'test', '-json', '-count=1', '-vet=off', './...']
+  const output = await outputIn(join(tree, 'clients/go'), words)
+  const events = (output.match(/^\{.*\}$/gm) ?? []).map((line): GoEvent => JSON.parse(line))
+  const names = new Set(events.flatMap(({ Test }) => Test ?? []))
+  if (names.size === 0) {
+    const text = output.replace(/^\{.*\}\n/gm, '') + events.map(({ Output }) => Output).join('')
+    throw new Error(`The tests of Go do not compile. If they use internals, add a repair:\n${text}`)
+  }
+  return [...names].map((name) => {
+    const own = events.filter(({ Test }) => Test === name)
+    // A test without an end has crashed.
+    const state = own.map(({ Action }) => GO_STATES.get(Action)).findLast(Boolean) ?? 'failed'
+    return {
+      name: `clients/go > ${name}`,
+      state,
+      message: own.map(({ Output }) => Output).join(''),
+    }
+  })
+}
+
+/** All that a program prints, whatever its exit code is. */
+function outputIn(cwd: string, [program = '', ...words]: readonly string[]): Promise<string> {
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('VITEST'))
+  const options = {
+    cwd,
+    env: { ...Object.fromEntries(inherited), NO_COLOR: '1' },
+    maxBuffer: 2 ** 26,
+  }
+  return new Promise((resolve) => {
+    execFile(program, words, options, (_error, stdout, stderr) => resolve(`${stdout}\n${stderr}`))
+  })
+}
