@@ -3,7 +3,7 @@ import type { Repair } from './mixed-tree.ts'
 // What this build may change for the tests of `PREVIOUS_RELEASE`. Each other failure is a defect.
 // CONTRIBUTING.md says how to use these lists.
 
-export type Runner = 'vitest' | 'pytest' | 'go test'
+export type Runner = 'vitest' | 'long vitest' | 'pytest' | 'go test'
 
 export interface Difference {
   /** `corrected`: the test expects a wrong result. `internal`: no program can depend on it. */
@@ -48,6 +48,7 @@ export const DIFFERENCES: Readonly<Record<Runner, readonly Difference[]>> = {
       ],
     },
   ],
+  'long vitest': [],
   pytest: [
     {
       kind: 'corrected',
@@ -65,7 +66,8 @@ export const REPAIRS: readonly Repair[] = []
 
 /** A run in which fewer tests pass has lost files. */
 export const PASSED_MIN: Readonly<Record<Runner, number>> = {
-  vitest: 1_450,
+  vitest: 1_280,
+  'long vitest': 210,
   pytest: 50,
   'go test': 18,
 }

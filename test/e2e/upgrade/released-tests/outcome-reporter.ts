@@ -3,6 +3,7 @@ import type { Reporter, SerializedError, TestModule } from 'vitest/node'
 import type { Outcome } from './outcome.ts'
 
 /** Writes `outcomes.json`. Vitest's own JSON lacks the errors of hooks, and unhandled ones. */
+// biome-ignore lint/style/noDefaultExport: Vitest loads a reporter by its default export.
 export default class OutcomeReporter implements Reporter {
   onTestRunEnd(files: readonly TestModule[], unhandled: readonly SerializedError[]): void {
     const outcomes = [

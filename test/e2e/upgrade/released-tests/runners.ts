@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { installPython, pythonWith } from '../../../clients/python-package.ts'
 import { type Release, releasedFile } from '../released-build.ts'
@@ -9,11 +9,19 @@ import type { Outcome } from './outcome.ts'
 
 /** Clients, middleware, stores and HTTP. `test/clients` also has scenarios for Python and Go. */
 const VITEST_FOLDERS = ['test/sdk/', 'test/clients/', 'test/protocols/http/']
-/** Long random sequences, which would take most of the time. The present suites have them, too. */
-const LEFT_OUT = ['test/sdk/stores/*.slow.test.ts', 'test/sdk/client/stream/same-as-alone.*']
+/** Files with many random sequences. They would double the time of the slow suite's run. */
+const LONG = /(\/stores\/.*|\/same-as-alone|\/request-endings)\.slow\.test\.ts$/
 
-/** Runs the quick and the slow tests. */
-export async function runVitest(tree: string): Promise<Outcome[]> {
+/** Runs the short or the long ones among the quick and the slow tests. */
+export async function runVitest(tree: string, length: 'short' | 'long'): Promise<Outcome[]> {
+  const files = VITEST_FOLDERS.flatMap((folder) =>
+    readdirSync(join(tree, folder), { recursive: true, encoding: 'utf8' })
+      .map((path) => folder + path)
+      .filter((path) => /(?<!\.nightly|\.release)\.test\.ts$/.test(path))
+      .filter((path) => LONG.test(path) === (length === 'long')),
+  )
+  if (files.length === 0)
+    throw new Error(`The release has no ${length} tests in ${VITEST_FOLDERS}.`)
   const output = await outputIn(tree, [
     'env',
     'DIST_IS_FRESH=true',
@@ -26,8 +34,7 @@ export async function runVitest(tree: string): Promise<Outcome[]> {
     '--update=none',
     // A released test that depends on the load of the machine cannot be corrected.
     '--retry=1',
-    ...LEFT_OUT.map((pattern) => `--exclude=${pattern}`),
-    ...VITEST_FOLDERS,
+    ...files,
   ])
   const report = join(tree, 'outcomes.json')
   if (!existsSync(report)) throw new Error(`Vitest has written no results:\n${output}`)
