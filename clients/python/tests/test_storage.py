@@ -38,6 +38,17 @@ def test_raises_if_the_limiter_fails(
             FixedWindowRateLimiter(storage).hit(parse("1/second"), "a")
 
 
+def test_does_not_log_that_checks_are_refused(
+    node: ScriptedNode, caplog: pytest.LogCaptureFixture
+) -> None:
+    node.always(response("bad gateway", 502))
+    storage = WeirStorage(uri_of(node))
+    with closing(storage.storage), pytest.raises(UnavailableError):
+        FixedWindowRateLimiter(storage).hit(parse("1/second"), "a")
+    [line] = caplog.messages
+    assert line.startswith("Weir fails as a storage, so the limiter's options decide (")
+
+
 @pytest.mark.parametrize("strategy", STRATEGIES)
 @pytest.mark.parametrize(
     ("status", "code", "remedy"),

@@ -25,6 +25,7 @@ COST_MAX = 2**32 - 1
 _DEADLINE_MS_MAX = 60_000
 _CONNECTIONS_MIN = 4
 _CONNECTIONS_MAX = 128
+_EFFECTS = {"open": "open, so nothing is limited", "closed": "closed, so all checks are refused"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +70,7 @@ class Calls:
         self._deadline = deadline_ms / 1000
         self._calls = itertools.count()
         self._turns = Turns(self._nodes)
-        self._log = OutageLog(self._is_open)
+        self._log = OutageLog(_EFFECTS[on_failure])
 
     def close(self) -> None:
         """Closes the kept connections, without blocking. A later call opens a new one."""

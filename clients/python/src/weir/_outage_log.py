@@ -12,10 +12,9 @@ _PAIR_SECONDS_MIN = 10
 class OutageLog:
     """It has no lock, which a fork could copy. A race between threads costs a line or a count."""
 
-    def __init__(self, is_open: bool) -> None:
-        self._effect = "open, so nothing is limited"
-        if not is_open:
-            self._effect = "closed, so all checks are refused"
+    def __init__(self, effect: str) -> None:
+        """`effect` continues the words "Weir fails"."""
+        self._effect = effect
         self._checks = 0
         self._first_at = 0.0
         self._began_at = -math.inf

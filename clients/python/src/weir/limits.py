@@ -19,6 +19,7 @@ from limits.storage import MemoryStorage, MovingWindowSupport, Storage
 from ._answer import Answer, RequestError
 from ._calls import COST_MAX
 from ._client import Client
+from ._outage_log import OutageLog
 from ._warnings import Warnings
 
 __all__ = ["UnavailableError", "WeirStorage"]
@@ -98,6 +99,8 @@ class WeirStorage(Storage, MovingWindowSupport):
             )
         except ValueError as error:
             raise ConfigurationError(f"The storage for Weir is invalid: {error}") from error
+        # The limiter may count in memory, let requests pass, or raise the error.
+        self.storage._log = OutageLog("as a storage, so the limiter's options decide")
 
     @property
     def base_exceptions(self) -> tuple[type[Exception], ...]:
