@@ -114,7 +114,11 @@ class FetchGuard {
       response = await handler(undefined)
       return response
     } finally {
-      await endPreflight(response?.status ?? FAILED, (name) => response?.headers.get(name))
+      await endPreflight(
+        response?.status ?? FAILED,
+        (name) => response?.headers.get(name),
+        Boolean(response?.body),
+      )
     }
   }
 

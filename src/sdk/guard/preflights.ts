@@ -2,8 +2,8 @@ import type { Step } from '../client/client.ts'
 import type { HeaderOf } from './cors-headers.ts'
 import { RecentMap } from './recent-map.ts'
 
-/** Call it when the response to a preflight begins. It never rejects. */
-export type EndPreflight = (status: number, header: HeaderOf) => Promise<void>
+/** Call it when the app has answered a preflight. It never rejects. */
+export type EndPreflight = (status: number, header: HeaderOf, hasContent: boolean) => Promise<void>
 
 /** How long the preflights of a key count, after the app has handled one like any other request. */
 const COUNTED_MS = 3_600_000
@@ -11,6 +11,8 @@ const COUNTED_MS = 3_600_000
 const ANSWER_MS_MAX = 2_000
 const COUNTED_IF_SLOW_MS = 60_000
 const KEYS_MAX = 10_000
+/** Clients can choose their keys, so longer ones are not kept. Their preflights are checked. */
+const KEY_LENGTH_MAX = 1_024
 
 interface KeyState {
   countedUntilMs: number
@@ -28,6 +30,7 @@ export class Preflights {
 
   /** Undefined if the request must be checked. `charge` counts it afterwards. */
   async admit({ rule, key }: Step, charge: () => unknown): Promise<EndPreflight | undefined> {
+    if (key.length > KEY_LENGTH_MAX) return undefined
     const id = `${rule} ${key}`
     const state = this.#keys.get(id) ?? { countedUntilMs: 0, last: Promise.resolve() }
     this.#keys.set(id, state)
@@ -44,9 +47,9 @@ export class Preflights {
       next()
       return undefined
     }
-    return async (status, header) => {
+    return async (status, header, hasContent) => {
       try {
-        if (isPreflightResponse(status, header)) return
+        if (isPreflightResponse(status, header, hasContent)) return
         state.countedUntilMs = performance.now() + COUNTED_MS
         await charge()
       } catch {
@@ -59,12 +62,12 @@ export class Preflights {
 }
 
 /** It has no content, except for the list of methods that a router sends. */
-function isPreflightResponse(status: number, header: HeaderOf): boolean {
+function isPreflightResponse(status: number, header: HeaderOf, hasContent: boolean): boolean {
   const has = (name: string) => (header(name) ?? undefined) !== undefined
   const isCors = has('access-control-allow-origin') || has('access-control-allow-methods')
   const isEmpty = has('content-length')
     ? `${header('content-length')}` === '0'
-    : !has('content-type')
+    : !has('content-type') && !hasContent
   return isCors && status < 300 && (status === 204 || isEmpty || has('allow'))
 }
 

@@ -184,8 +184,10 @@ export class RateLimitGuard<Request extends object> {
   ): void {
     const { response } = counted
     if (endPreflight !== undefined) {
-      const onBegun = () => endPreflight(response.statusCode, (name) => response.getHeader(name))
-      ResponseWatch.listen(raw, { onBegun })
+      // Only the end shows what a handler does whose client has left.
+      const onEnded = (_: boolean, hasContent: boolean) =>
+        endPreflight(response.statusCode, (name) => response.getHeader(name), hasContent)
+      ResponseWatch.listen(raw, { onEnded })
     }
     if (answer === undefined || answer.failure !== undefined) return
     if (answer.steps !== undefined || answer.adapt !== undefined) {
