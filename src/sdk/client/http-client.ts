@@ -35,7 +35,7 @@ import type {
 import { type FailureCode, LimiterFailure } from './failure.ts'
 import { fittingKey, type Sha256 } from './keys.ts'
 import { fallbackKeys, type KeysAnswer, parseKeysAnswer } from './keys-answer.ts'
-import { OutageLog } from './outage-log.ts'
+import { loggedFailures, OutageLog } from './outage-log.ts'
 import { isLikeNode } from './platform.ts'
 import { PRIORITIES } from './priority.ts'
 import { type CheckBody, firstStepOf, isJoint, probeBodyOf, toRequestBody } from './request-body.ts'
@@ -495,6 +495,7 @@ export class HttpClient implements UsageClient {
   #fallback(rule: string, cause: LimiterFailure, checks = 1): FallbackAnswer {
     this.#outageLog.onFallback(cause, checks)
     const failure = { code: cause.code, detail: cause.message }
+    loggedFailures.add(failure)
     if (this.#options.onFailure === 'open') {
       return { allowed: true, rule, reason: 'fallback_open', retryAfterMs: 0, failure }
     }

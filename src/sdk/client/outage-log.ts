@@ -4,6 +4,9 @@ import { warn } from './warn.ts'
 /** The beginning of an outage is logged at most this often. */
 const PAUSE_MS = 10_000
 
+/** The failures in answers of Weir's clients. An app's own client may log nothing. */
+export const loggedFailures = new WeakSet<object>()
+
 /** Says once that checks get the answer of `onFailure`, and once that this has ended. */
 export class OutageLog {
   readonly #text: string

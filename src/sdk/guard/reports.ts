@@ -1,4 +1,5 @@
 import type { FallbackAnswer } from '../client/answer.ts'
+import { loggedFailures } from '../client/outage-log.ts'
 import type { WeirRequestError } from '../client/request-error.ts'
 import type { WarningLog } from './warnings.ts'
 
@@ -12,13 +13,21 @@ export function runHandler(handler: () => unknown, onError: (error: unknown) => 
   }
 }
 
-/** The client logs the failure itself. */
+/** For a client of the app. Those of Weir log their failures themselves. */
+export function reportUnlogged({ allowed, failure }: FallbackAnswer, warnings: WarningLog): void {
+  if (loggedFailures.has(failure)) return
+  const effect = allowed ? 'Requests pass without a limit' : 'Requests are denied'
+  const text = `${effect}, because the limiter fails (${failure.code}): ${failure.detail}`
+  warnings.everyMinute(text, 'failure')
+}
+
 export function reportUnavailable<Request>(
   options: { readonly onUnavailable?: (request: Request, answer: FallbackAnswer) => unknown },
   request: Request,
   answer: FallbackAnswer,
   warnings: WarningLog,
 ): void {
+  reportUnlogged(answer, warnings)
   runHandler(
     () => options.onUnavailable?.(request, answer),
     (error) => warnings.everyMinute(`onUnavailable failed: ${error}`, 'onUnavailable'),

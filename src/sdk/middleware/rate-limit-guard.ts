@@ -303,8 +303,9 @@ export class RateLimitGuard<Request extends object> {
   #toGuardResult(request: Request, steps: readonly Step[], result: LimiterResult): GuardResult {
     const { answer, headers } = result
     answersByRequest.set(request, answer)
-    if (answer.failure !== undefined)
-      reportUnavailable(this.#options, request, answer, this.#warnings)
+    if (answer.failure !== undefined) {
+      reportUnavailable(this.#options, request, answer, this.#limiterState.warnings)
+    }
     if (!answer.allowed) return limitDenial(result)
     if (answer.failure === undefined && answer.delayMs && this.#options.maxWaitMs === undefined) {
       const rule = answer.steps?.find((step) => step.delayMs)?.rule ?? answer.rule

@@ -3,6 +3,7 @@ import type { NodeAnswer } from '../client/answer.ts'
 import type { Check, JointClient, StepsCheck } from '../client/client.ts'
 import { type ClientOptions, createClient } from '../client/create-client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
+import { reportUnlogged } from '../guard/reports.ts'
 import { publicError } from '../middleware/public-error.ts'
 import { Warnings } from '../middleware/warnings.ts'
 
@@ -86,6 +87,7 @@ export class StoreClient {
     }
     const { code, detail } = answer.failure
     if (!answer.allowed) throw new UnavailableError(code, detail)
+    reportUnlogged(answer, warnings)
     return undefined
   }
 

@@ -44,7 +44,7 @@ describe.each(apps)('%s', (_framework, start) => {
       },
     ],
     ['in a promise', () => Promise.reject(new Error('broken'))],
-  ])('calls `onUnavailable`, and reports only errors of the app %s', async (_, fail) => {
+  ])('calls `onUnavailable`, and reports errors of the app %s', async (_, fail) => {
     const client = await clientWithoutNode()
     const seen: unknown[] = []
     const onUnavailable = (_request: unknown, answer: unknown) => {
@@ -55,7 +55,10 @@ describe.each(apps)('%s', (_framework, start) => {
     expect(await statuses(url, 3)).toEqual([200, 200, 200])
     expect(seen).toHaveLength(3)
     expect(seen[0]).toMatchObject({ allowed: true, failure: { code: 'unreachable' } })
-    expect(await warnings.read()).toEqual(['onUnavailable failed: Error: broken'])
+    expect(await warnings.read()).toEqual([
+      expect.stringContaining('Weir fails open'),
+      'onUnavailable failed: Error: broken',
+    ])
   })
 
   test('never sends the names of rules in an error', async () => {

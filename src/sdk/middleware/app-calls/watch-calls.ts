@@ -55,21 +55,32 @@ export function watchCalls(limiter: object, listener: CallListener): void {
   for (const name of ['refund', 'penalty'] as const) {
     intercept(limiter, name, (call, [step, ...rest]) => call(adjusted(name, step), ...rest))
   }
-  intercept(limiter, 'adjust', (call, [action, step]) => {
-    if (action !== 'refund' && action !== 'penalise') return call(action, step)
-    return call(action, adjusted(action === 'refund' ? action : 'penalty', step))
+  intercept(limiter, 'adjust', (call, [action, step, ...rest]) => {
+    if (action !== 'refund' && action !== 'penalise') return call(action, step, ...rest)
+    return call(action, adjusted(action === 'refund' ? action : 'penalty', step), ...rest)
   })
 }
 
 /** A proxy keeps the properties of the method, such as the calls of a test double. */
 function intercept(target: object, name: string, run: (call: Call, args: unknown[]) => unknown) {
-  const method: unknown = Reflect.get(target, name)
+  const method = storedValue(target, name)
   if (typeof method !== 'function') return
   const apply = (original: Call, self: unknown, args: unknown[]) => {
     if (isHidden) return Reflect.apply(original, self, args)
     return run((...sent) => hidden(() => Reflect.apply(original, self, sent)), args)
   }
-  Reflect.set(target, name, new Proxy(method as Call, { apply }))
+  try {
+    Reflect.set(target, name, new Proxy(method as Call, { apply }))
+  } catch {
+    // A proxy that refuses changes is like a frozen object.
+  }
+}
+
+/** The `get` of a proxy may return a function that looks up the method, and would find its replacement. */
+function storedValue(target: object | null, name: string): unknown {
+  if (target === null) return undefined
+  const property = Reflect.getOwnPropertyDescriptor(target, name)
+  return property === undefined ? storedValue(Reflect.getPrototypeOf(target), name) : property.value
 }
 
 function noteTaken(check: unknown, result: unknown, listener: CallListener): void {
