@@ -93,7 +93,8 @@ const limit = mapping('a limit with rate and burst', {
   }),
   burst: positive,
   algorithm: Optional(algorithm),
-} satisfies FieldSchemas<Omit<LimitPolicy, 'keepsWholeSlices'>>)
+  keepsWholeSlices: Optional(flag),
+} satisfies FieldSchemas<LimitPolicy>)
 
 const limits = list('a list of limits', limit, 1)
 

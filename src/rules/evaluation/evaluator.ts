@@ -158,7 +158,7 @@ export class Evaluator {
     const isUndone = undoesAll()
     const excess: Step[] = []
     for (const trial of trials) settleTokens(trial, isUndone, runner, excess)
-    if (excess.length > 0) yield* runner.charge(excess)
+    if (excess.length > 0) yield* runner.charge(excess, (request) => this.#limitsOf(request))
 
     const isPunished = (rule: RuleSteps) =>
       isAtFault(rule, options.maxWaitMs ?? rule.check.request.maxWaitMs, options.awaitsPermits)

@@ -6,6 +6,7 @@ import type {
   Receipt,
   Rejection,
 } from '../../core/limiter/check.ts'
+import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { Matched } from '../book/find-limits.ts'
 import type { Consequence } from '../definition.ts'
 import {
@@ -189,13 +190,20 @@ export class StepRunner {
    * time of the debt already, unless it is cached, the cost is above the burst, or it waits for the
    * last use: a sliding window forgets that time with the next one. Only then is the result awaited.
    */
-  *charge(steps: readonly Step[]): Flow<void> {
+  *charge(
+    steps: readonly Step[],
+    limitsOf: (request: CheckRequest) => readonly LimitPolicy[],
+  ): Flow<void> {
     const states = yield* allOf<CounterResult | undefined>(
-      steps.map(({ request: { rule, key, cost, limits, account }, exceedsBurst, result }) => {
+      steps.map(({ request, exceedsBurst, result }) => {
+        const { rule, key, cost, limits, account } = request
         const penalty = { rule, key, cost: Math.min(cost, COUNT_MAX), limits, account }
         const state = this.backend.adjust('penalise', penalty)
-        const { decidedBy, retryAfterMs, resetMs } = result as Answer
-        return exceedsBurst || decidedBy === 'cache' || retryAfterMs === resetMs ? state : undefined
+        const { decidedBy, retryAfterMs, resetMs, limitIndex } = result as Answer
+        const waitsForLastUse =
+          retryAfterMs === resetMs &&
+          limitsOf(request)[limitIndex]?.algorithm?.type === 'sliding-window'
+        return exceedsBurst || decidedBy === 'cache' || waitsForLastUse ? state : undefined
       }),
     )
     for (const [at, step] of steps.entries()) {

@@ -110,8 +110,11 @@ test('a warning says that the node of a client does not compare', async () => {
   const options = { client, rule: 'api', key: () => 'ann', priority: 'low', compare: 429 } as const
   expect((await fetch(await startExpress(options))).status).toBe(200)
   const texts: string[] = []
-  await within(PATIENCE_MS, async () => texts.push(...(await warnings.read())) > 0)
-  expect(texts).toEqual([expect.stringMatching(/^A request was not compared\..*unavailable/)])
+  await within(PATIENCE_MS, async () => texts.push(...(await warnings.read())) > 1)
+  expect(texts).toEqual([
+    expect.stringMatching(/^Weir fails open/),
+    expect.stringMatching(/^A request was not compared\..*unavailable/),
+  ])
 })
 
 test('another value than a status is refused', () => {
