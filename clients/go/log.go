@@ -22,51 +22,68 @@ const (
 // An outageLog prints one line when OnFailure begins to decide, and one when that ends.
 type outageLog struct {
 	logger *slog.Logger
-	// isFailing is true between the two lines. It changes only under the mutex.
-	isFailing atomic.Bool
-	mutex     sync.Mutex
-	began     time.Time
-	// checks counts the answers of OnFailure that no line has reported.
-	checks int
+	// checks counts the answers of OnFailure that no line has reported. It changes only under the mutex.
+	checks atomic.Int64
+	mutex  sync.Mutex
+	// first and last are the times of these checks. began is that of the last first line.
+	first, last, began time.Time
+	// hasBegun is true between the two lines.
+	hasBegun bool
+	mode     FailureMode
+	// cause is the last failure that says more than that the node was not asked.
+	cause *Failure
 }
 
 func (l *outageLog) failed(ctx context.Context, mode FailureMode, failure *Failure) {
 	l.mutex.Lock()
-	l.checks++
-	begins := !l.isFailing.Load() && time.Since(l.began) >= outageInterval
-	if begins {
-		l.isFailing.Store(true)
-		l.began = time.Now()
+	l.mode, l.last = mode, time.Now()
+	if l.checks.Add(1) == 1 {
+		l.first = l.last
 	}
+	if l.cause == nil || failure.Code != "circuit_open" {
+		l.cause = failure
+	}
+	lines := l.beginIfDue()
 	l.mutex.Unlock()
-	if !begins {
-		return
-	}
-	effect := "nothing is limited"
-	if mode == Closed {
-		effect = "all checks are refused"
-	}
-	l.print(ctx, fmt.Sprintf("Weir fails %s, so %s (%s): %s", mode, effect, failure.Code, failure.Detail))
+	l.print(ctx, lines)
 }
 
+// decided also reports a short outage that came too soon after another one.
 func (l *outageLog) decided(ctx context.Context) {
-	if !l.isFailing.Load() {
+	if l.checks.Load() == 0 {
 		return
 	}
 	l.mutex.Lock()
-	ends, checks, duration := l.isFailing.Swap(false), l.checks, time.Since(l.began)
-	if ends {
-		l.checks = 0
+	lines := l.beginIfDue()
+	if l.hasBegun {
+		l.hasBegun = false
+		counted := "1 check"
+		if checks := l.checks.Swap(0); checks != 1 {
+			counted = fmt.Sprintf("%d checks", checks)
+		}
+		lines = append(lines, fmt.Sprintf("Weir decides again, after %s in %.1f s without a node.", counted, l.last.Sub(l.first).Seconds()))
 	}
 	l.mutex.Unlock()
-	if ends {
-		l.print(ctx, fmt.Sprintf("Weir decides again, after %d checks in %.1f s without a node.", checks, duration.Seconds()))
+	l.print(ctx, lines)
+}
+
+func (l *outageLog) beginIfDue() (lines []string) {
+	if l.hasBegun || l.checks.Load() == 0 || time.Since(l.began) < outageInterval {
+		return nil
 	}
+	l.hasBegun, l.began = true, time.Now()
+	effect := "nothing is limited"
+	if l.mode == Closed {
+		effect = "all checks are refused"
+	}
+	return []string{fmt.Sprintf("Weir fails %s, so %s (%s): %s", l.mode, effect, l.cause.Code, l.cause.Detail)}
 }
 
 // print runs without the mutex, because a handler of the log may be slow or use the client.
-func (l *outageLog) print(ctx context.Context, line string) {
-	cmp.Or(l.logger, slog.Default()).WarnContext(ctx, line)
+func (l *outageLog) print(ctx context.Context, lines []string) {
+	for _, line := range lines {
+		cmp.Or(l.logger, slog.Default()).WarnContext(ctx, line)
+	}
 }
 
 // A throttledLog prints a message at most once a minute for each rule and code of an error.

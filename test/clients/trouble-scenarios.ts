@@ -206,6 +206,10 @@ for (const onFailure of ['open', 'closed'] as const) {
       await isDecided()
     }
     expect(lines().length).toBeLessThanOrEqual(4)
+    // But these failures are logged, too, after a pause.
+    if (onFailure === 'closed') return
+    await expect.poll(async () => (await isDecided()) && lines().length >= 4).toBe(true)
+    expect(lines().slice(2, 4)).toEqual([begin, expect.stringContaining('Weir decides again')])
   })
 }
 

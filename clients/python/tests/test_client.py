@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from datetime import date
 from typing import Any
 
 import pytest
@@ -189,6 +190,12 @@ def test_reads_what_proxies_send(node: ScriptedNode, parts: list[bytes], code: s
     with client_of(node.url) as client:
         answer = client.check("api", "a")
     assert (code_of(answer), bool(answer)) == (code, code is None)
+
+
+def test_names_a_descriptor_that_is_no_text(node: ScriptedNode) -> None:
+    descriptors: Any = {"since": date(2026, 1, 31)}
+    with client_of(node.url) as client, pytest.raises(TypeError, match="'since' is a date"):
+        client.check("api", "a", descriptors=descriptors)
 
 
 def test_leaves_out_a_descriptor_without_a_value(node: ScriptedNode) -> None:

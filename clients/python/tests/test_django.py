@@ -15,6 +15,7 @@ from django.urls import clear_url_caches, path
 from django.utils.asyncio import async_unsafe
 from scripted_node import MONTH, PATIENCE_MS, ScriptedNode, decision, response
 
+from weir import RequestError
 from weir.django import answer_of, client, rate_limit
 
 settings.configure(
@@ -190,3 +191,12 @@ def test_names_mistakes_in_the_setup() -> None:
     wrong = "failures"
     with pytest.raises(ValueError, match="'failed'"):
         throttle("api", count=wrong)
+
+
+def test_logs_a_mistake_in_the_setup(node: ScriptedNode, caplog: pytest.LogCaptureFixture) -> None:
+    problem = {"status": 400, "code": "unknown_rule", "detail": "apii is not defined"}
+    node.always(response(problem, 400, "Content-Type: application/problem+json\r\n"))
+    with pytest.raises(RequestError):
+        serve(rate_limit("apii")(hello), False, [])
+    logged = [one.message for one in caplog.records if one.name == "weir"]
+    assert logged == ['The rule "apii" cannot be checked: unknown_rule: apii is not defined']

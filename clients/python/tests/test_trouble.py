@@ -222,6 +222,6 @@ def test_a_further_pair_of_lines_counts_the_checks_in_between(
             client.check("api", "a")
             client.refund("api", "a")
     assert caplog.messages[1::2] == [
-        "Weir decides again, after 1 checks in 1.0 s without a node.",
-        "Weir decides again, after 5 checks in 9.0 s without a node.",
+        "Weir decides again, after 1 check in 0.0 s without a node.",
+        "Weir decides again, after 5 checks in 8.0 s without a node.",
     ]

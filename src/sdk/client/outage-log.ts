@@ -43,7 +43,8 @@ export class OutageLog {
       this.#announce(nowMs)
     }
     const seconds = ((this.#lastMs - this.#firstMs) / 1_000).toFixed(1)
-    warn(`Weir decides again, after ${this.#checks} checks in ${seconds} s without a node.`)
+    const checks = this.#checks === 1 ? '1 check' : `${this.#checks} checks`
+    warn(`Weir decides again, after ${checks} in ${seconds} s without a node.`)
     this.#checks = 0
     this.#isAnnounced = false
   }

@@ -37,7 +37,7 @@ test('a short outage soon after another one is logged after the pause', () => {
   log.onAnswer()
   expect(lines.slice(2)).toEqual([
     'Weir fails open, so nothing is limited (unreachable): Why.',
-    'Weir decides again, after 1 checks in 0.0 s without a node.',
+    'Weir decides again, after 1 check in 0.0 s without a node.',
   ])
 })
 

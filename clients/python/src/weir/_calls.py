@@ -277,6 +277,10 @@ def _subject(descriptors: Mapping[str, str | None] | None, limits: Limits | None
     """What selects the limits of a key. A descriptor without a value is left out."""
     if descriptors is not None:
         descriptors = {name: text for name, text in dict(descriptors).items() if text is not None}
+        for name, value in descriptors.items():
+            if not isinstance(value, str | int | float | list | tuple | dict):
+                kind = type(value).__name__
+                raise TypeError(f"The descriptor {name!r} is a {kind}: send it as str(value).")
     return _fields(descriptors=descriptors, limits=limits)
 
 

@@ -68,9 +68,11 @@ class Guard:
         return _denial(HTTPStatus.BAD_REQUEST, "key_missing", detail, {}, {})
 
     def rejected(self, error: RequestError, cost: object) -> Denial:
-        """A cost above the limit of the key is a refusal. Other errors are raised."""
+        """A cost above the limit of the key is a refusal. Other errors are logged and raised."""
         is_valid = cost is None or (type(cost) is int and cost >= 0)
         if error.code != "invalid_cost" or not is_valid:
+            # Django prints an exception only if it is set up to do so.
+            self._warn(f"error {error.code}", f'The rule "{self._rule}" cannot be checked: {error}')
             raise error
         detail = (
             f'The request costs more than the limit "{self._rule}" allows at once: '

@@ -16,24 +16,36 @@ class OutageLog:
         """`effect` continues the words "Weir fails"."""
         self._effect = effect
         self._checks = 0
-        self._first_at = 0.0
+        self._first_at = self._last_at = 0.0
         self._began_at = -math.inf
         self._has_begun = False
+        self._cause = Failure("circuit_open", "")
 
     def note_failure(self, failure: Failure) -> None:
-        now = monotonic()
+        self._last_at = monotonic()
         if self._checks == 0:
-            self._first_at = now
+            self._first_at = self._last_at
         self._checks += 1
-        if not self._has_begun and now >= self._began_at + _PAIR_SECONDS_MIN:
-            self._has_begun, self._began_at = True, now
-            _warn("Weir fails %s (%s): %s", self._effect, failure.code, failure.detail)
+        if failure.code != "circuit_open" or self._cause.code == "circuit_open":
+            self._cause = failure
+        self._begin_if_due()
 
     def note_decision(self) -> None:
+        """A short outage soon after another one is reported late."""
+        if self._checks == 0:
+            return
+        self._begin_if_due()
         if self._has_begun:
             self._has_begun, checks, self._checks = False, self._checks, 0
-            seconds = monotonic() - self._first_at
-            _warn("Weir decides again, after %d checks in %.1f s without a node.", checks, seconds)
+            seconds = self._last_at - self._first_at
+            counted = "1 check" if checks == 1 else f"{checks} checks"
+            _warn("Weir decides again, after %s in %.1f s without a node.", counted, seconds)
+
+    def _begin_if_due(self) -> None:
+        now = monotonic()
+        if not self._has_begun and now >= self._began_at + _PAIR_SECONDS_MIN:
+            self._has_begun, self._began_at = True, now
+            _warn("Weir fails %s (%s): %s", self._effect, self._cause.code, self._cause.detail)
 
 
 def _warn(text: str, *values: object) -> None:
