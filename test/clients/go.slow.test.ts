@@ -4,15 +4,16 @@ import { expect } from 'vitest'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { buildWithWeir, WITHOUT_GO } from './go-module.ts'
 import { playScenarios } from './play-scenarios.ts'
-import { scenario } from './scenario.ts'
+import type { Scenario } from './scenario.ts'
 import { TcpRelay } from './tcp-relay.ts'
 
 const { folder } = temporaryFolder()
 
-for (const release of [undefined, '0.4.0'] as const) {
-  scenario(
-    `sends the checks of many goroutines on one stream to ${release ?? 'this build'}`,
-    async ({ player, nodes, node, key }) => {
+function streamScenario(release?: '0.4.0'): Scenario {
+  return {
+    title: `sends the checks of many goroutines on one stream to ${release ?? 'this build'}`,
+    needs: release,
+    async play({ player, nodes, node, key }) {
       const relay = await TcpRelay.start((release ? await nodes.old() : node).url)
       await player.create({ urls: [relay.url] })
       const check = { op: 'check', rule: 'hundred', key } as const
@@ -29,12 +30,12 @@ for (const release of [undefined, '0.4.0'] as const) {
       expect(await player.check({ rule: 'none', key })).toEqual({ error: 'unknown_rule' })
       expect(relay.peak).toBe(2)
     },
-    release,
-  )
+  }
 }
 
 playScenarios('Go', {
   skip: WITHOUT_GO,
+  own: [streamScenario(), streamScenario('0.4.0')],
   async command() {
     copyFileSync(join(import.meta.dirname, 'go-player/main.go'), join(folder, 'main.go'))
     await buildWithWeir(folder)

@@ -19,7 +19,7 @@ interface Stage {
   readonly key: string
 }
 
-interface Scenario {
+export interface Scenario {
   readonly title: string
   /** An ability of the client, or a release in the history. */
   readonly needs: Ability | '0.4.0' | undefined
