@@ -132,13 +132,17 @@ function sliceExpiryMs(
     : endMs - 1 + windowLengthMs(limit)
 }
 
-/** A bucket has room for either expired tokens or an addition, such as that of a partition share. */
+/**
+ * A bucket has room for either expired tokens or an addition, such as that of a partition share. While
+ * a key has leases, its last use may still come.
+ */
 function usesLastUse({ policy }: Limit, buckets: Buckets, key: number, index: number): boolean {
   return (
     policy.algorithm?.type === 'sliding-window' &&
     policy.keepsWholeSlices !== true &&
     buckets.bucketLevel(key, index) <= 0 &&
-    buckets.partitionShare(key) === undefined
+    buckets.partitionShare(key) === undefined &&
+    buckets.grantedLeases.tokens(key) === 0
   )
 }
 

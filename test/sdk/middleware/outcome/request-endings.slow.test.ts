@@ -178,7 +178,9 @@ describe.for(cases)('%s with a %s: waiting, adapt and costs', ([server, source])
     const startMs = performance.now()
     await Promise.all(Array.from({ length: 8 }, app.status))
     const early = app.handled.filter((ms, at) => ms - startMs < at * 50 - 5)
-    expect([app.handled.length, early, await warnings.read()]).toEqual([8, [], []])
+    // The last request of the test before this one may end after its client.
+    const texts = (await warnings.read()).filter((text) => !text.includes('is closed'))
+    expect([app.handled.length, early, texts]).toEqual([8, [], []])
   })
 
   test('a leaky bucket without `maxWaitMs` causes one warning', async () => {
