@@ -6,7 +6,7 @@ import { outputOf } from '../../cli/command-output.ts'
 import { fetchJson } from '../http/json-requests.ts'
 import { PATIENCE_MS } from '../patience.ts'
 import { checkAt } from './node-requests.ts'
-import { clusterOf, type RealCluster } from './real-cluster.ts'
+import { clusterOf, type RealCluster, reachedMembers } from './real-cluster.ts'
 import { endNode, type RealNode, within } from './real-node.ts'
 
 // What must last while the key of a cluster of real processes changes.
@@ -150,3 +150,7 @@ export async function expectRefused(
   await endNode(outsider, 'SIGKILL')
   return warning
 }
+
+export const STEPS = ['add', 'use', 'remove']
+
+export const hasNoLinks = async (node: RealNode) => reachedMembers(await clusterOf(node)) === 1
