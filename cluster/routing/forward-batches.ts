@@ -9,6 +9,8 @@ import {
   MESSAGE_RULES_MAX,
 } from '../resource-limits.ts'
 
+export type DecidedKey = KeyRef & Pick<ForwardedCheck, 'account'>
+
 /** Checks and decisions for one peer since the last flush. */
 interface Batch {
   checks: ForwardedCheck[]
@@ -57,10 +59,11 @@ export class ForwardBatches {
     if (isFull) this.#sendChecks(peer, batch, nowMs)
   }
 
-  addDecision(peer: NodeId, key: KeyRef, decision: ForwardedDecision, nowMs: number): void {
+  addDecision(peer: NodeId, key: DecidedKey, decision: ForwardedDecision, nowMs: number): void {
     const batch = this.#batchFor(peer)
     batch.decisions.push(decision)
-    batch.decidedKeys.push(key)
+    // A read of the usage changes nothing, so an operator can watch the counts arrive by gossip.
+    if (key.account?.usage !== 'only') batch.decidedKeys.push(key)
     batch.usages += decision.usage?.length ?? 0
     if (batch.decisions.length + batch.usages >= FRAME_CHECKS_MAX)
       this.#sendDecisions(peer, batch, nowMs)

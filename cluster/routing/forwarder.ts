@@ -1,4 +1,3 @@
-import type { KeyRef } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { ForwardResult } from '../event.ts'
 import type { ForwardedDecision, TraceContext } from '../message.ts'
@@ -20,7 +19,7 @@ import {
 import { AbandonedChecks } from './abandoned-checks.ts'
 import { childSpan } from './child-span.ts'
 import { CircuitBreaker } from './circuit-breaker.ts'
-import { ForwardBatches } from './forward-batches.ts'
+import { type DecidedKey, ForwardBatches } from './forward-batches.ts'
 import {
   delayedBy,
   type InFlightCheck,
@@ -269,7 +268,7 @@ export class Forwarder {
     return trace
   }
 
-  reply(peer: NodeId, key: KeyRef, decision: ForwardedDecision, nowMs: number): void {
+  reply(peer: NodeId, key: DecidedKey, decision: ForwardedDecision, nowMs: number): void {
     this.#batches.addDecision(peer, key, decision, nowMs)
   }
 
