@@ -34,6 +34,7 @@ export class RecentAnswers {
   /** The figures of the current, incomplete second. */
   present = noAnswers()
   readonly #past = Array.from({ length: RECENT_SECONDS_MAX - 1 }, noAnswers)
+  /** 0 until the first tick. What was counted before it belongs to the second of that tick. */
   #second = 0
 
   /** The requests of the last minute that were refused because of overload. */
@@ -52,6 +53,7 @@ export class RecentAnswers {
   /** Begins a new second when it is time. Call it several times a second. */
   tick(nowMs: number): void {
     const second = Math.floor(nowMs / MS_PER_SECOND)
+    if (this.#second === 0) this.#second = second
     for (let left = Math.min(second - this.#second, RECENT_SECONDS_MAX); left > 0; left--) {
       this.#past.push(this.present)
       this.#past.shift()

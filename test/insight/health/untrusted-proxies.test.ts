@@ -43,10 +43,13 @@ test('a proxy needs no trust if no rule uses the address', async () => {
 })
 
 test('the warning ends five minutes after the last request', () => {
+  const startMs = Date.UTC(2026, 0, 1)
   const recent = new RecentAnswers()
+  // A request may come before the first tick.
   recent.present.untrustedProxy = '10.0.0.5'
-  recent.tick((RECENT_SECONDS_MAX - 1) * 1_000)
+  recent.tick(startMs)
+  recent.tick(startMs + (RECENT_SECONDS_MAX - 1) * 1_000)
   expect(recent.untrustedProxies).toEqual(['10.0.0.5'])
-  recent.tick(RECENT_SECONDS_MAX * 1_000)
+  recent.tick(startMs + RECENT_SECONDS_MAX * 1_000)
   expect(recent.untrustedProxies).toEqual([])
 })
