@@ -25,6 +25,7 @@ import {
 import { gossipOnly } from './architectures/gossip.ts'
 import { hierarchical } from './architectures/hierarchical.ts'
 import { centralStoreWithLeases } from './architectures/leases.ts'
+import { replicatedStoreLocal, replicatedStoreOpen } from './architectures/replicated-store.ts'
 import { weirMajority, weirShare } from './architectures/weir.ts'
 import { END_MS, LIMIT, OUTAGE, PHASE_NAMES, SPLIT } from './conditions.ts'
 import { drawArrivals, HOT_KEY, HOT_PER_S } from './workload.ts'
@@ -35,6 +36,8 @@ const ARCHITECTURES: readonly Architecture[] = [
   centralStoreOpen,
   centralStoreClosed,
   centralStoreWithLeases,
+  replicatedStoreOpen,
+  replicatedStoreLocal,
   hierarchical,
   gossipOnly,
   weirMajority,
@@ -180,10 +183,10 @@ function overshootFigure(runs: readonly ComparedRun[], nodes: number): Figure {
   }
 }
 
-/** The picture of the README: docs/images/limit-through-faults.svg. */
+/** The picture of the README. To renew it, copy it from a report to docs/images/limit-through-faults.svg. */
 function limitThroughFaultsFigure(runs: readonly ComparedRun[]): Figure {
   return {
-    ...admittedFigure(runs, [weirMajority, centralStoreOpen]),
+    ...admittedFigure(runs, [weirMajority, replicatedStoreOpen, replicatedStoreLocal]),
     id: 'limit-through-faults',
     title: 'One limit through an outage and a network split',
   }

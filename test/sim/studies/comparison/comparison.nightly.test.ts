@@ -14,6 +14,10 @@ import {
 import { gossipOnly } from '../../../../sim/studies/comparison/architectures/gossip.ts'
 import { hierarchical } from '../../../../sim/studies/comparison/architectures/hierarchical.ts'
 import { centralStoreWithLeases } from '../../../../sim/studies/comparison/architectures/leases.ts'
+import {
+  replicatedStoreLocal,
+  replicatedStoreOpen,
+} from '../../../../sim/studies/comparison/architectures/replicated-store.ts'
 import { weirMajority, weirShare } from '../../../../sim/studies/comparison/architectures/weir.ts'
 import { type Arrival, drawArrivals } from '../../../../sim/studies/comparison/workload.ts'
 
@@ -70,6 +74,21 @@ describe('a central store', () => {
     expect(healthy.messagesPerCheck).toBeLessThan(0.75 * open.healthy.messagesPerCheck)
     expect(outage.overshoot).toBeLessThanOrEqual(N * 10)
     expect(outage.failed).toBe(0)
+  })
+})
+
+describe('a store with a replica', () => {
+  test('that fails open has no limit for the 3 s of its failover', () => {
+    const { healthy, outage } = compare(replicatedStoreOpen, flood)
+    expect(healthy.accuracy).toBeGreaterThan(0.995)
+    expect(outage.overshoot / ((1_500 - R) * 3)).toBeCloseTo(1, 1)
+  })
+
+  test('and local shares keeps the limit in a failover, and adds the smaller side in a split', () => {
+    const { outage, split } = compare(replicatedStoreLocal, flood)
+    expect(outage.failed).toBe(0)
+    expect(outage.overshoot).toBeLessThanOrEqual(2 * B)
+    expect(split.overshoot / ((2 / N) * (B + R * 20))).toBeCloseTo(1, 1)
   })
 })
 
