@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync }
 import nodeModule from 'node:module'
 import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { brokenLinks } from '../../guards/manual-rules.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { repository } from '../../support/repository-copy.ts'
 import { folderOfTest, temporaryFolder } from '../../support/temporary-folder.ts'
@@ -71,10 +72,20 @@ describe('the packed package', () => {
       .filter((entry) => entry.isFile())
       .map((entry) => join(entry.parentPath, entry.name).slice(installed.length + 1))
     const shipped =
-      /^(dist\/bin\/.+\.c?js|dist\/types\/.+\.d\.ts|dist\/types\/package\.json|dist\/bin\/fonts\/.+\.woff2?|dist\/bin\/ui\/.+\.(html|css|svg)|package\.json|LICENSE|README\.md|CHANGELOG\.md)$/
+      /^(dist\/bin\/.+\.c?js|dist\/types\/.+\.d\.ts|dist\/types\/package\.json|dist\/bin\/fonts\/.+\.woff2?|dist\/bin\/ui\/.+\.(html|css|svg)|package\.json|LICENSE|(README|CHANGELOG|CONTRIBUTING)\.md|docs\/.+\.(md|json|svg|png))$/
     expect(files.filter((file) => !shipped.test(file))).toEqual([licences])
     expect(files).toContain('LICENSE')
     expect(files.filter((file) => file.includes('node_modules'))).toEqual([])
+  })
+
+  test('holds all that its README, its changelog and the index of its manual link to', () => {
+    const pages = ['README.md', 'CHANGELOG.md', 'docs/README.md']
+    const isPacked = (path: string) => existsSync(join(installed, path))
+    const texts = pages.map((path) => ({
+      path,
+      text: readFileSync(join(repository, path), 'utf8'),
+    }))
+    expect(brokenLinks(texts, isPacked)).toEqual([])
   })
 
   // A linked folder has these packages, so the compiler of an application reads their types.
