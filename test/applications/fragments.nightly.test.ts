@@ -57,20 +57,33 @@ test('a program waits until its node has found the others', async () => {
   expect(reachedMembers(node.cluster())).toBe(2)
 })
 
-test('Python reserves an estimate, and settles the real cost', async ({ skip }) => {
+test('Python checks under a plan, reserves an estimate, and settles the real cost', async ({
+  skip,
+}) => {
   skip(noPython !== undefined, noPython)
   const { folder } = folderOfTest()
   await installPython(folder, PYTHON_PACKAGE)
-  const rules = [{ name: 'tokens', limits: [{ rate: '10000/month' }] }]
+  const rules = parse(`
+version: 1
+tiers: { free: { limits: [{ rate: 1/h }] }, pro: { limits: [{ rate: 2/d }] } }
+rules:
+  - { name: api, tier: '{descriptor.plan}', tier_default: free }
+  - { name: tokens, limits: [{ rate: 10000/month }] }`)
   const node = await nodes.create({ ...SMALL_TABLES, rules })
   const url = await node.listen(`unix:${join(folder, 'weir.sock')}`)
+  const page = 'docs/applications/python.md'
+  const check = example(page, 'python', '.check(').replace(/unix:[^"]+/, url)
   const program = `
 import functools, types, weir
 Client = functools.partial(weir.Client, deadline_ms=${PATIENCE_MS})
 user = "ada"
 generate = lambda: types.SimpleNamespace(tokens=100)
-${example('docs/applications/python.md', 'python', '.reserve(').replace(/unix:[^"]+/, url)}`
-  await runIn(folder, [...pythonWith(folder), '-c', program])
+${check.repeat(3)}
+${example(page, 'python', '.reserve(')}`
+  // Only the third check is refused, for about half a day.
+  expect(await runIn(folder, [...pythonWith(folder), '-c', program])).toMatch(
+    /^Try again in 4\d{4} s\n$/,
+  )
   expect(await node.check({ rule: 'tokens', key: 'ada', cost: 0 })).toMatchObject({
     remaining: 9_900,
   })

@@ -8,7 +8,7 @@ export const WITHOUT_GO =
   spawnSync('go', ['version']).status === 0 ? undefined : 'go is not on the path'
 
 /**
- * Builds the `main.go` of a folder to `program`, with the commands of docs/applications/go.md.
+ * Builds the `main.go` of a folder to `program`, with the commands of the manual.
  * `origin` is the host and path of a repository with the module `weir`. Default: this clone.
  * `modules` are other dependencies, as `path@version`.
  */
@@ -22,7 +22,10 @@ export async function buildWithWeir(
   const replace =
     origin === undefined
       ? lineOf(commands, '../weir').replace('../weir', `'${repository}'`)
-      : lineOf(commands, 'HOST').replace('HOST/OWNER/REPOSITORY', origin)
+      : example('docs/reference/integrations/go.md', 'sh', '-replace').replace(
+          'git.example.com/weir',
+          origin,
+        )
   const lines = [
     'go mod init application',
     replace,

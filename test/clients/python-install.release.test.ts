@@ -1,5 +1,5 @@
 import { cpSync, readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { runIn } from '../applications/install.ts'
 import { noRelease, releaseFile } from '../support/installation/built-release.ts'
@@ -16,11 +16,11 @@ async function expectToInstall(requirement: string): Promise<void> {
   await expectPackageIn(folder)
 }
 
-/** Runs a command of the page in the clone, with a folder of the test as its target. */
-async function expectCommandToInstall(command: string): Promise<void> {
+/** Runs a command of the manual in `cwd`, with a folder of the test as its target. */
+async function expectCommandToInstall(command: string, cwd = repository): Promise<void> {
   const { folder } = folderOfTest()
   const target = join(folder, 'packages')
-  await runIn(repository, ['sh', '-ec', `python3 -m ${command} --target '${target}'`])
+  await runIn(cwd, ['sh', '-ec', `python3 -m ${command} --target '${target}'`])
   await expectPackageIn(folder)
 }
 
@@ -53,7 +53,8 @@ test('installs from a git URL', async ({ skip }) => {
   for (const words of ['init', 'add .', 'commit --no-gpg-sign -m Add']) {
     await runIn(folder, [...git, ...words.split(' ')])
   }
-  await expectCommandToInstall(lineOf(COMMANDS, 'git+').replace(/https:[^#]+/, `file://${folder}`))
+  const command = example('docs/reference/integrations/python.md', 'sh', 'git+').trim()
+  await expectCommandToInstall(command.replace(/https:[^#]+/, `file://${folder}`))
 })
 
 test('two builds give the same wheel, which installs', async ({ skip }) => {
@@ -71,7 +72,7 @@ test('two builds give the same wheel, which installs', async ({ skip }) => {
   const program = `import sys, zipfile
 print({file.date_time[:3] for file in zipfile.ZipFile(sys.argv[1]).infolist()})`
   expect(await runIn(repository, ['python3', '-c', program, first])).toBe('{(2023, 11, 14)}\n')
-  await expectToInstall(first)
+  await expectCommandToInstall(lineOf(COMMANDS, '.whl'), dirname(first))
 })
 
 test('the wheel in release/ or WEIR_RELEASE installs', async ({ skip }) => {
