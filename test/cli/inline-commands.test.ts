@@ -29,7 +29,7 @@ test('the commands within the sentences and tables of the guides exist, with the
   const lines = ['README.md', ...guides]
     .flatMap(inlineCodeOf)
     .flatMap((code) => /^(?:npx )?weir (.+)/.exec(code)?.[1] ?? [])
-  expect(lines).toContain('doctor --ready')
+  expect(lines).toContain('top --used')
   expect(lines.filter((line) => unknownWords(line).length > 0)).toEqual([])
 })
 

@@ -370,7 +370,9 @@ describeBeforeRelease('installations', { ...LONG, concurrent: true }, () => {
     }
     const before = await nodeId()
     const [, flags = ''] =
-      /`(--take-ownership [^`]*)`/.exec(readRepositoryFile('docs/operation/upgrade.md')) ?? []
+      /`(--take-ownership [^`]*)`/.exec(
+        readRepositoryFile('docs/reference/release-differences.md'),
+      ) ?? []
     await release.upgrade(`${RULES}replicas: 1`, ...flags.split(' '))
     expect(await nodeId()).toBe(before ?? 'an id')
     // kubectl has written this field, too.
