@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
 import { parseRules } from '../../src/rules/loading/load.ts'
+import { example } from '../support/manual/page-examples.ts'
 import { CHART } from './chart.ts'
 import { readRepositoryFile } from './read-file.ts'
 
@@ -57,6 +58,16 @@ test.each([
   expect(isValid(settings[0]) || isValid.errors).toBe(true)
   const { definitions } = parseRules(stringify(settings[0].rules), 'rules.yaml')
   expect(definitions).toHaveLength(1)
+})
+
+test('the values of the manual for the admin API mount the file of its tokens', () => {
+  const settings = parse(example('docs/reference/operation/kubernetes.md', 'yaml', 'WEIR_ADMIN:'))
+  expect(isValid(settings) || isValid.errors).toBe(true)
+  const variables = { ...settings.env, WEIR_RULES: 'a' }
+  expect(loadConfiguration({ flags: {}, variables })).toMatchObject({
+    options: { adminTokenFile: `${settings.volumeMounts[0].mountPath}/admin.token` },
+    warnings: [],
+  })
 })
 
 test('the options of the nodes are valid', () => {
