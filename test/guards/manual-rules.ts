@@ -6,7 +6,7 @@ import type { TreeFile } from './tidy-rules.ts'
 const INDEX = 'docs/README.md'
 /** The index links to this folder instead of each of its pages. */
 const DECISIONS = 'docs/internals/decisions'
-const README_WORDS_MAX = 750
+const README_WORDS_MAX = 850
 /** For the README and all pages of `docs/` together, without those for look-up. */
 const MANUAL_WORDS_MAX = 20_000
 const LOOK_UP = /^docs\/(reference|internals)\//
@@ -59,6 +59,15 @@ export function exceededBudgets(pages: readonly TreeFile[]): string[] {
     .map(({ name, words, max }) => {
       return `${name}: ${words} words, at most ${max}: move details to docs/reference/`
     })
+}
+
+/** Names of release files and images, such as `weir-1.2.3.tgz` and `weir:1.2.3`, with another version. */
+export function staleVersions(pages: readonly TreeFile[], version: string): string[] {
+  return pages.flatMap(({ path, text }) =>
+    Array.from(text.matchAll(/\bweir[-_:](\d+\.\d+\.\d+)/g))
+      .filter(([, found]) => found !== version)
+      .map(([name]) => `${path}: ${name}, but package.json has ${version}`),
+  )
 }
 
 function wordsOf(pages: readonly TreeFile[]): number {

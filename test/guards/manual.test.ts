@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { untestedExamples } from './example-rules.ts'
-import { brokenLinks, exceededBudgets, unlistedPages } from './manual-rules.ts'
+import { brokenLinks, exceededBudgets, staleVersions, unlistedPages } from './manual-rules.ts'
 import { repository } from './planted-tree.ts'
 import { filesUnder } from './repository-files.ts'
 import type { TreeFile } from './tidy-rules.ts'
@@ -22,6 +22,19 @@ describe('the Markdown files', () => {
   test('of the manual are all in its index', () => expect(unlistedPages(pages)).toEqual([]))
 
   test('stay within their words', () => expect(exceededBudgets(pages)).toEqual([]))
+
+  const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
+
+  test('name only files and images of this version', () => {
+    expect(staleVersions(pages, version)).toEqual([])
+  })
+
+  test('have a changelog that begins with this version, and dates all earlier ones', () => {
+    const changelog = pages.find(({ path }) => path === 'CHANGELOG.md')?.text ?? ''
+    const [first, ...earlier] = changelog.match(/(?<=^## ).*/gm) ?? []
+    expect(first?.split(' ')[0]).toBe(version)
+    expect(earlier.filter((it) => !/^[\d.]+ - \d{4}-\d\d-\d\d$/.test(it))).toEqual([])
+  })
 
   test('of the guides have only examples that a test reads', () => {
     const tests = files.filter(({ path }) => /^test\/(?!guards\/).*\.ts$/.test(path))
@@ -53,6 +66,14 @@ describe('a planted violation is seen', () => {
     '[x](https://example.com/a#b)',
     '`list[0](x)`\n```js\nlist[0](x)\n```',
   ])('but not %j', (text) => expect(complaints(text)).toEqual([]))
+
+  test('a file or an image of another version', () => {
+    const pages = [page('a.md', 'weir-1.2.3.tgz, weir:1.2.4, weir-1.3.0-image.tar, release 1.2.3')]
+    expect(staleVersions(pages, '1.3.0')).toEqual([
+      'a.md: weir-1.2.3, but package.json has 1.3.0',
+      'a.md: weir:1.2.4, but package.json has 1.3.0',
+    ])
+  })
 
   test('a page that the index lacks', () => {
     const tree = [
@@ -87,9 +108,9 @@ describe('a planted violation is seen', () => {
       page('docs/internals/a.md', 'word'),
       page('CHANGELOG.md', 'word'),
     ]
-    expect(exceededBudgets(tree(750, 19_250))).toEqual([])
-    expect(exceededBudgets(tree(751, 0))).toEqual([expect.stringContaining('README.md: 751 words')])
-    expect(exceededBudgets(tree(750, 19_251))).toEqual([
+    expect(exceededBudgets(tree(850, 19_150))).toEqual([])
+    expect(exceededBudgets(tree(851, 0))).toEqual([expect.stringContaining('README.md: 851 words')])
+    expect(exceededBudgets(tree(850, 19_151))).toEqual([
       expect.stringContaining('the manual: 20001 words'),
     ])
   })
