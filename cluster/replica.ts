@@ -491,8 +491,7 @@ export class Replica {
   takeEffects(nowMs: number): Effects {
     if (nowMs >= this.nextHedgeMs) this.#requestRouter.hedge(nowMs)
     // A tick for the urgent counts would wake the process once more.
-    if (this.membership.isLarge && this.#gossipSchedule.isFlushDue(nowMs))
-      this.#gossiper.tick(nowMs)
+    if (this.#gossipSchedule.isFlushDue(nowMs)) this.#gossiper.tick(nowMs)
     this.#forwarder.flush(this.membership.placement.view, nowMs)
     for (const event of this.membership.takeEvents()) this.#outbox.emit(event)
     const effects = this.#outbox.takeEffects()

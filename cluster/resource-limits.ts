@@ -101,8 +101,8 @@ export const REST_TICK_MS = 300
 export const LARGE_REST_TICK_MS = 550
 
 /**
- * How long a node sleeps at most while it waits for peers and has nothing else to do. Longer: it takes
- * more of its own stalls for delays of the peers.
+ * How long a node sleeps at most while it joins, leaves, or waits for a peer of a large cluster.
+ * Longer: it takes more of its own stalls for delays of the peers.
  */
 export const WAITING_TICK_MS = 50
 
@@ -140,7 +140,7 @@ export const RUMOUR_REPEATS = 4
  */
 export const FORWARD_TIMEOUT_MS_MIN = 20
 export const FORWARD_TIMEOUT_MS_MAX = 150
-/** The timeout is this factor times the measured 99th percentile. */
+/** After a peer has missed the upper bound, its timeout is this factor times its 99th percentile. */
 export const FORWARD_TIMEOUT_P99_FACTOR = 3
 /**
  * Peers that are asked without success before a node decides a check itself. The duration of a

@@ -118,16 +118,25 @@ export class TickSchedule {
   }
 
   #plan(plannedMs: number, nowMs: number): void {
-    const { forwarder, membership } = this.#dependencies
-    // In a large cluster, late answers would otherwise cause ticks, which make further answers late.
-    const waitsCalmly = membership.isLarge && forwarder.nextDeadlineMs > nowMs + TICK_MS
-    const waitedMs = waitsCalmly
-      ? Math.min(forwarder.nextDeadlineMs, nowMs + WAITING_TICK_MS)
-      : nowMs + TICK_MS
-    const hurriedMs =
-      forwarder.pending > 0 ? Math.min(plannedMs, waitedMs) : Number.POSITIVE_INFINITY
-    this.dueMs = Math.min(this.#unhurriedMs, hurriedMs)
+    const isWaiting = this.#dependencies.forwarder.pending > 0
+    this.dueMs = isWaiting
+      ? Math.min(this.#unhurriedMs, plannedMs, this.#nextWhileWaiting(nowMs))
+      : this.#unhurriedMs
     this.#restMs = Math.max(0, this.dueMs - nowMs - IDLE_TICK_MS)
+  }
+
+  /**
+   * A node that does not rest has a tick within `IDLE_TICK_MS` anyway, so its forwards set no timer.
+   * A tick before a short timeout shows whether this node itself is stalled.
+   */
+  #nextWhileWaiting(nowMs: number): number {
+    const { forwarder, membership } = this.#dependencies
+    const sleepMs = membership.isLarge ? WAITING_TICK_MS : IDLE_TICK_MS
+    const { nextDeadlineMs } = forwarder
+    if (nextDeadlineMs > nowMs + sleepMs + STALL_MS) return nowMs + sleepMs
+    if (!membership.isLarge) return nowMs + TICK_MS
+    // In a large cluster, late answers would otherwise cause ticks, which make further answers late.
+    return Math.max(nowMs + TICK_MS, Math.min(nextDeadlineMs, nowMs + sleepMs))
   }
 
   #findNext(nowMs: number): number {

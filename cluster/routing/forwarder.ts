@@ -68,6 +68,8 @@ interface PeerHealth {
   readonly circuitBreaker: CircuitBreaker
   readonly latencies: LatencyHistogram
   lastReplyMs: number
+  /** Whether a check has timed out since its last reply. */
+  isSilent: boolean
   /** Until this time, checks with a short deadline skip this peer; see `silentMs`. */
   lateUntilMs: number
   /**
@@ -241,13 +243,17 @@ export class Forwarder {
     return this.isInLargeCluster && nowMs - this.#stalledMs < LATE_NODE_MS
   }
 
+  /**
+   * A peer gets the whole time until it misses it. Garbage collection or a busy machine delay a
+   * healthy peer by many times its usual latency, and a fallback would then decide with older counts.
+   */
   #timeoutMs(target: NodeId, nowMs: number): number {
     const regions = this.#regions
     const longestMs = this.#timeoutMsMax + REGION_WAIT_MS
     if (regions?.mayAwaitTransfer(nowMs)) return longestMs
-    const { latencies } = this.#healthOf(target)
+    const { latencies, isSilent } = this.#healthOf(target)
     const ceilingMs = regions?.isRemote(target) ? longestMs : this.#timeoutMsMax
-    return this.isInLargeCluster ? ceilingMs : latencies.timeoutMs(ceilingMs)
+    return isSilent && !this.isInLargeCluster ? latencies.timeoutMs(ceilingMs) : ceilingMs
   }
 
   /** The longest delay with which the reply still arrives in time, also at a peer that has asked this node. */
@@ -289,6 +295,7 @@ export class Forwarder {
     const health = this.#healthOf(from)
     const { circuitBreaker, latencies } = health
     health.lastReplyMs = nowMs
+    health.isSilent = false
     health.lateUntilMs = 0
     if (circuitBreaker.onSuccess()) this.#outbox.emit({ type: 'breaker', peer: from, open: false })
     if (pending !== undefined) {
@@ -338,11 +345,16 @@ export class Forwarder {
       this.#abandoned.add(id, pending, nowMs)
       this.#timedOutMs = nowMs
       this.#emitResult(target, 'timeout', nowMs - sentMs, trace)
-      if (!isRelayed && this.#healthOf(target).circuitBreaker.onFailure(nowMs)) {
-        this.#outbox.emit({ type: 'breaker', peer: target, open: true })
-      }
+      if (!isRelayed) this.#onSilence(target, nowMs)
       return true
     })
+  }
+
+  #onSilence(peer: NodeId, nowMs: number): void {
+    const health = this.#healthOf(peer)
+    health.isSilent = true
+    if (health.circuitBreaker.onFailure(nowMs))
+      this.#outbox.emit({ type: 'breaker', peer, open: true })
   }
 
   /**
@@ -449,6 +461,7 @@ export class Forwarder {
         circuitBreaker: new CircuitBreaker(),
         latencies: new LatencyHistogram(),
         lastReplyMs: 0,
+        isSilent: false,
         lateUntilMs: 0,
         silentMs: 0,
       }

@@ -9,7 +9,7 @@ const SAMPLES_MIN = 64
 const P99_REFRESH_SAMPLES = 32
 
 /**
- * Latencies of one peer's answers. They determine the forward timeout:
+ * Latencies of one peer's answers. They determine the forward timeout after the peer has missed one:
  *
  *     timeout = 3 × p99, within [FORWARD_TIMEOUT_MS_MIN, ceiling]
  *

@@ -7,6 +7,7 @@ import {
   OTHER_DECISIONS,
   type RuleAnswer,
   type RuleCheck,
+  type RuleCheckResult,
 } from '../rules/evaluation/rule-answer.ts'
 import { OVERLOADED_REJECTION, overloadedAnswer } from '../runtime/checks/check-shedding.ts'
 import type { CheckInput, Checks } from '../runtime/checks/checks.ts'
@@ -57,7 +58,8 @@ export function toWeirNode(components: WeirNodeComponents): UsageNode {
   const refuse = (input: CheckInput) => overloadedAnswer(status.name, status.book, input)
   const check = (input: CheckInput) => {
     const result = checks.check(input)
-    return result === OVERLOADED_REJECTION ? refuse(input) : result
+    if (result === OVERLOADED_REJECTION) return refuse(input)
+    return isFallback(result) ? afterReadingSockets(result) : result
   }
   let closed: Promise<void> | undefined
   return {
@@ -111,4 +113,16 @@ export function toWeirNode(components: WeirNodeComponents): UsageNode {
       return closed
     },
   }
+}
+
+function isFallback(result: RuleCheckResult | Promise<RuleCheckResult>): result is RuleAnswer {
+  return !(result instanceof Promise) && result.type === 'answer' && result.decidedBy === 'replica'
+}
+
+/**
+ * A program that awaits one check after the other never returns to the event loop while each is
+ * answered at once. Its node would not read that the owners answer again, and stay their fallback.
+ */
+function afterReadingSockets(answer: RuleAnswer): Promise<RuleAnswer> {
+  return new Promise((resolve) => setImmediate(resolve, answer))
 }

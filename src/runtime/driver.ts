@@ -353,8 +353,9 @@ export class Driver implements LimiterBackend {
       this.#tickTimer.postpone(() => this.core.replica.nextTickMs(nowMs), nowMs)
     if (this.#tickTimer.isAsleep) this.#planTick()
     // Each tick ends with a flush, so a later deadline needs no timer of its own yet.
-    const withinMs = Math.max(1, Math.ceil(this.core.nextDeadlineMs - nowMs))
-    const hasEarlierTick = !this.#tickTimer.isAsleep && withinMs > 2 * TICK_MS
+    const { nextDeadlineMs } = this.core
+    const hasEarlierTick = nextDeadlineMs > Math.max(nowMs, this.#tickTimer.dueMs) + TICK_MS
+    const withinMs = Math.max(1, Math.ceil(nextDeadlineMs - nowMs))
     this.#flushScheduler.scheduleWithin(hasEarlierTick ? Number.POSITIVE_INFINITY : withinMs)
   }
 
@@ -365,6 +366,8 @@ export class Driver implements LimiterBackend {
 
   #onClusterEvent(event: ClusterEvent): void {
     recordClusterEvent(event, this.#metrics, this.#log, this.#tracing)
+    // There is one for each forwarded check, and it concerns only metrics and traces.
+    if (event.type === 'forward_result') return
     for (const listener of this.#eventListeners) listener(event)
     if (this.#transport) maintainLinks(this.#transport, this.core.replica.membership, event)
     if (event.type === 'member_forgotten') this.#peerMessages?.forget(event.id)

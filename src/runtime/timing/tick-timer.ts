@@ -31,6 +31,11 @@ export class TickTimer {
     this.#tick = tick
   }
 
+  /** When the next tick is planned. */
+  get dueMs(): number {
+    return this.#dueMs
+  }
+
   start(nowMs: number): void {
     this.#isRunning = true
     this.plan(nowMs + TICK_MS, nowMs)

@@ -5,6 +5,7 @@ import { seededRandom } from '../../../cluster/random.ts'
 import {
   BREAKER_FAILURES,
   BREAKER_PROBE_INTERVAL_MS,
+  FORWARD_TIMEOUT_MS_MIN,
   FORWARDS_PENDING_MAX,
   FRAME_CHECKS_MAX,
   HOPS_MAX,
@@ -244,6 +245,39 @@ describe('a forwarded check', () => {
     flush()
     forwarder.compensateStall(1_000, NOW_MS)
     expect(forwarder.takeTimedOut(NOW_MS + TIMEOUT_MS)).toHaveLength(1)
+  })
+})
+
+describe('a peer that always answers within a millisecond', () => {
+  function createWithFastPeer() {
+    const created = createForwarder()
+    const answer = (nowMs: number) => {
+      created.forward(n2, {}, nowMs)
+      for (const { id } of checksOf(created.flush(nowMs)))
+        created.forwarder.onReply(n2, { ...ALLOWED, id }, nowMs + 1)
+    }
+    for (let check = 0; check < 200; check++) answer(NOW_MS)
+    return { answer, ...created }
+  }
+
+  it('may take the whole timeout once, as after a pause for garbage collection', () => {
+    const { forwarder, forward } = createWithFastPeer()
+    forward(n2)
+    expect(forwarder.takeTimedOut(NOW_MS + TIMEOUT_MS - 1)).toEqual([])
+    expect(forwarder.takeTimedOut(NOW_MS + TIMEOUT_MS)).toHaveLength(1)
+  })
+
+  it('gets a short timeout after it has missed one, until it answers again', () => {
+    const { forwarder, forward, flush, answer } = createWithFastPeer()
+    const missedMs = NOW_MS + TIMEOUT_MS
+    forward(n2)
+    forwarder.takeTimedOut(missedMs)
+    forward(n2, {}, missedMs)
+    expect(forwarder.takeTimedOut(missedMs + FORWARD_TIMEOUT_MS_MIN)).toHaveLength(1)
+    flush()
+    answer(missedMs + 100)
+    forward(n2, {}, missedMs + 200)
+    expect(forwarder.nextDeadlineMs).toBe(missedMs + 200 + TIMEOUT_MS)
   })
 })
 
