@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import { type GossipsubEvents, gossipsub } from '@chainsafe/libp2p-gossipsub'
 import { RPC } from '@chainsafe/libp2p-gossipsub/message'
 import type { PubSub } from '@libp2p/interface'
+import type { GossipOnLinks } from './link/gossip-on-links.ts'
 import { GOSSIP_RPC_BYTES_MAX, IWANT_MESSAGES_MAX } from './resource-limits.ts'
 
 export interface GossipOptions {
@@ -10,6 +11,8 @@ export interface GossipOptions {
   readonly gossipIntervalMs: number
   /** Gossip is not sent to these peers. */
   readonly isSilent?: (peer: string) => boolean
+  /** Default: all gossip uses the streams of libp2p. */
+  readonly gossipOnLinks?: GossipOnLinks
 }
 
 /** The fields of a gossip message. A malicious peer may omit any of them. */
@@ -71,6 +74,7 @@ export function createGossipsub(options: GossipOptions): Create {
     const pubsub = create(components)
     limitRequests(pubsub)
     spreadMessages(pubsub)
+    options.gossipOnLinks?.attach(pubsub)
     if (options.isSilent !== undefined) skipPeers(pubsub, options.isSilent)
     return pubsub
   }

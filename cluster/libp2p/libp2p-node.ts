@@ -17,7 +17,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { MEMBER_ADDRESSES_MAX, MEMBERS_MAX } from '../resource-limits.ts'
-import { createGossipsub } from './gossipsub.ts'
+import { createGossipsub, type GossipOptions } from './gossipsub.ts'
 import { SharedPort } from './link/shared-port.ts'
 import {
   INBOUND_UPGRADE_TIMEOUT_MS,
@@ -38,17 +38,12 @@ interface ListenAddresses {
 
 export type Libp2pNode = Libp2p<{ pubsub: PubSub<GossipsubEvents>; listening: ListenAddresses }>
 
-export interface CreateLibp2pOptions {
+export interface CreateLibp2pOptions extends GossipOptions {
   readonly privateKey: PrivateKey
   /** The only pre-shared key, or keys that may change. */
   readonly preSharedKey: Uint8Array | AcceptedKeys | undefined
   readonly listen: readonly string[]
-  readonly topic: string
-  readonly fanout: number
-  readonly gossipIntervalMs: number
   readonly isAllowed: (peer: NodeId) => boolean
-  /** Gossip is not sent to these peers. */
-  readonly isSilent?: (peer: string) => boolean
   /** Called for each peer that has connected to this node, before `isAllowed`. */
   readonly onAccepted?: (peer: NodeId) => void
   /** Accepts sockets that are not for libp2p on libp2p's port. */

@@ -25,6 +25,7 @@ import { Seeds } from './discovery/seeds.ts'
 import { asError, errorCodeOf, type OnFault } from './fault.ts'
 import { createLibp2pNode, type Libp2pNode } from './libp2p-node.ts'
 import { DirectLinks } from './link/direct-links.ts'
+import { GossipOnLinks } from './link/gossip-on-links.ts'
 import { GossipOverlay } from './link/gossip-overlay.ts'
 import { Links } from './link/links.ts'
 import { SharedPort } from './link/shared-port.ts'
@@ -141,6 +142,7 @@ export async function createLibp2pTransport(
   const sharedPort = new SharedPort()
   const silentPeers = new SilentPeers(options.gossipIntervalMs)
   const duplicateIdentity = new DuplicateIdentity(self)
+  const gossipOnLinks = new GossipOnLinks(options.topic)
   const node = await createLibp2pNode({
     privateKey,
     preSharedKey: keys,
@@ -152,9 +154,21 @@ export async function createLibp2pTransport(
     onAccepted: (peer) => duplicateIdentity.onAccepted(peer),
     sharedPort,
     isSilent: (peer) => silentPeers.isSilent(peer),
+    gossipOnLinks,
   })
   const adapter = new Libp2pAdapter(
-    { node, sharedPort, silentPeers, self, keys, isAllowed, blocklist, duplicateIdentity, onFault },
+    {
+      node,
+      sharedPort,
+      silentPeers,
+      gossipOnLinks,
+      self,
+      keys,
+      isAllowed,
+      blocklist,
+      duplicateIdentity,
+      onFault,
+    },
     { ...options, privateKey, announce, seeds },
   )
   await adapter.start().catch((thrown) => {
@@ -178,6 +192,7 @@ interface AdapterDependencies {
   readonly node: Libp2pNode
   readonly sharedPort: SharedPort
   readonly silentPeers: SilentPeers
+  readonly gossipOnLinks: GossipOnLinks
   readonly self: NodeId
   readonly keys: AcceptedKeys
   readonly isAllowed: (peer: NodeId) => boolean
@@ -239,12 +254,14 @@ class Libp2pAdapter implements Libp2pTransport {
         events: {
           onLinkUp: (peer, version) => this.#onLinkUp(peer, version),
           onFrame: (peer, frame) => this.#notify((listener) => listener.onFrame(peer, frame)),
+          onGossipFrame: (peer, frame) => dependencies.gossipOnLinks.onFrame(peer, frame),
           onOversizedFrame: (peer) => this.#notify((listener) => listener.onOversizedFrame?.(peer)),
           onLinkDown: (peer, isClosedByPeer) => this.#onLinkDown(peer, isClosedByPeer),
           onConnectionClosed: () => this.#overlay.onChange(),
         },
       },
     )
+    dependencies.gossipOnLinks.send = (peer, frame) => this.#links.sendGossip(peer, frame)
     silentPeers.judge = (peer) => this.#listener?.isSilent?.(peer)
     this.#directLinks = new DirectLinks(
       {

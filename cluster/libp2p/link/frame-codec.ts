@@ -1,9 +1,9 @@
 /**
  * Frames on a byte stream: a 4-byte big-endian length, followed by that many bytes.
  *
- * The length is checked before any byte of the frame is stored, and the bytes are copied once, into
- * a buffer of the exact size. A peer can therefore occupy at most one frame of memory, however it
- * splits its data.
+ * The length is checked before any byte of the frame is stored. A frame that arrives in pieces is
+ * copied once, into a buffer of the exact size. A peer can therefore occupy at most one frame of
+ * memory, however it splits its data.
  */
 
 const FRAME_HEADER_BYTES = 4
@@ -14,6 +14,11 @@ const FRAME_HEADER_BYTES = 4
  */
 const KEEPALIVE_LENGTH = 0x8000_0000
 export const KEEPALIVE = Uint8Array.of(0x80, 0, 0, 0)
+
+/** A frame contains a message of Weir's protocol, or one of gossipsub: see `GossipOnLinks`. */
+export type FrameKind = 'message' | 'gossip'
+/** Added to the length of a frame of the kind `gossip`. */
+const GOSSIP_FLAG = 0x4000_0000
 
 export class OversizeFrameError extends Error {
   override readonly name = 'OversizeFrameError'
@@ -26,22 +31,25 @@ export class OversizeFrameError extends Error {
 }
 
 /** Returns a copy of the frame with its header. The caller may reuse its buffer immediately. */
-export function encodeFrame(frame: Uint8Array): Uint8Array {
+export function encodeFrame(frame: Uint8Array, kind?: FrameKind): Uint8Array {
   // Small buffers come from a pool. A new array with memory of its own takes several times as long.
   const encoded = Buffer.allocUnsafe(FRAME_HEADER_BYTES + frame.byteLength)
-  encoded.writeUInt32BE(frame.byteLength)
+  encoded.writeUInt32BE(frame.byteLength + (kind === 'gossip' ? GOSSIP_FLAG : 0))
   encoded.set(frame, FRAME_HEADER_BYTES)
-  return asPlainBytes(encoded)
+  return encoded
 }
 
 /** `slice` of a `Buffer` would not copy. */
-function asPlainBytes({ buffer, byteOffset, length }: Buffer): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, length)
+function plainBytes(bytes: Uint8Array, start: number, length: number): Uint8Array {
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, length)
 }
 
 export class FrameDecoder {
+  /** The kind of the frame that `decode` has given last. */
+  kind: FrameKind = 'message'
   readonly #bytesMax: number
-  readonly #header = Buffer.alloc(FRAME_HEADER_BYTES)
+  #header = 0
+  /** A frame that is not complete yet. */
   #frame: Uint8Array | undefined
   /** Received bytes of the header, or of the frame once its header is complete. */
   #receivedBytes = 0
@@ -51,36 +59,45 @@ export class FrameDecoder {
   }
 
   /**
-   * The frames that `chunk` completes, in order. Throws `OversizeFrameError`; the stream cannot be
-   * used afterwards.
+   * The frames that `chunk` completes, in order. They may share its memory. Throws
+   * `OversizeFrameError`; the stream cannot be used afterwards.
    */
   *decode(chunk: Uint8Array): Generator<Uint8Array> {
-    let at = 0
-    while (at < chunk.byteLength) {
-      const target = this.#frame ?? this.#header
-      const taken = chunk.subarray(at, at + target.byteLength - this.#receivedBytes)
-      target.set(taken, this.#receivedBytes)
-      this.#receivedBytes += taken.byteLength
-      at += taken.byteLength
-      if (this.#receivedBytes < target.byteLength) return
-      if (this.#frame === undefined) this.#startFrame()
-      else yield* this.#completeFrame(this.#frame)
-      // An empty frame is complete with its header. There may be no further byte to trigger it.
-      if (this.#frame?.byteLength === 0) yield* this.#completeFrame(this.#frame)
+    const end = chunk.byteLength
+    for (let at = 0; at < end; ) {
+      const frame = this.#frame
+      if (frame !== undefined) {
+        const bytes = Math.min(end - at, frame.byteLength - this.#receivedBytes)
+        frame.set(plainBytes(chunk, at, bytes), this.#receivedBytes)
+        at += bytes
+        this.#receivedBytes += bytes
+        if (this.#receivedBytes < frame.byteLength) return
+        this.#frame = undefined
+        this.#receivedBytes = 0
+        yield frame
+        continue
+      }
+      const bytes = this.#readHeader(chunk[at++] as number)
+      if (bytes === undefined) continue
+      if (bytes > end - at) this.#frame = plainBytes(Buffer.allocUnsafe(bytes), 0, bytes)
+      else {
+        at += bytes
+        yield plainBytes(chunk, at - bytes, bytes)
+      }
     }
   }
 
-  #startFrame(): void {
+  /** Returns the length of the frame if this byte completes its header. */
+  #readHeader(byte: number): number | undefined {
+    this.#header = (this.#header << 8) | byte
+    if (++this.#receivedBytes < FRAME_HEADER_BYTES) return undefined
     this.#receivedBytes = 0
-    const bytes = this.#header.readUInt32BE()
-    if (bytes === KEEPALIVE_LENGTH) return
-    if (bytes > this.#bytesMax) throw new OversizeFrameError(bytes, this.#bytesMax)
-    this.#frame = asPlainBytes(Buffer.allocUnsafe(bytes))
-  }
-
-  *#completeFrame(frame: Uint8Array): Generator<Uint8Array> {
-    this.#frame = undefined
-    this.#receivedBytes = 0
-    yield frame
+    const header = this.#header >>> 0
+    if (header === KEEPALIVE_LENGTH) return undefined
+    const isGossip = header >= GOSSIP_FLAG && header <= GOSSIP_FLAG + this.#bytesMax
+    this.kind = isGossip ? 'gossip' : 'message'
+    if (isGossip) return header - GOSSIP_FLAG
+    if (header > this.#bytesMax) throw new OversizeFrameError(header, this.#bytesMax)
+    return header
   }
 }

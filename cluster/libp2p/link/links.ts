@@ -26,6 +26,7 @@ import type { SilentPeers } from './silent-peers.ts'
 export interface LinkListener {
   onLinkUp(peer: NodeId, protocolVersion: number): void
   onFrame(peer: NodeId, frame: Uint8Array): void
+  onGossipFrame(peer: NodeId, frame: Uint8Array): void
   onOversizedFrame(peer: NodeId): void
   onLinkDown(peer: NodeId, isClosedByPeer: boolean): void
   onConnectionClosed(): void
@@ -197,6 +198,12 @@ export class Links {
     return this.#channels.get(peer)?.send(frame) ?? false
   }
 
+  /** Returns false unless the link is a socket with room: gossip must not delay checks or end a link. */
+  sendGossip(peer: NodeId, frame: Uint8Array): boolean {
+    const channel = this.#channels.get(peer)
+    return channel instanceof PeerSocket && !this.isCongested(peer) && channel.send(frame, 'gossip')
+  }
+
   isCongested(peer: NodeId): boolean {
     return (this.#channels.get(peer)?.queuedBytes ?? 0) > CONGESTED_BYTES
   }
@@ -310,7 +317,8 @@ export class Links {
     const onActivity = this.#silentPeers.add(peer)
     this.#listener.onLinkUp(peer, version)
     channel
-      .run((frame) => {
+      .run((frame, kind) => {
+        if (kind === 'gossip') return this.#listener.onGossipFrame(peer, frame)
         onActivity()
         this.#listener.onFrame(peer, frame)
       })

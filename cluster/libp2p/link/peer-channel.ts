@@ -1,5 +1,8 @@
 import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
+import type { FrameKind } from './frame-codec.ts'
 import type { Keepalive } from './keepalive.ts'
+
+export type OnFrame = (frame: Uint8Array, kind: FrameKind) => void
 
 /** Carries the frames between two peers: complete and in order, until it ends. */
 export interface PeerChannel {
@@ -7,12 +10,12 @@ export interface PeerChannel {
   readonly queuedBytes: number
   readonly keepalive: Keepalive
   /** Queues a copy of the frame. Returns false if the channel is closed; then nothing is sent. */
-  send(frame: Uint8Array): boolean
+  send(frame: Uint8Array, kind?: FrameKind): boolean
   /**
    * Transfers frames until the peer ends the channel or `abort` is called. Resolves to the error if
    * one was the reason. `onFrame` is never called after that, nor after `abort`.
    */
-  run(onFrame: (frame: Uint8Array) => void): Promise<Error | undefined>
+  run(onFrame: OnFrame): Promise<Error | undefined>
   /**
    * Sends the queued frames, signals the end, and waits for the peer to end the channel as well.
    * The peer has then read everything.

@@ -1,9 +1,9 @@
 import type { Duplex } from 'node:stream'
 import { FRAME_BYTES_MAX } from '../../resource-limits.ts'
 import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
-import { encodeFrame, FrameDecoder, KEEPALIVE } from './frame-codec.ts'
+import { encodeFrame, FrameDecoder, type FrameKind, KEEPALIVE } from './frame-codec.ts'
 import { Keepalive, type KeepaliveMode } from './keepalive.ts'
-import { type PeerChannel, SendQueueFullError } from './peer-channel.ts'
+import { type OnFrame, type PeerChannel, SendQueueFullError } from './peer-channel.ts'
 
 const NO_FRAMES: Iterable<Uint8Array> = []
 
@@ -15,7 +15,7 @@ export class PeerSocket implements PeerChannel {
   readonly #decoder = new FrameDecoder(FRAME_BYTES_MAX)
   /** Frames that were read but not delivered yet. */
   #undeliveredFrames = NO_FRAMES[Symbol.iterator]()
-  #onFrame: (frame: Uint8Array) => void = () => undefined
+  #onFrame: OnFrame = () => undefined
   #failure: Error | undefined
   #isOpen = true
   #isCorked = false
@@ -42,8 +42,8 @@ export class PeerSocket implements PeerChannel {
     return this.#socket.writableLength
   }
 
-  send(frame: Uint8Array): boolean {
-    return this.#write(encodeFrame(frame))
+  send(frame: Uint8Array, kind?: FrameKind): boolean {
+    return this.#write(encodeFrame(frame, kind))
   }
 
   #write(encoded: Uint8Array): boolean {
@@ -59,7 +59,7 @@ export class PeerSocket implements PeerChannel {
     return true
   }
 
-  async run(onFrame: (frame: Uint8Array) => void): Promise<Error | undefined> {
+  async run(onFrame: OnFrame): Promise<Error | undefined> {
     this.#onFrame = onFrame
     this.#socket.on('data', (chunk) => {
       this.keepalive.onReceived()
@@ -98,7 +98,7 @@ export class PeerSocket implements PeerChannel {
         const { done, value } = this.#undeliveredFrames.next()
         if (done) return
         this.keepalive.onFrame()
-        this.#onFrame(value)
+        this.#onFrame(value, this.#decoder.kind)
       }
     } catch (error) {
       this.abort(error as Error)

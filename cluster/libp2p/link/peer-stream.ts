@@ -2,9 +2,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { FRAME_BYTES_MAX } from '../../resource-limits.ts'
 import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
-import { encodeFrame, FrameDecoder, KEEPALIVE } from './frame-codec.ts'
+import { encodeFrame, FrameDecoder, type FrameKind, KEEPALIVE } from './frame-codec.ts'
 import { Keepalive } from './keepalive.ts'
-import { type PeerChannel, SendQueueFullError } from './peer-channel.ts'
+import { type OnFrame, type PeerChannel, SendQueueFullError } from './peer-channel.ts'
 
 /**
  * The long-lived libp2p stream between two peers, as ordered complete frames.
@@ -37,8 +37,8 @@ export class PeerStream implements PeerChannel {
     return this.#queuedBytes
   }
 
-  send(frame: Uint8Array): boolean {
-    return this.#write(encodeFrame(frame))
+  send(frame: Uint8Array, kind?: FrameKind): boolean {
+    return this.#write(encodeFrame(frame, kind))
   }
 
   #write(encoded: Uint8Array): boolean {
@@ -55,7 +55,7 @@ export class PeerStream implements PeerChannel {
     return true
   }
 
-  run(onFrame: (frame: Uint8Array) => void): Promise<Error | undefined> {
+  run(onFrame: OnFrame): Promise<Error | undefined> {
     this.#stream.sink(this.#batches()).catch((error) => this.#terminate(error))
     this.#ended = this.#read(onFrame)
     return this.#ended
@@ -84,14 +84,14 @@ export class PeerStream implements PeerChannel {
     this.#stream.abort(this.#failure ?? new Error('the stream has ended'))
   }
 
-  async #read(onFrame: (frame: Uint8Array) => void): Promise<Error | undefined> {
+  async #read(onFrame: OnFrame): Promise<Error | undefined> {
     const decoder = new FrameDecoder(FRAME_BYTES_MAX)
     try {
       for await (const chunk of this.#stream.source) {
         this.keepalive.onReceived()
         for (const frame of decoder.decode(chunk.subarray())) {
           if (!this.#isOpen) return this.#failure
-          onFrame(frame)
+          onFrame(frame, decoder.kind)
           if (this.#pauseMs > 0) await this.#waitForPause()
         }
       }

@@ -14,7 +14,7 @@ describe('frames on a byte stream', () => {
     const cuts = fc.infiniteStream(fc.nat({ max: 400 }))
     fc.assert(
       fc.property(frames, cuts, (sent, sizes) => {
-        const bytes = Buffer.concat(sent.map(encodeFrame))
+        const bytes = Buffer.concat(sent.map((frame) => encodeFrame(frame)))
         const decoder = new FrameDecoder(BYTES_MAX)
         const received: Uint8Array[] = []
         for (let at = 0; at < bytes.byteLength; ) {
@@ -29,6 +29,15 @@ describe('frames on a byte stream', () => {
 
   test('have a big-endian length prefix', () => {
     expect([...encodeFrame(new Uint8Array(258))].slice(0, 5)).toEqual([0, 0, 1, 2, 0])
+  })
+
+  test('keep their kind, and gossip has the same limit', () => {
+    const kinds = ['gossip', 'message', 'gossip'] as const
+    const bytes = Buffer.concat(kinds.map((kind) => encodeFrame(new Uint8Array(BYTES_MAX), kind)))
+    const decoder = new FrameDecoder(BYTES_MAX)
+    expect(Array.from(decoder.decode(bytes), () => decoder.kind)).toEqual(kinds)
+    const large = encodeFrame(new Uint8Array(BYTES_MAX + 1), 'gossip')
+    expect(() => [...decoder.decode(large)]).toThrow(OversizeFrameError)
   })
 
   test('above the limit are an error as soon as the length is known', () => {
