@@ -52,8 +52,8 @@ export class Outbox {
     this.#completedChecks.push(check)
   }
 
-  emit(...events: ClusterEvent[]): void {
-    this.#events.push(...events)
+  emit(event: ClusterEvent): void {
+    this.#events.push(event)
   }
 
   takeEffects(): Effects {

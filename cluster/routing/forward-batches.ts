@@ -18,7 +18,6 @@ interface Batch {
   rules: string[]
   /** The sum of the lengths of `rules`. */
   ruleNamesLength: number
-  checkedKeys: KeyRef[]
   /** The accounts of `checks`, and the limits in the usage of `decisions`. Each has the room of a check. */
   accounts: number
   usages: number
@@ -44,13 +43,12 @@ export class ForwardBatches {
 
   addCheck(peer: NodeId, check: ForwardedCheck, nowMs: number): void {
     const batch = this.#batchFor(peer)
-    const { checks, rules, checkedKeys } = batch
+    const { checks, rules } = batch
     checks.push(check)
     if (!rules.includes(check.rule)) {
       rules.push(check.rule)
       batch.ruleNamesLength += check.rule.length
     }
-    checkedKeys.push(check)
     if (check.account !== undefined) batch.accounts += 1
     const isFull =
       checks.length + batch.accounts >= FRAME_CHECKS_MAX ||
@@ -86,17 +84,12 @@ export class ForwardBatches {
   }
 
   #sendChecks(peer: NodeId, batch: Batch, nowMs: number): void {
-    const { checks, checkedKeys } = batch
-    const counts = this.#state.countsOf(
-      distinctKeys(checkedKeys),
-      { type: 'all', except: peer },
-      nowMs,
-    )
+    const { checks } = batch
+    const counts = this.#state.countsOf(distinctKeys(checks), { type: 'all', except: peer }, nowMs)
     this.#outbox.send(peer, { type: 'forward', sentMs: nowMs, view: this.view, checks, counts })
     batch.checks = []
     batch.rules = []
     batch.ruleNamesLength = 0
-    batch.checkedKeys = []
     batch.accounts = 0
   }
 
@@ -116,7 +109,6 @@ export class ForwardBatches {
         checks: [],
         rules: [],
         ruleNamesLength: 0,
-        checkedKeys: [],
         accounts: 0,
         usages: 0,
         decisions: [],
@@ -129,13 +121,16 @@ export class ForwardBatches {
 }
 
 /**
- * Removes duplicates, so that a hundred checks of a hot key carry its counts once. Compares 53 bits
- * of the hash, as many as a number holds. Keys that are equal in these bits, and equal keys of two
- * rules, count as duplicates: the counts of one of them are missing from this frame.
+ * Removes duplicates, so that a hundred checks of a hot key carry its counts once. It remembers one key
+ * for each of its slots. So a duplicate may stay, which only costs bytes.
  */
 function distinctKeys(keys: readonly KeyRef[]): readonly KeyRef[] {
   if (keys.length === 1) return keys
-  const seen = new Map<number, KeyRef>()
-  for (const key of keys) seen.set(key.hashHi * 2 ** 21 + (key.hashLo >>> 11), key)
-  return [...seen.values()]
+  const slots = new Array<KeyRef | undefined>(2 * keys.length)
+  return keys.filter((key) => {
+    const slot = (key.hashLo >>> 1) % slots.length
+    const seen = slots[slot]
+    slots[slot] = key
+    return seen?.hashLo !== key.hashLo || seen.hashHi !== key.hashHi || seen.rule !== key.rule
+  })
 }

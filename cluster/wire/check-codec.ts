@@ -107,11 +107,31 @@ export function decodeDecision(item: FrameReader): ForwardedDecision {
   }
 }
 
+/** Whether the check needs one of the optional fields at the end of a frame. Most need none. */
+export function hasOptions(check: ForwardedCheck): boolean {
+  const { requestedLeaseTokens, trace, modifiers, isSettlement, validForMs, account } = check
+  const option = requestedLeaseTokens ?? trace ?? modifiers ?? isSettlement ?? validForMs ?? account
+  return option !== undefined
+}
+
+/** The optional fields at the end of a frame, up to the last one that is not empty. */
+export function encodeCheckOptions(checks: readonly ForwardedCheck[]): unknown[] {
+  const fields = [
+    encodeLeaseRequests(checks),
+    encodeTraces(checks),
+    encodeModifiers(checks),
+    encodeSettlements(checks),
+    encodeExpiries(checks),
+    encodeAccounts(checks),
+  ]
+  return fields.slice(0, fields.findLastIndex((field) => field.length > 0) + 1)
+}
+
 /**
  * The requested leases: the index of the check and the number of tokens. Empty for rules without
  * leases, so that their frames stay readable for versions that do not know leases.
  */
-export function encodeLeaseRequests(checks: readonly ForwardedCheck[]): number[] {
+function encodeLeaseRequests(checks: readonly ForwardedCheck[]): number[] {
   const flat: number[] = []
   checks.forEach(({ requestedLeaseTokens }, at) => {
     if (requestedLeaseTokens !== undefined) flat.push(at, requestedLeaseTokens)
@@ -123,7 +143,7 @@ export function encodeLeaseRequests(checks: readonly ForwardedCheck[]): number[]
  * Three numbers for each check with modifiers: its index; `maxWaitMs` plus 1, or 0 without it; and
  * 1 for a low priority, else 0. For example, `[2, 501, 0]`: the third check may wait 500 ms.
  */
-export function encodeModifiers(checks: readonly ForwardedCheck[]): number[] {
+function encodeModifiers(checks: readonly ForwardedCheck[]): number[] {
   const flat: number[] = []
   checks.forEach(({ modifiers }, at) => {
     if (modifiers !== undefined)
@@ -133,7 +153,7 @@ export function encodeModifiers(checks: readonly ForwardedCheck[]): number[] {
 }
 
 /** The indexes of the checks that settle a reservation. */
-export function encodeSettlements(checks: readonly ForwardedCheck[]): number[] {
+function encodeSettlements(checks: readonly ForwardedCheck[]): number[] {
   const flat: number[] = []
   checks.forEach(({ isSettlement }, at) => {
     if (isSettlement) flat.push(at)
@@ -142,7 +162,7 @@ export function encodeSettlements(checks: readonly ForwardedCheck[]): number[] {
 }
 
 /** The index and `validForMs` of each check that expires. */
-export function encodeExpiries(checks: readonly ForwardedCheck[]): number[] {
+function encodeExpiries(checks: readonly ForwardedCheck[]): number[] {
   const flat: number[] = []
   checks.forEach(({ validForMs }, at) => {
     if (validForMs !== undefined) flat.push(at, validForMs)
@@ -151,7 +171,7 @@ export function encodeExpiries(checks: readonly ForwardedCheck[]): number[] {
 }
 
 /** Three numbers for each check with an account: its index, its billing day or 0, and its `usage`. */
-export function encodeAccounts(checks: readonly ForwardedCheck[]): number[] {
+function encodeAccounts(checks: readonly ForwardedCheck[]): number[] {
   const flat: number[] = []
   checks.forEach(({ account }, at) => {
     if (account !== undefined)
@@ -162,6 +182,7 @@ export function encodeAccounts(checks: readonly ForwardedCheck[]): number[] {
 
 /** Adds the optional fields at the end of the frame to the checks. */
 export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[]): ForwardedCheck[] {
+  if (frame.isAtEnd) return checks
   const requests = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeLeaseRequest))
   for (const { at, tokens } of requests ?? []) {
     checks[at] = { ...itemAt(checks, at), requestedLeaseTokens: tokens }
@@ -182,7 +203,7 @@ export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[])
 }
 
 /** The traced checks: the index of the check and its span. */
-export function encodeTraces(checks: readonly ForwardedCheck[]): unknown[] {
+function encodeTraces(checks: readonly ForwardedCheck[]): unknown[] {
   const traces: unknown[] = []
   checks.forEach(({ trace }, at) => {
     if (trace !== undefined && traces.length < FRAME_TRACES_MAX)
@@ -216,6 +237,7 @@ export function decodeDecisionOptions(
   frame: FrameReader,
   decisions: ForwardedDecision[],
 ): ForwardedDecision[] {
+  if (frame.isAtEnd) return decisions
   const leases = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeLease))
   for (const { at, lease } of leases ?? []) {
     decisions[at] = { ...itemAt(decisions, at), lease }

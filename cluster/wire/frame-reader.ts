@@ -17,6 +17,10 @@ export class FrameReader {
     this.#index = at
   }
 
+  get isAtEnd(): boolean {
+    return this.#index === this.#fields.length
+  }
+
   /** An integer in `[0, max]`. */
   uint(max: number = Number.MAX_SAFE_INTEGER): number {
     return asUint(this.#next(), max)
@@ -108,13 +112,13 @@ export class FrameReader {
 
   /** Reads an optional field. Undefined if the fields end here, or if the field is nil. */
   optional<Value>(read: (item: FrameReader) => Value): Value | undefined {
-    if (this.#index === this.#fields.length || this.skipIf(null)) return undefined
+    if (this.isAtEnd || this.skipIf(null)) return undefined
     return read(this)
   }
 
   /** Throws if there is another field. */
   assertEnd(): void {
-    if (this.#index !== this.#fields.length) throw new MalformedFrameError()
+    if (!this.isAtEnd) throw new MalformedFrameError()
   }
 
   #array(most: number): readonly unknown[] {

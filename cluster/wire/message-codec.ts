@@ -30,16 +30,12 @@ import {
   decodeCheckOptions,
   decodeDecision,
   decodeDecisionOptions,
-  encodeAccounts,
+  encodeCheckOptions,
   encodeChecks,
   encodeDecisions,
-  encodeExpiries,
-  encodeLeaseRequests,
   encodeLeases,
-  encodeModifiers,
-  encodeSettlements,
-  encodeTraces,
   encodeUsages,
+  hasOptions,
 } from './check-codec.ts'
 import {
   decodeCounts,
@@ -178,8 +174,8 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'reply': {
       const { view, decisions, counts } = message
       const head = [version, kind, view, encodeDecisions(decisions), encodeCounts(counts, sender)]
-      const [leases, usages] = [encodeLeases(decisions), encodeUsages(decisions)]
-      return usages.length > 0 ? [...head, leases, usages] : withOptionalField(head, leases)
+      if (decisions.every(({ lease, usage }) => (lease ?? usage) === undefined)) return head
+      return withOptionalField([...head, encodeLeases(decisions)], encodeUsages(decisions))
     }
     case 'digest': {
       const fields = [version, kind, message.round, message.blocks.map(encodeDigestBlock)]
@@ -249,19 +245,7 @@ function encodeForward(
 ): unknown[] {
   const { rules, flat } = encodeChecks(checks)
   const head = [version, kind, sentMs, view, rules, flat, encodeCounts(counts, sender)]
-  const leaseRequests = encodeLeaseRequests(checks)
-  const traces = encodeTraces(checks)
-  const modifiers = encodeModifiers(checks)
-  const settlements = encodeSettlements(checks)
-  const expiries = encodeExpiries(checks)
-  const accounts = encodeAccounts(checks)
-  if (accounts.length > 0)
-    return [...head, leaseRequests, traces, modifiers, settlements, expiries, accounts]
-  if (expiries.length > 0) return [...head, leaseRequests, traces, modifiers, settlements, expiries]
-  if (settlements.length > 0) return [...head, leaseRequests, traces, modifiers, settlements]
-  if (modifiers.length > 0) return [...head, leaseRequests, traces, modifiers]
-  if (traces.length > 0) return [...head, leaseRequests, traces]
-  return withOptionalField(head, leaseRequests)
+  return checks.some(hasOptions) ? [...head, ...encodeCheckOptions(checks)] : head
 }
 
 function decodeForward(frame: FrameReader, readCounts: (item: FrameReader) => Counts): Message {

@@ -42,6 +42,11 @@ export class CountsWriter {
   #actorNumbers: number[] = []
   #numbersWritten = 0
   #encodedBlocks = 0
+  /** The numbers of the row that is being added. The list is reused for each row. */
+  readonly #rowCounts: number[] = []
+  #rowLength = 0
+  /** The block of the last row. The next row of the same table usually belongs there, too. */
+  #last: { readonly store: KeyStore; readonly roles: Roles; readonly block: OpenBlock } | undefined
 
   constructor(actors: ActorTable, bounds: CountsMessageBounds, nowMs: number) {
     this.#actors = actors
@@ -57,18 +62,20 @@ export class CountsWriter {
   /** Adds one row's live counts from the slices of `sinceMs` on. Skips a row without counts. */
   addRow(store: KeyStore, row: number, sinceMs: number): void {
     if (store.table.actor(row) === ELSEWHERE) return
-    const counts: number[] = []
+    this.#rowLength = 0
     let hasAny = false
     for (let limit = 0; limit < store.limits.length; limit++) {
-      if (this.#appendCounts(store, limit, row, sinceMs, counts)) hasAny = true
+      if (this.#appendCounts(store, limit, row, sinceMs)) hasAny = true
     }
     if (!hasAny) return
-    const size = 3 + counts.length
+    const size = 3 + this.#rowLength
     const roles = rolesOfRow(store, row)
     if (this.#isFull(store, roles, size)) this.#finishMessage()
     const { entries } = this.#blockFor(store, roles)
-    entries.push(store.table.hi(row), store.table.lo(row), this.#actorIndex(row, store))
-    for (const count of counts) entries.push(count)
+    entries.push(store.table.hi(row))
+    entries.push(store.table.lo(row))
+    entries.push(this.#actorIndex(row, store))
+    for (let at = 0; at < this.#rowLength; at++) entries.push(this.#rowCounts[at] as number)
     this.#numbersWritten += size
   }
 
@@ -104,17 +111,25 @@ export class CountsWriter {
 
   /** Adds the counts of a key in the current and the previous slice. */
   addRecentRows(store: KeyStore, { hashHi, hashLo }: KeyRef, by: CountsAuthor): void {
+    const { table } = store
+    const key = table.find(hashHi, hashLo)
+    if (key === NO_ROW) return
+    // Usually only the receiver has counted the key.
+    const isSingleRow = table.next(key) === NO_ROW
+    if (isSingleRow && by.type === 'all' && this.#nodeOf(store, key) === by.except) return
     let sliceMs = 0
     for (const limit of store.limits) sliceMs = Math.max(sliceMs, limit.sliceMs)
-    const key = store.table.find(hashHi, hashLo)
     if (by.type === 'self') {
       this.addOwnRows(store, key, this.#nowMs - sliceMs)
       return
     }
     for (const row of creditRowsFirst(store, key)) {
-      const { node } = this.#actors.get(store.table.actor(row))
-      if (node !== by.except) this.addRow(store, row, this.#nowMs - sliceMs)
+      if (this.#nodeOf(store, row) !== by.except) this.addRow(store, row, this.#nowMs - sliceMs)
     }
+  }
+
+  #nodeOf({ table }: KeyStore, row: number): NodeId {
+    return this.#actors.get(table.actor(row)).node
   }
 
   finish(): Counts[] {
@@ -127,13 +142,7 @@ export class CountsWriter {
    * whether there is any. A row must fit into one message; if it has too many slices, only the
    * newest are sent.
    */
-  #appendCounts(
-    store: KeyStore,
-    limit: number,
-    row: number,
-    sinceMs: number,
-    output: number[],
-  ): boolean {
+  #appendCounts(store: KeyStore, limit: number, row: number, sinceMs: number): boolean {
     const counters = store.counters[limit] as SlicedCounters
     const current = sliceAt(counters.slicing, this.#nowMs)
     const base = oldestLive(counters.slicing, current)
@@ -142,13 +151,15 @@ export class CountsWriter {
     while (first <= current && counters.count(row, first) === 0) first += 1
     let last = current
     while (last > first && counters.count(row, last) === 0) last -= 1
-    if (first > last) {
-      output.push(0, 0)
-      return false
-    }
-    output.push(first - base, last - first + 1)
-    for (let slice = first; slice <= last; slice++) output.push(counters.count(row, slice))
-    return true
+    const hasAny = first <= last
+    this.#append(hasAny ? first - base : 0)
+    this.#append(hasAny ? last - first + 1 : 0)
+    for (let slice = first; slice <= last; slice++) this.#append(counters.count(row, slice))
+    return hasAny
+  }
+
+  #append(value: number): void {
+    this.#rowCounts[this.#rowLength++] = value
   }
 
   #isFull(store: KeyStore, roles: Roles, size: number): boolean {
@@ -171,8 +182,14 @@ export class CountsWriter {
   }
 
   #blockFor(store: KeyStore, roles: Roles): OpenBlock {
-    const known = this.#findBlock(store, roles)
-    if (known !== undefined) return known
+    if (this.#last?.store !== store || this.#last.roles !== roles) {
+      const block = this.#findBlock(store, roles) ?? this.#addBlock(store, roles)
+      this.#last = { store, roles, block }
+    }
+    return this.#last.block
+  }
+
+  #addBlock(store: KeyStore, roles: Roles): OpenBlock {
     const block: OpenBlock = {
       rule: store.tableName,
       sliceMs: store.limits.map((limit) => limit.sliceMs),
@@ -192,6 +209,8 @@ export class CountsWriter {
 
   #actorIndex(row: number, store: KeyStore): number {
     const actor = store.table.actor(row)
+    const last = this.#actorNumbers.length - 1
+    if (last >= 0 && this.#actorNumbers[last] === actor) return last
     const known = this.#actorNumbers.lastIndexOf(actor)
     if (known >= 0) return known
     this.#messageActors.push(this.#actors.get(actor))
@@ -202,6 +221,7 @@ export class CountsWriter {
     if (this.#blocks.length > 0)
       this.#messages.push({ actors: this.#messageActors, blocks: this.#blocks })
     this.#blocks = []
+    this.#last = undefined
     this.#encodedBlocks = 0
     this.#messageActors = []
     this.#actorNumbers = []
