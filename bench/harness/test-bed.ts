@@ -129,7 +129,7 @@ export class TestBed {
     const started = await startWeir<Announcement>(args, prefix, this.#program)
     const { announcement, process: child } = started
     this.#running.push(child)
-    child.stderr?.pipe(process.stderr)
+    child.stderr?.on('data', (chunk: Buffer) => process.stderr.write(chunk))
     return { ...announcement, url: announcement.http[0] as string }
   }
 

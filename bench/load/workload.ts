@@ -7,6 +7,8 @@ export const RULE = 'bench'
 export interface Limit {
   readonly perSecond: number
   readonly burst: number
+  /** A quota in addition to the rate. */
+  readonly perMonth?: number
   /** Whether every node decides by itself, and none waits for another. */
   readonly isLocal?: boolean
   /** Absent: busy keys get automatic leases. */
@@ -19,12 +21,14 @@ export interface Limit {
  */
 export const NEVER_REFUSED: Limit = { perSecond: 1_000, burst: 1_000 }
 
-export function rulesYaml({ perSecond, burst, isLocal = false, leases }: Limit): string {
+export function rulesYaml({ perSecond, burst, perMonth, isLocal = false, leases }: Limit): string {
+  const rate = Number.isInteger(perSecond) ? `${perSecond}/s` : `${Math.round(60 * perSecond)}/m`
+  const quota = perMonth === undefined ? '' : `, { rate: ${perMonth}/month }`
   return `version: 1
 rules:
   - name: ${RULE}
     decided_by: ${isLocal ? 'local' : 'owner'}
-    limits: [{ rate: ${perSecond}/s, burst: ${burst} }]
+    limits: [{ rate: ${rate}, burst: ${burst} }${quota}]
 ${leases === undefined ? '' : `    leases: ${leases}\n`}`
 }
 

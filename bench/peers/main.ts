@@ -15,6 +15,7 @@ import { findProgram, versionOf } from '../harness/program.ts'
 import { TestBed } from '../harness/test-bed.ts'
 import { type Accuracy, accuracyOf, KEYS, LIMIT, TIMES_THE_LIMIT } from './accuracy.ts'
 import { application } from './application/comparison.ts'
+import { typical } from './application/typical.ts'
 import { renderComparisonChart } from './chart.ts'
 import type { Comparison, ComparisonScale } from './comparison.ts'
 import type { Competitor } from './competitor.ts'
@@ -28,6 +29,7 @@ import { type CompetitorResult, tableOf } from './table.ts'
 
 /** Those with a table of their own. */
 const COMPARISONS: readonly Comparison[] = [
+  typical,
   application,
   gubernatorComparison,
   gateways,

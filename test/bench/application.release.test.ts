@@ -4,7 +4,14 @@ import { applicationTable, targetsTable } from '../../bench/peers/application/ta
 import type { ApplicationTurn } from '../../bench/processes/application.ts'
 
 function turn(applicationUs: number, serversUs: number, rest = {}): ApplicationTurn {
-  const usual = { checksPerSecond: 50_000, p50Us: 500, p99Us: 2_000, irregular: 0 }
+  const usual = {
+    checksPerSecond: 50_000,
+    p50Us: 500,
+    p99Us: 2_000,
+    checks: 1_000,
+    refused: 0,
+    irregular: 0,
+  }
   return { applicationUs, serversUs, ...usual, ...rest }
 }
 
@@ -22,7 +29,7 @@ test('the ratio to Redis is the median of the ratios of the rounds', () => {
   const redis = [turn(5, 5), turn(10, 10), turn(20, 20)]
   const list = [turn(4, 1), turn(20, 10), turn(10, 10)]
   expect(rowsOf(loads({ redis, list }))[1]).toBe(
-    '| 64 in flight | `weir/client`, list of nodes | 50,000 | 10 µs | 20 µs (0.50×) | 0.5 ms | 2 ms |',
+    '| 64 in flight | Weir, list of nodes | 50,000 | 10 µs | 20 µs (0.50×) | 0.5 ms | 2 ms |',
   )
 })
 

@@ -1,5 +1,4 @@
-import { cpuSeconds } from '../../harness/cpu-time.ts'
-import { findRedis, type RedisServer, startRedis } from '../../harness/redis-server.ts'
+import { type RedisServer, startRedis } from '../../harness/redis-server.ts'
 import type { TestBed } from '../../harness/test-bed.ts'
 import { KEYS } from '../../load/workload.ts'
 import { interleave, type Rounds } from '../../results/interleave.ts'
@@ -8,7 +7,7 @@ import type { Comparison } from '../comparison.ts'
 import { withRetry, withRetryOnTestBed } from '../retry.ts'
 import { type ApplicationFindings, LOADS, type LoadTurns } from './findings.ts'
 import { loopback, measureAddedRoundTripUs, type Network, startDelayedNetwork } from './network.ts'
-import { startRoutes } from './routes.ts'
+import { startRoutes, whyNoApplication } from './routes.ts'
 import { applicationTable, targetsTable } from './table.ts'
 
 /** With these, the 24 rows take four minutes. */
@@ -20,9 +19,8 @@ export const application: Comparison = {
   name: 'application',
   subject: 'checks of an application',
   async measure(scale) {
-    const redisFound = findRedis()
-    if (redisFound !== true) return redisFound
-    if (cpuSeconds(process.pid) === undefined) return 'this system does not tell processor times'
+    const reason = whyNoApplication()
+    if (reason !== undefined) return reason
     const rounds: Rounds = {
       rounds: Math.min(scale.rounds, ROUNDS_MAX),
       roundMs: scale.roundMs,

@@ -2,10 +2,10 @@ import type { ApplicationTurn, Load } from '../../processes/application.ts'
 
 /** The ways in which an application checks, with their titles, in the order of the table. */
 export const ROUTES = {
-  redis: 'ioredis, bucket in Lua',
-  list: '`weir/client`, list of nodes',
-  sidecar: '`weir/client`, sidecar',
-  embedded: 'node in the application',
+  redis: 'Redis',
+  list: 'Weir, list of nodes',
+  sidecar: 'Weir, sidecar',
+  embedded: 'Weir, in the application',
 } as const
 
 export const LOADS = {
@@ -28,6 +28,15 @@ export interface ApplicationFindings {
   readonly remote: LoadTurns
   /** What the relay adds to a round trip, measured without load. */
   readonly addedRoundTripUs: number
+}
+
+export type TypicalRoute = Exclude<RouteName, 'embedded'>
+
+/** The typical workload at one load, for a fleet of one size. */
+export interface TypicalFinding {
+  readonly nodes: number
+  readonly load: string
+  readonly turns: Pick<RouteTurns, TypicalRoute>
 }
 
 /** What the relay should add to a round trip. */

@@ -1,20 +1,29 @@
 import { join } from 'node:path'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
 import { waitUntilLinked } from '../../harness/cluster.ts'
+import { cpuSeconds } from '../../harness/cpu-time.ts'
 import { freePort } from '../../harness/program.ts'
-import type { RedisServer } from '../../harness/redis-server.ts'
+import { findRedis, type RedisServer } from '../../harness/redis-server.ts'
 import type { ServedNode, TestBed } from '../../harness/test-bed.ts'
 import { type Limit, rulesYaml } from '../../load/workload.ts'
 import type { ApplicationJob, ApplicationTurn, Limiter, Load } from '../../processes/application.ts'
 import type { RouteName } from './findings.ts'
 import type { Network } from './network.ts'
 
-/** Runs one turn in the application of a route. */
-export type Route = (load: Load, durationMs: number) => Promise<ApplicationTurn>
+/** Runs one turn in the application of a route. With `groups`, its keys are those of the typical workload. */
+export type Route = (load: Load, durationMs: number, groups?: number) => Promise<ApplicationTurn>
 
 const LIMIT: Limit = { perSecond: 100, burst: 150 }
 const NODES = 3
 const HOST = '127.0.0.1'
+
+/** Why this machine cannot measure an application, if it cannot. */
+export function whyNoApplication(): string | undefined {
+  const redisFound = findRedis()
+  if (redisFound !== true) return redisFound
+  const isTimeKnown = cpuSeconds(process.pid) !== undefined
+  return isTimeKnown ? undefined : 'this system does not tell processor times'
+}
 
 /** Starts the servers, and one application for each route. All may use both cores. */
 export async function startRoutes(
@@ -25,7 +34,7 @@ export async function startRoutes(
   const secretFile = join(stand.folder, 'secret.key')
   await writePreSharedKey(secretFile)
   const start = (limiter: Limiter, servers: readonly { pid: number }[]) =>
-    startApplication(stand, limiter, servers)
+    startApplication(stand, [limiter], servers)
 
   const { nodes } = await startNodes(stand, network, secretFile, NODES)
   await waitUntilLinked(nodes)
@@ -52,15 +61,15 @@ export async function startRoutes(
   }
 }
 
-async function startApplication(
+export async function startApplication(
   stand: TestBed,
-  limiter: Limiter,
+  limiters: readonly Limiter[],
   servers: readonly { pid: number }[],
 ): Promise<Route> {
   const application = stand.worker<ApplicationJob, ApplicationTurn>('application', 'both')
-  await application.ask({ limiter })
+  await application.ask({ limiters })
   const serverPids = servers.map(({ pid }) => pid)
-  return (load, durationMs) => application.ask({ load, durationMs, serverPids })
+  return (load, durationMs, groups) => application.ask({ load, durationMs, serverPids, groups })
 }
 
 /** Each node is on a machine of its own: its peers reach it only over the network. */

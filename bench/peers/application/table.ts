@@ -10,6 +10,8 @@ import {
   ROUTES,
   type RouteName,
   type RouteTurns,
+  type TypicalFinding,
+  type TypicalRoute,
 } from './findings.ts'
 
 type Metric = (turn: ApplicationTurn) => number
@@ -48,6 +50,27 @@ function routeCells(turns: RouteTurns, route: RouteName): string[] {
     millisecondsText(medianOf(p50Us)),
     millisecondsText(medianOf(p99Us)),
   ]
+}
+
+const sumOf = (turns: readonly ApplicationTurn[], metric: Metric) =>
+  turns.reduce((sum, turn) => sum + metric(turn), 0)
+
+export function typicalTable(findings: readonly TypicalFinding[]): string[] {
+  const rows = findings.flatMap(({ nodes, load, turns }) =>
+    (Object.keys(turns) as TypicalRoute[]).map((route) => {
+      const own = turns[route]
+      const refusedShare = sumOf(own, (turn) => turn.refused) / sumOf(own, (turn) => turn.checks)
+      return [
+        ...[`${nodes}`, load, ROUTES[route]],
+        `${numberText(median(own.map(allUs)))} ${ratioText(own.map(allUs), turns.redis.map(allUs))}`,
+        ...[p50Us, p99Us].map((metric) => numberText(median(own.map(metric)) / 1_000)),
+        (100 * refusedShare).toFixed(1),
+        countText(sumOf(own, (turn) => turn.irregular)),
+      ]
+    }),
+  )
+  const head = ['pods', 'load', 'route', 'processor time, µs', 'p50, ms', 'p99, ms']
+  return markdownTable([...head, 'refused, %', 'degraded or failed'], rows, 3)
 }
 
 const METRICS = {
