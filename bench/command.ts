@@ -1,31 +1,25 @@
-import { readFileSync, writeFileSync } from 'node:fs'
-import { readSection } from '../sim/command/output/markdown-section.ts'
 import { bundleFloor } from './floor/bundle-floor.ts'
 import { BackgroundLoad } from './harness/background-load.ts'
-import {
-  backgroundLoadText,
-  busyMachineWarning,
-  machineText,
-  reportHeading,
-} from './harness/machine.ts'
+import { backgroundLoadText, reportHeading } from './harness/machine.ts'
 import { parseArgumentsOrPrintUsage, parseBenchFlags } from './harness/parse-arguments.ts'
 import { TestBed } from './harness/test-bed.ts'
-import { jsonLine, type Result, summary, table, withTables } from './results/report.ts'
+import { Documents } from './results/documents.ts'
+import { jsonLine, type Result, summary, table, tablesOf } from './results/report.ts'
 import { type Benchmark, FULL, QUICK, type Row, type Scale, skipped } from './results/row.ts'
 
-const FLAGS = `[--only <row or subject>]... [--quick] [--json] [--floor] [--write <file>]
+const FLAGS = `[--only <row or subject>]... [--quick] [--json] [--floor] [--write]
 
   --only   measure these rows only; a subject stands for all its rows
   --quick  shorter rounds: some minutes in all, and less to rely on
   --json   the report on standard error, and one line of JSON on standard output
   --floor  measures the smallest program with Weir's packages instead: for weight and workers
-  --write  puts the tables of fleet or sizing between their marks in this Markdown file`
+  --write  puts the tables into the documents, if the machine was quiet. Without --only: all subjects with a table`
 
 interface BenchOptions {
   readonly scale: Scale
   readonly json: boolean
   readonly floor: boolean
-  readonly write: string | undefined
+  readonly write: boolean
   readonly rows: ReadonlySet<string>
 }
 
@@ -37,25 +31,21 @@ function parseOptions(
   const { only, quick, json, floor, write, help } = parseBenchFlags(args)
   if (help) return 'help'
   const all = benchmarks.flatMap(({ rows }) => rows.map((row) => row.name))
-  const rows = only.length === 0 ? all : only.flatMap((name) => metricsNamed(benchmarks, name, all))
-  if (write !== undefined) assertPlaces(benchmarks, write, rows)
+  const withTables = benchmarks.filter(({ rows }) => rows.some(({ mark }) => mark !== undefined))
+  const names = only.length > 0 ? only : (write ? withTables : benchmarks).map(({ name }) => name)
+  const rows = names.flatMap((name) => metricsNamed(benchmarks, name, all))
+  if (write) assertWritable(withTables, rows)
   return { scale: quick ? QUICK : FULL, json, floor, write, rows: new Set(rows) }
 }
 
-/**
- * Said before anything is measured. @throws Error if no row has a table, or the document no place
- * for one.
- */
-function assertPlaces(
-  benchmarks: readonly Benchmark[],
-  file: string,
-  names: readonly string[],
-): void {
-  const rows = benchmarks.flatMap((subject) => subject.rows)
-  const marks = rows.filter(({ name }) => names.includes(name)).flatMap(({ mark }) => mark ?? [])
-  if (marks.length === 0)
-    throw new Error('--write needs rows with a table: --only fleet or --only sizing')
-  for (const mark of marks) readSection(readFileSync(file, 'utf8'), mark)
+/** @throws Error if no row has a table, or the documents are from another machine. */
+function assertWritable(withTables: readonly Benchmark[], names: readonly string[]): void {
+  const rows = withTables.flatMap((subject) => subject.rows)
+  if (!rows.some(({ name, mark }) => mark !== undefined && names.includes(name))) {
+    const subjects = withTables.map(({ name }) => name).join(', ')
+    throw new Error(`--write needs a subject with a table: ${subjects}`)
+  }
+  new Documents().assertSameMachine()
 }
 
 function metricsNamed(
@@ -74,7 +64,7 @@ function metricsNamed(
 
 async function measure(
   benchmarks: readonly Benchmark[],
-  { scale, rows }: BenchOptions,
+  { scale, rows, write }: BenchOptions,
 ): Promise<Result[]> {
   const results: Result[] = []
   const isWanted = (row: Row) => rows.has(row.name)
@@ -82,17 +72,33 @@ async function measure(
     const wanted = subject.rows.filter(isWanted)
     if (wanted.length === 0) continue
     const startMs = performance.now()
+    const bystanders = new BackgroundLoad()
     const readings = await TestBed.with((stand) => subject.measure(stand, scale, isWanted))
     console.error(
       `measured ${subject.name} in ${Math.round((performance.now() - startMs) / 1_000)} s`,
     )
-    for (const row of wanted) {
+    const own = wanted.map((row): Result => {
       const reading = typeof readings === 'string' ? skipped(readings) : readings[row.name]
       if (reading === undefined) throw new Error(`${row.name} was not measured`)
-      results.push({ row, reading })
-    }
+      return { row, reading }
+    })
+    if (write) writeTables(subject.name, own, bystanders.share())
+    results.push(...own)
   }
   return results
+}
+
+/** A failure sets the exit code, and the other subjects are still measured. */
+function writeTables(name: string, results: readonly Result[], share: number | undefined): void {
+  try {
+    const tables = tablesOf(results)
+    const missing = results.find(({ row: { mark } }) => mark !== undefined && !(mark in tables))
+    if (missing !== undefined) throw new Error(`${missing.row.name} has no table to write`)
+    new Documents().write(tables, share)
+  } catch (error) {
+    console.error(`${name}: ${error instanceof Error ? error.message : error}`)
+    process.exitCode = 1
+  }
 }
 
 /** Measures the rows that the command line selects, and prints them. `script` is the name for npm. */
@@ -112,13 +118,8 @@ export async function runCommand(
   print(`${reportHeading(script, args, hasRounds ? wish.scale : undefined)}\n`)
   const bystanders = new BackgroundLoad()
   const results = await measure(benchmarks, wish)
-  const backgroundShare = bystanders.share()
-  const meanwhile = backgroundLoadText(backgroundShare)
+  const meanwhile = backgroundLoadText(bystanders.share())
+  for (const lines of Object.values(tablesOf(results))) print(`\n${lines.join('\n')}`)
   print(`\n${table(results)}\n\n${summary(results)}; meanwhile ${meanwhile}`)
   if (wish.json) console.log(jsonLine(results))
-  if (wish.write !== undefined) {
-    const about = [`${machineText()}.`, ...busyMachineWarning(backgroundShare)].join('\n')
-    const text = readFileSync(wish.write, 'utf8')
-    writeFileSync(wish.write, withTables(text, results, about))
-  }
 }

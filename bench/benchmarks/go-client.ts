@@ -7,8 +7,9 @@ import { freePort } from '../harness/program.ts'
 import { findRedis, startRedis } from '../harness/redis-server.ts'
 import type { TestBed } from '../harness/test-bed.ts'
 import { CONNECTIONS, KEYS, NEVER_REFUSED, RULE } from '../load/workload.ts'
-import { interleave, median, ratios } from '../results/interleave.ts'
-import { type Benchmark, createFigure, numberText, type Results, type Row } from '../results/row.ts'
+import { interleave, median, ratios, ratioText } from '../results/interleave.ts'
+import { markdownTable } from '../results/markdown-table.ts'
+import { type Benchmark, createFigure, type Figure, numberText, type Row } from '../results/row.ts'
 
 const root = dirname(createRequire(import.meta.url).resolve('weir/package.json'))
 
@@ -21,7 +22,7 @@ const ROWS = [CONNECTIONS, 1].map((inFlight): Row & { inFlight: number } => ({
   name: `go-${inFlight}`,
   measures: `a check from Go / with redis_rate and Redis, ${inFlight} at once: processor time of all processes`,
   unit: '×',
-  ...(inFlight > 1 && { target: { atMost: 1.2 } }),
+  ...(inFlight > 1 && { target: { atMost: 1.2 }, mark: 'go' }),
   inFlight,
 }))
 
@@ -35,7 +36,7 @@ interface Cost {
 export const goClient: Benchmark = {
   name: 'go',
   rows: ROWS,
-  async measure(stand, scale, wanted) {
+  async measure(stand, scale) {
     if (cpuSeconds(process.pid) === undefined) return 'this system has no processor times'
     const redisFound = findRedis()
     const built = redisFound === true ? build(stand) : redisFound
@@ -48,17 +49,26 @@ export const goClient: Benchmark = {
       ...[`-redis=127.0.0.1:${redis.port}`, `-rule=${RULE}`, `-keys=${KEYS}`],
       ...[`-per-second=${NEVER_REFUSED.perSecond}`, `-connections=${CONNECTIONS}`],
     ])
-    const results: Results = {}
-    for (const { name, inFlight } of ROWS.filter(wanted)) {
+    const figures: [name: string, Figure][] = []
+    const rows: string[][] = []
+    for (const { name, inFlight } of ROWS) {
       const url = `http://127.0.0.1:${port}/?inFlight=${inFlight}`
       const { Weir, Redis } = await interleave(scale, {
         Weir: (ms) => costOf(`${url}&limiter=weir&ms=${ms}`, application, node.pid),
         Redis: (ms) => costOf(`${url}&limiter=redis&ms=${ms}`, application, redis.pid),
       })
       const note = `Weir ${costText(Weir)}; redis_rate ${costText(Redis)}`
-      results[name] = createFigure(ratios(totals(Weir), totals(Redis)), note)
+      const [weir, redisRate] = [totals(Weir), totals(Redis)]
+      figures.push([name, createFigure(ratios(weir, redisRate), note)])
+      const weirText = `${numberText(median(weir))} ${ratioText(weir, redisRate)}`
+      rows.push([`${inFlight}`, weirText, numberText(median(redisRate))])
     }
-    return results
+    const table = markdownTable(
+      ['checks at once', 'Weir, µs', 'redis_rate with Redis, µs'],
+      rows,
+      0,
+    )
+    return Object.fromEntries(figures.map(([name, figure]) => [name, { ...figure, table }]))
   },
 }
 

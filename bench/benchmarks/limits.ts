@@ -3,14 +3,16 @@ import { postJson, startCluster } from '../harness/cluster.ts'
 import type { ServedNode } from '../harness/test-bed.ts'
 import { LatencyHistogram } from '../load/latency-histogram.ts'
 import { keyText, RULE } from '../load/workload.ts'
+import { markdownTable } from '../results/markdown-table.ts'
 import { type Benchmark, createFigure, numberText, type Results, type Row } from '../results/row.ts'
 
 const OF_KEY: Row = {
   name: 'limits-of-key',
   measures: 'POST /api/v1/rate-limits for a key, until all of five nodes answer by the new limit',
   unit: 'ms',
+  mark: 'limits',
 }
-const OF_RULE: Row = { ...OF_KEY, name: 'limits-of-rule', measures: 'the same for a rule' }
+const OF_RULE: Row = { name: 'limits-of-rule', measures: 'the same for a rule', unit: 'ms' }
 
 const CHANGES_PER_ROUND = 20
 /** Changes follow each other at any time between two gossip rounds. */
@@ -36,7 +38,13 @@ export const limits: Benchmark = {
       }
       const p99Ms = latencies.percentile(0.99) / 1_000
       const note = `p99 ${numberText(p99Ms)} ms of ${timesMs.length} changes`
-      results[row.name] = createFigure(timesMs, note)
+      const figure = createFigure(timesMs, note)
+      const table = markdownTable(
+        ['p50, ms', 'p99, ms'],
+        [[figure.median, p99Ms].map(numberText)],
+        0,
+      )
+      results[row.name] = { ...figure, table }
     }
     return results
   },

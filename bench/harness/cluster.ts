@@ -9,8 +9,6 @@ import type { ServedNode, TestBed } from './test-bed.ts'
 
 interface ClusterOptions {
   readonly limit?: Limit
-  /** The data listener of the first node. */
-  readonly listen?: string
   /** Further flags of each node. */
   readonly flags?: readonly string[]
 }
@@ -24,7 +22,7 @@ type NodesAt<Places> = { readonly [At in keyof Places]: ServedNode }
 export async function startCluster<const Places extends readonly Core[]>(
   stand: TestBed,
   places: Places,
-  { limit, listen = '127.0.0.1:0', flags = [] }: ClusterOptions = {},
+  { limit, flags = [] }: ClusterOptions = {},
 ): Promise<NodesAt<Places>> {
   // A stand may see several clusters, one after the other.
   const secret = join(await mkdtemp(join(stand.folder, 'cluster-')), 'secret.key')
@@ -33,7 +31,7 @@ export async function startCluster<const Places extends readonly Core[]>(
   for (const [number, core] of places.entries()) {
     const seeds = nodes.flatMap(({ peer }) => peer)
     const own = [
-      ...['--listen', number === 0 ? listen : '127.0.0.1:0', '--peer-listen', '127.0.0.1:0'],
+      ...['--listen', '127.0.0.1:0', '--peer-listen', '127.0.0.1:0'],
       ...['--secret-file', secret, ...(seeds.length > 0 ? ['--seeds', seeds.join(',')] : [])],
     ]
     nodes.push(await stand.node(`n${number + 1}`, core, [...own, ...flags], limit))

@@ -33,12 +33,6 @@ export function machineText(): string {
   return `${processors[0]?.model ?? 'unknown processor'}, ${processors.length} processors, ${Math.round(totalmem() / GIB)} GiB; ${platform()} ${arch()}; Node ${process.version}`
 }
 
-/** What a document says about the background load: nothing, unless it was too high. */
-export function busyMachineWarning(share: number | undefined): string[] {
-  const wasBusy = share !== undefined && share > BACKGROUND_SHARE_MAX
-  return wasBusy ? ['The machine was busy, so these figures are less reliable.'] : []
-}
-
 /** In words, how far the figures are to be relied on. */
 export function backgroundLoadText(share: number | undefined): string {
   if (share === undefined) return 'it is not known what other programs did'

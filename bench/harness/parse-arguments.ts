@@ -27,12 +27,15 @@ export function parseBenchFlags(args: readonly string[]) {
       quick: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
       floor: { type: 'boolean', default: false },
-      write: { type: 'string' },
+      write: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
     },
   })
-  if (values.floor && values.write !== undefined) {
+  if (values.floor && values.write) {
     throw new Error('--write is for the figures of Weir: leave out --floor or --write')
+  }
+  if (values.quick && values.write) {
+    throw new Error('--write is for complete measurements: leave out --quick or --write')
   }
   return values
 }

@@ -12,7 +12,7 @@ export interface Connection {
   close(): void
 }
 
-/** `bytes` are those of the answer, its head included; 0 if that is not known. */
+/** `bytes` are those of the answer, its head included. */
 export type Answered = (connection: Connection, tookMs: number, bytes: number) => void
 
 /** `url` is `http://host:port` or `unix:/path`, as nodes announce their listeners. */

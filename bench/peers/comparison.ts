@@ -16,10 +16,10 @@ export interface Comparison {
 export interface ComparisonResult {
   /** For JSON. */
   readonly findings: unknown
-  /** Describes the load. */
+  /** Describes the load. It is written at the markers `NAME-method`, beside the benchmarks. */
   readonly about: string
   /** Lines of Markdown. */
   readonly table: readonly string[]
-  /** A table of targets and verdicts. It is for contributors, so it is not written into the docs. */
-  readonly targets?: readonly string[]
+  /** Further tables, such as targets and verdicts. They follow `about`. */
+  readonly details?: readonly string[]
 }

@@ -1,6 +1,6 @@
 import type { Core } from '../harness/cores.ts'
 import type { TestBed } from '../harness/test-bed.ts'
-import type { Limit, Route } from '../load/workload.ts'
+import type { Limit } from '../load/workload.ts'
 
 /**
  * A limiter that a user would pick. All are asked the same, by the same bytes where they take them,
@@ -33,10 +33,7 @@ export interface Deployed {
   readonly instances: readonly Instance[]
   /** The process that all instances ask, if there is one. */
   readonly storePid?: number
-  /**
-   * In which ways the first instance is asked when it is about speed. Default: single checks with
-   * GET.
-   */
+  /** The sets of keys for which the speed of the first instance is measured. Default: one set. */
   ways?(): Promise<readonly RequestVariant[]>
 }
 
@@ -48,8 +45,5 @@ export interface Instance {
 export interface RequestVariant {
   readonly title: string
   readonly to: string
-  readonly route: Route
   readonly keys: readonly string[]
-  /** All instances, if `weir/client` asks them instead of plain sockets that ask `to`. */
-  readonly clientUrls?: readonly string[]
 }

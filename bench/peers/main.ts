@@ -1,23 +1,19 @@
-import { readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { readSection, replaceSection } from '../../sim/command/output/markdown-section.ts'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { bundleFloor } from '../floor/bundle-floor.ts'
 import { BackgroundLoad } from '../harness/background-load.ts'
 import { cores } from '../harness/cores.ts'
-import {
-  backgroundLoadText,
-  busyMachineWarning,
-  machineText,
-  reportHeading,
-} from '../harness/machine.ts'
+import { backgroundLoadText, reportHeading } from '../harness/machine.ts'
 import { parseArgumentsOrPrintUsage, parseBenchFlags } from '../harness/parse-arguments.ts'
 import { findProgram, versionOf } from '../harness/program.ts'
 import { TestBed } from '../harness/test-bed.ts'
+import { root } from '../harness/weir-process.ts'
+import { Documents, type Sections } from '../results/documents.ts'
 import { type Accuracy, accuracyOf, KEYS, LIMIT, TIMES_THE_LIMIT } from './accuracy.ts'
 import { application } from './application/comparison.ts'
 import { typical } from './application/typical.ts'
 import { renderComparisonChart } from './chart.ts'
-import type { Comparison, ComparisonScale } from './comparison.ts'
+import type { Comparison, ComparisonResult, ComparisonScale } from './comparison.ts'
 import type { Competitor } from './competitor.ts'
 import { COMPETITORS } from './competitors.ts'
 import { gateways } from './gateway/comparison.ts'
@@ -38,20 +34,18 @@ const COMPARISONS: readonly Comparison[] = [
 ]
 const COMPARISON_NAMES = COMPARISONS.map(({ name }) => name)
 
-/** The place of the main table in a document, and its picture beside the document. */
-const MARK = 'peers'
-const PICTURE = '../images/peers.svg'
-const TARGETS_FILE = 'bench/README.md'
+/** Stands for all of `COMPETITORS`: in `--only`, and at the place of their table. */
+const LIMITERS = 'limiters'
+const PICTURE = 'docs/images/peers.svg'
 
-const USAGE = `npm run bench:peers -- [--only <limiter>]... [--quick] [--json] [--floor] [--write <file>]
+const USAGE = `npm run bench:peers -- [--only <limiter>]... [--quick] [--json] [--floor] [--write]
 
-  --only   these limiters, and no others: ${COMPETITORS.map(({ name }) => name).join(', ')}.
+  --only   these limiters, and no others: ${COMPETITORS.map(({ name }) => name).join(', ')}; all of them: ${LIMITERS}.
            With tables of their own: ${COMPARISON_NAMES.join(', ')}
   --quick  shorter rounds: some minutes, and less to rely on
   --json   one line of JSON on standard output, everything else on standard error
   --floor  measures the smallest program with Weir's packages instead: for gubernator
-  --write  puts the table between its marks in this Markdown file, and the picture beside it; needs all limiters, or only tables of their own.
-           Targets go into ${TARGETS_FILE}`
+  --write  puts the tables into the documents, if the machine was quiet. Without --only: all that have a place there`
 
 /**
  * A turn is a second: the first moments after a rest are slow, and with so many contenders the
@@ -80,31 +74,39 @@ interface BenchOptions {
   readonly scale: ComparisonScale
   readonly json: boolean
   readonly floor: boolean
-  readonly write: string | undefined
+  readonly write: boolean
 }
 
 /** @throws Error that says what is wrong. */
 function parseOptions(args: readonly string[]): BenchOptions | 'help' {
   const { only, quick, json, floor, write, help } = parseBenchFlags(args)
   if (help) return 'help'
-  const hasAll = only.length === 0
-  if (write !== undefined) {
-    if (!hasAll && only.some((name) => !COMPARISON_NAMES.includes(name))) {
-      const names = COMPARISON_NAMES.join(' or ')
-      throw new Error(`--write needs all limiters: leave out --only, or use it with ${names}`)
-    }
-    // Throws before the measurement if the document has no place for a table.
-    const marks = hasAll ? [MARK, ...COMPARISON_NAMES] : only
-    for (const mark of marks) readSection(readFileSync(write, 'utf8'), mark)
-  }
-  const known = [...COMPETITORS.map(({ name }) => name), ...COMPARISON_NAMES]
+  const known = [...COMPETITORS.map(({ name }) => name), LIMITERS, ...COMPARISON_NAMES]
   const unknown = only.find((name) => !known.includes(name))
   if (unknown !== undefined) {
     throw new Error(`--only ${unknown}: there is no such limiter. There are: ${known.join(', ')}.`)
   }
-  const peers = COMPETITORS.filter(({ name }) => hasAll || only.includes(name))
-  const comparisons = COMPARISONS.filter(({ name }) => hasAll || only.includes(name))
+  const possible = write ? writableOf(known) : known
+  if (only.some((name) => !possible.includes(name))) {
+    throw new Error(`--write needs a table that a document has: ${possible.join(', ')}`)
+  }
+  const names = only.length > 0 ? only : possible
+  const peers = COMPETITORS.filter(({ name }) => names.includes(LIMITERS) || names.includes(name))
+  const comparisons = COMPARISONS.filter(({ name }) => names.includes(name))
   return { peers, comparisons, scale: quick ? QUICK : FULL, json, floor, write }
+}
+
+/** @throws Error if the documents are from another machine. */
+function writableOf(names: readonly string[]): string[] {
+  const documents = new Documents()
+  documents.assertSameMachine()
+  return names.filter((name) => documents.has(name))
+}
+
+/** There are many limiters, and they differ by large factors. */
+function limitersScale(scale: ComparisonScale): ComparisonScale {
+  const [rounds, warmUpMs] = [Math.min(scale.rounds, 5), Math.min(scale.warmUpMs, 5_000)]
+  return { ...scale, rounds, warmUpMs, times: 1 }
 }
 
 /**
@@ -142,17 +144,17 @@ function whyMissing(programs: Competitor['programs']): string | undefined {
   return found.find((one) => one !== true)
 }
 
-/** The machine, and the programs that are no packages of the lockfile. */
-function about({ peers, scale }: BenchOptions): string {
+/** The method, and the programs that are no packages of the lockfile. */
+function about(peers: readonly Competitor[], scale: ComparisonScale): string {
   const programs = new Map(peers.flatMap((peer) => peer.programs.map((it) => [it.name, it])))
   const versions = [...programs.values()].map(
     (it) => `${it.name} ${versionOf(it.name, it.versionFlag)}`,
   )
-  const { rounds, roundMs, times, durationMs } = scale
+  const { rounds, roundMs, durationMs } = scale
   return [
-    `${[machineText(), ...versions].join('; ')}.`,
-    `Speed: medians of ${rounds} interleaved rounds of ${roundMs / 1_000} s; latency at ${EQUAL_RATE.toLocaleString('en')} requests/s, a tenth of it for batches; ${cores().description}.`,
-    `Accuracy: ${LIMIT.perSecond}/s of each of ${KEYS} keys, ${TIMES_THE_LIMIT} times that offered for ${durationMs / 1_000} s, the kill in the middle; ${times === 1 ? 'once' : `medians of ${times} times, the most that failed`}.`,
+    ...(versions.length > 0 ? [`${versions.join('; ')}.`] : []),
+    `Speed: medians of ${rounds} interleaved rounds of ${roundMs / 1_000} s; latency at ${EQUAL_RATE.toLocaleString('en')} requests/s; ${cores().description}.`,
+    `Accuracy: ${LIMIT.perSecond}/s of each of ${KEYS} keys, ${TIMES_THE_LIMIT} times that offered for ${durationMs / 1_000} s, the kill in the middle; one run.`,
   ].join('\n')
 }
 
@@ -164,15 +166,10 @@ async function main(args: readonly string[]): Promise<void> {
   print(`${reportHeading('bench:peers', args, options.scale)}\n`)
   const failures: Failures = new Map()
   const compared = new Map<string, unknown>()
-  const compareAll = async (comparisons: readonly Comparison[]) => {
-    for (const comparison of comparisons) {
-      compared.set(comparison.name, await compare(comparison, options, failures, print))
-    }
+  for (const comparison of options.comparisons) {
+    compared.set(comparison.name, await compare(comparison, options, failures, print))
   }
-  // The table of the application comes first.
-  await compareAll(options.comparisons.filter((one) => one === application))
   const findings = options.peers.length > 0 ? await comparePeers(options, failures, print) : []
-  await compareAll(options.comparisons.filter((one) => one !== application))
   if (options.json) {
     const named = findings.map((finding) => ({ ...finding, peer: finding.peer.name }))
     console.log(JSON.stringify({ findings: named, ...Object.fromEntries(compared) }))
@@ -184,28 +181,26 @@ async function main(args: readonly string[]): Promise<void> {
 type Print = (text: string) => void
 
 async function comparePeers(
-  options: BenchOptions,
+  { peers, scale: fullScale, write }: BenchOptions,
   failures: Failures,
   print: Print,
 ): Promise<readonly CompetitorResult[]> {
+  const scale = limitersScale(fullScale)
   const backgroundLoad = new BackgroundLoad()
-  const findings = await measure(options.peers, options.scale, failures)
-  const table = tableOf(findings)
-  const text = about(options)
+  const findings = await measure(peers, scale, failures)
   const share = backgroundLoad.share()
-  print(resultText(table, text, share))
-  if (options.write !== undefined && !options.peers.some(({ name }) => failures.has(name))) {
+  const result = { findings, table: tableOf(findings), about: about(peers, scale) }
+  const sections = sectionsOf(LIMITERS, result)
+  print(resultText(sections, share))
+  if (!write) return findings
+  try {
+    const skipped = findings.find((finding) => finding.skipped !== undefined)
+    if (skipped !== undefined) throw new Error(`nothing is written without ${skipped.peer.title}`)
     const svg = await renderComparisonChart(findings)
-    const picture = `![Speed and accuracy of each](${PICTURE})`
-    writeSection(options.write, MARK, [
-      text,
-      ...busyMachineWarning(share),
-      '',
-      ...table,
-      '',
-      picture,
-    ])
-    writeFileSync(join(dirname(options.write), PICTURE), `${svg}\n`)
+    new Documents().write(sections, share)
+    writeFileSync(join(root, PICTURE), `${svg}\n`)
+  } catch (error) {
+    failures.set(LIMITERS, error)
   }
   return findings
 }
@@ -222,33 +217,29 @@ async function compare(
   try {
     const result = await measureAll(scale)
     if (typeof result === 'string') {
+      if (write) throw new Error(`nothing is written: ${result}`)
       print(`\n${subject} skipped: ${result}`)
       return result
     }
-    const { findings, about: load, table, targets } = result
-    const text = `${machineText()}; ${load}`
     const share = backgroundLoad.share()
-    print(resultText(targets === undefined ? table : [...table, '', ...targets], text, share))
-    if (write !== undefined) {
-      writeSection(write, name, [text, ...busyMachineWarning(share), '', ...table])
-      if (targets !== undefined) writeSection(TARGETS_FILE, `${name}-targets`, targets)
-    }
-    return findings
+    const sections = sectionsOf(name, result)
+    print(resultText(sections, share))
+    if (write) new Documents().write(sections, share)
+    return result.findings
   } catch (error) {
     failures.set(name, error)
     return undefined
   }
 }
 
-/** For the terminal. */
-function resultText(table: readonly string[], method: string, share: number | undefined): string {
-  return ['', ...table, '', method, `While it was measured ${backgroundLoadText(share)}.`].join(
-    '\n',
-  )
+function sectionsOf(name: string, { table, details, about }: ComparisonResult): Sections {
+  return { [name]: table, [`${name}-method`]: [about, ...(details ? ['', ...details] : [])] }
 }
 
-function writeSection(file: string, mark: string, lines: readonly string[]): void {
-  writeFileSync(file, replaceSection(readFileSync(file, 'utf8'), mark, ['', ...lines, '']))
+/** For the terminal. */
+function resultText(sections: Sections, share: number | undefined): string {
+  const lines = Object.values(sections).flatMap((section) => ['', ...section])
+  return [...lines, '', `While it was measured ${backgroundLoadText(share)}.`].join('\n')
 }
 
 // At a signal, ends all processes that it has started.

@@ -1,6 +1,6 @@
 import { startRedis } from '../harness/redis-server.ts'
-import { KEYS, keyTexts, type Limit } from '../load/workload.ts'
-import type { Competitor, Deployed, Instance, RequestVariant } from './competitor.ts'
+import type { Limit } from '../load/workload.ts'
+import type { Competitor, Deployed, Instance } from './competitor.ts'
 
 /** What an app of `processes/` is started with; its answer is where it listens. */
 export interface AppJob {
@@ -22,12 +22,10 @@ interface NodeApp {
   readonly hasRedis: boolean
   /** What the job has beside the usual. */
   readonly settings?: object
-  /** Whether it takes many checks in one request, as Weir does. */
-  readonly takesBatches?: boolean
 }
 
 /** A limiter inside a Node app. */
-function nodeApp({ name, title, script, hasRedis, settings, takesBatches }: NodeApp): Competitor {
+function nodeApp({ name, title, script, hasRedis, settings }: NodeApp): Competitor {
   return {
     name,
     title,
@@ -42,14 +40,7 @@ function nodeApp({ name, title, script, hasRedis, settings, takesBatches }: Node
           return { to: await app.ask(job), pid: app.pid }
         }),
       )
-      const deployed = { instances, ...(redis !== undefined && { storePid: redis.pid }) }
-      if (!takesBatches) return deployed
-      const asked = { to: (instances[0] as Instance).to, keys: keyTexts(KEYS) }
-      const ways: readonly RequestVariant[] = [
-        { ...asked, title, route: 'gate' },
-        { ...asked, title: `${title}, batches`, route: 'batch' },
-      ]
-      return { ...deployed, ways: async () => ways }
+      return { instances, ...(redis !== undefined && { storePid: redis.pid }) }
     },
   }
 }
@@ -61,7 +52,6 @@ export const nodeApps: readonly Competitor[] = [
     script: 'redis-route',
     hasRedis: true,
     settings: { autoPipelining: false },
-    takesBatches: true,
   }),
   nodeApp({
     name: 'redis-lua-pipelined',
@@ -69,7 +59,6 @@ export const nodeApps: readonly Competitor[] = [
     script: 'redis-route',
     hasRedis: true,
     settings: { autoPipelining: true },
-    takesBatches: true,
   }),
   nodeApp({
     name: 'rate-limiter-flexible',

@@ -5,29 +5,19 @@ import {
   LoadGenerator,
   type LoadMeasurement,
 } from '../load/load-generator.ts'
-import { checksIn, KEYS, keyTexts, NEVER_REFUSED, type Route } from '../load/workload.ts'
+import { KEYS, keyTexts, NEVER_REFUSED } from '../load/workload.ts'
 import { interleave, type Rounds } from '../results/interleave.ts'
 import type { Competitor, Instance, RequestVariant } from './competitor.ts'
 import { withRetry } from './retry.ts'
 
-/**
- * Requests per second at which latencies are compared: what the slowest here can take with ease. Of
- * batches, a tenth.
- */
+/** Requests per second at which latencies are compared: what the slowest here can take with ease. */
 export const EQUAL_RATE = 1_000
-const BATCHES_SHARE = 0.1
 
 /** One way to ask one peer. Each list is of all rounds. */
 export interface Speed {
   readonly peer: string
   readonly title: string
-  /** Whether many checks come in one request. */
-  readonly isBatched: boolean
-  /**
-   * Checks per second of a core: of the asked instance, and of all that it needs: its store, or the
-   * other instances.
-   */
-  readonly own: readonly number[]
+  /** Checks per second of a core, with the time of the store or of the other instances. */
   readonly all: readonly number[]
   readonly isCpuKnown: boolean
   readonly p50Us: readonly number[]
@@ -58,19 +48,17 @@ export function measureSpeeds(
       const own = await recordFailure(peer.name, failures, () => contendersOf(peer, stand))
       contenders.push(...(own ?? []))
     }
-    const turns = (rateOf: (route: Route) => number | undefined) =>
+    const turns = (perSecond?: number) =>
       Object.fromEntries(
-        contenders.map(({ peer, title, route, load }) => [
+        contenders.map(({ peer, title, load }) => [
           title,
-          (durationMs: number) =>
-            recordFailure(peer, failures, () => load(durationMs, rateOf(route))),
+          (durationMs: number) => recordFailure(peer, failures, () => load(durationMs, perSecond)),
         ]),
       )
-    const atFullSpeed = turns(() => undefined)
-    const full = await interleave(rounds, atFullSpeed)
+    const full = await interleave(rounds, turns())
     // Compilers are done by now.
     const equalRounds = { ...rounds, warmUpMs: rounds.roundMs }
-    const equal = await interleave(equalRounds, turns(equalRate))
+    const equal = await interleave(equalRounds, turns(EQUAL_RATE))
     return contenders
       .filter(({ peer }) => !failures.has(peer))
       .map((one) =>
@@ -100,21 +88,17 @@ async function contendersOf(peer: Competitor, stand: TestBed): Promise<Contender
   // The asked instance first.
   const pids = [...instances.map(({ pid }) => pid), ...(storePid === undefined ? [] : [storePid])]
   const { to } = instances[0] as Instance
-  const usual: RequestVariant = { title: peer.title, to, route: 'gate', keys: keyTexts(KEYS) }
+  const usual: RequestVariant = { title: peer.title, to, keys: keyTexts(KEYS) }
   const asked = (await ways?.()) ?? [usual]
   return asked.map((way) => ({ ...way, peer: peer.name, load: loadOf(stand, way, pids) }))
 }
 
-function loadOf(
-  stand: TestBed,
-  { to, route, keys, clientUrls }: RequestVariant,
-  pids: readonly number[],
-) {
+function loadOf(stand: TestBed, { to, keys }: RequestVariant, pids: readonly number[]) {
   let generator: LoadGenerator | undefined
   return async (durationMs: number, perSecond?: number): Promise<LoadMeasurement> => {
     generator ??= new LoadGenerator(stand)
     try {
-      return await generator.turn(to, route, pids, { keys, perSecond, clientUrls })(durationMs)
+      return await generator.turn(to, 'gate', pids, { keys, perSecond })(durationMs)
     } catch (error) {
       // It may have ended with the first answer that is none.
       generator = undefined
@@ -123,23 +107,14 @@ function loadOf(
   }
 }
 
-function equalRate(route: Route): number {
-  return checksIn(route) > 1 ? BATCHES_SHARE * EQUAL_RATE : EQUAL_RATE
-}
-
 function speedOf(
-  { peer, title, route, clientUrls }: Contender,
+  { peer, title }: Contender,
   full: LoadMeasurement[],
   equal: LoadMeasurement[],
 ): Speed {
-  const own = ({ requests, cpuSeconds: [own], seconds }: LoadMeasurement) =>
-    (requests * checksIn(route)) / (own ?? seconds)
   return {
     peer,
     title,
-    isBatched: checksIn(route) > 1,
-    // A client that knows all instances asks all of them.
-    own: clientUrls === undefined ? full.map(own) : checksPerCpuSecond(full),
     all: checksPerCpuSecond(full),
     isCpuKnown: isCpuKnown(full),
     p50Us: equal.map(({ p50Us }) => p50Us),

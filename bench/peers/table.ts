@@ -1,4 +1,4 @@
-import { median, ratioText } from '../results/interleave.ts'
+import { median, ratios } from '../results/interleave.ts'
 import { markdownTable } from '../results/markdown-table.ts'
 import { countText, millisecondsText } from '../results/row.ts'
 import type { AcceptedShare, Accuracy } from './accuracy.ts'
@@ -16,8 +16,7 @@ export interface CompetitorResult {
 
 const HEAD = [
   'limiter',
-  'checks/s of a core: the asked process',
-  'all processes',
+  'checks/s of a core ÷ first row',
   'p50',
   'p99',
   'accepted ÷ limit: 1 instance',
@@ -44,14 +43,14 @@ function rowsOf({ peer, speeds, accuracy, skipped }: CompetitorResult, base: Spe
   ])
 }
 
+/** Only ratios are shown: the tables for sizing have the checks per second of a node. */
+export function speedRatio(speed: Speed, base: Speed): number {
+  return median(ratios(speed.all, base.all))
+}
+
 function speedCells(speed: Speed, base: Speed | undefined): string[] {
-  const core = (figure: 'own' | 'all') => {
-    const text = countText(median(speed[figure]))
-    return base === undefined ? text : `${text} ${ratioText(speed[figure], base[figure])}`
-  }
   return [
-    core('own'),
-    speed.isCpuKnown ? core('all') : 'unknown',
+    speed.isCpuKnown && base !== undefined ? speedRatio(speed, base).toFixed(2) : 'unknown',
     millisecondsText(median(speed.p50Us)),
     millisecondsText(median(speed.p99Us)),
   ]

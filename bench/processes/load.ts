@@ -1,6 +1,5 @@
 import { cpuSeconds } from '../harness/cpu-time.ts'
 import { serveJobs } from '../harness/job-process.ts'
-import { openClientConnection } from '../load/client-connection.ts'
 import { type Answered, type Connection, openSocketConnection } from '../load/connection.ts'
 import { LatencyHistogram } from '../load/latency-histogram.ts'
 import { type Route, requestBytes } from '../load/workload.ts'
@@ -13,8 +12,6 @@ export interface LoadJob {
   readonly route: Route
   readonly keys: readonly string[]
   readonly connections: number
-  /** Nodes that `weir/client` asks, instead of plain sockets that ask `to`. */
-  readonly clientUrls?: readonly string[] | undefined
   readonly durationMs: number
   /** Requests to send per second; without, every connection sends as soon as it has its answer. */
   readonly perSecond?: number | undefined
@@ -60,9 +57,7 @@ class Load {
 
   async run(): Promise<LoadResult> {
     const { pids, connections, durationMs, perSecond } = this.#job
-    const all = await Promise.all(
-      Array.from({ length: connections }, (_, number) => this.#connect(number)),
-    )
+    const all = await Promise.all(Array.from({ length: connections }, () => this.#connect()))
     const cpuBefore = pids.map(cpuSeconds)
     const ownBefore = process.cpuUsage()
     const startMs = performance.now()
@@ -87,12 +82,9 @@ class Load {
     }
   }
 
-  #connect(number: number): Promise<Connection> {
-    const { to, keys, clientUrls } = this.#job
+  #connect(): Promise<Connection> {
     const answered: Answered = (connection, tookMs, bytes) => this.#took(connection, tookMs, bytes)
-    return clientUrls === undefined
-      ? openSocketConnection(to, this.#requests, answered)
-      : openClientConnection(clientUrls, keys, number % keys.length, answered)
+    return openSocketConnection(this.#job.to, this.#requests, answered)
   }
 
   async #closedLoop(all: readonly Connection[], endMs: number): Promise<void> {

@@ -1,5 +1,5 @@
-import { replaceSection } from '../../sim/command/output/markdown-section.ts'
-import { isMet, numberText, type Row, type RowResult } from './row.ts'
+import type { Sections } from './documents.ts'
+import { createFigure, isMet, numberText, type Row, type RowResult, type Target } from './row.ts'
 
 export interface Result {
   readonly row: Row
@@ -54,12 +54,22 @@ export function summary(results: readonly Result[]): string {
   return `${count(true)} targets met, ${count(false)} missed, ${count(null)} skipped`
 }
 
-/** A document with each row's table between the marks of the row, below the line `about`. */
-export function withTables(text: string, results: readonly Result[], about: string): string {
-  return results.reduce((document, { row, reading }) => {
-    if (row.mark === undefined || reading.type === 'skipped' || !reading.table) return document
-    return replaceSection(document, row.mark, ['', about, '', ...reading.table, ''])
-  }, text)
+/** The tables of the rows that have a place in a document. */
+export function tablesOf(results: readonly Result[]): Sections {
+  const tables = results.flatMap(({ row: { mark }, reading }) =>
+    mark !== undefined && reading.type === 'figure' && reading.table ? [[mark, reading.table]] : [],
+  )
+  return Object.fromEntries(tables)
+}
+
+/** For a table of targets: a ratio, its target and the verdict. */
+export function targetCells(ratio: number, target: Target): string[] {
+  const row: Row = { name: '', measures: '', unit: '×', target }
+  return [
+    ratio.toFixed(2),
+    targetText(row),
+    isMet(row, createFigure([ratio], '')) ? 'met' : 'missed',
+  ]
 }
 
 /** `≥ 0.8`, `≤ 250`, or `-`. */

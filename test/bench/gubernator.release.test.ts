@@ -77,9 +77,9 @@ test('the cost of a check is compared with gubernator, asked in the same way', (
   }
   const [, , weir, other] = checkCostTable([cost('Weir', 0.25), cost('gubernator', 0.5, 1)])
   expect(weir).toBe(
-    '| Weir | 4,000 (2.00×) | 250 µs (0.50×) | 1 ms (1.00×) | 4 ms (1.00×) | 250 µs (0.50×) |',
+    '| Weir | 4,000 (2.00×) | 250 µs (0.50×) | 1 ms (1.00×) | 4 ms (1.00×) | 250 µs (0.50×) | 0 of 3,000 |',
   )
-  expect(other).toContain('| gubernator; 3 of 3,003 failed | 2,002 (1.00×)')
+  expect(other).toMatch(/^\| gubernator \| 2,002 \(1\.00×\).* 3 of 3,003 \|$/)
 })
 
 test('the row of a cluster has medians, and the kill after which most checks failed', () => {

@@ -81,9 +81,7 @@ function speedOf(peer: string, perCore: number): Speed {
   return {
     peer,
     title: peer,
-    isBatched: false,
     isCpuKnown: true,
-    own: [perCore, 2 * perCore, perCore],
     all: [perCore / 2, perCore, perCore / 2],
     p50Us: [200, 180, 210],
     p99Us: [900, 1_000, 1_100],
@@ -114,16 +112,21 @@ describe('the table', () => {
 
   test('has medians, ratios to the first row by rounds, and the most that failed', () => {
     expect(cells(rows[2]).slice(1, -1)).toEqual([
-      ...['weir', '20,000 (1.00×)', '10,000 (1.00×)', '0.2 ms', '1 ms'],
+      ...['weir', '1.00', '0.2 ms', '1 ms'],
       ...['1.00', '1.00', '1.04, a key 1.20 (instance)', '4'],
     ])
   })
 
   test('says what failed without a kill, and where the processor time of others is not known', () => {
     expect(cells(rows[3]).slice(1, -1)).toEqual([
-      ...['other', '10,000 (0.50×)', 'unknown', '0.2 ms', '1 ms'],
+      ...['other', 'unknown', '0.2 ms', '1 ms'],
       ...['1.00', '3.00', '0.50 (store)', '1,234, 2 without a kill'],
     ])
+  })
+
+  test('compares the speed with that of the first row', () => {
+    const slower = { ...(FINDINGS[0] as CompetitorResult), speeds: [speedOf('slower', 5_000)] }
+    expect(cells(tableOf([...FINDINGS, slower]).at(-1))[2]).toBe('0.25')
   })
 
   test('has a row with the reason for whoever was skipped, and as many cells in each', () => {

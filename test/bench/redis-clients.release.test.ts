@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { redisClientsTable } from '../../bench/peers/redis-clients/comparison.ts'
 
-test('the table has checks per second, and their ratios to the last server by rounds', () => {
+test('the table has the ratios of processor times, round by round', () => {
   const finding = (title: string, commands: number, cpuUs: readonly number[]) => {
     return { title, commands, cpuUs }
   }
@@ -11,8 +11,5 @@ test('the table has checks per second, and their ratios to the last server by ro
     finding('Weir', 16, [4, 4, 4]),
     finding('Redis', 16, [8, 8, 10]),
   ])
-  expect(table.slice(2)).toEqual([
-    '| Weir | 50,000 (1.50×) | 250,000 (2.00×) |',
-    '| Redis | 33,333 (1.00×) | 125,000 (1.00×) |',
-  ])
+  expect(table.slice(2)).toEqual(['| 1 | 0.67 |', '| 16 | 0.50 |'])
 })

@@ -8,7 +8,7 @@ import { withRetry, withRetryOnTestBed } from '../retry.ts'
 import { type ApplicationFindings, LOADS, type LoadTurns } from './findings.ts'
 import { loopback, measureAddedRoundTripUs, type Network, startDelayedNetwork } from './network.ts'
 import { startRoutes, whyNoApplication } from './routes.ts'
-import { applicationTable, targetsTable } from './table.ts'
+import { applicationTable, latencyTable, targetsTable } from './table.ts'
 
 /** With these, the 24 rows take four minutes. */
 const ROUNDS_MAX = 5
@@ -28,11 +28,11 @@ export const application: Comparison = {
     }
     const findings = await measureFindings(rounds)
     const about = [
-      `medians of ${rounds.rounds} interleaved rounds of ${rounds.roundMs / 1_000} s; ${countText(KEYS)} keys below their limit; clusters of three nodes; no process has a core of its own.`,
+      `Medians of ${rounds.rounds} interleaved rounds of ${rounds.roundMs / 1_000} s; ${countText(KEYS)} keys below their limit; clusters of three nodes; no process has a core of its own.`,
       `Remote: a relay between the machines adds ${millisecondsText(findings.addedRoundTripUs)} to a round trip, measured without load. It shares the cores, and its processor time is not counted.`,
     ].join('\n')
-    const targets = targetsTable(findings.local)
-    return { findings, about, table: applicationTable(findings), targets }
+    const details = [...latencyTable(findings), '', ...targetsTable(findings.local)]
+    return { findings, about, table: applicationTable(findings), details }
   },
 }
 

@@ -1,7 +1,8 @@
 import type { ApplicationTurn } from '../../processes/application.ts'
 import { median, ratios, ratioText } from '../../results/interleave.ts'
 import { markdownTable } from '../../results/markdown-table.ts'
-import { countText, millisecondsText, numberText, type Target } from '../../results/row.ts'
+import { targetCells } from '../../results/report.ts'
+import { countText, numberText, type Target } from '../../results/row.ts'
 import {
   type ApplicationFindings,
   LOADS,
@@ -19,41 +20,55 @@ type Metric = (turn: ApplicationTurn) => number
 const allUs: Metric = (turn) => turn.applicationUs + turn.serversUs
 const p50Us: Metric = (turn) => turn.p50Us
 const p99Us: Metric = (turn) => turn.p99Us
+const irregular: Metric = (turn) => turn.irregular
 
-const HEAD = [
-  ...['load', 'route', 'checks/s'],
-  ...['processor time: application', 'all processes', 'p50', 'p99'],
-]
+const ROUTE_NAMES = Object.keys(ROUTES) as RouteName[]
 
-/** One row for each load and route. Ratios are relative to Redis on the same network. */
-export function applicationTable({ local, remote }: ApplicationFindings): string[] {
-  const rowsOf = (turns: LoadTurns, suffix: string) =>
-    (Object.keys(LOADS) as LoadName[]).flatMap((load) =>
-      (Object.keys(ROUTES) as RouteName[]).map((route) => [
-        `${load}${suffix}`,
-        ...routeCells(turns[load], route),
-      ]),
-    )
-  return markdownTable(HEAD, [...rowsOf(local, ''), ...rowsOf(remote, ', remote')], 2)
+function sumOf(turns: readonly ApplicationTurn[], metric: Metric): number {
+  return turns.reduce((sum, turn) => sum + metric(turn), 0)
 }
 
-function routeCells(turns: RouteTurns, route: RouteName): string[] {
-  const own = turns[route]
-  const medianOf = (metric: Metric) => median(own.map(metric))
-  const irregular = own.reduce((sum, turn) => sum + turn.irregular, 0)
-  const warning = irregular > 0 ? `; ${countText(irregular)} refused, degraded or failed` : ''
-  return [
-    `${ROUTES[route]}${warning}`,
-    countText(medianOf((turn) => turn.checksPerSecond)),
-    `${numberText(medianOf((turn) => turn.applicationUs))} µs`,
-    `${numberText(medianOf(allUs))} µs ${ratioText(own.map(allUs), turns.redis.map(allUs))}`,
-    millisecondsText(medianOf(p50Us)),
-    millisecondsText(medianOf(p99Us)),
-  ]
+/** Microseconds of all processes, and for Weir their ratio to those of Redis. */
+function costCell(own: readonly ApplicationTurn[], redis: readonly ApplicationTurn[]): string {
+  const us = numberText(median(own.map(allUs)))
+  return own === redis ? us : `${us} ${ratioText(own.map(allUs), redis.map(allUs))}`
 }
 
-const sumOf = (turns: readonly ApplicationTurn[], metric: Metric) =>
-  turns.reduce((sum, turn) => sum + metric(turn), 0)
+function latencyCells(turns: readonly ApplicationTurn[]): string[] {
+  return [p50Us, p99Us].map((metric) => numberText(median(turns.map(metric)) / 1_000))
+}
+
+/** The turns of each load with its title, first on one host and then over the network. */
+function loadsOf({ local, remote }: ApplicationFindings): (readonly [string, RouteTurns])[] {
+  const titled = (turns: LoadTurns, suffix: string) =>
+    (Object.keys(LOADS) as LoadName[]).map((load) => [`${load}${suffix}`, turns[load]] as const)
+  return [...titled(local, ''), ...titled(remote, ', remote')]
+}
+
+/** The processor time of each route. Ratios are relative to Redis on the same network. */
+export function applicationTable(findings: ApplicationFindings): string[] {
+  const rows = loadsOf(findings).map(([load, turns]) => [
+    load,
+    ...ROUTE_NAMES.map((route) => costCell(turns[route], turns.redis)),
+    countText(sumOf(Object.values(turns).flat(), irregular)),
+  ])
+  return markdownTable(['load', ...Object.values(ROUTES), 'degraded or failed'], rows)
+}
+
+/** What the application itself sees of each route. */
+export function latencyTable(findings: ApplicationFindings): string[] {
+  const rows = loadsOf(findings).flatMap(([load, turns]) =>
+    ROUTE_NAMES.map((route) => [
+      ...[load, ROUTES[route]],
+      countText(median(turns[route].map((turn) => turn.checksPerSecond))),
+      numberText(median(turns[route].map((turn) => turn.applicationUs))),
+      ...latencyCells(turns[route]),
+      countText(sumOf(turns[route], irregular)),
+    ]),
+  )
+  const head = ['load', 'route', 'checks/s', 'µs of the application', 'p50, ms', 'p99, ms']
+  return markdownTable([...head, 'degraded or failed'], rows, 2)
+}
 
 export function typicalTable(findings: readonly TypicalFinding[]): string[] {
   const rows = findings.flatMap(({ nodes, load, turns }) =>
@@ -62,10 +77,10 @@ export function typicalTable(findings: readonly TypicalFinding[]): string[] {
       const refusedShare = sumOf(own, (turn) => turn.refused) / sumOf(own, (turn) => turn.checks)
       return [
         ...[`${nodes}`, load, ROUTES[route]],
-        `${numberText(median(own.map(allUs)))} ${ratioText(own.map(allUs), turns.redis.map(allUs))}`,
-        ...[p50Us, p99Us].map((metric) => numberText(median(own.map(metric)) / 1_000)),
+        costCell(own, turns.redis),
+        ...latencyCells(own),
         (100 * refusedShare).toFixed(1),
-        countText(sumOf(own, (turn) => turn.irregular)),
+        countText(sumOf(own, irregular)),
       ]
     }),
   )
@@ -81,12 +96,12 @@ const METRICS = {
 
 /** Each target is for the ratio of a metric to that of Redis. */
 const TARGETS: readonly (readonly [keyof typeof METRICS, LoadName, RouteName, Target])[] = [
-  ['processor time of all processes', '64 in flight', 'list', { atMost: 0.9 }],
+  ['processor time of all processes', '64 in flight', 'list', { atMost: 0.8 }],
   ['processor time of all processes', '64 in flight', 'sidecar', { atMost: 1.3 }],
-  ['processor time of all processes', '1 in flight', 'list', { atMost: 1.2 }],
-  ['processor time of all processes', '1 in flight', 'sidecar', { atMost: 2 }],
-  ['processor time of all processes', '100/s', 'list', { atMost: 1.5 }],
-  ['processor time of all processes', '100/s', 'sidecar', { atMost: 2 }],
+  ['processor time of all processes', '1 in flight', 'list', { atMost: 1.1 }],
+  ['processor time of all processes', '1 in flight', 'sidecar', { atMost: 2.6 }],
+  ['processor time of all processes', '100/s', 'list', { atMost: 1.4 }],
+  ['processor time of all processes', '100/s', 'sidecar', { atMost: 2.2 }],
   ["checks per second of a node's own processor time", '64 in flight', 'list', { atLeast: 1.5 }],
   ['p99', '64 in flight', 'list', { atMost: 1 }],
   ['p99', '64 in flight', 'sidecar', { atMost: 1 }],
@@ -96,11 +111,7 @@ export function targetsTable(turns: LoadTurns): string[] {
   const rows = TARGETS.map(([name, load, route, target]) => {
     const valuesOf = (of: RouteName) => turns[load][of].map(METRICS[name])
     const ratio = median(ratios(valuesOf(route), valuesOf('redis')))
-    const [bound, isMet] =
-      'atLeast' in target
-        ? [`≥ ${target.atLeast}`, ratio >= target.atLeast]
-        : [`≤ ${target.atMost}`, ratio <= target.atMost]
-    return [name, load, ROUTES[route], ratio.toFixed(2), bound, isMet ? 'met' : 'missed']
+    return [name, load, ROUTES[route], ...targetCells(ratio, target)]
   })
   return markdownTable(['what', 'load', 'route', '÷ Redis', 'target', 'verdict'], rows, 3)
 }

@@ -36,7 +36,7 @@ export const typical: Comparison = {
       findings.push(...(await withRetryOnTestBed(`typical, ${nodes} nodes`, measureFleet)))
     }
     const seconds = rounds.roundMs / 1_000
-    const about = `medians of ${rounds.rounds} interleaved rounds of ${STEADY_TURN_FACTOR * seconds} s, at full load of ${seconds} s.`
+    const about = `Medians of ${rounds.rounds} interleaved rounds of ${STEADY_TURN_FACTOR * seconds} s, at full load of ${seconds} s.`
     return { findings, about, table: typicalTable(findings) }
   },
 }

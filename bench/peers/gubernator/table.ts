@@ -12,6 +12,7 @@ const COST_HEAD = [
   'p50',
   'p99',
   'at 100/s: processor time',
+  'failed',
 ]
 
 /** Ratios are relative to the last limiter, asked in the same way. */
@@ -27,12 +28,13 @@ export function checkCostTable(costs: readonly CheckCost[]): string[] {
       return `${text(median(values))} ${ratioText(values, base[level].map(figure))}`
     }
     return [
-      `${cost.title}${failuresText(cost)}`,
+      cost.title,
       cell('fullSpeed', (result) => 1e6 / cpuUs(result), numberText),
       cell('mediumRate', cpuUs, microseconds),
       cell('mediumRate', ({ p50Us }) => p50Us, millisecondsText),
       cell('mediumRate', ({ p99Us }) => p99Us, millisecondsText),
       cell('lowRate', cpuUs, microseconds),
+      failuresText(cost),
     ]
   })
   return markdownTable(COST_HEAD, rows)
@@ -52,7 +54,7 @@ function failuresText({ fullSpeed, mediumRate, lowRate }: CheckCost): string {
   const sum = (of: (result: ClusterLoadResult) => number) =>
     all.reduce((total, result) => total + of(result), 0)
   const failed = sum(({ refused, failed }) => refused + failed)
-  return failed === 0 ? '' : `; ${countText(failed)} of ${countText(sum(requestsOf))} failed`
+  return `${countText(failed)} of ${countText(sum(requestsOf))}`
 }
 
 const LIFETIME_HEAD = [

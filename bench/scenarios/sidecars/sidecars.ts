@@ -1,4 +1,5 @@
 import { missingNetworkTools } from '../../../test/chaos/network-links.ts'
+import { markdownTable } from '../../results/markdown-table.ts'
 import {
   type Benchmark,
   createFigure,
@@ -13,6 +14,9 @@ import { StartError } from './fleet.ts'
 interface Measure extends Row {
   figure(day: Day, floor: Day): readonly [value: number, note: string]
 }
+
+/** The documents show the day of a fleet of this size. */
+const PODS_OF_TABLE = 24
 
 const coresOf = ({ processorSeconds, seconds }: Phase): number => processorSeconds / seconds
 
@@ -78,11 +82,22 @@ function measuresOf(pods: number, failedPercentMax: number): Measure[] {
       figure: (day) => worstPhase(day, (one) => (100 * one.wrongQuotas) / Math.max(1, one.quotas)),
     },
   ]
-  return measures.map((one) => ({
+  return measures.map((one, at) => ({
     ...one,
+    ...(pods === PODS_OF_TABLE && at === 0 && { mark: 'sidecars' }),
     name: `sidecars-${pods}-${one.name}`,
     measures: `${pods} pods: ${one.measures}`,
   }))
+}
+
+function dayTable(day: Day, floor: Day): string[] {
+  const rows = (Object.keys(day) as (keyof Day)[]).map((name) => {
+    const { seconds, failedPercent, wrongQuotas } = day[name]
+    const numbers = [seconds, coresOf(day[name]), coresOf(floor[name]), failedPercent, wrongQuotas]
+    return [name, ...numbers.map(numberText)]
+  })
+  const head = ['phase', 'seconds', 'cores', 'cores without a cluster', 'failed checks, %']
+  return markdownTable([...head, 'wrong quotas'], rows)
 }
 
 function fleetOf(pods: number, failedPercentMax: number): Benchmark {
@@ -102,7 +117,7 @@ function fleetOf(pods: number, failedPercentMax: number): Benchmark {
       const results: Results = {}
       for (const { name, figure } of rows) {
         const [value, note] = figure(day, floor)
-        results[name] = createFigure([value], note)
+        results[name] = { ...createFigure([value], note), table: dayTable(day, floor) }
       }
       return results
     },

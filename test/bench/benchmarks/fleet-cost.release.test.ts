@@ -4,7 +4,7 @@ import {
   fleetTable,
   formulaBytesPerS,
 } from '../../../bench/benchmarks/fleet-cost.ts'
-import { withTables } from '../../../bench/results/report.ts'
+import { tablesOf } from '../../../bench/results/report.ts'
 import { createFigure, type Row } from '../../../bench/results/row.ts'
 
 const KIB = 1_024
@@ -18,8 +18,8 @@ describe('the formula', () => {
   test.each([
     [2, 6.25],
     [3, 25],
-    [16, 281.25],
-    [17, 12.5],
+    [8, 131.25],
+    [9, 12.5],
     [1_000, 12.5],
   ])('for 100 keys of each of %i nodes is %d KiB/s', (nodes, kib) => {
     expect(formulaBytesPerS(nodes, 100) / KIB).toBe(kib)
@@ -40,24 +40,13 @@ const TABLE = fleetTable(
 
 describe('a document', () => {
   const row: Row = { name: 'r', measures: 'a / b', unit: '×', target: { atMost: 1.25 }, mark: 'm' }
-  const text = 'before\n<!-- m:begin -->\nold\n<!-- m:end -->\nafter'
 
-  test('gets the table of a row without its target', () => {
+  test('gets the table of a row under the name of its markers', () => {
     const reading = { ...createFigure([1.26], ''), table: TABLE }
-    expect(withTables(text, [{ row, reading }], 'A machine.').split('\n')).toEqual([
-      'before',
-      '<!-- m:begin -->',
-      '',
-      'A machine.',
-      '',
-      ...TABLE,
-      '',
-      '<!-- m:end -->',
-      'after',
-    ])
+    expect(tablesOf([{ row, reading }])).toEqual({ m: TABLE })
   })
 
-  test('stays as it is where there is no table', () => {
-    expect(withTables(text, [{ row, reading: createFigure([1], '') }], '')).toBe(text)
+  test('gets nothing from a row without a table', () => {
+    expect(tablesOf([{ row, reading: createFigure([1], '') }])).toEqual({})
   })
 })

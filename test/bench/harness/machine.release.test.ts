@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import { machineSecondsIn, ownSecondsIn } from '../../../bench/harness/background-load.ts'
 import { processorsAllowed } from '../../../bench/harness/cores.ts'
 import { runSecondsIn } from '../../../bench/harness/cpu-time.ts'
-import { busyMachineWarning } from '../../../bench/harness/machine.ts'
 import { megabytesIn } from '../../../bench/harness/process-memory.ts'
 import { LatencyHistogram } from '../../../bench/load/latency-histogram.ts'
 
@@ -41,9 +40,4 @@ test('what the machine was busy with leaves out idling and waiting', () => {
 test('what this process used counts the children it has seen end, whatever its name', () => {
   const fields = 'R 1 2 3 4 5 6 7 8 9 10 100 200 300 400 20 0 7'
   expect(ownSecondsIn(`42 (node (a) b) ${fields}`)).toBe(10)
-})
-
-test('a document warns of a busy machine, and says nothing of a quiet one', () => {
-  expect([0.05, undefined].flatMap(busyMachineWarning)).toEqual([])
-  expect(busyMachineWarning(0.08)).toEqual([expect.stringContaining('less reliable')])
 })

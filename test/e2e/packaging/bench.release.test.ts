@@ -39,16 +39,14 @@ test('the floor takes the place of a node, alone and in a cluster', () => {
   expect(memoryOf('--floor')).toBeLessThan(0.9 * memoryOf())
 }, 240_000)
 
-test('figures of the floor are not written into a document', () => {
-  const { status, stderr } = bench(
-    '--floor',
-    '--only',
-    'fleet',
-    '--write',
-    'docs/internals/benchmarks.md',
-  )
+test.each([
+  ['--floor', 'fleet', 'leave out --floor or --write'],
+  ['--quick', 'fleet', 'leave out --quick or --write'],
+  ['--json', 'decision', '--write needs a subject with a table'],
+])('%s --only %s is not written into a document', (flag, subject, message) => {
+  const { status, stderr } = bench(flag, '--only', subject, '--write')
   expect(status).not.toBe(0)
-  expect(stderr).toContain('leave out --floor or --write')
+  expect(stderr).toContain(message)
 })
 
 test('a row that does not exist is refused with the rows that do', () => {
@@ -72,7 +70,6 @@ test('limiters in the memory of three processes let through more than one limit,
   expect(express.accuracy.three[0].all).toBeGreaterThan(1.5)
   expect(express.speeds[0].all[0]).toBeGreaterThan(0)
   expect(stderr).toContain('| Weir, forwarded |')
-  expect(stderr).toContain('| Weir, any key, weir/client |')
 }, 240_000)
 
 test('a limiter that does not exist is refused with those that do', () => {
