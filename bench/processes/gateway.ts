@@ -8,6 +8,7 @@ import {
   DEADLINE_MS,
   decisionIn,
 } from '../load/gateway-connection.ts'
+import type { GrpcConnection } from '../load/grpc-connection.ts'
 import { LatencyHistogram } from '../load/latency-histogram.ts'
 
 // Calls the instances of a rate limit service in turn, at a constant rate, as a thread of Envoy
@@ -20,6 +21,10 @@ export interface GatewayJob {
   readonly keys: readonly string[]
   readonly perSecond: number
   readonly durationMs: number
+  /** Before the measurement: calls to each instance at full speed, so that its code is compiled. */
+  readonly warmUpCalls?: number
+  /** Then calls at the rate for so long, so that work which follows calls has its full share. */
+  readonly leadInMs?: number
   /** Processes whose processor time is measured. */
   readonly pids: readonly number[]
   /** A process that is killed in the middle of the time. */
@@ -37,10 +42,35 @@ export interface GatewayResult {
   readonly cpuSeconds: number | undefined
 }
 
+const WARM_UP_CALLERS = 4
+
+async function warmUp(connection: GrpcConnection, messages: readonly Buffer[], calls: number) {
+  let left = calls
+  const caller = async () => {
+    while (left-- > 0) {
+      const message = messages[left % messages.length] as Buffer
+      await new Promise((resolve) => connection.call(message, resolve))
+    }
+  }
+  await Promise.all(Array.from({ length: WARM_UP_CALLERS }, caller))
+}
+
 serveJobs(async (job: GatewayJob): Promise<GatewayResult> => {
-  const { urls, keys, perSecond, durationMs, pids, pidToKill } = job
+  const { urls, keys, warmUpCalls = 0, leadInMs = 0 } = job
   const messages = keys.map(callMessage)
   const connections = await Promise.all(urls.map(connectAsGateway))
+  await Promise.all(connections.map((connection) => warmUp(connection, messages, warmUpCalls)))
+  if (leadInMs > 0) await callAtRate(connections, messages, { ...job, durationMs: leadInMs })
+  const result = await callAtRate(connections, messages, job)
+  for (const connection of connections) connection.close()
+  return result
+})
+
+async function callAtRate(
+  connections: readonly GrpcConnection[],
+  messages: readonly Buffer[],
+  { perSecond, durationMs, pids, pidToKill }: GatewayJob,
+): Promise<GatewayResult> {
   const latency = new LatencyHistogram()
   const counts = { OK: 0, OVER_LIMIT: 0, failed: 0 }
   let open = 0
@@ -68,7 +98,6 @@ serveJobs(async (job: GatewayJob): Promise<GatewayResult> => {
   })
   while (open > 0) await delay(1)
   const used = totalCpuSeconds(pids) - cpuBefore
-  for (const connection of connections) connection.close()
   return {
     calls: total,
     refused: counts.OVER_LIMIT,
@@ -77,4 +106,4 @@ serveJobs(async (job: GatewayJob): Promise<GatewayResult> => {
     p99Us: latency.percentile(0.99),
     cpuSeconds: Number.isNaN(used) ? undefined : used,
   }
-})
+}

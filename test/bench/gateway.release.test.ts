@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { callMessage, connectAsGateway, decisionIn } from '../../bench/load/gateway-connection.ts'
 import type { GrpcConnection } from '../../bench/load/grpc-connection.ts'
-import { gatewayTable } from '../../bench/peers/gateway/comparison.ts'
+import { gatewayTable, killTable, targetsTable } from '../../bench/peers/gateway/comparison.ts'
 import { type GatewayFinding, passedShare } from '../../bench/peers/gateway/measure.ts'
 import { encodeMessage } from '../support/envoy/rate-limit-protocol.ts'
 import { startRateLimitServer } from '../support/envoy/rate-limit-servers.ts'
@@ -47,7 +47,7 @@ describe('passed ÷ limit', () => {
   })
 })
 
-test('the table compares with the last service, round by round', () => {
+test('the tables compare with the last service, round by round', () => {
   const finding: GatewayFinding = {
     title: 'Weir',
     instances: 1,
@@ -56,7 +56,7 @@ test('the table compares with the last service, round by round', () => {
     cpuUs: [200, 400],
     p50Us: [500, 500],
     p99Us: [1_000, 3_000],
-    kills: [{ before: { passed: 1, failed: 0 }, around: { passed: 1.1, failed: 7 } }],
+    kill: { before: { passed: 1, failed: 0 }, around: { passed: 1.1, failed: 7 } },
   }
   const base: GatewayFinding = {
     title: 'Other',
@@ -67,9 +67,15 @@ test('the table compares with the last service, round by round', () => {
     p50Us: [500, 500],
     p99Us: [2_000, 2_000],
   }
-  const [, , first, last] = gatewayTable([finding, base])
-  expect(first).toBe(
-    '| Weir | 300 µs (0.50×) | 0.5 ms (1.00×) | 2 ms (1.00×) | 1.00 | 1.10 | 7, 0 without a kill |',
-  )
-  expect(last).toContain('| Other; 2 of 2,000 calls failed | 600 µs (1.00×)')
+  expect(gatewayTable([finding, base]).slice(2)).toEqual([
+    '| 1 | Weir | 300 (0.50×) | 0.5 | 2 | 0.00 |',
+    '| 1 | Other | 600 | 0.5 | 2 | 0.10 |',
+  ])
+  expect(killTable([finding, base]).slice(2)).toEqual(['| Weir | 1.00 | 1.10 | 0 | 7 |'])
+  const verdicts = (...findings: GatewayFinding[]) =>
+    targetsTable(findings)
+      .slice(2)
+      .map((line) => line.slice(2, -2).split(' | ').slice(1).join(' '))
+  expect(verdicts(finding, base)).toEqual(['0.50 ≤ 1.3 met', '-0.10 ≤ 0 met'])
+  expect(verdicts(base, finding)).toEqual(['2.00 ≤ 1.3 missed', '0.10 ≤ 0 missed'])
 })

@@ -1,6 +1,7 @@
-import { median, ratioText } from '../../results/interleave.ts'
+import { median, ratios, ratioText } from '../../results/interleave.ts'
 import { markdownTable } from '../../results/markdown-table.ts'
-import { millisecondsText } from '../../results/row.ts'
+import { targetCells } from '../../results/report.ts'
+import { countText, numberText } from '../../results/row.ts'
 import type { Comparison, ComparisonScale } from '../comparison.ts'
 import {
   CALLS_PER_SECOND,
@@ -8,8 +9,8 @@ import {
   KEYS,
   LIMIT,
   measureGateways,
-  type PassedShare,
   TIMES_THE_LIMIT,
+  warmUpCallsOf,
 } from './measure.ts'
 
 export const gateways: Comparison = {
@@ -18,57 +19,61 @@ export const gateways: Comparison = {
   async measure(scale) {
     const findings = await measureGateways(scale)
     if (typeof findings === 'string') return findings
-    return { findings, about: aboutGateways(scale), table: gatewayTable(findings) }
+    const details = [...killTable(findings), '', ...targetsTable(findings)]
+    return { findings, about: aboutGateways(scale), table: gatewayTable(findings), details }
   },
 }
-
-const HEAD = [
-  'service',
-  'processor time of a call',
-  'p50',
-  'p99',
-  'passed ÷ limit',
-  'after a kill',
-  'failed calls',
-]
 
 /** Renders a Markdown table. Ratios are relative to the last row with as many instances. */
 export function gatewayTable(findings: readonly GatewayFinding[]): string[] {
   const rows = findings.map((finding) => {
-    const base = findings.findLast(({ instances }) => instances === finding.instances)
-    return [...costCells(finding, base), ...killCells(finding)]
+    const { title, instances, cpuUs, p50Us, p99Us } = finding
+    const base = findings.findLast((one) => one.instances === instances) ?? finding
+    const us = countText(median(cpuUs))
+    return [
+      ...[`${instances}`, title, base === finding ? us : `${us} ${ratioText(cpuUs, base.cpuUs)}`],
+      ...[p50Us, p99Us].map((values) => numberText(median(values) / 1_000)),
+      failedPercent(finding).toFixed(2),
+    ]
   })
-  return markdownTable(HEAD, rows)
+  const head = ['instances', 'service', 'processor time, µs', 'p50, ms', 'p99, ms']
+  return markdownTable([...head, 'late or failed, %'], rows, 2)
 }
 
-function costCells(finding: GatewayFinding, base = finding): string[] {
-  const { title, instances, calls, failed } = finding
-  const cell = (figure: 'cpuUs' | 'p50Us' | 'p99Us', text: (us: number) => string) =>
-    `${text(median(finding[figure]))} ${ratioText(finding[figure], base[figure])}`
-  const lost = failed === 0 ? '' : `; ${failed} of ${calls.toLocaleString('en')} calls failed`
-  return [
-    `${title}${instances === 1 ? '' : `, ${instances} instances`}${lost}`,
-    cell('cpuUs', (us) => `${Math.round(us)} µs`),
-    cell('p50Us', millisecondsText),
-    cell('p99Us', millisecondsText),
-  ]
+function failedPercent({ failed, calls }: GatewayFinding): number {
+  return (100 * failed) / calls
 }
 
-function killCells({ kills }: GatewayFinding): string[] {
-  if (kills === undefined) return ['', '', '']
-  const passed = (shares: readonly PassedShare[]) =>
-    median(shares.map((share) => share.passed)).toFixed(2)
-  const failed = (shares: readonly PassedShare[]) =>
-    Math.max(...shares.map((share) => share.failed)).toLocaleString('en')
-  const before = kills.map((kill) => kill.before)
-  const around = kills.map((kill) => kill.around)
-  return [passed(before), passed(around), `${failed(around)}, ${failed(before)} without a kill`]
+export function killTable(findings: readonly GatewayFinding[]): string[] {
+  const rows = findings.flatMap(({ title, kill }) => {
+    if (kill === undefined) return []
+    const { before, around } = kill
+    const shares = [before.passed.toFixed(2), around.passed.toFixed(2)]
+    return [[title, ...shares, countText(before.failed), countText(around.failed)]]
+  })
+  const head = ['three instances', 'passed ÷ limit', 'with a kill', 'late or failed calls']
+  return markdownTable([...head, 'with a kill'], rows)
+}
+
+/** Compares the last two findings: three instances of Weir, and of the other service. */
+export function targetsTable(findings: readonly GatewayFinding[]): string[] {
+  const [weir, other] = findings.slice(-2) as [GatewayFinding, GatewayFinding]
+  const cpuRatio = median(ratios(weir.cpuUs, other.cpuUs))
+  const morePercent = failedPercent(weir) - failedPercent(other)
+  return markdownTable(
+    ['three instances', 'value', 'target', 'verdict'],
+    [
+      ['processor time, Weir ÷ the other', ...targetCells(cpuRatio, { atMost: 1.3 })],
+      ['% late or failed, Weir minus the other', ...targetCells(morePercent, { atMost: 0 })],
+    ],
+  )
 }
 
 /** Describes the load of the measurement. */
-function aboutGateways({ rounds, roundMs, times, durationMs }: ComparisonScale): string {
+function aboutGateways(scale: ComparisonScale): string {
+  const { rounds, roundMs, durationMs } = scale
   return [
-    `medians of ${rounds} interleaved rounds of ${roundMs / 1_000} s with ${CALLS_PER_SECOND.single.toLocaleString('en')} calls/s, or ${CALLS_PER_SECOND.cluster} for three instances, which share a core.`,
-    `Kill: a limit of ${LIMIT.requests}/s for each of ${KEYS} keys, and ${TIMES_THE_LIMIT} times as many calls for ${durationMs / 1_000} s; ${times === 1 ? 'one run' : `medians of ${times} runs, and the highest number of failed calls`}.`,
+    `Medians of ${rounds} interleaved rounds of ${roundMs / 1_000} s with ${countText(CALLS_PER_SECOND.single)} calls/s, or ${CALLS_PER_SECOND.cluster} for three instances, after ${countText(warmUpCallsOf(scale))} calls to each instance.`,
+    `Kill: a limit of ${LIMIT.requests}/s for each of ${KEYS} keys, and ${TIMES_THE_LIMIT} times as many calls for ${durationMs / 1_000} s; one run.`,
   ].join('\n')
 }

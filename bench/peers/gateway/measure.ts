@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Core } from '../../harness/cores.ts'
 import { TestBed } from '../../harness/test-bed.ts'
+import { requestsIn } from '../../load/at-rate.ts'
 import { keyText, keyTexts, KEYS as MANY_KEYS } from '../../load/workload.ts'
 import type { GatewayJob, GatewayResult } from '../../processes/gateway.ts'
 import { interleave, type Rounds } from '../../results/interleave.ts'
@@ -18,13 +19,18 @@ import {
 export const CALLS_PER_SECOND = { single: 1_000, cluster: 300 }
 const NEVER_REFUSED: GatewayLimit = { unit: 'minute', requests: 1_000_000 }
 
+/** For each second of `warmUpMs`. The measured rates are too low to get the code compiled. */
+const WARM_UP_CALLS_PER_SECOND = 2_500
+/** One interval of gossip. */
+const LEAD_IN_MS = 500
+
 /** The limit of each key, and the number of keys, while a process is killed. */
 export const LIMIT: GatewayLimit = { unit: 'second', requests: 12 }
 export const KEYS = 8
 /** Calls divided by the number that the limit admits. */
 export const TIMES_THE_LIMIT = 3
 
-/** The cores of the instances. Redis and the client use the other core. */
+/** The cores of the instances. Redis shares it, and the client uses the other core. */
 const ONE: readonly Core[] = ['server']
 const THREE: readonly Core[] = ['server', 'server', 'server']
 
@@ -42,7 +48,7 @@ export interface GatewayFinding {
   readonly failed: number
   readonly calls: number
   /** Only for several instances. */
-  readonly kills?: readonly KillFinding[]
+  readonly kill?: KillFinding
 }
 
 /** Two equally long measurements: one before the kill, and one with the kill in the middle. */
@@ -68,13 +74,15 @@ export async function measureGateways(
   const clusters: GatewayFinding[] = []
   for (const [at, cost] of (await costsOf(THREE, CALLS_PER_SECOND.cluster, scale)).entries()) {
     const service = SERVICES[at] as GatewayService
-    const kills: KillFinding[] = []
-    for (let turn = 0; turn < scale.times; turn++) {
-      kills.push(await withRetryOnTestBed(service.title, (stand) => killOf(stand, service, scale)))
-    }
-    clusters.push({ ...cost, kills })
+    const kill = await withRetryOnTestBed(service.title, (stand) => killOf(stand, service, scale))
+    clusters.push({ ...cost, kill })
   }
   return [...single, ...clusters]
+}
+
+/** The calls that each instance gets before it is measured. */
+export function warmUpCallsOf({ warmUpMs }: Rounds): number {
+  return requestsIn(warmUpMs, WARM_UP_CALLS_PER_SECOND)
 }
 
 function costsOf(
@@ -88,9 +96,12 @@ function costsOf(
     const turns: Record<string, (durationMs: number) => Promise<GatewayResult>> = {}
     for (const service of SERVICES) {
       const { urls, pids } = await service.start(stand, NEVER_REFUSED, places)
-      turns[service.title] = (durationMs) => client.ask({ urls, pids, keys, perSecond, durationMs })
+      const job = { urls, pids, keys, perSecond }
+      await client.ask({ ...job, durationMs: 0, warmUpCalls: warmUpCallsOf(rounds) })
+      turns[service.title] = (durationMs) =>
+        client.ask({ ...job, durationMs, leadInMs: LEAD_IN_MS })
     }
-    const results = await interleave(rounds, turns)
+    const results = await interleave({ ...rounds, warmUpMs: rounds.warmUpMs / 2 }, turns)
     return SERVICES.map(({ title }) => {
       const own = results[title] as GatewayResult[]
       return {

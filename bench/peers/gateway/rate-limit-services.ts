@@ -55,7 +55,8 @@ export const envoyRateLimit: GatewayService = {
     return redis === true ? envoyRateLimitProgram.install() : redis
   },
   async start(stand, limit, places) {
-    const redis = await startRedis(stand)
+    // Each service has the same core for all its processes.
+    const redis = await startRedis(stand, places[0])
     const folder = writeConfiguration(stand, limit)
     const urls: string[] = []
     const pids: number[] = []
