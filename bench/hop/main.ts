@@ -39,7 +39,8 @@ async function countsOf({ pid, admin }: ServedNode, folder: string): Promise<Cou
   process.kill(pid, 'SIGWINCH')
   while (!existsSync(file)) await delay(POLL_MS)
   const metrics = await (await fetch(`${admin}/metrics`)).text()
-  const metricOf = (pattern: string) => Number(new RegExp(`^${pattern} (.+)`, 'm').exec(metrics)?.[1])
+  const metricOf = (pattern: string) =>
+    Number(new RegExp(`^${pattern} (.+)`, 'm').exec(metrics)?.[1])
   return {
     ...(JSON.parse(readFileSync(file, 'utf8')) as Counts),
     'of them gossip, before relays': metricOf('rate_limiter_gossip_bytes_total\\{.*"sent".*\\}'),
@@ -73,6 +74,8 @@ async function measure(stand: TestBed): Promise<Counts[]> {
   return results
 }
 
+// Storing the compiled code would count as written bytes.
+process.env.NODE_DISABLE_COMPILE_CACHE = '1'
 process.env.NODE_OPTIONS = `--import=${new URL('counters.js', import.meta.url)}`
 for (const program of [...process.argv.slice(2).map((path) => resolve(path)), WEIR_COMMAND]) {
   const results = await TestBed.with(measure, program)

@@ -17,34 +17,50 @@ export function removeExpired(
   store.grantedLeases.expireAll(store, nowMs)
   store.overfilledKeys.sweep(nowMs)
   const rows = Math.min(rowsMax, table.highWaterRow)
+  const oldest = rows === 0 ? [] : oldestSlices(store, nowMs)
   for (let step = 0; step < rows; step++) {
     const key = store.nextRow()
     if (reachesAll && table.hasFlag(key, PARTITION_MULTIPLIED))
       store.ofKey(key).endUnusedShare(key, nowMs)
     if (!table.hasFlag(key, HEAD) || table.hasFlag(key, DIRTY)) continue
-    removeExpiredActors(store, key, nowMs)
-    if (isExpired(store, key, nowMs)) store.removeKey(key, nowMs)
+    removeExpiredActors(store, key, oldest, nowMs)
+    const hasCounts = table.next(key) !== NO_ROW || hasLiveCounts(store, key, oldest)
+    if (!hasCounts && isFull(store, key, nowMs)) store.removeKey(key, nowMs)
   }
 }
 
-function isExpired(store: KeyStore, key: number, nowMs: number): boolean {
-  if (store.table.next(key) !== NO_ROW || hasLiveCounts(store, key, nowMs)) return false
-  const own = store.ofKey(key)
-  if (store.loweredLevels?.isUsed(key, own.limits, nowMs)) return false
-  return own.limits.every((_, limit) => own.level(key, limit, nowMs) === 0)
+/** The oldest live slice of each limit. */
+function oldestSlices({ limits }: KeyStore, nowMs: number): readonly number[] {
+  return limits.map((limit) => oldestLive(limit, sliceAt(limit, nowMs)))
 }
 
-function removeExpiredActors(store: KeyStore, key: number, nowMs: number): void {
+/** Whether the key has all its tokens. */
+function isFull(store: KeyStore, key: number, nowMs: number): boolean {
+  const own = store.ofKey(key)
+  if (store.loweredLevels?.isUsed(key, own.limits, nowMs)) return false
+  for (let limit = 0; limit < own.limits.length; limit++) {
+    if (own.level(key, limit, nowMs) !== 0) return false
+  }
+  return true
+}
+
+function removeExpiredActors(
+  store: KeyStore,
+  key: number,
+  oldest: readonly number[],
+  nowMs: number,
+): void {
   const { table } = store
   let row = key
   while (table.next(row) !== NO_ROW) {
-    if (hasLiveCounts(store, table.next(row), nowMs)) row = table.next(row)
+    if (hasLiveCounts(store, table.next(row), oldest)) row = table.next(row)
     else store.removeNextRow(row, nowMs)
   }
 }
 
-function hasLiveCounts({ limits, counters }: KeyStore, row: number, nowMs: number): boolean {
-  return limits.some((limit, index) =>
-    (counters[index] as SlicedCounters).isLive(row, oldestLive(limit, sliceAt(limit, nowMs))),
-  )
+function hasLiveCounts({ counters }: KeyStore, row: number, oldest: readonly number[]): boolean {
+  for (let limit = 0; limit < oldest.length; limit++) {
+    if ((counters[limit] as SlicedCounters).isLive(row, oldest[limit] as number)) return true
+  }
+  return false
 }
