@@ -10,6 +10,8 @@ export interface Report {
   readonly lead: string
   /** The answer in sentences, before all numbers and charts. Default: none. */
   readonly findings?: readonly Finding[]
+  /** Only in a forecast: the limits of the rule that the demand never reaches. */
+  readonly unreachedLimits?: readonly string[]
   /** The command that repeats the run, with its seed. */
   readonly command: string
   /** The most important numbers. */

@@ -4,6 +4,7 @@ import { formatNumber } from '../charts/format-number.ts'
 import {
   type Demand,
   EXAMPLE_RULE,
+  FLEET_CHECKS_PER_S_MAX,
   FLEET_EXAMPLE_RULE,
   formatSeconds,
   heartbeatsPerRun,
@@ -62,7 +63,6 @@ const HEARTBEATS_MAX = 20_000_000
 /** A forecast keeps the results of all its runs. */
 const SEEDS_MAX = 1_000
 const DEFAULT_FLEET = { deployedShare: 0.25, checksPerS: 100 }
-const FLEET_CHECKS_PER_S_MAX = 10_000
 const MILLICORES_MIN = 20
 
 export function addOwnClusterOptions(command: Command, { splitMs, playsFleets }: Forecast): void {

@@ -14,6 +14,7 @@ import {
   runSummaryOf,
   type ScenarioRuns,
   scenarioTable,
+  unreachedLimitNotes,
   worstRun,
 } from './output/run-summary.ts'
 import { assertTableWritable, writeTable } from './output/scenario-table.ts'
@@ -126,6 +127,7 @@ function scenarioReport(results: readonly ScenarioRuns[], command: string): Repo
   return {
     title: 'Measured overshoot and its bounds',
     lead: `${runs}, in virtual time. The overshoot is the number of tokens that the whole cluster admitted above the limit of one exact bucket. Each scenario has a bound for it, and all invariants are checked. ${failed === 0 ? 'All runs stayed within their bounds and violated no invariant.' : `${failed} of ${rows.length} runs exceeded their bound or violated an invariant.`}`,
+    findings: unreachedLimitNotes(results).map((text) => ({ text })),
     command,
     facts: [
       { label: 'runs', value: formatCount(rows.length) },

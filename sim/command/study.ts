@@ -51,8 +51,9 @@ function progressTo(screen: CommandContext['screen']): StudyProgress {
   }
 }
 
-function withoutFigures({ title, lead, findings, command, facts, tables, method }: Report) {
-  return { title, lead, findings, command, facts, tables, method }
+function withoutFigures(report: Report): Record<keyof Omit<Report, 'figures'>, unknown> {
+  const { title, lead, findings, unreachedLimits, command, facts, tables, method } = report
+  return { title, lead, findings, unreachedLimits, command, facts, tables, method }
 }
 
 function reportLines(report: Report, terminal: Pick<Terminal, 'bold' | 'columns'>): string[] {

@@ -1,4 +1,4 @@
-import { renderTable } from '../../../src/base/terminal/table.ts'
+import { alignColumns, renderTable } from '../../../src/base/terminal/table.ts'
 import type { Terminal } from '../../../src/base/terminal/terminal.ts'
 import { formatBoundShare } from '../../charts/format-number.ts'
 import type { Violation } from '../../checkers/oracle.ts'
@@ -55,7 +55,22 @@ export function scenarioTable(
   results: readonly ScenarioRuns[],
   terminal: Pick<Terminal, 'bold' | 'columns'>,
 ): string[] {
-  return renderTable(TABLE_HEADER, results.map(tableCells), terminal)
+  const notes = unreachedLimitNotes(results).flatMap((note) =>
+    alignColumns([[note]], terminal.columns),
+  )
+  const table = renderTable(TABLE_HEADER, results.map(tableCells), terminal)
+  return notes.length === 0 ? table : [...table, '', ...notes]
+}
+
+/** A sentence about the scenarios that stay within their bound for lack of demand, if there are any. */
+export function unreachedLimitNotes(results: readonly ScenarioRuns[]): string[] {
+  const names = results
+    .filter(({ rows }) => rows.every(({ limitReached }) => !limitReached))
+    .map(({ rows }) => worstRun(rows).scenario)
+  if (names.length === 0) return []
+  return [
+    `${names.join(', ')}: the demand reaches no limit, so the result does not show how well a limit holds. To see that, give the workload more checks for each key, or lower the limits.`,
+  ]
 }
 
 function tableCells({ formula, rows }: ScenarioRuns): string[] {

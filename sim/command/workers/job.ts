@@ -39,6 +39,8 @@ export interface RunRow {
   readonly overshoot: number
   readonly bound: number
   readonly withinBound: boolean
+  /** Whether an exact limiter would refuse a check of any key. If not, the bound is not tested. */
+  readonly limitReached: boolean
   /** Null if the replicas never converged. */
   readonly convergedMs: number | null
   readonly traceHash: string
@@ -111,6 +113,7 @@ function rowOf(
     overshoot,
     bound,
     withinBound: isWithinBound(overshoot, bound),
+    limitReached: result.keys.some((key) => key.ideal < key.requested),
     convergedMs: convergedMs ?? null,
     traceHash,
     violations,

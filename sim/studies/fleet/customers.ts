@@ -14,6 +14,13 @@ const KINDS = {
   visitor: { share: 0.12, ofLimit: 0 },
 } as const
 
+/** If all checks together are this many times one limit, a greedy customer sends its whole demand. */
+export const CHECKS_PER_LIMIT = KINDS.greedy.ofLimit / KINDS.greedy.share
+
+export function isHonest(key: string): boolean {
+  return key.startsWith('honest')
+}
+
 export interface CustomerDemand {
   readonly rule: string
   readonly cost: number
@@ -48,7 +55,7 @@ export class Tally {
     if (answer.type !== 'answer' || answeredMs - requestedMs > PATIENCE_MS) return
     this.#latenciesMs.push(answeredMs - requestedMs)
     if (answer.consistency !== 'exact') this.#inexact += 1
-    if (!request.key.startsWith('honest')) return
+    if (!isHonest(request.key)) return
     this.#honest += 1
     if (!answer.allowed) this.#honestRefused += 1
   }

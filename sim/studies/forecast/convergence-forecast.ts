@@ -23,8 +23,10 @@ import {
   networkWarnings,
   nodeCount,
   type OwnCluster,
+  ruleText,
   sidesText,
 } from './own-cluster.ts'
+import { unreachedLimitsOf } from './unreached-limits.ts'
 import { wrongDecisionsText } from './wrong-decisions.ts'
 
 const [SHORT_MS, LONG_MS] = [250, 1_000]
@@ -62,10 +64,13 @@ export function forecastConvergence(
     )
     return { intervalMs, runs, all: pooled(runs) }
   })
-  const withoutOwner = eachSeed('the owner fails', (one) =>
-    runFault({ cluster, fault: 'power-off', ...one })
-      .finish()
-      .demand(cluster.splitMs),
+  const withoutOwner = eachSeed('the owner fails', (one) => {
+    const run = runFault({ cluster, fault: 'power-off', ...one })
+    return { ...run.finish().demand(cluster.splitMs), reachedLimits: run.reachedLimits }
+  })
+  const unreached = unreachedLimitsOf(
+    cluster,
+    withoutOwner.map((run) => run.reachedLimits),
   )
   const recover = (one: { seed: number; position: number }) =>
     waitUntilEqual(runFault({ cluster, fault: 'split', ...one }).world)
@@ -74,8 +79,10 @@ export function forecastConvergence(
   const { rule } = cluster
   return {
     title: `How fast a cluster of ${nodes} converges`,
-    lead: `The network has ${networkText(cluster)}. The nodes have ${rule.label}: ${rule.limitsText}. ${demandText(cluster)} The figures are averages, with the range of all runs in brackets.`,
+    lead: `The network has ${networkText(cluster)}. The nodes have ${ruleText(rule)}. ${demandText(cluster)} The figures are averages, with the range of all runs in brackets.`,
+    unreachedLimits: unreached.texts,
     findings: [
+      ...unreached.findings,
       propagationFinding(usual),
       {
         subject: 'your limit',

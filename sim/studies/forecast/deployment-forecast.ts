@@ -1,11 +1,12 @@
 import { formatMs, formatNumber, formatPercent, roundTo } from '../../charts/format-number.ts'
 import { lineChart } from '../../charts/line-chart.ts'
 import { type Figure, type Finding, type Table, tableOf } from '../../charts/report.ts'
-import { PATIENCE_MS } from '../fleet/customers.ts'
+import { isHonest, PATIENCE_MS } from '../fleet/customers.ts'
 import { Fleet, type Phase } from '../fleet/fleet.ts'
 import { mean } from '../statistics.ts'
 import type { StudyOptions, StudyProgress, StudyReport } from '../study.ts'
 import { allowedPerS } from './demand.ts'
+import { ExactLimiter } from './exact-limiter.ts'
 import { seedsFrom } from './fault-run.ts'
 import {
   delayOf,
@@ -14,7 +15,9 @@ import {
   nodeCount,
   type OwnCluster,
   type OwnFleet,
+  ruleText,
 } from './own-cluster.ts'
+import { unreachedLimitsOf } from './unreached-limits.ts'
 
 /** Nodes rest after this time, and are no longer busy with their start. */
 const SETTLE_MS = 11_000
@@ -23,6 +26,8 @@ const STEADY_MS = 10_000
 const CALM_MS = 15_000
 /** Above this share of failed or inexact checks, customers notice. */
 const NOTICED_SHARE = 0.01
+const USED_UP_TEXT =
+  'Honest customers use up their limit in this simulation, so their refusals say nothing about the pods. To see wrong refusals, simulate a limit that refills within seconds, such as 10/s.'
 
 /** A phase, as the average of all runs. */
 interface Row extends Omit<Phase, 'processorMsBySecond'> {
@@ -41,6 +46,7 @@ export function forecastDeployment(
   const pods = nodeCount(cluster)
   const step = Math.max(1, Math.ceil(pods * fleet.deployedShare))
   const { rule } = cluster
+  let honestUseUpLimit = false
   const runs = seedsFrom(seed, seeds).map((one, index) => {
     const show = (name: string, share: number) =>
       progress(`${name}, seed ${one.seed}`, (index + share) / seeds)
@@ -54,11 +60,25 @@ export function forecastDeployment(
       allowedPerS: allowedPerS(cluster),
       delay: delayOf(cluster),
     })
+    const exact = new ExactLimiter(rule.counter.limits, rule.cost)
+    played.world.addObserver({
+      onRequest({ request: { key }, requestedMs }) {
+        if (!exact.decide(key, requestedMs) && isHonest(key)) honestUseUpLimit = true
+      },
+    })
     played.world.runFor(SETTLE_MS)
     const steady = played.measure(() => undefined, STEADY_MS)
     const deploy = () => played.deploy(step, (share) => show('a deployment', 0.1 + 0.9 * share))
-    return { steady, deployment: played.measure(deploy, CALM_MS) }
+    return {
+      steady,
+      deployment: played.measure(deploy, CALM_MS),
+      reachedLimits: exact.reachedLimits,
+    }
   })
+  const unreached = unreachedLimitsOf(
+    cluster,
+    runs.map((run) => run.reachedLimits),
+  )
   const [steady, deployment] = (['steady', 'deployment'] as const).map((name) =>
     averageOf(
       name,
@@ -70,21 +90,24 @@ export function forecastDeployment(
     fleet.podCores === undefined ? 'a whole core' : `${formatNumber(1_000 * fleet.podCores)}m`
   return {
     title: `A deployment of ${formatNumber(pods)} pods`,
-    lead: `Each pod may use ${limit}, and ${formatNumber(step)} ${step === 1 ? 'is' : 'are'} replaced at a time. Customers send ${formatNumber(fleet.checksPerS)} checks per second in all. The nodes have ${rule.label}: ${rule.limitsText}. The network has ${networkText(cluster)}.`,
+    lead: `Each pod may use ${limit}, and ${formatNumber(step)} ${step === 1 ? 'is' : 'are'} replaced at a time. Customers send ${formatNumber(fleet.checksPerS)} checks per second in all. The nodes have ${ruleText(rule)}. The network has ${networkText(cluster)}.`,
+    unreachedLimits: unreached.texts,
     findings: [
+      ...unreached.findings,
       { subject: 'on a steady day', text: customersText(steady) },
       {
         subject: 'in the deployment',
         text: `It takes ${formatSeconds(deployment.ms - CALM_MS)}. ${customersText(deployment)}`,
       },
-      ...advice(steady, deployment),
+      ...(honestUseUpLimit ? [{ text: USED_UP_TEXT }] : []),
+      ...advice(steady, deployment, honestUseUpLimit),
     ],
     facts: [],
     figures: [workFigure(runs, pods)],
     tables: [phasesTable([steady, deployment], pods)],
     method: [
       `The nodes run Weir's own code with default settings, in virtual time. Starts, checks, ticks, frames and handshakes take processor time, with costs that are fitted to real sidecars with few checks. A pod with hundreds of checks per second needs far less for each, so the forecast is too pessimistic for it. The figures are ${seeds === 1 ? 'those of one run' : `averages of ${formatNumber(seeds)} runs`}; --seeds sets the number.`,
-      `Honest customers send 40% of the checks and use 80% of their limit. Greedy ones send 48% and ask for 240%. The others come once. Each check goes to a random pod that is ready, and fails if its answer takes more than ${formatSeconds(PATIENCE_MS)}.`,
+      `Honest customers send 40% of the checks and use up to 80% of their limit. Greedy ones send 48% and ask for up to 240%. The others come once. Each check goes to a random pod that is ready, and fails if its answer takes more than ${formatSeconds(PATIENCE_MS)}.`,
       `Old pods get SIGTERM when as many new ones are ready. The figures of the deployment include the ${formatSeconds(CALM_MS)} after it. Old and new pods run side by side, so their time divided by the size of the fleet can exceed the limit. A false death is counted each time that a node declares a living one dead.`,
       ...rule.notes,
     ],
@@ -114,9 +137,9 @@ function customersText({ failed, inexact, honestRefused, p99Ms, millicores }: Ro
   return `${formatPercent(failed)} of the checks fail, and ${formatPercent(inexact)} are not exact. Honest customers are refused ${formatPercent(honestRefused)} of the time.${latency} A pod uses ${formatNumber(millicores, 2)}m on average.`
 }
 
-function advice(steady: Row, deployment: Row): Finding[] {
+function advice(steady: Row, deployment: Row, honestUseUpLimit: boolean): Finding[] {
   const isNoticed = ({ failed, inexact, honestRefused }: Row) =>
-    Math.max(failed, inexact, honestRefused) > NOTICED_SHARE
+    Math.max(failed, inexact, honestUseUpLimit ? 0 : honestRefused) > NOTICED_SHARE
   if (isNoticed(steady)) {
     return [
       {

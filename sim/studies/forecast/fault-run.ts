@@ -14,6 +14,7 @@ import {
   requestsPerCheck,
   requestsPerProbeCheck,
 } from './demand.ts'
+import { ExactLimiter } from './exact-limiter.ts'
 import { delayOf, type KeyRequest, nodeCount, type OwnCluster } from './own-cluster.ts'
 import {
   compareWithExactLimiter,
@@ -46,6 +47,8 @@ export type Count = (untilMs: number) => WrongDecisions
 export interface FaultRun {
   /** At the moment when the fault and the demand end. */
   readonly world: Simulation
+  /** The indexes of the limits that the demand reaches in one exact limiter. */
+  readonly reachedLimits: ReadonlySet<number>
   /** Waits for the last answers, and counts the requests of the demand and of each probe. */
   finish(): { readonly demand: Count; readonly probes: readonly Count[] }
 }
@@ -117,8 +120,11 @@ export function runFault(options: FaultRunOptions): FaultRun {
   if (fault !== undefined) world.scheduleFaults([{ ...fault, atMs: faultAtMs }])
   world.runUntil(faultAtMs + cluster.splitMs)
   if (options.fault === 'split') world.network.healAll()
+  const exact = new ExactLimiter(rule.limits, requestsPerCheck(cluster) * cluster.rule.cost)
+  for (const { key, atMs } of demand) exact.decide(key, zeroMs + atMs)
   return {
     world,
+    reachedLimits: exact.reachedLimits,
     finish() {
       world.runFor(ANSWERED_MS)
       return { demand: countDemand(), probes: countProbes.map((count) => count()) }

@@ -31,11 +31,14 @@ export interface OwnFleet {
   readonly checksPerS: number
 }
 
+export const FLEET_CHECKS_PER_S_MAX = 10_000
+
 /** A rule of the user's rules file. */
 export interface OwnRule {
   /** For sentences: `the rule login of rules.yaml`. */
   readonly label: string
-  readonly limitsText: string
+  /** One for each limit of `counter`. */
+  readonly limitTexts: readonly string[]
   readonly counter: Rule
   /** Tokens of one request. */
   readonly cost: number
@@ -69,7 +72,7 @@ export interface KeyRequest {
 /** The rule of a forecast without a rules file. */
 export const EXAMPLE_RULE: OwnRule = {
   label: 'an example rule',
-  limitsText: `${R}/s burst ${B}`,
+  limitTexts: [`${R}/s burst ${B}`],
   counter: demoRule('majority'),
   cost: 1,
   notes: [],
@@ -78,8 +81,13 @@ export const EXAMPLE_RULE: OwnRule = {
 /** The same for a fleet, whose customers are many, and send few checks each. */
 export const FLEET_EXAMPLE_RULE: OwnRule = {
   ...EXAMPLE_RULE,
-  limitsText: '10/s burst 10',
+  limitTexts: ['10/s burst 10'],
   counter: { name: 'demo', limits: [{ rate: { count: 10, periodMs: 1_000 }, burst: 10 }] },
+}
+
+/** `the rule api of rules.yaml: 10/s burst 10 and 100/m burst 100`. */
+export function ruleText({ label, limitTexts }: OwnRule): string {
+  return `${label}: ${limitTexts.join(' and ')}`
 }
 
 export function nodeCount({ sides }: Pick<OwnCluster, 'sides'>): number {

@@ -24,8 +24,10 @@ import {
   networkWarnings,
   nodeCount,
   type OwnCluster,
+  ruleText,
   sidesText,
 } from './own-cluster.ts'
+import { type UnreachedLimits, unreachedLimitsOf } from './unreached-limits.ts'
 import { type WrongDecisions, wrongDecisionsText } from './wrong-decisions.ts'
 
 const POLICIES: readonly OnPartition[] = ['majority', 'share', 'closed', 'open']
@@ -37,6 +39,7 @@ const STEPS = 40
 
 /** One seed. Each list has the totals after 0 to `STEPS` steps of the split. */
 interface Run {
+  readonly reachedLimits: ReadonlySet<number>
   readonly demand: readonly WrongDecisions[]
   readonly evenProbe: readonly WrongDecisions[]
   readonly oneSidedProbe: readonly WrongDecisions[]
@@ -72,18 +75,26 @@ export function forecastSplit(
     aboveLimit: mean(runs.map((run) => aboveLimit(run))),
     refusedWrongly: mean(runs.map((run) => refusedOfAllKeys(run))),
   }))
+  const unreached = unreachedLimitsOf(
+    cluster,
+    healthy.runs.map((run) => run.reachedLimits),
+  )
+  const advice = policyAdvice(costs, rule.counter.onPartition ?? 'majority', rule.label)
   return {
     title: `A split of ${formatSeconds(splitMs)} in a cluster of ${nodeCount(cluster)}`,
-    lead: `The nodes split into sides of ${sidesText(cluster)}, with ${rule.label}: ${rule.limitsText}. ${demandText(cluster)} The figures are averages, with the range of all runs in brackets.`,
+    lead: `The nodes split into sides of ${sidesText(cluster)}, with ${ruleText(rule)}. ${demandText(cluster)} The figures are averages, with the range of all runs in brackets.`,
+    unreachedLimits: unreached.texts,
     findings: [
+      ...unreached.findings,
       ...outcomes.map(findingOf),
       ...healthyFindings(cluster, healthy),
       ...excessFindings(cluster, outcomes),
-      ...warnings(cluster, healthy).map((text) => ({ text })),
-      ...policyAdvice(costs, rule.counter.onPartition ?? 'majority', rule.label),
+      ...warnings(cluster).map((text) => ({ text })),
+      // Without any excess, the line for the rules file would favour the policy that limits least.
+      ...advice.filter(({ code }) => code === undefined || !unreached.areAll),
     ],
     facts: [],
-    figures: figuresOf(outcomes, splitMs),
+    figures: figuresOf(outcomes, splitMs, unreached),
     tables: [resultsTable([...outcomes, healthy])],
     method: methodOf(cluster, seeds),
   }
@@ -116,11 +127,12 @@ function runOnce(
     name === NO_SPLIT
       ? ({ fault: 'none' } as const)
       : ({ fault: 'split', onPartition: name } as const)
-  const counts = runFault({ cluster, probes, ...seed, ...fault }).finish()
+  const run = runFault({ cluster, probes, ...seed, ...fault })
+  const counts = run.finish()
   const [demand = [], evenProbe = [], oneSidedProbe = []] = [counts.demand, ...counts.probes].map(
     (count) => Array.from({ length: STEPS + 1 }, (_, at) => count((cluster.splitMs * at) / STEPS)),
   )
-  return { demand, evenProbe, oneSidedProbe }
+  return { reachedLimits: run.reachedLimits, demand, evenProbe, oneSidedProbe }
 }
 
 function after(totals: readonly WrongDecisions[], step = STEPS): WrongDecisions {
@@ -188,25 +200,23 @@ function excessFindings(cluster: OwnCluster, outcomes: readonly Outcome[]): Find
   return hasExcess && !hasOtherCause ? [{ text }] : []
 }
 
-function warnings(cluster: OwnCluster, healthy: Outcome): string[] {
+function warnings(cluster: OwnCluster): string[] {
   const hasMajority = 2 * Math.max(...cluster.sides) > nodeCount(cluster)
   const ofEqualSides =
     'No side has more than half of the nodes. So majority acts like share, and closed refuses everything once the split is noticed.'
-  const isWithinLimit = demandTotals(healthy).every(
-    ({ requested, admitted }) => admitted === requested,
-  )
-  const ofLowDemand =
-    'This demand stays within the limit, so it does not show how much a policy lets pass above it. To see that, use --demand 3x.'
   const ofLongSplit = `After ${FORGET_AFTER_MS / 60_000} minutes the sides forget each other, and each admits the whole limit under every policy. Raise --forget-after-ms if splits can last that long.`
   return [
     ...networkWarnings(cluster),
     ...(hasMajority ? [] : [ofEqualSides]),
-    ...(isWithinLimit ? [ofLowDemand] : []),
     ...(cluster.splitMs > FORGET_AFTER_MS ? [ofLongSplit] : []),
   ]
 }
 
-function figuresOf(outcomes: readonly Outcome[], splitMs: number): Figure[] {
+function figuresOf(
+  outcomes: readonly Outcome[],
+  splitMs: number,
+  unreached: UnreachedLimits,
+): Figure[] {
   const overTime = (title: string, countOf: (run: Run, step: number) => number) => {
     const series = outcomes.map(({ name, runs }) => {
       const samples = Array.from({ length: STEPS + 1 }, (_, step) => ({
@@ -225,12 +235,16 @@ function figuresOf(outcomes: readonly Outcome[], splitMs: number): Figure[] {
       isMuted: true,
     },
   ])
+  const flatLines =
+    unreached.texts.length === 0
+      ? 'Where a line is flat, the limit holds.'
+      : `No key reaches ${unreached.texts.join(' or ')}, so a flat line says nothing about that.`
   return [
     {
       id: 'above-the-limit',
-      title: 'Requests that pass above the limit',
-      caption:
-        'Where a line is flat, the limit holds. Each line is the average, and its band is the range of all runs.',
+      // The file of a chart has its title, but not its caption.
+      title: `Requests that pass above the limit${unreached.areAll ? ' (the demand reaches no limit)' : ''}`,
+      caption: `${flatLines} Each line is the average, and its band is the range of all runs.`,
       spec: overTime('above the limit so far, requests', aboveLimit),
     },
     {

@@ -1,7 +1,6 @@
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { type Meter, meterOf, ROUNDING } from '../../checkers/model/meter.ts'
-import { getOrCreate } from '../../engine/maps.ts'
 import { spreadText } from '../statistics.ts'
+import { ExactLimiter } from './exact-limiter.ts'
 import type { KeyRequest } from './own-cluster.ts'
 
 /** A request, with the time at which a node admitted it. */
@@ -53,17 +52,8 @@ function exactlyAdmitted(
   limits: readonly LimitPolicy[],
   cost: number,
 ): DecidedRequest[] {
-  const metersByKey = new Map<string, Meter[]>()
-  return requests.filter((request) => {
-    // The clocks of nodes have whole milliseconds, too.
-    const atMs = Math.floor(timeOf(request))
-    const meters = getOrCreate(metersByKey, request.key, () => limits.map(meterOf))
-    const hasRoom = limits.every(({ burst }, index) => {
-      return (meters[index] as Meter).levelAt(atMs) + cost <= burst + ROUNDING
-    })
-    if (hasRoom) for (const meter of meters) meter.admit(atMs, cost)
-    return hasRoom
-  })
+  const limiter = new ExactLimiter(limits, cost)
+  return requests.filter((request) => limiter.decide(request.key, timeOf(request)))
 }
 
 /** `29 (27 to 30) requests pass above the limit, and 1 is refused wrongly`, for several runs. */

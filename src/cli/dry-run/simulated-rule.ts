@@ -4,7 +4,7 @@ import { CommandError } from '../../base/terminal/exit-code.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { hasDenyActions, isTiered, type RuleDefinition } from '../../rules/definition.ts'
-import { renderLimits } from '../../rules/render-limit.ts'
+import { renderLimit } from '../../rules/render-limit.ts'
 import { BusiestPeriod } from './busiest-period.ts'
 import { withReplay } from './log-replay.ts'
 
@@ -71,7 +71,7 @@ export function simulatedRule(book: RuleBook, { definition, tier }: SelectedRule
     definition.partitionWeights === 'demand' &&
       'All nodes have equal weights, as partition_weights: demand gives them under an even demand.',
   ].filter((note) => note !== false)
-  return { label: `${what} of ${file}`, limitsText: renderLimits(limits), counter, cost, notes }
+  return { label: `${what} of ${file}`, limitTexts: limits.map(renderLimit), counter, cost, notes }
 }
 
 /**

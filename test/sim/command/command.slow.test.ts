@@ -40,13 +40,14 @@ describe('one scenario', () => {
       'overshoot',
       'bound',
       'withinBound',
+      'limitReached',
       'convergedMs',
       'traceHash',
       'judged',
       'repeat',
     ])
     expect(verdict).toMatchObject({ scenario: 'phase-locked-kill', seed: 2, nodes: 3, bound: 100 })
-    expect(verdict).toMatchObject({ withinBound: true })
+    expect(verdict).toMatchObject({ withinBound: true, limitReached: true })
     expect(verdict.overshoot).toBeGreaterThan(90)
     expect(verdict.repeat).toBe('npm run sim -- phase-locked-kill --seed 2')
   })
@@ -147,6 +148,25 @@ describe('a saved experiment', () => {
     expect(await sim('run', file, '--until', '800')).toBe('ok')
     expect(terminal.printed.join('\n')).toMatch(/^ {2}n1 +limit 1 +level \d+ of 5/m)
   })
+
+  test.each([
+    [5, true],
+    [5_000, false],
+  ])(
+    'with a burst of %d says whether the demand reaches the limit',
+    async (burst, limitReached) => {
+      const rules = [{ name: 'demo', limits: [{ rate: { count: 5, periodMs: 1_000 }, burst }] }]
+      const workload = [flood(0, 500)]
+      writeFileSync(
+        file,
+        JSON.stringify({ seed: 1, nodes: 1, rules, faults: [], workload, safetyMs: 900 }),
+      )
+      await sim('run', file, '--json')
+      expect(JSON.parse(terminal.printed[0] ?? '')).toMatchObject({ limitReached })
+      await sim('run', file)
+      expect(terminal.printed.join(' ').includes('the demand reaches no limit')).toBe(!limitReached)
+    },
+  )
 
   test('may have no rules', async () => {
     writeFileSync(file, JSON.stringify({ ...experiment, rules: [], faults: [], workload: [] }))

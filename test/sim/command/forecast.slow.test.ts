@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
@@ -20,6 +20,7 @@ rules:
   - { name: large, limits: [{ rate: 100000000/month }] }
   - { name: fast, limits: [{ rate: 100000/s, burst: 50 }] }
   - { name: window, limits: [{ rate: 100/s, algorithm: sliding-window }] }
+  - { name: both, limits: [{ rate: 10/s }, { rate: 5000/month }] }
   - { name: local, decided_by: local, limits: [{ rate: 100/s }] }
   - { name: plans, key: "{ip}", tier: "{header.x-plan}", tier_default: free }
 tiers:
@@ -31,6 +32,11 @@ tiers:
     .map((time) => `203.0.113.7 - - [10/Mar/2026:13:${time} +0000] "GET / HTTP/1.1" 200 1\n`)
     .join(''),
 }
+// Together 30 requests in each second, but each key sends only one.
+FILES.SPREAD_LOG = (FILES.LOG ?? '')
+  .split('\n')
+  .map((line, at) => line.replace('113.7', `113.${at}`))
+  .join('\n')
 FILES.WINDOWS_RULES = savedOnWindows(FILES.RULES)
 FILES.WINDOWS_LOG = savedOnWindows(FILES.LOG)
 for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text)
@@ -99,7 +105,6 @@ test('a low demand beside a large limit takes few checks', async () => {
 })
 
 test.each([
-  ['--rule api --demand 0.5x', 'This demand stays within the limit'],
   ['--rule api', 'No side has more than half of the nodes'],
   ['--rule api --demand 9x', 'until the nodes notice the split'],
   ['--rule window --demand 1.5x', 'Even while nothing fails'],
@@ -108,6 +113,57 @@ test.each([
     `partition --rules RULES --split 1,1 --for 3s --policy share ${options}`,
   )
   expect(findings.map(({ text }) => text).join(' ')).toContain(sentence)
+})
+
+const SPLIT = 'partition --split 1,1 --for 3s --policy open'
+const DEPLOYMENT = 'convergence --nodes 2 --checks 10/s'
+
+test.each([
+  [`${SPLIT} --rule api --demand 0.5x`, '10/s burst 10', 'use --demand 3x'],
+  [`${SPLIT} --rule large --demand 5/s`, '100000000/month', 'every key begins with unused limits'],
+  [`${SPLIT} --rule api --log SPREAD_LOG`, '10/s burst 10', 'replace --log with --demand 3x'],
+  [`${SPLIT} --rule both`, '5000/month', 'a copy of the rule that has only this limit'],
+  ['convergence --nodes 2 --for 2s --rule api --demand 1/s', '10/s burst 10', 'use --demand 3x'],
+  [`${DEPLOYMENT} --rule window`, '100/s sliding-window', 'use --checks 500/s'],
+  [`${DEPLOYMENT} --rule large`, '100000000/month', 'a copy of the rule with a lower limit'],
+])('%s begins with the limit that its demand never reaches', async (line, limit, advice) => {
+  const { unreachedLimits, findings = [] } = await reportOf(`${line} --rules RULES`)
+  expect(unreachedLimits).toEqual([expect.stringContaining(limit)])
+  expect(findings[0]?.subject).toBe('limit not reached')
+  expect(findings[0]?.text).toContain(limit)
+  expect(findings[0]?.text).toContain(advice)
+})
+
+test.each([
+  `${SPLIT} --rule api`,
+  `${SPLIT} --rule monthly`,
+  `${SPLIT} --rule api --log LOG`,
+  'convergence --nodes 2 --for 2s --rule api',
+  'convergence --nodes 2 --checks 50/s --rule api',
+])('%s reaches all limits', async (line) => {
+  const { unreachedLimits, findings = [] } = await reportOf(`${line} --rules RULES`)
+  expect(unreachedLimits).toEqual([])
+  expect(findings.map(({ subject }) => subject)).not.toContain('limit not reached')
+})
+
+test('a demand below all limits recommends no policy, and marks the chart of the excess', async () => {
+  const report = join(folder, 'report')
+  const { terminal } = await sim(
+    `partition --split 2,1 --for 3s --demand 0.5x --seeds 1 --report ${report}`,
+  )
+  const read = (name: string) => readFileSync(join(report, name), 'utf8')
+  for (const output of [terminal.printed.join(' '), read('index.html')]) {
+    expect(output).toContain('limit not reached')
+    expect(output).not.toContain('on_partition:')
+  }
+  expect(read('above-the-limit.svg')).toContain('the demand reaches no limit')
+})
+
+test('a deployment does not blame the processor for a quota that honest customers use up', async () => {
+  const { findings = [] } = await reportOf(`${DEPLOYMENT} --rules RULES --rule monthly`)
+  const text = findings.map((finding) => finding.text).join(' ')
+  expect(text).toContain('Honest customers use up their limit')
+  expect(text).not.toContain('--cpu')
 })
 
 test('the examples of partition have the range of their seeds', async () => {
