@@ -62,7 +62,7 @@ async function refresh(): Promise<void> {
   document.body.classList.toggle('read-only', overview.readOnly)
   showRules(overview.rules)
   if (api.isDemo) await demo.open()
-  cluster.update(demo.withDemoPages(overview))
+  cluster.update(overview, demo.pages)
   usage.setAnsweringNodes(overview.members.flatMap(({ id, report }) => (report === null ? [] : id)))
   void key.refresh()
   if (rounds % LISTS_EVERY === 0) void refreshLists()
@@ -124,6 +124,7 @@ byId('sign-in').addEventListener('submit', (event) => {
 byId('sign-out').addEventListener('click', () => {
   api.useToken(undefined)
   // Nothing that the token has shown remains on the page.
+  sessionStorage.clear()
   location.reload()
 })
 range.onChange(() => void Promise.all([events.refresh(), key.refresh()]))

@@ -121,7 +121,7 @@ test('the page leads to one limit on three servers, which survives the loss of o
   runOn(balancer, `sudo systemd-run --quiet --unit client sh -c "${loop}"`)
   runOn(two, 'sudo systemctl restart weir')
   await three.cutPower()
-  await waitFor(one, 'weir doctor', /three has failed/)
+  await waitFor(one, 'weir doctor', /three (is unreachable|has failed)/)
   const seen = runOn(balancer, `sudo systemctl stop client; sort -u ${log}`)
   expect(
     seen

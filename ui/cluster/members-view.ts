@@ -1,16 +1,13 @@
 import { printable } from '../../src/base/terminal/printable.ts'
-import type { OverviewMember } from '../../src/insight/overview/cluster-overview.ts'
-import {
-  CONDITION_TEXTS,
-  conditionOf,
-  isShown,
-} from '../../src/insight/overview/member-condition.ts'
+import { CONDITION_TEXTS, isShown } from '../../src/insight/overview/member-condition.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'
 import { tenthsOfPercent, wholeNumber } from '../dom/numbers.ts'
 import { keyShares } from './key-shares.ts'
 import type { NodeColours } from './node-colours.ts'
+import type { PageAddresses } from './page-addresses.ts'
+import type { ShownMember } from './shown-members.ts'
 import { sum, type TrafficHistory } from './traffic-history.ts'
 
 const RATE_SECONDS = 3
@@ -22,13 +19,15 @@ export class MembersView {
   readonly #api: ApiClient
   readonly #colours: NodeColours
   readonly #history: TrafficHistory
-  readonly #rows: KeyedList<OverviewMember>
+  readonly #pages: PageAddresses
+  readonly #rows: KeyedList<ShownMember>
   #shares: ReturnType<typeof keyShares> = new Map()
 
-  constructor(api: ApiClient, colours: NodeColours, history: TrafficHistory) {
+  constructor(api: ApiClient, colours: NodeColours, history: TrafficHistory, pages: PageAddresses) {
     this.#api = api
     this.#colours = colours
     this.#history = history
+    this.#pages = pages
     this.#rows = new KeyedList(
       byId('members'),
       ({ id }) => id,
@@ -36,7 +35,7 @@ export class MembersView {
     )
   }
 
-  update(members: readonly OverviewMember[]): void {
+  update(members: readonly ShownMember[]): void {
     this.#shares = keyShares(members)
     const shown = members.filter(isShown)
     byId('region-heading').hidden = shown.every(({ region }) => region === undefined)
@@ -44,12 +43,12 @@ export class MembersView {
     this.#rows.show(worstFirst(shown))
   }
 
-  #createRow({ id, name }: OverviewMember) {
+  #createRow({ id, name }: ShownMember) {
     const swatch = element('span', { class: `swatch ${this.#colours.classOf(name)}` })
     const label = element('span', {}, name)
     const condition = element('span')
     const forget = element('button', { type: 'button', class: 'write' }, 'Forget')
-    forget.title = 'It has left for good: the other nodes get its share of the limits'
+    forget.title = 'It has left for good: stop reporting it as missing'
     forget.addEventListener('click', () => void this.#forget(id, forget))
     const cells = ['number share', 'number', 'number'].map((name) => element('td', { class: name }))
     const release = element('td', { class: 'release' })
@@ -60,13 +59,13 @@ export class MembersView {
     const root = element('tr', {}, heading, state, region, capacity, ...cells, release)
     return {
       root,
-      update: (member: OverviewMember) => {
-        const { report } = member
-        const present = conditionOf(member)
+      update: (member: ShownMember) => {
+        const { report, condition: present } = member
         root.className = present
         setText(condition, CONDITION_TEXTS[present])
-        forget.hidden = present !== 'silent' && present !== 'failed'
-        showName(label, member)
+        forget.hidden = !member.canBeForgotten
+        const hasEnded = present === 'failed' || present === 'left'
+        showName(label, name, hasEnded ? undefined : this.#pages.of(id))
         const { answers } = this.#history.lastOf(id, RATE_SECONDS).reduce(sum)
         const texts = [
           tenthsOfPercent(this.#shares.get(id) ?? 0),
@@ -100,35 +99,18 @@ function showOptional(cell: HTMLElement, heading: string, text: string): void {
 }
 
 /** The order of the table: what has failed comes first. */
-function worstFirst(members: readonly OverviewMember[]): readonly OverviewMember[] {
+function worstFirst(members: readonly ShownMember[]): readonly ShownMember[] {
   const order = Object.keys(CONDITION_TEXTS)
-  const badnessOf = (member: OverviewMember) => {
-    const condition = conditionOf(member)
-    return condition === 'left' ? 0 : order.indexOf(condition)
-  }
+  const badnessOf = ({ condition }: ShownMember) =>
+    condition === 'left' ? 0 : order.indexOf(condition)
   return members.toSorted((a, b) => badnessOf(b) - badnessOf(a) || NAMES.compare(a.name, b.name))
 }
 
-/** The name is a link to the page of that node, if this browser can probably reach it. */
-function showName(label: Element, { name, self, report }: OverviewMember): void {
-  const address = self ? undefined : pageAddress(report?.admin ?? null)
+/** With an address, the name is a link to the page of that node. */
+function showName(label: Element, name: string, address: string | undefined): void {
   const present = label.querySelector('a')
   if ((present?.getAttribute('href') ?? undefined) === address) return
   label.replaceChildren(
     address === undefined ? name : element('a', { href: address, rel: 'noreferrer' }, name),
   )
-}
-
-/** A loopback address is that of another machine, unless this page has one itself. */
-export function pageAddress(admin: string | null, own = location.hostname): string | undefined {
-  if (admin === null || !URL.canParse(admin)) return undefined
-  const { protocol, hostname, href } = new URL(admin)
-  const isWeb = protocol === 'http:' || protocol === 'https:'
-  const isEveryAddress = hostname === '0.0.0.0' || hostname === '[::]'
-  if (!isWeb || isEveryAddress || (isLoopback(hostname) && !isLoopback(own))) return undefined
-  return href
-}
-
-function isLoopback(hostname: string): boolean {
-  return hostname === 'localhost' || hostname === '[::1]' || hostname.startsWith('127.')
 }

@@ -1,9 +1,9 @@
 import type { Overview } from '../../src/insight/overview/cluster-overview.ts'
-import { conditionOf } from '../../src/insight/overview/member-condition.ts'
 import { byId, setText, svgElement } from '../dom/element.ts'
 import { listed, plural, tenthsOfPercent } from '../dom/numbers.ts'
 import { keyShares } from './key-shares.ts'
 import type { NodeColours } from './node-colours.ts'
+import type { ShownMember } from './shown-members.ts'
 
 const RADIUS = 76
 const FORMER_RADIUS = 90
@@ -26,17 +26,16 @@ export class RingView {
     this.#colours = colours
   }
 
-  update(overview: Overview): void {
-    const { members } = overview
-    const owners = ownersOf(overview)
+  update(members: readonly ShownMember[], ring: Overview['ring']): void {
+    const owners = ownersOf({ members, ring })
     // A node that has joined has taken its keys from all others.
     if (owners.some((owner) => !this.#homes.includes(owner))) this.#homes = owners
-    const conditions = members.map((member) => conditionOf(member))
+    const conditions = members.map(({ condition }) => condition)
     const drawn = JSON.stringify([this.#homes, owners, conditions])
     if (drawn === this.#drawn) return
     this.#drawn = drawn
 
-    this.#draw(overview, owners)
+    this.#draw(members, owners)
     const present = members.filter(({ share }) => share > 0)
     const shares = keyShares(members)
     const texts = present.map(({ id, name }) => `${name} ${tenthsOfPercent(shares.get(id) ?? 0)}`)
@@ -45,7 +44,7 @@ export class RingView {
     setText(byId('ring-unit'), plural(present.length, 'node').replace(/^\S+ /, ''))
   }
 
-  #draw({ members }: Overview, owners: readonly string[]): void {
+  #draw(members: readonly ShownMember[], owners: readonly string[]): void {
     const memberOf = new Map(members.map((member) => [member.id, member]))
     const nameOf = (id: string) => memberOf.get(id)?.name ?? id
     const homes = ringArcs(members, this.#homes, owners)
@@ -53,8 +52,7 @@ export class RingView {
     const parts = homes.flatMap(({ home, start, end, arcs }) => {
       const name = nameOf(home)
       const bands = arcs.map((arc) => {
-        const member = memberOf.get(arc.owner)
-        const isSilent = member !== undefined && conditionOf(member) === 'silent'
+        const isSilent = memberOf.get(arc.owner)?.condition === 'silent'
         const colour = this.#colours.classOf(nameOf(arc.owner))
         return svgElement('path', {
           class: `band ${colour}${isSilent ? ' silent' : ''}`,

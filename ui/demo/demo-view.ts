@@ -1,5 +1,4 @@
 import type { DemoNode, DemoState, TrafficSecond } from '../../src/cli/dev/demo-state.ts'
-import type { OverviewAnswer } from '../../src/protocols/http/routes/insight/overview.ts'
 import { type ApiClient, ApiError } from '../api/api-client.ts'
 import type { NodeColours } from '../cluster/node-colours.ts'
 import { byId, element, setText } from '../dom/element.ts'
@@ -41,15 +40,10 @@ export class DemoView {
     await this.#refresh()
   }
 
-  /** Nodes report their own admin addresses, whose pages have no controls. */
-  withDemoPages(overview: OverviewAnswer): OverviewAnswer {
-    const members = overview.members.map((member) => {
-      const page = this.#state?.nodes.find(({ name }) => name === member.name)?.admin
-      return page && member.report
-        ? { ...member, report: { ...member.report, admin: page } }
-        : member
-    })
-    return { ...overview, members }
+  /** The pages of the nodes that are running, by name. Empty outside the demo. */
+  get pages(): ReadonlyMap<string, string> {
+    const running = this.#state?.nodes.filter(({ state }) => state === 'running') ?? []
+    return new Map(running.map(({ name, admin }) => [name, admin]))
   }
 
   async #refresh(): Promise<void> {
@@ -102,7 +96,8 @@ export class DemoView {
       isDown = state === 'down'
       root.className = isDown ? 'failed' : state
       cut.hidden = this.#state?.cutOff[0] !== name
-      setText(condition, isOwner ? 'owns the key' : state)
+      const owns = this.#state?.cutOff.length ? 'owns the key on its side' : 'owns the key'
+      setText(condition, isOwner ? owns : state)
       condition.classList.toggle('owner', isOwner)
       setText(allowed, state === 'running' ? `${wholeNumber(rate)}/s allowed` : '')
       setText(button, `${isDown ? 'Restart' : 'Kill'} ${name}`)

@@ -1,9 +1,15 @@
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import { renderTable } from '../../base/terminal/table.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import { CONDITION_TEXTS, conditionOf } from '../../insight/overview/member-condition.ts'
+import {
+  CONDITION_TEXTS,
+  type Condition,
+  conditionOf,
+  seesSplit,
+} from '../../insight/overview/member-condition.ts'
 import type { ClusterStatus, MemberStatus } from '../../runtime/node-api.ts'
 import { type AccessOptions, type AdminCommandOptions, requestOrFail } from '../node-client.ts'
+import { fetchNodeStatus } from './doctor.ts'
 
 /** The cluster as seen by the node at this admin address. */
 export async function fetchClusterStatus(
@@ -23,20 +29,27 @@ export async function clusterStatus(
   terminal: Terminal,
 ): Promise<ExitCode> {
   const status = await fetchClusterStatus(admin, access)
-  const lines = output === 'json' ? [JSON.stringify(status)] : renderClusterStatus(status, terminal)
-  for (const line of lines) terminal.print(line)
+  if (output === 'json') {
+    terminal.print(JSON.stringify(status))
+    return 'ok'
+  }
+  // Only the status of the node says whether a dead member may still run.
+  const hasDead = status.members.some(({ state }) => state === 'dead')
+  const isSplit = hasDead && seesSplit(await fetchNodeStatus(admin, access))
+  for (const line of renderClusterStatus(status, isSplit, terminal)) terminal.print(line)
   return 'ok'
 }
 
 function renderClusterStatus(
   status: ClusterStatus,
+  isSplit: boolean,
   terminal: Pick<Terminal, 'bold' | 'columns'>,
 ): string[] {
   const hasRegions = status.members.some(({ region }) => region !== undefined)
   const hasCapacities = status.members.some(({ capacity }) => capacity !== undefined)
   const rows = status.members.map((member) => [
     member.self ? `${member.name} *` : member.name,
-    CONDITION_TEXTS[conditionOf(member)],
+    CONDITION_TEXTS[conditionOf(member, isSplit)],
     member.self ? '-' : member.linked ? 'yes' : 'no',
     lastHeardText(member),
     member.release ?? '-',
@@ -48,11 +61,13 @@ function renderClusterStatus(
   const heading = ['NAME', 'STATE', 'LINKED', 'HEARD', 'RELEASE']
   if (hasRegions) heading.push('REGION')
   if (hasCapacities) heading.push('CAPACITY')
-  const running = status.members.filter((member) => conditionOf(member) === 'running').length
+  const count = (condition: Condition) =>
+    status.members.filter((member) => conditionOf(member, isSplit) === condition).length
+  const unreachable = count('unreachable') > 0 ? `, ${count('unreachable')} unreachable` : ''
   return [
     ...renderTable([...heading, 'ID', 'ADDRESSES'], rows, terminal),
     '',
-    `${running} of ${status.members.length} running; view ${status.view.toString(16)}; as seen by ${status.node} (*)`,
+    `${count('running')} of ${status.members.length} running${unreachable}; view ${status.view.toString(16)}; as seen by ${status.node} (*)`,
   ]
 }
 

@@ -3,6 +3,7 @@ import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { MemberReport, NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
+import { conditionOf, isSafeToForget, seesSplit } from '../overview/member-condition.ts'
 import { checkKeyring } from './keyring-check.ts'
 import { checkCapacities, checkRegions } from './region-checks.ts'
 
@@ -12,7 +13,6 @@ import { checkCapacities, checkRegions } from './region-checks.ts'
 
 /** What to do about conditions that also have an alert in `deploy/prometheus/alerts.yml`. */
 export const ADVICE = {
-  split: 'fix the network; for members that have left for good, use "weir cluster forget"',
   deadMember: 'restart it or fix its network; if it has left for good, use "weir cluster forget"',
   refusedRules:
     'fix the file; "weir rules check" shows the errors. Until then the previous rules apply',
@@ -21,6 +21,10 @@ export const ADVICE = {
   keys: 'raise --keys-max: a full table evicts keys, which then start with a full burst again',
   eventLoop: 'give the node more CPU time: peers route around a slow node, and then suspect it',
 } as const
+
+const UNREACHABLE_ADVICE = 'check whether it runs: if so, fix the network; if not, restart it'
+const SPLIT_ADVICE =
+  'fix the network. Do not forget a member that may still run, because both sides would use its share: "weir cluster forget" is only for a machine that is gone for good'
 
 type DoctorCheck = (status: NodeStatus) => Omit<DoctorResult, 'check'>
 
@@ -158,8 +162,13 @@ function checkMembers(status: NodeStatus): ReturnType<DoctorCheck> {
     // Cuts the time after the minutes.
     return `${name} has been missing since ${since.slice(0, 16)}Z`
   })
-  const failed = [...failuresOf(others), ...absences]
-  if (failed.length > 0) return fail(failed.join(', '), ADVICE.deadMember)
+  const isSplit = seesSplit(status)
+  const silent = others.filter(({ state }) => state === 'dead' || state === 'suspect')
+  const failures = [...silent.map((member) => failureOf(member, isSplit)), ...absences]
+  if (failures.length > 0) {
+    const isSafe = !isSplit && silent.every((member) => isSafeToForget(member, isSplit))
+    return fail(failures.join(', '), isSafe ? ADVICE.deadMember : UNREACHABLE_ADVICE)
+  }
   const unlinked = others.filter(({ linked }) => !linked)
   if (unlinked.length > 0) {
     const fix =
@@ -182,11 +191,10 @@ function checkMembers(status: NodeStatus): ReturnType<DoctorCheck> {
   )
 }
 
-function failuresOf(members: readonly MemberReport[]): string[] {
-  return members.flatMap(({ name, state }) => {
-    if (state === 'dead') return [`${name} has failed`]
-    return state === 'suspect' ? [`${name} does not answer`] : []
-  })
+function failureOf(member: MemberReport, isSplit: boolean): string {
+  const condition = conditionOf(member, isSplit)
+  if (condition === 'failed') return `${member.name} has failed`
+  return `${member.name} ${condition === 'unreachable' ? 'is unreachable' : 'does not answer'}`
 }
 
 /** The members that have failed so long ago that the membership has dropped them. */
@@ -282,16 +290,17 @@ function checkProxies({ untrustedProxies = [] }: NodeStatus): ReturnType<DoctorC
   return warn(detail, 'if these are your proxies, add their network to --trusted-proxies')
 }
 
-function checkPartition({ partition: { reached, members } }: NodeStatus): ReturnType<DoctorCheck> {
-  if (reached >= members) return pass('all live members are reachable: full limits apply')
+function checkPartition(status: NodeStatus): ReturnType<DoctorCheck> {
+  if (!seesSplit(status)) return pass('all live members are reachable: full limits apply')
+  const { reached, members } = status.partition
   const detail = `only ${reached} of ${members} possibly live members are reachable: each side of the split gets a share of the limits, by default for up to ten minutes`
-  return fail(detail, ADVICE.split)
+  return fail(detail, SPLIT_ADVICE)
 }
 
 function checkCopies({ lostCopies = [] }: NodeStatus): ReturnType<DoctorCheck> {
   if (lostCopies.length === 0)
     return pass('the nodes that are missing now, if any, cannot have had all copies of a key')
-  const detail = `some keys may have lost all copies of their counts, because these nodes have failed together, or have left when the tables of the others were full: ${lostCopies.join(', ')}`
+  const detail = `some keys may have lost all copies of their counts, because these nodes are missing together, or have left when the tables of the others were full: ${lostCopies.join(', ')}`
   const fix =
     'the counts return if this is a split. Otherwise these keys begin anew. If the log has hand_over_dropped, raise --keys-max; if nodes have failed, more --copies and a --zone for each node make that rarer'
   return warn(detail, fix)

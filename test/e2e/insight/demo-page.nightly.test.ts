@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import type { Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
 import type { DemoState } from '../../../src/cli/dev/demo-state.ts'
 import type { ClusterStatus } from '../../../src/runtime/node-api.ts'
@@ -63,6 +64,7 @@ test('the limit holds while a visitor kills the owner on its own page and splits
   // After 10 s the majority has the whole limit, and the single node keeps its third.
   await step('split', 133, 2)
   expect(await Promise.all([n1, n2, n3].map(reachedBy))).toEqual([2, 2, 1])
+  await expectOtherSide(page, owner === 'n3' ? ['n1', n1] : ['n3', n3])
   await page.evaluate(readFileSync(AXE, 'utf8'))
   expect(await page.evaluate('axe.run("#demo").then((it) => it.violations)')).toEqual([])
   await press('Heal the network')
@@ -74,6 +76,22 @@ test('the limit holds while a visitor kills the owner on its own page and splits
   await page.locator('#demo-limit').getByText('50').waitFor()
   expect(complaints).toEqual([])
 })
+
+/** The page says that a node behind the split is unreachable, links to it, and does not offer to forget it. */
+async function expectOtherSide(
+  page: Page,
+  [name, admin]: readonly [string, string],
+): Promise<void> {
+  const row = page.locator('#members tr', { hasText: name })
+  await row.getByText('unreachable').waitFor()
+  await page.locator('#events').getByText(`${name} is unreachable`).waitFor()
+  expect(await row.getByRole('link').getAttribute('href')).toBe(`${admin}/`)
+  expect(await page.getByRole('button', { name: 'Forget' }).count()).toBe(0)
+  expect(await page.locator('#headline').textContent()).toMatch(/^\d of 3 nodes reachable/)
+  for (const place of ['#members', '#problems'])
+    expect(await page.locator(place).textContent()).not.toContain('failed')
+  expect(await page.getByText('owns the key on its side').count()).toBe(2)
+}
 
 /** Whether the last seconds have about `expected` allowed checks each, and many refusals. */
 async function isSteady(admin: string, expected: number, deciders: number): Promise<boolean> {

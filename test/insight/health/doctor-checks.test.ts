@@ -267,6 +267,32 @@ describe('the checks of weir doctor', () => {
   })
 })
 
+describe('advice to forget a member', () => {
+  const SPLIT = { partition: { reached: 1, members: 2 } }
+  const resultOf = (check: string, change: Partial<NodeStatus>) =>
+    DOCTOR_CHECKS.get(check)?.({ ...HEALTHY, ...change })
+
+  it.each([
+    ['n2 is unreachable', { ...SPLIT, ...peer({ state: 'dead', linked: false }) }],
+    ['n2 is unreachable', peer({ state: 'dead', linked: true })],
+    ['n2 does not answer', peer({ state: 'suspect' })],
+  ])('is not given if it may be alive: %s', (detail, change) => {
+    const mend = expect.not.stringContaining('forget')
+    expect(resultOf('members', change)).toEqual({ result: 'fail', detail, mend })
+  })
+
+  it('is given if it is known to have ended', () => {
+    const ended = peer({ state: 'dead', linked: false })
+    expect(resultOf('members', ended)?.mend).toContain('use "weir cluster forget"')
+  })
+
+  it('is a warning in a split', () => {
+    expect(resultOf('partition', SPLIT)?.mend).toContain(
+      'Do not forget a member that may still run',
+    )
+  })
+})
+
 it('names only the worst of many nodes with the same problem', () => {
   const problem = (node: string, check: string, result: 'warn' | 'fail' = 'warn') => {
     return { node, check, result, detail: check, mend: 'fix it' }
