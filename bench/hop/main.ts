@@ -70,7 +70,7 @@ async function measure(stand: TestBed): Promise<Counts[]> {
     const perCheck = (name: string) => [name, (sum(after, name) - sum(before, name)) / checks]
     results.push(Object.fromEntries(Object.keys(after[0] ?? {}).map(perCheck)))
   }
-  client.close()
+  await client.close()
   return results
 }
 

@@ -14,6 +14,8 @@ import { checkCapacities, checkRegions } from './region-checks.ts'
 /** What to do about conditions that also have an alert in `deploy/prometheus/alerts.yml`. */
 export const ADVICE = {
   deadMember: 'restart it or fix its network; if it has left for good, use "weir cluster forget"',
+  split:
+    'fix the network. Do not forget a member that may still run, because both sides would use its share: "weir cluster forget" is only for a machine that is gone for good',
   refusedRules:
     'fix the file; "weir rules check" shows the errors. Until then the previous rules apply',
   differentRules: 'give all nodes the same rules file; "weir rules diff" shows the differences',
@@ -23,8 +25,6 @@ export const ADVICE = {
 } as const
 
 const UNREACHABLE_ADVICE = 'check whether it runs: if so, fix the network; if not, restart it'
-const SPLIT_ADVICE =
-  'fix the network. Do not forget a member that may still run, because both sides would use its share: "weir cluster forget" is only for a machine that is gone for good'
 
 type DoctorCheck = (status: NodeStatus) => Omit<DoctorResult, 'check'>
 
@@ -294,7 +294,7 @@ function checkPartition(status: NodeStatus): ReturnType<DoctorCheck> {
   if (!seesSplit(status)) return pass('all live members are reachable: full limits apply')
   const { reached, members } = status.partition
   const detail = `only ${reached} of ${members} possibly live members are reachable: each side of the split gets a share of the limits, by default for up to ten minutes`
-  return fail(detail, SPLIT_ADVICE)
+  return fail(detail, ADVICE.split)
 }
 
 function checkCopies({ lostCopies = [] }: NodeStatus): ReturnType<DoctorCheck> {
