@@ -20,12 +20,14 @@ import { gateways } from './gateway/comparison.ts'
 import { gubernatorComparison } from './gubernator/comparison.ts'
 import { pythonClients } from './python/comparison.ts'
 import { redisClients } from './redis-clients/comparison.ts'
+import { sentinel } from './sentinel/comparison.ts'
 import { EQUAL_RATE, type Failures, measureSpeeds } from './speed.ts'
 import { type CompetitorResult, tableOf } from './table.ts'
 
 /** Those with a table of their own. */
 const COMPARISONS: readonly Comparison[] = [
   typical,
+  sentinel,
   application,
   gubernatorComparison,
   gateways,
