@@ -54,7 +54,7 @@ export interface ReplicaDependencies {
 
 export interface ReplicaOptions extends SeedContactOptions {
   readonly gossipIntervalMs: number
-  /** Upper limit of the adaptive forward timeout. */
+  /** How long a forwarded check waits for its answer. */
   readonly forwardTimeoutMs: number
   /** Only these peers may be members, whatever rumours say. Default: every peer may. */
   readonly allowedPeers?: ReadonlySet<NodeId> | undefined
@@ -491,7 +491,8 @@ export class Replica {
   takeEffects(nowMs: number): Effects {
     if (nowMs >= this.nextHedgeMs) this.#requestRouter.hedge(nowMs)
     // A tick for the urgent counts would wake the process once more.
-    if (this.#gossipSchedule.isFlushDue(nowMs)) this.#gossiper.tick(nowMs)
+    if (this.membership.isLarge && this.#gossipSchedule.isFlushDue(nowMs))
+      this.#gossiper.tick(nowMs)
     this.#forwarder.flush(this.membership.placement.view, nowMs)
     for (const event of this.membership.takeEvents()) this.#outbox.emit(event)
     const effects = this.#outbox.takeEffects()

@@ -110,9 +110,11 @@ export const SEED_ADDRESSES_MAX = 256
 export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024
 /** Above this number of queued bytes, no further counts are sent to a joining peer. */
 export const CONGESTED_BYTES = 256 * 1024
+/** Above this number of queued bytes, gossip takes the stream of libp2p, so that it delays no checks. */
+export const GOSSIP_QUEUED_BYTES_MAX = 64 * 1024
 /**
  * Bytes of one gossipsub RPC. Must be equal on all nodes: after a larger one, gossipsub stops
- * delivering between the two peers.
+ * delivering between the two peers. As many bytes of a peer's gossip may wait to be sent or processed.
  */
 export const GOSSIP_RPC_BYTES_MAX = 4 * 1024 * 1024
 /**

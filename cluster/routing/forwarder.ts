@@ -68,7 +68,7 @@ interface PeerHealth {
   readonly circuitBreaker: CircuitBreaker
   readonly latencies: LatencyHistogram
   lastReplyMs: number
-  /** Whether a check has timed out since its last reply. */
+  /** Whether a check has timed out since its last reply, on the present link. */
   isSilent: boolean
   /** Until this time, checks with a short deadline skip this peer; see `silentMs`. */
   lateUntilMs: number
@@ -404,9 +404,10 @@ export class Forwarder {
   }
 
   onLinkUp(peer: NodeId): void {
-    if (this.#peerHealth.get(peer)?.circuitBreaker.onSuccess()) {
-      this.#outbox.emit({ type: 'breaker', peer, open: false })
-    }
+    const health = this.#peerHealth.get(peer)
+    if (health === undefined) return
+    health.isSilent = false
+    if (health.circuitBreaker.onSuccess()) this.#outbox.emit({ type: 'breaker', peer, open: false })
   }
 
   forget(peer: NodeId): void {

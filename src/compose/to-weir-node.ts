@@ -7,7 +7,6 @@ import {
   OTHER_DECISIONS,
   type RuleAnswer,
   type RuleCheck,
-  type RuleCheckResult,
 } from '../rules/evaluation/rule-answer.ts'
 import { OVERLOADED_REJECTION, overloadedAnswer } from '../runtime/checks/check-shedding.ts'
 import type { CheckInput, Checks } from '../runtime/checks/checks.ts'
@@ -59,7 +58,7 @@ export function toWeirNode(components: WeirNodeComponents): UsageNode {
   const check = (input: CheckInput) => {
     const result = checks.check(input)
     if (result === OVERLOADED_REJECTION) return refuse(input)
-    return isFallback(result) ? afterReadingSockets(result) : result
+    return result instanceof Promise ? result : yieldIfFallback(result)
   }
   let closed: Promise<void> | undefined
   return {
@@ -84,12 +83,17 @@ export function toWeirNode(components: WeirNodeComponents): UsageNode {
     async reserve(request: RuleCheck | JointCheck, forMs?: number) {
       examine(request)
       const result = await checks.reserve(request, forMs)
-      if (result !== OVERLOADED_REJECTION) return result
+      if (result !== OVERLOADED_REJECTION) return yieldIfFallback(result)
       return { type: 'reserved', answer: refuse(request), expiresInMs: 0 }
     },
     settle: (id: string, cost: number | Readonly<Record<string, number>>) =>
-      checks.settle(id, cost),
-    adjust: (action, request) => checks.adjust(action, request),
+      checks.settle(id, cost).then(yieldIfFallback),
+    adjust(action, request) {
+      const result = checks.adjust(action, request)
+      return result instanceof Promise || result.type === 'rejected'
+        ? result
+        : yieldIfFallback(result)
+    },
     usage: (request) => checks.usage(request),
     mistake: (request) => checks.validate(request),
     atOnce: (ask) => driver.atOnce(ask),
@@ -115,14 +119,18 @@ export function toWeirNode(components: WeirNodeComponents): UsageNode {
   }
 }
 
-function isFallback(result: RuleCheckResult | Promise<RuleCheckResult>): result is RuleAnswer {
-  return !(result instanceof Promise) && result.type === 'answer' && result.decidedBy === 'replica'
+/** An answer, a result that has one, or a rejection. */
+interface Outcome {
+  readonly type: string
+  readonly decidedBy?: string
+  readonly answer?: { readonly decidedBy: string }
 }
 
 /**
- * A program that awaits one check after the other never returns to the event loop while each is
- * answered at once. Its node would not read that the owners answer again, and stay their fallback.
+ * Gives the result of a fallback only after the event loop has read its sockets. A program that awaits
+ * one check after the other would otherwise never let its node hear that the owner answers again.
  */
-function afterReadingSockets(answer: RuleAnswer): Promise<RuleAnswer> {
-  return new Promise((resolve) => setImmediate(resolve, answer))
+function yieldIfFallback<Result extends Outcome>(result: Result): Result | Promise<Result> {
+  if ((result.answer ?? result).decidedBy !== 'replica') return result
+  return new Promise((resolve) => setImmediate(resolve, result))
 }

@@ -92,6 +92,22 @@ describe('a node without work', () => {
     expect(sleepMs()).toBeLessThanOrEqual(FORWARD_TIMEOUT_MS_MAX)
   })
 
+  test('needs no earlier tick for a forwarded check, unless the owner has missed a timeout', () => {
+    const cluster = settledCluster()
+    const { replica } = cluster.node(n1)
+    const key = cluster.keyOwnedBy(n2)
+    for (let count = 0; count < 100; count++) cluster.check(n1, { key, cost: 0 })
+    const sleepMs = () => replica.nextTickMs(cluster.nowMs) - cluster.nowMs
+    cluster.until(() => sleepMs() > 5 * TICK_MS, 1_000)
+    const plannedMs = sleepMs()
+    cluster.network.isolate(n2)
+    const answer = cluster.ask(n1, { key })
+    expect(sleepMs()).toBe(plannedMs)
+    cluster.until(() => answer() !== undefined && sleepMs() > 5 * TICK_MS, 500)
+    cluster.ask(n1, { key })
+    expect(sleepMs()).toBe(TICK_MS)
+  })
+
   test('rests although peers send heartbeats and digests, until many checks arrive', () => {
     const cluster = settledCluster()
     const { replica } = cluster.node(n1)

@@ -3,18 +3,29 @@ import { Forwarder } from '../../cluster/routing/forwarder.ts'
 import type { RuleAnswer, WeirNode } from '../../src/index.ts'
 import { closeNodes, startNodes } from './regions/regional-nodes.ts'
 
-test('a program that awaits one check after the other lets its node hear the owner again', async () => {
-  const nodes = await startNodes([{ name: 'api', limits: [{ rate: '1000/d' }] }], [{}, {}])
-  onTestFinished(() => void closeNodes(nodes))
-  const node = nodes[0]?.node as WeirNode
-  const check = async (key: string) => (await node.check({ rule: 'api', key })) as RuleAnswer
-  let key = 0
-  while ((await check(`${key}`)).owner !== 'n2') key += 1
+type Call = (node: WeirNode, check: { rule: string; key: string }) => unknown
 
-  // The circuit breaker is open until the event loop reads the owner's reply.
-  const breaker = vi.spyOn(Forwarder.prototype, 'allowRequest').mockReturnValue(false)
-  setImmediate(() => breaker.mockRestore())
-  const deciders: string[] = []
-  while (deciders.length < 5) deciders.push((await check(`${key}`)).decidedBy)
-  expect(deciders).toEqual(['replica', 'owner', 'owner', 'owner', 'owner'])
-})
+const CALLS: Readonly<Record<string, Call>> = {
+  check: (node, check) => node.check(check),
+  refund: (node, check) => node.adjust('refund', check),
+  reserve: async (node, check) => Reflect.get(await node.reserve(check), 'answer'),
+}
+
+test.each(Object.entries(CALLS))(
+  'a loop that awaits %s lets its node hear the owner again',
+  async (_, call) => {
+    const nodes = await startNodes([{ name: 'api', limits: [{ rate: '1000/d' }] }], [{}, {}])
+    onTestFinished(() => void closeNodes(nodes))
+    const node = nodes[0]?.node as WeirNode
+    const check = async (key: string) => (await call(node, { rule: 'api', key })) as RuleAnswer
+    let key = 0
+    while ((await check(`${key}`)).owner !== 'n2') key += 1
+
+    // The circuit breaker is open until the event loop reads the owner's reply.
+    const breaker = vi.spyOn(Forwarder.prototype, 'allowRequest').mockReturnValue(false)
+    setImmediate(() => breaker.mockRestore())
+    const deciders: string[] = []
+    while (deciders.length < 5) deciders.push((await check(`${key}`)).decidedBy)
+    expect(deciders).toEqual(['replica', 'owner', 'owner', 'owner', 'owner'])
+  },
+)

@@ -25,8 +25,8 @@ export const TLS_OPTIONS = {
  *
  * On each side, a frame passes through about ten promises in libp2p's layers and a cipher in
  * JavaScript. A TLS socket of Node takes a third of that time. libp2p therefore only finds and
- * authenticates peers, and carries gossip and one invitation: a token for this node's libp2p port
- * (`SharedPort`), and a key for this socket.
+ * authenticates peers, controls gossipsub, and carries one invitation: a token for this node's libp2p
+ * port (`SharedPort`), and a key for this socket.
  *
  * Rejects if the socket is not open in time. The caller then uses a libp2p stream.
  */

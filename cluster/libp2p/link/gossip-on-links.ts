@@ -63,7 +63,8 @@ export class GossipOnLinks {
     const known = this.#backlogs.get(peer)
     const backlog = known ?? { frames: [], bytes: 0 }
     if (backlog.bytes + frame.byteLength > GOSSIP_RPC_BYTES_MAX) return
-    backlog.frames.push(frame)
+    // A copy, because the frame may keep all bytes in memory that were read with it.
+    backlog.frames.push(frame.slice())
     backlog.bytes += Math.max(frame.byteLength, COUNTED_BYTES_MIN)
     if (known === undefined) void this.#workOff(peer, backlog)
   }

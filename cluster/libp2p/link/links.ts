@@ -10,6 +10,7 @@ import type { Libp2pNode } from '../libp2p-node.ts'
 import {
   CONGESTED_BYTES,
   GOSSIP_CHECK_INTERVAL_MS,
+  GOSSIP_QUEUED_BYTES_MAX,
   GOSSIP_STREAM_MS,
   KEEPALIVE_INTERVAL_MS,
   LINK_OPEN_TIMEOUT_MS,
@@ -201,7 +202,8 @@ export class Links {
   /** Returns false unless the link is a socket with room: gossip must not delay checks or end a link. */
   sendGossip(peer: NodeId, frame: Uint8Array): boolean {
     const channel = this.#channels.get(peer)
-    return channel instanceof PeerSocket && !this.isCongested(peer) && channel.send(frame, 'gossip')
+    const hasRoom = channel instanceof PeerSocket && channel.queuedBytes <= GOSSIP_QUEUED_BYTES_MAX
+    return hasRoom && channel.send(frame, 'gossip')
   }
 
   isCongested(peer: NodeId): boolean {

@@ -279,6 +279,15 @@ describe('a peer that always answers within a millisecond', () => {
     forward(n2, {}, missedMs + 200)
     expect(forwarder.nextDeadlineMs).toBe(missedMs + 200 + TIMEOUT_MS)
   })
+
+  it('has the whole timeout on a new link, because it may have just started', () => {
+    const { forwarder, forward } = createWithFastPeer()
+    forward(n2)
+    forwarder.takeTimedOut(NOW_MS + TIMEOUT_MS)
+    forwarder.onLinkUp(n2)
+    forward(n2, {}, NOW_MS + 1_000)
+    expect(forwarder.nextDeadlineMs).toBe(NOW_MS + 1_000 + TIMEOUT_MS)
+  })
 })
 
 describe('a lost link', () => {

@@ -1,6 +1,14 @@
+import { RPC } from '@chainsafe/libp2p-gossipsub/message'
 import { afterEach, expect, test, vi } from 'vitest'
 import { GossipOnLinks } from '../../../../cluster/libp2p/link/gossip-on-links.ts'
 import { Links } from '../../../../cluster/libp2p/link/links.ts'
+import { PeerSocket } from '../../../../cluster/libp2p/link/peer-socket.ts'
+import {
+  GOSSIP_QUEUED_BYTES_MAX,
+  GOSSIP_RPC_BYTES_MAX,
+} from '../../../../cluster/libp2p/resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
 import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
 import { Recorder } from '../../../support/network/transport-recorder.ts'
 
@@ -52,8 +60,39 @@ test('a message that was changed on its way, or cannot be read, is ignored', asy
 
 test('gossip uses the stream of libp2p while the link is congested', async () => {
   const { onFrame, heard, broadcast } = await startPair()
-  vi.spyOn(Links.prototype, 'isCongested').mockReturnValue(true)
+  vi.spyOn(PeerSocket.prototype, 'queuedBytes', 'get').mockReturnValue(GOSSIP_QUEUED_BYTES_MAX + 1)
   broadcast('around')
   await until('it has arrived', () => heard().includes('around'))
   expect(onFrame.mock.calls.filter(([, frame]) => contains(frame, 'around'))).toEqual([])
+})
+
+test('a peer that does not offer it, like release 0.4.0, gets gossip on the stream of libp2p', async () => {
+  const sendGossip = vi.spyOn(Links.prototype, 'sendGossip')
+  const sender = await transports.start('sender')
+  new Recorder(sender)
+  vi.spyOn(GossipOnLinks.prototype, 'attach').mockImplementation(() => undefined)
+  const recorder = new Recorder(await transports.start('peer', { seeds: sender.addresses }))
+  await until('gossip arrives', () => {
+    sender.broadcast(Uint8Array.of(1))
+    return recorder.isLinked(sender.self) && recorder.frames.length > 3
+  })
+  expect(sendGossip).not.toHaveBeenCalled()
+})
+
+test('a backlog above its limit is dropped', async () => {
+  const gossip = new GossipOnLinks('topic')
+  const lengths: (number | undefined)[] = []
+  gossip.attach({
+    multicodecs: [],
+    peers: new Map([['peer', {}]]),
+    handleReceivedMessage: (_from: unknown, { data }: RPC.Message) => lengths.push(data?.length),
+  })
+  const frameOf = (bytes: number) =>
+    RPC.Message.encode({ topic: 'topic', data: new Uint8Array(bytes) })
+  const large = frameOf(FRAME_BYTES_MAX - 1_000)
+  for (let frame = 0; frame < 200; frame++) gossip.onFrame('peer' as NodeId, large)
+  gossip.onFrame('peer' as NodeId, frameOf(1))
+  await until('the small message has arrived', () => lengths.includes(1))
+  // The first one does not wait.
+  expect(lengths).toHaveLength(1 + Math.floor(GOSSIP_RPC_BYTES_MAX / large.length) + 1)
 })
