@@ -39,7 +39,7 @@ export function policyAdvice(
     { text: `If the limit must hold, as for a provider's quota, choose ${strictest}.` },
     { text: `If customers within their limit must not be refused, choose ${kindest}.` },
     {
-      text: `If both errors are equally bad, choose ${balanced}: with this demand, no other policy makes clearly fewer. ${change}`,
+      text: `If both errors are equally bad, choose ${balanced}: with this demand, no other policy makes clearly fewer errors. ${change}`,
       code: `on_partition: ${balanced}`,
     },
   ]

@@ -293,13 +293,13 @@ function checkProxies({ untrustedProxies = [] }: NodeStatus): ReturnType<DoctorC
 function checkPartition(status: NodeStatus): ReturnType<DoctorCheck> {
   if (!seesSplit(status)) return pass('all live members are reachable: full limits apply')
   const { reached, members } = status.partition
-  const detail = `only ${reached} of ${members} possibly live members are reachable: each side of the split gets a share of the limits, by default for up to ten minutes`
+  const detail = `only ${reached} of ${members} possibly live members are reachable: each side of the split gets a share of the limits, and by default a majority gets the full limits after 10 s`
   return fail(detail, ADVICE.split)
 }
 
 function checkCopies({ lostCopies = [] }: NodeStatus): ReturnType<DoctorCheck> {
   if (lostCopies.length === 0)
-    return pass('the nodes that are missing now, if any, cannot have had all copies of a key')
+    return pass('too few nodes are missing to take all copies of a key with them')
   const detail = `some keys may have lost all copies of their counts, because these nodes are missing together, or have left when the tables of the others were full: ${lostCopies.join(', ')}`
   const fix =
     'the counts return if this is a split. Otherwise these keys begin anew. If the log has hand_over_dropped, raise --keys-max; if nodes have failed, more --copies and a --zone for each node make that rarer'
