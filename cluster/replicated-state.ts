@@ -33,6 +33,13 @@ export interface ReplicatedState {
     nowMs: number,
     keysMax?: number,
   ): ReadonlyMap<Recipient, readonly Counts[]>
+  /** The same for the keys that caused `flushRequested`. The next delta does not repeat them. */
+  takeUrgentDeltaByRecipient(
+    recipientsOf: (hashHi: number) => readonly Recipient[],
+    sinceMs: number,
+    nowMs: number,
+    keysMax: number,
+  ): ReadonlyMap<Recipient, readonly Counts[]>
   /**
    * The part of the state that every node decides locally and sends to the others in sync messages.
    */

@@ -99,6 +99,18 @@ export class GossipSchedule {
     return delta
   }
 
+  /** The counts that must be sent before the next round, which does not repeat them. */
+  takeUrgentDeltaByRecipient(recipientsOf: RecipientsOf, nowMs: number): CountsByRecipient {
+    const urgent = this.#state.takeUrgentDeltaByRecipient(
+      recipientsOf,
+      this.#previousRoundMs,
+      nowMs,
+      DELTA_KEYS_PER_TICK,
+    )
+    if (!this.#state.flushRequested) this.#lastFlushMs = nowMs
+    return urgent
+  }
+
   /** Everything that has not been sent yet, in one go, before this node leaves. */
   takeFinalDelta(nowMs: number): Counts[] {
     return this.#state.takeDelta(this.#dirtySinceMs, nowMs)

@@ -48,7 +48,7 @@ export class Gossiper {
     const isDue = isTick || this.#schedule.isRoundInProgress
     if (!isDue && !this.#schedule.isFlushDue(nowMs)) return false
     if (this.#replicaSets.isPartial) {
-      this.#sendCountsToReplicas(nowMs)
+      this.#sendCountsToReplicas(isDue, nowMs)
       return false
     }
     if (!isDue) {
@@ -79,10 +79,15 @@ export class Gossiper {
   /**
    * Sends counts only to the replicas of their keys, on the stream. Only rumours are broadcast.
    * Replicas without a link get the counts by anti-entropy when they are linked.
+   *
+   * Between rounds, it sends only urgent counts. The others would wake nearly every peer.
    */
-  #sendCountsToReplicas(nowMs: number): void {
+  #sendCountsToReplicas(isRound: boolean, nowMs: number): void {
     const recipientsOf = (hashHi: number) => this.#replicaSets.recipients(hashHi, nowMs)
-    for (const [recipient, delta] of this.#schedule.takeDeltaByRecipient(recipientsOf, nowMs)) {
+    const deltas = isRound
+      ? this.#schedule.takeDeltaByRecipient(recipientsOf, nowMs)
+      : this.#schedule.takeUrgentDeltaByRecipient(recipientsOf, nowMs)
+    for (const [recipient, delta] of deltas) {
       for (const counts of delta) {
         if (recipient === 'all')
           this.#outbox.broadcast(this.#sequencedMessage(counts, NO_MEMBERS, nowMs))

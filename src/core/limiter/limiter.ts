@@ -56,6 +56,8 @@ export interface LimiterOptions extends RuleStateOptions {
   readonly isMember?: (actor: Actor) => boolean
 }
 
+type VisitKey = (store: KeyStore, key: number) => void
+
 /**
  * All rules of one node, and the replicated counts of their keys. The limiter decides every check
  * that it gets; it does not know which node owns a key.
@@ -210,14 +212,9 @@ export class Limiter {
    * contains them again.
    */
   urgentDelta(sinceMs: number, nowMs: number, keysMax: number): Counts[] {
-    return this.#collectCounts(nowMs, (write) => {
-      let left = keysMax
-      for (const state of this.#ruleStates) {
-        const keys = state.store.dirtyKeys.takeFlushRequests(left)
-        for (const key of keys) write(state, key, sinceMs)
-        left -= keys.length
-      }
-    })
+    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    this.#takeUrgentKeys(keysMax, (store, key) => writer.addOwnRows(store, key, sinceMs))
+    return writer.finish()
   }
 
   /** Like `takeDelta`, but each recipient gets only the counts of its keys. */
@@ -227,9 +224,35 @@ export class Limiter {
     nowMs: number,
     keysMax = Number.POSITIVE_INFINITY,
   ): Map<Recipient, Counts[]> {
+    return this.#ownCountsByRecipient(recipientsOf, sinceMs, nowMs, (visit) =>
+      this.#takeDirtyKeys(keysMax, visit),
+    )
+  }
+
+  /** The same for the keys that have requested an early flush. */
+  takeUrgentDeltaByRecipient<Recipient extends string>(
+    recipientsOf: (hashHi: number) => readonly Recipient[],
+    sinceMs: number,
+    nowMs: number,
+    keysMax: number,
+  ): Map<Recipient, Counts[]> {
+    return this.#ownCountsByRecipient(recipientsOf, sinceMs, nowMs, (visit) =>
+      this.#takeUrgentKeys(keysMax, (store, key) => {
+        store.dirtyKeys.markSent(key)
+        visit(store, key)
+      }),
+    )
+  }
+
+  #ownCountsByRecipient<Recipient extends string>(
+    recipientsOf: (hashHi: number) => readonly Recipient[],
+    sinceMs: number,
+    nowMs: number,
+    forEachKey: (visit: VisitKey) => void,
+  ): Map<Recipient, Counts[]> {
     const self: string = this.actors.self.node
     return this.#collectByRecipient<Recipient>(nowMs, (writerOf) => {
-      this.#takeDirtyKeys(keysMax, (store, key) => {
+      forEachKey((store, key) => {
         for (const recipient of recipientsOf(store.table.hi(key))) {
           if (recipient !== self) writerOf(recipient).addOwnRows(store, key, sinceMs)
         }
@@ -250,8 +273,17 @@ export class Limiter {
     return new Map([...writers].map(([recipient, writer]) => [recipient, writer.finish()]))
   }
 
+  #takeUrgentKeys(keysMax: number, visit: VisitKey): void {
+    let left = keysMax
+    for (const { store } of this.#ruleStates) {
+      const keys = store.dirtyKeys.takeFlushRequests(left)
+      for (const key of keys) visit(store, key)
+      left -= keys.length
+    }
+  }
+
   /** Takes the keys with unsent admissions, oldest first. They count as sent from now on. */
-  #takeDirtyKeys(keysMax: number, visit: (store: KeyStore, key: number) => void): void {
+  #takeDirtyKeys(keysMax: number, visit: VisitKey): void {
     let left = keysMax
     for (const { store } of [...this.#formerStates, ...this.#ruleStates]) {
       const waiting = store.dirtyKeys.size

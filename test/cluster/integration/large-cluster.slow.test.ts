@@ -287,3 +287,22 @@ test('a joiner gets what quiet keys have used under a former limit', () => {
   cluster.advance(1_000)
   expect(remainingAt(cluster, n1)).toEqual(KEYS.map(() => 40))
 })
+
+test('an urgent count goes to the replicas of its key at once, and the counts of other keys wait', () => {
+  const cluster = largeCluster()
+  const { limiter } = cluster.node(n1)
+  const keys = Array.from({ length: 600 }, (_, index) => `customer ${index}`)
+  const [urgent = '', ...others] = keys.filter((key) => replicasOf(cluster, key)[0] === n1)
+  const copiesOf = (key: string) =>
+    replicasOf(cluster, key).filter((id) => cluster.counts(id, [key], 'slow').length > 0).length
+  // A round has just been sent, so the next one is half a second away.
+  cluster.check(n1, { rule: 'slow', key: others.pop() as string })
+  cluster.until(() => limiter.dirtyKeys === 0, 1_000)
+  for (const key of others) cluster.check(n1, { rule: 'slow', key })
+  cluster.check(n1, { rule: 'slow', key: urgent, cost: 60 })
+  cluster.advance(100)
+  expect(copiesOf(urgent)).toBe(3)
+  expect(new Set(others.map(copiesOf))).toEqual(new Set([1]))
+  cluster.advance(500)
+  expect(new Set(others.map(copiesOf))).toEqual(new Set([3]))
+})

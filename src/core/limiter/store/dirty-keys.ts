@@ -85,7 +85,7 @@ export class DirtyKeys {
       this.#table.clearFlag(key, DIRTY | QUEUED)
       if (!isDirty) continue
       keys.push(key)
-      this.#recentKeys[this.#takenCount++ % RECENT_KEYS_MAX] = key
+      this.#remember(key)
     }
     if (this.size === 0) this.#flushRequests = []
     return keys
@@ -101,6 +101,16 @@ export class DirtyKeys {
       .filter((key) => this.#table.hasFlag(key, DIRTY))
     for (const key of keys) this.#words[this.#offset + key * this.#stride] = 0
     return keys
+  }
+
+  /** The key counts as sent. It keeps its place in the queue, for its next admission. */
+  markSent(key: number): void {
+    this.#table.clearFlag(key, DIRTY)
+    this.#remember(key)
+  }
+
+  #remember(key: number): void {
+    this.#recentKeys[this.#takenCount++ % RECENT_KEYS_MAX] = key
   }
 
   /** Keys in use: the dirty ones and those taken recently. Some may have been removed meanwhile. */
