@@ -53,6 +53,15 @@ describe('excess checks', () => {
     expect(errorsOf(records).excess.rate).toBe(0)
   })
 
+  test('do not include a check whose token was refilled while the first answer was on its way', () => {
+    const records = [
+      checks(1, GREEDY, 'admitted', 0, 60),
+      checks(9, GREEDY, 'admitted', 33),
+      checks(1, GREEDY, 'admitted', 100),
+    ]
+    expect(errorsOf(records).excess.rate).toBe(0)
+  })
+
   test('of a quota show in the phase in which it is exceeded', () => {
     const records = [checks(90, QUOTA, 'admitted', 0), checks(30, QUOTA, 'admitted', 20_000)]
     expect(errorsOf(records, 0, 20_000).excess).toEqual({ rate: 0, quota: 0 })

@@ -75,12 +75,29 @@ function aboveTheLimit(
 ): CheckRecord[] {
   const fullAtMs = customers.map(() => 0)
   const excess: CheckRecord[] = []
-  for (const record of admitted.toSorted((a, b) => a.doneMs - b.doneMs)) {
-    const { customer, sentMs, doneMs } = record
+  const answered = admitted.toSorted((a, b) => a.doneMs - b.doneMs)
+  const startsMs = earliestStartsMs(answered)
+  for (const [at, record] of answered.entries()) {
+    const { customer, doneMs } = record
+    const sentMs = startsMs[at] as number
     const { count, periodMs } = LIMITS[(customers[customer] as Customer).rule]
     const fullAfterMs = Math.max(fullAtMs[customer] ?? 0, sentMs) + periodMs / count
     if (fullAfterMs - periodMs > doneMs + CLOCK_TOLERANCE_MS) excess.push(record)
     else fullAtMs[customer] = fullAfterMs
   }
   return excess
+}
+
+/**
+ * For each check, the earliest start of it and of its customer's checks that are answered later. One of
+ * those may have been decided first, and the bucket refills from then on.
+ */
+function earliestStartsMs(answered: readonly CheckRecord[]): number[] {
+  const earliestMs = new Map<number, number>()
+  const startsMs = answered.toReversed().map(({ customer, sentMs }) => {
+    const startMs = Math.min(sentMs, earliestMs.get(customer) ?? sentMs)
+    earliestMs.set(customer, startMs)
+    return startMs
+  })
+  return startsMs.reverse()
 }
