@@ -61,5 +61,7 @@ export function checkKeyring(status: NodeStatus): Omit<DoctorResult, 'check'> {
 
 function whyUnknown({ release, state }: MemberReport): string {
   if (release?.startsWith('0.4.') === true) return `release ${release}, which has no keyring`
-  return state === 'active' || state === 'joining' ? 'has reported no keys' : 'does not answer, so its keys are unknown'
+  return state === 'active' || state === 'joining'
+    ? 'has reported no keys'
+    : 'does not answer, so its keys are unknown'
 }
