@@ -13,6 +13,8 @@ const FORMER = '.npmignore'
  * one. Nothing is replaced before everything is written: a full disk leaves the former build.
  */
 export function replaceFiles(folder, files) {
+  // First of all: later, an equal build may have listed the files that this one has to keep.
+  const outdated = formerFiles(folder)
   const present = new Set(filesIn(folder))
   const isChanged = ([path, content]) =>
     !present.has(path) || !readFileSync(join(folder, path)).equals(Buffer.from(content))
@@ -25,7 +27,7 @@ export function replaceFiles(folder, files) {
   for (const [from, to] of [...written.filter(isNew), ...written.filter((one) => !isNew(one))]) {
     renameSync(from, to)
   }
-  const removed = formerFiles(folder).filter((path) => !files.has(path))
+  const removed = outdated.filter((path) => !files.has(path))
   for (const path of removed) rmSync(join(folder, path), { force: true })
   const former = [...present].filter((path) => !files.has(path) && !removed.includes(path))
   const list = former.map((path) => `/${path}\n`).join('')

@@ -122,3 +122,17 @@ test('npm start builds only if the sources or the command have changed', () => {
   rmSync(join(tree.root, 'dist/bin/main.js'))
   expect(start()).toMatch(/^weir: building .*\nloading\nother\n$/)
 })
+
+test('a build keeps the former files if an equal one has overtaken it', async () => {
+  const { replaceFiles } = await import(join(tree.root, 'scripts/replace-files.mjs'))
+  const folder = join(tree.root, 'overtaken')
+  replaceFiles(folder, new Map([['first.js', '1']]))
+  const files = new Map([['second.js', '2']])
+  // The other build runs when this one has found what to write.
+  files.get = () => {
+    replaceFiles(folder, new Map(files))
+    return '2'
+  }
+  replaceFiles(folder, files)
+  expect(existsSync(join(folder, 'first.js'))).toBe(true)
+})
