@@ -21,11 +21,12 @@ import {
   centralStoreOpen,
   localFullLimit,
   localSplitLimit,
+  replicatedStoreLocal,
+  replicatedStoreOpen,
 } from './architectures/central-store.ts'
 import { gossipOnly } from './architectures/gossip.ts'
 import { hierarchical } from './architectures/hierarchical.ts'
 import { centralStoreWithLeases } from './architectures/leases.ts'
-import { replicatedStoreLocal, replicatedStoreOpen } from './architectures/replicated-store.ts'
 import { weirMajority, weirShare } from './architectures/weir.ts'
 import { END_MS, LIMIT, OUTAGE, PHASE_NAMES, SPLIT } from './conditions.ts'
 import { drawArrivals, HOT_KEY, HOT_PER_S } from './workload.ts'

@@ -1,5 +1,5 @@
 import type { Architecture } from '../architecture.ts'
-import type { Arrival } from '../workload.ts'
+import { OUTAGE } from '../conditions.ts'
 import { KeyBuckets } from './bucket.ts'
 import { type ArchitectureModel, type ModelNetwork, runModel } from './model-network.ts'
 import { StoreClient } from './store-client.ts'
@@ -30,18 +30,67 @@ export const centralStoreClosed: Architecture = {
   run: (input) => runModel(input, (world) => centralStore(world, 'closed')),
 }
 
-function centralStore(world: ModelNetwork, mode: 'open' | 'closed'): ArchitectureModel {
-  const store = world.addHost(0)
+/**
+ * From the loss of the primary until all servers ask the replica. This assumes Sentinels that are tuned
+ * to wait about a second for the primary. By default they wait 30 s.
+ */
+const FAILOVER_MS = 3_000
+
+/**
+ * Redis with a replica that Sentinel promotes. A server that reaches no primary admits everything.
+ *
+ * All simplifications favour Redis: the replica has every count, and both are on the larger side of
+ * the split, so there are never two primaries. The messages of replication and Sentinel are not counted.
+ */
+export const replicatedStoreOpen: Architecture = {
+  name: 'Redis + replica, fails open',
+  description: `one store decides every check, and its replica takes over after ${FAILOVER_MS / 1_000} s; without a store every check passes (Redis with Sentinel)`,
+  splitBehaviour: 'the side with the store is exact, the other side has no limit at all',
+  run: (input) => runModel(input, (world) => centralStore(world, 'open', FAILOVER_MS)),
+}
+
+/**
+ * The same, but a server that reaches no primary enforces 1/N of the limit by itself, like the
+ * `insuranceLimiter` of rate-limiter-flexible. For that, it must know the number of servers.
+ */
+export const replicatedStoreLocal: Architecture = {
+  name: 'Redis + replica, local 1/N',
+  description:
+    'the same, but without a store every server has its own bucket with 1/N of the limit (rate-limiter-flexible)',
+  splitBehaviour: 'the side with the store applies the whole limit, the other side its share',
+  run: (input) => runModel(input, (world) => centralStore(world, 'local', FAILOVER_MS)),
+}
+
+/** `failoverMs`: after this time of the outage, a replica takes over. Without it, there is no replica. */
+function centralStore(
+  world: ModelNetwork,
+  fallback: 'open' | 'closed' | 'local',
+  failoverMs?: number,
+): ArchitectureModel {
+  const primary = world.addHost(0)
   const buckets = new KeyBuckets()
-  const clients = world.servers.map((node) => new StoreClient(world, node, store))
-  const withoutStore = (arrival: Arrival) =>
-    mode === 'open' ? world.decide(arrival, true) : 'failed'
+  const ownBuckets = world.servers.map(() => new KeyBuckets(1 / world.servers.length))
+  const clientsOf = (store: number) =>
+    world.servers.map((node) => new StoreClient(world, node, store))
+  let clients = clientsOf(primary)
+  if (failoverMs !== undefined) {
+    const replica = world.addHost(0)
+    world.scheduleAfter(OUTAGE.fromMs + failoverMs, () => {
+      clients = clientsOf(replica)
+    })
+  }
   return {
-    criticalHost: store,
+    criticalHost: primary,
     check(arrival, answer) {
-      clients[arrival.node]?.request(
-        () => world.decide(arrival, buckets.of(arrival.key).take(arrival.cost, world.nowMs)),
-        (result) => answer(result ?? withoutStore(arrival)),
+      const { node, key, cost } = arrival
+      const takeFrom = (from?: KeyBuckets) => from?.of(key).take(cost, world.nowMs) === true
+      const withoutStore = () => {
+        if (fallback === 'closed') return 'failed'
+        return world.decide(arrival, fallback === 'open' || takeFrom(ownBuckets[node]))
+      }
+      clients[node]?.request(
+        () => world.decide(arrival, takeFrom(buckets)),
+        (result) => answer(result ?? withoutStore()),
       )
     },
   }

@@ -10,14 +10,12 @@ import {
   centralStoreOpen,
   localFullLimit,
   localSplitLimit,
+  replicatedStoreLocal,
+  replicatedStoreOpen,
 } from '../../../../sim/studies/comparison/architectures/central-store.ts'
 import { gossipOnly } from '../../../../sim/studies/comparison/architectures/gossip.ts'
 import { hierarchical } from '../../../../sim/studies/comparison/architectures/hierarchical.ts'
 import { centralStoreWithLeases } from '../../../../sim/studies/comparison/architectures/leases.ts'
-import {
-  replicatedStoreLocal,
-  replicatedStoreOpen,
-} from '../../../../sim/studies/comparison/architectures/replicated-store.ts'
 import { weirMajority, weirShare } from '../../../../sim/studies/comparison/architectures/weir.ts'
 import { type Arrival, drawArrivals } from '../../../../sim/studies/comparison/workload.ts'
 
