@@ -72,6 +72,9 @@ function trueLevelOf(
  * admitted and learnt meanwhile, under these limits or others, however often it received the same
  * counts, plus penalties, whether or not they are in counts.
  *
+ * A node that joins can get the bucket of the former owner after it has begun to decide the key. So the
+ * rise counts from the highest level that any node had for the key.
+ *
  * Leased tokens do not drain before the lease has expired. Therefore the bucket of a rule with
  * leases may rise by what drains meanwhile.
  *
@@ -97,7 +100,10 @@ export const bucketTightness: Oracle = {
           const then = before.find((heldKey) => isSameBucket(heldKey, now))
           if (then === undefined || !judges(areComparable(context, then, now))) continue
           const drained = leaseRules.has(key.rule) ? drainedInLease(now.heldKey.limit.policy) : 0
-          const rise = unexplainedRise(then, now) - drained - slotTokens(context, key, then.heldKey)
+          const rise =
+            unexplainedRise(highest(then, before), now) -
+            drained -
+            slotTokens(context, key, then.heldKey)
           if (rise <= ROUNDING) continue
           report(
             `${now.heldKey.node} raised its bucket of ${key.name} (limit ${now.heldKey.limitIndex}) by ${rise.toFixed(3)} more than it admitted and received`,
@@ -181,6 +187,13 @@ function isSameBucket(then: BucketSample, now: BucketSample): boolean {
     then.heldKey.limit === now.heldKey.limit &&
     then.incarnation === now.incarnation
   )
+}
+
+/** `then` with the highest level of its bucket among the samples of all nodes. */
+function highest(then: BucketSample, samples: readonly BucketSample[]): BucketSample {
+  const { limitIndex } = then.heldKey
+  const same = samples.filter(({ heldKey }) => heldKey.limitIndex === limitIndex)
+  return { ...then, level: Math.max(...same.map(({ level }) => level)) }
 }
 
 /** The part of the level's rise that neither admissions, received counts nor penalties explain. */
