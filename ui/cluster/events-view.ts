@@ -37,7 +37,7 @@ export class EventsView {
       const path = `events?limit=${EVENTS}&since=${since}`
       const { events, missing } = await this.#api.request<EventList>(path)
       if (since !== this.#range.since) return
-      this.#items.show(withUnreachableNodes(events).toReversed())
+      this.#items.show(events.toReversed())
       const notes = [
         ...(events.length === 0 ? [`Nothing in the ${text}.`] : []),
         ...(events.length === EVENTS ? [`The latest ${EVENTS} events.`] : []),
@@ -53,19 +53,6 @@ export class EventsView {
       setText(byId('events-note'), errorText(error))
     }
   }
-}
-
-/**
- * A node records each member that it loses as failed. During a split, such a member may still run.
- * `events`: the earliest first.
- */
-export function withUnreachableNodes(events: readonly DescribedEvent[]): DescribedEvent[] {
-  let isSplit = false
-  return events.map((event) => {
-    if (event.type === 'split' || event.type === 'split_ended') isSplit = event.type === 'split'
-    if (event.type !== 'failed' || !isSplit) return event
-    return { ...event, text: event.text.replace(/has failed$/, 'is unreachable') }
-  })
 }
 
 function createItem({ time, type, text }: DescribedEvent): HTMLElement {
