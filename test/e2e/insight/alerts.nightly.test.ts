@@ -223,11 +223,17 @@ test.for(Object.entries(FAULTS))(
   async ([name, inject], { skip }) => {
     if (found !== true) return skip(found)
     const isFiring = async () => (await prometheus?.firing())?.has(name) === true
+    // A node that is still joining after the last repair has no share, so its pause is no split.
+    await cluster.settled(NAMES.length)
     const fromMs = performance.now()
     const repair = await inject()
-    await within(FIRING_MS_MAX, isFiring, 250)
-    const firingMs = performance.now()
-    await repair()
+    let firingMs: number
+    try {
+      await within(FIRING_MS_MAX, isFiring, 250)
+      firingMs = performance.now()
+    } finally {
+      await repair()
+    }
     await within(FIRING_MS_MAX, async () => !(await isFiring()), 250)
     const [seconds, more] = [firingMs - fromMs, performance.now() - firingMs].map((ms) => {
       return (ms / 1_000).toFixed(0)
