@@ -14,7 +14,8 @@ import { recoveryTimeMs } from '../../../sim/studies/propagation/recovery.ts'
 import { mean, quantile } from '../../../sim/studies/statistics.ts'
 import { columnOf, runStudy } from './study-samples.ts'
 
-const load = { seed: 1, nodes: 10, admissions: 100, everyMs: 40, waitMs: 3_000 }
+// A larger cluster still compares counts after its start, and so delivers some before gossip does.
+const load = { seed: 1, nodes: 8, admissions: 100, everyMs: 40, waitMs: 3_000 }
 
 describe('gossip about an admission', () => {
   const spread = measurePropagation(load)
