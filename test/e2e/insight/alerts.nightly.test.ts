@@ -92,14 +92,16 @@ function repeat(everyMs: number, act: () => Promise<unknown>): Repair {
   }
 }
 
-function check(node: RealNode, body: object): Promise<Response> {
+async function check(node: RealNode, body: object): Promise<void> {
   const signal = AbortSignal.timeout(1_000)
-  return fetch(`${node.url}/v1/check`, {
+  const response = await fetch(`${node.url}/v1/check`, {
     method: 'POST',
     headers: HEADERS,
     body: JSON.stringify(body),
     signal,
   })
+  // With an unread body, `fetch` throws outside of its promise when the node closes the connection.
+  await response.arrayBuffer()
 }
 
 function nodeAt(index: 0 | 2): RealNode {
