@@ -5,6 +5,7 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { build } from 'rolldown'
+import { minifySync } from 'rolldown/utils'
 import { compiledValidators } from './bundle-validators.mjs'
 import { replaceFiles } from './replace-files.mjs'
 
@@ -38,6 +39,15 @@ const oneByte = {
   },
 }
 
+/** The libraries that draw charts are large. All other code stays readable, for stack traces. */
+const smallCharts = {
+  name: 'small-charts',
+  renderChunk(code, { fileName, moduleIds }) {
+    const isForCharts = moduleIds.some((id) => /node_modules.vega/.test(id))
+    return isForCharts ? minifySync(fileName, code, { module: true }).code : null
+  },
+}
+
 const forNode = {
   cwd: root,
   platform: 'node',
@@ -62,6 +72,7 @@ const program = await build({
   plugins: [
     http,
     validators,
+    smallCharts,
     oneByte,
     { name: 'assets', generateBundle: addAssets },
     // Its CommonJS modules would add a megabyte, because unused code in them cannot be removed.
