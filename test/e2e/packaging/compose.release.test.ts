@@ -139,9 +139,11 @@ function testFaults(): void {
     writeFileSync(rulesFile, rules.replace('rate: 5/m, burst: 5', 'rate: 3/m, burst: 3'))
     let key = 0
     await vi.waitFor(async () => expect(await admitted(`edit-${++key}`, 5, PORTS)).toBe(3), waiting)
-    // It fails for warnings, such as those of a busy machine.
-    const output = await inNode('weir', 'doctor').catch(String)
-    expect(output).toMatch(/PASS +rules/)
+    // The other nodes may read the file a moment later than the owner of that key.
+    await vi.waitFor(async () => {
+      // It fails for warnings, such as those of a busy machine.
+      expect(await inNode('weir', 'doctor').catch(String)).toMatch(/PASS +rules/)
+    }, waiting)
   })
 
   test('has an image that also runs one node alone', async () => {
