@@ -12,7 +12,7 @@ const GOALS = [
   [/-linux-.*\.tar\.gz$/, 45],
   // For two processors.
   [/-image\.tar$/, 2 * 70],
-  [/\.tgz$/, 3.3],
+  [/^weir-\d.*\.tgz$/, 3.3],
 ]
 
 const chosen = process.argv.slice(2)
