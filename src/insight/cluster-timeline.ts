@@ -87,8 +87,8 @@ export class ClusterTimeline {
   async list(count: number, forMs = EVENTS_KEPT_MS): Promise<EventList> {
     const { timeline, changes, nowMs } = this.#dependencies
     const missing = await this.#copy()
-    const events = withUnreachableNodes([...timeline.copies, ...changes(count)].toSorted(byTime))
-    const latest = eventsSince(events, nowMs() - forMs).slice(-count)
+    const events = eventsSince([...timeline.copies, ...changes(count)], nowMs() - forMs)
+    const latest = events.toSorted(byTime).slice(-count)
     return { events: latest.map(({ time, type, text }) => ({ time, type, text })), missing }
   }
 
@@ -146,17 +146,4 @@ export class ClusterTimeline {
     const next = events[count]
     return { events: events.slice(0, count), ...(next && { nextMs: Date.parse(next.time) }) }
   }
-}
-
-/**
- * A node records each member that it loses as failed. During a split, such a member may still run.
- * `events`: the earliest first.
- */
-function withUnreachableNodes(events: readonly DescribedEvent[]): DescribedEvent[] {
-  let isSplit = false
-  return events.map((event) => {
-    if (event.type === 'split' || event.type === 'split_ended') isSplit = event.type === 'split'
-    if (event.type !== 'failed' || !isSplit) return event
-    return { ...event, text: event.text.replace(/has failed$/, 'is unreachable') }
-  })
 }

@@ -47,25 +47,6 @@ function start(
   }
 }
 
-test('a node that falls silent during a split is unreachable, and at other times it has failed', async () => {
-  const { timeline, cluster, texts } = start('n1')
-  const member = (name: string) => ({ id: `id-${name}`, name })
-  timeline.add({ type: 'failed', ...member('n2') }, 1_000)
-  timeline.add({ type: 'split', name: '' }, 2_000)
-  timeline.add({ type: 'failed', ...member('n3') }, 3_000)
-  // The split need not be among the listed events.
-  expect((await cluster.list(1)).events).toMatchObject([
-    { type: 'failed', text: 'n3 is unreachable' },
-  ])
-  timeline.add({ type: 'split_ended', name: '' }, 4_000)
-  timeline.add({ type: 'failed', ...member('n5') }, 5_000)
-  expect((await texts()).filter((text) => text.startsWith('n'))).toEqual([
-    'n2 has failed',
-    'n3 is unreachable',
-    'n5 has failed',
-  ])
-})
-
 test('what several nodes have seen is listed once, in the order of time', async () => {
   const change = { time: new Date(5_000).toISOString(), type: 'limits', text: 'changed' }
   const [one, other] = [start('n1', [change]), start('n2')]

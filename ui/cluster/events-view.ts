@@ -1,6 +1,7 @@
 import { printable } from '../../src/base/terminal/printable.ts'
 import type { EventList } from '../../src/insight/cluster-timeline.ts'
 import type { DescribedEvent } from '../../src/telemetry/timeline/copied-events.ts'
+import { withUnreachableNodes } from '../../src/telemetry/timeline/unreachable-nodes.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, isolated, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'
@@ -37,7 +38,7 @@ export class EventsView {
       const path = `events?limit=${EVENTS}&since=${since}`
       const { events, missing } = await this.#api.request<EventList>(path)
       if (since !== this.#range.since) return
-      this.#items.show(events.toReversed())
+      this.#items.show(withUnreachableNodes(events).toReversed())
       const notes = [
         ...(events.length === 0 ? [`Nothing in the ${text}.`] : []),
         ...(events.length === EVENTS ? [`The latest ${EVENTS} events.`] : []),

@@ -1,6 +1,7 @@
 import type { ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
 import type { EventList } from '../../insight/cluster-timeline.ts'
+import { withUnreachableNodes } from '../../telemetry/timeline/unreachable-nodes.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'
 import { printTable, printUnanswered } from '../print-list.ts'
@@ -16,7 +17,7 @@ export async function showEvents(options: EventsOptions, terminal: Terminal): Pr
   const list = await readAdmin<EventList>(options, '/api/v1/events', { limit, since }, 'events')
   if (output === 'json') terminal.print(JSON.stringify(list))
   else {
-    const rows = list.events.map(({ time, text }) => [time, text])
+    const rows = withUnreachableNodes(list.events).map(({ time, text }) => [time, text])
     printTable(['TIME', 'EVENT'], rows, terminal)
     printUnanswered(list.missing, terminal)
   }
