@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pino } from 'pino'
-import { afterEach, expect, it, vi } from 'vitest'
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
 import {
   ENTRY_REASON_BYTES_MAX,
   ENTRY_VALUE_BYTES_MAX,
@@ -37,7 +37,10 @@ function openStore(
   return openEntryStore({ replica, nowMs, log, path, joinsCluster: true, idSecret: ID_SECRET })
 }
 
-/** Lets virtual time pass until the result is there. `handled`: numbers of handled events. */
+/**
+ * Lets virtual time pass until the result is there, for the cluster and for the fake timers of the
+ * stores. `handled`: numbers of handled events.
+ */
 async function whileRunning<Result>(
   cluster: VirtualCluster,
   stores: ReadonlyMap<NodeId, ReplicatedEntryStore>,
@@ -51,6 +54,7 @@ async function whileRunning<Result>(
   while (!isDone) {
     await nextTurn()
     cluster.advance(1)
+    vi.advanceTimersByTime(1)
     for (const [id, store] of stores) {
       const events = cluster.events(id)
       for (const event of events.slice(handled.get(id))) store.onClusterEvent(event)
@@ -145,6 +149,8 @@ it('says which changes are stored if the disk fails between them', async () => {
 })
 
 it('waits for one member or for all, and names those without the change', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
   const cluster = settledCluster()
   const stores = new Map([
     [n1, await openStore(cluster, n1)],
