@@ -20,6 +20,9 @@ const RULES_KNOWN_MS = 1_000
  * process than that of the author has handled refunds. The author sends its own refunds first, but
  * only those in the same table. So violations are also ignored after a refund under a rule whose keys
  * get other limits. While a change of a rule spreads, gossip may overtake the message that announces it.
+ *
+ * A forward carries the counts of all authors of a key. An honest sender may hold a forged one from
+ * before its start (see `plausibleCounts`), and the receiver is right to refuse it.
  */
 export const malformedFrames: Oracle = {
   invariant: 23,
@@ -34,6 +37,8 @@ export const malformedFrames: Oracle = {
     const digests = new Map<NodeId, string>()
     const refunders = new Set<string>()
     const processOf = (node: NodeId) => `${node} ${world.startCount(node)}`
+    /** As `from>to`: paths on which a forward has carried counts of a byzantine node. */
+    const pathsWithLies = new Set<string>()
     let hasRefundsElsewhere = false
     let dropped = 0
     const compare = (node: NodeId) => {
@@ -65,6 +70,7 @@ export const malformedFrames: Oracle = {
         )
         if (world.nowMs - sinceMs < RULES_KNOWN_MS) return
         if (timeline.rulesDiffer || timeline.wasByzantine(event.from) || hasRefundsElsewhere) return
+        if (pathsWithLies.has(`${event.from}>${node}`)) return
         if ([...refunders].some((process) => process !== processOf(event.from))) return
         report(
           `${node} refused ${event.result.violations} counts of ${event.from}, which is not byzantine`,
@@ -76,7 +82,13 @@ export const malformedFrames: Oracle = {
         hasRefundsElsewhere ||= changedRules.has(rule)
       },
       onAnswer: ({ node }) => digests.delete(node),
-      onSend: (from) => digests.delete(from),
+      onSend(from, outbound) {
+        digests.delete(from)
+        const { message } = outbound
+        if (!timeline.hasInflatedCounts || message.type !== 'forward') return
+        const hasLies = message.counts.actors.some(({ node }) => timeline.wasByzantine(node))
+        if (hasLies && outbound.type === 'send') pathsWithLies.add(`${from}>${outbound.to}`)
+      },
     }
   },
 }

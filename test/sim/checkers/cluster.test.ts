@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { Membership } from '../../../cluster/membership/membership.ts'
-import type { Message } from '../../../cluster/message.ts'
+import type { ForwardMessage, Message } from '../../../cluster/message.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import { ORACLES } from '../../../sim/checkers/all.ts'
 import { failureDetection } from '../../../sim/checkers/cluster/failure-detection.ts'
@@ -16,7 +16,7 @@ import { CHECK, EXPERIMENT, FLOOD, stage } from './stage.ts'
 
 afterEach(() => vi.restoreAllMocks())
 
-function forwardOf(hops: number): Message {
+function forwardOf(hops: number): ForwardMessage {
   const key = { rule: 'demo', hashHi: 1, hashLo: 2 }
   const check = { id: hops, action: 'check', ...key, cost: 1, hops } as const
   return { type: 'forward', sentMs: 0, view: 0, checks: [check], counts: NO_COUNTS }
@@ -144,6 +144,21 @@ describe('the malformed frames oracle (23)', () => {
     const result = { raised: 0, expired: 0, future: 0, foreign: 0, violations: 1 }
     observer.onEvent?.(n1, { type: 'counts_merged', from: n2, result })
     expect(found).toHaveLength(1)
+  })
+
+  test.each([
+    { author: n3, reports: 0 },
+    { author: n2, reports: 1 },
+  ])('makes $reports reports if a forward of n2 has counts of $author, and n3 lies', (row) => {
+    const faults = [{ atMs: 0, type: 'byzantine', node: n3, lie: 'inflate' }] as const
+    const { observer, found, run } = stage(malformedFrames, { faults, workload: [] })
+    run(10)
+    const counts = { ...NO_COUNTS, actors: [{ node: row.author, incarnation: 1 }] }
+    const message = { ...forwardOf(1), counts }
+    observer.onSend?.(n2, { type: 'send', to: n1, message }, 50)
+    const result = { raised: 0, expired: 0, future: 0, foreign: 0, violations: 1 }
+    observer.onEvent?.(n1, { type: 'counts_merged', from: n2, result })
+    expect(found).toHaveLength(row.reports)
   })
 
   test('reports a malformed frame that changes state', () => {
