@@ -148,7 +148,15 @@ function placeFacts(line: string): (readonly [string, number])[] {
     else if (keyword === 'enum') {
       for (const one of JSON.parse(value)) facts.push([`${place} "${one}"`, 0])
     } else if (keyword !== '') facts.push([`${place} ${word}`, 0])
-    else for (const type of word.split('|')) facts.push([`${place}: ${type}`, 0])
+    else for (const fact of typeFacts(word.split('|'), isAnswer)) facts.push([place + fact, 0])
   }
   return facts
+}
+
+const JSON_TYPES = ['null', 'boolean', 'integer', 'number', 'string', 'array', 'object']
+
+/** A request can get a further type. An answer cannot, because programs do not expect it. */
+function typeFacts(types: readonly string[], isAnswer: boolean): string[] {
+  const absent = isAnswer ? JSON_TYPES.filter((type) => !types.includes(type)) : []
+  return [...types.map((type) => `: ${type}`), ...absent.map((type) => ` is never ${type}`)]
 }

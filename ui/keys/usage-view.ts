@@ -99,8 +99,7 @@ export function usageBars(
 }
 
 export function usageText(usage: UsageList, range: string): string {
-  const { refused, usedMore, refusedMore, missing } = usage
-  const used = usage.used ?? 0
+  const { used, refused, usedMore, refusedMore, missing } = usage
   const tokens = amountText(used, usedMore, 'token')
   const checks = amountText(refused, refusedMore, 'check')
   const sums = `Used ${tokens} in the ${range}, without the present minute. Refused ${checks}.`

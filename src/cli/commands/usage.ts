@@ -28,13 +28,12 @@ export function printMissing(nodes: readonly string[], terminal: Terminal): void
   terminal.printError(`without ${nodes.join(', ')}: ${why}`)
 }
 
-function printUsage(
-  { rows, used, refused, usedMore, refusedMore, storedSince, missing, present }: KeyReport,
-  terminal: Terminal,
-): void {
+function printUsage(report: KeyReport, terminal: Terminal): void {
+  const { rows, used, refused, usedMore, refusedMore, storedSince, missing, present } = report
   const texts = rows.map((row) => [row.time, `${row.used}`, `${row.refused}`])
   const heading = ['TIME', 'USED', 'REFUSED']
-  printTable(heading, [...texts, ['all', `${used ?? 'not recorded'}`, `${refused}`]], terminal)
+  const sum = report.isUnrecorded ? 'not recorded' : `${used}`
+  printTable(heading, [...texts, ['all', sum, `${refused}`]], terminal)
   if (storedSince !== undefined) terminal.print(`stored since ${storedSince}`)
   if (usedMore + refusedMore > 0) {
     const more = `up to ${usedMore} tokens and ${refusedMore} refusals may be missing`

@@ -147,7 +147,7 @@ async function look({ url }: RealNode, rule: string, key: string) {
 
 async function usedBy({ admin }: RealNode, key: string): Promise<number> {
   const response = await fetch(`${admin}/api/v1/usage?rule=exact&key=${key}`)
-  return ((await response.json()) as UsageList).used ?? 0
+  return ((await response.json()) as UsageList).used
 }
 
 async function limitOf(node: RealNode, key: string): Promise<number> {

@@ -34,8 +34,10 @@ export interface UsageRow {
 export interface UsageList {
   /** The minutes or hours in which the key was among the top keys, the earliest first. */
   readonly rows: readonly UsageRow[]
-  /** The sum of the rows. Null if they have no use, although the key may have had some. */
-  readonly used: number | null
+  /** The sum of the rows. */
+  readonly used: number
+  /** The rows have no use, although the key may have had some. Nodes of release 0.4.0 do not send it. */
+  readonly isUnrecorded?: true
   readonly refused: number
   /**
    * The tokens that the key may have used in addition, because nodes store only the top keys of
@@ -58,7 +60,7 @@ export interface KeyReport extends UsageList {
 /** The last minute is not stored yet. So a key with tokens in use is never reported as unused. */
 export function withPresentUsage(stored: UsageList, present: PresentUsage | undefined): KeyReport {
   const isInUse = present?.usage?.some(({ used }) => used > 0) === true
-  return { present, ...stored, used: stored.used === 0 && isInUse ? null : stored.used }
+  return { present, ...stored, ...(stored.used === 0 && isInUse && { isUnrecorded: true }) }
 }
 
 interface Question {
@@ -125,7 +127,8 @@ export class ClusterUsage {
       rows: sorted.map(([startMs, sums]) => {
         return { time: new Date(startMs).toISOString(), used: sums.used, refused: sums.refused }
       }),
-      used: used > 0 || isComplete ? used : null,
+      used,
+      ...(used === 0 && !isComplete && { isUnrecorded: true }),
       refused: sorted.reduce((sum, [, { refused }]) => sum + refused, 0),
       usedMore: more.used,
       refusedMore: more.refused,

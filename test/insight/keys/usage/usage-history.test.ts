@@ -76,7 +76,11 @@ test('the usage of a key is added up over all nodes, and survives a restart', as
     missing: ['n3'],
   })
   expect(await usage.find('per-user', 'acme', MINUTE_MS)).toMatchObject({ used: 21 })
-  expect(await usage.find('other', 'acme', HOUR_MS)).toMatchObject({ rows: [], used: null })
+  expect(await usage.find('other', 'acme', HOUR_MS)).toMatchObject({
+    rows: [],
+    used: 0,
+    isUnrecorded: true,
+  })
 })
 
 test('a key that was not among the first of a minute may have used as much as the last of them', async () => {
@@ -85,7 +89,13 @@ test('a key that was not among the first of a minute may have used as much as th
   await add(NOW_MS, Object.fromEntries(counts))
   await add(NOW_MS, Object.fromEntries(counts.slice(5)), 'refused')
   const found = await cluster([history]).find('per-user', 'rare', HOUR_MS)
-  expect(found).toMatchObject({ used: null, usedMore: 80, refused: 0, refusedMore: 75 })
+  expect(found).toMatchObject({
+    used: 0,
+    isUnrecorded: true,
+    usedMore: 80,
+    refused: 0,
+    refusedMore: 75,
+  })
 })
 
 test('nodes that are gone are named, because their usage is gone with them', async () => {
@@ -197,7 +207,7 @@ test('a lower limit applies at the start, and what it leaves out is not taken fo
   const usage = cluster([small.history])
   expect(await usage.find('per-user', 'key-0', HOUR_MS)).toMatchObject({ used: 20 * 100 })
   const last = await usage.find('per-user', 'key-19', HOUR_MS)
-  expect((last.used ?? 0) + last.usedMore).toBeGreaterThanOrEqual(20 * 81)
+  expect(last.used + last.usedMore).toBeGreaterThanOrEqual(20 * 81)
 })
 
 test('the oldest days make room for the present one', async () => {
@@ -215,7 +225,7 @@ test('a file that cannot be read is missing, and windows that were written twice
   const find = () => cluster([history]).find('per-user', 'acme', HOUR_MS)
   expect(await find()).toMatchObject({ used: 3, missing: [] })
   await mkdir(join(folder, '2026-12-24.minutes'))
-  expect(await find()).toMatchObject({ used: null, missing: ['n1'] })
+  expect(await find()).toMatchObject({ used: 0, isUnrecorded: true, missing: ['n1'] })
 })
 
 test('an incomplete line is ignored, and what could not be written is written later', async () => {

@@ -160,10 +160,10 @@ const UsageBody = Type.Unsafe<KeyReport>(
       }),
       { description: 'the earliest comes first' },
     ),
-    used: Type.Unsafe({
-      type: ['integer', 'null'],
-      description: 'the sum of the rows; null if the use of the key was not recorded',
-    }),
+    used: Type.Integer({ description: 'the sum of the rows' }),
+    isUnrecorded: Type.Optional(
+      Type.Boolean({ description: 'true if `used` is 0, although the key may have used tokens' }),
+    ),
     refused: Type.Integer(),
     usedMore: Type.Integer({
       description: 'tokens that the key may have used in addition, when it was not among the first',

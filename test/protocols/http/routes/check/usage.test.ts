@@ -184,9 +184,12 @@ describe('the usage for operators', () => {
     expect(
       (await outputOf('peek', ...key, '--url', await node.listen('127.0.0.1:0'))).at(-1),
     ).toContain(quota)
-    const lines = await outputOf('usage', ...key, '--admin', await node.listenAdmin('127.0.0.1:0'))
+    const admin = ['--admin', await node.listenAdmin('127.0.0.1:0')]
+    const lines = await outputOf('usage', ...key, ...admin)
     expect(lines).toContainEqual(expect.stringMatching(/^all +not recorded/))
     expect(lines).toContain(`now, in the assumed tier pro: ${quota}`)
+    const [, json = ''] = await outputOf('usage', ...key, ...admin, '--output', 'json')
+    expect(JSON.parse(json)).toMatchObject({ used: 0, isUnrecorded: true })
   })
 
   test('weir limits set stores a billing day, which an export keeps', async () => {
