@@ -21,8 +21,9 @@ const RULES_KNOWN_MS = 1_000
  * only those in the same table. So violations are also ignored after a refund under a rule whose keys
  * get other limits. While a change of a rule spreads, gossip may overtake the message that announces it.
  *
- * A forward carries the counts of all authors of a key. An honest sender may hold a forged one from
- * before its start (see `plausibleCounts`), and the receiver is right to refuse it.
+ * A forward carries the counts of all authors of a key. An honest sender may hold a forged count of a
+ * slice that began before the sender started (see `plausibleCounts`). So each forward with counts of a
+ * byzantine node excuses one refusal by its receiver.
  */
 export const malformedFrames: Oracle = {
   invariant: 23,
@@ -37,8 +38,14 @@ export const malformedFrames: Oracle = {
     const digests = new Map<NodeId, string>()
     const refunders = new Set<string>()
     const processOf = (node: NodeId) => `${node} ${world.startCount(node)}`
-    /** As `from>to`: paths on which a forward has carried counts of a byzantine node. */
-    const pathsWithLies = new Set<string>()
+    /** By `from>to`: the refusals that forwards still excuse. */
+    const excuses = new Map<string, number>()
+    /** Returns the new number. */
+    const addExcuses = (from: NodeId, to: NodeId, added: number) => {
+      const count = (excuses.get(`${from}>${to}`) ?? 0) + added
+      excuses.set(`${from}>${to}`, Math.max(0, count))
+      return count
+    }
     let hasRefundsElsewhere = false
     let dropped = 0
     const compare = (node: NodeId) => {
@@ -70,7 +77,8 @@ export const malformedFrames: Oracle = {
         )
         if (world.nowMs - sinceMs < RULES_KNOWN_MS) return
         if (timeline.rulesDiffer || timeline.wasByzantine(event.from) || hasRefundsElsewhere) return
-        if (pathsWithLies.has(`${event.from}>${node}`)) return
+        const isExcused = addExcuses(event.from, node, -1) >= 0
+        if (isExcused) return
         if ([...refunders].some((process) => process !== processOf(event.from))) return
         report(
           `${node} refused ${event.result.violations} counts of ${event.from}, which is not byzantine`,
@@ -87,7 +95,7 @@ export const malformedFrames: Oracle = {
         const { message } = outbound
         if (!timeline.hasInflatedCounts || message.type !== 'forward') return
         const hasLies = message.counts.actors.some(({ node }) => timeline.wasByzantine(node))
-        if (hasLies && outbound.type === 'send') pathsWithLies.add(`${from}>${outbound.to}`)
+        if (hasLies && outbound.type === 'send') addExcuses(from, outbound.to, 1)
       },
     }
   },

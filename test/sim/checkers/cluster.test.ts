@@ -159,6 +159,8 @@ describe('the malformed frames oracle (23)', () => {
     const result = { raised: 0, expired: 0, future: 0, foreign: 0, violations: 1 }
     observer.onEvent?.(n1, { type: 'counts_merged', from: n2, result })
     expect(found).toHaveLength(row.reports)
+    observer.onEvent?.(n1, { type: 'counts_merged', from: n2, result })
+    expect(found).toHaveLength(row.reports + 1)
   })
 
   test('reports a malformed frame that changes state', () => {
