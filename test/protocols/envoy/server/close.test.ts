@@ -13,7 +13,7 @@ import { encodeMessage } from '../../../support/envoy/rate-limit-protocol.ts'
 import { startRateLimitServer } from '../../../support/envoy/rate-limit-servers.ts'
 import { HeldConnection } from '../../../support/http/held-connection.ts'
 import { Authority } from '../../../support/network/certificates.ts'
-import { waitedMs } from '../../../support/patient-clock.ts'
+import { usePatientTimers, waitedMs } from '../../../support/patient-clock.ts'
 
 async function issueCertificate(): Promise<Certificate> {
   const authority = new Authority()
@@ -37,6 +37,7 @@ async function call(session: ClientHttp2Session, domain: string): Promise<unknow
 }
 
 test.each(['http', 'https'])('a closing %s server answers the calls on the way', async (scheme) => {
+  usePatientTimers()
   const certificate = scheme === 'https' ? await issueCertificate() : undefined
   const { server, url } = await startRateLimitServer(certificate)
   const connection = new HeldConnection(url)
@@ -110,6 +111,7 @@ test.each([
 ])(
   'an old connection ends, and with a grace of %i ms its open call is %s',
   async (graceMs, end) => {
+    usePatientTimers()
     const age = { maxMs: 1, graceMs }
     const { server, service, url } = await startRateLimitServer(
       undefined,

@@ -1,5 +1,4 @@
 import type { Socket } from 'node:net'
-import { setTimeout as delay } from 'node:timers/promises'
 import { GOAWAY_NOTICE_MS, HTTP2_PING_INTERVAL_MS, MESSAGE_TIMEOUT_MS } from '../resource-limits.ts'
 import { Http2Connection } from './http2-connection.ts'
 import type { Http2Stream } from './http2-stream.ts'
@@ -66,7 +65,7 @@ export class Http2Connections {
     for (const timer of this.#timers) clearInterval(timer)
     if (this.#connections.size === 0) return
     for (const connection of this.#connections.keys()) connection.announceClose()
-    await delay(GOAWAY_NOTICE_MS)
+    await new Promise((resolve) => setTimeout(resolve, GOAWAY_NOTICE_MS))
     const sockets = [...this.#connections.values()]
     const deadline = setTimeout(() => {
       for (const socket of sockets) socket.destroy()
