@@ -30,3 +30,11 @@ test.each([
 ])('in %s, changing %j to %j is an addition', (name, before, after) => {
   expect(missingAfter(name, before, after)).toEqual([])
 })
+
+test.each([
+  ['  -> 200.used!: integer', true],
+  ['#Problem.detail!: string', true],
+  ['  body.rule!: string', false],
+])('whether it breaks programs if %j can also be null: %s', (line, breaks) => {
+  expect(missingAfter('http', line, `${line}|null`).length > 0).toBe(breaks)
+})

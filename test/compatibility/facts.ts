@@ -136,7 +136,7 @@ function placeFacts(line: string): (readonly [string, number])[] {
     const facts = (headers.match(/\S+/g) ?? []).map((header) => `${status} with ${header}`)
     return [status, ...facts].map((fact) => [fact, 0])
   }
-  const isAnswer = place.startsWith('-> ')
+  const isAnswer = place.startsWith('-> ') || place.startsWith('#Problem')
   const facts: [string, number][] = [[place, 0]]
   if (isAnswer === (required === '!')) {
     facts.push([`${place} ${isAnswer ? 'is always there' : 'can be left out'}`, 0])

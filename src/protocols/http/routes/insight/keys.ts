@@ -162,7 +162,9 @@ const UsageBody = Type.Unsafe<KeyReport>(
     ),
     used: Type.Integer({ description: 'the sum of the rows' }),
     isUnrecorded: Type.Optional(
-      Type.Boolean({ description: 'true if `used` is 0, although the key may have used tokens' }),
+      Type.Boolean({
+        description: 'present if no use is stored, although the key may have had some',
+      }),
     ),
     refused: Type.Integer(),
     usedMore: Type.Integer({
