@@ -75,6 +75,7 @@ export class Driver implements LimiterBackend {
   readonly #tickTimer = new TickTimer((dueMs) => this.#tick(dueMs))
   #phase: 'created' | 'started' | 'stopped' = 'created'
   #evictedKeys = 0
+  #unsentRefunds = 0
 
   constructor(dependencies: DriverDependencies) {
     const { core, book, clock, metrics, log, transport, queries, tracing } = dependencies
@@ -233,8 +234,20 @@ export class Driver implements LimiterBackend {
     if (action === 'undo' || action === 'drain' || validateAdjustment(request)) return apply()
     if (action === 'penalise') return this.#afterCarrying(request, request.cost > 0, apply)
     // The copies come first, so that they never have more use than the key itself.
-    const applyToAll = () => this.returnCopies(action, request)?.then(apply) ?? apply()
-    return action === 'reset' ? applyToAll() : this.#afterCarrying(request, false, applyToAll)
+    const afterCopies = (next: () => BackendResult) =>
+      this.returnCopies(action, request)?.then(next) ?? next()
+    if (action === 'reset') return afterCopies(apply)
+    this.#unsentRefunds += 1
+    const send = () => {
+      this.#unsentRefunds -= 1
+      return apply()
+    }
+    return this.#afterCarrying(request, false, () => afterCopies(send))
+  }
+
+  /** Whether a refund waits for the former counters of its key. Then a later check can overtake it. */
+  get hasUnsentRefunds(): boolean {
+    return this.#unsentRefunds > 0
   }
 
   /** Calls `ask` when the key has its use from former counters, with the time that the request has left. */

@@ -251,3 +251,27 @@ test('a thousand first checks at once all find their use', async () => {
   await cluster.reload(tiered(RAISED))
   expect(await takeAll(10)).toEqual(['20 exact'])
 })
+
+test.each([0, 1, 2])(
+  'negative hits of Envoy at node %i count before the checks of their call, also after an override',
+  async (node) => {
+    const withKey = { match: { descriptor: { user: '*', plan: '*' } }, key: '{descriptor.user}' }
+    const cluster = await MemoryCluster.start(3, tiered(MONTHLY, withKey))
+    await take(cluster, 100)
+    await cluster.reload(tiered(MONTHLY, withKey, RAISED))
+    await take(cluster, 20)
+    for (const value of KEYS) {
+      const entries = [
+        { key: 'user', value },
+        { key: 'plan', value: 'pro' },
+      ]
+      const descriptors = [
+        { entries, hitsAddend: 10, isNegativeHits: true },
+        { entries, hitsAddend: 3 },
+      ]
+      const call = { domain: 'shop', descriptors, hitsAddend: 0 }
+      const response = await cluster.until(cluster.node(node).envoy.shouldRateLimit(call))
+      expect(response).toMatchObject({ overallCode: 'OK', statuses: [{}, { limitRemaining: 7 }] })
+    }
+  },
+)

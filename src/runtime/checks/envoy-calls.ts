@@ -46,7 +46,7 @@ export interface CallVerdict {
 }
 
 export interface EnvoyCallsDependencies {
-  readonly driver: Pick<Driver, 'atOnce' | 'book'>
+  readonly driver: Pick<Driver, 'atOnce' | 'book' | 'hasUnsentRefunds'>
   readonly counters: CheckCounters
   readonly recorder: CheckRecorder
   readonly tracing: Tracing | undefined
@@ -99,11 +99,12 @@ export class EnvoyCalls {
   ): CallVerdict | Promise<CallVerdict> {
     const evaluator = this.#dependencies.evaluator()
     const groups: CheckGroup[] = []
+    const unsent: Promise<unknown>[] = []
     // For each item, the index of its group, or its result if it needs no verdict.
     const outcomes = items.map((item) => {
       const group = isCheck(item)
         ? evaluator.prepare(item.check)
-        : this.#refund(item?.refunds ?? [])
+        : this.#refund(item?.refunds ?? [], unsent)
       if (group === undefined || 'code' in group) return group
       const countsExcess = isCheck(item) ? item.countsExcess : undefined
       return groups.push({ checks: group.checks, countsExcess }) - 1
@@ -113,9 +114,11 @@ export class EnvoyCalls {
         typeof one === 'number' ? refused[one] === true : one !== undefined,
       )
     }
-    const verdict = evaluator.verdicts.decide(groups, {
-      undoesAll: undoesAll && ((refused) => undoesAll(byItem(refused))),
-    })
+    const decide = () =>
+      evaluator.verdicts.decide(groups, {
+        undoesAll: undoesAll && ((refused) => undoesAll(byItem(refused))),
+      })
+    const verdict = unsent.length === 0 ? decide() : Promise.all(unsent).then(decide)
     const combine = ({ results, isUndone }: Verdict) => {
       return {
         results: outcomes.map((one) => (typeof one === 'number' ? results[one] : one)),
@@ -127,13 +130,19 @@ export class EnvoyCalls {
 
   /**
    * Sends the refunds. Returns the check with cost 0 that answers for them. It is a part of the verdict,
-   * because a key that still owes tokens refuses the call.
+   * because a key that still owes tokens refuses the call. Adds the refunds that cannot be sent at once
+   * to `unsent`.
    */
-  #refund(refunds: readonly ConfiguredCheck[]): CheckGroup | Rejection | undefined {
+  #refund(
+    refunds: readonly ConfiguredCheck[],
+    unsent: Promise<unknown>[],
+  ): CheckGroup | Rejection | undefined {
     const checks: PreparedCheck[] = []
     for (const refund of refunds) {
       const refunded = this.#dependencies.refund(refund)
       if ('code' in refunded) return refunded
+      if (refunded instanceof Promise && this.#dependencies.driver.hasUnsentRefunds)
+        unsent.push(refunded)
       const question = this.#dependencies.evaluator().prepare({ ...refund, cost: 0 })
       if ('code' in question) return question
       checks.push(...question.checks)
