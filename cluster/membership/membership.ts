@@ -515,9 +515,10 @@ export class Membership {
     const { id, state } = record
     const isSelf = id === this.#self.id
     // A joiner without processor time falls silent. It would announce on its link that it has joined.
-    const isJoining =
-      state === 'joining' ||
-      (this.isLarge && state === 'dead' && !member.hasJoined && this.#links.has(id))
+    const isSilent = this.isLarge && state === 'dead' && !member.hasJoined && this.#links.has(id)
+    // A member whose vote a peer has reported is no joiner, although this node has not seen it join.
+    const hasReportedVote = member.isHearsay && this.votes.of(id) !== undefined
+    const isJoining = state === 'joining' || (isSilent && !hasReportedVote)
     const isMember = isSelf || (evidence.length === 0 && !isJoining && state !== 'left')
     if (isMember) this.#possiblyAlive.add(id)
     else this.#possiblyAlive.delete(id)

@@ -390,3 +390,18 @@ test('a relayed contact that ends a suspicion keeps its age', () => {
   expect(here.record(peer)?.state).toBe('active')
   expect(here.failureDetector.lastContactMs(peer)).toBe(heardMs)
 })
+
+test('a joiner keeps the votes as they are when it links to a member that a peer calls dead', () => {
+  const table = new Membership(memberRecord('n1', 'joining'), GOSSIP_MS, NOW_MS)
+  const vote = { part: 1 / 12, isOutvoted: false }
+  const dead = Array.from({ length: 9 }, (_, at) => memberRecord(`n${at + 2}`, 'dead'))
+  table.merge(memberRecord('n11'), NOW_MS)
+  table.onLinkUp('n11' as NodeId, NOW_MS)
+  for (const record of dead) {
+    const absence = { id: record.id, forMs: 60_000, deadForMs: 50_000, evidence: [], vote }
+    table.mergeAbsence(record, absence, NOW_MS)
+  }
+  table.onLinkUp(n2, NOW_MS)
+  expect(table.isLarge).toBe(true)
+  expect(table.absence('n3' as NodeId, NOW_MS)?.vote.part).toBeCloseTo(1 / 12, 6)
+})
