@@ -116,6 +116,15 @@ describe('an answer', () => {
 })
 
 describe('a body', () => {
+  test('that continues after its end resets the stream, unless it is answered already', () => {
+    const exchange = new Exchange()
+    for (const id of [1, 3]) exchange.open(id)
+    exchange.requests[1]?.respond(STATUS, Buffer.alloc(1), TRAILERS)
+    exchange.takeAnswers()
+    exchange.receive(...[1, 3].map((id) => encodeFrame('DATA', END_STREAM, id, Buffer.alloc(1))))
+    expect(exchange.takeAnswers()).toEqual(['RST_STREAM 1'])
+  })
+
   const part = Buffer.alloc(16_384, 'x')
 
   test('may arrive in parts, of which none keeps other bytes in memory', () => {
