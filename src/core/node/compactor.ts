@@ -34,6 +34,8 @@ export class Compactor {
   readonly #afterMs: number
   /** The starts of members that were unreachable. They may still run after they are forgotten. */
   readonly #vanished = new Map<NodeId, number>()
+  /** When a member was last seen to be unreachable. */
+  #missedMs = Number.NEGATIVE_INFINITY
   #nextMs = 0
   #pass: Pass | undefined
   /** Actors in the tables of fast limits remain after a pass, and must not cause the next one. */
@@ -57,6 +59,7 @@ export class Compactor {
   #noteVanished(nowMs: number): void {
     const { membership } = this.#replica
     const unreachable = membership.unreachable(nowMs)
+    if (unreachable.size > 0) this.#missedMs = nowMs
     for (const id of new Set([...unreachable.keys(), ...this.#vanished.keys()])) {
       const record = membership.record(id)
       // An operator may have dismissed it by mistake.
@@ -69,7 +72,8 @@ export class Compactor {
 
   /**
    * Summaries merge by their maximum, so all counts must have reached their replicas before. Release 0.4.0
-   * would add a summary to the counts that it contains.
+   * would add a summary to the counts that it contains. After a split, a node may hear that the missed
+   * members have left before it hears of the nodes that have replaced them.
    */
   #isCalm(forMs: number, nowMs: number): boolean {
     const { membership, peerMetadata } = this.#replica
@@ -79,7 +83,7 @@ export class Compactor {
       !this.#replica.movesCounts &&
       membership.self.state === 'active' &&
       nowMs - membership.ringChangedMs >= forMs + comparisonsMs &&
-      membership.unreachable(nowMs).size === 0 &&
+      nowMs - this.#missedMs >= URGENT_COMPACTION_AFTER_MS + comparisonsMs &&
       !peerMetadata.hasPeerBeforeFleets
     )
   }
