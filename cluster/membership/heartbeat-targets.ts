@@ -18,6 +18,8 @@ export class HeartbeatTargets {
   readonly #random: Random
   /** The peers that have not had their turn in this round. */
   #waiting: NodeId[] = []
+  /** How many silent peers have been asked in turn. */
+  #searched = 0
 
   constructor(membership: Membership, random: Random) {
     this.#membership = membership
@@ -35,15 +37,23 @@ export class HeartbeatTargets {
   /**
    * The silent peers that are asked for a heartbeat. Those that were heard last come first: they
    * are most likely alive, and just missing from the lists.
+   *
+   * `heard` is the number of regular heartbeats. If too few peers are heard for them, the rest goes to the
+   * other silent peers in turn. So the nodes on a small side of a split find each other.
    */
-  silentPeers(nowMs: number): NodeId[] {
+  silentPeers(nowMs: number, heard: number): NodeId[] {
     const membership = this.#membership
     const contactMs = (peer: NodeId) => membership.failureDetector.lastContactMs(peer) ?? 0
-    return membership
+    const silent = membership
       .linkedPeers()
       .filter((peer) => membership.hasMissedHeartbeat(peer, nowMs))
       .sort((a, b) => contactMs(b) - contactMs(a))
-      .slice(0, this.#fanout)
+    const asked = silent.splice(0, this.#fanout)
+    for (let left = Math.min(this.#fanout - heard, silent.length); left > 0; left--) {
+      asked.push(silent[this.#searched % silent.length] as NodeId)
+      this.#searched += 1
+    }
+    return asked
   }
 
   get #fanout(): number {

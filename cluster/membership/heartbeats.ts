@@ -92,8 +92,8 @@ export class Heartbeats {
   }
 
   #sendToSome(nowMs: number): void {
-    const asked = this.#targets.silentPeers(nowMs)
     const next = this.#targets.takeNext(nowMs)
+    const asked = this.#targets.silentPeers(nowMs, next.length)
     // A node that has left gets heartbeats only if it asks for them.
     const hasLeft = this.#membership.self.state === 'left'
     if (hasLeft) asked.push(...next.filter((peer) => !this.#contacts.get(peer)?.needsEach))

@@ -93,6 +93,16 @@ describe('without any broadcast', () => {
     expect(cluster.authors).toEqual([])
   })
 
+  test('two nodes that are cut off from all others together find each other', () => {
+    const cluster = largeCluster({ nodes: 24 })
+    const pairOf = (id: NodeId) => Math.floor(cluster.ids.indexOf(id) / 2)
+    for (const a of cluster.ids)
+      for (const b of cluster.ids) if (pairOf(a) < pairOf(b)) cluster.network.cut(a, b)
+    cluster.advance(7_000)
+    const ringOf = (id: NodeId) => cluster.node(id).replica.membership.placement.members
+    expect(cluster.ids.map((id) => ringOf(id).length)).toEqual(cluster.ids.map(() => 2))
+  })
+
   test('two nodes whose link is cut stay alive for each other', () => {
     const cluster = largeCluster()
     const known = eventCounts(cluster)
