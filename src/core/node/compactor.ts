@@ -34,7 +34,7 @@ export class Compactor {
   readonly #afterMs: number
   /** The starts of members that were unreachable. They may still run after they are forgotten. */
   readonly #vanished = new Map<NodeId, number>()
-  /** When a member was last seen to be unreachable. */
+  /** The last time at which a member was dead and could still be running. */
   #missedMs = Number.NEGATIVE_INFINITY
   #nextMs = 0
   #pass: Pass | undefined
@@ -59,7 +59,8 @@ export class Compactor {
   #noteVanished(nowMs: number): void {
     const { membership } = this.#replica
     const unreachable = membership.unreachable(nowMs)
-    if (unreachable.size > 0) this.#missedMs = nowMs
+    if ([...unreachable.keys()].some((id) => membership.record(id)?.state === 'dead'))
+      this.#missedMs = nowMs
     for (const id of new Set([...unreachable.keys(), ...this.#vanished.keys()])) {
       const record = membership.record(id)
       // An operator may have dismissed it by mistake.
@@ -83,6 +84,7 @@ export class Compactor {
       !this.#replica.movesCounts &&
       membership.self.state === 'active' &&
       nowMs - membership.ringChangedMs >= forMs + comparisonsMs &&
+      membership.unreachable(nowMs).size === 0 &&
       nowMs - this.#missedMs >= URGENT_COMPACTION_AFTER_MS + comparisonsMs &&
       !peerMetadata.hasPeerBeforeFleets
     )

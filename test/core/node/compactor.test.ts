@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { COMPACTION_AFTER_MS } from '../../../cluster/resource-limits.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
 import { SELF } from '../../../src/core/limiter/store/actor-table.ts'
 import { Generations, PLAN_KEYS, PLAN_TOKENS } from '../../support/core/generations.ts'
 
@@ -30,4 +31,17 @@ test('no summary claims the time before its cluster, in which a lost cluster may
     .filter((one) => one.isSummary)
   expect(summaries.length).toBeGreaterThan(0)
   expect(summaries.filter(({ fromMs }) => fromMs < foundedMs)).toEqual([])
+})
+
+test('a member that is suspect again and again does not hold summaries back', () => {
+  const fleet = new Generations(4 * PLAN_KEYS.length)
+  const { network } = fleet.world
+  for (let generation = 0; generation < 3; generation++) fleet.next(1_000)
+  for (let round = 0; round < 4; round++) {
+    network.isolate(fleet.world.liveNodes[0] as NodeId)
+    fleet.world.runFor(3_800)
+    network.healAll()
+    fleet.world.runFor(4_000)
+  }
+  expect(fleet.limiters.map(({ actors }) => actors.hasSummaries)).toEqual([true, true])
 })
