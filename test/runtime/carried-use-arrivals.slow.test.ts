@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 // A key gets another counter, and no running node sees the change.
@@ -19,6 +19,12 @@ const tiered = (limits: object[], more: object = {}, own?: object[]) => ({
   rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free', ...more }],
   overrides: overridesOf(own),
 })
+
+const FOR_ENVOY = { match: { descriptor: { user: '*', plan: '*' } }, key: '{descriptor.user}' }
+const entriesOf = (user: string) => [
+  { key: 'user', value: user },
+  { key: 'plan', value: 'pro' },
+]
 
 function checkOf(cluster: MemoryCluster, key: string, cost: number) {
   const rule = cluster.node().driver.book.definitions[0]?.name ?? ''
@@ -255,16 +261,12 @@ test('a thousand first checks at once all find their use', async () => {
 test.each([0, 1, 2])(
   'negative hits of Envoy at node %i count before the checks of their call, also after an override',
   async (node) => {
-    const withKey = { match: { descriptor: { user: '*', plan: '*' } }, key: '{descriptor.user}' }
-    const cluster = await MemoryCluster.start(3, tiered(MONTHLY, withKey))
+    const cluster = await MemoryCluster.start(3, tiered(MONTHLY, FOR_ENVOY))
     await take(cluster, 100)
-    await cluster.reload(tiered(MONTHLY, withKey, RAISED))
+    await cluster.reload(tiered(MONTHLY, FOR_ENVOY, RAISED))
     await take(cluster, 20)
     for (const value of KEYS) {
-      const entries = [
-        { key: 'user', value },
-        { key: 'plan', value: 'pro' },
-      ]
+      const entries = entriesOf(value)
       const descriptors = [
         { entries, hitsAddend: 10, isNegativeHits: true },
         { entries, hitsAddend: 3 },
@@ -275,3 +277,15 @@ test.each([0, 1, 2])(
     }
   },
 )
+
+test('a call of Envoy keeps its deadline if a former counter does not answer its refund', async () => {
+  const cluster = await MemoryCluster.start(1, tiered(MONTHLY, FOR_ENVOY))
+  const { driver, envoy } = cluster.node()
+  vi.spyOn(driver, 'returnCopies').mockReturnValue(
+    new Promise((resolve) => setTimeout(resolve, 150)),
+  )
+  const descriptors = [{ entries: entriesOf('a'), hitsAddend: 10, isNegativeHits: true }]
+  const startMs = Date.now()
+  await cluster.until(envoy.shouldRateLimit({ domain: 'shop', descriptors, hitsAddend: 0 }, 12))
+  expect(Date.now() - startMs).toBeLessThan(12)
+})

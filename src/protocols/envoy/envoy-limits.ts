@@ -110,7 +110,7 @@ export class EnvoyLimits implements RateLimitService {
       isExceeded(checks, refused, settings.QUOTA_MODE)
     const verdict = this.#checks.envoyCalls.check(
       checks.map((check) => this.#toItem(check, timeoutMs, priority)),
-      { undoesAll: isAllOrNothing ? isRefused : undefined, isShadow },
+      { undoesAll: isAllOrNothing ? isRefused : undefined, isShadow, timeoutMs },
     )
     if (verdict === undefined) return OVERLOADED
     const respond = (one: CallVerdict) => this.#respond(request, checks, one, isShadow, startMs)

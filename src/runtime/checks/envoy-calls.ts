@@ -36,6 +36,8 @@ export interface CallOptions {
   readonly undoesAll: VerdictOptions['undoesAll']
   /** Whether the call passes even if checks are refused. */
   readonly isShadow: boolean
+  /** How long a check waits for its owner. The call waits half as long for refunds that are not sent yet. */
+  readonly timeoutMs?: number | undefined
 }
 
 export interface CallVerdict {
@@ -68,9 +70,10 @@ export class EnvoyCalls {
   /** Returns undefined if the node is too busy for one of the items: then none is decided. */
   check(
     items: readonly CallItem[],
-    { undoesAll, isShadow }: CallOptions,
+    options: CallOptions,
   ): CallVerdict | Promise<CallVerdict> | undefined {
     const { driver, counters, isShed } = this.#dependencies
+    const { isShadow } = options
     if (items.some((item) => isCheck(item) && isShed(item.check))) return undefined
     const startMs = performance.now()
     const finish = (path: DecisionPath, verdict: CallVerdict) => {
@@ -86,7 +89,7 @@ export class EnvoyCalls {
       counters.observeLatency(commonStrategy(strategies), path, seconds)
       return verdict
     }
-    const verdict = driver.atOnce(() => this.#trace(items, () => this.#decide(items, undoesAll)))
+    const verdict = driver.atOnce(() => this.#trace(items, () => this.#decide(items, options)))
     return verdict instanceof Promise
       ? verdict.then((one) => finish('forwarded', one))
       : finish('local', verdict)
@@ -95,7 +98,7 @@ export class EnvoyCalls {
   /** Refunds are sent first, so the checks of the same call find their tokens. */
   #decide(
     items: readonly CallItem[],
-    undoesAll: CallOptions['undoesAll'],
+    { undoesAll, timeoutMs }: CallOptions,
   ): CallVerdict | Promise<CallVerdict> {
     const evaluator = this.#dependencies.evaluator()
     const groups: CheckGroup[] = []
@@ -118,7 +121,10 @@ export class EnvoyCalls {
       evaluator.verdicts.decide(groups, {
         undoesAll: undoesAll && ((refused) => undoesAll(byItem(refused))),
       })
-    const verdict = unsent.length === 0 ? decide() : Promise.all(unsent).then(decide)
+    const verdict =
+      unsent.length === 0
+        ? decide()
+        : waitForRefunds(unsent, timeoutMs).then(() => this.#dependencies.driver.atOnce(decide))
     const combine = ({ results, isUndone }: Verdict) => {
       return {
         results: outcomes.map((one) => (typeof one === 'number' ? results[one] : one)),
@@ -193,4 +199,17 @@ function inShadowMode(answer: RuleAnswer): RuleAnswer {
   if (answer.allowed) return answer
   const shadowed = applyShadowMode(answer)
   return answer.each === undefined ? shadowed : { ...shadowed, each: answer.each.map(inShadowMode) }
+}
+
+/** Waits until the refunds are answered, or half of the timeout has passed. */
+function waitForRefunds(
+  refunds: readonly Promise<unknown>[],
+  timeoutMs: number | undefined,
+): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const timer = timeoutMs === undefined ? undefined : setTimeout(resolve, timeoutMs / 2)
+    Promise.all(refunds)
+      .finally(() => clearTimeout(timer))
+      .then(resolve, reject)
+  })
 }
