@@ -163,7 +163,8 @@ class Play {
     const { answer, id } = await this.#requests.check({ ...check, cost })
     const acted = this.#takeDeciders(node)
     if (isHeld && Date.now() - sentMs > HELD_MS) acted.push('waiting')
-    this.#judge({ accounts, cost, isHeld, asksUsage, side: sideOf(check), ...more }, answer, acted)
+    const split = { side: sideOf(check), splitForMs: NOTICE_MS + Date.now() - sentMs }
+    this.#judge({ accounts, cost, isHeld, asksUsage, ...split, ...more }, answer, acted)
     if (action !== 'reserve' || id === undefined || answer.reason === 'shadow') return answer
     const { tier, sent } = this.#main.sources
     const [, other] = accounts

@@ -22,6 +22,8 @@ export interface Request {
   readonly isQuiet?: boolean
   /** In a split, the share of the nodes that is on the side of the request. */
   readonly side?: number | undefined
+  /** With `side`: the split has lasted at least so long at the answer. */
+  readonly splitForMs?: number
 }
 
 /** Envoy's answers have only some of the fields. */
@@ -36,6 +38,10 @@ export interface Outcome {
 
 /** Allotments and quotas of nodes move within this time. */
 const PATIENCE_MS = 10_000
+/** Under `majority`, the larger side has the whole limit after this time. */
+const MAJORITY_AFTER_MS = 10_000
+/** The time counts from the last contact, which can be a heartbeat before the split. */
+const HEARTBEAT_MS = 500
 /** A split may end at any moment, so a side without a share asks for a retry within this time. */
 const SHARE_RETRY_MS = 2_000
 
@@ -147,10 +153,12 @@ export class Verdict {
     return weight < 1 && weight * remainingOf(account, this.#nowMs).min < cost + 1
   }
 
-  /** The share of the limits for all regions that the side of the request has, early in a split. */
+  /** The share of the limits for all regions that the side of the request has in a split. */
   #weightOf({ rule, isOnlyPerRegion }: Account): number {
-    const { side = 1 } = this.#request
-    const { on_partition: policy } = rule.properties
+    const { side = 1, splitForMs = 0 } = this.#request
+    const { on_partition: policy = 'majority' } = rule.properties
+    const mayHaveAll = side > 1 / 2 && splitForMs >= MAJORITY_AFTER_MS - HEARTBEAT_MS
+    if (policy === 'majority' && mayHaveAll && this.#outcome.allowed) return 1
     if (policy === 'open' || isOnlyPerRegion) return 1
     return policy === 'closed' ? Math.round(side) : side
   }
