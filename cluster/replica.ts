@@ -144,7 +144,7 @@ export class Replica {
     this.membership = membership
     this.seedContact = new SeedContact(membership, options, nowMs)
     this.replicaSets = new ReplicaSets(membership, options.copies ?? 'auto', gossipIntervalMs, {
-      prefersAllCopies: () => state.localMode.hasRules || this.peerMetadata.hasPeerBeforeFleets,
+      prefersAllCopies: () => state.localMode.hasRules,
       hasRegions: description?.region !== undefined,
       suspectsSplit: (atMs) => this.#forwarder.suspectsSplit(atMs),
     })
@@ -185,10 +185,7 @@ export class Replica {
       nowMs,
     )
     this.#antiEntropy = antiEntropy
-    this.handOver = new HandOver(
-      { membership, replicaSets, antiEntropy, isCongested },
-      this.peerMetadata,
-    )
+    this.handOver = new HandOver({ membership, replicaSets, antiEntropy, isCongested })
     this.#awaitedKeys = new AwaitedKeys({ membership, replicaSets, antiEntropy })
     this.#displacedKeys = new DisplacedKeys({ membership, replicaSets, antiEntropy, isCongested })
     this.localModeSync = new LocalModeSync(

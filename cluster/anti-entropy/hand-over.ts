@@ -1,6 +1,5 @@
 import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
-import type { PeerMetadataTable } from '../membership/peer-metadata.ts'
 import { isGone } from '../message.ts'
 import type { ScanCursor } from '../replicated-state.ts'
 import {
@@ -38,7 +37,6 @@ export interface HandOverDependencies {
  */
 export class HandOver {
   readonly #dependencies: HandOverDependencies
-  readonly #peers: PeerMetadataTable
   #startMs: number | undefined
   /** Whether the peers that stay may lack any of the counts. */
   #sendsAll = false
@@ -54,8 +52,7 @@ export class HandOver {
   /** Does not shrink when earlier leavers end. */
   #waitMs = 0
 
-  constructor(dependencies: HandOverDependencies, peers: PeerMetadataTable) {
-    this.#peers = peers
+  constructor(dependencies: HandOverDependencies) {
     this.#dependencies = dependencies
   }
 
@@ -155,9 +152,7 @@ export class HandOver {
     // If many leave and few stay, each waits for its next turn when every peer has got a batch's worth.
     const isCrowded = this.#leavingPeers().length >= 2 * heard.length
     const isTurnOver = this.#batches * replicaSets.replicationFactor >= heard.length
-    // Release 0.4.0 would read all its tables for each confirmation.
-    if (!isCrowded || !isTurnOver || this.#cursor === undefined || this.#peers.hasPeerBeforeFleets)
-      return
+    if (!isCrowded || !isTurnOver || this.#cursor === undefined) return
     this.#batches = 0
     for (const peer of heard) antiEntropy.askConfirmation(peer, 'part', nowMs)
   }

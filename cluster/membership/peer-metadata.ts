@@ -20,9 +20,6 @@ interface PeerMetadata {
 /** Equals the fingerprint of no node, so the peer that gets it refuses the sender. */
 const REFUSING_PLACEMENT = 'refused'
 
-/** Nodes of earlier releases hold every key up to 16 members, and leave without a hand-over. */
-const FLEETS_RELEASE = '0.5.0'
-
 type LinkedPeers = Pick<Membership, 'linkedPeers'>
 
 /**
@@ -37,8 +34,6 @@ export class PeerMetadataTable {
   readonly #entries = new Map<NodeId, PeerMetadata>()
   /** Peers whose release is older than `OLDEST_MEMBER_RELEASE`. */
   readonly #tooOld = new Set<NodeId>()
-  /** Linked peers whose release is before `FLEETS_RELEASE`. */
-  readonly #beforeFleets = new Set<NodeId>()
   #own: NodeDescription | undefined
   /** Rises with each description that a peer sends. */
   revision = 0
@@ -60,10 +55,6 @@ export class PeerMetadataTable {
   /** The version in which to write to this peer. A peer without a link counts as the oldest. */
   protocolVersion(peer: NodeId): number {
     return this.#entries.get(peer)?.protocolVersion ?? OLDEST_PROTOCOL_VERSION
-  }
-
-  get hasPeerBeforeFleets(): boolean {
-    return this.#beforeFleets.size > 0
   }
 
   /** The release that this peer runs. Undefined if it is unknown. */
@@ -153,7 +144,6 @@ export class PeerMetadataTable {
   }
 
   onLinkDown(peer: NodeId): void {
-    this.#beforeFleets.delete(peer)
     const entry = this.#entries.get(peer)
     if (entry !== undefined) entry.protocolVersion = undefined
   }
@@ -179,8 +169,6 @@ export class PeerMetadataTable {
     const { release = OLDEST_MEMBER_RELEASE } = description
     if (isBefore(release, OLDEST_MEMBER_RELEASE)) this.#refuseOldPeer(peer)
     else this.#tooOld.delete(peer)
-    if (isBefore(description.release ?? FLEETS_RELEASE, FLEETS_RELEASE))
-      this.#beforeFleets.add(peer)
     if (wasReported || !this.placesKeysDifferently(peer)) return
     this.#outbox.emit({ type: 'peer_incompatible', peer, release: description.release })
   }

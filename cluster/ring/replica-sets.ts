@@ -18,7 +18,7 @@ export type CopiesWanted = 'auto' | 'all' | number
 export type Recipient = NodeId | 'all'
 
 export interface ReplicationNeeds {
-  /** True with local mode, and beside a node of release 0.4.0, which assumes that it has all counts. */
+  /** True with local mode. */
   prefersAllCopies(): boolean
   readonly hasRegions: boolean
   /** See `Forwarder.suspectsSplit`. Default: never. */

@@ -72,9 +72,8 @@ export async function openControl(
     if (isLimit) metrics.events.limits.inc()
   })
 
-  const hasOlderPeer = () => replica.peerMetadata.hasPeerBeforeFleets
   const hashesKeys = options.limitKeys === 'hash'
-  const limits = new ManagedLimits(file, { store, log, nowMs, ids, hashesKeys, hasOlderPeer })
+  const limits = new ManagedLimits(file, { store, log, nowMs, ids, hashesKeys })
   limits.start((book) => driver.changeRules(book))
   await limits.load()
   store.subscribe((writes) => driver.changeKeys(changedKeysOfTiers(writes, limits)))

@@ -107,16 +107,10 @@ export class MemberSurvey {
   }
 
   #assertReady(): void {
-    const { driver, status } = this.#runtime
-    const { state } = status.readiness()
-    if (state !== 'active') {
-      const isLasting = state === 'leaving'
-      throw new ClusterNotReadyError(`this node is ${state}: ask another one`, { isLasting })
-    }
-    if (!driver.core.replica.peerMetadata.hasPeerBeforeFleets) return
-    const message =
-      'a member runs release 0.4.0, which takes no part in backups: complete the upgrade first'
-    throw new ClusterNotReadyError(message, { isLasting: true })
+    const { state } = this.#runtime.status.readiness()
+    if (state === 'active') return
+    const isLasting = state === 'leaving'
+    throw new ClusterNotReadyError(`this node is ${state}: ask another one`, { isLasting })
   }
 
   #ownState(hasAllLimits: boolean): MemberState {

@@ -60,7 +60,6 @@ export function validateEntries(
       ...findShapeErrors(value, kind),
       ...findHashErrors(value, limits),
       ...findLengthErrors(value),
-      ...findReleaseErrors(value, limits),
     ]
     if (errors.length === 0 && kind === 'rule limits') {
       values[index] = withDefinition(value as RuleLimitsEntry, limits)
@@ -113,13 +112,6 @@ function findHashErrors(value: unknown, { ids }: ManagedLimits): readonly Unloca
   if (hash === undefined || (typeof hash === 'string' && ids.isHash(hash))) return []
   const message = `key_hash ${describeValue(hash)} was not made with the secret of this cluster: set "key" to the text of the key`
   return [errorAt('malformed_value', ['key_hash'], 'value', message)]
-}
-
-/** A node of 0.4.0 would count the same key by the calendar, and give it a second quota. */
-function findReleaseErrors(value: unknown, limits: ManagedLimits): readonly UnlocatedError[] {
-  if (Object(value).billing_day === undefined || !limits.hasOlderPeer()) return []
-  const message = 'billing_day needs release 0.5.0 on all nodes: upgrade those of 0.4.0 first'
-  return [errorAt('unknown_property', ['billing_day'], 'key', message)]
 }
 
 /** No check has a longer key, so the limits would have no effect. */

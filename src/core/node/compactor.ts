@@ -72,12 +72,12 @@ export class Compactor {
   }
 
   /**
-   * Summaries merge by their maximum, so all counts must have reached their replicas before. Release 0.4.0
-   * would add a summary to the counts that it contains. After a split, a node may hear that the missed
-   * members have left before it hears of the nodes that have replaced them.
+   * Summaries merge by their maximum, so all counts must have reached their replicas before.
+   * After a split, a node may hear that the missed members have left before it hears of the nodes that
+   * have replaced them.
    */
   #isCalm(forMs: number, nowMs: number): boolean {
-    const { membership, peerMetadata } = this.#replica
+    const { membership } = this.#replica
     // A peer that is late compares with one member in each interval.
     const comparisonsMs = membership.linkCount * GOSSIP_INTERVAL_MS
     return (
@@ -85,8 +85,7 @@ export class Compactor {
       membership.self.state === 'active' &&
       nowMs - membership.ringChangedMs >= forMs + comparisonsMs &&
       membership.unreachable(nowMs).size === 0 &&
-      nowMs - this.#missedMs >= URGENT_COMPACTION_AFTER_MS + comparisonsMs &&
-      !peerMetadata.hasPeerBeforeFleets
+      nowMs - this.#missedMs >= URGENT_COMPACTION_AFTER_MS + comparisonsMs
     )
   }
 

@@ -192,14 +192,6 @@ test('nodes report that copies may be lost while three members are missing', () 
   cluster.until(() => lost() === 0, 3_000)
 })
 
-test('all of 12 nodes hold each key while one of them runs release 0.4.0', () => {
-  const cluster = largeCluster({ descriptions: { n2: { ...SETTINGS, release: '0.4.0' } } })
-  const { replicaSets } = cluster.node(n1).replica
-  expect(replicaSets.isPartial).toBe(false)
-  cluster.kill(n2)
-  cluster.until(() => replicaSets.isPartial, 1_000)
-})
-
 test('owners decide the first rule in local mode until all 14 nodes have all keys', () => {
   let isCongested = false
   const cluster = usedCluster({ nodes: 14, isCongested: () => isCongested })

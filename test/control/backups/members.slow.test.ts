@@ -124,17 +124,6 @@ test('a backup of another cluster changes nothing', async () => {
   expect([keysAt(cluster.first), cluster.first.control.limits.size]).toEqual([0, 0])
 })
 
-test('a member of release 0.4.0 is a reason to refuse both', async () => {
-  const cluster = await usedCluster(2)
-  const backup = await cluster.backup()
-  const { peerMetadata, membership } = cluster.first.driver.core.replica
-  const [peer] = membership.linkedPeers()
-  const { own } = peerMetadata
-  if (peer && own) peerMetadata.setDescription(peer, { ...own, release: '0.4.0' })
-  await expect(cluster.backup()).rejects.toThrow(/release 0\.4\.0/)
-  await expect(cluster.restore(backup)).rejects.toThrow(/release 0\.4\.0/)
-})
-
 test('keys that fill several reports and parts all come back', async () => {
   const keys = customers(9_000)
   const cluster = await DisklessCluster.start(2, { ...RULES, keysMax: 20_000 })
