@@ -2,6 +2,8 @@ import type { Counts, MergeResult } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts'
 import type { EntryReplication } from './entries/entry-replication.ts'
+import type { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
+import type { KeyFetch } from './hand-over/key-fetch.ts'
 import type { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import type { ClockOffsets } from './membership/clock-offsets.ts'
 import type { Heartbeats } from './membership/heartbeats.ts'
@@ -37,6 +39,8 @@ export interface MessageHandlerDependencies {
   readonly membership: Membership
   readonly state: ReplicatedState
   readonly antiEntropy: AntiEntropy
+  readonly handOverReceiver: HandOverReceiver
+  readonly keyFetch: KeyFetch
   readonly membershipSync: MembershipSync
   readonly ownershipTransfer: OwnershipTransfer
   readonly requestRouter: RequestRouter
@@ -64,6 +68,8 @@ export class MessageHandler {
   readonly #membership: Membership
   readonly #state: ReplicatedState
   readonly #antiEntropy: AntiEntropy
+  readonly #handOverReceiver: HandOverReceiver
+  readonly #keyFetch: KeyFetch
   readonly #membershipSync: MembershipSync
   readonly #ownershipTransfer: OwnershipTransfer
   readonly #requestRouter: RequestRouter
@@ -83,6 +89,8 @@ export class MessageHandler {
     this.#membership = dependencies.membership
     this.#state = dependencies.state
     this.#antiEntropy = dependencies.antiEntropy
+    this.#handOverReceiver = dependencies.handOverReceiver
+    this.#keyFetch = dependencies.keyFetch
     this.#membershipSync = dependencies.membershipSync
     this.#ownershipTransfer = dependencies.ownershipTransfer
     this.#requestRouter = dependencies.requestRouter
@@ -126,6 +134,15 @@ export class MessageHandler {
         break
       case 'repair':
         this.#onRepair(from, message, nowMs)
+        break
+      case 'hand-over-sent':
+        this.#handOverReceiver.onSent(from, message)
+        break
+      case 'key-request':
+        this.#keyFetch.onRequest(from, message.key, nowMs)
+        break
+      case 'key-sent':
+        this.#requestRouter.onKeyFetched(from, message.key, nowMs)
         break
       case 'ownership-transfer':
         this.#onOwnershipTransfer(from, message, nowMs)
@@ -241,9 +258,8 @@ export class MessageHandler {
   #onRepair(from: NodeId, repair: RepairMessage, nowMs: number): void {
     const mayExceedLimits = this.#peerMetadata.hasOtherRules(from)
     const result = this.#antiEntropy.onRepair(from, repair, nowMs, mayExceedLimits)
+    if (result.dropped !== undefined) this.#handOverReceiver.onCountsDropped(from)
     this.#localModeSync.onCountsMerged(from, result, nowMs)
-    if (repair.key !== undefined && repair.isLast)
-      this.#requestRouter.onKeyFetched(from, repair.key, nowMs)
     if (!this.#antiEntropy.isSynced(from)) return
     this.#ownershipTransfer.onRepaired(from)
     this.#requestRouter.releaseHeld(nowMs)

@@ -3,6 +3,7 @@ import type { Counts, DigestBlock, KeyRef, RequestedBuckets } from '../crdt/coun
 import type { LevelsBlock } from '../crdt/levels.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryMessage } from './entries/entry-message.ts'
+import type { HandOverMessage } from './hand-over/hand-over-message.ts'
 import type { Absence } from './membership/absence.ts'
 import type { ContactList } from './membership/failure-detector.ts'
 import type { TableId, WeightTable } from './partition/weight-table.ts'
@@ -11,8 +12,14 @@ import type { AllotmentMessage } from './regions/allotment-messages.ts'
 
 /**
  * Every message between nodes. `wire/message-codec.ts` encodes and decodes them; nothing else
- * crosses the network. Messages contain only durations, absolute counts and writes with a stamp, so a
- * message may arrive late, twice or not at all without harm.
+ * crosses the network.
+ *
+ * - A broadcast may arrive late, twice, out of order or not at all.
+ * - Messages on one link arrive in the order in which they were sent. When the link closes, the last
+ *   ones may be lost. Ownership transfers, hand-overs, key fetches and local mode rely on this order:
+ *   their last message means "you now have everything that I sent before".
+ *
+ * Counts are absolute and writes have a stamp, so merging them late or twice does no harm.
  */
 export type Message =
   | GossipMessage
@@ -22,6 +29,7 @@ export type Message =
   | ReplyMessage
   | DigestMessage
   | RepairMessage
+  | HandOverMessage
   | OwnershipTransferMessage
   | SettingsMessage
   | WeightsMessage
@@ -237,12 +245,12 @@ export interface ReplyMessage {
 
 /**
  * Fingerprints of the sender's entries. The receiver answers with a repair for the buckets that
- * differ. A digest without blocks ends the `HandOver` of a node that has left, or with
- * `isPairwise` one part of it.
+ * differ.
  */
 export interface DigestMessage {
   readonly type: 'digest'
   readonly round: number
+  /** At least one. */
   readonly blocks: readonly DigestBlock[]
   /**
    * With partial replication, true: the digests cover only entries that concern both nodes, see
@@ -261,9 +269,10 @@ export interface RepairMessage {
   readonly counts: Counts
   readonly requestedBuckets: readonly RequestedBuckets[]
   readonly isLast: boolean
-  /** Requests all counts of one key. With `isLast`: they have been sent. Release 0.4.0 ignores this field. */
-  readonly key?: KeyRef | undefined
 }
+
+/** The round of a repair that answers no digest. */
+export const UNSOLICITED_ROUND = 0
 
 /**
  * Tells the new owner that the sender has stopped deciding for its keys. Contains what the

@@ -2,10 +2,13 @@ import type { Counts } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import { AntiEntropy } from './anti-entropy/anti-entropy.ts'
 import { DisplacedKeys } from './anti-entropy/displaced-keys.ts'
-import { HandOver } from './anti-entropy/hand-over.ts'
+import { pushedCounts } from './anti-entropy/push.ts'
 import { EntryReplication } from './entries/entry-replication.ts'
 import { GossipSchedule } from './gossip/gossip-schedule.ts'
 import { Gossiper } from './gossip/gossiper.ts'
+import { HandOver } from './hand-over/hand-over.ts'
+import { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
+import { KeyFetch } from './hand-over/key-fetch.ts'
 import { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import { ClockOffsets } from './membership/clock-offsets.ts'
 import { ClosedLinks } from './membership/closed-links.ts'
@@ -105,6 +108,8 @@ export class Replica {
   readonly localModeSync: LocalModeSync
   readonly entries: EntryReplication
   readonly handOver: HandOver
+  readonly #handOverReceiver: HandOverReceiver
+  readonly #keyFetch: KeyFetch
   readonly #awaitedKeys: AwaitedKeys
   readonly seedListings: SeedListings
   readonly lostCopies: LostCopies
@@ -185,9 +190,12 @@ export class Replica {
       nowMs,
     )
     this.#antiEntropy = antiEntropy
-    this.handOver = new HandOver({ membership, replicaSets, antiEntropy, isCongested })
-    this.#awaitedKeys = new AwaitedKeys({ membership, replicaSets, antiEntropy })
-    this.#displacedKeys = new DisplacedKeys({ membership, replicaSets, antiEntropy, isCongested })
+    const moving = { membership, replicaSets, state, outbox, antiEntropy, isCongested }
+    this.handOver = new HandOver(moving, this.#gossipSchedule)
+    this.#handOverReceiver = new HandOverReceiver(moving)
+    this.#keyFetch = new KeyFetch(state, outbox)
+    this.#awaitedKeys = new AwaitedKeys({ membership, replicaSets, keyFetch: this.#keyFetch })
+    this.#displacedKeys = new DisplacedKeys(moving)
     this.localModeSync = new LocalModeSync(
       { membership, state, antiEntropy, replicaSets, outbox },
       nowMs,
@@ -248,6 +256,8 @@ export class Replica {
       weightTables: this.weightTables,
       state: this.#state,
       antiEntropy: this.#antiEntropy,
+      handOverReceiver: this.#handOverReceiver,
+      keyFetch: this.#keyFetch,
       localModeSync: this.localModeSync,
       entries: this.entries,
       ownershipTransfer: this.#ownershipTransfer,
@@ -275,6 +285,7 @@ export class Replica {
       this.#membershipSync,
       this.weightTables,
       this.entries,
+      this.#handOverReceiver,
       this.#antiEntropy,
       this.localModeSync,
       this.#ownershipTransfer,
@@ -426,7 +437,7 @@ export class Replica {
       const held = keys.filter(
         ({ hashHi }) => !replicaSets.isPartial || replicaSets.replicas(hashHi).includes(peer),
       )
-      for (const counts of countsOf(held)) this.#antiEntropy.push(peer, counts)
+      for (const counts of countsOf(held)) this.#outbox.send(peer, pushedCounts(counts))
     }
   }
 
@@ -443,25 +454,11 @@ export class Replica {
       for (const peer of this.membership.linkedPeers()) this.#antiEntropy.startSync(peer, nowMs)
     this.localModeSync.flush(nowMs)
     this.membership.setOwnState('left', nowMs)
-    const finalDeltaFor = this.#takeFinalDelta(nowMs)
+    const finalDeltaFor = this.handOver.takeFinalDelta(nowMs)
     for (const peer of this.membership.linkedPeers()) {
       this.#ownershipTransfer.send(peer, finalDeltaFor(peer), nowMs)
     }
     this.#requestRouter.releaseHeld(nowMs)
-  }
-
-  /**
-   * The counts that gossip has not sent yet. With partial replication a peer gets only those of the
-   * keys that it replicates now that this node has left.
-   */
-  #takeFinalDelta(nowMs: number): (peer: NodeId) => readonly Counts[] {
-    if (this.replicaSets.isPartial) {
-      const recipients = (hashHi: number) => this.replicaSets.replicas(hashHi)
-      const delta = this.#gossipSchedule.takeFinalDeltaByRecipient(recipients, nowMs)
-      return (peer) => delta.get(peer) ?? []
-    }
-    const delta = this.#gossipSchedule.takeFinalDelta(nowMs)
-    return () => delta
   }
 
   /** Decides all waiting checks here. Called last, when the node stops. */

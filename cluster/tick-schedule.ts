@@ -1,7 +1,7 @@
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts'
-import type { HandOver } from './anti-entropy/hand-over.ts'
 import type { EntryReplication } from './entries/entry-replication.ts'
 import type { GossipSchedule } from './gossip/gossip-schedule.ts'
+import type { HandOver } from './hand-over/hand-over.ts'
 import type { Heartbeats } from './membership/heartbeats.ts'
 import type { Membership } from './membership/membership.ts'
 import type { Message } from './message.ts'
@@ -25,6 +25,9 @@ export const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([
   'heartbeat',
   'digest',
   'repair',
+  'hand-over-sent',
+  'key-request',
+  'key-sent',
   'entry-root',
   'question',
   'report',

@@ -1,14 +1,13 @@
 import {
-  type Counts,
   type DigestBlock,
-  type KeyRef,
   type MergeResult,
   NO_COUNTS,
   type RequestedBuckets,
 } from '../../crdt/counts.ts'
 import { compareNodeIds, type NodeId } from '../../crdt/node-id.ts'
+import type { HandOverSentMessage } from '../hand-over/hand-over-message.ts'
 import type { Membership } from '../membership/membership.ts'
-import type { DigestMessage, RepairMessage } from '../message.ts'
+import { type DigestMessage, type RepairMessage, UNSOLICITED_ROUND } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import type { Random } from '../random.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
@@ -42,7 +41,7 @@ interface RepairJob {
 
 /** Digests that a peer has not completely answered yet. */
 interface PendingDigests {
-  digests: readonly DigestMessage[]
+  digests: readonly (DigestMessage | HandOverSentMessage)[]
   /** When the last digest was sent, or the last part of an answer arrived. */
   lastProgressMs: number
 }
@@ -52,7 +51,7 @@ type EntryFilter = (hashHi: number, writer: NodeId) => boolean
 export interface AntiEntropyDependencies {
   readonly membership: Pick<
     Membership,
-    'isLarge' | 'joiningPeers' | 'placement' | 'record' | 'ringChangedMs' | 'self'
+    'isLarge' | 'joiningPeers' | 'placement' | 'ringChangedMs' | 'self'
   >
   readonly state: ReplicatedState
   readonly replicaSets: ReplicaSets
@@ -109,12 +108,8 @@ export class AntiEntropy {
   #nextComparisonsMs = 0
   /** When this node has last compared with all peers after a long stall. */
   #resyncedMs = Number.NEGATIVE_INFINITY
-  /** Linked peers that have left, and have completed their `HandOver`. */
-  readonly #handedOver = new Set<NodeId>()
-  /** Linked peers that have left, and some of whose counts had no room here. */
-  readonly #droppedHandOvers = new Set<NodeId>()
-  /** Whether a peer that has left has ended without completing its hand-over. */
-  #isHandOverMissing = false
+  /** See `compareWithAllSoon`. */
+  #mustCompareAll = false
   /** Whether replication was partial since this node has last compared with all. */
   #wasPartial = false
   #round = 0
@@ -172,46 +167,27 @@ export class AntiEntropy {
     this.#compareWith(peer, Number.POSITIVE_INFINITY, nowMs)
   }
 
-  /** Sends counts of any actors to a peer that is known to lack them. */
-  push(peer: NodeId, counts: Counts): void {
-    this.#outbox.send(peer, { ...UNSOLICITED, counts })
+  /** Compares with all replicas from the next tick on, because some of them may lack counts. */
+  compareWithAllSoon(): void {
+    this.#mustCompareAll = true
   }
 
-  /** Asks a peer for all its counts of one key. */
-  requestKey(peer: NodeId, { rule, hashHi, hashLo }: KeyRef): void {
-    this.#outbox.send(peer, { ...UNSOLICITED, key: { rule, hashHi, hashLo } })
-  }
-
-  #sendKey(peer: NodeId, key: KeyRef, nowMs: number): void {
-    for (const counts of this.#state.allCountsOf(key, nowMs)) this.push(peer, counts)
-    this.#outbox.send(peer, { ...UNSOLICITED, key, isLast: true })
-  }
-
-  /** Pushes the counts of the next keys to their recipients. Returns undefined after the last key. */
-  pushNext(
-    recipientsOf: (hashHi: number) => readonly NodeId[],
-    cursor: ScanCursor,
-    nowMs: number,
-  ): ScanCursor | undefined {
-    const batch = this.#state.nextCountsByRecipient(
-      recipientsOf,
-      cursor,
-      REPAIR_ROWS_PER_TICK,
-      nowMs,
-    )
-    for (const [peer, messages] of batch.counts)
-      for (const counts of messages) this.push(peer, counts)
-    return batch.next
+  /** Answers `askConfirmation` of a peer. */
+  confirm(peer: NodeId, id: number, when: 'now' | 'in-turn'): void {
+    if (this.#isAnswering(peer, id)) return
+    if (when === 'now') this.#sendLastRepair(peer, id, [])
+    else this.#startRepair(peer, id, [], [], false)
   }
 
   /** Asks a peer to confirm the counts that it has got from this node: a part of them, or all. */
   askConfirmation(peer: NodeId, of: 'part' | 'all', nowMs: number): void {
-    this.#sendDigest(peer, [], of === 'part', nowMs)
+    this.#round += 1
+    this.#request(peer, { type: 'hand-over-sent', id: this.#round, extent: of }, nowMs)
   }
 
   /** Whether the peer has answered each `askConfirmation`. */
   hasConfirmed(peer: NodeId): boolean {
-    return !this.#pendingDigests.get(peer)?.digests.some(({ blocks }) => blocks.length === 0)
+    return !this.#pendingDigests.get(peer)?.digests.some(({ type }) => type === 'hand-over-sent')
   }
 
   /**
@@ -256,13 +232,6 @@ export class AntiEntropy {
   }
 
   onLinkDown(peer: NodeId): void {
-    const hasLeft = this.#membership.record(peer)?.state === 'left'
-    if (!this.#handedOver.delete(peer) && hasLeft && this.#replicaSets.isPartial) {
-      this.#isHandOverMissing = true
-      if (this.#membership.self.state === 'active')
-        this.#outbox.emit({ type: 'hand_over_aborted', peer })
-    }
-    this.#droppedHandOvers.delete(peer)
     this.#peersToCompare = this.#peersToCompare.filter((other) => other !== peer)
     this.#pendingDigests.delete(peer)
     this.#answeredPeers.delete(peer)
@@ -276,14 +245,8 @@ export class AntiEntropy {
 
   onDigest(from: NodeId, { round, blocks, isPairwise }: DigestMessage, nowMs: number): void {
     if (this.#isAnswering(from, round)) return
-    if (blocks.length === 0 && isPairwise) {
-      // Each tick confirms one part of a hand-over, so parts arrive no faster than this node merges them.
-      this.#startRepair(from, round, [], [], false)
-      return
-    }
     if (isPairwise) this.#replicaSets.onPartialPeer(nowMs)
-    if (blocks.length === 0) this.#handedOver.add(from)
-    if (blocks.length === 0 || this.#isJoiningThrough(from)) {
+    if (this.#isJoiningThrough(from)) {
       this.#sendLastRepair(from, round, [])
       return
     }
@@ -311,9 +274,7 @@ export class AntiEntropy {
     const result = this.#state.merge(repair.counts, undefined, nowMs, mayExceedLimits)
     const { raised } = result
     if (raised > 0) this.#outbox.emit({ type: 'counts_repaired', peer: from, counts: raised })
-    if (result.dropped !== undefined) this.#onDropped(from)
     this.#trackProgress(from, repair, nowMs)
-    if (repair.key !== undefined && !repair.isLast) this.#sendKey(from, repair.key, nowMs)
     if (repair.requestedBuckets.length > 0) {
       this.#startRepair(
         from,
@@ -326,21 +287,12 @@ export class AntiEntropy {
     return result
   }
 
-  /** A peer that stays still has the counts. One that has left takes them along. */
-  #onDropped(peer: NodeId): void {
-    const hasLeft = this.#membership.record(peer)?.state === 'left'
-    if (!hasLeft || this.#membership.self.state !== 'active' || this.#droppedHandOvers.has(peer))
-      return
-    this.#droppedHandOvers.add(peer)
-    this.#outbox.emit({ type: 'hand_over_dropped', peer })
-  }
-
   tick(replicas: () => readonly NodeId[], nowMs: number): void {
     this.#continueRepair(nowMs)
     this.#resendDigests(nowMs)
     if (this.#peersToSyncAgain.size > 0) this.#syncAgain(nowMs)
     for (const comparison of this.#digestScan.tick(nowMs)) this.#onScanned(comparison, nowMs)
-    if (this.#replicaSets.takeRingChanged(nowMs) || this.#isHandOverMissing)
+    if (this.#replicaSets.takeRingChanged(nowMs) || this.#mustCompareAll)
       this.#compareAll(replicas())
     this.#wasPartial ||= this.#replicaSets.isPartial
     if (this.#peersToCompare.length > 0) this.#compareNext(nowMs)
@@ -368,7 +320,7 @@ export class AntiEntropy {
     const { self } = this.#membership
     const isFullAgain = this.#wasPartial && !this.#replicaSets.isPartial
     this.#wasPartial = false
-    this.#isHandOverMissing = false
+    this.#mustCompareAll = false
     this.#compareSoon(peers.filter((peer) => isFullAgain || compareNodeIds(self.id, peer) < 0))
   }
 
@@ -510,6 +462,10 @@ export class AntiEntropy {
   ): void {
     this.#round += 1
     const digest = { type: 'digest', round: this.#round, blocks, isPairwise } as const
+    this.#request(peer, digest, nowMs)
+  }
+
+  #request(peer: NodeId, digest: DigestMessage | HandOverSentMessage, nowMs: number): void {
     const earlier = this.#pendingDigests.get(peer)?.digests ?? []
     this.#pendingDigests.set(peer, { digests: [...earlier, digest], lastProgressMs: nowMs })
     this.#outbox.send(peer, digest)
@@ -573,7 +529,10 @@ export class AntiEntropy {
     const pending = this.#pendingDigests.get(from)
     if (pending === undefined) return
     pending.lastProgressMs = nowMs
-    if (isLast) pending.digests = pending.digests.filter((digest) => digest.round !== round)
+    if (isLast)
+      pending.digests = pending.digests.filter(
+        (digest) => ('id' in digest ? digest.id : digest.round) !== round,
+      )
     if (pending.digests.length > 0) return
     this.#pendingDigests.delete(from)
     this.#answeredPeers.add(from)
@@ -581,14 +540,4 @@ export class AntiEntropy {
     if (this.#syncingPeers.delete(from) && this.#hasOtherRules(from))
       this.#peersToSyncAgain.add(from)
   }
-}
-
-/** The round of a repair that answers no digest. */
-const UNSOLICITED_ROUND = 0
-const UNSOLICITED: RepairMessage = {
-  type: 'repair',
-  round: UNSOLICITED_ROUND,
-  counts: NO_COUNTS,
-  requestedBuckets: [],
-  isLast: false,
 }

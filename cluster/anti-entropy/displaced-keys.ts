@@ -1,19 +1,19 @@
 import type { ScanCursor } from '../replicated-state.ts'
 import { GOSSIP_INTERVAL_MS } from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
-import type { HandOverDependencies } from './hand-over.ts'
+import { type PushDependencies, pushNextBatch } from './push.ts'
 
 /**
  * After a split, all replicas of a key may be nodes of the other side. Comparisons bring them only the
  * counts whose writers still run. So the node that has owned the key on this side sends all its counts.
  */
 export class DisplacedKeys {
-  readonly #dependencies: HandOverDependencies
+  readonly #dependencies: PushDependencies
   /** The change of the ring for which the counts are being sent, or were sent. */
   #changedMs = 0
   #cursor: ScanCursor | undefined
 
-  constructor(dependencies: HandOverDependencies) {
+  constructor(dependencies: PushDependencies) {
     this.#dependencies = dependencies
   }
 
@@ -30,13 +30,13 @@ export class DisplacedKeys {
   }
 
   #sendNext(former: Placement, cursor: ScanCursor, nowMs: number): void {
-    const { membership, replicaSets, antiEntropy, isCongested = () => false } = this.#dependencies
+    const { membership, replicaSets, isCongested = () => false } = this.#dependencies
     if (membership.otherActiveMembers().some(isCongested)) return
     const { id } = membership.self
     const recipientsOf = (hashHi: number) => {
       const replicas = former.owner(hashHi) === id ? replicaSets.replicas(hashHi) : []
       return replicas.includes(id) ? [] : replicas
     }
-    this.#cursor = antiEntropy.pushNext(recipientsOf, cursor, nowMs)
+    this.#cursor = pushNextBatch(this.#dependencies, recipientsOf, cursor, nowMs)
   }
 }

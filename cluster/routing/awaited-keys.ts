@@ -1,9 +1,17 @@
 import type { KeyRef } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { HandOverDependencies } from '../anti-entropy/hand-over.ts'
+import type { KeyFetch } from '../hand-over/key-fetch.ts'
+import type { Membership } from '../membership/membership.ts'
 import { AWAITED_KEY_MS, FORWARDS_PENDING_MAX } from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
+import type { ReplicaSets } from '../ring/replica-sets.ts'
 import type { InFlightCheck } from './in-flight-check.ts'
+
+interface AwaitedKeysDependencies {
+  readonly membership: Membership
+  readonly replicaSets: ReplicaSets
+  readonly keyFetch: KeyFetch
+}
 
 interface Waiting {
   readonly checks: InFlightCheck[]
@@ -17,7 +25,7 @@ interface Waiting {
  * first check of such a key waits while the owner fetches them from the former one.
  */
 export class AwaitedKeys {
-  readonly #dependencies: HandOverDependencies
+  readonly #dependencies: AwaitedKeysDependencies
   /** By the position of their key. */
   readonly #waiting = new Map<number, Waiting>()
   readonly #fetched = new Set<number>()
@@ -26,7 +34,7 @@ export class AwaitedKeys {
   #present: Placement | undefined
   #peers: readonly NodeId[] = []
 
-  constructor(dependencies: HandOverDependencies) {
+  constructor(dependencies: AwaitedKeysDependencies) {
     this.#dependencies = dependencies
   }
 
@@ -48,7 +56,7 @@ export class AwaitedKeys {
     if (waiting !== undefined) waiting.checks.push(check)
     else {
       this.#waiting.set(check.hashHi, { checks: [check], sources, untilMs: nowMs + AWAITED_KEY_MS })
-      for (const peer of sources) this.#dependencies.antiEntropy.requestKey(peer, check)
+      for (const peer of sources) this.#dependencies.keyFetch.request(peer, check)
     }
     return true
   }

@@ -1,5 +1,5 @@
 import { Packr, Unpackr } from 'msgpackr'
-import { type Counts, KEY_RULE_BYTES_MAX, type KeyRef } from '../../crdt/counts.ts'
+import { type Counts, KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import {
   type ForwardMessage,
@@ -13,7 +13,6 @@ import {
   ADDRESS_BYTES_MAX,
   FRAME_BYTES_MAX,
   FRAME_CHECKS_MAX,
-  FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
   MEMBER_ADDRESSES_MAX,
   MEMBERS_MAX,
@@ -37,14 +36,7 @@ import {
   encodeUsages,
   hasOptions,
 } from './check-codec.ts'
-import {
-  decodeCounts,
-  decodeDigestBlock,
-  decodeLevels,
-  decodeRequestedBuckets,
-  encodeCounts,
-  encodeDigestBlock,
-} from './counts-codec.ts'
+import { decodeCounts, decodeLevels, encodeCounts } from './counts-codec.ts'
 import { decodeDescription, encodeDescription } from './description-codec.ts'
 import { decodeEntryMessage, encodeEntryMessage } from './entry-codec.ts'
 import { FrameReader, MalformedFrameError } from './frame-reader.ts'
@@ -55,6 +47,7 @@ import {
   SUPPORTED_PROTOCOL_VERSIONS,
 } from './protocol-version.ts'
 import { decodeQueryMessage, encodeQueryMessage } from './query-codec.ts'
+import { decodeDigestFrame, decodeRepairFrame, encodeDigestOrRepair } from './repair-codec.ts'
 import {
   decodeWeightReport,
   decodeWeightTable,
@@ -156,7 +149,7 @@ function isUnknownKind([, kind]: readonly unknown[]): boolean {
 }
 
 function encodeFields(message: Message, sender: NodeId | undefined, version: number): unknown[] {
-  const kind = MESSAGE_KINDS.indexOf(message.type)
+  const kind = (MESSAGE_KINDS as readonly string[]).indexOf(message.type)
   switch (message.type) {
     case 'gossip': {
       const { incarnation, sequence, sentMs, view, members, counts, weightReport } = message
@@ -177,21 +170,13 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
       if (decisions.every(({ lease, usage }) => (lease ?? usage) === undefined)) return head
       return withOptionalField([...head, encodeLeases(decisions)], encodeUsages(decisions))
     }
-    case 'digest': {
-      const fields = [version, kind, message.round, message.blocks.map(encodeDigestBlock)]
-      return message.isPairwise ? [...fields, true] : fields
-    }
-    case 'repair': {
-      const requestedBuckets = message.requestedBuckets.map(({ rule, bits }) => [rule, bits])
-      return [
-        version,
-        kind,
-        message.round,
-        encodeCounts(message.counts, sender),
-        requestedBuckets,
-        message.isLast,
-        ...(message.key ? [[message.key.rule, message.key.hashHi, message.key.hashLo]] : []),
-      ]
+    case 'digest':
+    case 'repair':
+    case 'hand-over-sent':
+    case 'key-request':
+    case 'key-sent': {
+      const [sharedKind, ...fields] = encodeDigestOrRepair(message, sender)
+      return [version, MESSAGE_KINDS.indexOf(sharedKind), ...fields]
     }
     case 'ownership-transfer': {
       const levels = message.levels.map(({ rule, meters, entries }) => [rule, meters, entries])
@@ -300,21 +285,9 @@ function decodeFields(
       return { type, view, decisions: decodeDecisionOptions(frame, decisions), counts }
     }
     case 'digest':
-      return {
-        type,
-        round: frame.uint(),
-        blocks: frame.list(FRAME_DIGESTS_MAX, decodeDigestBlock),
-        isPairwise: frame.optional((item) => item.boolean()) ?? false,
-      }
+      return decodeDigestFrame(frame)
     case 'repair':
-      return {
-        type,
-        round: frame.uint(),
-        counts: frame.nested(decodeSenderCounts),
-        requestedBuckets: frame.list(MESSAGE_RULES_MAX, decodeRequestedBuckets),
-        isLast: frame.boolean(),
-        key: frame.optional((item) => item.nested(decodeKey)),
-      }
+      return decodeRepairFrame(frame, decodeSenderCounts)
     case 'ownership-transfer':
       return {
         type,
@@ -355,10 +328,6 @@ function decodeFields(
     default:
       return decodeEntryMessage(type, frame)
   }
-}
-
-function decodeKey(item: FrameReader): KeyRef {
-  return { rule: item.string(KEY_RULE_BYTES_MAX), hashHi: item.uint32(), hashLo: item.uint32() }
 }
 
 function decodeContacts(frame: FrameReader): number[] {

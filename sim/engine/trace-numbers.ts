@@ -29,6 +29,10 @@ const MESSAGE_NUMBERS: Readonly<Record<Message['type'], number>> = {
   'allotment-request': 19,
   'allotment-grant': 20,
   'allotment-transfer': 21,
+  // These have the numbers of the frames in which they travel.
+  'hand-over-sent': 4,
+  'key-request': 5,
+  'key-sent': 5,
 }
 
 const SNAPSHOT_NUMBERS: Readonly<Record<'read' | SnapshotRefusalReason, number>> = {

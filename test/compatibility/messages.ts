@@ -195,7 +195,7 @@ const LEAN_MESSAGES: readonly Message[] = [
   },
   { type: 'forward', sentMs: 4, view: 5, checks: CHECKS.slice(1, 2), counts: NO_COUNTS },
   { type: 'reply', view: 6, decisions: DECISIONS.slice(1, 2), counts: NO_COUNTS },
-  { type: 'digest', round: 7, blocks: [], isPairwise: false },
+  { type: 'hand-over-sent', id: 7, extent: 'all' },
   { type: 'repair', round: 8, counts: NO_COUNTS, requestedBuckets: [], isLast: false },
   {
     type: 'local-sync',

@@ -19,7 +19,7 @@ export const FLEETS: readonly Defect[] = [
   defect(
     'copies-not-handed-over',
     'a leaving node sends only its latest counts',
-    'cluster/anti-entropy/hand-over.ts',
+    'cluster/hand-over/hand-over.ts',
     'this.#sendsAll ? { rule: 0, row: 0 } : undefined',
     'undefined',
   ),

@@ -161,6 +161,7 @@ function countMessage(
       node.membershipSyncs += 1
       break
     case 'digest':
+    case 'hand-over-sent':
       node.digests += 1
       break
     case 'forward':
@@ -203,6 +204,11 @@ function messageBytesMax(message: Message): number {
       return message.requestedBuckets.reduce((sum, { rule, bits }) => {
         return sum + textBytes(rule) + 2 * WORD_BYTES + bits.length
       }, head + countsBytes(message.counts))
+    case 'hand-over-sent':
+      return head
+    case 'key-request':
+    case 'key-sent':
+      return head + textBytes(message.key.rule)
     case 'ownership-transfer':
       return message.levels.reduce(
         (sum, { rule, meters, entries }) => {

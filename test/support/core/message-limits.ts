@@ -132,6 +132,15 @@ function judgeOwnFields(message: Message, found: Findings): void {
         found.must(bits instanceof Uint8Array && bits.length === 32, 'bits')
       }
       break
+    case 'hand-over-sent':
+      found.whole(message.id, 'id')
+      break
+    case 'key-request':
+    case 'key-sent':
+      found.text(message.key.rule, 'rule', KEY_RULE_BYTES_MAX)
+      found.word(message.key.hashHi, 'hash')
+      found.word(message.key.hashLo, 'hash')
+      break
     case 'ownership-transfer':
       found.list(message.members, 'own record', 1)
       found.list(message.levels, 'levels', MESSAGE_RULES_MAX)

@@ -176,6 +176,8 @@ const decision: fc.Arbitrary<ForwardedDecision> = fc
   })
   .map(({ lease, ...others }) => (lease === undefined ? others : { ...others, lease }))
 
+const fetchedKey = fc.record({ rule: text(RULE_NAME_BYTES_MAX), hashHi: word, hashLo: word })
+
 const digestBlock: fc.Arbitrary<DigestBlock> = fc.record({
   rule,
   limit: fc.nat(RULE_LIMITS_MAX - 1),
@@ -331,7 +333,7 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
   digest: fc.record({
     type: fc.constant('digest' as const),
     round: whole,
-    blocks: upTo(FRAME_DIGESTS_MAX, digestBlock),
+    blocks: upTo(FRAME_DIGESTS_MAX, digestBlock).filter((blocks) => blocks.length > 0),
     isPairwise: fc.boolean(),
   }),
   repair: fc.record({
@@ -341,6 +343,13 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     requestedBuckets: upTo(3, wanted),
     isLast: fc.boolean(),
   }),
+  'hand-over-sent': fc.record({
+    type: fc.constant('hand-over-sent' as const),
+    id: whole,
+    extent: fc.constantFrom('part' as const, 'all' as const),
+  }),
+  'key-request': fc.record({ type: fc.constant('key-request' as const), key: fetchedKey }),
+  'key-sent': fc.record({ type: fc.constant('key-sent' as const), key: fetchedKey }),
   'ownership-transfer': fc.record({
     type: fc.constant('ownership-transfer' as const),
     counts,

@@ -1,5 +1,8 @@
+import type { Counts } from '../../crdt/counts.ts'
 import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
-import type { Membership } from '../membership/membership.ts'
+import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
+import { type PushDependencies, pushNextBatch } from '../anti-entropy/push.ts'
+import type { GossipSchedule } from '../gossip/gossip-schedule.ts'
 import { isGone } from '../message.ts'
 import type { ScanCursor } from '../replicated-state.ts'
 import {
@@ -8,23 +11,17 @@ import {
   HAND_OVER_TURN_MS,
   HAND_OVER_TURNS_MS_MAX,
 } from '../resource-limits.ts'
-import type { ReplicaSets } from '../ring/replica-sets.ts'
-import type { AntiEntropy } from './anti-entropy.ts'
 
-export interface HandOverDependencies {
-  readonly membership: Membership
-  readonly replicaSets: ReplicaSets
+export interface HandOverDependencies extends PushDependencies {
   readonly antiEntropy: AntiEntropy
-  /** Whether earlier messages still wait to be sent to this peer. Default: never. */
-  readonly isCongested?: ((peer: NodeId) => boolean) | undefined
 }
 
 /**
  * With partial replication, a node that has left sends all its counts to the replicas of their keys.
  * So the members that stay need not compare their counts with each other.
  *
- *     L → P  repair ...      the counts of the keys that P replicates
- *     L → P  empty digest    that is all
+ *     L → P  counts ...      the counts of the keys that P replicates
+ *     L → P  hand-over-sent  that is all
  *     P → L  repair, last    P has them
  *
  * If P has left before it answers, L has learned that earlier on the same stream, and begins again
@@ -37,6 +34,7 @@ export interface HandOverDependencies {
  */
 export class HandOver {
   readonly #dependencies: HandOverDependencies
+  readonly #gossipSchedule: GossipSchedule
   #startMs: number | undefined
   /** Whether the peers that stay may lack any of the counts. */
   #sendsAll = false
@@ -44,7 +42,7 @@ export class HandOver {
   #view: number | undefined
   /** Undefined when everything is sent. */
   #cursor: ScanCursor | undefined
-  /** The peers that have got the empty digest for this ring. */
+  /** The peers that have got `hand-over-sent` for this ring. */
   readonly #told = new Set<NodeId>()
   /** The batches since this node has last asked for a confirmation. */
   #batches = 0
@@ -52,7 +50,8 @@ export class HandOver {
   /** Does not shrink when earlier leavers end. */
   #waitMs = 0
 
-  constructor(dependencies: HandOverDependencies) {
+  constructor(dependencies: HandOverDependencies, gossipSchedule: GossipSchedule) {
+    this.#gossipSchedule = gossipSchedule
     this.#dependencies = dependencies
   }
 
@@ -60,6 +59,21 @@ export class HandOver {
     this.#startMs = nowMs
     const { replicaSets, membership } = this.#dependencies
     this.#sendsAll = replicaSets.wasPartialSince(0) || membership.joiningPeers().length > 0
+  }
+
+  /**
+   * The counts that gossip has not sent yet. With partial replication a peer gets only those of the
+   * keys that it replicates now that this node has left.
+   */
+  takeFinalDelta(nowMs: number): (peer: NodeId) => readonly Counts[] {
+    const { replicaSets } = this.#dependencies
+    if (replicaSets.isPartial) {
+      const recipients = (hashHi: number) => replicaSets.replicas(hashHi)
+      const delta = this.#gossipSchedule.takeFinalDeltaByRecipient(recipients, nowMs)
+      return (peer) => delta.get(peer) ?? []
+    }
+    const delta = this.#gossipSchedule.takeFinalDelta(nowMs)
+    return () => delta
   }
 
   /** Whether work is in progress that needs the next tick. */
@@ -147,7 +161,7 @@ export class HandOver {
       replicaSets.replicas(hashHi).filter((id) => id !== self.id && membership.isLinked(id))
     const heard = this.#heardPeers(nowMs)
     if (!heard.every((peer) => antiEntropy.hasConfirmed(peer))) return
-    this.#cursor = antiEntropy.pushNext(replicasOf, cursor, nowMs)
+    this.#cursor = pushNextBatch(this.#dependencies, replicasOf, cursor, nowMs)
     this.#batches += 1
     // If many leave and few stay, each waits for its next turn when every peer has got a batch's worth.
     const isCrowded = this.#leavingPeers().length >= 2 * heard.length
