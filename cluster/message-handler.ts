@@ -269,7 +269,8 @@ export class MessageHandler {
     const membership = this.#membership
     this.#mergeCounts(transfer.counts, from, from, nowMs)
     this.#ownershipTransfer.onTransfer(from, transfer, nowMs)
-    for (const record of transfer.members) if (record.id === from) membership.merge(record, nowMs)
+    for (const record of transfer.members)
+      if (record.id === from) membership.mergeRecord(record, nowMs)
     this.#membership.recordContact(from, nowMs)
     this.#requestRouter.releaseHeld(nowMs)
   }
@@ -292,17 +293,13 @@ export class MessageHandler {
    * Merges rumours about members, and then sends each new ring member the counts of the keys that
    * it owns. The ring contains all new members of the message by then, so each gets only its own
    * keys.
-   *
-   * Ignores the rumour that a linked peer has left. The peer says so itself with its ownership
-   * transfer; until then no other node may decide its keys.
    */
   #mergeMembers(from: NodeId, records: readonly MemberRecord[], nowMs: number): void {
     const membership = this.#membership
     const newcomers: NodeId[] = []
     for (const record of records) {
-      const { id, incarnation, state } = record
+      const { id, incarnation } = record
       if (id !== membership.self.id && !this.#mayBeMember(id)) continue
-      if (state === 'left' && membership.isLinked(id)) continue
       const known = membership.record(id)
       const isNew = membership.merge(record, nowMs)
       if (id === membership.self.id && isAccusation(record, known))

@@ -5,7 +5,6 @@ import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryMessage } from './entries/entry-message.ts'
 import type { HandOverMessage } from './hand-over/hand-over-message.ts'
 import type { Absence } from './membership/absence.ts'
-import type { ContactList } from './membership/failure-detector.ts'
 import type { TableId, WeightTable } from './partition/weight-table.ts'
 import type { QueryMessage } from './query/query-message.ts'
 import type { AllotmentMessage } from './regions/allotment-messages.ts'
@@ -87,11 +86,18 @@ export interface GossipMessage extends Heartbeat {
   readonly counts: Counts
 }
 
+/**
+ * When a node has last heard each member: two words for each. The first is `memberHash`. The high
+ * half of the second is the stamp of the member's last heartbeat, and the low half is the age of the
+ * contact in milliseconds.
+ */
+export type ContactList = readonly number[]
+
 /** Heartbeat on a link. */
 export interface HeartbeatMessage extends Heartbeat {
   readonly type: 'heartbeat'
-  /** True if the sender does not hear the receiver. */
-  readonly isReceiverUnheard: boolean
+  /** The sender asks the receiver to show that it is alive. The receiver chooses how: see `Heartbeats`. */
+  readonly needsSignOfLife: boolean
   /** Number of gossip frames with counts that the sender has broadcast so far. */
   readonly gossipSequence: number
   /**

@@ -12,6 +12,7 @@ import { KeyFetch } from './hand-over/key-fetch.ts'
 import { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import { ClockOffsets } from './membership/clock-offsets.ts'
 import { ClosedLinks } from './membership/closed-links.ts'
+import { ClusterMode, type CopiesWanted } from './membership/cluster-mode.ts'
 import { Heartbeats } from './membership/heartbeats.ts'
 import { JoinBarrier } from './membership/join-barrier.ts'
 import { Membership } from './membership/membership.ts'
@@ -31,7 +32,7 @@ import { Regions } from './regions/regions.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK } from './resource-limits.ts'
 import { LostCopies } from './ring/lost-copies.ts'
-import { type CopiesWanted, ReplicaSets } from './ring/replica-sets.ts'
+import { ReplicaSets } from './ring/replica-sets.ts'
 import { AwaitedKeys } from './routing/awaited-keys.ts'
 import { Forwarder } from './routing/forwarder.ts'
 import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
@@ -139,20 +140,22 @@ export class Replica {
     nowMs: number,
   ) {
     const { state, decide, allotments, random, isCongested } = dependencies
-    const { gossipIntervalMs, forwardTimeoutMs, description } = options
+    const { gossipIntervalMs, forwardTimeoutMs, forgetAfterMs, description } = options
     const outbox = this.#outbox
     this.#state = state
     this.#gossipIntervalMs = gossipIntervalMs
 
     // Who the members are, and which keys each of them has.
-    const membership = new Membership(self, gossipIntervalMs, nowMs, options.forgetAfterMs)
+    const mode = new ClusterMode({
+      copies: options.copies,
+      hasRegions: description?.region !== undefined,
+      hasLocalMode: () => state.localMode.hasRules,
+    })
+    const membership = new Membership(self, gossipIntervalMs, nowMs, { forgetAfterMs, mode })
     this.membership = membership
     this.seedContact = new SeedContact(membership, options, nowMs)
-    this.replicaSets = new ReplicaSets(membership, options.copies ?? 'auto', gossipIntervalMs, {
-      prefersAllCopies: () => state.localMode.hasRules,
-      hasRegions: description?.region !== undefined,
-      suspectsSplit: (atMs) => this.#forwarder.suspectsSplit(atMs),
-    })
+    const suspectsSplit = (atMs: number) => this.#forwarder.suspectsSplit(atMs)
+    this.replicaSets = new ReplicaSets(membership, gossipIntervalMs, suspectsSplit)
     this.peerMetadata = new PeerMetadataTable(description, membership, outbox)
     this.regions = new Regions(membership, this.peerMetadata)
     this.weightTables = new PartitionWeightTables(membership, outbox)
@@ -411,6 +414,7 @@ export class Replica {
     this.#closedLinks.tick(nowMs)
     this.lostCopies.tick(nowMs)
     this.#membershipSync.tick(nowMs)
+    this.membership.updateMode(nowMs)
     this.#antiEntropy.tick(() => this.#linkedRingMembers(), nowMs)
     this.handOver.tick(nowMs)
     this.#displacedKeys.tick(nowMs)

@@ -290,7 +290,7 @@ export const REPLICATION_FACTOR_MAX = 16
  * takes `FULL_REPLICATION_AFTER_MS`.
  */
 export const REPLICATION_SIZES = { partialAbove: SMALL_CLUSTER_MEMBERS_MAX, fullAt: 6 } as const
-/** The same if other nodes than the replicas rely on a key's counts; see `ReplicationNeeds`. */
+/** The same if other nodes than the replicas rely on a key's counts; see `ClusterMode`. */
 export const ALL_COPIES_REPLICATION_SIZES = { partialAbove: 16, fullAt: 12 } as const
 /**
  * Shorter: the extra pods of a deployment switch the mode with each step. Longer: new nodes have

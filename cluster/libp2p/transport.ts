@@ -1,12 +1,8 @@
 import './promise-with-resolvers.ts'
 import type { Message, PrivateKey } from '@libp2p/interface'
 import { compareNodeIds, type NodeId } from '../../crdt/node-id.ts'
-import {
-  CONNECTED_NODES_MAX,
-  FRAME_BYTES_MAX,
-  MEMBER_ADDRESSES_MAX,
-  SMALL_CLUSTER_MEMBERS_MAX,
-} from '../resource-limits.ts'
+import { isFullMesh } from '../membership/cluster-mode.ts'
+import { CONNECTED_NODES_MAX, FRAME_BYTES_MAX, MEMBER_ADDRESSES_MAX } from '../resource-limits.ts'
 import type { Discovery, Transport, TransportListener } from '../transport.ts'
 import { type DialKind, Dialler } from './discovery/dialler.ts'
 import { MulticastDiscovery } from './discovery/multicast.ts'
@@ -343,7 +339,7 @@ class Libp2pAdapter implements Libp2pTransport {
 
   broadcast(frame: Uint8Array): void {
     if (this.#stopping !== undefined) return
-    if (this.#links.size < SMALL_CLUSTER_MEMBERS_MAX)
+    if (isFullMesh(this.#links.size))
       for (const peer of this.#links.peersWithoutGossip()) this.#links.send(peer, frame)
     // Signing is asynchronous, and the caller may reuse its buffer meanwhile.
     const published = this.#node.services.pubsub

@@ -1,4 +1,5 @@
 import type { NodeId } from '../../crdt/node-id.ts'
+import type { ContactList } from '../message.ts'
 import {
   GOSSIP_INTERVAL_MS_MAX,
   HEARTBEAT_TIMEOUT_INTERVALS,
@@ -7,16 +8,10 @@ import {
   SUSPICION_TIMEOUT_MS,
 } from '../resource-limits.ts'
 import { memberHash } from '../ring/placement.ts'
+import type { ClusterMode } from './cluster-mode.ts'
 
 /** Result of checking how long a member has been silent. */
 export type Liveness = 'alive' | 'suspect' | 'dead'
-
-/**
- * When a node has last heard each member: two words for each. The first is `memberHash`. The high
- * half of the second is the stamp of the member's last heartbeat, and the low half is the age of the
- * contact in milliseconds.
- */
-export type ContactList = readonly number[]
 
 /** Updated in place: a new object per frame would become garbage in the old space. */
 interface Contact {
@@ -46,8 +41,7 @@ const STAMP_VALID_MS = (HALF_WORD / 2) * STAMP_MS
  * all members seem silent at once, so the time of a stall does not count as silence.
  */
 export class FailureDetector {
-  /** Whether most contacts come from the lists of other members. */
-  isRelayed = false
+  readonly #mode: Pick<ClusterMode, 'isLarge'>
   readonly #gossipIntervalMs: number
   /** The intervals of members that send heartbeats less often than this node. Usually empty. */
   readonly #longerIntervalsMs = new Map<NodeId, number>()
@@ -55,7 +49,8 @@ export class FailureDetector {
   /** If two members have the same hash, lists say nothing about either. They are asked directly. */
   readonly #contactsByHash = new Map<number, Contact | 'ambiguous'>()
 
-  constructor(gossipIntervalMs: number) {
+  constructor(gossipIntervalMs: number, mode: Pick<ClusterMode, 'isLarge'>) {
+    this.#mode = mode
     this.#gossipIntervalMs = gossipIntervalMs
   }
 
@@ -167,7 +162,7 @@ export class FailureDetector {
   }
 
   get #relayIntervals(): number {
-    return this.isRelayed ? RELAY_INTERVALS : 0
+    return this.#mode.isLarge ? RELAY_INTERVALS : 0
   }
 
   #suspectAfterMs(member: NodeId): number {

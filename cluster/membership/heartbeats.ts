@@ -13,9 +13,10 @@ interface PeerContact {
   lastContactMs: number
   /** False when the last check found that the peer had missed a heartbeat. */
   isHeard: boolean
-  reportsUnheard: boolean
-  /** Its last heartbeat had no contacts, so it expects one of this node in each interval. */
-  needsEach: boolean
+  /** What its last heartbeat has said. Only a small cluster remembers it. */
+  needsSignOfLife: boolean
+  /** It takes the cluster for small, so it expects a heartbeat of this node in each interval. */
+  isInSmallMode: boolean
   /** Whether it has got an answer since the last regular heartbeats. */
   isAnswered: boolean
   readonly lossDetector: GossipLossDetector
@@ -96,11 +97,11 @@ export class Heartbeats {
     const asked = this.#targets.silentPeers(nowMs, next.length)
     // A node that has left gets heartbeats only if it asks for them.
     const hasLeft = this.#membership.self.state === 'left'
-    if (hasLeft) asked.push(...next.filter((peer) => !this.#contacts.get(peer)?.needsEach))
+    if (hasLeft) asked.push(...next.filter((peer) => !this.#contacts.get(peer)?.isInSmallMode))
     const receivers = new Set(hasLeft ? [] : next)
     for (const [peer, contact] of this.#contacts) {
       contact.isAnswered = false
-      if (contact.needsEach && !asked.includes(peer)) receivers.add(peer)
+      if (contact.isInSmallMode && !asked.includes(peer)) receivers.add(peer)
     }
     this.#sendTo(false, [...receivers], nowMs)
     this.#sendTo(true, asked, nowMs)
@@ -111,13 +112,13 @@ export class Heartbeats {
   }
 
   /** Sends one message to all these peers, so that it is encoded only once. */
-  #sendTo(isReceiverUnheard: boolean, peers: readonly NodeId[], nowMs: number): void {
+  #sendTo(needsSignOfLife: boolean, peers: readonly NodeId[], nowMs: number): void {
     if (peers.length === 0) return
     const { isLarge, failureDetector } = this.#membership
     const heartbeat: HeartbeatMessage = {
       type: 'heartbeat',
       ...this.current(nowMs),
-      isReceiverUnheard,
+      needsSignOfLife,
       gossipSequence: this.#gossipSequence,
       ...(isLarge && { contacts: failureDetector.listContacts(nowMs) }),
     }
@@ -129,8 +130,8 @@ export class Heartbeats {
     this.#contacts.set(peer, {
       lastContactMs: nowMs,
       isHeard: true,
-      reportsUnheard: false,
-      needsEach: false,
+      needsSignOfLife: false,
+      isInSmallMode: false,
       isAnswered: false,
       lossDetector,
     })
@@ -141,23 +142,29 @@ export class Heartbeats {
     if (!this.#wasLarge) this.nextCheckMs = Number.NEGATIVE_INFINITY
   }
 
-  onHeartbeat(
-    peer: NodeId,
-    { isReceiverUnheard, contacts }: HeartbeatMessage,
-    nowMs: number,
-  ): void {
+  onHeartbeat(peer: NodeId, heartbeat: HeartbeatMessage, nowMs: number): void {
     const contact = this.#contacts.get(peer)
     if (contact === undefined) return
+    // Only the heartbeats of a large cluster list contacts.
+    const isInSmallMode = heartbeat.contacts === undefined
+    const hasEnteredSmallMode = isInSmallMode && !contact.isInSmallMode
+    contact.isInSmallMode = isInSmallMode
     contact.lastContactMs = nowMs
-    const isAsked = isReceiverUnheard || (contacts === undefined && !contact.needsEach)
-    contact.needsEach = contacts === undefined
-    if (!this.#membership.isLarge) {
-      if (isReceiverUnheard && !contact.reportsUnheard) this.nextCheckMs = nowMs
-      contact.reportsUnheard = isReceiverUnheard
-    } else if (isAsked && !contact.isAnswered) {
-      contact.isAnswered = true
-      this.#sendTo(false, [peer], nowMs)
+    if (this.#membership.mode.isLarge) {
+      // Neither peer can wait for its turn: one misses this node already, and the other soon will.
+      if (heartbeat.needsSignOfLife || hasEnteredSmallMode) this.#answer(peer, contact, nowMs)
+      return
     }
+    // The peer gets each heartbeat anyway, so the link loses them. The next tick uses gossip instead.
+    if (heartbeat.needsSignOfLife && !contact.needsSignOfLife) this.nextCheckMs = nowMs
+    contact.needsSignOfLife = heartbeat.needsSignOfLife
+  }
+
+  /** Sends a heartbeat out of turn, at most once in an interval. */
+  #answer(peer: NodeId, contact: PeerContact, nowMs: number): void {
+    if (contact.isAnswered) return
+    contact.isAnswered = true
+    this.#sendTo(false, [peer], nowMs)
   }
 
   /** A gossip frame has arrived that this peer wrote. */
@@ -196,7 +203,7 @@ export class Heartbeats {
     this.#isUnheard = false
     this.nextCheckMs = this.#wasLarge ? Number.POSITIVE_INFINITY : nowMs
     for (const contact of this.#contacts.values())
-      Object.assign(contact, { lastContactMs: nowMs, isHeard: true, reportsUnheard: false })
+      Object.assign(contact, { lastContactMs: nowMs, isHeard: true, needsSignOfLife: false })
   }
 
   #findNewlySilent(nowMs: number): NodeId[] {
@@ -218,7 +225,7 @@ export class Heartbeats {
     for (const { id, state } of this.#membership.records) {
       if (id === this.#membership.self.id || isGone(state)) continue
       const contact = this.#contacts.get(id)
-      if (contact === undefined || contact.reportsUnheard || !contact.isHeard) return true
+      if (contact === undefined || contact.needsSignOfLife || !contact.isHeard) return true
     }
     return false
   }

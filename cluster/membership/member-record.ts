@@ -18,16 +18,3 @@ export function isAccusation(rumour: MemberRecord, known: MemberRecord | undefin
   const accuses = rumour.state === 'suspect' || rumour.state === 'dead'
   return accuses && rumour.incarnation === known?.incarnation
 }
-
-/**
- * Adjusts a rumour about a member that is linked and heard: a reported death becomes a suspicion.
- * The member will refute it, and a suspicion moves no keys. After a partition the other side
- * reports every member of this side as dead.
- */
-export function deathAsSuspicion(
-  rumour: MemberRecord,
-  { incarnation }: MemberRecord,
-): MemberRecord {
-  const isDoubtful = rumour.state === 'dead' && rumour.incarnation === incarnation
-  return isDoubtful ? { ...rumour, state: 'suspect' } : rumour
-}

@@ -1,41 +1,30 @@
 import { type Actor, type NodeId, startOfIncarnation, withId } from '../../crdt/node-id.ts'
 import type { ClusterEvent } from '../event.ts'
-import { isGone, type MemberRecord, type MemberState } from '../message.ts'
-import { type Standing, Votes } from '../partition/votes.ts'
+import { type ContactList, isGone, type MemberRecord, type MemberState } from '../message.ts'
+import type { Votes } from '../partition/votes.ts'
 import {
   CLOCK_AHEAD_MS_MAX,
   CONNECTION_REFUSED_DOUBT_MS,
-  FIRST_LINK_GRACE_MS,
   FORGET_AFTER_MS,
   MEMBERS_MAX,
   REFUTATION_MAX,
   RETURN_MS,
-  SMALL_CLUSTER_MEMBERS_MAX,
 } from '../resource-limits.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
-import { Ring } from '../ring/ring.ts'
+import type { Ring } from '../ring/ring.ts'
 import type { Absence, Evidence } from './absence.ts'
-import { type ContactList, FailureDetector } from './failure-detector.ts'
-import { deathAsSuspicion, isAccusation, isNewerRecord, isRingState } from './member-record.ts'
+import { ClusterMode } from './cluster-mode.ts'
+import { FailureDetector } from './failure-detector.ts'
+import { applyRecord, isSignOfLife, type Member, newMember, type Transition } from './member.ts'
+import { isAccusation, isNewerRecord, isRingState } from './member-record.ts'
+import { Roster } from './roster.ts'
 import { RumourQueue } from './rumour-queue.ts'
+import { type Standing, standingEndMs, standingOf } from './standing.ts'
 
-/** What this node knows about a member, in addition to its record. */
-interface Member {
-  record: MemberRecord
-  /** With any, the member is confirmed dead. */
-  evidence: readonly Evidence[]
-  /** When the last link closed. For a new member, when this node learned of it. */
-  unlinkedSinceMs: number
-  wasLinked: boolean
-  /** Whether this incarnation has been in the ring. */
-  hasJoined: boolean
-  /** Whether it has been gone for as long as this node knows it. */
-  isHearsay: boolean
-  /** Whether this node knew no earlier incarnation. It cannot tell that of itself. */
-  isNewIdentity: boolean
-  goneSinceMs: number
-  /** See `RETURN_MS`. */
-  returnedMs: number
+export interface MembershipOptions {
+  /** How long this node remembers a member that has left or died. */
+  readonly forgetAfterMs?: number | undefined
+  readonly mode?: ClusterMode
 }
 
 /**
@@ -45,65 +34,61 @@ interface Member {
  *
  * Records are ordered by (incarnation, refutation, state). Merging keeps the newer record, so the
  * tables of nodes that communicate converge. A node that receives a rumour of its own suspicion or
- * death refutes it with a higher refutation number. The ring contains the active and suspect
- * members. It changes only when a member joins, leaves or dies.
+ * death refutes it with a higher refutation number.
  *
  * In a large cluster, every node reads from the same contacts who is silent. So suspicions and deaths
  * are no rumours there, and a fault causes no broadcast.
+ *
+ * Each input takes the same path. It changes facts about a `Member`. From these, `standingOf` computes
+ * the member's standing. From that, the `Roster` derives the ring, the votes and the `ClusterMode`.
  */
 export class Membership {
+  readonly mode: ClusterMode
+  readonly ring: Ring
+  readonly votes: Votes
+  readonly failureDetector: FailureDetector
+  readonly rumours = new RumourQueue()
+  /** The liveness of no member changes before this time. */
+  nextCheckMs = Number.POSITIVE_INFINITY
   #self: MemberRecord
   readonly #forgetAfterMs: number
   readonly #members = new Map<NodeId, Member>()
-  readonly failureDetector: FailureDetector
+  readonly #roster: Roster
   /** Peers with an open link. A link may open before the peer's member record is known. */
   readonly #links = new Set<NodeId>()
-  readonly rumours = new RumourQueue()
-  readonly #events: ClusterEvent[] = []
-  readonly ring = new Ring()
-  readonly votes = new Votes()
-  #reportedView = EMPTY_RING_VIEW
-  readonly #possiblyAlive = new Set<NodeId>()
-  readonly #unreachable = new Map<NodeId, number>()
-  /** When the next grace period ends: for a member that was never linked, or has just returned. */
-  #nextReachabilityMs = Number.POSITIVE_INFINITY
   #linkedPeers = NO_MEMBERS
   #joiningPeers = NO_MEMBERS
-  /** The liveness of no member changes before this time. */
-  nextCheckMs = Number.POSITIVE_INFINITY
-  /** When this node became active without a member that could tell it of absences. */
-  #foundedMs = Number.NEGATIVE_INFINITY
+  readonly #events: ClusterEvent[] = []
+  #reportedView = EMPTY_RING_VIEW
+  /** No standing ends by itself before this time. */
+  #nextStandingEndMs = Number.POSITIVE_INFINITY
+  /** When this node became active without having found any member. */
+  #startedAloneMs = Number.NEGATIVE_INFINITY
   #lastTickMs = Number.NEGATIVE_INFINITY
-  /** The members that may be alive, join or leave. So both sides of a split remain large. */
-  readonly #counted = new Set<NodeId>()
-  #smallMembersMax: number = SMALL_CLUSTER_MEMBERS_MAX
+  #wasLarge = false
 
-  /** `forgetAfterMs`: how long this node remembers a member that has left or died. */
   constructor(
     self: MemberRecord,
     gossipIntervalMs: number,
     nowMs: number,
-    forgetAfterMs = FORGET_AFTER_MS,
+    { forgetAfterMs = FORGET_AFTER_MS, mode = new ClusterMode() }: MembershipOptions = {},
   ) {
     this.#self = self
     this.#forgetAfterMs = forgetAfterMs
-    this.failureDetector = new FailureDetector(gossipIntervalMs)
-    this.#put(self, nowMs)
+    this.mode = mode
+    this.#roster = new Roster(mode)
+    this.ring = this.#roster.ring
+    this.votes = this.#roster.votes
+    this.failureDetector = new FailureDetector(gossipIntervalMs, mode)
+    this.#add(newMember(self, false, nowMs), nowMs)
   }
 
   get self(): MemberRecord {
     return this.#self
   }
 
-  /** See `SMALL_CLUSTER_MEMBERS_MAX`. */
   get isLarge(): boolean {
-    return this.failureDetector.isRelayed
-  }
-
-  /** The cluster counts as small up to this size, because all its nodes exchange counts anyway. */
-  setSmallMembersMax(members: number): void {
-    this.#smallMembersMax = Math.max(SMALL_CLUSTER_MEMBERS_MAX, members)
-    this.#updateSize()
+    return this.mode.isLarge
   }
 
   get placement(): Placement {
@@ -129,6 +114,10 @@ export class Membership {
     return this.#members.get(id)?.record
   }
 
+  standing(id: NodeId): Standing | undefined {
+    return this.#roster.standing(id)
+  }
+
   /** The state for operators. A dead member that its platform has removed has left. */
   shownState(id: NodeId): MemberState | undefined {
     const member = this.#members.get(id)
@@ -144,7 +133,7 @@ export class Membership {
 
   /** Whether the member's present incarnation has been in the ring of this node. */
   hasJoined(id: NodeId): boolean {
-    return this.#members.get(id)?.hasJoined === true
+    return this.#members.get(id)?.wasInRing === true
   }
 
   /** Number of open links. */
@@ -176,29 +165,37 @@ export class Membership {
   }
 
   setOwnState(state: MemberState, nowMs: number): void {
-    if (state === 'active' && this.placement.members.length === 0) this.#foundedMs = nowMs
-    this.#put({ ...this.self, state }, nowMs)
+    if (state === 'active' && this.placement.members.length === 0) this.#startedAloneMs = nowMs
+    this.#setOwnRecord({ ...this.#self, state }, nowMs)
   }
 
-  /** Merges a rumour from any source. Returns whether it was new. */
+  /** Merges a rumour, unless this node knows better from its own link. Returns whether it was new. */
   merge(rumour: MemberRecord, nowMs: number): boolean {
-    if (rumour.id === this.#self.id) return this.#refute(rumour, nowMs)
-    const known = this.#members.get(rumour.id)
-    const hasRecentContact =
-      this.#links.has(rumour.id) && !this.hasMissedHeartbeat(rumour.id, nowMs)
-    if (this.isLarge && hasRecentContact && isAccusation(rumour, known?.record)) return false
-    const record =
-      hasRecentContact && known !== undefined ? deathAsSuspicion(rumour, known.record) : rumour
-    if (known === undefined && isGone(record.state)) return false
-    if (!this.#mayAdd(record, nowMs)) return false
-    if (known !== undefined && !isNewerRecord(record, known.record)) return false
-    this.#put(record, nowMs)
+    const { id, state } = rumour
+    if (id === this.#self.id) return this.#refute(rumour, nowMs)
+    if (!this.#links.has(id)) return this.mergeRecord(rumour, nowMs)
+    // A linked peer leaves with its ownership transfer. Until then, no other node may decide its keys.
+    if (state === 'left') return false
+    const isDoubtful = isAccusation(rumour, this.record(id)) && !this.hasMissedHeartbeat(id, nowMs)
+    if (!isDoubtful) return this.mergeRecord(rumour, nowMs)
+    // After a split, the other side reports every member of this side as dead. A large cluster ignores
+    // that. A small one spreads it as a suspicion, which moves no keys, so that the member refutes it.
+    return !this.mode.isLarge && this.mergeRecord({ ...rumour, state: 'suspect' }, nowMs)
+  }
+
+  /** Keeps the newer of two records of a peer, without any doubt. Returns whether this one was new. */
+  mergeRecord(record: MemberRecord, nowMs: number): boolean {
+    const known = this.#members.get(record.id)
+    const isNew = known === undefined ? !isGone(record.state) : isNewerRecord(record, known.record)
+    if (!isNew || !this.#mayAdd(record, nowMs)) return false
+    if (known === undefined) this.#add(newMember(record, this.#links.has(record.id), nowMs), nowMs)
+    else this.#setRecord(known, record, nowMs)
     return true
   }
 
   #mayAdd({ id, incarnation }: MemberRecord, nowMs: number): boolean {
     if (startOfIncarnation(incarnation) > nowMs + CLOCK_AHEAD_MS_MAX) return false
-    return this.#members.has(id) || this.#makeRoom()
+    return this.#members.has(id) || this.#makeRoom(nowMs)
   }
 
   /** A frame from the member's current incarnation has arrived. */
@@ -233,7 +230,7 @@ export class Membership {
     // Contact ends only this node's own suspicion. Other nodes need a refutation.
     if (member.record.state === 'suspect' && this.#links.has(id))
       this.#setState(member, 'active', nowMs)
-    else this.#updateReachability(member, nowMs)
+    else this.#updateStanding(member, nowMs)
   }
 
   onLinkUp(id: NodeId, nowMs: number): void {
@@ -244,7 +241,7 @@ export class Membership {
     member.wasLinked = true
     member.evidence = NO_EVIDENCE
     this.failureDetector.recordContact(id, nowMs)
-    this.#updateReachability(member, nowMs)
+    this.#updateStanding(member, nowMs)
   }
 
   onLinkDown(id: NodeId, nowMs: number): void {
@@ -253,7 +250,7 @@ export class Membership {
     const member = this.#members.get(id)
     if (member === undefined) return
     member.unlinkedSinceMs = nowMs
-    this.#updateReachability(member, nowMs)
+    this.#updateStanding(member, nowMs)
   }
 
   /** The member's host refuses connections to its port, which confirms that the member is dead. */
@@ -271,7 +268,7 @@ export class Membership {
     const member = this.#members.get(id)
     if (member?.record.state !== 'dead' || member.evidence.includes(evidence)) return false
     member.evidence = [...member.evidence, evidence]
-    this.#updateReachability(member, nowMs)
+    this.#updateStanding(member, nowMs)
     this.#events.push({ type: 'member_ended', id, name: member.record.name, evidence })
     return true
   }
@@ -283,37 +280,43 @@ export class Membership {
     const { record, evidence, goneSinceMs } = member
     const vote = evidence.length > 0 ? { part: 0, isOutvoted: false } : this.votes.of(id)
     const ageMs = (sinceMs: number) => Math.max(0, Math.round(nowMs - sinceMs))
-    const forMs = ageMs(this.#unreachable.get(id) ?? goneSinceMs)
+    const forMs = ageMs(this.#roster.absentSinceMs.get(id) ?? goneSinceMs)
     const deadForMs = record.state === 'dead' ? ageMs(goneSinceMs) : 0
     return vote && { id, forMs, deadForMs, evidence, vote }
   }
 
-  /**
-   * Merges what a peer knows about the member with this record. A joiner also accepts members that it
-   * does not know, so that old and new nodes agree on who may be alive.
-   */
+  /** Merges what a peer knows about a member that it misses. */
   mergeAbsence(record: MemberRecord, absence: Absence, nowMs: number): void {
-    const { id, forMs, deadForMs, evidence, vote } = absence
-    const isBeforeOwnTime = this.#self.state === 'joining' || nowMs - forMs < this.#foundedMs
-    const isNew =
-      isBeforeOwnTime &&
-      deadForMs < this.#forgetAfterMs &&
-      !this.#members.has(id) &&
-      !this.#links.has(id)
-    if (isNew && this.#mayAdd(record, nowMs)) {
-      this.#put(record, nowMs, evidence).goneSinceMs = nowMs - deadForMs
-      this.failureDetector.recordContact(id, nowMs - forMs)
-    }
-    const member = this.#members.get(id)
-    if (member === undefined || id === this.#self.id) return
-    // In a large cluster, not all nodes know the last refutation of a member.
-    if (member.record.incarnation !== record.incarnation) return
+    const { id, forMs, evidence, vote } = absence
+    if (id === this.#self.id) return
+    const member = this.#members.get(id) ?? this.#addEarlierAbsence(record, absence, nowMs)
+    // The refutations may differ, because a large cluster does not broadcast them.
+    if (member?.record.incarnation !== record.incarnation) return
     if (this.hasMissedHeartbeat(id, nowMs))
       for (const kind of evidence) this.addEvidence(id, kind, nowMs)
     if (member.wasLinked || evidence.length > 0) return
+    // This node has not seen the member disappear. The peer knows when that was, and with which vote.
     member.unlinkedSinceMs = Math.min(member.unlinkedSinceMs, nowMs - forMs)
-    this.#updateReachability(member, nowMs)
+    this.#updateStanding(member, nowMs)
     this.votes.adopt(id, vote)
+  }
+
+  /**
+   * Adds a member that disappeared before this node took part, so that a pod which starts during a split
+   * enforces the same share as its peers. An established node adds none: it may have just forgotten it.
+   */
+  #addEarlierAbsence(record: MemberRecord, absence: Absence, nowMs: number): Member | undefined {
+    const { id, forMs, deadForMs } = absence
+    const disappearedMs = nowMs - forMs
+    const isEarlier = this.#self.state === 'joining' || disappearedMs < this.#startedAloneMs
+    if (!isEarlier || deadForMs >= this.#forgetAfterMs || this.#links.has(id)) return undefined
+    if (!this.#mayAdd(record, nowMs)) return undefined
+    // With the times of the peer, both nodes declare the member dead together, and forget it together.
+    const evidence = record.state === 'dead' ? absence.evidence : NO_EVIDENCE
+    const member = { ...newMember(record, false, nowMs), evidence, goneSinceMs: nowMs - deadForMs }
+    this.#add(member, nowMs)
+    this.failureDetector.recordContact(id, disappearedMs)
+    return member
   }
 
   /**
@@ -335,16 +338,15 @@ export class Membership {
 
   /** Removes a member that does not belong to this cluster. Its link stays open. */
   expel(id: NodeId, nowMs: number): void {
-    this.ring.setMember(id, false, nowMs)
-    this.#forget(id)
+    this.#forget(id, nowMs)
   }
 
   /** This node itself was stalled: the other members are not silent because of that. */
   compensateStall(stallMs: number, nowMs: number): void {
     this.failureDetector.compensateStall(stallMs, nowMs)
-    for (const [id, sinceMs] of this.#unreachable) {
+    for (const [id, sinceMs] of this.#roster.absentSinceMs) {
       if (this.#links.has(id))
-        this.#unreachable.set(id, this.failureDetector.lastContactMs(id) ?? sinceMs)
+        this.#roster.dateAbsence(id, this.failureDetector.lastContactMs(id) ?? sinceMs)
     }
   }
 
@@ -373,8 +375,14 @@ export class Membership {
         this.#setState(member, 'suspect', nowMs)
       else this.#scheduleCheckBy(this.failureDetector.nextTransitionMs(id, liveness))
     }
-    for (const id of forgotten) this.#forget(id)
+    for (const id of forgotten) this.#forget(id, nowMs)
     return forgotten
+  }
+
+  /** Call it at every tick, after the standings have changed. */
+  updateMode(nowMs: number): void {
+    this.mode.tick(this.placement.members.length, this.#self.state, nowMs)
+    this.#followMode()
   }
 
   /**
@@ -382,7 +390,7 @@ export class Membership {
    * have not left, are not confirmed dead and are not forgotten.
    */
   possiblyAlive(): ReadonlySet<NodeId> {
-    return this.#possiblyAlive
+    return this.#roster.possiblyAlive
   }
 
   /**
@@ -390,8 +398,8 @@ export class Membership {
    * or not heard. Each has the time since when it may have been deciding alone.
    */
   unreachable(nowMs: number): ReadonlyMap<NodeId, number> {
-    if (nowMs >= this.#nextReachabilityMs) this.#updateAllReachability(nowMs)
-    return this.#unreachable
+    if (nowMs >= this.#nextStandingEndMs) this.#updateAllStandings(nowMs)
+    return this.#roster.absentSinceMs
   }
 
   /** All members have received these rumours by gossip, so this node need not repeat them. */
@@ -427,71 +435,54 @@ export class Membership {
       return false
     }
     const refutation = Math.min(record.refutation + 1, REFUTATION_MAX)
-    this.#put({ ...own, refutation }, nowMs)
+    this.#setOwnRecord({ ...own, refutation }, nowMs)
     this.#events.push({ type: 'rumour_refuted', refutation })
     return true
   }
 
+  #setOwnRecord(record: MemberRecord, nowMs: number): void {
+    this.#self = record
+    this.#setRecord(this.#members.get(record.id) as Member, record, nowMs)
+  }
+
   #setState(member: Member, state: MemberState, nowMs: number): void {
-    this.#put({ ...member.record, state }, nowMs)
+    this.#setRecord(member, { ...member.record, state }, nowMs)
   }
 
-  /** `evidence`: for a member that is new here. */
-  #put(record: MemberRecord, nowMs: number, evidence = NO_EVIDENCE): Member {
-    const known = this.#members.get(record.id)
-    const hasRestarted = known !== undefined && record.incarnation > known.record.incarnation
-    const hasRefuted = known !== undefined && record.refutation > known.record.refutation
-    const member: Member = known ?? {
-      record,
-      evidence,
-      unlinkedSinceMs: nowMs,
-      wasLinked: this.#links.has(record.id),
-      hasJoined: false,
-      isHearsay: record.id !== this.#self.id,
-      isNewIdentity: record.id !== this.#self.id,
-      goneSinceMs: 0,
-      returnedMs: Number.NEGATIVE_INFINITY,
-    }
-    const changed = known === undefined || known.record.state !== record.state || hasRestarted
-    const before = known?.record.state
-    member.record = record
-    member.isNewIdentity &&= !hasRestarted
-    member.hasJoined = isRingState(record.state) || (member.hasJoined && !hasRestarted)
-    if (record.id === this.#self.id) this.#self = record
-    if (hasRestarted || (hasRefuted && record.state !== 'dead')) member.evidence = NO_EVIDENCE
-    if (this.isLarge && before === 'dead' && hasRefuted) member.returnedMs = nowMs
-    // The contact that ends a suspicion is recorded already. If it was relayed, it is older than now.
-    const isHeardAgain = before === 'suspect' && !hasRefuted && !hasRestarted
-    if (isGone(record.state)) member.goneSinceMs = nowMs
-    else if (changed && record.state !== 'suspect' && !isHeardAgain)
-      this.failureDetector.recordContact(record.id, nowMs)
-    if (known === undefined) this.#members.set(record.id, member)
-    if (changed) this.#updatePeerLists(record.id)
-    if (!this.isLarge) this.rumours.add(record.id)
-    this.#updateReachability(member, nowMs)
-    this.#scheduleCheckBy(this.failureDetector.nextTransitionMs(record.id, 'alive'))
-    if (!changed) return member
-    const { id, name, state } = record
-    member.isHearsay &&= isGone(state)
-    const { isHearsay } = member
+  #setRecord(member: Member, record: MemberRecord, nowMs: number): void {
+    this.#onTransition(member, applyRecord(member, record, nowMs), nowMs)
+  }
+
+  #add(member: Member, nowMs: number): void {
+    this.#members.set(member.record.id, member)
+    this.#onTransition(member, 'found', nowMs)
+  }
+
+  #onTransition(member: Member, transition: Transition, nowMs: number): void {
+    const { id, name, state } = member.record
+    if (isSignOfLife(transition, state)) this.failureDetector.recordContact(id, nowMs)
+    if (transition === 'returned' && this.mode.isLarge) member.returningUntilMs = nowMs + RETURN_MS
+    // The former process has taken its counts with it, even if the new one gets the same keys.
+    if (transition === 'restarted') this.ring.setMember(id, false, nowMs)
+    this.#updateStanding(member, nowMs, this.#movesOwnCounts(member.record, transition))
+    this.#scheduleCheckBy(this.failureDetector.nextTransitionMs(id, 'alive'))
+    if (!this.mode.isLarge) this.rumours.add(id)
+    if (transition === 'repeated') return
+    this.#updatePeerLists(id)
+    const { isHearsay, hasRestarted } = member
     this.#events.push({ type: 'member', id, name, state, ...(isHearsay && { isHearsay }) })
-    if (hasRestarted) this.ring.setMember(id, false, nowMs)
-    const hasJoined = before === 'joining' && state === 'active' && !hasRestarted
-    const isLeaving = state === 'left' && this.#links.has(id)
-    // A joiner compares its counts with each member anyway.
-    const isFound = this.#self.state === 'joining' && isRingState(state)
-    this.ring.setMember(id, isRingState(state), nowMs, hasJoined || isLeaving || isFound)
-    if (hasJoined && member.isNewIdentity)
+    // Only a new identity outvotes the dead. A node cannot tell whether its own one is new.
+    if (transition === 'joined' && !hasRestarted && id !== this.#self.id)
       this.votes.onJoined((other) => this.record(other)?.state === 'dead')
-    return member
   }
 
-  #updateSize(): void {
-    const isLarge = this.#counted.size > this.#smallMembersMax
-    if (isLarge === this.isLarge) return
-    this.failureDetector.isRelayed = isLarge
-    this.nextCheckMs = Number.NEGATIVE_INFINITY
-    if (isLarge) this.rumours.clear()
+  /** Whether the counts follow this change of the ring by themselves, without anti-entropy. */
+  #movesOwnCounts({ id, state }: MemberRecord, transition: Transition): boolean {
+    // A joiner has fetched its counts, and a linked peer hands them over when it leaves.
+    if (transition === 'joined') return true
+    if (state === 'left') return this.#links.has(id)
+    // While this node joins, it fetches counts from each member that it finds.
+    return this.#self.state === 'joining' && isRingState(state)
   }
 
   #updatePeerLists(id: NodeId): void {
@@ -504,75 +495,65 @@ export class Membership {
     if (atMs < this.nextCheckMs) this.nextCheckMs = atMs
   }
 
-  #updateAllReachability(nowMs: number): void {
-    this.#nextReachabilityMs = Number.POSITIVE_INFINITY
-    for (const member of this.#members.values()) this.#updateReachability(member, nowMs)
+  #updateAllStandings(nowMs: number): void {
+    this.#nextStandingEndMs = Number.POSITIVE_INFINITY
+    for (const member of this.#members.values()) this.#updateStanding(member, nowMs)
   }
 
-  /** Must run whenever a value changes that determines whether a member is reachable. */
-  #updateReachability(member: Member, nowMs: number): void {
-    const { record, evidence, wasLinked, unlinkedSinceMs } = member
-    const { id, state } = record
-    const isSelf = id === this.#self.id
-    // A joiner without processor time falls silent. It would announce on its link that it has joined.
-    const isSilent = this.isLarge && state === 'dead' && !member.hasJoined && this.#links.has(id)
-    // A member whose vote a peer has reported is no joiner, although this node has not seen it join.
-    const hasReportedVote = member.isHearsay && this.votes.of(id) !== undefined
-    const isJoining = state === 'joining' || (isSilent && !hasReportedVote)
-    const isMember = isSelf || (evidence.length === 0 && !isJoining && state !== 'left')
-    if (isMember) this.#possiblyAlive.add(id)
-    else this.#possiblyAlive.delete(id)
-    const isLeaving = this.isLarge && state === 'left' && this.#links.has(id)
-    if (isMember || isJoining || isLeaving) this.#counted.add(id)
-    else this.#counted.delete(id)
-    this.#updateSize()
-    const isWithinGrace = !wasLinked && nowMs - unlinkedSinceMs < FIRST_LINK_GRACE_MS
-    if (!isMember || isSelf) this.#unreachable.delete(id)
-    else if (this.#links.has(id)) {
-      const backMs = member.returnedMs + RETURN_MS
-      if (state !== 'active')
-        this.#unreachable.set(id, this.failureDetector.lastContactMs(id) ?? nowMs)
-      else if (nowMs < backMs) this.#nextReachabilityMs = Math.min(this.#nextReachabilityMs, backMs)
-      else this.#unreachable.delete(id)
-    } else if (isWithinGrace) {
-      this.#unreachable.delete(id)
-      const graceEndMs = unlinkedSinceMs + FIRST_LINK_GRACE_MS
-      this.#nextReachabilityMs = Math.min(this.#nextReachabilityMs, graceEndMs)
-    } else {
-      // A silent link closes long after the split has begun.
-      const sinceMs = this.#unreachable.get(id) ?? unlinkedSinceMs
-      this.#unreachable.set(id, Math.min(sinceMs, unlinkedSinceMs))
-    }
-    this.votes.set(id, this.#standing(record))
+  /** Must run after each change of the member's facts or link. `isOrderly`: see `Ring.setMember`. */
+  #updateStanding(member: Member, nowMs: number, isOrderly = false): void {
+    const { id } = member.record
+    const standing = this.#standingOf(member, nowMs)
+    this.#roster.set(id, standing, nowMs, isOrderly)
+    if (standing !== 'returning') this.#roster.dateAbsence(id, this.#lastReachedMs(member, nowMs))
+    this.#nextStandingEndMs = Math.min(this.#nextStandingEndMs, standingEndMs(member, standing))
+    this.#followMode()
   }
 
-  #standing({ id, state }: MemberRecord): Standing {
-    if (this.#possiblyAlive.has(id)) return this.#unreachable.has(id) ? 'absent' : 'present'
-    return state === 'left' ? 'left' : 'none'
+  #standingOf(member: Member, nowMs: number): Standing {
+    const { id } = member.record
+    return standingOf(member, {
+      isSelf: id === this.#self.id,
+      isLinked: this.#links.has(id),
+      isLarge: this.mode.isLarge,
+      wasAbsent: this.#roster.absentSinceMs.has(id),
+      nowMs,
+    })
+  }
+
+  #lastReachedMs({ record: { id }, unlinkedSinceMs }: Member, nowMs: number): number {
+    if (this.#links.has(id)) return this.failureDetector.lastContactMs(id) ?? nowMs
+    // A silent link closes long after the split has begun, so an earlier date stays.
+    return Math.min(unlinkedSinceMs, this.#roster.absentSinceMs.get(id) ?? nowMs)
+  }
+
+  /** Timeouts and rumours depend on whether the cluster is large. */
+  #followMode(): void {
+    if (this.mode.isLarge === this.#wasLarge) return
+    this.#wasLarge = this.mode.isLarge
+    this.nextCheckMs = Number.NEGATIVE_INFINITY
+    if (this.mode.isLarge) this.rumours.clear()
   }
 
   /** Makes room for one more member: forgets the one that has been gone longest. */
-  #makeRoom(): boolean {
+  #makeRoom(nowMs: number): boolean {
     if (this.#members.size < MEMBERS_MAX) return true
     const [oldest] = [...this.#members]
       .filter(([, { record }]) => isGone(record.state))
       .sort(([, a], [, b]) => a.goneSinceMs - b.goneSinceMs)
     if (oldest === undefined) return false
-    this.#forget(oldest[0])
+    this.#forget(oldest[0], nowMs)
     this.#events.push({ type: 'member_forgotten', id: oldest[0] })
     return true
   }
 
-  #forget(id: NodeId): void {
-    this.#counted.delete(id)
-    this.#updateSize()
+  #forget(id: NodeId, nowMs: number): void {
     this.#members.delete(id)
+    this.#roster.set(id, undefined, nowMs)
     this.#updatePeerLists(id)
     this.rumours.delete(id)
     this.failureDetector.forget(id)
-    this.#possiblyAlive.delete(id)
-    this.#unreachable.delete(id)
-    this.votes.set(id, 'none')
+    this.#followMode()
   }
 }
 

@@ -107,14 +107,29 @@ export class Reachability {
     return { ...counts, ...(isZone && { holdMs: ZONE_HOLD_MS }), ...(votes && { votes }) }
   }
 
+  /**
+   * The share of this side if nodes have joined or left it during the split. Undefined if counting the
+   * members gives the same result. The *odds* of a side are its weight divided by that of all others.
+   *
+   *     correction = odds by votes / odds by number of members
+   *     odds       = correction · odds by the rule's weights
+   *     share      = odds / (odds + 1)
+   *
+   * For example, 4 of 12 nodes are cut off, and grow to 16. Their odds are 4:8 by votes but 16:8 by
+   * number, so the correction is 1/4. With weights by nodes, that gives 4:8 again: a share of 1/3. If
+   * the 16 weigh 24:8 by demand, it gives 6:8: a share of 3/7.
+   */
   #votesOf(counts: ReachableMembers): ReachableMembers['votes'] {
     const tally = this.#membership.votes.tally(counts.reached)
     const { others } = tally
-    // The demand of the outvoted members alone is unknown.
+    const oddsByVotes = tally.reached / others
+    const correction = oddsByVotes / odds(counts)
+    // Weights by demand know no outvoting: the demand of the outvoted members alone is unknown.
     const against = counts.demandShare === undefined ? tally.against : others
-    const correction = tally.reached / others / odds(counts)
     if (Math.abs(correction - 1) < VOTE_PRECISION && against === others) return undefined
+    // The weight of this side, in the unit of `others`.
     const reached = others * correction * odds(counts.demandShare ?? counts)
+    // Rounds down, so that all shares sum to at most 1. The 0.01 keeps 1999.9999 from losing a part.
     const parts = Math.floor((SHARE_PARTS * reached) / (reached + others) + 0.01)
     const share = { reached: Math.max(1, parts), members: SHARE_PARTS }
     return { share, hasMajority: isMajority({ reached, others, against }) }

@@ -1,7 +1,12 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 
-/** `none`: the node is joining, has ended without leaving, or is forgotten. */
-export type Standing = 'present' | 'absent' | 'left' | 'none'
+/**
+ * - `present`: it shares the weight of this side equally with the other present members.
+ * - `absent`: it has taken its part of that weight with it.
+ * - `left`: it has passed its part on to the present members.
+ * - `none`: it has no vote. If it had one, that is vacant.
+ */
+export type Attendance = 'present' | 'absent' | 'left' | 'none'
 
 /** The vote of a member that cannot be reached. */
 export interface Vote {
@@ -38,21 +43,29 @@ export class Votes {
   readonly #vacant: number[] = []
   #parts = { present: 1, absent: 0, outvoted: 0 }
 
-  set(id: NodeId, standing: Standing): void {
+  get presentMembers(): Iterable<NodeId> {
+    return this.#present
+  }
+
+  get absentMembers(): Iterable<NodeId> {
+    return this.#absent.keys()
+  }
+
+  set(id: NodeId, attendance: Attendance): void {
     const vote = this.#absent.get(id)
     if (vote !== undefined) {
-      if (standing === 'absent') return
+      if (attendance === 'absent') return
       this.#absent.delete(id)
-      if (standing === 'present') this.#present.add(id)
+      if (attendance === 'present') this.#present.add(id)
       else this.#vacant.push(vote.part)
     } else if (this.#present.has(id)) {
-      if (standing === 'present') return
-      this.#remove(id, standing)
-    } else if (standing === 'present' || standing === 'absent') {
+      if (attendance === 'present') return
+      this.#remove(id, attendance)
+    } else if (attendance === 'present' || attendance === 'absent') {
       this.#present.add(id)
       this.#vacant.pop()
       this.#sum()
-      this.set(id, standing)
+      this.set(id, attendance)
     }
     this.#sum()
   }
@@ -103,11 +116,11 @@ export class Votes {
     return { reached, others, against: others - outvoted }
   }
 
-  #remove(id: NodeId, standing: Standing): void {
+  #remove(id: NodeId, attendance: Attendance): void {
     const part = this.#parts.present / this.#present.size
     this.#present.delete(id)
-    if (standing === 'absent') this.#absent.set(id, { part, isOutvoted: false })
-    else if (standing === 'none' || this.#present.size === 1) this.#vacant.push(part)
+    if (attendance === 'absent') this.#absent.set(id, { part, isOutvoted: false })
+    else if (attendance === 'none' || this.#present.size === 1) this.#vacant.push(part)
   }
 
   #sum(): void {

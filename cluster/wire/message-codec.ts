@@ -204,8 +204,8 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
       ]
     }
     case 'heartbeat': {
-      const { incarnation, sentMs, view, isReceiverUnheard, gossipSequence, weightReport } = message
-      const head = [version, kind, incarnation, sentMs, view, isReceiverUnheard, gossipSequence]
+      const { incarnation, sentMs, view, needsSignOfLife, gossipSequence, weightReport } = message
+      const head = [version, kind, incarnation, sentMs, view, needsSignOfLife, gossipSequence]
       const report = weightReport === undefined ? null : encodeWeightReport(weightReport)
       if (message.contacts !== undefined) return [...head, report, message.contacts]
       return report === null ? head : [...head, report]
@@ -313,7 +313,7 @@ function decodeFields(
         incarnation: frame.uint(),
         sentMs: frame.uint(),
         view: frame.uint32(),
-        isReceiverUnheard: frame.boolean(),
+        needsSignOfLife: frame.boolean(),
         gossipSequence: frame.uint(),
         weightReport: frame.optional((item) => item.nested(decodeWeightReport)),
         contacts: frame.optional(decodeContacts),

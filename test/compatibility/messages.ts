@@ -176,7 +176,7 @@ const MESSAGES: readonly Message[] = [
     incarnation: 7_235_000_000_000_005,
     sentMs: 1_766_400_000_151,
     view: 152,
-    isReceiverUnheard: true,
+    needsSignOfLife: true,
     gossipSequence: 153,
     weightReport: REPORT,
   },
@@ -216,7 +216,7 @@ const LEAN_MESSAGES: readonly Message[] = [
     incarnation: 13,
     sentMs: 14,
     view: 15,
-    isReceiverUnheard: false,
+    needsSignOfLife: false,
     gossipSequence: 16,
   },
 ]

@@ -177,7 +177,7 @@ export const DECIDING: readonly Defect[] = [
     edits: [
       {
         file: 'cluster/ring/replica-sets.ts',
-        find: 'return this.#isPartial && this.#membership.unreachable(nowMs).size === 0',
+        find: 'return this.#membership.mode.isPartial && this.#membership.unreachable(nowMs).size === 0',
         replace: 'return nowMs < 0',
       },
     ],

@@ -1,5 +1,5 @@
 import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
-import { SMALL_CLUSTER_MEMBERS_MAX } from '../../resource-limits.ts'
+import { isFullMesh } from '../../membership/cluster-mode.ts'
 import {
   OVERLAY_DIAL_INTERVAL_MS,
   OVERLAY_QUIET_MS,
@@ -22,7 +22,7 @@ export interface GossipOverlayDependencies {
 /**
  * Keeps the connections of libp2p over which gossipsub broadcasts. Direct links have none. A node
  * opens one at a time, because each takes as much processor time as ten links. If broadcasts
- * can wait, it opens none while members come and go. That includes a small cluster: there, a peer
+ * can wait, it opens none while members come and go. That includes a full mesh: there, a peer
  * without a connection gets broadcasts on its link.
  */
 export class GossipOverlay {
@@ -63,8 +63,7 @@ export class GossipOverlay {
     const { utilization } = performance.eventLoopUtilization(this.#utilisation)
     this.#utilisation = performance.eventLoopUtilization()
     const isCalm = quietMs >= SMALL_OVERLAY_QUIET_MS && utilization < OVERLAY_UTILISATION_MAX
-    const isSmall = linkedPeers().length < SMALL_CLUSTER_MEMBERS_MAX
-    return quietMs >= this.#quietMs || (isNeeded() && (isCalm || !isSmall))
+    return quietMs >= this.#quietMs || (isNeeded() && (isCalm || !isFullMesh(linkedPeers().length)))
   }
 
   async #connectNext(): Promise<void> {
@@ -78,8 +77,8 @@ export class GossipOverlay {
 }
 
 /**
- * The peers of which this node should connect one next. In a small cluster, each pair has a
- * connection. In a large one, each node has at least `fanout`, and one to the peer with the next id.
+ * The peers of which this node should connect one next. In a full mesh, each pair has a
+ * connection. Otherwise each node has at least `fanout`, and one to the peer with the next id.
  * These form a circle, so the sides of a split find together again.
  */
 export function missingConnections(
@@ -90,8 +89,8 @@ export function missingConnections(
 ): NodeId[] {
   const sorted = linked.toSorted(compareNodeIds)
   const unconnected = sorted.filter((peer) => !connected.has(peer))
-  const isSmall = linked.length < SMALL_CLUSTER_MEMBERS_MAX
+  if (isFullMesh(linked.length)) return unconnected
   const next = sorted.find((peer) => compareNodeIds(peer, self) > 0) ?? sorted[0]
-  if (!isSmall && next !== undefined && !connected.has(next)) return [next]
-  return isSmall || linked.length - unconnected.length < fanout ? unconnected : []
+  if (next !== undefined && !connected.has(next)) return [next]
+  return linked.length - unconnected.length < fanout ? unconnected : []
 }

@@ -1,5 +1,5 @@
 import type { ClusterEvent } from '../../../cluster/event.ts'
-import type { CopiesWanted } from '../../../cluster/ring/replica-sets.ts'
+import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { KeyHash } from '../../../src/core/limiter/key-hash.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'

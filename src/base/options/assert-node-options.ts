@@ -1,3 +1,4 @@
+import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import {
   ADDRESS_BYTES_MAX,
   CAPACITY_MAX,
@@ -7,7 +8,6 @@ import {
   REPLICATION_FACTOR_MIN,
   ZONE_BYTES_MAX,
 } from '../../../cluster/resource-limits.ts'
-import type { CopiesWanted } from '../../../cluster/ring/replica-sets.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 
 export const KEYS_MAX = 1_000_000

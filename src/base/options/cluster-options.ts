@@ -1,4 +1,4 @@
-import type { CopiesWanted } from '../../../cluster/ring/replica-sets.ts'
+import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import type { OptionSpec } from './assert-options.ts'
 
 /** The options of a node in a cluster. Addresses are `host:port` or multiaddrs. */

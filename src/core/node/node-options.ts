@@ -1,6 +1,6 @@
+import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import type { SeedContactOptions } from '../../../cluster/membership/seed-contact.ts'
 import type { MemberRecord, NodeDescription } from '../../../cluster/message.ts'
-import type { CopiesWanted } from '../../../cluster/ring/replica-sets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { Calendar, Rule } from '../limiter/policy.ts'

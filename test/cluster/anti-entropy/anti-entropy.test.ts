@@ -1,5 +1,6 @@
 import { describe, expect, it, test } from 'vitest'
 import { AntiEntropy } from '../../../cluster/anti-entropy/anti-entropy.ts'
+import { ClusterMode, type CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import { Membership } from '../../../cluster/membership/membership.ts'
 import type { Message } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
@@ -9,7 +10,7 @@ import {
   FRAME_DIGESTS_MAX,
   REPAIR_JOBS_MAX,
 } from '../../../cluster/resource-limits.ts'
-import { type CopiesWanted, ReplicaSets } from '../../../cluster/ring/replica-sets.ts'
+import { ReplicaSets } from '../../../cluster/ring/replica-sets.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
@@ -42,9 +43,12 @@ function replica(
   const limiter = limiterOf(rules, name, { numbersMax: 60 })
   const outbox = new Outbox()
   const id = name as NodeId
-  const membership = new Membership(memberRecord(name), 500, NOW_MS)
+  const membership = new Membership(memberRecord(name), 500, NOW_MS, {
+    mode: new ClusterMode({ copies: configured }),
+  })
   for (const member of members) if (member !== name) membership.merge(memberRecord(member), NOW_MS)
-  const replicaSets = new ReplicaSets(membership, configured, 500)
+  const replicaSets = new ReplicaSets(membership, 500)
+  membership.updateMode(NOW_MS + 500)
   replicaSets.takeRingChanged(NOW_MS + 500)
   /** Peers that read more slowly than this node sends. */
   const congested = new Set<NodeId>()

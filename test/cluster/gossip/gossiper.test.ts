@@ -24,7 +24,7 @@ function createGossiper() {
   const random = seededRandom(1)
   const state = {} as ReplicatedState
   const schedule = new GossipSchedule(state, random, GOSSIP_MS, NOW_MS)
-  const replicaSets = new ReplicaSets(membership, 'all', GOSSIP_MS)
+  const replicaSets = new ReplicaSets(membership, GOSSIP_MS)
   const weightTables = new PartitionWeightTables(membership, outbox)
   const heartbeats = new Heartbeats(membership, weightTables, outbox, seededRandom(1))
   const gossiper = new Gossiper(membership, schedule, heartbeats, replicaSets, outbox)

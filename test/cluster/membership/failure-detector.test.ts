@@ -12,7 +12,7 @@ const SUSPECT_AFTER_MS = SUSPECT_MISSED_HEARTBEATS * GOSSIP_MS
 
 describe('the failure detector', () => {
   it('suspects a member after three missed heartbeats, and declares it dead later', () => {
-    const detector = new FailureDetector(GOSSIP_MS)
+    const detector = new FailureDetector(GOSSIP_MS, { isLarge: false })
     detector.recordContact(n1, 0)
     expect(detector.checkLiveness(n1, SUSPECT_AFTER_MS)).toBe('alive')
     expect(detector.checkLiveness(n1, SUSPECT_AFTER_MS + 1)).toBe('suspect')
@@ -21,7 +21,7 @@ describe('the failure detector', () => {
   })
 
   it('reports a missed heartbeat only for members that it has heard', () => {
-    const detector = new FailureDetector(GOSSIP_MS)
+    const detector = new FailureDetector(GOSSIP_MS, { isLarge: false })
     expect(detector.hasMissedHeartbeat(n1, 1_000_000)).toBe(false)
     detector.recordContact(n1, 0)
     expect(detector.hasMissedHeartbeat(n1, HEARTBEAT_TIMEOUT_INTERVALS * GOSSIP_MS)).toBe(false)
@@ -29,7 +29,7 @@ describe('the failure detector', () => {
   })
 
   it('marks a suspect member alive as soon as it is heard', () => {
-    const detector = new FailureDetector(GOSSIP_MS)
+    const detector = new FailureDetector(GOSSIP_MS, { isLarge: false })
     detector.recordContact(n1, 0)
     detector.recordContact(n1, 60_000)
     expect(detector.checkLiveness(n1, 60_000)).toBe('alive')
@@ -37,14 +37,14 @@ describe('the failure detector', () => {
   })
 
   it('measures the silence of an unheard member from the first check', () => {
-    const detector = new FailureDetector(GOSSIP_MS)
+    const detector = new FailureDetector(GOSSIP_MS, { isLarge: false })
     expect(detector.lastContactMs(n1)).toBeUndefined()
     expect(detector.checkLiveness(n1, 1_000_000)).toBe('alive')
     expect(detector.checkLiveness(n1, 1_000_000 + SUSPECT_AFTER_MS + 1)).toBe('suspect')
   })
 
   it('does not count its own stall as silence of others', () => {
-    const detector = new FailureDetector(GOSSIP_MS)
+    const detector = new FailureDetector(GOSSIP_MS, { isLarge: false })
     detector.recordContact(n1, 0)
     detector.compensateStall(10_000, 10_000)
     expect(detector.checkLiveness(n1, 10_000 + SUSPECT_AFTER_MS)).toBe('alive')
@@ -52,14 +52,14 @@ describe('the failure detector', () => {
   })
 
   it('does not credit a stall to members that were heard after it', () => {
-    const detector = new FailureDetector(GOSSIP_MS)
+    const detector = new FailureDetector(GOSSIP_MS, { isLarge: false })
     detector.recordContact(n1, 10_000)
     detector.compensateStall(9_000, 10_000)
     expect(detector.checkLiveness(n1, 10_000 + SUSPECT_AFTER_MS + 1)).toBe('suspect')
   })
 
   it('keeps nothing about a forgotten member', () => {
-    const detector = new FailureDetector(GOSSIP_MS)
+    const detector = new FailureDetector(GOSSIP_MS, { isLarge: false })
     detector.recordContact(n1, 0)
     detector.forget(n1)
     expect(detector.lastContactMs(n1)).toBeUndefined()
@@ -70,7 +70,7 @@ describe('the failure detector', () => {
 describe('a list of contacts', () => {
   /** A node that has last heard n1 at this time, in a heartbeat that was sent at `sentMs`. */
   function heardAt(atMs: number, sentMs = atMs): FailureDetector {
-    const detector = new FailureDetector(GOSSIP_MS)
+    const detector = new FailureDetector(GOSSIP_MS, { isLarge: false })
     detector.recordContact(n1, atMs)
     detector.recordHeartbeat(n1, sentMs)
     return detector

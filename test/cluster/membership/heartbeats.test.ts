@@ -14,7 +14,7 @@ const HEARTBEAT: HeartbeatMessage = {
   incarnation: 1,
   sentMs: NOW_MS,
   view: 0,
-  isReceiverUnheard: false,
+  needsSignOfLife: false,
   gossipSequence: 0,
 }
 
@@ -39,7 +39,7 @@ function createHeartbeats() {
     outbox.takeEffects().messages.map((outbound) => {
       if (outbound.type !== 'send' || outbound.message.type !== 'heartbeat')
         throw new Error('no beat')
-      return [outbound.to, outbound.message.isReceiverUnheard]
+      return [outbound.to, outbound.message.needsSignOfLife]
     })
   return { membership, heartbeats, link, sendHeartbeats, takeSent }
 }
@@ -89,7 +89,7 @@ test('a peer that reports this node as unheard is believed until it says otherwi
   const { heartbeats, link } = createHeartbeats()
   link(n3)
   heartbeats.checkContacts(true, NOW_MS)
-  heartbeats.onHeartbeat(n2, { ...HEARTBEAT, isReceiverUnheard: true }, NOW_MS + 10)
+  heartbeats.onHeartbeat(n2, { ...HEARTBEAT, needsSignOfLife: true }, NOW_MS + 10)
   expect(heartbeats.checkContacts(false, NOW_MS + 10)).toBe(true)
   heartbeats.onHeartbeat(n2, HEARTBEAT, NOW_MS + 20)
   heartbeats.checkContacts(true, NOW_MS + 30)

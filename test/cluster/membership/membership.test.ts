@@ -129,7 +129,7 @@ describe('a silent member', () => {
   })
 
   it('is remembered for the configured time', () => {
-    const table = new Membership(memberRecord('n1'), GOSSIP_MS, NOW_MS, 60_000)
+    const table = new Membership(memberRecord('n1'), GOSSIP_MS, NOW_MS, { forgetAfterMs: 60_000 })
     table.merge(memberRecord('n2'), NOW_MS)
     table.tick(NOW_MS + SUSPECT_MS)
     table.tick(NOW_MS + DEAD_MS)

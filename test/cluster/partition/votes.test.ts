@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { type Standing, Votes } from '../../../cluster/partition/votes.ts'
+import { type Attendance, Votes } from '../../../cluster/partition/votes.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 
 /** One side of a split. Members are numbered from 0. */
 function side(members: number) {
   const votes = new Votes()
-  const set = (from: number, to: number, standing: Standing) => {
+  const set = (from: number, to: number, standing: Attendance) => {
     for (let at = from; at < to; at++) {
       votes.set(`n${at}` as NodeId, standing)
       if (standing === 'present' && at >= members) votes.onJoined(() => true)

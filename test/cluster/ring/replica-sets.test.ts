@@ -1,8 +1,9 @@
 import { describe, expect, it, test } from 'vitest'
+import { ClusterMode, type CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import { Membership } from '../../../cluster/membership/membership.ts'
 import type { MemberState } from '../../../cluster/message.ts'
 import { Placement } from '../../../cluster/ring/placement.ts'
-import { type CopiesWanted, ReplicaSets } from '../../../cluster/ring/replica-sets.ts'
+import { ReplicaSets } from '../../../cluster/ring/replica-sets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/core/nodes.ts'
 
@@ -10,23 +11,17 @@ const START_MS = 1_000_000
 const SETTLE_MS = 500
 const hashes = Array.from({ length: 200 }, (_, index) => Math.imul(index, 0x9e3779b1) >>> 0)
 
-function nodeOf(
-  members: number,
-  configured: CopiesWanted = 'auto',
-  prefersAllCopies = () => false,
-) {
-  const membership = new Membership(memberRecord('n1', 'active'), 500, START_MS)
-  const replicaSets = new ReplicaSets(membership, configured, SETTLE_MS, {
-    prefersAllCopies,
-    hasRegions: false,
-  })
+function nodeOf(members: number, configured: CopiesWanted = 'auto', hasLocalMode = () => false) {
+  const mode = new ClusterMode({ copies: configured, hasLocalMode })
+  const membership = new Membership(memberRecord('n1', 'active'), 500, START_MS, { mode })
+  const replicaSets = new ReplicaSets(membership, SETTLE_MS)
   const setMember = (name: string, state: MemberState, nowMs = START_MS) => {
     membership.onLinkUp(name as NodeId, nowMs)
-    membership.merge(memberRecord(name, state), nowMs)
+    membership.mergeRecord(memberRecord(name, state), nowMs)
     if (state === 'left') membership.onLinkDown(name as NodeId, nowMs)
   }
   for (let index = 2; index <= members; index++) setMember(`n${index}`, 'active')
-  replicaSets.takeRingChanged(START_MS)
+  membership.updateMode(START_MS)
   return { membership, replicaSets, setMember }
 }
 
@@ -36,38 +31,38 @@ describe('partial replication', () => {
     { hasLocalMode: true, fullMax: 16, fullAtOnce: 12 },
   ])('starts above $fullMax members, and ends at once with $fullAtOnce', (sizes) => {
     const nodeWith = (members: number) => nodeOf(members, 'auto', () => sizes.hasLocalMode)
-    expect(nodeWith(sizes.fullMax).replicaSets.isPartial).toBe(false)
-    const { replicaSets, setMember } = nodeWith(sizes.fullMax + 1)
+    expect(nodeWith(sizes.fullMax).membership.mode.isPartial).toBe(false)
+    const { membership, setMember } = nodeWith(sizes.fullMax + 1)
     for (let members = sizes.fullMax + 1; members > sizes.fullAtOnce; members--) {
-      expect(replicaSets.isPartial).toBe(true)
+      expect(membership.mode.isPartial).toBe(true)
       setMember(`n${members}`, 'left')
-      replicaSets.takeRingChanged(START_MS)
+      membership.updateMode(START_MS)
     }
-    expect(replicaSets.isPartial).toBe(false)
+    expect(membership.mode.isPartial).toBe(false)
   })
 
   it('ends half a minute after a deployment of 8 nodes, so that a new node has the same mode', () => {
-    const { replicaSets, setMember } = nodeOf(9)
+    const { membership, setMember } = nodeOf(9)
     setMember('n9', 'left')
     const modes = [29_000, 30_000].map((afterMs) => {
-      replicaSets.takeRingChanged(START_MS + afterMs)
-      return replicaSets.isPartial
+      membership.updateMode(START_MS + afterMs)
+      return membership.mode.isPartial
     })
     expect(modes).toEqual([true, false])
   })
 
   it('ends when 16 nodes get their first rule in local mode', () => {
     let hasLocalMode = false
-    const { replicaSets } = nodeOf(16, 'auto', () => hasLocalMode)
-    expect(replicaSets.isPartial).toBe(true)
+    const { membership } = nodeOf(16, 'auto', () => hasLocalMode)
+    expect(membership.mode.isPartial).toBe(true)
     hasLocalMode = true
-    replicaSets.takeRingChanged(START_MS + 10)
-    expect(replicaSets.isPartial).toBe(false)
+    membership.updateMode(START_MS + 10)
+    expect(membership.mode.isPartial).toBe(false)
   })
 
   it('can be disabled, or start above a fixed number', () => {
-    expect(nodeOf(40, 'all').replicaSets.isPartial).toBe(false)
-    expect([4, 5, 6].map((size) => nodeOf(size, 5).replicaSets.isPartial)).toEqual([
+    expect(nodeOf(40, 'all').membership.mode.isPartial).toBe(false)
+    expect([4, 5, 6].map((size) => nodeOf(size, 5).membership.mode.isPartial)).toEqual([
       false,
       false,
       true,
@@ -75,24 +70,24 @@ describe('partial replication', () => {
   })
 
   it('continues until the nodes that leave have handed over', () => {
-    const { replicaSets, membership } = nodeOf(12)
+    const { membership } = nodeOf(12)
     for (let index = 3; index <= 12; index++)
-      membership.merge(memberRecord(`n${index}`, 'left'), START_MS)
-    replicaSets.takeRingChanged(START_MS)
-    expect([membership.placement.members.length, replicaSets.isPartial]).toEqual([2, true])
+      membership.mergeRecord(memberRecord(`n${index}`, 'left'), START_MS)
+    membership.updateMode(START_MS)
+    expect([membership.placement.members.length, membership.mode.isPartial]).toEqual([2, true])
   })
 
   it('continues on the small side of a split', () => {
-    const { replicaSets, membership, setMember } = nodeOf(12)
+    const { membership, setMember } = nodeOf(12)
     for (let index = 5; index <= 12; index++) {
       membership.onLinkDown(`n${index}` as NodeId, START_MS)
-      membership.merge(memberRecord(`n${index}`, 'dead'), START_MS)
+      membership.mergeRecord(memberRecord(`n${index}`, 'dead'), START_MS)
     }
-    replicaSets.takeRingChanged(START_MS)
-    expect([membership.placement.members.length, replicaSets.isPartial]).toEqual([4, true])
+    membership.updateMode(START_MS)
+    expect([membership.placement.members.length, membership.mode.isPartial]).toEqual([4, true])
     for (let index = 5; index <= 12; index++) setMember(`n${index}`, 'left')
-    replicaSets.takeRingChanged(START_MS)
-    expect(replicaSets.isPartial).toBe(false)
+    membership.updateMode(START_MS)
+    expect(membership.mode.isPartial).toBe(false)
   })
 })
 
@@ -178,7 +173,7 @@ describe.each([5, 20])('a change of a ring of %i members', (members) => {
   it('is reported when a member restarts, even if nobody saw it die', () => {
     const { replicaSets, membership } = nodeOf(members)
     replicaSets.takeRingChanged(START_MS + SETTLE_MS)
-    membership.merge(memberRecord('n2', 'active', { incarnation: 2 }), START_MS + 10_000)
+    membership.mergeRecord(memberRecord('n2', 'active', { incarnation: 2 }), START_MS + 10_000)
     expect(replicaSets.takeRingChanged(START_MS + 10_000 + SETTLE_MS)).toBe(true)
   })
 })

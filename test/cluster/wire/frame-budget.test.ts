@@ -207,7 +207,7 @@ const largest: readonly Message[] = [
     incarnation: INTEGER_MAX,
     sentMs: INTEGER_MAX,
     view: WORD_MAX,
-    isReceiverUnheard: true,
+    needsSignOfLife: true,
     gossipSequence: INTEGER_MAX,
     contacts: Array(2 * MEMBERS_MAX).fill(WORD_MAX),
   },

@@ -104,7 +104,7 @@ function judgeOwnFields(message: Message, found: Findings): void {
     case 'heartbeat':
       found.whole(message.incarnation, 'incarnation')
       found.whole(message.sentMs, 'sentMs')
-      found.must(typeof message.isReceiverUnheard === 'boolean', 'isMissed')
+      found.must(typeof message.needsSignOfLife === 'boolean', 'isMissed')
       found.whole(message.gossipSequence, 'told')
       found.list(message.weightReport?.tables ?? [], 'held tables', WEIGHT_TABLES_MAX)
       break

@@ -304,7 +304,7 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     incarnation: whole,
     sentMs: whole,
     view: word,
-    isReceiverUnheard: fc.boolean(),
+    needsSignOfLife: fc.boolean(),
     gossipSequence: whole,
     weightReport: fc.option(report, { nil: undefined }),
     contacts: fc.option(
