@@ -1,7 +1,7 @@
 import type { MergeResult } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryWrite } from './entries/entry.ts'
-import type { Evidence } from './membership/absence.ts'
+import type { Evidence } from './membership/evidence/evidence.ts'
 import type { MemberState, TraceContext, Verdict } from './message.ts'
 
 /**

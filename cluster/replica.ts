@@ -6,20 +6,19 @@ import { pushedCounts } from './anti-entropy/push.ts'
 import { EntryReplication } from './entries/entry-replication.ts'
 import { GossipSchedule } from './gossip/gossip-schedule.ts'
 import { Gossiper } from './gossip/gossiper.ts'
+import { Heartbeats } from './gossip/heartbeats.ts'
 import { HandOver } from './hand-over/hand-over.ts'
 import { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
 import { KeyFetch } from './hand-over/key-fetch.ts'
 import { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import { ClockOffsets } from './membership/clock-offsets.ts'
-import { ClosedLinks } from './membership/closed-links.ts'
 import { ClusterMode, type CopiesWanted } from './membership/cluster-mode.ts'
-import { Heartbeats } from './membership/heartbeats.ts'
+import { EvidenceSources } from './membership/evidence/evidence-sources.ts'
 import { JoinBarrier } from './membership/join-barrier.ts'
 import { Membership } from './membership/membership.ts'
 import { MembershipSync } from './membership/membership-sync.ts'
 import { PeerMetadataTable } from './membership/peer-metadata.ts'
 import { SeedContact, type SeedContactOptions } from './membership/seed-contact.ts'
-import { SeedListings } from './membership/seed-listings.ts'
 import type { MemberRecord, Message, NodeDescription } from './message.ts'
 import { MessageHandler } from './message-handler.ts'
 import { type Effects, Outbox } from './outbox.ts'
@@ -44,6 +43,7 @@ import {
 } from './routing/request-router.ts'
 import { type Decider, RouteSelector } from './routing/route-selector.ts'
 import { ROUTINE, TickSchedule } from './tick-schedule.ts'
+import type { LinkChange } from './transport.ts'
 
 export interface ReplicaDependencies {
   readonly state: ReplicatedState
@@ -83,12 +83,6 @@ export interface ReplicaOptions extends SeedContactOptions {
   readonly description?: NodeDescription
 }
 
-/** A change of the link to a peer, as the transport reports it. */
-export type LinkChange =
-  | { readonly type: 'link-up'; readonly protocolVersion: number }
-  | { readonly type: 'link-down'; readonly isClosedByPeer?: boolean | undefined }
-  | { readonly type: 'connection-refused' }
-
 /**
  * The cluster side of one node: it creates the components and connects them. It does no I/O.
  *
@@ -112,10 +106,9 @@ export class Replica {
   readonly #handOverReceiver: HandOverReceiver
   readonly #keyFetch: KeyFetch
   readonly #awaitedKeys: AwaitedKeys
-  readonly seedListings: SeedListings
+  readonly evidenceSources: EvidenceSources
   readonly lostCopies: LostCopies
   readonly #displacedKeys: DisplacedKeys
-  readonly #closedLinks: ClosedLinks
   readonly #state: ReplicatedState
   readonly #gossipIntervalMs: number
   readonly #outbox = new Outbox()
@@ -160,10 +153,7 @@ export class Replica {
     this.regions = new Regions(membership, this.peerMetadata)
     this.weightTables = new PartitionWeightTables(membership, outbox)
     this.#membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs)
-    this.#closedLinks = new ClosedLinks(membership)
-    this.seedListings = new SeedListings(membership, (ids, atMs) =>
-      this.#membershipSync.announce(ids, atMs),
-    )
+    this.evidenceSources = new EvidenceSources(membership, this.#membershipSync)
     this.lostCopies = new LostCopies(membership, this.replicaSets)
     this.#heartbeats = new Heartbeats(membership, this.weightTables, outbox, random)
     this.#joinBarrier = new JoinBarrier(
@@ -278,7 +268,6 @@ export class Replica {
       this.clockOffsets,
       this.membership,
       this.replicaSets.zones,
-      this.#closedLinks,
       this.lostCopies,
       this.handOver,
       this.#joinBarrier,
@@ -386,15 +375,9 @@ export class Replica {
     this.#detectStall(nowMs)
     switch (message.type) {
       case 'link-up':
-        this.peerMetadata.setProtocolVersion(from, message.protocolVersion)
-        this.#onLinkUp(from, nowMs)
-        break
       case 'link-down':
-        if (message.isClosedByPeer) this.#closedLinks.onClosedByPeer(from, nowMs)
-        this.#onLinkDown(from, nowMs)
-        break
       case 'connection-refused':
-        this.membership.onConnectionRefused(from, nowMs)
+        this.#onLinkChange(from, message, nowMs)
         break
       default:
         this.#messageHandler.handle(from, message, nowMs)
@@ -411,7 +394,7 @@ export class Replica {
       this.#forget(id)
       this.#outbox.emit({ type: 'member_forgotten', id })
     }
-    this.#closedLinks.tick(nowMs)
+    this.evidenceSources.tick(nowMs)
     this.lostCopies.tick(nowMs)
     this.#membershipSync.tick(nowMs)
     this.membership.updateMode(nowMs)
@@ -508,7 +491,14 @@ export class Replica {
     return this.membership.linkedPeers().filter((peer) => this.membership.placement.has(peer))
   }
 
-  #onLinkUp(peer: NodeId, nowMs: number): void {
+  #onLinkChange(peer: NodeId, change: LinkChange, nowMs: number): void {
+    this.evidenceSources.onLinkChange(peer, change, nowMs)
+    if (change.type === 'link-up') this.#onLinkUp(peer, change.protocolVersion, nowMs)
+    else if (change.type === 'link-down') this.#onLinkDown(peer, nowMs)
+  }
+
+  #onLinkUp(peer: NodeId, protocolVersion: number, nowMs: number): void {
+    this.peerMetadata.setProtocolVersion(peer, protocolVersion)
     this.#outbox.emit({ type: 'link', peer, up: true })
     for (const observer of this.#peerObservers) observer.onLinkUp?.(peer, nowMs)
   }

@@ -92,6 +92,12 @@ export interface TransportListener {
   isSilent?(peer: NodeId): boolean | undefined
 }
 
+/** A change of the link to a peer, as the transport reports it. */
+export type LinkChange =
+  | { readonly type: 'link-up'; readonly protocolVersion: number }
+  | { readonly type: 'link-down'; readonly isClosedByPeer?: boolean | undefined }
+  | { readonly type: 'connection-refused' }
+
 /** Who is behind the addresses of a seed's name. */
 export interface SeedListing {
   readonly name: string

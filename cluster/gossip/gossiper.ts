@@ -1,11 +1,11 @@
 import { type Counts, NO_COUNTS } from '../../crdt/counts.ts'
-import type { Heartbeats } from '../membership/heartbeats.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { GossipMessage, MemberRecord } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import { FRAME_RUMOURS_MAX } from '../resource-limits.ts'
 import type { ReplicaSets } from '../ring/replica-sets.ts'
 import type { GossipSchedule } from './gossip-schedule.ts'
+import type { Heartbeats } from './heartbeats.ts'
 
 /** Sends this node's gossip frames, which contain both rumours and counts. */
 export class Gossiper {

@@ -1,15 +1,6 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { Vote } from '../partition/votes.ts'
-
-/**
- * Signs that the process of a silent member has ended. Their order is on the wire.
- *
- * - `refused`: its host refuses connections to its port.
- * - `closed`: it has closed its links, and has not come back.
- * - `unlisted`: its address has left the name of the seeds.
- */
-export const EVIDENCE_KINDS = ['refused', 'closed', 'unlisted'] as const
-export type Evidence = (typeof EVIDENCE_KINDS)[number]
+import type { Evidence } from './evidence/evidence.ts'
+import type { Vote } from './votes.ts'
 
 /** What a node knows about a member that is suspect or dead. */
 export interface Absence {

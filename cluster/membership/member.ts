@@ -1,5 +1,5 @@
 import { isGone, type MemberRecord, type MemberState } from '../message.ts'
-import type { Evidence } from './absence.ts'
+import type { Evidence } from './evidence/evidence.ts'
 import { isRingState } from './member-record.ts'
 
 /** The facts that this node knows about a member. `standingOf` says what they mean. */

@@ -1,7 +1,6 @@
 import { type Actor, type NodeId, startOfIncarnation, withId } from '../../crdt/node-id.ts'
 import type { ClusterEvent } from '../event.ts'
 import { type ContactList, isGone, type MemberRecord, type MemberState } from '../message.ts'
-import type { Votes } from '../partition/votes.ts'
 import {
   CLOCK_AHEAD_MS_MAX,
   CONNECTION_REFUSED_DOUBT_MS,
@@ -12,14 +11,16 @@ import {
 } from '../resource-limits.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
 import type { Ring } from '../ring/ring.ts'
-import type { Absence, Evidence } from './absence.ts'
+import type { Absence } from './absence.ts'
 import { ClusterMode } from './cluster-mode.ts'
+import { EVIDENCE, type Evidence } from './evidence/evidence.ts'
 import { FailureDetector } from './failure-detector.ts'
 import { applyRecord, isSignOfLife, type Member, newMember, type Transition } from './member.ts'
 import { isAccusation, isNewerRecord, isRingState } from './member-record.ts'
 import { Roster } from './roster.ts'
 import { RumourQueue } from './rumour-queue.ts'
 import { type Standing, standingEndMs, standingOf } from './standing.ts'
+import type { Votes } from './votes.ts'
 
 export interface MembershipOptions {
   /** How long this node remembers a member that has left or died. */
@@ -121,7 +122,8 @@ export class Membership {
   /** The state for operators. A dead member that its platform has removed has left. */
   shownState(id: NodeId): MemberState | undefined {
     const member = this.#members.get(id)
-    return member?.evidence.includes('unlisted') ? 'left' : member?.record.state
+    const isRemoved = member?.evidence.some((kind) => EVIDENCE[kind].isRemoval)
+    return isRemoved ? 'left' : member?.record.state
   }
 
   /** Whether the process of this actor is a member that has neither left nor died. */
@@ -225,8 +227,7 @@ export class Membership {
   #onContact(member: Member, nowMs: number): void {
     const { id } = member.record
     if (member.record.state === 'active') return
-    // Frames may still be under way when a host refuses a connection. Other evidence comes later.
-    member.evidence = member.evidence.filter((kind) => kind === 'refused')
+    member.evidence = member.evidence.filter((kind) => EVIDENCE[kind].survivesContact)
     // Contact ends only this node's own suspicion. Other nodes need a refutation.
     if (member.record.state === 'suspect' && this.#links.has(id))
       this.#setState(member, 'active', nowMs)

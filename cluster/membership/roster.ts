@@ -1,8 +1,8 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import { Votes } from '../partition/votes.ts'
 import { Ring } from '../ring/ring.ts'
 import type { ClusterMode } from './cluster-mode.ts'
 import { STANDINGS, type Standing } from './standing.ts'
+import { Votes } from './votes.ts'
 
 /**
  * The standing of each member, and all that follows from the table `STANDINGS`: the ring, the votes,

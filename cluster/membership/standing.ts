@@ -1,6 +1,6 @@
-import type { Attendance } from '../partition/votes.ts'
 import { FIRST_LINK_GRACE_MS } from '../resource-limits.ts'
 import type { Member } from './member.ts'
+import type { Attendance } from './votes.ts'
 
 interface Consequences {
   /** Whether the member owns keys. */

@@ -1,10 +1,10 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
+import { isMajority, VOTE_PRECISION } from '../membership/votes.ts'
 import { isGone } from '../message.ts'
 import { ZONE_HOLD_MS } from '../resource-limits.ts'
 import { Zones } from '../ring/zones.ts'
 import type { PartitionShare, PartitionWeights, ReachableMembers } from './partition-policy.ts'
-import { isMajority, VOTE_PRECISION } from './votes.ts'
 import type { PartitionWeightTables } from './weight-tables.ts'
 
 /**

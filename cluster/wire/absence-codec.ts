@@ -1,5 +1,6 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import { type Absence, EVIDENCE_KINDS } from '../membership/absence.ts'
+import type { Absence } from '../membership/absence.ts'
+import { EVIDENCE_KINDS } from '../membership/evidence/evidence.ts'
 import { NODE_ID_BYTES_MAX } from '../resource-limits.ts'
 import type { FrameReader } from './frame-reader.ts'
 

@@ -2,10 +2,9 @@ import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Action } from '../../cluster/message.ts'
-import type { LinkChange } from '../../cluster/replica.ts'
 import { HAND_OVER_MS_MAX, TICK_MS } from '../../cluster/resource-limits.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
-import type { Transport } from '../../cluster/transport.ts'
+import type { LinkChange, Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { RESET_RULE } from '../core/limiter/adjustments/settlement.ts'
 import type {
@@ -113,7 +112,8 @@ export class Driver implements LimiterBackend {
         this.#onLinkChange(peer, { type: 'link-up', protocolVersion }),
       onLinkDown: (peer, isClosedByPeer) =>
         this.#onLinkChange(peer, { type: 'link-down', isClosedByPeer }),
-      onSeedListing: (listing) => this.core.replica.seedListings.onListing(listing, this.timeMs()),
+      onSeedListing: (listing) =>
+        this.core.replica.evidenceSources.onListing(listing, this.timeMs()),
       onConnectionRefused: (peer) => this.#onLinkChange(peer, { type: 'connection-refused' }),
       needsBroadcasts: () => this.core.replica.replicaSets.needsBroadcasts,
       isSilent: (peer) => {

@@ -40,14 +40,14 @@ export const FLEETS: readonly Defect[] = [
   defect(
     'closed-links-ignored',
     'a killed pod counts as possibly alive',
-    'cluster/replica.ts',
-    'if (message.isClosedByPeer)',
+    'cluster/membership/evidence/evidence-sources.ts',
+    'if (change.isClosedByPeer)',
     'if (false)',
   ),
   defect(
     'any-dns-answer-counts',
     'members behind a split count as ended when they have successors',
-    'cluster/membership/seed-listings.ts',
+    'cluster/membership/evidence/seed-listings.ts',
     'isFresh && (reachesAll || !unreachable.has(id))',
     'true',
   ),

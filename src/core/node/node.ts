@@ -3,7 +3,7 @@ import type { Action, ForwardedDecision, Message, TraceContext } from '../../../
 import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/outbox.ts'
 import type { Random } from '../../../cluster/random.ts'
 import type { ReplicaDependencies } from '../../../cluster/replica.ts'
-import { type LinkChange, Replica } from '../../../cluster/replica.ts'
+import { Replica } from '../../../cluster/replica.ts'
 import {
   CLOCK_AHEAD_MS_MAX,
   COUNT_NUMBERS_MAX,
@@ -18,6 +18,7 @@ import {
   NO_TRIED_NODES,
 } from '../../../cluster/routing/in-flight-check.ts'
 import { movedDecision } from '../../../cluster/routing/request-router.ts'
+import type { LinkChange } from '../../../cluster/transport.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type {
   Answer,

@@ -1,4 +1,5 @@
 import type { ClusterEvent } from '../../../cluster/event.ts'
+import { EVIDENCE } from '../../../cluster/membership/evidence/evidence.ts'
 import { type CopiedEvent, mergeCopies } from './copied-events.ts'
 import {
   describe,
@@ -100,8 +101,8 @@ export class Timeline {
   }
 
   onClusterEvent(event: ClusterEvent, nowMs: number): void {
-    const isUnlisted = event.type === 'member_ended' && event.evidence === 'unlisted'
-    if (isUnlisted && this.#states.has(event.id))
+    const isRemoved = event.type === 'member_ended' && EVIDENCE[event.evidence].isRemoval
+    if (isRemoved && this.#states.has(event.id))
       this.add({ type: 'removed', id: event.id, name: event.name }, nowMs)
     // A new node learns of members that have failed before its start.
     if (event.type !== 'member' || event.isHearsay) return

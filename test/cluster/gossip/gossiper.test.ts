@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { GossipSchedule } from '../../../cluster/gossip/gossip-schedule.ts'
 import { Gossiper } from '../../../cluster/gossip/gossiper.ts'
-import { Heartbeats } from '../../../cluster/membership/heartbeats.ts'
+import { Heartbeats } from '../../../cluster/gossip/heartbeats.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { PartitionWeightTables } from '../../../cluster/partition/weight-tables.ts'
 import { seededRandom } from '../../../cluster/random.ts'

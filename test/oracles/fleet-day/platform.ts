@@ -82,13 +82,13 @@ export class Platform {
     const world = this.#world
     const { isAlive, node, nowMs } = world.host(id)
     if (!isAlive) return
-    const { membership, seedListings } = node.replica
+    const { membership, evidenceSources } = node.replica
     const answer = this.#answer(id)
     const nodes = answer.filter((other) => membership.record(other) !== undefined)
     const unknown = answer.filter((other) => !nodes.includes(other))
     for (const other of unknown) world.network.host(id)?.addPeer(other, [memoryAddress(other)])
     const listing = { name: 'pods', nodes, silentAddresses: unknown.length }
-    const isUrgent = answer.length > 0 && seedListings.onListing(listing, nowMs)
+    const isUrgent = answer.length > 0 && evidenceSources.onListing(listing, nowMs)
     world.scheduleAt(world.nowMs + (isUrgent ? RECHECK_MS : LOOKUP_MS), () => this.#lookUp(id))
   }
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Heartbeats } from '../../../cluster/membership/heartbeats.ts'
+import { Heartbeats } from '../../../cluster/gossip/heartbeats.ts'
 import type { HeartbeatMessage } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { PartitionWeightTables } from '../../../cluster/partition/weight-tables.ts'
@@ -7,7 +7,7 @@ import { seededRandom } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord, n2, n3 } from '../../support/core/nodes.ts'
 import { settledCluster } from '../../support/core/virtual-cluster.ts'
-import { NOW_MS, tableOf } from './member-table.ts'
+import { NOW_MS, tableOf } from '../membership/member-table.ts'
 
 const HEARTBEAT: HeartbeatMessage = {
   type: 'heartbeat',

@@ -1,7 +1,7 @@
-import { type NodeId, startOfIncarnation } from '../../crdt/node-id.ts'
-import { DNS_STALE_MS, UNLISTED_ANSWERS } from '../resource-limits.ts'
-import type { SeedListing } from '../transport.ts'
-import type { Membership } from './membership.ts'
+import { type NodeId, startOfIncarnation } from '../../../crdt/node-id.ts'
+import { DNS_STALE_MS, UNLISTED_ANSWERS } from '../../resource-limits.ts'
+import type { SeedListing } from '../../transport.ts'
+import type { Membership } from '../membership.ts'
 
 interface Name {
   /** The members that it has listed, and how many answers in a row have shown that each is gone. */

@@ -1,6 +1,6 @@
-import type { NodeId } from '../../crdt/node-id.ts'
-import { CLOSED_LINK_DOUBT_MS, PARTITION_HOLD_MS } from '../resource-limits.ts'
-import type { Membership } from './membership.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import { CLOSED_LINK_DOUBT_MS, PARTITION_HOLD_MS } from '../../resource-limits.ts'
+import type { Membership } from '../membership.ts'
 
 /**
  * Finds pods that were killed. Their system closes their links, and then their address disappears, so

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type Attendance, Votes } from '../../../cluster/partition/votes.ts'
+import { type Attendance, Votes } from '../../../cluster/membership/votes.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 
 /** One side of a split. Members are numbered from 0. */

@@ -1,12 +1,12 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import { GossipLossDetector } from '../gossip/gossip-loss-detector.ts'
+import type { Membership } from '../membership/membership.ts'
 import { type Heartbeat, type HeartbeatMessage, isGone } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import type { PartitionWeightTables } from '../partition/weight-tables.ts'
 import type { Random } from '../random.ts'
 import { HEARTBEAT_TIMEOUT_INTERVALS } from '../resource-limits.ts'
+import { GossipLossDetector } from './gossip-loss-detector.ts'
 import { HeartbeatTargets } from './heartbeat-targets.ts'
-import type { Membership } from './membership.ts'
 
 /** State of the link to a peer. Updated in place with every heartbeat. */
 interface PeerContact {

@@ -1,0 +1,37 @@
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { LinkChange, SeedListing } from '../../transport.ts'
+import type { Membership } from '../membership.ts'
+import type { MembershipSync } from '../membership-sync.ts'
+import { ClosedLinks } from './closed-links.ts'
+import { SeedListings } from './seed-listings.ts'
+
+/**
+ * Passes what the transport observes to the source of each kind of `EVIDENCE`. A source reports its
+ * findings with `Membership.addEvidence`.
+ */
+export class EvidenceSources {
+  readonly #membership: Membership
+  readonly #closedLinks: ClosedLinks
+  readonly #seedListings: SeedListings
+
+  constructor(membership: Membership, sync: Pick<MembershipSync, 'announce'>) {
+    this.#membership = membership
+    this.#closedLinks = new ClosedLinks(membership)
+    this.#seedListings = new SeedListings(membership, (ids, nowMs) => sync.announce(ids, nowMs))
+  }
+
+  onLinkChange(peer: NodeId, change: LinkChange, nowMs: number): void {
+    if (change.type === 'connection-refused') this.#membership.onConnectionRefused(peer, nowMs)
+    else if (change.type === 'link-up') this.#closedLinks.onLinkUp(peer)
+    else if (change.isClosedByPeer) this.#closedLinks.onClosedByPeer(peer, nowMs)
+  }
+
+  /** Returns whether the name should be looked up again soon. */
+  onListing(listing: SeedListing, nowMs: number): boolean {
+    return this.#seedListings.onListing(listing, nowMs)
+  }
+
+  tick(nowMs: number): void {
+    this.#closedLinks.tick(nowMs)
+  }
+}
