@@ -166,6 +166,7 @@ export default defineConfig(({ mode }) => {
   ]
   return {
     test: {
+      globalSetup: ['test/support/run-folder.ts'],
       sequence: { sequencer: LongFilesFirst },
       projects: projects.map((test) => ({ plugins, test: { ...test, env } })),
     },

@@ -1,9 +1,9 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { CACHE } from '../../../bench/harness/go-program.ts'
 
 const CONDA_PACKAGES = [
   'kubernetes-server=1.34',
@@ -43,7 +43,7 @@ export async function installPrograms(): Promise<string | undefined> {
   // They start services, so the test does not install them.
   if (absent.length > 0) return `run: apt-get install ${absent.map(([name]) => name).join(' ')}`
   if (CONDA_PROGRAMS.every((program) => pathOf(program) !== '')) return undefined
-  const prefix = join(tmpdir(), 'weir-kubernetes-1.34')
+  const prefix = join(CACHE, 'kubernetes-1.34')
   const complete = join(prefix, 'complete')
   if (!existsSync(complete)) {
     if (pathOf('micromamba') === '') return 'micromamba is missing, which installs Kubernetes'

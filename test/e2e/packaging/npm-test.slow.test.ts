@@ -1,8 +1,10 @@
 import { spawnSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
 import { afterEach, expect, test } from 'vitest'
 import { PlantedTree, type Sources } from '../../guards/planted-tree.ts'
 import { readSource, SMALLEST_SOURCES } from '../../support/installation/smallest-sources.ts'
 import { example, lineOf } from '../../support/manual/page-examples.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 
 // `npm test` itself: whatever goes wrong shows in its last line and in its exit code.
 
@@ -13,6 +15,7 @@ const CONFIGURATION = [
   'support/compiled-sources',
   'support/fixed-seed',
   'support/patience',
+  'support/run-folder',
 ]
 const tests = Object.fromEntries(
   CONFIGURATION.map((name) => [`test/${name}.ts`, readSource(`test/${name}.ts`)]),
@@ -53,6 +56,19 @@ test('waits for root', ({ skip }) => skip('not root'))`
   expect(lines.join('\n')).toMatch(/ s {2}test\/good\.test\.ts\ntotal time: .* budget of 3 min$/m)
   expect(lines.join('\n')).not.toContain('installing')
   expect(status).toBe(0)
+})
+
+test('a run leaves nothing in the temporary directory', () => {
+  const untidy = `import { mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+${vitest}
+test('forgets a folder', () => expect(mkdtempSync(tmpdir().concat('/left-'))).toContain('left-'))`
+  const { folder } = folderOfTest()
+  const variables = [`TMPDIR=${folder}`, 'NODE_DISABLE_COMPILE_CACHE=1']
+  const command = ['env', ...variables, process.execPath, 'scripts/test.mjs']
+  const { lines } = runInTree({ 'test/untidy.test.ts': untidy }, command)
+  expect(lines.at(-1), lines.join('\n')).toBe('1 passed, 0 failed')
+  expect(readdirSync(folder)).toEqual([])
 })
 
 test('a failing test, a file that does not load, a hook and a lint error each count as a failure', () => {

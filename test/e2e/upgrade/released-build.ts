@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { CACHE } from '../../../bench/harness/go-program.ts'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 
 /** The commits of the releases. */
@@ -60,12 +60,13 @@ export function releasedFile(release: Release, path: string): string {
 
 /** Outside the work tree, whose tools would check these files too. */
 function cacheFolder(release: Release): string {
-  return join(tmpdir(), `weir-release-${COMMITS[release]}`)
+  return join(CACHE, `weir-release-${COMMITS[release]}`)
 }
 
 /** The folder gets its name when it is complete: an interrupted build is never used. */
 function build(release: Release, folder: string): void {
   console.error(`building release ${release} ...`)
+  mkdirSync(CACHE, { recursive: true })
   const unfinished = mkdtempSync(`${folder}-`)
   try {
     const archive = join(unfinished, 'release.tar')
