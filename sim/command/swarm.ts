@@ -8,7 +8,13 @@ import { type JudgedShare, sumShares } from '../checkers/judged-shares.ts'
 import type { Violation } from '../checkers/oracle.ts'
 import { COVERAGE_POINTS, type CoverageCounts, sumCoverage } from '../engine/coverage.ts'
 import { errorMessage } from '../report/write-error.ts'
-import { type DrawOptions, drawExperiment, safetyMsIn } from '../swarm/draw-experiment.ts'
+import {
+  type DrawOptions,
+  drawExperiment,
+  drawLargeSize,
+  MIXED_EVERY,
+  safetyMsIn,
+} from '../swarm/draw-experiment.ts'
 import { type Regression, regressionName } from '../swarm/regression.ts'
 import type { CommandContext } from './context.ts'
 import { formatCount, formatTokens } from './output/format-number.ts'
@@ -46,7 +52,8 @@ export async function runSwarm(
   const pool = new WorkerPool(context.threads)
   const progress = new ProgressReporter(context.screen, () => pool.inProgress)
   try {
-    const repeat = (row: RunRow) => swarmCommand(context.caller, row.seed, options)
+    const repeat = (row: RunRow) =>
+      swarmCommand(context.caller, row.seed, sizeOf(row.seed, options))
     const onRow = (row: RunRow) => {
       progress.add(row)
       if (row.violations.length === 0) return
@@ -79,6 +86,16 @@ export async function runSwarm(
   }
 }
 
+/**
+ * Without `--nodes`, four seeds have the default size, the next four a large cluster, and so on. Each
+ * group has all kinds of experiments. Groups count from the first seed, so a single seed has the default.
+ */
+export function sizeOf(seed: number, options: SwarmSize & { readonly seed: number }): SwarmSize {
+  const group = Math.floor((seed - options.seed) / MIXED_EVERY)
+  if (options.nodes !== undefined || group % 2 === 0) return options
+  return { ...options, nodes: drawLargeSize(seed) }
+}
+
 export function drawOptionsOf({ nodes, seconds, regions }: SwarmSize): DrawOptions {
   const safetyMs = seconds === undefined ? undefined : safetyMsIn(seconds * 1_000)
   return { nodes, safetyMs, regions }
@@ -86,12 +103,13 @@ export function drawOptionsOf({ nodes, seconds, regions }: SwarmSize): DrawOptio
 
 /** Returns rows in order of seeds. */
 async function runSeeds(
-  { seed, seeds, minutes, ...size }: SwarmCommandOptions,
+  options: SwarmCommandOptions,
   { threads }: CommandContext,
   pool: WorkerPool,
   progress: ProgressReporter,
   onRow: (row: RunRow) => void,
 ): Promise<RunRow[]> {
+  const { seed, seeds, minutes } = options
   const untilMs = minutes === undefined ? Number.POSITIVE_INFINITY : minutes * 60_000
   const seedsMax = minutes === undefined ? seeds : Number.POSITIVE_INFINITY
   progress.setCompletedShare(() => Math.max(progress.done / seedsMax, progress.elapsedMs / untilMs))
@@ -103,7 +121,7 @@ async function runSeeds(
       const row = await pool.run({
         type: 'swarm',
         seed: seed + index,
-        options: drawOptionsOf(size),
+        options: drawOptionsOf(sizeOf(seed + index, options)),
       })
       rows[index] = row
       onRow(row)
@@ -121,7 +139,7 @@ async function shrinkAndSave(
   { terminal, caller }: CommandContext,
   pool: WorkerPool,
 ): Promise<void> {
-  const drawOptions = drawOptionsOf(options)
+  const draw = (seed: number) => drawExperiment(seed, drawOptionsOf(sizeOf(seed, options)))
   const failuresByKind = new Map<string, { readonly row: RunRow; readonly violated: Violation }>()
   for (const row of rows) {
     for (const violated of row.violations) {
@@ -133,7 +151,7 @@ async function shrinkAndSave(
   if (failures.length === 0) return
   terminal.printError(`shrinking ${failures.length === 1 ? 'the failure' : 'the failures'} …`)
   const jobs = failures.map(({ row, violated }) =>
-    pool.run({ type: 'shrink', experiment: drawExperiment(row.seed, drawOptions), violated }),
+    pool.run({ type: 'shrink', experiment: draw(row.seed), violated }),
   )
   for (const job of jobs) {
     const { experiment, violated } = await job

@@ -41,7 +41,7 @@ const DEFAULT_NODES = 5
 /** Recorded runs and tests rely on the first seeds, so these draw only rules, load and faults. */
 const RECORDED_SEEDS = 100
 /** Every fourth seed mixes many faults and features. The others draw one saturated key. */
-const MIXED_EVERY = 4
+export const MIXED_EVERY = 4
 const RUN_MS = 60_000
 const DEFAULT_SAFETY_MS = safetyMsIn(RUN_MS)
 /**
@@ -73,6 +73,11 @@ const FEATURE_DRAWS: readonly ((experiment: Experiment) => Experiment)[] = [
   withRollouts,
   withRuleChanges,
 ]
+
+/** A number of nodes that use the protocol of large clusters. With 9, one node less is a small one. */
+export function drawLargeSize(seed: number): number {
+  return pick([9, 9, 10, 12], mixedStream(seed, 'draw size'))
+}
 
 /** The fault phase of a run that takes this long. */
 export function safetyMsIn(runMs: number): number {
