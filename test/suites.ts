@@ -8,10 +8,6 @@ type Suite = 'quick' | 'slow' | 'nightly' | 'release'
 /** A suite also runs files of other suites, if their imports show that it gives them other cases. */
 const OTHER_CASES: Readonly<Partial<Record<string, { of: readonly Suite[]; imports: RegExp }>>> = {
   slow: { of: ['quick'], imports: /\/quick-sample\.ts'$/m },
-  nightly: {
-    of: ['quick', 'slow'],
-    imports: /('fast-check|\/(lattice-laws|property-runs)\.ts)'$/m,
-  },
   release: { of: ['nightly'], imports: /\/nightly-sample\.ts'$/m },
 }
 

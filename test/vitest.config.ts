@@ -27,7 +27,7 @@ const PATIENT = [
   'alerts',
   'ordinary-events',
   'first-steps',
-  'virtual-time',
+  'npm-search',
   'sim-examples',
   'rollouts',
   'missing-node',
@@ -101,6 +101,7 @@ export default defineConfig(({ mode }) => {
   const plugins = process.env.DIST_IS_FRESH === undefined ? [] : [compiledSources]
   // Projects do not inherit the mode.
   const env = { TEST_SUITE: mode }
+  const setupFiles = ['test/support/fixed-seed.ts']
   const patient = {
     testTimeout: 3 * PATIENCE_MS,
     hookTimeout: 5 * PATIENCE_MS,
@@ -134,7 +135,6 @@ export default defineConfig(({ mode }) => {
       exclude: [...E2E, ...ALONE, RELEASE, ...excluded],
       // Modules are loaded once for each worker, not once for each file.
       isolate: false,
-      setupFiles: ['nightly', 'all'].includes(mode) ? [] : ['test/support/fixed-seed.ts'],
     },
     {
       ...patient,
@@ -168,7 +168,7 @@ export default defineConfig(({ mode }) => {
     test: {
       globalSetup: ['test/support/run-folder.ts'],
       sequence: { sequencer: LongFilesFirst },
-      projects: projects.map((test) => ({ plugins, test: { ...test, env } })),
+      projects: projects.map((test) => ({ plugins, test: { ...test, env, setupFiles } })),
     },
   }
 })

@@ -20,7 +20,7 @@ test('loads the other entries', () => {
 test.each([{}, { count: 'successful' }])('limits with %j', async (options) => {
   jest.useFakeTimers()
   const client = createClient({ url: process.env.WEIR_URL, onFailure: 'closed' })
-  const key = \`\${Math.random()}\`
+  const key = require('node:crypto').randomUUID()
   const limit = rateLimit({ client, rule: 'api', key: () => key, ...options })
   const app = express().use(limit).get('/', (_, response) => response.send('hello'))
   const statuses = []

@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto'
 import { createServer } from 'node:net'
 
 /**
@@ -15,7 +16,7 @@ export async function freePorts(count: number): Promise<number[]> {
   // Long runs need more ports than there are. The early ones are in use by then, or free for good.
   if (given.size + count > (LAST - FIRST) / 2) given.clear()
   while (ports.length < count) {
-    const port = FIRST + Math.floor(Math.random() * (LAST - FIRST))
+    const port = randomInt(FIRST, LAST)
     if (given.has(port)) continue
     given.add(port)
     if (await isFree(port)) ports.push(port)

@@ -1,7 +1,8 @@
 import { setTimeout as after } from 'node:timers/promises'
-import { parentPort, workerData } from 'node:worker_threads'
+import { parentPort, threadId, workerData } from 'node:worker_threads'
 import type { Pool } from 'undici'
 import type { Answer } from '../../src/core/limiter/check.ts'
+import { seededFractions } from '../support/seeded-fractions.ts'
 import { type CheckRecord, nowMs, type Question } from './check-record.ts'
 import type { LoadPlan, Logged } from './load.ts'
 import { poolTo } from './node-client.ts'
@@ -55,12 +56,14 @@ function order(): number[] {
   return [...rotated].sort((a, b) => Number(isAvoided(a)) - Number(isAvoided(b)))
 }
 
+const random = seededFractions(threadId)
+
 async function check(): Promise<CheckRecord> {
   const wantedMs = nowMs()
   asked += 1
   // Some checks weigh more than others.
   const cost = asked % 10 === 0 ? 3 : 1
-  const name = keys === 1 ? key : `${key}-${Math.floor(Math.random() * keys)}`
+  const name = keys === 1 ? key : `${key}-${Math.floor(random() * keys)}`
   const body = JSON.stringify({ rule, key: name, cost })
   const unanswered: Question[] = []
   for (;;) {
@@ -85,7 +88,7 @@ function write(seen: CheckRecord): void {
 }
 
 async function client(): Promise<void> {
-  let turnMs = nowMs() + Math.random() * paceMs
+  let turnMs = nowMs() + random() * paceMs
   while (running) {
     const waitMs = turnMs - nowMs()
     if (waitMs > 0) await after(waitMs)

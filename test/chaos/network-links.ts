@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 
 /** Why network namespaces cannot be used; undefined if they can. */
 export function missingNetworkTools(): string | undefined {
@@ -26,7 +27,7 @@ const SUBNETS = {
  * with the namespaces.
  */
 export class NetworkLinks {
-  readonly #prefix = `weir-${process.pid}-${Math.random().toString(36).slice(2, 6)}`
+  readonly #prefix = `weir-${process.pid}-${randomUUID().slice(0, 4)}`
   readonly #names: readonly string[]
   readonly #families: readonly IpFamily[]
   readonly #made: string[] = []

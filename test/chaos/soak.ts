@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto'
 import { setTimeout as after } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { parseArgumentsOrPrintUsage } from '../../bench/harness/parse-arguments.ts'
@@ -109,7 +110,7 @@ async function soak(minutes: number, say: Say): Promise<Soaked> {
 async function turns(cluster: ChaosCluster, endMs: number, tell: (outcome: Outcome) => void) {
   const faults = FAULTS.filter(({ on, name }) => on === 'loopback' && !TOO_MUCH.includes(name))
   for (let turnMs = performance.now(); turnMs < endMs; turnMs += TURN_MS) {
-    const fault = faults[Math.floor(Math.random() * faults.length)]
+    const fault = faults[randomInt(faults.length)]
     if (fault !== undefined) tell(await inject(fault, cluster, SPARE))
     turnMs = Math.max(turnMs, performance.now() - TURN_MS)
     await after(Math.max(0, turnMs + TURN_MS - performance.now()))

@@ -45,7 +45,7 @@ test('several rules are an error at a node of release 0.3.0', async ({ skip }) =
 })
 
 describe('the storage for limits, beside its memory storage', () => {
-  const seed = process.env.MODEL_SEED ?? '1'
+  const seed = process.env.SEARCH_SEED ?? '1'
   const RULES = {
     version: 1,
     rules: [{ name: 'limits', limits: 'unlimited', limits_from_request: true }],

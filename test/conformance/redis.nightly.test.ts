@@ -59,13 +59,11 @@ async function expectSameReplies(lines: readonly string[]): Promise<void> {
   expect(own, JSON.stringify(lines)).toEqual(theirs)
 }
 
-const SEED = Number(process.env.SEED ?? 1)
-
 test.skipIf(found !== true)('reads typed words alike', async () => {
   const parts = ['"', "'", '\\', ' ', '\t', 'x', 'n', 'a', '4', 'F', '\\x41', "\\'", '\xe0', '\xa0']
   const words = fc.array(fc.constantFrom(...parts), { maxLength: 12 }).map((all) => all.join(''))
   const property = fc.asyncProperty(words, (typed) => expectSameReplies([`ECHO ${typed}`]))
-  await fc.assert(property, { seed: SEED, numRuns: 3_000 })
+  await fc.assert(property, { numRuns: 3_000 })
 })
 
 const COMMANDS = [
@@ -79,5 +77,5 @@ const COMMANDS = [
 test.skipIf(found !== true)('answers commands about the connection alike', async () => {
   const commands = fc.array(fc.constantFrom(...COMMANDS), { minLength: 1, maxLength: 12 })
   const property = fc.asyncProperty(commands, expectSameReplies)
-  await fc.assert(property, { seed: SEED, numRuns: 3_000 })
+  await fc.assert(property, { numRuns: 3_000 })
 })

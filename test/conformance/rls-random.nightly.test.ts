@@ -3,6 +3,7 @@ import { envoyRateLimit } from '../../bench/peers/gateway/rate-limit-services.ts
 import { type Random, seededRandom } from '../../cluster/random.ts'
 import type { DescriptorShape } from '../../src/rules/envoy/config-schema.ts'
 import { EnvoyRateLimit } from '../support/envoy/envoy-ratelimit.ts'
+import { PROPERTY_SEED } from '../support/property-runs.ts'
 import { RlsWorld } from './rls-world.ts'
 
 // Weir must answer random calls for random configurations like envoyproxy/ratelimit. Each
@@ -88,7 +89,7 @@ function toRecorded({ overallCode, statuses }: Record<string, unknown>): object 
 const found = envoyRateLimit.find()
 
 test.skipIf(found !== true).each(DOMAINS)('answers calls for %i domains alike', async (count) => {
-  const random = seededRandom(Number(process.env.SEED ?? 1))
+  const random = seededRandom(PROPERTY_SEED)
   const domains = Array.from({ length: count }, (_, index) => {
     return { domain: `d${index}`, descriptors: randomDescriptors(random, 3) }
   })

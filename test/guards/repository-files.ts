@@ -5,7 +5,7 @@ import type { TreeFile } from './tidy-rules.ts'
 
 const NOT_OURS = new Set(['node_modules', '.venv'])
 /** Commands write these into the root. Deeper folders with such names have sources. */
-const WRITTEN = new Set(['dist', 'coverage', 'release', 'report', '.git', '.weir'])
+const WRITTEN = new Set(['dist', 'coverage', 'failures', 'release', 'report', '.git', '.weir'])
 const TEXT = /\.(ts|mjs|js|json|ya?ml|md|sh|lua|grit|toml|conf|cfg)$|(^|\/)[^.]+$|(^|\/)\.\w+$/
 
 /** The text files in a folder of the repository, at any depth. The root is `''`. */

@@ -48,6 +48,19 @@ export function forbiddenWords(files: readonly TreeFile[]): string[] {
   )
 }
 
+/** Tests whose cases differ from run to run. The guards are exempt, because they plant such code. */
+export function unseededTests(files: readonly TreeFile[]): string[] {
+  const chance = /Math\.random|(seed\w*\s*[=:]|seededRandom\()[^,]*(Date|performance)\.now/i
+  const fix = 'use a fixed seed, as with seededFractions; for a unique name or port, node:crypto'
+  return files
+    .filter(({ path }) => /^test\/(?!guards\/)/.test(path) && CODE.test(path))
+    .flatMap(({ path, text }) =>
+      text
+        .split('\n')
+        .flatMap((line, at) => (chance.test(line) ? `${path}:${at + 1}: ${fix}` : [])),
+    )
+}
+
 /** Source files in `folders` that no entry point and no test reaches by its imports. */
 export function deadFiles(
   files: readonly TreeFile[],

@@ -9,6 +9,7 @@ import {
   longFiles,
   mapMistakes,
   type TreeFile,
+  unseededTests,
   vagueNames,
 } from './tidy-rules.ts'
 
@@ -36,6 +37,8 @@ describe('the repository', () => {
   test('has no mark of unfinished work and no trace of a machine', () => {
     expect(forbiddenWords(files)).toEqual([])
   })
+
+  test('has no test without a fixed seed', () => expect(unseededTests(files)).toEqual([]))
 
   test('has no dead file', () => {
     expect(deadFiles(files, ['src', 'crdt', 'cluster', 'sim', 'ui'], ENTRIES)).toEqual([])
@@ -68,6 +71,11 @@ describe('a planted violation is seen', () => {
     ['a machine path', `read('${'/ho'}me/someone/x')`],
     ['a registry host', `"https://${'registry.npm'}js.org/x"`],
   ])('%s', (_, text) => expect(forbiddenWords([file('src/x.ts', text)])).toHaveLength(1))
+
+  test.each(['pick(Math.random)', 'const FIRST_SEED = Date.now() % 9', 'seededRandom(Date.now())'])(
+    'a test with %s',
+    (text) => expect(unseededTests([file('test/x.test.ts', text)])).toHaveLength(1),
+  )
 
   test('a file that only dead files import', () => {
     const tree = [

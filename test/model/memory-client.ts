@@ -74,7 +74,8 @@ export class MemoryClient implements Client {
 
   constructor(rules: readonly RuleDefinition[], seed: number) {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
-    const book = parseRulesValue({ version: 1, rules: [...new Set(rules)] })
+    const byName = new Map(rules.map((rule) => [rule.name, rule]))
+    const book = parseRulesValue({ version: 1, rules: [...byName.values()] })
     this.#node = new MemoryNode(book, { keysMax: 100 })
     this.#node.nowMs = START_MS + ((seed * 7_919_317) % YEAR_MS)
     this.#random = seededRandom(seed)

@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest'
-import { expectNoDifference } from './new-seeds.ts'
+import { PROPERTY_SEED } from '../support/property-runs.ts'
+import { playRandomSequences } from './random-sequences.ts'
 import { startNodes } from './real-nodes.ts'
 import { oneKeySequence } from './sequence.ts'
 import { severalKeysSequence } from './several-keys-sequence.ts'
 
-// These sequences test sockets and forwarding. `virtual-time.nightly.test.ts` plays many more.
+// These sequences test sockets and forwarding. `npm run search` plays many more in virtual time.
 
 const TIMEOUT_MS = 20 * 60_000
 
@@ -18,15 +19,16 @@ test.each([
   { ...SEVERAL_KEYS, count: 3, sequences: 80, parallel: 8 },
 ])(
   'real nodes answer as the documentation says: $keys on $count',
-  async ({ keys, count, ...run }) => {
+  async ({ keys: _, count, ...run }) => {
     const nodes = await startNodes(count)
     try {
-      const { degraded, coverage } = await expectNoDifference(`${keys} on ${count} node(s)`, {
+      const { failures, coverage } = await playRandomSequences({
         ...run,
         nodes,
+        firstSeed: PROPERTY_SEED,
       })
-      // Else the answers of too few sequences were compared.
-      expect(degraded).toBeLessThan(run.sequences / 2)
+      expect(failures.join('\n\n')).toBe('')
+      // A sequence ends at its first late answer, so a slow machine compares fewer answers.
       expect(coverage.requests).toBeGreaterThan(run.sequences)
     } finally {
       await nodes.stop()

@@ -6,7 +6,7 @@ import { type RealNodes, startNodes } from './real-nodes.ts'
 import { oneKeySequence } from './sequence.ts'
 import { severalKeysSequence } from './several-keys-sequence.ts'
 
-// Always the same seeds. `random-sequences.nightly.test.ts` plays new ones.
+// Always the same seeds. `npm run search` plays new ones.
 
 let nodes: RealNodes
 beforeAll(async () => {

@@ -57,7 +57,11 @@ let plays = 0
 
 /** Compares the answers with the exact model of the documentation. */
 export function playRandomSequences({ nodes, draw, ...run }: RunOptions): Promise<RunResult> {
-  const model: Model<Sequence> = {
+  return playModel(documentationModel(nodes, draw), run)
+}
+
+export function documentationModel(nodes: Nodes, draw: RunOptions['draw']): Model<Sequence> {
+  return {
     draw: (random) => draw(random, nodes.count),
     play(sequence, seed) {
       plays += 1
@@ -67,7 +71,6 @@ export function playRandomSequences({ nodes, draw, ...run }: RunOptions): Promis
     simplify: withSmallerSteps,
     hasOneKey: false,
   }
-  return playModel(model, run)
 }
 
 export async function playModel<Played extends HasSteps>(

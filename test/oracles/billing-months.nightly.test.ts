@@ -1,8 +1,8 @@
 import { test } from 'vitest'
 import { expectExactMonths } from './billing-months/play.ts'
-import { newSeeds, TIMEOUT_MS } from './run-oracle.ts'
+import { TIMEOUT_MS } from './run-oracle.ts'
 
-const { firstSeed: seed } = newSeeds(1)
+const seed = 1
 
 test(
   'three months of 1,000 customers add up on nodes that are replaced every day, and each mail is sent once',

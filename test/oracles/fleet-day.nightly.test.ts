@@ -1,15 +1,18 @@
 import { expect, test } from 'vitest'
 import { playDay } from './fleet-day/day.ts'
-import { newSeeds, TIMEOUT_MS } from './run-oracle.ts'
+import { TIMEOUT_MS } from './run-oracle.ts'
 
-const { firstSeed, sequences } = newSeeds(12)
-const seeds = Array.from({ length: sequences }, (_, index) => firstSeed + index)
-
-test.each(seeds)(
-  'customers notice nothing of a day of up to 60 pods: MODEL_SEED=%i',
+test.each([1, 2, 3, 4])(
+  'customers notice nothing of day %i of up to 60 pods',
   (seed) => {
     const { steps, violations } = playDay(seed, 60)
     expect(violations, steps.join('; ')).toEqual([])
   },
   TIMEOUT_MS,
 )
+
+test('no summary contains a pod that has replaced another one behind a split', () => {
+  const { steps, violations, hasSummaries } = playDay(90_200_067, 60)
+  expect(steps.join('; ')).toContain('blue-green to 7; blue-green to 7; heal; deploy to 14')
+  expect({ violations, hasSummaries }).toEqual({ violations: [], hasSummaries: true })
+}, 240_000)

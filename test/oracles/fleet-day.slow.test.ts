@@ -15,9 +15,3 @@ test('a pod that joins 7 others just after a deployment fetches the keys of leav
   expect(steps.slice(-2)).toEqual(['deploy to 7', 'in to 2'])
   expect(violations).toEqual([])
 }, 120_000)
-
-test('no summary contains a pod that has replaced another one behind a split', () => {
-  const { steps, violations, hasSummaries } = playDay(90_200_067, 60)
-  expect(steps.join('; ')).toContain('blue-green to 7; blue-green to 7; heal; deploy to 14')
-  expect({ violations, hasSummaries }).toEqual({ violations: [], hasSummaries: true })
-}, 240_000)

@@ -5,7 +5,7 @@ import { runExperiments } from './experiments.ts'
 import { playSequences } from './sequences.ts'
 import { PairTable } from './table.ts'
 
-// `npm run pairs` runs this file. It always has the same seeds: `ledger.nightly.test.ts` plays new ones.
+// `npm run pairs` runs this file. It always has the same seeds: `npm run search` plays new ones.
 
 const FIRST_EXPERIMENT = 100_001
 const EXPERIMENTS = 8

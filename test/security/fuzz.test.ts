@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { propertyRuns } from '../support/property-runs.ts'
+import { PROPERTY_SEED, propertyRuns } from '../support/property-runs.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { MUTATIONS_MAX, mutated } from './fuzz/mutation.ts'
 import { corpus, keep, search, TARGETS } from './fuzz/search.ts'
@@ -21,7 +21,7 @@ test('what failed once does not fail again', async () => {
 
 describe('inputs that are almost right', () => {
   test.each(TARGETS)('do not fail: $name', async (target) => {
-    expect(await search(target, 1, propertyRuns(1_500))).toBeUndefined()
+    expect(await search(target, PROPERTY_SEED, propertyRuns(1_500))).toBeUndefined()
   })
 })
 

@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import { PROPERTY_SEED } from './property-runs.ts'
 
-// Property tests get the same cases in every run. The nightly suite runs them with new seeds.
-fc.configureGlobal({ seed: 1 })
+// Without a seed, fast-check takes one from the clock.
+fc.configureGlobal({ seed: PROPERTY_SEED })

@@ -1,7 +1,11 @@
-/** Whether the nightly suite runs, alone or with all others. */
-export const isNightly = ['nightly', 'all'].includes(process.env.TEST_SUITE ?? '')
+// Property tests have the same cases in each run of a suite. `npm run search` sets the variable, and
+// gets new cases, and more of them.
 
-/** Reduces the runs of a property in the short suite. The nightly suite makes all of them. */
-export function propertyRuns(nightly: number): number {
-  return isNightly ? nightly : Math.ceil(nightly / 10)
+export const isSearch = process.env.SEARCH_SEED !== undefined
+
+export const PROPERTY_SEED = Number(process.env.SEARCH_SEED ?? 1)
+
+/** The search makes all runs of a property, and the suites a tenth of them. */
+export function propertyRuns(all: number): number {
+  return isSearch ? all : Math.ceil(all / 10)
 }

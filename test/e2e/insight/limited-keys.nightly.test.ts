@@ -7,6 +7,7 @@ import { fetchJson } from '../../support/http/json-requests.ts'
 import { checkAll } from '../../support/limits/rollouts.ts'
 import { type RealNode, within } from '../../support/processes/real-node.ts'
 import { temporaryCluster } from '../../support/processes/test-clusters.ts'
+import { seededFractions } from '../../support/seeded-fractions.ts'
 
 const KEYS = 1_000_000
 const BATCHES = 600
@@ -19,11 +20,12 @@ rules:
     limits: [{ rate: ${LIMIT}/d, burst: ${LIMIT} }]
 `
 
+const random = seededFractions()
 const cluster = temporaryCluster(3, RULES)
 
 /** Keys by Zipf's law: the one of rank r has a share that is proportional to 1 / r. */
 function drawKeys(): string[] {
-  return Array.from({ length: BATCH_KEYS }, () => `user-${Math.floor(KEYS ** Math.random())}`)
+  return Array.from({ length: BATCH_KEYS }, () => `user-${Math.floor(KEYS ** random())}`)
 }
 
 test('the top keys of a skewed load of a million keys are those that were refused', async () => {

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -56,7 +57,7 @@ function drip({ socket }: { readonly socket: Socket }): void {
 }
 
 async function statusOf(url: string): Promise<number> {
-  const reply = await fetch(`${url}/v1/gate?rule=per-user&key=${Math.random()}`, {
+  const reply = await fetch(`${url}/v1/gate?rule=per-user&key=${randomUUID()}`, {
     headers: { connection: 'close' },
   })
   await reply.arrayBuffer()

@@ -15,6 +15,7 @@ const CONFIGURATION = [
   'support/compiled-sources',
   'support/fixed-seed',
   'support/patience',
+  'support/property-runs',
   'support/run-folder',
 ]
 const tests = Object.fromEntries(
@@ -119,7 +120,7 @@ test.each([
   ],
   [
     ['--mode', 'nightly'],
-    ['partly.nightly', 'random', 'timed.nightly'],
+    ['partly.nightly', 'timed.nightly'],
   ],
   [
     ['--mode', 'release'],

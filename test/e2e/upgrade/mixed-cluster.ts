@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { clusterOf, RealCluster, reachedMembers } from '../../support/processes/real-cluster.ts'
 import { endNode, isAlive, type RealNode, within } from '../../support/processes/real-node.ts'
@@ -151,7 +152,7 @@ export function complaintsOf(nodes: readonly Pick<RealNode, 'log'>[]): string[] 
  */
 function loopbackHost(): string {
   if (process.platform !== 'linux') return '127.0.0.1'
-  const part = () => 1 + Math.floor(Math.random() * 254)
+  const part = () => randomInt(1, 255)
   return `127.${part()}.${part()}.${part()}`
 }
 

@@ -3,6 +3,7 @@ import { KeySearch } from '../../../src/insight/keys/key-search.ts'
 import { RefusalHistory } from '../../../src/insight/keys/refusals/refusal-history.ts'
 import { TopKeys } from '../../../src/insight/keys/top/top-keys.ts'
 import { QueryNetwork } from '../../support/in-process/query-network.ts'
+import { seededFractions } from '../../support/seeded-fractions.ts'
 
 const REFUSAL = {
   time: '2026-12-21T09:00:00.000Z',
@@ -19,7 +20,7 @@ function search({ showsKeys = true, remote = [] as unknown } = {}): KeySearch {
   const history = new RefusalHistory(0)
   history.add({ ...REFUSAL, key: 'ann 10.0.0.1/32' })
   history.add({ ...REFUSAL, rule: 'other', key: 'ann' })
-  const topKeys = new TopKeys(Math.random)
+  const topKeys = new TopKeys(seededFractions())
   const answer = { rule: 'login', allowed: true, reason: 'under_limit' } as const
   for (const key of ['Joanna', 'bob']) topKeys.add(key, 1, { ...REFUSAL, ...answer })
   const network = new QueryNetwork()

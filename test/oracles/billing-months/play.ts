@@ -7,7 +7,7 @@ import { planRules, skipTo } from '../../support/in-process/plans.ts'
 import { Application, type Order } from './application.ts'
 import { COMMON_TIMES, Customer, TIME_ZONE, TRAFFIC_HOUR } from './customer.ts'
 
-interface Months {
+export interface Months {
   readonly seed: number
   readonly nodes: number
   readonly customers: number
@@ -27,15 +27,14 @@ const DIFFERENCES_SHOWN = 5
 
 /** Fails unless the cluster answers as the sums say and each mail is sent once. Prints what was compared. */
 export async function expectExactMonths(months: Months): Promise<void> {
-  const { differences, mails, summary } = await playMonths(months)
+  const { wrong, mails, summary } = await playMonths(months)
   process.stdout.write(`${summary}\n`)
-  expect(differences.slice(0, DIFFERENCES_SHOWN)).toEqual([])
-  expect(mails.sent.toSorted()).toEqual([...new Set(mails.due)].sort())
+  expect(wrong).toEqual([])
   expect(mails.sent.length).toBeGreaterThan(0)
 }
 
 /** Plays whole days, until one of them has a difference. */
-async function playMonths({ seed, nodes, customers, firstDay, days }: Months) {
+export async function playMonths({ seed, nodes, customers, firstDay, days }: Months) {
   const rows = ROWS_PER_CUSTOMER * customers
   const cluster = await MemoryCluster.startWithRoom(nodes, planRules(TIME_ZONE), rows, seed)
   const first = Temporal.PlainDate.from(firstDay)
@@ -53,12 +52,21 @@ async function playMonths({ seed, nodes, customers, firstDay, days }: Months) {
     cluster.stop()
   }
   const summary =
-    `billing months: MODEL_SEED=${seed}, ${played} days of ${customers} customers on ${nodes} nodes, ` +
+    `billing months: seed ${seed}, ${played} days of ${customers} customers on ${nodes} nodes, ` +
     `${played * nodes} nodes replaced, ${business.upgrades} upgrades, ` +
     `${business.renewals} renewals checked ${BEFORE_RENEWAL_MS} ms before and at their time; ` +
     `compared ${compared.admitted} admitted and ${compared.refused} refused checks and ${compared.read} reads: ` +
     `${differences.length} differences, ${mails.sent.length} mails sent of ${mails.due.length} due`
-  return { differences, mails, summary }
+  const wrong = [...differences, ...wrongMails(mails)].slice(0, DIFFERENCES_SHOWN)
+  return { wrong, mails, summary }
+}
+
+function wrongMails({ sent, due }: Application['mails']): string[] {
+  return [...new Set([...sent, ...due])].flatMap((mail) => {
+    const times = sent.filter((other) => other === mail).length
+    const right = due.includes(mail) ? 1 : 0
+    return times === right ? [] : `the mail ${mail} is sent ${times} times, not ${right}`
+  })
 }
 
 class Business {

@@ -4,9 +4,12 @@ import { play } from './play.ts'
 import { drawSequence, type Sequence, VARIANTS, type Variant } from './sequence.ts'
 
 /** Random sequences that must have the same answers in two ways of writing or running them. */
-export function equalRunsModel(variants: readonly Variant[] = VARIANTS): Model<Sequence> {
+export function equalRunsModel(
+  variants: readonly Variant[] = VARIANTS,
+  size?: number,
+): Model<Sequence> {
   return {
-    draw: (random, seed) => drawSequence(random, variants[seed % variants.length] as Variant),
+    draw: (random, seed) => drawSequence(random, variants[seed % variants.length] as Variant, size),
     play,
     describe: ({ steps, ...setup }) => describe(setup),
     simplify(sequence) {

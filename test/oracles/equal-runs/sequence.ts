@@ -55,10 +55,10 @@ const COST_MAX = 40
 const STEPS = 20
 
 /** Unlike those of the sum oracle, these sequences have two limits, permits, debts and refills. */
-export function drawSequence(random: Random, variant: Variant): Sequence {
+export function drawSequence(random: Random, variant: Variant, size?: number): Sequence {
   const oneOf = <Item>(items: readonly Item[]) => items[random.nextInt(items.length)] as Item
   const isRestart = variant.includes('restart')
-  const nodes = variant === 'rolling restart' ? 3 : oneOf([1, 3])
+  const nodes = size ?? (variant === 'rolling restart' ? 3 : oneOf([1, 3]))
   // A tier gives the key another owner, which decides a millisecond earlier or later. After a restart or
   // a change, "nodes know the times of earlier use only by slices".
   const hasEqualTimes = !isRestart && (variant !== 'one tier' || nodes === 1)

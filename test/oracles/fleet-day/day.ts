@@ -21,6 +21,8 @@ export interface PlayedDay {
   readonly violations: readonly Violation[]
   /** Whether counts of former pods have become summaries. */
   readonly hasSummaries: boolean
+  /** The most pods that were ready at the start or after a step. */
+  readonly mostPods: number
 }
 
 /** Plays a random day of a fleet: pods with new identities come and go, fail, and are split. */
@@ -70,15 +72,17 @@ class Day {
       this.#split,
     ]
     world.runFor(4_000)
+    let mostPods = ready.length
     for (let step = 0; step < STEPS && this.#violations.length === 0; step++) {
       ;(ready.length < 5 ? this.#change : this.#pick(kinds)).call(this)
+      mostPods = Math.max(mostPods, ready.length)
       this.#expectExact()
       const difference = this.#accounts.findDifference()
       if (difference)
         this.#expect(false, difference.isLost ? 'overshoot' : 'refusals', difference.text)
     }
     const hasSummaries = ready.some((id) => world.host(id).node.limiter.actors.hasSummaries)
-    return { steps: this.#steps, violations: this.#violations.slice(0, 1), hasSummaries }
+    return { steps: this.#steps, violations: this.#violations.slice(0, 1), hasSummaries, mostPods }
   }
 
   /** An orderly change. The next step may begin before, during or after the compaction. */

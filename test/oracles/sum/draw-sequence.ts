@@ -37,7 +37,7 @@ export interface Choices {
 
 /** Above this size, local mode has owners. */
 const FULL_COPIES_NODES_MAX = 16
-const SMALL_CLUSTERS = [1, 2, 2, 3, 3, 3, 3, 3, 4, 5]
+export const SMALL_CLUSTERS = [1, 2, 2, 3, 3, 3, 3, 3, 4, 5]
 
 export const ALL_CHOICES: Choices = {
   rules: [...(Object.keys(RULES) as RuleKind[]), 'apart'],

@@ -1,16 +1,14 @@
 import { describe, test } from 'vitest'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
 import { expectWithinBound } from './expect-within-bound.ts'
-import { tonight } from './tonight.ts'
 
 /** Larger clusters take minutes each: `npm run sim -- all` runs them, and more seeds. */
 const NODES_MAX = 26
-const NIGHTS = 2
 
 const scenarios = SCENARIOS.filter(({ setting }) => setting.nodes <= NODES_MAX)
 
 describe('every scenario keeps its bound and all invariants', () => {
-  test.each(tonight(scenarios, NIGHTS))('$name', (scenario) => {
+  test.each(scenarios)('$name', (scenario) => {
     expectWithinBound(scenario, 1)
   })
 })

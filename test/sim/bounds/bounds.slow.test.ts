@@ -3,7 +3,7 @@ import { findScenario } from '../../../sim/scenarios/all.ts'
 import { expectWithinBound } from './expect-within-bound.ts'
 
 // One scenario for each kind of fault, with a seed that shows a mistake in its protection. The
-// nightly suite runs all scenarios in turn, and `swarm.slow.test.ts` runs some others.
+// nightly suite runs all scenarios, and `swarm.slow.test.ts` runs some others.
 
 const RUNS: readonly (readonly [scenario: string, seed: number])[] = [
   // No fault, and limits of each kind.

@@ -3,13 +3,14 @@ import type { Experiment } from '../../../sim/engine/experiment.ts'
 import { keyNames } from '../../../sim/engine/workload/workload.ts'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { runsAllCases } from '../../support/nightly-sample.ts'
 import { expectWithinBound } from '../bounds/expect-within-bound.ts'
-import { tonight } from '../bounds/tonight.ts'
 
 // A key with limits of its own has the same bounds as one with equal limits of its rule.
 
 const NODES_MAX = 10
-const NIGHTS = 7
+/** The nightly suite runs one of so many scenarios, and the release tests run all. */
+const ONE_OF = 7
 const SCENARIO_TIMEOUT_MS = 300_000
 const ownerDecides = ({ local }: Rule): boolean => local !== true
 
@@ -37,7 +38,7 @@ function withIndividualLimits(experiment: Experiment): Experiment {
   }
 }
 
-test.each(tonight(chosen, NIGHTS))(
+test.each(chosen.filter((_, at) => runsAllCases || at % ONE_OF === 0))(
   '$name has its bound for keys with limits of their own',
   { timeout: SCENARIO_TIMEOUT_MS },
   (scenario) => {

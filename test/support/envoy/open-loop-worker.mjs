@@ -11,11 +11,12 @@ const BURST_MAX = 5
 const { url, users, requestsPerS } = workerData
 const pool = new Pool(url)
 let log = []
+let turn = 0
 /** One clock for all threads. */
 const now = () => performance.timeOrigin + performance.now()
 
 async function request() {
-  const user = users[Math.floor(Math.random() * users.length)]
+  const user = users[turn++ % users.length]
   const sentMs = now()
   const options = { method: 'GET', path: '/', headers: { 'x-user': user } }
   const { statusCode: status, headers, body } = await pool.request(options)

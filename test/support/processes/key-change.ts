@@ -5,9 +5,12 @@ import { expect, onTestFinished } from 'vitest'
 import { outputOf } from '../../cli/command-output.ts'
 import { fetchJson } from '../http/json-requests.ts'
 import { PATIENCE_MS } from '../patience.ts'
+import { seededFractions } from '../seeded-fractions.ts'
 import { checkAt } from './node-requests.ts'
 import { clusterOf, type RealCluster, reachedMembers } from './real-cluster.ts'
 import { endNode, type RealNode, within } from './real-node.ts'
+
+const random = seededFractions()
 
 // What must last while the key of a cluster of real processes changes.
 
@@ -109,7 +112,7 @@ export class Customers {
   }
 
   async #check(key: string, cost: number): Promise<void> {
-    const node = this.nodes[Math.floor(Math.random() * this.nodes.length)] as RealNode
+    const node = this.nodes[Math.floor(random() * this.nodes.length)] as RealNode
     try {
       const answer = await checkAt(node, { rule: 'quota', key, cost })
       if (answer.allowed) this.#count(key, cost)

@@ -3,6 +3,7 @@ import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
 import { WINDOW_MS, WINDOWS } from '../../../../src/insight/keys/top/recent-counts.ts'
 import { TopKeys } from '../../../../src/insight/keys/top/top-keys.ts'
 import type { RuleAnswer } from '../../../../src/rules/evaluation/rule-answer.ts'
+import { seededFractions } from '../../../support/seeded-fractions.ts'
 
 const refusal = (rule: string) => ({ rule, allowed: false, reason: 'over_limit' }) as RuleAnswer
 
@@ -12,7 +13,7 @@ function pass(topKeys: TopKeys, fromMs: number, toMs: number): void {
 }
 
 test('refusals are forgotten after five minutes', () => {
-  const topKeys = new TopKeys(Math.random)
+  const topKeys = new TopKeys(seededFractions())
   topKeys.add('old', 1, refusal('login'))
   pass(topKeys, 0, 2 * WINDOW_MS)
   topKeys.add('old', 1, refusal('login'))
@@ -29,7 +30,7 @@ test('refusals are forgotten after five minutes', () => {
 })
 
 test('a report fits into a message, also with many rules and the longest keys', () => {
-  const topKeys = new TopKeys(Math.random)
+  const topKeys = new TopKeys(seededFractions())
   for (let rule = 0; rule < 200; rule++) {
     for (let key = 0; key < 20; key++) {
       topKeys.add(`${key}`.padEnd(256, '\u0001'), 1, refusal(`rule-${rule}`))

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { USAGE_MB } from '../../../../src/base/options/assert-node-options.ts'
 import { TopKeys } from '../../../../src/insight/keys/top/top-keys.ts'
 import { UsageHistory } from '../../../../src/insight/keys/usage/usage-history.ts'
+import { seededFractions } from '../../../support/seeded-fractions.ts'
 
 const MINUTE_MS = 60_000
 const MINUTES = 30 * 24 * 60
@@ -22,7 +23,7 @@ test('30 days of a million keys take less than a third of the default size', asy
   const nameOf = (_rule: string, key: string) => key.padStart(NAME_LENGTH, '#')
   const log = pino({ level: 'silent' })
   const history = new UsageHistory({ folder, bytesMax: USAGE_MB * 1_000_000, nameOf, log })
-  const top = new TopKeys(Math.random, undefined, (...minute) => history.add(...minute))
+  const top = new TopKeys(seededFractions(), undefined, (...minute) => history.add(...minute))
   for (let minute = 0; minute < MINUTES; minute++) {
     const nowMs = START_MS + minute * MINUTE_MS
     top.tick(nowMs)

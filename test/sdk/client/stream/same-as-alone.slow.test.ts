@@ -10,7 +10,7 @@ import { openClient, startServers } from '../../../support/http/test-servers.ts'
 import { PATIENCE_MS } from '../../../support/patience.ts'
 import { usePatientTimers } from '../../../support/patient-clock.ts'
 import { makeLate } from '../../../support/processes/late-nodes.ts'
-import { isNightly } from '../../../support/property-runs.ts'
+import { isSearch } from '../../../support/property-runs.ts'
 
 // Two equal sets of nodes get the same checks. One gets them as a group on streams. The other gets each
 // check from a new client, as an HTTP request. Each check has its own key, so their order has no effect.
@@ -202,7 +202,7 @@ test.each(Object.entries(FAULTS))(
       seen += JSON.stringify(inGroup)
     })
     await fc.assert(property, {
-      numRuns: isNightly ? 20 : 6,
+      numRuns: isSearch ? 20 : 6,
       examples: [[EVERY_RULE]],
       endOnFailure: true,
     })

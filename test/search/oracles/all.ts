@@ -1,0 +1,16 @@
+import type { Oracle, OracleName } from '../oracle.ts'
+import { BILLING_MONTHS, FLEET_DAY } from './days.ts'
+import { PROPERTIES } from './properties.ts'
+import { EQUAL_RUNS, LEDGER, MODEL, SUM } from './sequences.ts'
+import { SWARM } from './swarm.ts'
+
+export const ORACLES: Readonly<Record<OracleName, Oracle>> = {
+  swarm: SWARM,
+  sum: SUM,
+  'equal-runs': EQUAL_RUNS,
+  ledger: LEDGER,
+  'billing-months': BILLING_MONTHS,
+  'fleet-day': FLEET_DAY,
+  model: MODEL,
+  properties: PROPERTIES,
+}

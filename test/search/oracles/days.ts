@@ -1,0 +1,53 @@
+import { Temporal } from 'temporal-polyfill'
+import { formatViolation } from '../../../sim/command/output/run-summary.ts'
+import { drawLargeSize } from '../../../sim/swarm/draw-experiment.ts'
+import { mixedRandom } from '../../model/random-sequences.ts'
+import { type Months, playMonths } from '../../oracles/billing-months/play.ts'
+import { playDay } from '../../oracles/fleet-day/day.ts'
+import { drawsLargeCluster, type Oracle, type Outcome } from '../oracle.ts'
+import { bySimplifying } from './attempt.ts'
+
+// These oracles draw each step while they play, and end at the first difference. So no single step can be
+// removed. A shorter experiment has the same seed with fewer nodes, customers or days.
+
+/** Four years, so that one has a 29 February. */
+const FIRST_DAYS = { from: Temporal.PlainDate.from('2027-01-29'), count: 1_461 }
+
+export const BILLING_MONTHS: Oracle<Months> = {
+  draw: (seed) => ({
+    seed,
+    customers: 124,
+    firstDay: `${FIRST_DAYS.from.add({ days: mixedRandom(seed).nextInt(FIRST_DAYS.count) })}`,
+    // Each node is replaced on each day, so a day of a large cluster takes much longer.
+    ...(drawsLargeCluster(seed) ? { nodes: drawLargeSize(seed), days: 2 } : { nodes: 3, days: 12 }),
+  }),
+  play: playBillingMonths,
+  shorten: bySimplifying(playBillingMonths, (months) =>
+    (['nodes', 'days', 'customers'] as const)
+      .filter((name) => months[name] > 1)
+      .map((name) => ({ ...months, [name]: Math.ceil(months[name] / 2) })),
+  ),
+}
+
+async function playBillingMonths(months: Months): Promise<Outcome> {
+  const { wrong, summary } = await playMonths(months)
+  return { wrong, steps: [summary], nodes: months.nodes }
+}
+
+interface Day {
+  readonly podsMax: number
+}
+
+/** A day draws its own size. Most have more than 8 pods at some time. */
+export const FLEET_DAY: Oracle<Day> = {
+  draw: () => ({ podsMax: 60 }),
+  play: playFleetDay,
+  shorten: bySimplifying(playFleetDay, (day) =>
+    [4, 6, 9, 12, 20, 30].filter((pods) => pods < day.podsMax).map((podsMax) => ({ podsMax })),
+  ),
+}
+
+function playFleetDay({ podsMax }: Day, seed: number): Outcome {
+  const { violations, steps, mostPods } = playDay(seed, podsMax)
+  return { wrong: violations.map(formatViolation), steps, nodes: mostPods }
+}
