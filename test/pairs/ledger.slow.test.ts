@@ -97,3 +97,15 @@ test('a former fallback counts the use between two splits at its real cost', asy
   expect(wrong).toEqual([])
   expect(lines.at(-1)).toContain('under_limit by local')
 })
+
+test('a check that a leaky bucket would delay too long is not in the usage', async () => {
+  const free = [...limits, { algorithm: 'leaky-bucket', rate: '120/30d', per: 'region' }] as const
+  const steps: Sequence['steps'] = [
+    { action: 'check', node: 0, cost: 9 },
+    { action: 'check', node: 0, cost: 4, isHeld: true, asksUsage: true },
+  ]
+  for (const properties of [{}, { mode: 'shadow' }] as const) {
+    const file = { properties, limits: { free, pro: limits }, other: limits }
+    expect.soft((await play({ key: 'key-152', file, steps }, 624_818_841)).wrong).toEqual([])
+  }
+})

@@ -338,17 +338,14 @@ function planRound(
 
 /**
  * A leaky bucket admits with a delay. That refuses a check which cannot wait so long, also if only its
- * other steps have a cost.
+ * other steps have a cost. The step still holds its tokens, until `settleTokens` gives them back.
  */
 function refuseLongDelays({ check, steps }: RuleSteps): void {
-  const { maxWaitMs, cost } = check.request
+  const { maxWaitMs } = check.request
   if (maxWaitMs === undefined) return
   for (const step of steps) {
     const excessMs = ((step.result as Answer | undefined)?.delayMs ?? 0) - maxWaitMs
-    if (excessMs <= 0) continue
-    const answer = step.result as Answer
-    const remaining = answer.remaining + (step.holdsTokens ? cost : 0)
-    step.result = refusalOf(answer, excessMs, { remaining })
+    if (excessMs > 0) step.result = refusalOf(step.result as Answer, excessMs)
   }
 }
 

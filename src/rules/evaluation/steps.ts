@@ -176,7 +176,6 @@ export class StepRunner {
     void this.backend.adjust('undo', { rule, key, cost, limits, ageMs, receipt: step.receipt })
     const answer = step.result as Answer
     const remaining = Math.min(answer.limit, answer.remaining + cost)
-    if (!answer.allowed) return
     step.result = Object.assign(
       {},
       withoutPermit(answer),
