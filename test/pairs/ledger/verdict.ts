@@ -1,3 +1,4 @@
+import { GOSSIP_INTERVAL_MS, PARTITION_HOLD_MS } from '../../../cluster/resource-limits.ts'
 import type { LimitUsage } from '../../../src/rules/evaluation/usage.ts'
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import { differenceOf } from '../../model/expected-answer.ts'
@@ -38,10 +39,6 @@ export interface Outcome {
 
 /** Allotments and quotas of nodes move within this time. */
 const PATIENCE_MS = 10_000
-/** Under `majority`, the larger side has the whole limit after this time. */
-const MAJORITY_AFTER_MS = 10_000
-/** The time counts from the last contact, which can be a heartbeat before the split. */
-const HEARTBEAT_MS = 500
 /** A split may end at any moment, so a side without a share asks for a retry within this time. */
 const SHARE_RETRY_MS = 2_000
 
@@ -157,7 +154,8 @@ export class Verdict {
   #weightOf({ rule, isOnlyPerRegion }: Account): number {
     const { side = 1, splitForMs = 0 } = this.#request
     const { on_partition: policy = 'majority' } = rule.properties
-    const mayHaveAll = side > 1 / 2 && splitForMs >= MAJORITY_AFTER_MS - HEARTBEAT_MS
+    // The hold counts from the last contact, which can be one heartbeat before the split.
+    const mayHaveAll = side > 1 / 2 && splitForMs >= PARTITION_HOLD_MS - GOSSIP_INTERVAL_MS
     if (policy === 'majority' && mayHaveAll && this.#outcome.allowed) return 1
     if (policy === 'open' || isOnlyPerRegion) return 1
     return policy === 'closed' ? Math.round(side) : side
