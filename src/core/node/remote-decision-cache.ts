@@ -7,6 +7,7 @@ import type { KeyHash } from '../limiter/key-hash.ts'
 import type { Rule } from '../limiter/policy.ts'
 import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
+import { isOnlyAllotted } from './allotments/held-allotment.ts'
 import { LeaseCache } from './lease-cache.ts'
 import type { ModifierSource } from './modifier-source.ts'
 
@@ -71,6 +72,7 @@ export class RemoteDecisionCache {
   addRefusal(check: RemoteCheck, refusal: Decision, askedMs: number, nowMs: number): void {
     if (refusal.type !== 'refused' || refusal.reason !== 'over_limit') return
     const { state, key, cost } = check
+    if (isOnlyAllotted(refusal, cost)) return
     if (askedMs <= this.#clearedMs || this.#refusals.isCreditedSince(key.lo, askedMs)) return
     const { limit, remaining, retryAfterMs, resetMs } = refusal
     const refusedUntilMs = askedMs + retryAfterMs

@@ -25,6 +25,7 @@ import { type CheckShedding, OVERLOADED_REJECTION } from './check-shedding.ts'
 import { EnvoyCalls } from './envoy-calls.ts'
 import { KeyResets } from './key-resets.ts'
 import { LastTiers } from './last-tiers.ts'
+import { withProvisionalRetries } from './provisional-refusals.ts'
 import { readUsage } from './read-usage.ts'
 import { RegionResets } from './region-resets.ts'
 import type { ReservationIds } from './reservation-ids.ts'
@@ -37,7 +38,6 @@ import {
   type UsedTokens,
 } from './reservations.ts'
 import { type CheckInput, isHeld, onlyResult, RuleEvaluator, subjectOf } from './rule-evaluator.ts'
-import { withSlotRetries } from './slot-retries.ts'
 import { WaitingRoom } from './waiting/waiting-room.ts'
 
 export type { RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
@@ -240,7 +240,10 @@ export class Checks {
       book,
       nodeName: driver.name,
       nowMs: () => driver.timeMs(),
-      backend: withSlotRetries(driver),
+      backend: withProvisionalRetries(
+        driver,
+        (counter) => driver.core.limiter.rule(counter)?.rule.regions === 'lease',
+      ),
       resets: this.#resets,
       validate: (request) => driver.core.validate(request),
       estimate: (request) => driver.core.estimate(request, driver.timeMs()),

@@ -160,6 +160,12 @@ export class MemoryCluster {
     }
   }
 
+  /** From now on, frames between this node and the others take so long. */
+  setLatency(index: number, latencyMs: number): void {
+    const link = this.#links.get(this.node(index).driver.name as NodeId) as Link
+    link.latencyMs = latencyMs
+  }
+
   /** Gives all nodes another rules file. Those without their index read it at their next start. */
   async reload(rules: object, indexes = [...this.nodes.keys()]): Promise<void> {
     this.#rules = rules
@@ -283,6 +289,7 @@ interface DataFiles {
 interface Link {
   readonly listener: TransportListener
   isCut: boolean
+  latencyMs?: number
 }
 
 type Links = Map<NodeId, Link>
@@ -291,7 +298,8 @@ function transportOf(self: NodeId, links: Links): Transport & { addresses: strin
   const send = (to: NodeId, frame: Uint8Array) => {
     if (links.get(self)?.isCut !== false || links.get(to)?.isCut !== false) return false
     const copy = Uint8Array.from(frame)
-    setTimeout(() => links.get(to)?.listener.onFrame(self, copy), LATENCY_MS)
+    const latencyMs = links.get(self)?.latencyMs ?? links.get(to)?.latencyMs ?? LATENCY_MS
+    setTimeout(() => links.get(to)?.listener.onFrame(self, copy), latencyMs)
     return true
   }
   return {

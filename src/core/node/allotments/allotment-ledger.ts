@@ -148,6 +148,12 @@ export class AllotmentLedger {
     for (const allotment of this.allotmentsOf(key, nowMs)) this.#recall(allotment, kind)
   }
 
+  /** The owner decides the key alone for as long as an allotment lasts. */
+  takeBack(key: KeyHash, nowMs: number): void {
+    const known = this.#keys.get(keyNumber(key))
+    if (known !== undefined) this.#keepWholeKey(known, ALLOTMENT_MS, nowMs)
+  }
+
   /** Takes the allotments back from the regions, and grants none for `forMs`. */
   #keepWholeKey(known: AllotmentsOfKey, forMs: number, nowMs: number): void {
     known.recalledUntilMs = Math.max(known.recalledUntilMs, nowMs + forMs)

@@ -33,6 +33,7 @@ import { sumOf } from './division.ts'
 import { type ChargedAction, EnvoyAdjustments } from './envoy-adjustments.ts'
 import { countsReports } from './envoy-allotment.ts'
 import {
+  ALLOTTED_RETRY_MS,
   type HeldAllotment,
   keyNumber,
   limitsIdOf,
@@ -224,11 +225,13 @@ export class Allotments implements AllotmentHandler {
 
     if (ledger.hasRoom(state, key, cost, share, nowMs)) return undefined
     // If the key itself is used up, its limits give the exact time for a retry. Otherwise the tokens
-    // are only allotted, and the next renewal may free some.
+    // are only allotted, and the node that was asked repeats the check in a moment.
     const { limit, remaining, resetMs } = decideWithShare(state, key, 0, share, nowMs)
     const isUsedUp = remaining < cost && share.limit.type !== 'share'
     if (isUsedUp) return decideWithShare(state, key, cost, share, nowMs)
-    return refusal({ limit, remaining, resetMs }, ALLOTMENT_RENEWAL_MS)
+    // Other checks bring their region a share. One that asks for the usage, for example, never does.
+    if (!isForRegion) ledger.takeBack(key, nowMs)
+    return refusal({ limit, remaining, resetMs }, ALLOTTED_RETRY_MS)
   }
 
   /**

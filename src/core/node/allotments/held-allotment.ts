@@ -4,6 +4,7 @@ import {
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../../cluster/resource-limits.ts'
+import type { Answer } from '../../limiter/check.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import { createRuleHasher, type KeyHash } from '../../limiter/key-hash.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
@@ -56,6 +57,18 @@ export function refusal(
     resetMs: Math.max(resetMs, retryAfterMs),
     retryAfterMs,
   }
+}
+
+/** The wait that the owner names if a key has the tokens of a check, but has allotted them. */
+export const ALLOTTED_RETRY_MS = ALLOTMENT_RENEWAL_MS
+
+/** Recognises that refusal by its numbers. It has no reason of its own, because reasons are public. */
+export function isOnlyAllotted(
+  { reason, remaining, retryAfterMs }: Pick<Answer, 'reason' | 'remaining' | 'retryAfterMs'>,
+  cost: number,
+): boolean {
+  const fits = cost > 0 && cost <= remaining
+  return fits && reason === 'over_limit' && retryAfterMs === ALLOTTED_RETRY_MS
 }
 
 /**
