@@ -428,8 +428,8 @@ export class KeyStore implements Buckets {
 
   #removePartitionMultiplier(key: number, nowMs: number): void {
     this.table.clearFlag(key, PARTITION_MULTIPLIED)
+    this.#memory.loweredLevels?.endShare(key, this.limits, this.partitionMultiplier(key))
     this.#memory.partitionShares.delete(key)
-    this.#memory.loweredLevels?.remove(key)
     for (let index = 0; index < this.limits.length; index++) {
       const counted = this.#countedLevel(key, index, nowMs)
       this.setLevel(key, index, Math.min(this.level(key, index, nowMs), counted), nowMs)

@@ -10,7 +10,7 @@ const LEVELS = 2
 
 /**
  * The levels of keys in their lowered buckets: see `lowered-limits.ts`. They exist only during an
- * adaptation, and only at the node that decides a key. The counts can replace them at any time.
+ * adaptation, and only at the node that decides a key. The counts can replace them up to the burst.
  */
 export class LoweredLevels {
   /** For each row: the percent (0 without levels), the time of the levels, one level per limit. */
@@ -72,6 +72,26 @@ export class LoweredLevels {
     const changed = level + Math.ceil(tokens * limit.tokenUnits * LOWERED_SCALE)
     const levelMax = Math.max(level, limit.debtUnitsMax * percent)
     this.setLevel(key, index, limits, Math.max(0, Math.min(changed, levelMax)), nowMs)
+  }
+
+  /**
+   * A split has ended in which each token cost `weight`. Usually the key then gets new levels from its
+   * counts. But those are at most full, so a key that is above a lowered burst keeps its levels, without
+   * the extra charge: a check of cost 20 at a burst of 3 is still paid off.
+   */
+  endShare(key: number, limits: readonly Limit[], weight: number): void {
+    const [percent, atMs] = [this.percent(key), this.timeMs(key)]
+    if (percent === 0) return
+    let isAboveBurst = false
+    const levels = limits.map((limit, index) => {
+      const full = Math.max(limit.tokenUnits * LOWERED_SCALE, limit.capacityUnits * percent)
+      const charged = this.level(key, index, limit, atMs)
+      const used = Math.floor(charged / weight)
+      isAboveBurst ||= used > full
+      return Math.max(used, Math.min(charged, full))
+    })
+    if (isAboveBurst) this.set(key, percent, levels, atMs)
+    else this.remove(key)
   }
 
   /** Whether any token of the key is in use. */
