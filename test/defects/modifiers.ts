@@ -122,7 +122,7 @@ export const MODIFIERS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/modifiers/slots.ts',
-        find: 'record.write(Math.max(record.lastMs, slotAt(limit, level, nowMs)), pace)',
+        find: 'record.write(lastMs, pace, isAboveBurst ? nowMs + refusal.retryAfterMs : lastMs)',
         replace: 'record.write(0, pace)',
       },
     ],

@@ -61,7 +61,10 @@ export class SlotRecord {
   readonly #time: RisingValue
   readonly #interval: RisingValue
   readonly #burst: RisingValue
-  /** The time of the last slot. 0 if there is none. */
+  /**
+   * When the bucket is back at its burst. 0 if there is no slot. This is the time of the last slot, unless
+   * its check costs more than a lowered burst: that starts at an empty bucket, and is paid off afterwards.
+   */
   readonly lastMs: number
   /** Undefined if there is no slot, or if only the time of the last one is known. */
   readonly pace: Pace | undefined
@@ -87,14 +90,22 @@ export class SlotRecord {
     return this.#time.writtenBy(SELF)
   }
 
+  /** No check waits beyond this time. */
+  get latestStartMs(): number {
+    return latestSlotMs(this.#slots, this.#key, this.#nowMs)
+  }
+
   /** False after thousands of changes within two minutes. */
   get canShorten(): boolean {
     return this.#time.canFall && this.#interval.canFall && this.#burst.canFall
   }
 
-  /** Records what this node's bucket contains. Without `pace`, the recorded one stays. */
-  write(lastMs: number, pace?: Pace): void {
-    const latestMs = Math.max(lastMs, latestSlotMs(this.#slots, this.#key, this.#nowMs))
+  /**
+   * Records what this node's bucket contains. Without `pace`, the recorded one stays. `startMs`: the time
+   * of a slot that has just been granted.
+   */
+  write(lastMs: number, pace?: Pace, startMs = 0): void {
+    const latestMs = Math.max(startMs, this.latestStartMs)
     writeLatestSlot(this.#slots, this.#key, SELF, latestMs, this.#nowMs)
     this.#time.write(SELF, lastMs)
     if (pace === undefined) return

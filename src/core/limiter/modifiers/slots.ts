@@ -77,7 +77,10 @@ export function applySlots(
       return Math.round(Math.max(0, tokens) * limit.tokenUnits * store.partitionMultiplier(row))
     }
     const waiting = (lastMs - nowMs) / granted.intervalMs
-    const byTime = unitsUntil(limit, lastMs, nowMs)
+    // A written bucket does not wait until a lowered one has paid off a check that has started.
+    const isRestored = isRaised && index < store.limits.length
+    const untilMs = isRestored ? Math.min(lastMs, record.latestStartMs) : lastMs
+    const byTime = unitsUntil(limit, untilMs, nowMs)
     const units = isRaised ? Math.min(unitsOf(granted.burst + waiting), byTime) : byTime
     // A written bucket has refilled the tokens of slots that still wait for a lowered one.
     const least = mayLackSlots ? units : Math.min(units, unitsOf(waiting))
@@ -145,7 +148,9 @@ export function reserveSlot(
   const [limit, level] = [meters.limits[last] as Limit, levels[last] as number]
   const record = new SlotRecord(slots, key, nowMs)
   const pace = paceWith(record, cost, paceOf(limit), nowMs)
-  record.write(Math.max(record.lastMs, slotAt(limit, level, nowMs)), pace)
+  const lastMs = Math.max(record.lastMs, slotAt(limit, level, nowMs))
+  const isAboveBurst = cost * limit.tokenUnits > limit.capacityUnits
+  record.write(lastMs, pace, isAboveBurst ? nowMs + refusal.retryAfterMs : lastMs)
   const resetMs = meters.timeToFreeMs(row, last, level, nowMs)
   return { type: 'allowed', limit: 0, remaining: 0, resetMs, delayMs: refusal.retryAfterMs }
 }
