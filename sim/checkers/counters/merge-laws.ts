@@ -41,7 +41,10 @@ function violatedLaw(context: OracleContext, key: ReferenceKey, turn: number): s
   }) as [Counts[], Counts[], Counts[]]
   const merged = (...states: Counts[][]) => {
     const scratch = scratchLimiter(context)
-    for (const counts of states.flat()) scratch.merge(counts, undefined, nowMs)
+    // It has the first rules of the run. Counts of a higher limit must not be rejected as too high,
+    // because that depends on whether their refunds have arrived first.
+    const mayExceedLimits = true
+    for (const counts of states.flat()) scratch.merge(counts, undefined, nowMs, mayExceedLimits)
     return scratch
   }
   const ab = merged(a, b)
