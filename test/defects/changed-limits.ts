@@ -15,6 +15,21 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     scenarios: ['8-800013.json'],
   },
   {
+    name: 'kept-bucket-emptied',
+    breaks: 'a change of a rule empties a bucket whose rate and burst stay',
+    edits: [
+      {
+        file: 'src/core/limiter/changes/limit-change.ts',
+        find: '  const isSameBurst =',
+        replace: `  for (let row = 0; keepsLevels && row < table.highWaterRow; row++) {
+    if (table.hasFlag(row, ACTING)) store.setLevel(row, 0, 0, nowMs)
+  }
+  const isSameBurst =`,
+      },
+    ],
+    scenarios: ['1-7920104.json'],
+  },
+  {
     name: 'former-use-counts-again',
     breaks: 'use under former limits counts as new whenever the key has been idle',
     edits: [

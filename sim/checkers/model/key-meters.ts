@@ -12,6 +12,7 @@ import {
   type Meter,
   meterOf,
   opensOnFirstHit,
+  ratePerMs,
 } from './meter.ts'
 
 export type DecidedLimits = Pick<Admission, 'limits' | 'ruleLimits'>
@@ -82,7 +83,13 @@ export class KeyMeters {
     this.meters = this.policies.map((policy) => {
       // Other tables may remember no more than this limit needs.
       const isKnown = (use: Use) => atMs - use.atMs < refillMs(policy) && isKept(use, policy, atMs)
-      if (!opensOnFirstHit(policy)) return meterWith(policy, this.#uses.filter(isKnown))
+      if (!opensOnFirstHit(policy)) {
+        const replayed = meterWith(policy, this.#uses.filter(isKnown))
+        // A bucket that stays does not rise. With 30 tokens used under a higher limit, a bucket of 10
+        // is full, and has 7 after a refund of 3. A replay of the other 27 would fill it again.
+        const same = meters[former.findIndex((other) => isSameBucket(other, policy))]
+        return same !== undefined && same.levelAt(atMs) < replayed.levelAt(atMs) ? same : replayed
+      }
       const open = former.findIndex((other) => continuesWindow(other, policy))
       if (open >= 0) return meters[open] as Meter
       const meter = meterOf(policy)
@@ -160,6 +167,11 @@ export class KeyMeters {
     else this.#lastUseMs.delete(meter)
     return isUnknown
   }
+}
+
+function isSameBucket(former: LimitPolicy, policy: LimitPolicy): boolean {
+  const areBuckets = isDraining(former) && isDraining(policy)
+  return areBuckets && former.burst === policy.burst && ratePerMs(former) === ratePerMs(policy)
 }
 
 /**
