@@ -8,12 +8,13 @@ import { SECOND_MS } from './scenario.ts'
 const CHECK = { rule: 'hourly', key: 'größe', cost: 25 }
 const TRACEPARENT = '00-0123456789abcdef0123456789abcdef-fedcba9876543210-01'
 
-/** They get a whole answer, a similar one, a refusal and a problem. */
+/** They get a whole answer, a similar one, a refusal, a problem and the usage. */
 export const STREAM_LINES: readonly unknown[] = [
   [[1, 30_000, CHECK]],
   [[2, 30_000, CHECK, null, TRACEPARENT]],
   [[3, 30_000, CHECK, 'high']],
   [[4, 30_000, { ...CHECK, rule: 'unknown' }]],
+  [[5, 30_000, { ...CHECK, rule: 'monthly', usage: true }]],
 ]
 
 /** Sends the lines on a check stream of a new node. Returns the line that follows each. */

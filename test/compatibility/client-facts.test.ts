@@ -12,6 +12,7 @@ function missingAfter(name: string, before: string, after: string): string[] {
 test.each([
   ['go', '  Code   string\n', ''],
   ['go', 'Cost *int', 'Cost int'],
+  ['go', 'func Tokens(', 'package weir/other\nfunc Tokens('],
   ['go', 'go 1.22', 'go 1.23'],
   ['python', 'deadline_ms: float=500', 'deadline_ms: float=100'],
   ['python', 'rule: str, key: str', 'key: str, rule: str'],

@@ -1,5 +1,6 @@
-/** Each declaration of the Go module, and each field with its type. */
+/** Each declaration of the Go module with its package, and each field with its type. */
 export function goFacts(lines: readonly string[]): string[] {
+  let subpackage = ''
   let owner = ''
   return lines.map((line) => {
     const text = line
@@ -7,8 +8,9 @@ export function goFacts(lines: readonly string[]): string[] {
       .replace(/\s+/g, ' ')
       .trim()
     if (line.startsWith(' ')) return `${owner} ${text}`
-    owner = text
-    return text
+    owner = line.startsWith('package ') ? text : subpackage + text
+    if (line.startsWith('package ')) subpackage = `${text}: `
+    return owner
   })
 }
 

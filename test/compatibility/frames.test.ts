@@ -89,6 +89,7 @@ describe('enumerations keep their order, and new values come last:', () => {
     'overloaded',
     'unknown_rule',
     'moved',
+    'expired',
   ]
   const stances: SyncState[] = ['isolated', 'ready', 'bounded']
 

@@ -398,6 +398,95 @@ const RECALLS: Message = {
   ],
 }
 
+/** A summary of former nodes and one of a lost cluster, for two limits with equal slices. */
+const SUMMARIES: Counts = {
+  actors: [
+    { node: 'former:1766000000000' as NodeId, incarnation: 1_766_000_000_251 * 4_096 },
+    { node: 'restored:1765000000000' as NodeId, incarnation: 1_765_000_000_252 * 4_096 },
+  ],
+  blocks: (['bucket', 'aligned', 'rolling', 'calendar', 'permits'] as const).map((kind) => ({
+    rule: kind,
+    sliceMs: [60_000, 60_000],
+    base: [29_440_000, 29_440_001],
+    entries: [...[253, 254, 0, 0, 1, 255, 0, 1, 256], ...[253, 254, 1, 0, 1, 257, 0, 1, 258]],
+    roles: [
+      { kind, rank: 1 },
+      { kind, rank: 0 },
+    ],
+  })),
+}
+
+const FLEET_CHECKS: readonly ForwardedCheck[] = [
+  { ...CHECK, action: 'refund', validForMs: 61 },
+  { ...CHECK, isForHolder: true },
+  { ...CHECK, account: { billingDay: 20, usage: 'no' } },
+  { ...CHECK, account: { billingDay: 1_763_596_800_000, usage: 'also' } },
+  { ...CHECK, account: { billingDay: undefined, usage: 'only' } },
+]
+
+/** The fields that release 0.5.0 adds. */
+function withFleetsAndPlans(message: Message): Message {
+  switch (message.type) {
+    case 'heartbeat':
+      return { ...message, contacts: [0x8000_0262, 263 * 2 ** 16 + 264] }
+    case 'membership-sync':
+      return {
+        ...message,
+        absences: (['refused', 'closed', 'unlisted'] as const).map((kind) => ({
+          id: OTHER,
+          forMs: 266,
+          deadForMs: 265,
+          evidence: [kind],
+          vote: { part: 0.25, isOutvoted: kind === 'closed' },
+        })),
+      }
+    case 'forward':
+      return { ...message, checks: [...message.checks, ...FLEET_CHECKS] }
+    case 'reply': {
+      const first = message.decisions[0] as ForwardedDecision
+      const added: readonly ForwardedDecision[] = [
+        { ...first, verdict: 'expired' },
+        { ...first, usage: [{ used: 267, renewsMs: 1_766_000_000_268 }] },
+      ]
+      return { ...message, decisions: [...message.decisions, ...added] }
+    }
+    case 'repair':
+      return { ...message, counts: SUMMARIES }
+    case 'settings':
+      return {
+        ...message,
+        release: '0.5.0',
+        counters: { used: ['per-user', 'größe'], idle: ['login'] },
+        zone: 'eu-süd-1',
+      }
+    default:
+      return message
+  }
+}
+
+const ONLY_ZONE: Message = { ...WITHOUT_REGION, zone: 'a' }
+
+const FETCHED_KEY = { rule: 'per-user', hashHi: 0x8000_0273, hashLo: 274 }
+
+/** A node that leaves has sent a part of its counts, and then all. Its peer confirms that. */
+const HAND_OVER: readonly Message[] = [
+  { type: 'hand-over-sent', id: 271, extent: 'part' },
+  { type: 'hand-over-sent', id: 272, extent: 'all' },
+  {
+    type: 'repair',
+    round: 272,
+    counts: { actors: [], blocks: [] },
+    requestedBuckets: [],
+    isLast: true,
+  },
+]
+
+/** A new owner asks for the counts of a key. Its peer says that it has sent them. */
+const KEY_FETCH: readonly Message[] = [
+  { type: 'key-request', key: FETCHED_KEY },
+  { type: 'key-sent', key: FETCHED_KEY },
+]
+
 /** The messages of a release, and others without their optional fields. */
 export function messagesOf(release: string): {
   readonly full: readonly Message[]
@@ -409,8 +498,11 @@ export function messagesOf(release: string): {
   if (release === '0.2.0') return { full, lean }
   const withRegions = [...full.map(withRegionsAndModifiers), ...ALLOTMENT_MESSAGES]
   if (release === '0.3.0') return { full: withRegions, lean: [...lean, WITHOUT_REGION] }
+  const withSettlements = withRegions.map(withSettlementsAndLimitsIds)
+  const withRecalls = [...lean, WITHOUT_REGION, RECALLS]
+  if (release === '0.4.0') return { full: withSettlements, lean: withRecalls }
   return {
-    full: withRegions.map(withSettlementsAndLimitsIds),
-    lean: [...lean, WITHOUT_REGION, RECALLS],
+    full: withSettlements.map(withFleetsAndPlans),
+    lean: [...withRecalls, ONLY_ZONE, ...HAND_OVER, ...KEY_FETCH],
   }
 }

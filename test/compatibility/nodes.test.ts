@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
@@ -6,31 +6,25 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
+import { restore } from './backup-requests.ts'
 import { createNode, type NodeOptions, OLDEST_PROTOCOL_VERSION, offersOf } from './frozen.ts'
 import { RELEASES, releasesSince, samplesOf } from './samples.ts'
-import { CLUSTER_NAME, FIRST_MS, SECOND_MS } from './scenario.ts'
+import { CLUSTER_NAME, CUSTOMER, CUSTOMER_USE, FIRST_MS, SECOND_MS } from './scenario.ts'
 
 // Nodes that start with the files of a release are the same members and know the same counts.
 
 /** Five minutes after the snapshot. */
 const NOW_MS = SECOND_MS + 300_000
 
-/** What a node logs when it has read the files. */
 const AGE_MS = NOW_MS - SECOND_MS
-const LOADED: Readonly<Record<string, readonly object[]>> = {
-  '0.1.0': [{ event: 'snapshot_loaded', ageMs: AGE_MS, counts: 14 }],
-  '0.2.0': [
+
+/** What a node logs when it has read the files. */
+function loadedOf(release: string): readonly object[] {
+  if (release === '0.1.0') return [{ event: 'snapshot_loaded', ageMs: AGE_MS, counts: 14 }]
+  return [
     { event: 'limits_loaded', changes: 7 },
     { event: 'snapshot_loaded', ageMs: AGE_MS, counts: 19 },
-  ],
-  '0.3.0': [
-    { event: 'limits_loaded', changes: 7 },
-    { event: 'snapshot_loaded', ageMs: AGE_MS, counts: 19 },
-  ],
-  '0.4.0': [
-    { event: 'limits_loaded', changes: 7 },
-    { event: 'snapshot_loaded', ageMs: AGE_MS, counts: 19 },
-  ],
+  ]
 }
 
 /** On a busy machine, a node takes seconds to start. */
@@ -108,7 +102,7 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
   test('reads all of it', () => {
     // The rules of the samples have a drain beside a long limit, about which newer releases warn.
     const warning = { event: 'rules_warning', code: 'drain_empties_long_limit' }
-    expect(log).toMatchObject([warning, ...(LOADED[release] ?? [])])
+    expect(log).toMatchObject([warning, ...loadedOf(release)])
   })
 
   // A level never underestimates: tokens of a slice come back from the end of the slice on.
@@ -185,3 +179,50 @@ test.each(releasesSince('0.4.0'))(
     })
   },
 )
+
+describe.each(releasesSince('0.5.0'))('a node with the keyring of release %s', (release) => {
+  const { json, pathOf, reservations } = samplesOf(release)
+  const { restored, summarised, reserved } = CUSTOMER_USE
+  const used = restored + summarised + reserved
+  const open = async (files: Pick<NodeOptions, 'snapshotFile'> = {}) => {
+    const cluster = { name: CLUSTER_NAME, secretFile: pathOf('keyring.key'), listen: [] }
+    const node = await start(release, { cluster, ...files })
+    onTestFinished(() => node.close())
+    return node
+  }
+  const expectUsed = async (node: WeirNode, tokens: number) => {
+    expect(await node.check({ ...CUSTOMER, cost: 0 })).toMatchObject({
+      remaining: 100 - tokens,
+      resetMs: Date.UTC(2026, 0, 20) - NOW_MS,
+    })
+  }
+
+  test('keeps the hashes of its retired first key, and settles what that has signed', async () => {
+    const node = await open()
+    expect(node.inspect('hourly', 'alice')).toMatchObject({ hash: aliceHash(release, 0) })
+    expect(await node.settle(reservations[0], 4)).toMatchObject({ type: 'settled', again: false })
+  })
+
+  test('counts the summaries in a snapshot once, until the billing day', async () => {
+    const snapshotFile = join(folderOfTest().folder, 'snapshot')
+    copyFileSync(pathOf('summarised-snapshot.bin'), snapshotFile)
+    for (const summary of ['former:', 'restored:'])
+      expect(readFileSync(snapshotFile, 'latin1')).toContain(summary)
+    const node = await open({ snapshotFile })
+    await expectUsed(node, used)
+    await restore(node, readFileSync(pathOf('cluster.backup')))
+    await expectUsed(node, used)
+    await node.settle(json<string>('billed-reservation.json'), 4)
+    await expectUsed(node, used - reserved + 4)
+  })
+
+  test('adds the counts of a backup to its own, and applies its limits', async () => {
+    const node = await open()
+    await node.check({ ...CUSTOMER, cost: 3 })
+    await restore(node, readFileSync(pathOf('cluster.backup')))
+    await expectUsed(node, used + 3)
+    expect(await node.check({ rule: 'monthly', key: 'acme', cost: 1 })).toMatchObject({
+      remaining: 4_999,
+    })
+  })
+})

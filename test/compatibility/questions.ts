@@ -2,8 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { backupOf, restore } from './backup-requests.ts'
 import { createNode, type WeirNode, watchLinks } from './frozen.ts'
-import { FIRST_MS } from './scenario.ts'
+import { CUSTOMER, FIRST_MS, LIMIT_BESIDE_TIER } from './scenario.ts'
 
 /** What a node has asked another one, and what that has reported. */
 export type Exchange = readonly [subject: string, question: unknown, report: unknown]
@@ -15,6 +16,7 @@ const URLS = [
   '/api/v1/events?since=1h',
   '/api/v1/overview?seconds=5',
   '/api/v1/quotas?rule=hourly&key=alice',
+  '/api/v1/debug?rule=billed&key=acme',
   '/api/v1/refusals?rule=hourly',
   '/api/v1/status',
   '/api/v1/top?rule=hourly',
@@ -54,6 +56,7 @@ export async function recordQuestions(
   const nodes: WeirNode[] = []
   const offsetMs = START_MS - Date.now()
   const clock = { nowMs: () => Date.now() + offsetMs }
+  let keyCount = 0
   try {
     for (const region of ['eu', 'us']) {
       const cluster = { region, listen: ['127.0.0.1:0'], seeds: nodes[0]?.peerAddresses ?? [] }
@@ -62,6 +65,7 @@ export async function recordQuestions(
     }
     while (clock.nowMs() < START_MS + forMs && !isEnough([...exchanges.values()])) {
       for (const node of nodes) await use(node)
+      for (const node of nodes) await moveCounts(node, `key-${keyCount++}`)
       await settleElsewhere(nodes)
       await setTimeout(PAUSE_MS)
     }
@@ -77,6 +81,7 @@ async function use(node: WeirNode): Promise<void> {
   const post = (url: string, payload: object) => node.admin.inject({ method: 'POST', url, payload })
   await node.check({ rule: 'worldwide', key: 'alice', cost: 1 })
   await node.check({ rule: 'hourly', key: 'alice', cost: 20 })
+  await node.check({ ...CUSTOMER, cost: 1 })
   await post('/api/v1/adaptive-limits', { rule: 'shop', order: 'freeze', for: '30m' })
   await post('/api/v1/cluster/forget', { node: 'gone' })
   // This key has no counts, so the node looks for similar ones.
@@ -85,6 +90,15 @@ async function use(node: WeirNode): Promise<void> {
   for (const url of URLS) await node.admin.inject(url)
   // This check is held, because earlier ones have taken all permits.
   await node.check({ rule: 'jobs', key: 'alice', cost: 5, wait: true, maxWaitMs: PAUSE_MS })
+}
+
+/** The use of a new key follows it to limits of its own. Then all counts go into a backup, and back. */
+async function moveCounts(node: WeirNode, key: string): Promise<void> {
+  const payload = { ...LIMIT_BESIDE_TIER, key }
+  await node.check({ rule: payload.rule, key, cost: 1 })
+  await node.admin.inject({ method: 'POST', url: '/api/v1/rate-limits', payload })
+  await node.check({ rule: payload.rule, key, cost: 1 })
+  await restore(node, await backupOf(node))
 }
 
 /** The second region sends the correction to the first one. */

@@ -31,8 +31,8 @@ export function clientProgramErrors(library: string, program: string): string[] 
 export function releasedTypesErrors(library: string, program: string): string[] {
   return errorsOf(
     `
-    import type { JointNode, WeirNode } from 'weir'
-    import type { Client, JointClient } from 'weir/client'
+    import type { JointNode, UsageNode, WeirNode } from 'weir'
+    import type { Client, JointClient, UsageClient } from 'weir/client'
     import type { First as Released } from './released.js'
     ${program}`,
     { [DECLARATIONS]: declarationsOf(library.trimEnd().split('\n')) },

@@ -134,6 +134,11 @@ rules:
   - name: shop
     limits: [{ rate: 2000/s, burst: 200 }]
     adapt: { down_to: 40%, when: { latency_p95: 500ms, errors: 5% }, mode: shadow }
+  - name: billed
+    tier: "{descriptor.plan}"
+    tier_default: trial
+    tiers_count: together
+    billing_day: "{descriptor.since}"
 overrides:
   - { rule: monthly, key: vip, limits: [{ rate: 2000/month }] }
   - { rule: office, key: 192.0.2.0/28, limits: [{ rate: 0/d }], expires: 2038-12-31 }
@@ -166,6 +171,15 @@ export const ROLLOUT = { rule: 'leased', limits: [{ rate: '2000/s' }], observe: 
 export const HASHED_LIMIT = { rule: 'monthly', key: 'acme', limits: [{ rate: '7000/month' }] }
 /** The limits that a client sends for the rule `per-plan`. */
 export const SENT_LIMITS = [{ rate: '500/month' }]
+
+/** A customer whose quota of 100 renews on the 20th of each month. */
+export const CUSTOMER = {
+  rule: 'billed',
+  key: 'acme',
+  descriptor: (name: string) => (name === 'since' ? '2025-11-20' : undefined),
+}
+/** What that customer has used, by the form in which a node stores it. */
+export const CUSTOMER_USE = { restored: 7, summarised: 32, reserved: 10 }
 
 /** Three days before the others, a node stores usage. Its minutes are later added up to hours. */
 export const EARLIER_MS = FIRST_MS - 3 * 86_400_000

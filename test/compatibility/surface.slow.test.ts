@@ -95,6 +95,15 @@ test.each(releasesSince('0.4.0'))(
   },
 )
 
+test.each(releasesSince('0.5.0'))(
+  'a `UsageClient` and a `UsageNode` of %s still compile',
+  (version) => {
+    const library = readFileSync(join(released, version, 'library.txt'), 'utf8')
+    const program = implementing('UsageClient') + implementing('UsageNode', ['book'])
+    expect(releasedTypesErrors(library, program)).toEqual([])
+  },
+)
+
 test('a program that lacks a method of `WeirNode`, or a field of a result, does not compile', () => {
   const library = readFileSync(join(released, '0.2.0/library.txt'), 'utf8')
   expect(releasedTypesErrors(library, implementing('WeirNode', ['book']))).toEqual([

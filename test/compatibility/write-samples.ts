@@ -1,8 +1,11 @@
+import { execFileSync } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
+import { backupOf, restore } from './backup-requests.ts'
 import { askOnStream, STREAM_LINES } from './check-stream.ts'
 import {
   createNode,
@@ -26,6 +29,8 @@ import {
   CAPACITIES,
   CHANGED_LIMIT,
   CLUSTER_NAME,
+  CUSTOMER,
+  CUSTOMER_USE,
   EARLIER_MS,
   FIRST_MS,
   HASHED_LIMIT,
@@ -43,14 +48,14 @@ import {
 
 /** By then two nodes have joined, and have copied each other's events. */
 const COPIES_MS = 12_000
-/** By then regions have allotments, and the usage of a minute is stored. */
-const QUESTIONS_MS = 20_000
+/** By then regions have allotments, and the usage of a minute is stored, also on a busy machine. */
+const QUESTIONS_MS = 50_000
 
 /**
  * Writes samples of everything that a release freezes:
  *
- *     npx tsc -b test
- *     node dist/test/compatibility/write-samples.js 0.5.0
+ *     npm run build && npx tsc -b test
+ *     node dist/test/compatibility/write-samples.js 0.6.0
  *     npm run format
  *
  * Run it once for a release, on the commit of that release. The samples of a release never change
@@ -60,7 +65,7 @@ const QUESTIONS_MS = 20_000
  */
 const [release = ''] = process.argv.slice(2)
 if (!/^\d+\.\d+\.\d+$/.test(release)) {
-  throw new Error('name the release, as in: write-samples.js 0.5.0')
+  throw new Error('name the release, as in: write-samples.js 0.6.0')
 }
 const folder = join('test/compatibility/released', release)
 await mkdir(folder, { recursive: true })
@@ -88,6 +93,8 @@ async function writeAll(): Promise<void> {
     await askOnStream(join(folder, 'rules.yaml'), STREAM_LINES),
   ])
   await writeAdjustedCounts()
+  await writeKeyring()
+  await writeSummaries()
   await writeHistory()
   await writeJson('history.json', await readHistory(folder))
 }
@@ -244,6 +251,54 @@ async function writeAdjustedCounts(): Promise<void> {
   await node.close()
   await write('adjusted-snapshot.bin', await readFile(files.snapshotFile))
   await write('adjusted-limits.log', await readFile(files.limitsFile))
+}
+
+/** The key of `secret.key` is retired, a second one is primary, and a third one is accepted. */
+async function writeKeyring(): Promise<void> {
+  const file = join(scratch, 'keyring')
+  await writeFile(file, await readFile(join(folder, 'secret.key')), { mode: 0o600 })
+  for (const step of ['add', 'use', 'remove', 'add'])
+    execFileSync(process.execPath, [WEIR_COMMAND, 'keyring', step, file], { stdio: 'pipe' })
+  await write('keyring.key', await readFile(file))
+}
+
+/**
+ * A customer with a billing day uses tokens in a cluster that is then lost, and one token at each of
+ * many nodes that follow each other. The last node summarises these, restores the lost cluster and
+ * gives out a reservation. Then it writes a backup and a snapshot.
+ */
+async function writeSummaries(): Promise<void> {
+  const snapshotFile = join(scratch, 'summarised')
+  let nowMs = FIRST_MS
+  const start = (files: { readonly snapshotFile?: string }) => {
+    nowMs += 1_000
+    return createNode({
+      rules: join(folder, 'rules.yaml'),
+      keysMax: 10_000,
+      clock: { nowMs: () => nowMs },
+      cluster: { name: CLUSTER_NAME, secretFile: join(folder, 'keyring.key'), listen: [] },
+      ...files,
+    })
+  }
+  const lost = await start({})
+  await lost.check({ ...CUSTOMER, cost: CUSTOMER_USE.restored })
+  await send(lost, '/api/v1/rate-limits', CHANGED_LIMIT)
+  const backup = await backupOf(lost)
+  await lost.close()
+  for (let used = 0; used < CUSTOMER_USE.summarised; used++) {
+    const node = await start({ snapshotFile })
+    await node.check({ ...CUSTOMER, cost: 1 })
+    await node.close()
+  }
+  const last = await start({ snapshotFile })
+  // Summaries need two calm minutes.
+  for (; nowMs < SECOND_MS; nowMs += 1_000) await setTimeout(10)
+  await restore(last, backup)
+  const reserved = await last.reserve({ ...CUSTOMER, cost: CUSTOMER_USE.reserved }, 3_600_000)
+  await writeJson('billed-reservation.json', idOf(reserved))
+  await write('cluster.backup', await backupOf(last))
+  await last.close()
+  await write('summarised-snapshot.bin', await readFile(snapshotFile))
 }
 
 /**

@@ -10,13 +10,21 @@ export function python(): string[] {
   return execFileSync('python3', words, { encoding: 'utf8' }).trimEnd().split('\n')
 }
 
-/** The declarations of the Go module, without their documentation. */
+/** The declarations of all packages of the Go module, without their documentation. */
 export function go(): string[] {
   const cwd = join(repository, 'clients/go')
   const module = readFileSync(join(cwd, 'go.mod'), 'utf8').trim().split(/\n+/)
   if (!module.some((line) => line.startsWith('require'))) module.push('no dependencies')
-  const declarations = execFileSync('go', ['doc', '-all', '.'], { cwd, encoding: 'utf8' })
-    .split('\n')
-    .filter((line) => /^(func |type |const |var |[})]$|\t\w)/.test(line))
-  return [module.join('; '), ...declarations.map((line) => line.replace('\t', '  '))]
+  const run = (...words: string[]) =>
+    execFileSync('go', words, { cwd, encoding: 'utf8' }).trimEnd().split('\n')
+  const declarationsOf = (path: string) =>
+    run('doc', '-all', path)
+      .filter((line) => /^(func |type |const |var |[})]$|\t\w)/.test(line))
+      .map((line) => line.replace('\t', '  '))
+  const subpackages = run('list', './...').filter((path) => path.includes('/'))
+  return [
+    module.join('; '),
+    ...declarationsOf('.'),
+    ...subpackages.flatMap((path) => [`package ${path}`, ...declarationsOf(path)]),
+  ]
 }

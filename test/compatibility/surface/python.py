@@ -95,3 +95,7 @@ everything = "".join(sources.values())
 print("options of the storage:", ", ".join(ast.literal_eval(modules["limits"]["_OPTIONS"].value)))
 print("the answer in the scope or environ:", found_in(everything, r'answer = \w+\[(".*")\] ='))
 print("logger:", found_in(everything, r'getLogger\("(.*)"\)'))
+extras = project.split("[project.optional-dependencies]")[1].split("\n[")[0]
+for extra in re.findall(r"^([\w-]+) = ", extras, re.MULTILINE):
+    if extra != "check":  # It has the tools that test the package.
+        print("extra:", extra)
