@@ -13,7 +13,7 @@ const CUSTOMERS = [
   { kind: 'greedy', count: 2, perSecond: 24 },
   { kind: 'visitor', count: 1, perSecond: 12.5 },
 ] as const
-const QUOTA = { customers: 200, used: 60, left: 40 }
+export const QUOTA = { customers: 200, used: 60, left: 40 }
 
 /** What customers have seen. */
 export interface Experience {

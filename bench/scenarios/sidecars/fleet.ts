@@ -184,7 +184,7 @@ export class Fleet {
       IN_POD,
       this.#path('hosts'),
     ]
-    const { process, log } = await startNode(name, this.#flagsOf(name, program), prefix, program)
+    const { process, log } = await startNode(name, this.#flagsOf(name), prefix, program)
     const pod = { name, process, log, agent: new Agent({ keepAlive: true }), usedS: 0 }
     this.#pods.push(pod)
     const endMs = performance.now() + READY_MS_MAX
@@ -205,13 +205,12 @@ export class Fleet {
     return quota.prefix
   }
 
-  #flagsOf(name: string, program: string): string[] {
+  #flagsOf(name: string): string[] {
     return [
       ...['--rules', this.#path('rules.yaml'), '--secret-file', this.#path('secret')],
       ...['--listen', `unix:${this.#path(`${name}.checks`)}`],
       ...['--admin', `unix:${this.#path(`${name}.admin`)}`],
-      // Release 0.4.0 has no zones.
-      ...(program === WEIR_COMMAND ? ['--zone', zoneOf(name)] : []),
+      ...['--zone', zoneOf(name)],
       ...['--peer-listen', `${this.#network.addressOf(name)}:${PEER_PORT}`],
       ...(this.#isCluster ? ['--seeds', `${SEEDS}:${PEER_PORT}`, '--wait-for-seeds', 'true'] : []),
     ]

@@ -4,7 +4,13 @@ import { endNode, type RealNode, within } from '../../support/processes/real-nod
 import { emptyCluster } from '../../support/processes/test-clusters.ts'
 import { continueWithDataOf } from './data-directory.ts'
 import { DEADLINE_MS } from './mixed-cluster.ts'
-import { PREVIOUS_RELEASE, RELEASES, releasedCommand, releaseMissing } from './released-build.ts'
+import {
+  PREVIOUS_RELEASE,
+  RELEASES,
+  type Release,
+  releasedCommand,
+  releaseMissing,
+} from './released-build.ts'
 
 // Each release takes a minute or two to build.
 
@@ -13,6 +19,8 @@ test.for(RELEASES.filter((release) => release !== PREVIOUS_RELEASE))(
   { timeout: 600_000 },
   continueWithDataOf,
 )
+
+const TOO_OLD = RELEASES[RELEASES.indexOf(PREVIOUS_RELEASE) - 1] as Release
 
 /** Longer than a node waits for others before it becomes active. */
 const OBSERVED_MS = 8_000
@@ -27,12 +35,12 @@ async function expectRefused(joining: RealNode, active: RealNode): Promise<void>
   expect((await clusterOf(active)).members.map(({ name }) => name)).not.toContain(joining.name)
 }
 
-describe('release 0.3.0 and this build refuse each other', { timeout: 600_000 }, () => {
-  const missing = releaseMissing('0.3.0') ?? releaseMissing()
+describe(`release ${TOO_OLD} and this build refuse each other`, { timeout: 600_000 }, () => {
+  const missing = releaseMissing(TOO_OLD) ?? releaseMissing()
 
   test.for(['old', 'new'])('if the %s node is the first', async (first, { skip }) => {
     skip(missing !== undefined, missing)
-    const programs = [releasedCommand('0.3.0'), undefined]
+    const programs = [releasedCommand(TOO_OLD), undefined]
     if (first === 'new') programs.reverse()
     const cluster = await emptyCluster()
     const active = await cluster.launch('n1', [], [], programs[0])
@@ -43,7 +51,7 @@ describe('release 0.3.0 and this build refuse each other', { timeout: 600_000 },
   test('beside a node of the previous release, until the old node has left', async ({ skip }) => {
     skip(missing !== undefined, missing)
     const cluster = await emptyCluster()
-    const old = await cluster.launch('n1', [], [], releasedCommand('0.3.0'))
+    const old = await cluster.launch('n1', [], [], releasedCommand(TOO_OLD))
     const between = await cluster.launch('n2', old.peer, [], releasedCommand())
     await cluster.settled(2)
     const joining = await cluster.launch('n3', between.peer)

@@ -1,17 +1,19 @@
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import { outputOf } from '../../cli/command-output.ts'
-import { sendJson } from '../../support/http/json-requests.ts'
+import { join } from 'node:path'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { openClient } from '../../support/http/test-servers.ts'
+import { weir } from '../../support/processes/key-change.ts'
 import { keyOwnedBy } from '../../support/processes/real-cluster.ts'
 import type { RealNode } from '../../support/processes/real-node.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 import { complaintsOf, DEADLINE_MS, MixedCluster, type Version } from './mixed-cluster.ts'
 import { releaseMissing } from './released-build.ts'
 
-// The usage and billing days, with one node of each release.
+// The usage, billing days and backups, with one node of each release.
 
 const RULES = `version: 1
 rules:
   - { name: api, limits: [{ rate: 500/d }, { rate: 1000/year }] }
+  - { name: billed, limits: [{ rate: 1000/month }], billing_day: '{descriptor.since}' }
 `
 const POLL = { timeout: DEADLINE_MS, interval: 100 }
 
@@ -32,44 +34,48 @@ function nodeOf(wanted: Version): RealNode {
   return cluster?.running.find(({ version }) => version === wanted)?.node as RealNode
 }
 
-function clientOf(...versions: Version[]) {
-  return openClient(versions.map((version) => nodeOf(version).url))
-}
+describe.each([
+  ['old', 'new'],
+  ['new', 'old'],
+] as const)('the %s node, for a key that the %s one owns,', (asked, owner) => {
+  const clientOf = (version: Version) => openClient([nodeOf(version).url])
+  // A late owner spoils an attempt, so each has a new key.
+  const newKey = (rule: string) => keyOwnedBy(nodeOf(owner), rule, `key-${keyCount++}`)
 
-test.each(['old', 'new'] as const)(
-  'a new node reports the usage if the owner is %s',
-  async (owner) => {
-    const client = clientOf('old', 'new')
-    // A late owner spoils an attempt.
+  test('reports the usage', async () => {
+    const client = clientOf(asked)
     const attempt = async () => {
-      const key = await keyOwnedBy(nodeOf(owner), 'api', `key-${keyCount++}`)
-      await clientOf('old').check({ rule: 'api', key, cost: 20 })
+      const key = await newKey('api')
+      await clientOf(owner).check({ rule: 'api', key, cost: 20 })
       const { usage } = await client.check({ rule: 'api', key, cost: 3, usage: true })
       const { keys } = await client.usage({ rule: 'api', keys: [key] })
       return [usage?.[1]?.used, keys?.[0]?.usage?.[1]?.used]
     }
     await expect.poll(attempt, POLL).toEqual([23, 23])
-  },
-)
-
-test('an old node refuses both forms, and the client says why', async () => {
-  const client = clientOf('old')
-  const tooOld = { code: 'node_too_old', detail: expect.stringContaining('0.5.0') }
-  await expect(client.check({ rule: 'api', key: 'a', usage: true })).rejects.toMatchObject(tooOld)
-  await expect(client.usage({ rule: 'api', keys: ['a'] })).rejects.toMatchObject(tooOld)
-  expect(await client.check({ rule: 'api', key: 'a', usage: false })).toMatchObject({
-    remaining: 499,
   })
-  expect(
-    (await outputOf('usage', '--rule', 'api', '--key', 'a', '--admin', nodeOf('old').admin))[0],
-  ).toBe('ok')
-})
 
-test.each([
-  ['old', 'unknown property \\"billing_day\\"'],
-  ['new', 'billing_day needs release 0.5.0 on all nodes'],
-] as const)('the %s node refuses a rule with a billing day', async (version, reason) => {
-  const rule = { name: 'api', limits: [{ rate: '1000/month' }], billing_day: '{descriptor.since}' }
-  const response = await sendJson(`${nodeOf(version).admin}/api/v1/rate-limits`, rule)
-  expect([response.status, await response.text()]).toEqual([400, expect.stringContaining(reason)])
+  test('counts by its billing day', async () => {
+    const attempt = async () => {
+      const check = {
+        rule: 'billed',
+        key: await newKey('billed'),
+        descriptors: { since: '2025-11-20' },
+      }
+      await clientOf(owner).check({ ...check, cost: 20 })
+      return clientOf(asked).check({ ...check, cost: 3, usage: true })
+    }
+    await expect.poll(attempt, POLL).toMatchObject({
+      decidedBy: 'owner',
+      usage: [{ used: 23, renews: expect.stringContaining('-20T00:00') }],
+    })
+  })
+
+  test('writes a backup that the owner restores, and nothing counts twice', async () => {
+    const check = { rule: 'api', key: await newKey('api'), usage: true } as const
+    await clientOf(owner).check({ ...check, cost: 20 })
+    const file = join(folderOfTest().folder, 'backup')
+    await weir('backup', file, '--admin', nodeOf(asked).admin)
+    await weir('restore', file, '--admin', nodeOf(owner).admin)
+    expect((await clientOf(owner).check({ ...check, cost: 3 })).usage?.[1]?.used).toBe(23)
+  })
 })

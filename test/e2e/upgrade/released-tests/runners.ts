@@ -43,7 +43,8 @@ export async function runVitest(tree: string, length: 'short' | 'long'): Promise
 
 export async function runPytest(tree: string, release: Release): Promise<Outcome[]> {
   const project = releasedFile(release, 'clients/python/pyproject.toml')
-  const tools = project.match(/\b(?:limits|pytest)==[\d.]+/g) ?? []
+  const pinned = project.match(/[\w-]+==[\d.]+/g) ?? []
+  const tools = pinned.filter((tool) => !/^(mypy|ruff)=/.test(tool))
   await installPython(tree, join(tree, 'clients/python'), ...new Set(tools))
   const options = ['-rA', '--tb=no', '--show-capture=no', '--continue-on-collection-errors']
   // With `-vv`, the summary has whole messages.
