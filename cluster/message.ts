@@ -101,7 +101,7 @@ export interface HeartbeatMessage extends Heartbeat {
   /** Number of gossip frames with counts that the sender has broadcast so far. */
   readonly gossipSequence: number
   /**
-   * When the sender has last heard each member. Absent in small clusters and in release 0.4.0: the
+   * When the sender has last heard each member. Absent in small clusters: the
    * sender then needs a heartbeat in each interval.
    */
   readonly contacts?: ContactList | undefined
@@ -124,7 +124,7 @@ export interface MembershipSyncMessage {
   readonly type: 'membership-sync'
   readonly view: number
   readonly members: readonly MemberRecord[]
-  /** For those of the members that are suspect or dead. Release 0.4.0 ignores this field. */
+  /** For those of the members that are suspect or dead. */
   readonly absences?: readonly Absence[] | undefined
 }
 
@@ -169,7 +169,7 @@ export interface ForwardedCheck extends KeyRef {
   readonly isForHolder?: true | undefined
   /**
    * For an adjustment: the longest delay after which the receiver may execute it. Later, the sender
-   * asks another node. Release 0.4.0 ignores this field.
+   * asks another node.
    */
   readonly validForMs?: number | undefined
   /** Number of tokens that the sender would accept as a lease. */
@@ -312,9 +312,8 @@ export interface NodeDescription extends Settings {
   /** How many times the usual number of keys it owns. Default: 1. */
   readonly capacity?: number | undefined
   readonly region?: string | undefined
-  /** Absent in release 0.4.0. */
   readonly counters?: NodeCounters | undefined
-  /** Nodes of one zone may be lost together. Absent in release 0.4.0. */
+  /** Nodes of one zone may be lost together. */
   readonly zone?: string | undefined
 }
 

@@ -320,7 +320,7 @@ export const HAND_OVER_COMPARISON_MS = 1_000
 export const COPIES_REPAIR_MS = 10_000
 /**
  * The counts of former nodes become summaries when the ring has not changed for this time. Shorter: nodes
- * write them between the steps of a rollback, and release 0.4.0 adds them to the counts that they contain.
+ * write them anew after each step of a deployment.
  */
 export const COMPACTION_AFTER_MS = 120_000
 /** The same if a table is running out of room. Shorter: a replica may not have all counts yet. */

@@ -1,4 +1,4 @@
-/** What a check says and asks about the account of its key. Release 0.4.0 ignores it. */
+/** What a check says and asks about the account of its key. */
 export interface Account {
   /** See `BillingPeriods.periodAt`. */
   readonly billingDay: number | undefined

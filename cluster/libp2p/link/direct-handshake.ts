@@ -59,7 +59,7 @@ export class DirectHandshake {
       createHmac('sha256', secret ?? new Uint8Array())
         .update(`weir link ${purpose} ${topic}`)
         .digest()
-    // libp2p reads the first bytes as a length that is too large, so release 0.4.0 refuses at once.
+    // libp2p reads the first bytes as a length that is too large, so a wrong token is refused at once.
     this.token = derive('token').subarray(0, TOKEN_BYTES).fill(0xff, 0, 2)
     this.secret = secret
     this.#key = derive('key')

@@ -74,8 +74,8 @@ export class DirectLinks {
 
   /**
    * Resolves to the node at an IP address, which may be this one. It is linked then, unless it has
-   * refused a second link. Resolves to undefined if libp2p has to try: the node there is of release
-   * 0.4.0, or must not be linked, and libp2p finds the reason. Rejects if the address does not answer.
+   * refused a second link. Resolves to undefined if libp2p has to try: the node there has another
+   * secret or must not be linked, and libp2p finds the reason. Rejects if the address does not answer.
    */
   async dial(
     address: PeerAddress,

@@ -6,7 +6,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { FRAME_BYTES_MAX } from '../../resource-limits.ts'
 import { GOSSIP_RPC_BYTES_MAX } from '../resource-limits.ts'
 
-/** Gossipsub 1.2, at a node that also reads its messages on links. Release 0.4.0 does not offer it. */
+/** Gossipsub 1.2, at a node that also reads its messages on links. */
 const PROTOCOL = '/weir/meshsub/1.2.0'
 
 /** What a tiny frame counts as in a backlog, so that their number is limited, too. */

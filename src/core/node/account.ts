@@ -49,7 +49,7 @@ export function usageAfter(
 }
 
 /**
- * The usage in the reply to a check. An owner with other limits, or with release 0.4.0, sends none that
+ * The usage in the reply to a check. An owner with other limits sends none that
  * fits. Then the counts of this node answer.
  */
 export function usageInReply(

@@ -98,7 +98,7 @@ export class Compactor {
     this.#lastRanges = text
   }
 
-  /** Lasting nodes need no summaries. Without any, they can return to release 0.4.0 with their snapshots. */
+  /** A few former nodes take little room, so a cluster of lasting nodes needs no summaries. */
   #isWanted(nowMs: number): boolean {
     const { actors } = this.#limiter
     const { membership, seedContact } = this.#replica

@@ -34,7 +34,7 @@ export interface ClusterHealthDependencies {
 interface HealthReport {
   readonly problems: readonly DoctorResult[]
   readonly missing: readonly MissingMember[]
-  /** Absent without a secret file, and in release 0.4.0. */
+  /** Absent without a secret file. */
   readonly keyring?: KeyringStatus | undefined
 }
 

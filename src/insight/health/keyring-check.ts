@@ -59,8 +59,7 @@ export function checkKeyring(status: NodeStatus): Omit<DoctorResult, 'check'> {
   return { result: 'warn', detail, mend }
 }
 
-function whyUnknown({ release, state }: MemberReport): string {
-  if (release?.startsWith('0.4.') === true) return `release ${release}, which has no keyring`
+function whyUnknown({ state }: MemberReport): string {
   return state === 'active' || state === 'joining'
     ? 'has reported no keys'
     : 'does not answer, so its keys are unknown'

@@ -4,14 +4,8 @@ import type { Limiter } from '../../core/limiter/limiter.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
-import {
-  blockCounterName,
-  regionCounterName,
-  ruleNameOf,
-  tierCounterName,
-} from '../../rules/book/counter-name.ts'
+import { blockCounterName, regionCounterName, ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
-import { isTiered } from '../../rules/definition.ts'
 
 const LISTED_WITHIN_MS = 1_000
 
@@ -38,10 +32,8 @@ export class IdleCounters {
   /** Adds and removes idle counters, and lists the counters for peers. `isNew`: the node lacks `book`. */
   update(book: RuleBook, nowMs: number, isNew = false): void {
     const { limiter, replica } = this.#node
-    const { membership, peerMetadata } = replica
+    const { peerMetadata } = replica
     const lists = peerMetadata.descriptions().map(({ counters }) => counters)
-    // Release 0.4.0 lists no counters, and sends a joining node only those that it asks for.
-    const isUnsure = membership.self.state === 'joining' || lists.includes(undefined)
     const present = countersOf(limiter)
     const used = new Set(book.coreRules.map(({ name }) => name))
     for (const { rule } of present)
@@ -51,9 +43,7 @@ export class IdleCounters {
     const ofPeers = lists.flatMap((list) => (list ? [...list.used, ...list.idle] : []))
     this.ofPeers = new Set([...ofPeers, ...this.#retired.keys()])
     const withKeys = new Set(present.filter(hasKeys).map(({ rule }) => rule.name))
-    const idle = [
-      ...new Set([...withKeys, ...this.ofPeers, ...(isUnsure ? possibleCounters(book) : [])]),
-    ]
+    const idle = [...new Set([...withKeys, ...this.ofPeers])]
       .flatMap((name) => (used.has(name) ? [] : (idleCounter(limiter, book, name) ?? [])))
       .slice(0, Math.max(0, RULES_MAX - used.size))
     const all = [...book.coreRules, ...idle]
@@ -69,13 +59,6 @@ export class IdleCounters {
         idle: listed,
       })
   }
-}
-
-/** The counters that rules with tiers can have, however their tiers count. */
-function possibleCounters({ definition: { rules, tiers } }: RuleBook): string[] {
-  return rules
-    .filter(({ limits }) => isTiered(limits))
-    .flatMap(({ name }) => [name, ...tiers.map((tier) => tierCounterName(name, tier.name))])
 }
 
 /** For a rule without counters. Counts with other slices get a table of their own. */

@@ -97,14 +97,12 @@ export class KeyOwners {
     this.#host.flushSoon()
   }
 
-  /** The next replica replaces an owner that is silent, or that runs release 0.4.0. */
+  /** The next replica replaces an owner that is silent. */
   #ownerOf({ counter, hash }: KeyInCounter): NodeId | 'self' | undefined {
-    const { membership, regions, peerMetadata, replicaSets } = this.#host.core.replica
+    const { membership, regions, replicaSets } = this.#host.core.replica
     const { placement } = counter.isPerRegion ? regions : membership
     const answers = (id: NodeId) =>
-      membership.isLinked(id) &&
-      !membership.hasMissedHeartbeat(id, this.#host.timeMs()) &&
-      peerMetadata.get(id)?.description?.counters !== undefined
+      membership.isLinked(id) && !membership.hasMissedHeartbeat(id, this.#host.timeMs())
     const isPartial = replicaSets.isPartial && !counter.isPerRegion
     const owner = placement
       .preferenceList(hash.hi, isPartial ? replicaSets.replicationFactor : placement.members.length)

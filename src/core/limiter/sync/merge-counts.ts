@@ -137,7 +137,7 @@ export class CountsMerger {
 
   /**
    * Whether a key of a shared table takes the order of the message. A replica follows the node that
-   * counts, so that it passes the counts on in the present order: release 0.4.0 reads them by position.
+   * counts, so that it has the roles of the key's present limits, and need not reorder each entry.
    */
   #adoptsOrder(store: KeyStore, key: number): boolean {
     if (!store.isShared || store.table.hasFlag(key, ACTING)) return false

@@ -66,7 +66,7 @@ test('gossip uses the stream of libp2p while the link is congested', async () =>
   expect(onFrame.mock.calls.filter(([, frame]) => contains(frame, 'around'))).toEqual([])
 })
 
-test('a peer that does not offer it, like release 0.4.0, gets gossip on the stream of libp2p', async () => {
+test('a peer that does not offer it gets gossip on the stream of libp2p', async () => {
   const sendGossip = vi.spyOn(Links.prototype, 'sendGossip')
   const sender = await transports.start('sender')
   new Recorder(sender)

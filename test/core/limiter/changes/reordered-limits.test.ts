@@ -201,7 +201,7 @@ describe.each(['rule', 'key'] as const)('the limits of a %s', (holder) => {
       expect(node.useOf([WINDOW, PERMITS])).toEqual([91, 11])
     })
 
-    test('a replica passes counts on in the new order of the owner, for readers without roles', () => {
+    test('a replica passes counts on in the new order of the owner', () => {
       const owner = runJobs(new TestNode('n1', holder, limits))
       const reversed = limits.toReversed()
       const replica = new TestNode('n2', holder, limits).merge(owner.counts()).change(reversed)
