@@ -19,7 +19,7 @@ describe.each(releasesSince('0.3.0'))('with the files of release %s', (release) 
   let answers: readonly unknown[]
   beforeAll(async () => {
     answers = await readHistory(pathOf(''))
-  }, 30_000)
+  })
 
   test('a node lists the events that it has recorded, and those that it has copied', () => {
     const events = storedEvents(answers[0])

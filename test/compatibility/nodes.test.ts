@@ -27,9 +27,6 @@ function loadedOf(release: string): readonly object[] {
   ]
 }
 
-/** On a busy machine, a node takes seconds to start. */
-const HOOK_MS_MAX = 30_000
-
 function start(release: string, options: Omit<NodeOptions, 'rules' | 'clock'>): Promise<WeirNode> {
   const rules = samplesOf(release).pathOf('rules.yaml')
   return createNode({ ...SMALL_TABLES, rules, clock: { nowMs: () => NOW_MS }, ...options })
@@ -47,7 +44,7 @@ describe.each(RELEASES)('a node of a cluster, with the files of release %s', (re
   beforeAll(async () => {
     const identityFile = samples.pathOf('identity.key')
     node = await start(release, { cluster: { name: CLUSTER_NAME, secretFile, identityFile } })
-  }, HOOK_MS_MAX)
+  })
   afterAll(() => node.close())
 
   test('has the peer id of its stored identity', () => {
@@ -93,7 +90,7 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
     const lines = { write: (line: string) => log.push(JSON.parse(line)) }
     const files = { snapshotFile, limitsFile }
     node = await start(release, { name: 'third', ...files, log: pino({ base: null }, lines) })
-  }, HOOK_MS_MAX)
+  })
   afterAll(async () => {
     await node.close()
     rmSync(folder, { recursive: true })
