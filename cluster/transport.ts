@@ -38,7 +38,7 @@ export interface Transport {
   readonly isLookupPending?: boolean
   /**
    * The number of addresses of seeds at which neither this node nor a member has answered. A name
-   * without known addresses counts as one. Adapters without seeds omit it.
+   * without a complete answer counts as at least one. Adapters without seeds omit it.
    */
   countUnreachedSeeds?(isMember: (peer: NodeId) => boolean): number
   /**
@@ -76,7 +76,7 @@ export interface TransportListener {
    * `isClosedByPeer`: this node has not closed it, neither on purpose nor after a timeout.
    */
   onLinkDown(peer: NodeId, isClosedByPeer?: boolean): void
-  /** The name of a seed was looked up. Returns whether to repeat that soon. */
+  /** The name of a seed has got a complete answer. Returns whether to ask again soon. */
   onSeedListing?(listing: SeedListing): boolean
   /**
    * The peer's host refused a connection, so no process listens at the peer's address any more.

@@ -4,7 +4,7 @@ import { asError, errorCodeOf, type OnFault } from '../fault.ts'
 import type { Libp2pNode } from '../libp2p-node.ts'
 import type { DirectLinks } from '../link/direct-links.ts'
 import { DIAL_TIMEOUT_MS, OVERLAY_DIAL_TIMEOUT_MS } from '../resource-limits.ts'
-import type { NameResolver } from './name-resolver.ts'
+import type { Answer, Family, NameResolver } from './name-resolver.ts'
 import {
   formatPeerAddress,
   isName,
@@ -27,6 +27,8 @@ export type DialOutcome =
  * - `overlay`: a connection to a peer that is linked already, so there is no hurry.
  */
 export type DialKind = 'connection' | 'direct' | 'overlay'
+
+const NO_ANSWER: Answer<string> = { found: [], isComplete: false }
 
 /**
  * Makes single attempts to connect. A failure is reported as a fault and returned as
@@ -68,44 +70,47 @@ export class Dialler {
     signal: AbortSignal,
     kind: DialKind,
   ): Promise<'connected' | 'refused' | 'failed'> {
-    let refusals = 0
-    let attempts = 0
+    const refused: string[] = []
+    let mayListen = false
     // A look-up can take many seconds, so names come last.
     for (const address of addresses.toSorted((a, b) => Number(isName(a)) - Number(isName(b)))) {
-      const resolved = await this.resolve({ ...address, peer })
-      // An unresolved name counts as an attempt that was not refused.
-      attempts += Math.max(1, resolved.length)
-      for (const ip of resolved) {
+      const { found, isComplete } = await this.resolve({ ...address, peer })
+      if (!isComplete) mayListen = true
+      for (const ip of found) {
         if (signal.aborted) return 'failed'
         const outcome = await this.dial(ip, peer, signal, kind)
         if (outcome.type === 'connected') return 'connected'
-        if (outcome.type === 'refused') refusals += 1
+        if (outcome.type === 'refused') refused.push(ip)
+        else mayListen = true
       }
     }
-    return attempts > 0 && refusals === attempts ? 'refused' : 'failed'
+    return mayListen || refused.length === 0 ? 'failed' : 'refused'
   }
 
   /** The IP addresses of an address; none if its name cannot be resolved. */
-  async resolve(address: PeerAddress): Promise<readonly string[]> {
+  async resolve(address: PeerAddress, expected?: readonly Family[]): Promise<Answer<string>> {
     try {
-      return await resolvePeerAddress(address, this.#nameResolver)
+      return await resolvePeerAddress(address, this.#nameResolver, expected)
     } catch (error) {
       this.#reportFailure(formatPeerAddress(address), address.peer, error)
-      return []
+      return NO_ANSWER
     }
   }
 
   /** The IP addresses and ports of the SRV records of a name. */
-  async resolveService(name: string): Promise<readonly string[]> {
+  async resolveService(name: string, expected: readonly Family[]): Promise<Answer<string>> {
     try {
-      const found = await this.#nameResolver.resolveService(name)
-      const resolved = await Promise.all(
-        found.map((at) => this.resolve({ kind: 'dns', ...at, peer: undefined })),
+      const service = await this.#nameResolver.resolveService(name)
+      const hosts = await Promise.all(
+        service.found.map((at) => this.resolve({ kind: 'dns', ...at, peer: undefined }, expected)),
       )
-      return resolved.flat()
+      return {
+        found: hosts.flatMap(({ found }) => found),
+        isComplete: [service, ...hosts].every(({ isComplete }) => isComplete),
+      }
     } catch (error) {
       this.#reportFailure(`srv:${name}`, undefined, error)
-      return []
+      return NO_ANSWER
     }
   }
 

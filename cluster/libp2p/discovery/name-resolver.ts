@@ -1,4 +1,5 @@
 import { lookup, Resolver } from 'node:dns/promises'
+import { asError, errorCodeOf } from '../fault.ts'
 import { SEED_ADDRESSES_MAX } from '../resource-limits.ts'
 
 export interface IpAddress {
@@ -11,16 +12,36 @@ export interface HostAndPort {
   readonly port: number
 }
 
+export type Family = 4 | 6
+export const FAMILIES: readonly Family[] = [4, 6]
+
+/** The result of a look-up. */
+export interface Answer<Item> {
+  readonly found: readonly Item[]
+  /**
+   * False if a query has failed, or if there were too many records. A node dials what it has found,
+   * but concludes nothing from what such an answer lacks.
+   */
+  readonly isComplete: boolean
+}
+
 /**
  * Resolves names. Every call sends a new query, and rejects if there is no answer. Callers do not
  * stop waiting earlier: the resolver asks the second name server only after some seconds.
  */
 export interface NameResolver {
-  /** `family`: 4, 6, or 0 for both. */
-  resolveHost(host: string, family: 0 | 4 | 6): Promise<readonly IpAddress[]>
+  /** `family`: 0 for both. `expected`: the families that earlier answers had. */
+  resolveHost(
+    host: string,
+    family: Family | 0,
+    expected: readonly Family[],
+  ): Promise<Answer<IpAddress>>
   /** Hosts and ports of the SRV records of a name. */
-  resolveService(name: string): Promise<readonly HostAndPort[]>
+  resolveService(name: string): Promise<Answer<HostAndPort>>
 }
+
+/** With these errors, a name server says that there are no such records. All others are failures. */
+const NO_RECORDS = ['ENODATA', 'ENOTFOUND']
 
 /**
  * Resolves hosts with the system's resolver, which uses `/etc/hosts` and search domains. The
@@ -34,38 +55,56 @@ export function createNameResolver(servers: readonly string[] | undefined): Name
     return created
   }
   return {
-    async resolveHost(host, family) {
-      const found =
-        servers === undefined
-          ? await lookup(host, { all: true, family })
-          : await resolveAddresses(resolver(), host, family)
-      return found.slice(0, SEED_ADDRESSES_MAX)
+    resolveHost(host, family, expected) {
+      if (servers === undefined) return askSystem(host, family, expected)
+      const families = family === 0 ? FAMILIES : [family]
+      return combine(families.map((each) => askServers(resolver(), host, each)))
     },
     async resolveService(name) {
       const records = await resolver().resolveSrv(name)
-      const found = records.slice(0, SEED_ADDRESSES_MAX)
-      return found.map((record) => ({ host: record.name, port: record.port }))
+      return capped(
+        records.map((record) => ({ host: record.name, port: record.port })),
+        true,
+      )
     },
   }
 }
 
-/** If a name has addresses of only one family, the query for the other family fails. */
-async function resolveAddresses(
-  resolver: Resolver,
+/**
+ * If the query for one family fails, the system returns the other family without an error. So an
+ * expected family that is missing gets a query of its own, which shows the error. Asking for each
+ * family every time would make a name in `/etc/hosts` wait for the name servers.
+ */
+async function askSystem(
   host: string,
-  requestedFamily: 0 | 4 | 6,
-): Promise<IpAddress[]> {
-  const families = ([4, 6] as const).filter(
-    (family) => requestedFamily === 0 || requestedFamily === family,
+  family: Family | 0,
+  expected: readonly Family[],
+): Promise<Answer<IpAddress>> {
+  const found = await lookup(host, { all: true, family })
+  const missing = expected.filter((each) => !found.some((ip) => ip.family === each))
+  return combine([found, ...missing.map((each) => lookup(host, { all: true, family: each }))])
+}
+
+async function askServers(resolver: Resolver, host: string, family: Family): Promise<IpAddress[]> {
+  const found = await (family === 4 ? resolver.resolve4(host) : resolver.resolve6(host))
+  return found.map((address) => ({ address, family }))
+}
+
+/** Rejects if no query has found an address. */
+async function combine(
+  queries: readonly (IpAddress[] | Promise<IpAddress[]>)[],
+): Promise<Answer<IpAddress>> {
+  const results = await Promise.allSettled(queries)
+  const found = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
+  const errors = results.flatMap((result) =>
+    result.status === 'rejected' ? asError(result.reason) : [],
   )
-  const answers = await Promise.allSettled(
-    families.map(async (family) => {
-      const found = await (family === 4 ? resolver.resolve4(host) : resolver.resolve6(host))
-      return found.map((address) => ({ address, family }))
-    }),
-  )
-  const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
-  const [failed] = answers.flatMap((answer) => (answer.status === 'rejected' ? [answer] : []))
-  if (found.length === 0 && failed !== undefined) throw failed.reason
-  return found
+  const failure = errors.find((error) => !NO_RECORDS.includes(errorCodeOf(error)))
+  if (found.length === 0 && errors.length > 0) throw failure ?? errors[0]
+  return capped(found, failure === undefined)
+}
+
+function capped<Item>(found: readonly Item[], isComplete: boolean): Answer<Item> {
+  if (found.length <= SEED_ADDRESSES_MAX) return { found, isComplete }
+  return { found: found.slice(0, SEED_ADDRESSES_MAX), isComplete: false }
 }

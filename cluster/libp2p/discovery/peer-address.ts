@@ -3,7 +3,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { asError, type OnFault } from '../fault.ts'
-import { createNameResolver, type NameResolver } from './name-resolver.ts'
+import { type Answer, createNameResolver, type Family, type NameResolver } from './name-resolver.ts'
 
 /**
  * Where a peer listens: `/<kind>/<host>/tcp/<port>`, with an optional `/p2p/<id>` of the peer that
@@ -179,21 +179,23 @@ export function advertisedAddresses(addresses: readonly PeerAddress[]): readonly
 /**
  * The IP addresses of an address, each as a multiaddr without the peer id. A name is resolved again
  * for each call, because containers restart with the same name and another address. Rejects if the
- * name cannot be resolved.
+ * name cannot be resolved. `expected`: see `NameResolver`.
  */
 export async function resolvePeerAddress(
   { kind, host, port }: PeerAddress,
   nameResolver: NameResolver,
-): Promise<readonly string[]> {
-  if (kind === 'ip4' || kind === 'ip6') return [`/${kind}/${host}/tcp/${port}`]
+  expected: readonly Family[] = [],
+): Promise<Answer<string>> {
+  if (kind === 'ip4' || kind === 'ip6')
+    return { found: [`/${kind}/${host}/tcp/${port}`], isComplete: true }
   const family = kind === 'dns4' ? 4 : kind === 'dns6' ? 6 : 0
-  const found = await nameResolver.resolveHost(host, family)
-  return found.map((ip) => `/ip${ip.family}/${ip.address}/tcp/${port}`)
+  const { found, isComplete } = await nameResolver.resolveHost(host, family, expected)
+  return { found: found.map((ip) => `/ip${ip.family}/${ip.address}/tcp/${port}`), isComplete }
 }
 
 /** The address at which to listen. Of the addresses of a name, IPv4 is the one that all systems have. */
 export async function findListenAddress(address: PeerAddress): Promise<string> {
   if (!isName(address)) return formatPeerAddress(address)
-  const found = await resolvePeerAddress(address, createNameResolver(undefined))
+  const { found } = await resolvePeerAddress(address, createNameResolver(undefined))
   return found.find((ip) => ip.startsWith('/ip4/')) ?? found[0] ?? formatPeerAddress(address)
 }

@@ -1,9 +1,11 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { MEMBERS_MAX } from '../../resource-limits.ts'
 import type { SeedListing } from '../../transport.ts'
 import type { OnFault } from '../fault.ts'
 import { SEEDS_MAX } from '../resource-limits.ts'
 import type { DialKind, Dialler } from './dialler.ts'
 import type { MulticastDiscovery } from './multicast.ts'
+import { type Answer, FAMILIES, type Family } from './name-resolver.ts'
 import type { AttemptOutcome, RedialLoop } from './redial-loop.ts'
 import { canResolveToOthers, formatSeedAddress, type SeedAddress } from './seed-address.ts'
 
@@ -15,8 +17,10 @@ interface Seed {
   readonly address: DiallableSeedAddress
   /** Whether its first look-up has not ended. */
   isLookupPending: boolean
-  /** The IP addresses of its last successful look-up. */
+  /** The IP addresses of its last complete answer, and of partial answers since then. */
   ips: readonly string[]
+  /** Whether the last answer with addresses was complete. */
+  isComplete: boolean
   /** The last peer found at each IP address. */
   readonly peersByIp: Map<string, NodeId>
   /** IP addresses that belong to this node itself. */
@@ -79,6 +83,7 @@ export class Seeds {
       address,
       isLookupPending: true,
       ips: [],
+      isComplete: false,
       peersByIp: new Map(),
       ownIps: new Set(),
       memberIps: new Set(),
@@ -102,7 +107,7 @@ export class Seeds {
       seed.namesMember ||= named !== undefined && isMember(named)
       if (seed.namesMember) continue
       for (const [ip, peer] of seed.peersByIp) if (isMember(peer)) seed.memberIps.add(ip)
-      count += seed.ips.length === 0 ? 1 : unreachedIps(seed).length
+      count += Math.max(seed.isComplete ? 0 : 1, unreachedIps(seed).length)
     }
     return count
   }
@@ -121,19 +126,22 @@ export class Seeds {
     const { address, ownIps } = seed
     const canFindMore = canResolveToOthers(address)
     if (!canFindMore && this.#isLinked(seed)) return 'done'
-    const resolved = await this.#resolve(address)
+    const { found: resolved, isComplete } = await this.#resolve(seed)
     seed.isLookupPending = false
     if (resolved.length > 0) {
-      seed.ips = resolved
-      dropOtherIps(resolved, seed.peersByIp)
+      seed.isComplete = isComplete
+      seed.ips = isComplete
+        ? resolved
+        : [...new Set([...resolved, ...seed.ips])].slice(0, MEMBERS_MAX)
+      dropOtherIps(seed.ips, seed.peersByIp)
     }
     const silent: string[] = []
     for (const ip of shuffled(resolved)) {
       if (signal.aborted) return 'done'
       if (!ownIps.has(ip) && !(await this.#dial(seed, ip, signal))) silent.push(ip)
     }
-    if (canFindMore && resolved.length > 0 && !signal.aborted && this.#report(seed, silent))
-      return 'recheck'
+    const isListing = canFindMore && isComplete && resolved.length > 0
+    if (isListing && !signal.aborted && this.#report(seed, silent)) return 'recheck'
     if (canFindMore) return this.#isLinked(seed) ? 'poll' : 'retry'
     // The addresses of a name can change. An IP address of this node stays its own.
     return resolved.length > 0 && resolved.every((ip) => ownIps.has(ip)) ? 'done' : 'retry'
@@ -157,10 +165,11 @@ export class Seeds {
     return peer === undefined ? [...peersByIp.values()].some(isLinked) : isLinked(peer)
   }
 
-  #resolve(seedAddress: DiallableSeedAddress): Promise<readonly string[]> {
+  #resolve({ address: seed, ips }: Seed): Promise<Answer<string>> {
     const { dialler } = this.#dependencies
-    if (seedAddress.type === 'address') return dialler.resolve(seedAddress.address)
-    return dialler.resolveService(seedAddress.name)
+    const expected = FAMILIES.filter((family) => ips.some((ip) => familyOf(ip) === family))
+    if (seed.type === 'address') return dialler.resolve(seed.address, expected)
+    return dialler.resolveService(seed.name, expected)
   }
 
   /** Resolves to whether the address answers, even if only with a refusal. */
@@ -192,8 +201,8 @@ export class Seeds {
   }
 }
 
-function familyOf(ip: string): string | undefined {
-  return ip.split('/')[1]
+function familyOf(ip: string): Family {
+  return ip.startsWith('/ip4/') ? 4 : 6
 }
 
 function namedPeer(seed: DiallableSeedAddress): NodeId | undefined {

@@ -1,8 +1,13 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
-import { type Answer, decode, encode } from 'dns-packet'
+import { isIPv6 } from 'node:net'
+import { type Answer, decode, encode, TRUNCATED_RESPONSE } from 'dns-packet'
 
 const NO_SUCH_NAME = 3
+/** The flags of each answer that fails. The server has no TCP, so a truncated answer stays so. */
+const FAILURES = { SERVFAIL: 2, NXDOMAIN: NO_SUCH_NAME, REFUSED: 5, truncation: TRUNCATED_RESPONSE }
+
+type RecordType = 'A' | 'AAAA' | 'SRV'
 
 /**
  * A small name server on loopback. It knows what it was told last, and forgets nothing by itself.
@@ -10,6 +15,7 @@ const NO_SUCH_NAME = 3
 export class NameServer {
   readonly #socket: Socket
   readonly #records = new Map<string, readonly Answer[]>()
+  readonly #failures = new Map<string, number>()
   readonly #asked: string[] = []
 
   private constructor(socket: Socket) {
@@ -27,9 +33,11 @@ export class NameServer {
     return `127.0.0.1:${this.#socket.address().port}`
   }
 
-  /** From now on the name stands for these IPv4 addresses. */
+  /** From now on the name stands for these IP addresses. */
   host(name: string, ...addresses: readonly string[]): void {
-    const records = addresses.map((data) => ({ type: 'A', name, ttl: 0, data }) as const)
+    const records = addresses.map(
+      (data) => ({ type: isIPv6(data) ? 'AAAA' : 'A', name, ttl: 0, data }) as const,
+    )
     this.#records.set(name, records)
   }
 
@@ -41,8 +49,17 @@ export class NameServer {
     this.#records.set(name, records)
   }
 
+  /** Questions for these records fail until `recover` is called. */
+  fail(type: RecordType, name: string, failure: keyof typeof FAILURES): void {
+    this.#failures.set(`${type} ${name}`, FAILURES[failure])
+  }
+
+  recover(): void {
+    this.#failures.clear()
+  }
+
   /** How often somebody asked for a name's records of this type. */
-  asked(type: 'A' | 'SRV', name: string): number {
+  asked(type: RecordType, name: string): number {
     return this.#asked.filter((question) => question === `${type} ${name}`).length
   }
 
@@ -56,7 +73,9 @@ export class NameServer {
     this.#asked.push(`${type} ${name}`)
     const records = this.#records.get(name)
     const answers = (records ?? []).filter((record) => record.type === type)
-    const flags = records === undefined ? NO_SUCH_NAME : 0
+    const failure = this.#failures.get(`${type} ${name}`)
+    if (failure !== undefined) answers.splice(failure === TRUNCATED_RESPONSE ? 1 : 0)
+    const flags = failure ?? (records === undefined ? NO_SUCH_NAME : 0)
     return encode({ type: 'response', id: id ?? 0, flags, questions, answers })
   }
 }

@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import type { Transport, TransportListener } from '../../../cluster/transport.ts'
+import type { SeedListing, Transport, TransportListener } from '../../../cluster/transport.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 
 interface Heard {
@@ -16,6 +16,7 @@ export class Recorder implements TransportListener {
   readonly guarded: Transport
   readonly frames: Heard[] = []
   readonly linkEvents: string[] = []
+  readonly listings: SeedListing[] = []
   readonly #linked = new Set<NodeId>()
   #calls = 0
 
@@ -76,6 +77,11 @@ export class Recorder implements TransportListener {
     this.#assertNotReentrant('refused')
     expect(this.#linked, 'refused while linked').not.toContain(peer)
     this.linkEvents.push(`refused ${peer}`)
+  }
+
+  onSeedListing(listing: SeedListing): boolean {
+    this.listings.push(listing)
+    return false
   }
 
   #assertNotReentrant(event: string): void {

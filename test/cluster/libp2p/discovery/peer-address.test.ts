@@ -51,13 +51,13 @@ describe('a peer address', () => {
   })
 
   test('is resolved to IP addresses again for each call, and keeps its port', async () => {
-    const resolved = await resolvePeerAddress(
+    const { found: resolved } = await resolvePeerAddress(
       parsePeerAddress('/dns4/localhost/tcp/4001'),
       createNameResolver(undefined),
     )
     expect(resolved).toContain('/ip4/127.0.0.1/tcp/4001')
     const ip = parsePeerAddress(`/ip4/10.0.0.7/tcp/1/p2p/${PEER}`)
-    expect(await resolvePeerAddress(ip, createNameResolver(undefined))).toEqual([
+    expect((await resolvePeerAddress(ip, createNameResolver(undefined))).found).toEqual([
       '/ip4/10.0.0.7/tcp/1',
     ])
   })
