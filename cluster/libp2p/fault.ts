@@ -17,6 +17,8 @@ export type Libp2pFault =
   | { readonly type: 'multicast-failed'; readonly reason: string; readonly error: Error }
   /** A configured seed is this node itself. It is not dialled again. */
   | { readonly type: 'self-dialled'; readonly address: string }
+  /** This node cannot connect to an address that it advertises. See `RefusalCheck`. */
+  | { readonly type: 'own-address-refused'; readonly address: string }
   /** The node at this address is another one, but has the identity of this node. */
   | { readonly type: 'duplicate-identity'; readonly address: string }
   /** An address of a peer is invalid and was ignored. */

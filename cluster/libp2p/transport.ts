@@ -16,6 +16,7 @@ import {
   parsePeerAddresses,
 } from './discovery/peer-address.ts'
 import { RedialLoop } from './discovery/redial-loop.ts'
+import { RefusalCheck } from './discovery/refusal-check.ts'
 import { parseSeedAddress, type SeedAddress } from './discovery/seed-address.ts'
 import { Seeds } from './discovery/seeds.ts'
 import { asError, errorCodeOf, type OnFault } from './fault.ts'
@@ -281,14 +282,19 @@ class Libp2pAdapter implements Libp2pTransport {
         return this.#dialler.dialPeer(peer, addresses, this.#stopped.signal, 'overlay')
       },
     })
-    const resolver = createNameResolver(options.nameServers)
-    this.#dialler = new Dialler(node, this.#directLinks, resolver, onFault, options.dialTimeoutMs)
+    const nameResolver = createNameResolver(options.nameServers)
+    const ownAddresses = () => this.addresses
+    const refusalCheck = new RefusalCheck({ ownAddresses, nameResolver, onFault })
+    this.#dialler = new Dialler(
+      { node, directLinks: this.#directLinks, nameResolver, refusalCheck, onFault },
+      options.dialTimeoutMs,
+    )
     this.#redialLoop = new RedialLoop((thrown) => {
       const error = asError(thrown)
       onFault({ type: 'internal', reason: errorCodeOf(error), error })
     }, options.discoveryPollMs)
     this.#multicast = new MulticastDiscovery(options.topic, {
-      addresses: () => this.addresses,
+      addresses: ownAddresses,
       onPeer: (peer, addresses) => this.#onDiscovered(peer, addresses),
       onFault,
     })
@@ -297,6 +303,7 @@ class Libp2pAdapter implements Libp2pTransport {
       self,
       onListing: (listing) => this.#listener?.onSeedListing?.(listing) ?? false,
       dialler: this.#dialler,
+      refusalCheck,
       redialLoop: this.#redialLoop,
       multicast: this.#multicast,
       dialKind: (addresses) => this.#dialKind(addresses),

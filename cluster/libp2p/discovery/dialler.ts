@@ -12,10 +12,11 @@ import {
   parsePeerAddress,
   resolvePeerAddress,
 } from './peer-address.ts'
+import type { RefusalCheck } from './refusal-check.ts'
 
 export type DialOutcome =
   | { readonly type: 'connected'; readonly peer: NodeId }
-  /** The host refused the connection: no process listens there. */
+  /** The connection was refused. `RefusalCheck` finds out whether the host has done that. */
   | { readonly type: 'refused' }
   /** The address belongs to this node. */
   | { readonly type: 'self' }
@@ -28,6 +29,14 @@ export type DialOutcome =
  */
 export type DialKind = 'connection' | 'direct' | 'overlay'
 
+interface DiallerDependencies {
+  readonly node: Libp2pNode
+  readonly directLinks: DirectLinks
+  readonly nameResolver: NameResolver
+  readonly refusalCheck: RefusalCheck
+  readonly onFault: OnFault
+}
+
 const NO_ANSWER: Answer<string> = { found: [], isComplete: false }
 
 /**
@@ -38,6 +47,7 @@ export class Dialler {
   readonly #node: Libp2pNode
   readonly #directLinks: DirectLinks
   readonly #nameResolver: NameResolver
+  readonly #refusalCheck: RefusalCheck
   readonly #onFault: OnFault
   readonly #timeoutMs: number
   /**
@@ -47,16 +57,14 @@ export class Dialler {
   readonly #activeDials = new Set<string>()
 
   constructor(
-    node: Libp2pNode,
-    directLinks: DirectLinks,
-    nameResolver: NameResolver,
-    onFault: OnFault,
+    { node, directLinks, nameResolver, refusalCheck, onFault }: DiallerDependencies,
     timeoutMs = DIAL_TIMEOUT_MS,
   ) {
     this.#timeoutMs = timeoutMs
     this.#node = node
     this.#directLinks = directLinks
     this.#nameResolver = nameResolver
+    this.#refusalCheck = refusalCheck
     this.#onFault = onFault
   }
 
@@ -84,7 +92,8 @@ export class Dialler {
         else mayListen = true
       }
     }
-    return mayListen || refused.length === 0 ? 'failed' : 'refused'
+    if (mayListen || refused.length === 0) return 'failed'
+    return (await this.#refusalCheck.confirm(refused)) ? 'refused' : 'failed'
   }
 
   /** The IP addresses of an address; none if its name cannot be resolved. */

@@ -3,10 +3,11 @@ import { MEMBERS_MAX } from '../../resource-limits.ts'
 import type { SeedListing } from '../../transport.ts'
 import type { OnFault } from '../fault.ts'
 import { SEEDS_MAX } from '../resource-limits.ts'
-import type { DialKind, Dialler } from './dialler.ts'
+import type { DialKind, Dialler, DialOutcome } from './dialler.ts'
 import type { MulticastDiscovery } from './multicast.ts'
 import { type Answer, FAMILIES, type Family } from './name-resolver.ts'
 import type { AttemptOutcome, RedialLoop } from './redial-loop.ts'
+import type { RefusalCheck } from './refusal-check.ts'
 import { canResolveToOthers, formatSeedAddress, type SeedAddress } from './seed-address.ts'
 
 type DiallableSeedAddress = Exclude<SeedAddress, { readonly type: 'multicast' }>
@@ -36,6 +37,7 @@ export interface SeedsDependencies {
   /** See `TransportListener.onSeedListing`. */
   readonly onListing: (listing: SeedListing) => boolean
   readonly dialler: Dialler
+  readonly refusalCheck: RefusalCheck
   readonly redialLoop: RedialLoop
   readonly multicast: MulticastDiscovery
   /** How to dial a seed with this many addresses. */
@@ -136,12 +138,18 @@ export class Seeds {
       dropOtherIps(seed.ips, seed.peersByIp)
     }
     const silent: string[] = []
+    const refused: string[] = []
     for (const ip of shuffled(resolved)) {
       if (signal.aborted) return 'done'
-      if (!ownIps.has(ip) && !(await this.#dial(seed, ip, signal))) silent.push(ip)
+      const outcome = ownIps.has(ip) ? 'self' : await this.#dial(seed, ip, signal)
+      if (outcome === 'failed') silent.push(ip)
+      if (outcome === 'refused') refused.push(ip)
     }
-    const isListing = canFindMore && isComplete && resolved.length > 0
-    if (isListing && !signal.aborted && this.#report(seed, silent)) return 'recheck'
+    if (canFindMore && isComplete && resolved.length > 0) {
+      const { refusalCheck } = this.#dependencies
+      if (refused.length > 0 && !(await refusalCheck.confirm(refused))) silent.push(...refused)
+      if (!signal.aborted && this.#report(seed, silent)) return 'recheck'
+    }
     if (canFindMore) return this.#isLinked(seed) ? 'poll' : 'retry'
     // The addresses of a name can change. An IP address of this node stays its own.
     return resolved.length > 0 && resolved.every((ip) => ownIps.has(ip)) ? 'done' : 'retry'
@@ -172,32 +180,31 @@ export class Seeds {
     return dialler.resolveService(seed.name, expected)
   }
 
-  /** Resolves to whether the address answers, even if only with a refusal. */
   async #dial(
     { address, ips, peersByIp, ownIps }: Seed,
     ip: string,
     signal: AbortSignal,
-  ): Promise<boolean> {
+  ): Promise<DialOutcome['type']> {
     const { dialler, dialKind, isConnected, isLinked, peersAt, onFault } = this.#dependencies
     const known = peersByIp.get(ip)
-    if (known !== undefined && isConnected(known)) return true
+    if (known !== undefined && isConnected(known)) return 'connected'
     const linked = peersAt(ip).find(isLinked)
     if (linked !== undefined) {
       peersByIp.set(ip, linked)
-      return true
+      return 'connected'
     }
     const peer = namedPeer(address)
     const startMs = performance.now()
     const outcome = await dialler.dial(ip, peer, signal, dialKind(ips.length))
     if (outcome.type === 'connected') peersByIp.set(ip, outcome.peer)
-    if (outcome.type !== 'self') return outcome.type !== 'failed'
+    if (outcome.type !== 'self') return outcome.type
     if (await this.#dependencies.isAnsweredByOther(startMs)) {
       onFault({ type: 'duplicate-identity', address: ip })
     } else {
       ownIps.add(ip)
       onFault({ type: 'self-dialled', address: ip })
     }
-    return true
+    return 'self'
   }
 }
 

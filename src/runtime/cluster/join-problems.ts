@@ -44,6 +44,11 @@ export function explainFault(fault: Libp2pFault): ExplainedFault | undefined {
       const detail = `the node at ${address} has the same identity as this node: give each node a dataDir of its own, without a copied identity.key`
       return { event: 'identity_copied', address, detail }
     }
+    case 'own-address-refused': {
+      const { address } = fault
+      const detail = `this node cannot connect to its own address ${address}, so a peer that refuses connections does not count as dead: start the proxy in front of this node, or correct advertise`
+      return { event: 'own_address_refused', address, detail }
+    }
     default:
       return undefined
   }
