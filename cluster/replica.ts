@@ -64,6 +64,8 @@ export interface ReplicaOptions extends SeedContactOptions {
   readonly allowedPeers?: ReadonlySet<NodeId> | undefined
   /** Whether the name of a seed was not resolved yet. Default: never. */
   readonly isLookupPending?: (() => boolean) | undefined
+  /** See `Transport.isSeed`. */
+  readonly isSeed?: (() => boolean) | undefined
   /**
    * Number of replicas of each key. Must be equal on all nodes. Default `auto`: it depends on the
    * number of members.
@@ -156,11 +158,7 @@ export class Replica {
     this.evidenceSources = new EvidenceSources(membership, this.#membershipSync)
     this.lostCopies = new LostCopies(membership, this.replicaSets)
     this.#heartbeats = new Heartbeats(membership, this.weightTables, outbox, random)
-    this.#joinBarrier = new JoinBarrier(
-      nowMs,
-      options.isLookupPending,
-      this.regions.own !== undefined,
-    )
+    this.#joinBarrier = new JoinBarrier(nowMs, options, this.regions.own !== undefined)
     membership.ring.setCapacity(self.id, description?.capacity ?? 1, nowMs)
     this.replicaSets.zones.set(self.id, description?.zone)
     if (!options.joinsCluster) membership.setOwnState('active', nowMs)

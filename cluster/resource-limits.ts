@@ -258,6 +258,11 @@ export const ABSENCE_INTERVAL_MS = 1_000
 export const FORGET_AFTER_MS = 600_000
 /** A node that finds no other node to join continues alone after this time. */
 export const JOIN_TIMEOUT_MS = 3_000
+/**
+ * The same for a node that is one of its own seeds. Its peers dial it after a pause of up to 6 s. The
+ * failed dial before that pause and the handshake after it take up to a second each.
+ */
+export const SEED_JOIN_TIMEOUT_MS = 8_000
 /** Maximum time that a joining node waits while it still receives the counts of its keys. */
 export const JOIN_MS_MAX = 60_000
 /** It waits this much longer for each further member. A pod with 50m needs half of that for a link. */

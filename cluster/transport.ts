@@ -36,6 +36,8 @@ export interface Transport {
   isCongested?(to: NodeId): boolean
   /** Whether the name of a seed was not resolved yet. Adapters without seeds omit it. */
   readonly isLookupPending?: boolean
+  /** Whether this node is one of its own seeds. Adapters without seeds omit it. */
+  readonly isSeed?: boolean
   /**
    * The number of addresses of seeds at which neither this node nor a member has answered. A name
    * without a complete answer counts as at least one. Adapters without seeds omit it.

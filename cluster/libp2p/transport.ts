@@ -100,6 +100,8 @@ export interface Libp2pTransport extends Transport, Discovery {
    * Complete multiaddrs under which peers can reach this node, with actual ports and `/p2p/<id>`.
    */
   readonly addresses: readonly string[]
+  /** Whether the node was started with seeds, and one may lead to another node. */
+  readonly hasOtherSeed: boolean
   /**
    * For a transport with a `preSharedKey`: from now on it dials with the first of these keys, and
    * accepts all of them. Open links stay; see `peersWithoutKey`.
@@ -301,6 +303,7 @@ class Libp2pAdapter implements Libp2pTransport {
     this.#initialSeeds = options.seeds
     this.#seeds = new Seeds({
       self,
+      ownAddresses,
       onListing: (listing) => this.#listener?.onSeedListing?.(listing) ?? false,
       dialler: this.#dialler,
       refusalCheck,
@@ -369,6 +372,14 @@ class Libp2pAdapter implements Libp2pTransport {
 
   get isLookupPending(): boolean {
     return this.#seeds.isLookupPending
+  }
+
+  get isSeed(): boolean {
+    return this.#seeds.includeSelf
+  }
+
+  get hasOtherSeed(): boolean {
+    return this.#initialSeeds.length > 0 && !this.#seeds.leadOnlyToSelf
   }
 
   countUnreachedSeeds(isMember: (peer: NodeId) => boolean): number {

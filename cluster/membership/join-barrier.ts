@@ -4,7 +4,14 @@ import {
   JOIN_MS_PER_MEMBER,
   JOIN_SETTLE_MS,
   JOIN_TIMEOUT_MS,
+  SEED_JOIN_TIMEOUT_MS,
 } from '../resource-limits.ts'
+
+/** What the transport knows about the seeds. See `Transport`. Default of both: false. */
+export interface JoinBarrierOptions {
+  readonly isLookupPending?: (() => boolean) | undefined
+  readonly isSeed?: (() => boolean) | undefined
+}
 
 /**
  * Decides when a joining node may enter the ring. It must not decide checks before it knows how
@@ -14,7 +21,8 @@ import {
  * - If it has found only other joining nodes: after `JOIN_SETTLE_MS`, because the cluster is
  *   starting.
  * - If it has found no other node: `JOIN_TIMEOUT_MS` after the names of its seeds were looked up,
- *   because a node that answers alone is better than none.
+ *   because a node that answers alone is better than none. A node that is a seed itself waits
+ *   `SEED_JOIN_TIMEOUT_MS`: it may have restarted, and then peers that it does not know will dial it.
  *
  * The node waits for a pull as long as it makes progress: `JOIN_TIMEOUT_MS` after its last frame.
  * Neither this nor the look-ups take longer than `JOIN_MS_MAX`, plus `JOIN_MS_PER_MEMBER` for the pulls.
@@ -26,15 +34,17 @@ export class JoinBarrier {
   #firstLinkMs: number | undefined
   /** When a pull has last made progress, plus the stalls of this node since then. */
   #progressMs = Number.NEGATIVE_INFINITY
-  readonly #isLookupPending: () => boolean
+  readonly #options: JoinBarrierOptions
   readonly #timeoutMs: number
+  readonly #seedTimeoutMs: number
 
-  /** `hasRegion`: links to other regions take longer to open, so the timeout is twice as long. */
-  constructor(nowMs: number, isLookupPending = () => false, hasRegion = false) {
+  /** `hasRegion`: links to other regions take longer to open, so the timeouts are twice as long. */
+  constructor(nowMs: number, options: JoinBarrierOptions = {}, hasRegion = false) {
     this.#timeoutMs = (hasRegion ? 2 : 1) * JOIN_TIMEOUT_MS
+    this.#seedTimeoutMs = (hasRegion ? 2 : 1) * SEED_JOIN_TIMEOUT_MS
     this.#startMs = nowMs
     this.#lookupMs = nowMs
-    this.#isLookupPending = isLookupPending
+    this.#options = options
   }
 
   onLinkUp(_peer: NodeId, nowMs: number): void {
@@ -69,7 +79,8 @@ export class JoinBarrier {
   }
 
   #hasSearchedEnough(nowMs: number): boolean {
-    if (this.#isLookupPending()) this.#lookupMs = nowMs
-    return nowMs - this.#lookupMs >= this.#timeoutMs || nowMs - this.#startMs >= JOIN_MS_MAX
+    if (this.#options.isLookupPending?.()) this.#lookupMs = nowMs
+    const timeoutMs = this.#options.isSeed?.() ? this.#seedTimeoutMs : this.#timeoutMs
+    return nowMs - this.#lookupMs >= timeoutMs || nowMs - this.#startMs >= JOIN_MS_MAX
   }
 }

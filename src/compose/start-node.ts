@@ -13,7 +13,7 @@ import { OVERLOAD_REQUESTS_MIN } from '../protocols/server/resource-limits.ts'
 import { Checks } from '../runtime/checks/checks.ts'
 import { LoneNodeWarning } from '../runtime/cluster/lone-node.ts'
 import { openNetwork } from '../runtime/cluster/open-network.ts'
-import { createCoreNode } from '../runtime/create-core.ts'
+import { createCoreNode, hasPeerElsewhere } from '../runtime/create-core.ts'
 import { openRuntime } from '../runtime/open-runtime.ts'
 import { openSnapshots } from '../runtime/snapshots/open-snapshots.ts'
 import { createWallClock } from '../runtime/timing/clock.ts'
@@ -103,7 +103,13 @@ async function composeNode(
   )
   const snapshots = { driver, clock, metrics, log, hashSecrets }
   opened.add(await openSnapshots(options.snapshotFile, snapshots))
-  const insight = opened.add(openInsight({ runtime, recorders, control, keyring, log }, options))
+  const restartsAlone = () =>
+    options.snapshotFile === undefined &&
+    !transport?.hasOtherSeed &&
+    hasPeerElsewhere(core, isWorker)
+  const insight = opened.add(
+    openInsight({ runtime, recorders, control, keyring, restartsAlone, log }, options),
+  )
 
   // All protocols and the library share one `Checks`.
   // In a program of the user, a few requests may cause the lag.

@@ -15,7 +15,8 @@ import { ClusterOverview } from './overview/cluster-overview.ts'
 
 const BYTES_PER_MB = 1_000_000
 
-export interface InsightDependencies extends Pick<ClusterHealthDependencies, 'keyring'> {
+export interface InsightDependencies
+  extends Pick<ClusterHealthDependencies, 'keyring' | 'restartsAlone'> {
   readonly runtime: Runtime
   readonly recorders: Pick<Recorders, 'metrics' | 'timeline'>
   readonly control: Pick<Control, 'limits' | 'rollouts' | 'adaptiveLimits'>
@@ -47,7 +48,7 @@ export interface Insight {
 }
 
 export function openInsight(
-  { runtime, recorders, control, keyring, log }: InsightDependencies,
+  { runtime, recorders, control, keyring, restartsAlone, log }: InsightDependencies,
   { usageFolder: folder, usageMb = USAGE_MB, logKeys }: InsightOptions,
 ): Insight {
   const { driver, status, clusterAdmin, queries } = runtime
@@ -108,6 +109,7 @@ export function openInsight(
       limits,
       adaptiveLimits,
       keyring,
+      restartsAlone,
       nowMs: () => driver.timeMs(),
     }),
     timeline: clusterTimeline,

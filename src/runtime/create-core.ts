@@ -65,12 +65,21 @@ export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
       calendarNames,
       isCongested: (peer) => transport?.isCongested?.(peer) === true,
       isLookupPending: () => transport?.isLookupPending === true,
+      isSeed: () => transport?.isSeed === true,
       countUnreachedSeeds: transport?.countUnreachedSeeds?.bind(transport),
       isSibling: (other) => options.isWorker === true && hostOf(other) === hostOf(name),
     },
     seededRandom(randomInt(2 ** 32)),
     nowMs,
   )
+}
+
+/** Whether the ring has a member besides this node and the other workers of its host. */
+export function hasPeerElsewhere({ replica: { membership } }: Node, isWorker = false): boolean {
+  const { id: self, name } = membership.self
+  const isSibling = (id: NodeId) =>
+    isWorker && hostOf(membership.record(id)?.name ?? '') === hostOf(name)
+  return membership.placement.members.some((id) => id !== self && !isSibling(id))
 }
 
 /** Workers have the name of their host, and a number. */

@@ -184,6 +184,11 @@ export interface NodeStatus extends Readiness {
   readonly missing?: readonly MissingMember[]
   /** Members that may have taken all copies of some keys with them. Absent: none. */
   readonly lostCopies?: readonly string[]
+  /**
+   * True if the node has peers, but neither a data directory nor a seed that leads to another node.
+   * Otherwise absent. Only the admin listener has it.
+   */
+  readonly restartsAlone?: boolean
   /** The names of the rules whose keys regions should divide. Absent if there are none. */
   readonly leasedRules?: readonly string[]
   /** The rules with `adapt`; only the admin listener has them. */

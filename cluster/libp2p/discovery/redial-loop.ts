@@ -23,6 +23,7 @@ export type Attempt = (signal: AbortSignal) => Promise<AttemptOutcome>
 
 interface Target {
   readonly attempt: Attempt
+  readonly isUrgent: () => boolean
   readonly abort: AbortController
   failures: number
   isRunning: boolean
@@ -57,11 +58,12 @@ export class RedialLoop {
     this.#pollMs = pollMs
   }
 
-  /** Keeps trying to reach `key` from now on. */
-  add(key: string, attempt: Attempt, afterMs: number): void {
+  /** Keeps trying to reach `key` from now on. While `isUrgent`, it does not wait for other targets. */
+  add(key: string, attempt: Attempt, afterMs: number, isUrgent = () => false): void {
     this.remove(key)
     const target: Target = {
       attempt,
+      isUrgent,
       abort: new AbortController(),
       failures: 0,
       isRunning: false,
@@ -156,7 +158,9 @@ export class RedialLoop {
   /** The time in which each failing target has one turn. 0 if this target need not share. */
   #sharingMs(target: Target): number {
     const failing = hasFailedRepeatedly(target) ? this.#failingTargets().length : 0
-    return failing < RATIONED_TARGETS_MIN ? 0 : (failing * 1_000) / REDIALS_PER_S
+    return failing < RATIONED_TARGETS_MIN || target.isUrgent()
+      ? 0
+      : (failing * 1_000) / REDIALS_PER_S
   }
 
   #scheduleNext(target: Target, outcome: AttemptOutcome): void {

@@ -34,6 +34,8 @@ interface Seed {
 
 export interface SeedsDependencies {
   readonly self: NodeId
+  /** The addresses that this node advertises, as multiaddrs with its id. */
+  readonly ownAddresses: () => readonly string[]
   /** See `TransportListener.onSeedListing`. */
   readonly onListing: (listing: SeedListing) => boolean
   readonly dialler: Dialler
@@ -92,13 +94,40 @@ export class Seeds {
       namesMember: false,
     }
     this.#seeds.set(key, seed)
-    this.#dependencies.redialLoop.add(key, (signal) => this.#dialSeed(seed, signal), afterMs)
+    // A seed that restarts waits only `SEED_JOIN_TIMEOUT_MS` for this node.
+    const isUrgent = () => ![...this.#seeds.values()].some((each) => this.#isLinked(each))
+    this.#dependencies.redialLoop.add(
+      key,
+      (signal) => this.#dialSeed(seed, signal),
+      afterMs,
+      isUrgent,
+    )
     return true
   }
 
   /** Whether the first look-up of a seed has not ended. */
   get isLookupPending(): boolean {
     return [...this.#seeds.values()].some((seed) => seed.isLookupPending)
+  }
+
+  /** See `Transport.isSeed`. */
+  get includeSelf(): boolean {
+    return [...this.#seeds.values()].some((seed) => seed.ips.some((ip) => this.#isOwn(seed, ip)))
+  }
+
+  /** Whether no seed leads to another node. Also true without seeds. */
+  get leadOnlyToSelf(): boolean {
+    const isOnlySelf = (seed: Seed) => {
+      const others = [...seed.peersByIp.keys(), ...seed.memberIps, ...unreachedIps(seed)]
+      return seed.isComplete && others.every((ip) => this.#isOwn(seed, ip))
+    }
+    return !this.#usesMulticast && [...this.#seeds.values()].every(isOnlySelf)
+  }
+
+  /** A node does not always reach an address that it advertises, for example behind NAT. */
+  #isOwn({ ownIps }: Seed, ip: string): boolean {
+    const { self, ownAddresses } = this.#dependencies
+    return ownIps.has(ip) || ownAddresses().includes(`${ip}/p2p/${self}`)
   }
 
   /** See `Transport.countUnreachedSeeds`. Multicast counts as one: it has no list of addresses. */

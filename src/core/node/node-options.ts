@@ -17,6 +17,8 @@ export interface CoreNodeOptions extends SeedContactOptions {
   readonly forwardTimeoutMs: number
   /** Whether the name of a seed was not resolved yet. Default: never. */
   readonly isLookupPending?: () => boolean
+  /** Whether this node is one of its own seeds. Default: it is not. */
+  readonly isSeed?: () => boolean
   /** Only these peers may be members. Default: every peer may. */
   readonly allowedPeers?: ReadonlySet<NodeId> | undefined
   /** How long a dead or left member is remembered; see `ReplicaOptions`. */

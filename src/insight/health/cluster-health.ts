@@ -26,6 +26,8 @@ export interface ClusterHealthDependencies {
   readonly limits: Pick<ManagedLimits, 'problems' | 'size'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly adaptiveLimits: { list(): NonNullable<NodeStatus['adaptiveLimits']> }
+  /** See `NodeStatus.restartsAlone`. */
+  readonly restartsAlone?: (() => boolean) | undefined
   /** Absent without a secret file. */
   readonly keyring?: { readonly status: KeyringStatus } | undefined
 }
@@ -76,17 +78,22 @@ export class ClusterHealth {
     this.#dependencies = dependencies
     const { queries, timeline, nowMs } = dependencies
     queries.answer(HEALTH, () => {
-      const status = dependencies.status.node()
+      const status = this.#ownStatus()
       const keyring = dependencies.keyring?.status
       return { problems: ownProblems(status), missing: status.missing ?? [], keyring }
     })
     queries.answer(FORGET_MISSING, (member) => timeline.forget(member, nowMs()) ?? null)
   }
 
+  #ownStatus(): NodeStatus {
+    const { status, restartsAlone } = this.#dependencies
+    return restartsAlone?.() ? { ...status.node(), restartsAlone: true } : status.node()
+  }
+
   async status(): Promise<NodeStatus> {
     const { limits, queries } = this.#dependencies
     const { reports } = await queries.ask(HEALTH, null)
-    const status = this.#dependencies.status.node()
+    const status = this.#ownStatus()
     const others = reports.flatMap(({ id, node: name, value }) => {
       return id !== status.id ? [{ ...value, name }] : []
     })

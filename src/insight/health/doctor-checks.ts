@@ -60,6 +60,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['limits', checkManagedLimits],
   ['adapt', checkAdaptiveLimits],
   ['members', checkMembers],
+  ['seeds', checkSeeds],
   ['heard', checkHeartbeats],
   ['views', checkRingViews],
   ['clocks', checkClocks],
@@ -79,7 +80,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
 ])
 
 /** The checks that say something about the node alone. */
-const OWN_CHECKS = ['reload', 'keys', 'event-loop', 'overload', 'proxies']
+const OWN_CHECKS = ['reload', 'seeds', 'keys', 'event-loop', 'overload', 'proxies']
 
 export function runDoctorChecks(status: NodeStatus): DoctorResult[] {
   return [...DOCTOR_CHECKS].map(([check, run]) => ({ check, ...run(status) }))
@@ -211,6 +212,13 @@ function isActive(member: MemberReport, name: string): boolean {
 /** A node without a `dataDir` is a new member at each start. */
 function isReplaced({ name, state }: MemberReport, members: readonly MemberReport[]): boolean {
   return state === 'dead' && members.some((one) => isActive(one, name))
+}
+
+function checkSeeds({ restartsAlone }: NodeStatus): ReturnType<DoctorCheck> {
+  if (!restartsAlone) return pass('this node has other seeds, a data directory, or no peers')
+  const detail =
+    'no seed leads to another node, and there is no data directory: after a restart, the node may admit used-up and blocked keys until a peer finds it'
+  return warn(detail, 'give each node at least two nodes as --seeds, or a name that lists all')
 }
 
 function checkHeartbeats({ members, settings }: NodeStatus): ReturnType<DoctorCheck> {

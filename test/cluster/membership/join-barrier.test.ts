@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { redialDelayMs } from '../../../cluster/libp2p/discovery/redial-loop.ts'
+import { DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.ts'
 import { JoinBarrier } from '../../../cluster/membership/join-barrier.ts'
 import { JOIN_MS_MAX, JOIN_SETTLE_MS, JOIN_TIMEOUT_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
@@ -39,9 +41,16 @@ describe('a joining node', () => {
     expect(barrier.isComplete([], allSynced, 0, START_MS + JOIN_TIMEOUT_MS)).toBe(true)
   })
 
+  it('that is a seed waits for the longest pause between two dials of a peer, and for both dials', () => {
+    const barrier = new JoinBarrier(START_MS, { isSeed: () => true })
+    const dialledMs = START_MS + redialDelayMs(99, 1) + 2 * DIAL_TIMEOUT_MS
+    expect(barrier.isComplete([], allSynced, 0, dialledMs - 1)).toBe(false)
+    expect(barrier.isComplete([], allSynced, 0, dialledMs)).toBe(true)
+  })
+
   it('does not count the time of look-ups as an unsuccessful search, up to a maximum', () => {
     let isPending = true
-    const barrier = new JoinBarrier(START_MS, () => isPending)
+    const barrier = new JoinBarrier(START_MS, { isLookupPending: () => isPending })
     const at = (afterMs: number) => barrier.isComplete([], allSynced, 0, START_MS + afterMs)
     expect([at(5_000), at(5_100)]).toEqual([false, false])
     isPending = false

@@ -40,6 +40,7 @@ const PROBLEMS: [
   change: Partial<NodeStatus>,
 ][] = [
   ['ready', 'warn', 'n1 is joining', { ready: false, state: 'joining' }],
+  ['seeds', 'warn', 'no seed leads to another node', { restartsAlone: true }],
   [
     'keyring',
     'warn',

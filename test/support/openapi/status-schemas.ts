@@ -68,6 +68,7 @@ export const StatusBody = Type.Object({
   joinProblems: optionalList(Type.Object({ address: Type.String(), detail: Type.String() })),
   overloaded: Type.Optional(Type.Integer()),
   lostCopies: optionalList(Type.String()),
+  restartsAlone: Type.Optional(Type.Boolean()),
   untrustedProxies: optionalList(Type.String()),
   missing: optionalList(
     Type.Object({ id: Type.String(), name: Type.String(), since: Type.String() }),

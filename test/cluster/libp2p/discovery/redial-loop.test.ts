@@ -140,6 +140,15 @@ describe('many targets that do not answer', () => {
     expect(startedMs.length).toBe(120)
   })
 
+  test('do not delay an urgent one', async () => {
+    const attempt = vi.fn(async () => 'retry' as const)
+    redial.add('seed', attempt, 0, () => true)
+    await failForAMinute(() => 'retry')
+    attempt.mockClear()
+    await vi.advanceTimersByTimeAsync(60_000)
+    expect(attempt.mock.calls.length).toBeGreaterThanOrEqual(60_000 / redialDelayMs(99, 1))
+  })
+
   test('are all tried soon after the first one has answered again', async () => {
     let outcome: AttemptOutcome = 'retry'
     const startedMs = await failForAMinute(() => outcome)
