@@ -45,7 +45,7 @@ const WAITING_CHANGE = [...CHANGE, new Option('--wait-all', 'wait until all node
 
 const MEMBERS_TIMEOUT = new Option(
   '--timeout <seconds>',
-  'how long to wait for members that change or do not answer',
+  'how long to wait for the node, and for members that change or do not answer',
 )
   .argParser(wholeNumber(0, 3_600))
   .default(60)

@@ -118,7 +118,7 @@ test('a backup that fails leaves the former file as it is', async () => {
   const { file, folder, lost } = await backupFile()
   const bytes = readFileSync(file)
   await lost.node.close()
-  expect((await lost.weir('backup', file))[0]).toBe('unreachable')
+  expect((await lost.weir('backup', file, '--timeout', '0'))[0]).toBe('unreachable')
   expect([readFileSync(file), readdirSync(folder)]).toEqual([bytes, ['counts.backup']])
 })
 

@@ -26,6 +26,7 @@ import {
   silenceMsOf,
   timeInName,
 } from './backup-files.ts'
+import { waitForNode } from './wait-for-node.ts'
 
 interface BackupOptions extends AdminCommandOptions {
   readonly path: string
@@ -50,7 +51,8 @@ export async function backup(options: BackupOptions, terminal: Terminal): Promis
     throw new CommandError(message, { exit: 'usage' })
   }
   const file = isFolder ? join(path, datedName(Date.now())) : path
-  const written = await (file === undefined ? print(options) : save(file, options, terminal))
+  const write = () => (file === undefined ? print(options) : save(file, options, terminal))
+  const written = await waitForNode(write, options.timeout, terminal)
   const result =
     output === 'json'
       ? JSON.stringify({ file, ...contentFields(written) })

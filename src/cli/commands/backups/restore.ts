@@ -31,6 +31,7 @@ import {
   STANDARD_STREAM,
   silenceMsOf,
 } from './backup-files.ts'
+import { waitForNode } from './wait-for-node.ts'
 
 interface RestoreOptions extends AdminCommandOptions {
   readonly path: string
@@ -128,7 +129,7 @@ async function restoreFrom(
   const backup = await verifyBackup(source()).catch((cause: unknown) => {
     throw cause instanceof InvalidBackupError ? refusal(name, cause) : cause
   })
-  const report = options.dryRun ? undefined : await send(source, backup, options)
+  const report = options.dryRun ? undefined : await send(source, backup, options, terminal)
   const fields = contentFields(backup)
   if (options.output === 'json') {
     const restored = report && { restored: report }
@@ -146,6 +147,7 @@ async function send(
   source: Source,
   backup: BackupDescription,
   { admin, timeout, acceptOld, ...access }: RestoreOptions,
+  terminal: Terminal,
 ): Promise<RestoreReport> {
   const path = `/api/v1/restore${queryText({ timeout, accept_old: acceptOld ? 'true' : undefined })}`
   // A node waits for the members before the limits, and again before the counts.
@@ -155,8 +157,9 @@ async function send(
     if (!isObject(answer) || !Array.isArray(answer.dropped)) throw unexpectedResponseError(admin)
     return answer as unknown as RestoreReport
   }
-  // If this fails, nothing has changed.
-  let report = await sendPart(encodePart(backup, []))
+  // If this fails, nothing has changed. Later parts do not wait: a node that returns may have lost
+  // the earlier ones.
+  let report = await waitForNode(() => sendPart(encodePart(backup, [])), timeout, terminal)
   try {
     for await (const part of splitIntoParts(source(), backup))
       report = addReports(report, await sendPart(part))
