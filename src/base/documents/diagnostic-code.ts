@@ -73,6 +73,7 @@ export const DIAGNOSTICS = {
   override_shadowed: 'warning',
   file_skipped: 'warning',
   variable_unknown: 'warning',
+  variable_empty: 'warning',
   time_reversed: 'warning',
 
   ip_not_grouped: 'suggestion',

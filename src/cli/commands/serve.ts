@@ -38,6 +38,7 @@ export async function serve(
   for (const warning of [...warnings, ...furtherWarnings]) {
     const text = renderError(warning)
     if (warning.code === 'unquoted_text') log.warn({ event: 'unquoted_text' }, text)
+    else if (warning.code === 'variable_empty') log.warn({ event: 'variable_empty' }, text)
     else log.warn({ event: 'variable_unknown' }, text)
   }
   // Each worker lowers its own priority. If it inherited a low one from this process, it would keep

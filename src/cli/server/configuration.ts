@@ -46,9 +46,10 @@ export function loadConfiguration(sources: OptionSources): Configuration {
     optionFromFlag(sources, CONFIG_OPTION)?.text ?? optionFromVariable(sources, CONFIG_OPTION)?.text
   const file = configPath === undefined ? undefined : readConfigFile(expandHome(configPath))
   const problems = [...(file?.problems ?? [])]
+  const findOption = (name: OptionName) =>
+    optionFromFlag(sources, name) ?? optionFromVariable(sources, name) ?? file?.options.get(name)
   const parseOption = (name: OptionName) => {
-    const rawOption =
-      optionFromFlag(sources, name) ?? optionFromVariable(sources, name) ?? file?.options.get(name)
+    const rawOption = findOption(name)
     const { parse, defaultText = NONE } = OPTIONS[name]
     try {
       return parse(rawOption?.text ?? defaultText)
@@ -65,9 +66,14 @@ export function loadConfiguration(sources: OptionSources): Configuration {
   const options = values as unknown as ServerOptions
   const conflicts = findConflicts(options)
   if (conflicts.length > 0) throw new OptionsError(conflicts)
+  const unset = OPTION_NAMES.filter((name) => findOption(name) === undefined)
   return {
     options,
-    warnings: [...(file?.warnings ?? []), ...unknownVariables(sources.variables)],
+    warnings: [
+      ...(file?.warnings ?? []),
+      ...unknownVariables(sources.variables),
+      ...emptyVariables(unset, sources.variables),
+    ],
   }
 }
 
@@ -141,6 +147,24 @@ function listenerConflicts(options: ServerOptions): PrintableError[] {
     addProblem('tlsClientCa', 'tls_incomplete', `client certificates need TLS: ${fix}`)
   }
   return problems
+}
+
+/**
+ * An empty variable is often a value that a template has not found, such as a label that the pod lacks.
+ * If its option has no default, a feature is off that the operator probably wants.
+ */
+function emptyVariables(
+  unset: readonly OptionName[],
+  variables: OptionSources['variables'],
+): PrintableError[] {
+  return unset
+    .filter((name) => OPTIONS[name].defaultText === undefined)
+    .filter((name) => variables[variableName(name)] !== undefined)
+    .map((name) => ({
+      place: `${variableName(name)}:`,
+      code: 'variable_empty',
+      message: `the variable is empty, so the node runs without ${flagName(name)}: give it a value, or ${NONE} if that is intended`,
+    }))
 }
 
 function unknownVariables(variables: OptionSources['variables']): PrintableError[] {

@@ -23,7 +23,7 @@ export function translateVariables(variables: EnvironmentVariables): Environment
   }
   const socket = text('GRPC_UDS')
   const isAlone = text('WEIR_SEEDS') === ''
-  return {
+  const translated = {
     WEIR_ADMIN: `127.0.0.1:${text('DEBUG_PORT', '6070')}`,
     WEIR_DRAIN_MS: DRAIN_MS,
     WEIR_LOG_LEVEL: logLevel(text('LOG_LEVEL')),
@@ -45,6 +45,10 @@ export function translateVariables(variables: EnvironmentVariables): Environment
       WEIR_TLS_LISTENERS: 'rls',
     }),
   }
+  // An empty variable causes a warning, so only those of the operator stay.
+  return Object.fromEntries(
+    Object.entries(translated).filter(([name, value]) => value !== '' || variables[name] === ''),
+  )
 }
 
 /**

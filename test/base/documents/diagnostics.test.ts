@@ -415,6 +415,7 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     ': rename it to "b.yaml"',
   ],
   ['variable_unknown', options({}, { WEIR_KEY_MAX: '9' }), 'WEIR_KEY_MAX:', 'WEIR_KEYS_MAX?)'],
+  ['variable_empty', options({}, { WEIR_ZONE: '' }), 'WEIR_ZONE:', 'give it a value, or none'],
   [
     'time_reversed',
     requests('requests: [{ at: 9s, expect: allow }, { at: 0s, expect: allow }]\n', 'ok'),

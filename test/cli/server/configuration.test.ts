@@ -9,6 +9,7 @@ import {
   OptionsError,
 } from '../../../src/cli/server/configuration.ts'
 import { OPTION_NAMES, OPTIONS } from '../../../src/cli/server/options.ts'
+import { translateVariables } from '../../../src/cli/server/ratelimit-variables.ts'
 import { KEYS_MAX } from '../../../src/index.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
@@ -119,6 +120,33 @@ describe('options', () => {
       tlsCert: homedir(),
       tlsKey: './~/key',
     })
+  })
+
+  it.for([
+    ['WEIR_ZONE', ''],
+    ['WEIR_ZONE', ' \r'],
+    ['WEIR_REGION', '""'],
+    ['WEIR_SEEDS', ''],
+    ['WEIR_DATA_TOKEN_FILE', ''],
+  ] as const)('warn that %s=%j leaves its option off', ([name, value]) => {
+    const { warnings } = loadConfiguration({ flags: { rules: 'a' }, variables: { [name]: value } })
+    expect(warnings).toMatchObject([{ place: `${name}:`, code: 'variable_empty' }])
+  })
+
+  it('do not warn of an empty variable if its option has a value anyway', () => {
+    const variables = { WEIR_ZONE: '', WEIR_FANOUT: '', WEIR_REGION: 'none' }
+    expect(loadConfiguration({ flags: { rules: 'a', zone: 'b' }, variables }).warnings).toEqual([])
+  })
+
+  it('of weir ratelimit warn only of empty variables that the operator has set', () => {
+    const variables = translateVariables({
+      WEIR_ZONE: '',
+      CONFIG_TYPE: 'GRPC_XDS_SOTW',
+      CONFIG_GRPC_XDS_SERVER_USE_TLS: 'true',
+    })
+    expect(loadConfiguration({ flags: {}, variables }).warnings).toMatchObject([
+      { place: 'WEIR_ZONE:' },
+    ])
   })
 
   it('ignore an empty variable', () => {
