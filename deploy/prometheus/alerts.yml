@@ -60,6 +60,16 @@ groups:
           action: "check its seeds, its secret file and the network: it enforces the full limits alone"
           runbook: docs/operation/alerts.md#weirnodeisolated
 
+      - alert: WeirCopiesLost
+        # Nodes report a loss for ten minutes. After a short split, the counts are back.
+        expr: max by (job) (rate_limiter_copies_lost) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Some keys of {{ $labels.job }} may have lost their counts, and start with their full limits
+          action: '"weir doctor" names the missing nodes. If they still run, fix the network; otherwise run "weir restore" with the last backup'
+          runbook: docs/operation/alerts.md#weircopieslost
+
       - alert: WeirFallbacks
         expr: sum by (job) (rate(rate_limiter_inexact_answers_total[3m])) > 0.01 * sum by (job) (rate(rate_limiter_checks_total[3m]))
         for: 3m

@@ -72,6 +72,14 @@ const CASES: Readonly<Record<string, Case>> = {
       [`rate_limiter_peers{${NODE},state="active"}`]: '0x99',
     },
   },
+  WeirCopiesLost: {
+    // A node that has started after the loss does not know of it.
+    fault: {
+      [`rate_limiter_copies_lost{${NODE}}`]: '1x99',
+      [`rate_limiter_copies_lost{${OTHER}}`]: '0x99',
+    },
+    health: { [`rate_limiter_copies_lost{${NODE}}`]: '1x9 0x90' },
+  },
   WeirFallbacks: {
     fault: {
       [`rate_limiter_checks_total{${NODE}}`]: '0+1000x99',

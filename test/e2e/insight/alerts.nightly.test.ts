@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { findProgram } from '../../../bench/harness/program.ts'
 import { KEYS, startRollout } from '../../support/limits/rollouts.ts'
 import { ClosedLoopClients } from '../../support/load/closed-loop-clients.ts'
@@ -137,6 +137,19 @@ const FAULTS: Readonly<Record<string, () => Promise<Repair>>> = {
     const { process } = nodeAt(2)
     process.kill('SIGSTOP')
     return async () => process.kill('SIGCONT')
+  },
+  async WeirCopiesLost() {
+    // In the cluster of the other faults, each node has all keys.
+    const partial = new RealCluster()
+    onTestFinished(() => {
+      prometheus?.setTargets(cluster.nodes)
+      return partial.stop()
+    })
+    await partial.prepare(RULES)
+    const [, ...lost] = await partial.launchWithData(NAMES, ['--copies', '2'])
+    prometheus?.setTargets(partial.nodes)
+    for (const { process } of lost) process.kill('SIGSTOP')
+    return async () => lost.map(({ process }) => process.kill('SIGCONT'))
   },
   async WeirFallbacks() {
     const { process } = nodeAt(2)
