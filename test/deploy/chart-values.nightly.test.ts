@@ -34,6 +34,16 @@ test('a DaemonSet starts the new pod before it stops the old one', () => {
   expect(rollingUpdate).toEqual({ maxSurge: 1, maxUnavailable: 0 })
 })
 
+test('the proxy of a mesh starts before a node and ends after it, unless the values say otherwise', () => {
+  const istio = 'sidecar.istio.io/nativeSidecar'
+  const native = { [istio]: 'true', 'config.beta.linkerd.io/proxy-enable-native-sidecar': 'true' }
+  const shop = renderApplication('sidecar: { applicationPorts: [3000] }').get('Deployment', 'shop')
+  for (const { spec } of [render({}), render({ mode: 'daemonset' }), shop])
+    expect(spec.template.metadata.annotations).toMatchObject(native)
+  const { spec } = render({ podAnnotations: { [istio]: 'false' } })
+  expect(spec.template.metadata.annotations[istio]).toBe('false')
+})
+
 test.for(['cluster', 'daemonset'])('nodes of a %s wait for their seeds', (mode) => {
   expect(render({ mode }).options.waitForSeeds).toBe(true)
 })

@@ -45,8 +45,8 @@ describe('a sidecar', () => {
     const { podSelector, ingress } = rendered.get('NetworkPolicy').spec
     expect(podSelector.matchLabels).toEqual(labels)
     expect(ingress).toEqual([
-      { ports: [{ port: 4001 }], from: [{ podSelector }] },
-      { ports: [{ port: 3000 }] },
+      { ports: [{ port: 4001 }, { port: 15008 }], from: [{ podSelector }] },
+      { ports: [{ port: 3000 }, { port: 15008 }] },
     ])
   })
 
@@ -74,7 +74,9 @@ describe('a sidecar', () => {
       'sidecar: { applicationPorts: [] }, monitoring: { serviceMonitor: true }',
     )
     expect(options.listen).toEqual([':8080'])
-    expect(rendered.get('NetworkPolicy').spec.ingress[1]).toMatchObject({ ports: [{ port: 8080 }] })
+    expect(rendered.get('NetworkPolicy').spec.ingress[1]).toMatchObject({
+      ports: [{ port: 8080 }, { port: 15008 }],
+    })
   })
 })
 

@@ -102,7 +102,7 @@ describe('the network policy of it', () => {
       rule.ports.some(({ port }) => port === 4001),
     )
     const from = [{ podSelector: { matchLabels: labels } }]
-    expect(toPeers).toEqual([{ ports: [{ port: 4001 }], from }])
+    expect(toPeers).toEqual([{ ports: [{ port: 4001 }, { port: 15008 }], from }])
   })
 
   test('lets Redis clients and gateways reach their ports, if it has them', () => {
@@ -120,10 +120,17 @@ describe('the network policy of it', () => {
     })
     expect(ingress.slice(1)).toEqual([
       {
-        ports: [{ port: http }, { port: toRedis }],
+        ports: [{ port: http }, { port: toRedis }, { port: 15008 }],
         from: [{ podSelector: {} }, from('monitoring')],
       },
-      { ports: [{ port: toRls }], from: [from('istio-system')] },
+      { ports: [{ port: toRls }, { port: 15008 }], from: [from('istio-system')] },
+      {
+        ports: [{ port: http }],
+        from: [
+          { ipBlock: { cidr: '169.254.7.127/32' } },
+          { ipBlock: { cidr: expect.stringMatching(/128$/) } },
+        ],
+      },
     ])
     for (const name of ['istio', 'envoy-gateway']) {
       const { cluster } = readGatewayRecipe(name)

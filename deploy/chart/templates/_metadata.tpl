@@ -25,3 +25,14 @@ sidecar, `app` belongs to the application.
 {{- define "weir.selector" -}}
 {{ ternary "weir" "app" (eq .Values.mode "sidecar") }}: {{ include "weir.name" . }}
 {{- end }}
+
+{{- /*
+The annotations of pods with a node. They make the proxy of a service mesh a native sidecar, which starts
+before the node and ends after it. Otherwise the node cannot hand over its counts. Without a mesh they
+have no effect. Older releases of Linkerd read the name with `alpha`.
+*/}}
+{{- define "weir.meshAnnotations" -}}
+sidecar.istio.io/nativeSidecar: "true"
+config.alpha.linkerd.io/proxy-enable-native-sidecar: "true"
+config.beta.linkerd.io/proxy-enable-native-sidecar: "true"
+{{- end }}

@@ -134,6 +134,8 @@ spec:
   template:
     metadata:
       labels: { {{ include "weir.selector" . }} }
+      # The proxy of a service mesh must start before the node, and end after it.
+      annotations: {{- include "weir.meshAnnotations" . | nindent 8 }}
     spec:
       # 30 s for the application, then 20 s for the node.
       terminationGracePeriodSeconds: 50

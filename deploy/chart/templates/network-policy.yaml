@@ -1,6 +1,7 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $isSidecar := eq .Values.mode "sidecar" }}
-# Only nodes reach the port of peers.
+# Only nodes reach the port of peers. In Istio's ambient mode, all connections arrive through a tunnel on
+# port 15008, so each rule has that port, too.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -10,11 +11,11 @@ spec:
   podSelector: { matchLabels: { {{ include "weir.selector" . }} } }
   policyTypes: [Ingress]
   ingress:
-    - ports: [{ port: 4001 }]
+    - ports: [{ port: 4001 }, { port: 15008 }]
       from: [{ podSelector: { matchLabels: { {{ include "weir.selector" . }} } } }]
     {{- if (.Values.backups).enabled }}
     # Only the Jobs of backups reach the admin listener.
-    - ports: [{ port: 9090 }]
+    - ports: [{ port: 9090 }, { port: 15008 }]
       from: [{ podSelector: { matchLabels: { weir-backups: {{ include "weir.name" . }} } } }]
     {{- end }}
     {{- /* An empty list `from` would mean everybody. */}}
@@ -25,6 +26,7 @@ spec:
         {{- if and .Values.redis.enabled (not $isSidecar) }}
         - port: 6380
         {{- end }}
+        - port: 15008
       from:
         {{- if not $isSidecar }}
         - podSelector: {}
@@ -40,7 +42,7 @@ spec:
     {{- end }}
     {{- if and .Values.rls.enabled (not $isSidecar) }}
     # Only gateways ask here.
-    - ports: [{ port: 8081 }]
+    - ports: [{ port: 8081 }, { port: 15008 }]
       from:
         - namespaceSelector:
             matchExpressions:
@@ -55,6 +57,13 @@ spec:
         {{- range . }}
         - port: {{ . }}
         {{- end }}
+        - port: 15008
     {{- end }}
+    {{- else }}
+    # The ambient mode gives the probes of the kubelet these addresses.
+    - ports: [{ port: 8080 }]
+      from:
+        - ipBlock: { cidr: 169.254.7.127/32 }
+        - ipBlock: { cidr: "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128" }
     {{- end }}
 {{- end }}

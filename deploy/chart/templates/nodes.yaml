@@ -23,9 +23,7 @@ spec:
   template:
     metadata:
       labels: {{- merge (include "weir.selector" . | fromYaml) .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
-      {{- with merge (dict) .Values.podAnnotations .Values.commonAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      annotations: {{- merge (dict) .Values.podAnnotations .Values.commonAnnotations (include "weir.meshAnnotations" . | fromYaml) | toYaml | nindent 8 }}
     spec:
       # Otherwise the service `weir` becomes variables that begin with WEIR_.
       enableServiceLinks: false
