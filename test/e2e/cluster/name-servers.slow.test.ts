@@ -26,6 +26,9 @@ const cleanups: (() => unknown)[] = [() => cluster.stop()]
 /** Runs a program for which the first of two name servers is down. */
 let prefix: readonly string[] = []
 let node: RealNode
+let names: NameServer
+/** Runs a program that asks only `names`. */
+let healthyPrefix: readonly string[] = []
 
 beforeAll(async () => {
   await cluster.prepare(RULES)
@@ -34,14 +37,19 @@ beforeAll(async () => {
   const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`
   const silent = await startSilentNameServer(`${network}.1`, NAME_SERVER_PORT)
   cleanups.push(() => silent.close())
-  const names = await NameServer.start(`${network}.2`, NAME_SERVER_PORT)
+  names = await NameServer.start(`${network}.2`, NAME_SERVER_PORT)
   cleanups.push(() => names.stop())
   names.host(HOST, '127.0.0.1')
-  const resolverFile = join(cluster.folder, 'resolv.conf')
-  writeFileSync(resolverFile, `nameserver ${network}.1\nnameserver ${network}.2\n`)
-  const script = `mount --bind ${resolverFile} /etc/resolv.conf && exec "$@"`
-  prefix = ['unshare', '--mount', 'sh', '-c', script, 'sh']
+  prefix = withNameServers(`${network}.1`, `${network}.2`)
+  healthyPrefix = withNameServers(`${network}.2`)
 })
+
+function withNameServers(...ips: readonly string[]): string[] {
+  const resolverFile = join(cluster.folder, `resolv-${ips.length}.conf`)
+  writeFileSync(resolverFile, ips.map((ip) => `nameserver ${ip}\n`).join(''))
+  const script = `mount --bind ${resolverFile} /etc/resolv.conf && exec "$@"`
+  return ['unshare', '--mount', 'sh', '-c', script, 'sh']
+}
 
 afterAll(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup()
@@ -87,5 +95,22 @@ test.skipIf(!isPossible)(
       ...['--input-type=module', '--eval', program, url],
     ])
     expect(stdout.trim()).toBe('under_limit')
+  },
+)
+
+test.skipIf(!isPossible)(
+  'the system hides that the query for one family has failed, and the node finds it out (Linux, root)',
+  async () => {
+    for (const host of ['shrunk.test', 'failing.test']) names.host(host, '127.0.0.1')
+    names.fail('AAAA', 'failing.test', 'SERVFAIL')
+    const program = `
+      import { createNameResolver } from './dist/cluster/libp2p/discovery/name-resolver.js'
+      for (const host of ['shrunk.test.', 'failing.test.']) {
+        const { found, isComplete } = await createNameResolver().resolveHost(host, 0, [4, 6])
+        console.log(found.length, isComplete)
+      }`
+    const [command = '', ...args] = [...healthyPrefix, process.execPath, '--input-type=module']
+    const { stdout } = await promisify(execFile)(command, [...args, '--eval', program])
+    expect(stdout).toBe('1 true\n1 false\n')
   },
 )
