@@ -383,7 +383,7 @@ export class Membership {
   /** Call it at every tick, after the standings have changed. */
   updateMode(nowMs: number): void {
     this.mode.tick(this.placement.members.length, this.#self.state, nowMs)
-    this.#followMode()
+    this.#followMode(nowMs)
   }
 
   /**
@@ -424,6 +424,17 @@ export class Membership {
       this.#events.push({ type: 'ring_changed', view, members: members.length })
     }
     return this.#events.length === 0 ? NO_EVENTS : this.#events.splice(0)
+  }
+
+  /** Throws unless all standings follow from the facts, and the roster from them. The simulator calls it. */
+  checkInvariants(nowMs: number): void {
+    for (const [id, member] of this.#members) {
+      const [stored, right] = [this.standing(id), this.#standingOf(member, nowMs)]
+      // `unreachable` replaces a standing that has ended by itself.
+      const isDue = stored !== undefined && nowMs >= standingEndMs(member, stored)
+      if (stored !== right && !isDue) throw new Error(`${id} is ${stored}, but should be ${right}`)
+    }
+    this.#roster.checkInvariants()
   }
 
   /** Refutes a rumour about this node if it is worse than its actual state. */
@@ -508,7 +519,7 @@ export class Membership {
     this.#roster.set(id, standing, nowMs, isOrderly)
     if (standing !== 'returning') this.#roster.dateAbsence(id, this.#lastReachedMs(member, nowMs))
     this.#nextStandingEndMs = Math.min(this.#nextStandingEndMs, standingEndMs(member, standing))
-    this.#followMode()
+    this.#followMode(nowMs)
   }
 
   #standingOf(member: Member, nowMs: number): Standing {
@@ -528,12 +539,13 @@ export class Membership {
     return Math.min(unlinkedSinceMs, this.#roster.absentSinceMs.get(id) ?? nowMs)
   }
 
-  /** Timeouts and rumours depend on whether the cluster is large. */
-  #followMode(): void {
+  /** Timeouts, rumours and some standings depend on whether the cluster is large. */
+  #followMode(nowMs: number): void {
     if (this.mode.isLarge === this.#wasLarge) return
     this.#wasLarge = this.mode.isLarge
     this.nextCheckMs = Number.NEGATIVE_INFINITY
     if (this.mode.isLarge) this.rumours.clear()
+    this.#updateAllStandings(nowMs)
   }
 
   /** Makes room for one more member: forgets the one that has been gone longest. */
@@ -554,7 +566,7 @@ export class Membership {
     this.#updatePeerLists(id)
     this.rumours.delete(id)
     this.failureDetector.forget(id)
-    this.#followMode()
+    this.#followMode(nowMs)
   }
 }
 

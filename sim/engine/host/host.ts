@@ -55,6 +55,7 @@ export class Host {
   readonly #worldMs: () => number
   readonly #clock: DisciplinedClock
   #nextClockCheckMs = 0
+  #nextInvariantsMs = 0
   readonly #decoder: FrameDecoder
   readonly #disk: Disk
   readonly #snapshots: Snapshots
@@ -298,6 +299,7 @@ export class Host {
     }
     this.#followWallClock()
     this.node.tick(this.nowMs)
+    this.#checkInvariants()
     this.rollouts?.tick()
     this.#writeSnapshot()
     this.processor?.charge(WORK_MS.tick)
@@ -315,6 +317,13 @@ export class Host {
       // A later plan replaces this one.
       if (plan === this.#tickPlans) this.#tick()
     })
+  }
+
+  /** Once a second, because it reads all members. */
+  #checkInvariants(): void {
+    if (this.#worldMs() < this.#nextInvariantsMs) return
+    this.#nextInvariantsMs = this.#worldMs() + 1_000
+    this.node.replica.membership.checkInvariants(this.nowMs)
   }
 
   #followWallClock(): void {
