@@ -1,13 +1,8 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { ContactList } from '../message.ts'
-import {
-  GOSSIP_INTERVAL_MS_MAX,
-  HEARTBEAT_TIMEOUT_INTERVALS,
-  RELAY_INTERVALS,
-  SUSPECT_MISSED_HEARTBEATS,
-  SUSPICION_TIMEOUT_MS,
-} from '../resource-limits.ts'
+import { GOSSIP_INTERVAL_MS_MAX } from '../resource-limits.ts'
 import { memberHash } from '../ring/placement.ts'
+import { deadAfterMs, heartbeatTimeoutMs, suspectAfterMs } from '../timing.ts'
 import type { ClusterMode } from './cluster-mode.ts'
 
 /** Result of checking how long a member has been silent. */
@@ -122,7 +117,7 @@ export class FailureDetector {
   /** Whether a member has missed a heartbeat. False if this node has never had contact with it. */
   hasMissedHeartbeat(member: NodeId, nowMs: number): boolean {
     const silentMs = nowMs - (this.#contacts.get(member)?.atMs ?? nowMs)
-    return silentMs > (HEARTBEAT_TIMEOUT_INTERVALS + this.#relayIntervals) * this.intervalMs(member)
+    return silentMs > heartbeatTimeoutMs(this.intervalMs(member), this.#mode.isLarge)
   }
 
   /**
@@ -161,19 +156,12 @@ export class FailureDetector {
     return silentMs <= this.#deadAfterMs(member) ? 'suspect' : 'dead'
   }
 
-  get #relayIntervals(): number {
-    return this.#mode.isLarge ? RELAY_INTERVALS : 0
-  }
-
   #suspectAfterMs(member: NodeId): number {
-    return (SUSPECT_MISSED_HEARTBEATS + this.#relayIntervals) * this.intervalMs(member)
+    return suspectAfterMs(this.intervalMs(member), this.#mode.isLarge)
   }
 
-  /** With a very long interval, a suspect member still gets an interval to answer. */
   #deadAfterMs(member: NodeId): number {
-    const intervalMs = this.intervalMs(member)
-    const suspicionMs = Math.max(SUSPICION_TIMEOUT_MS, 2 * this.#relayIntervals * intervalMs)
-    return SUSPECT_MISSED_HEARTBEATS * intervalMs + suspicionMs
+    return deadAfterMs(this.intervalMs(member), this.#mode.isLarge)
   }
 }
 

@@ -1,11 +1,5 @@
-import {
-  ALLOTMENT_MS,
-  HEARTBEAT_TIMEOUT_INTERVALS,
-  PARTITION_HOLD_MS,
-  RELAY_INTERVALS,
-  SMALL_CLUSTER_MEMBERS_MAX,
-  SUSPECT_MISSED_HEARTBEATS,
-} from '../resource-limits.ts'
+import { ALLOTMENT_MS, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from '../resource-limits.ts'
+import { heartbeatTimeoutMs } from '../timing.ts'
 
 /**
  * What one side of a network partition may admit.
@@ -117,14 +111,14 @@ export function overshootBound(
   reach: ReachableMembers,
   rate: TokenRate,
   gossipIntervalMs: number,
+  isLarge = false,
 ): number {
   const { reached, members, partitionedForMs, votes, holdMs = PARTITION_HOLD_MS } = reach
   const { tokensPerMs, burst } = rate
   const unreached = members - reached
   if (policy === 'open') return Math.ceil(unreached * (burst + tokensPerMs * partitionedForMs))
   const suspectMs = (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs
-  const relayIntervals = members > SMALL_CLUSTER_MEMBERS_MAX ? RELAY_INTERVALS : 0
-  const silentMs = (HEARTBEAT_TIMEOUT_INTERVALS + relayIntervals) * gossipIntervalMs
+  const silentMs = heartbeatTimeoutMs(gossipIntervalMs, isLarge)
   const beyondOwner = reach.demandShare === undefined ? (members - 1) / members : 1
   const unnoticed =
     beyondOwner * (burst + tokensPerMs * suspectMs) + unreached * tokensPerMs * silentMs

@@ -182,6 +182,8 @@ export interface NodeStatus extends Readiness {
   readonly untrustedProxies?: readonly string[]
   /** Members that have failed, until they return or an operator forgets them. */
   readonly missing?: readonly MissingMember[]
+  /** Whether the node uses the protocol of large clusters. Absent before release 0.6.0. */
+  readonly isLarge?: boolean
   /** Members that may have taken all copies of some keys with them. Absent: none. */
   readonly lostCopies?: readonly string[]
   /**

@@ -150,7 +150,8 @@ export class AnswerBuilder {
   #partitionOvershoot({ rule }: RuleState, limit: LimitPolicy, nowMs: number): number {
     const policy = rule.regions === 'each' ? 'open' : (rule.onPartition ?? DEFAULT_ON_PARTITION)
     const reachable = this.#replica.reachability.reachableAsOwner(nowMs, rule.partitionWeights)
-    return overshootBound(policy, reachable, tokenRate(limit), this.#gossipIntervalMs)
+    const { isLarge } = this.#replica.membership.mode
+    return overshootBound(policy, reachable, tokenRate(limit), this.#gossipIntervalMs, isLarge)
   }
 }
 

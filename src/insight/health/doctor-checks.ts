@@ -1,4 +1,4 @@
-import { RELAY_INTERVALS, SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
+import { relayMs } from '../../../cluster/timing.ts'
 import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { MemberReport, NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
@@ -221,12 +221,17 @@ function checkSeeds({ restartsAlone }: NodeStatus): ReturnType<DoctorCheck> {
   return warn(detail, 'give each node at least two nodes as --seeds, or a name that lists all')
 }
 
-function checkHeartbeats({ members, settings }: NodeStatus): ReturnType<DoctorCheck> {
+/** A node that does not report its mode gets the longer time of a large cluster. */
+function checkHeartbeats({
+  members,
+  settings,
+  isLarge = true,
+}: NodeStatus): ReturnType<DoctorCheck> {
   const others = otherMembers(members)
   const intervals = [settings, ...others.map((member) => member.settings)]
   const intervalMs = Math.max(...intervals.map((known) => known?.gossipIntervalMs ?? 0))
-  const relayMs = members.length > SMALL_CLUSTER_MEMBERS_MAX ? RELAY_INTERVALS * intervalMs : 0
-  const withinMs = Math.max(HEARD_MS_MAX, UNHEARD_FRAMES_MAX * intervalMs) + relayMs
+  const withinMs =
+    Math.max(HEARD_MS_MAX, UNHEARD_FRAMES_MAX * intervalMs) + relayMs(intervalMs, isLarge)
   const silent = others.filter(
     ({ linked, heardMsAgo }) => linked && (heardMsAgo === null || heardMsAgo > withinMs),
   )

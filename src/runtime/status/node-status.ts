@@ -56,6 +56,7 @@ export function nodeStatus(
     overloaded: edge.overloaded,
     ...(edge.untrustedProxies.length > 0 && { untrustedProxies: edge.untrustedProxies }),
     missing: edge.missing,
+    isLarge: replica.membership.mode.isLarge,
     ...(lostCopies.length > 0 && { lostCopies }),
     ...(leasedRules.length > 0 && { leasedRules }),
     managedLimits: {

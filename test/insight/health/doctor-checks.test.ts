@@ -141,7 +141,7 @@ const PROBLEMS: [
   ],
   ['members', 'fail', 'not linked: n2', peer({ linked: false })],
   ['members', 'warn', 'joining: n2', peer({ state: 'joining' })],
-  ['heard', 'warn', 'n2 1.5 s ago', peer({ heardMsAgo: 1_501 })],
+  ['heard', 'warn', 'n2 1.5 s ago', { ...peer({ heardMsAgo: 1_501 }), isLarge: false }],
   ['heard', 'warn', 'n2 never', peer({ heardMsAgo: null })],
   ['views', 'warn', 'these members have a different ring: n2', peer({ view: 8 })],
   ['clocks', 'warn', 'n2 +251 ms', peer({ clockOffsetMs: 251 })],

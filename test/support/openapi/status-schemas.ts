@@ -67,6 +67,7 @@ export const StatusBody = Type.Object({
   ),
   joinProblems: optionalList(Type.Object({ address: Type.String(), detail: Type.String() })),
   overloaded: Type.Optional(Type.Integer()),
+  isLarge: Type.Optional(Type.Boolean()),
   lostCopies: optionalList(Type.String()),
   restartsAlone: Type.Optional(Type.Boolean()),
   untrustedProxies: optionalList(Type.String()),
