@@ -31,9 +31,9 @@ export type ClusterEvent =
   | { readonly type: 'hand_over_aborted'; readonly peer: NodeId }
   /** This node had no room for some counts of a peer that has left. */
   | { readonly type: 'hand_over_dropped'; readonly peer: NodeId }
-  /** There is new evidence that a dead member has ended. It does not count as possibly alive. */
+  /** There is new evidence that a dead member has ended. If it is doubted, the member keeps its share. */
   | {
-      readonly type: 'member_ended'
+      readonly type: 'member_ended' | 'evidence_doubted'
       readonly id: NodeId
       readonly name: string
       readonly evidence: Evidence

@@ -12,22 +12,24 @@ import { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
 import { KeyFetch } from './hand-over/key-fetch.ts'
 import { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import { ClockOffsets } from './membership/clock-offsets.ts'
-import { ClusterMode, type CopiesWanted } from './membership/cluster-mode.ts'
+import { ClusterMode } from './membership/cluster-mode.ts'
+import { EvidenceRules } from './membership/evidence/evidence-rules.ts'
 import { EvidenceSources } from './membership/evidence/evidence-sources.ts'
 import { JoinBarrier } from './membership/join-barrier.ts'
 import { Membership } from './membership/membership.ts'
 import { MembershipSync } from './membership/membership-sync.ts'
 import { PeerMetadataTable } from './membership/peer-metadata.ts'
-import { SeedContact, type SeedContactOptions } from './membership/seed-contact.ts'
-import type { MemberRecord, Message, NodeDescription } from './message.ts'
+import { SeedContact } from './membership/seed-contact.ts'
+import type { MemberRecord, Message } from './message.ts'
 import { MessageHandler } from './message-handler.ts'
 import { type Effects, Outbox } from './outbox.ts'
+import { sidesWithFullLimits } from './partition/partition-policy.ts'
 import { Reachability } from './partition/reachability.ts'
 import { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { PeerObserver } from './peer-observer.ts'
-import type { Random } from './random.ts'
 import type { AllotmentHandler, AllotmentMessage } from './regions/allotment-messages.ts'
 import { Regions } from './regions/regions.ts'
+import type { ReplicaDependencies, ReplicaOptions } from './replica-options.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK } from './resource-limits.ts'
 import { LostCopies } from './ring/lost-copies.ts'
@@ -36,54 +38,10 @@ import { AwaitedKeys } from './routing/awaited-keys.ts'
 import { Forwarder } from './routing/forwarder.ts'
 import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
 import { OwnershipTransfer } from './routing/ownership-transfer.ts'
-import {
-  type CheckRoute,
-  RequestRouter,
-  type RequestRouterDependencies,
-} from './routing/request-router.ts'
+import { type CheckRoute, RequestRouter } from './routing/request-router.ts'
 import { type Decider, RouteSelector } from './routing/route-selector.ts'
 import { ROUTINE, TickSchedule } from './tick-schedule.ts'
 import type { LinkChange } from './transport.ts'
-
-export interface ReplicaDependencies {
-  readonly state: ReplicatedState
-  /** Decides a check immediately and records its admission. */
-  readonly decide: RequestRouterDependencies['decide']
-  /** Default: this node neither grants nor holds allotments. */
-  readonly allotments?: AllotmentHandler | undefined
-  readonly random: Random
-  /** Whether messages still wait to be sent to this peer. Default: never. */
-  readonly isCongested?: ((peer: NodeId) => boolean) | undefined
-}
-
-export interface ReplicaOptions extends SeedContactOptions {
-  readonly gossipIntervalMs: number
-  /** How long a forwarded check waits for its answer. */
-  readonly forwardTimeoutMs: number
-  /** Only these peers may be members, whatever rumours say. Default: every peer may. */
-  readonly allowedPeers?: ReadonlySet<NodeId> | undefined
-  /** Whether the name of a seed was not resolved yet. Default: never. */
-  readonly isLookupPending?: (() => boolean) | undefined
-  /** See `Transport.isSeed`. */
-  readonly isSeed?: (() => boolean) | undefined
-  /**
-   * Number of replicas of each key. Must be equal on all nodes. Default `auto`: it depends on the
-   * number of members.
-   */
-  readonly copies?: CopiesWanted | undefined
-  /**
-   * How long a dead or left member is remembered and dialled, and may be alive on the other side of
-   * a partition.
-   */
-  readonly forgetAfterMs?: number
-  /**
-   * How long a joining node waits for the entries of its peers before it becomes active. Default
-   * `ENTRIES_WAIT_MS`.
-   */
-  readonly entriesWaitMs?: number | undefined
-  /** What this node tells its peers about itself. Default: nothing. */
-  readonly description?: NodeDescription
-}
 
 /**
  * The cluster side of one node: it creates the components and connects them. It does no I/O.
@@ -135,18 +93,13 @@ export class Replica {
     nowMs: number,
   ) {
     const { state, decide, allotments, random, isCongested } = dependencies
-    const { gossipIntervalMs, forwardTimeoutMs, forgetAfterMs, description } = options
+    const { gossipIntervalMs, forwardTimeoutMs, description } = options
     const outbox = this.#outbox
     this.#state = state
     this.#gossipIntervalMs = gossipIntervalMs
 
     // Who the members are, and which keys each of them has.
-    const mode = new ClusterMode({
-      copies: options.copies,
-      hasRegions: description?.region !== undefined,
-      hasLocalMode: () => state.localMode.hasRules,
-    })
-    const membership = new Membership(self, gossipIntervalMs, nowMs, { forgetAfterMs, mode })
+    const membership = createMembership(self, dependencies, options, nowMs)
     this.membership = membership
     this.seedContact = new SeedContact(membership, options, nowMs)
     const suspectsSplit = (atMs: number) => this.#forwarder.suspectsSplit(atMs)
@@ -579,4 +532,19 @@ export class Replica {
     if (this.membership.isLarge) this.membership.compensateStall(lateMs, nowMs)
     else if (stallMs >= this.#gossipIntervalMs) this.membership.compensateStall(stallMs, nowMs)
   }
+}
+
+function createMembership(
+  self: MemberRecord,
+  { state, partitionSettings }: ReplicaDependencies,
+  options: ReplicaOptions,
+  nowMs: number,
+): Membership {
+  const { copies, description, gossipIntervalMs, forgetAfterMs } = options
+  const hasRegions = description?.region !== undefined
+  return new Membership(self, gossipIntervalMs, nowMs, {
+    forgetAfterMs,
+    mode: new ClusterMode({ copies, hasRegions, hasLocalMode: () => state.localMode.hasRules }),
+    evidenceRules: new EvidenceRules(options, () => sidesWithFullLimits(partitionSettings())),
+  })
 }

@@ -8,6 +8,8 @@ export interface Member {
   record: MemberRecord
   /** Signs that the process of a dead member has ended. */
   evidence: readonly Evidence[]
+  /** Such signs that the `EvidenceRules` do not accept. */
+  doubtedEvidence: readonly Evidence[]
   wasLinked: boolean
   /** Whether this incarnation has been in the ring of this node. */
   wasInRing: boolean
@@ -27,6 +29,7 @@ export function newMember(record: MemberRecord, isLinked: boolean, nowMs: number
   return {
     record,
     evidence: [],
+    doubtedEvidence: [],
     wasLinked: isLinked,
     wasInRing: isRingState(record.state),
     isHearsay: isGone(record.state),
@@ -84,6 +87,12 @@ export function applyRecord(member: Member, record: MemberRecord, nowMs: number)
   if (isRingState(record.state)) member.wasInRing = true
   if (isGone(record.state)) member.goneSinceMs = nowMs
   else member.isHearsay = false
-  if (transition === 'restarted' || !isGone(record.state)) member.evidence = []
+  if (transition === 'restarted' || !isGone(record.state)) dropEvidence(member)
   return transition
+}
+
+/** The member has shown that it is alive. */
+export function dropEvidence(member: Member, isKept = (_kind: Evidence) => false): void {
+  member.evidence = member.evidence.filter(isKept)
+  member.doubtedEvidence = member.doubtedEvidence.filter(isKept)
 }

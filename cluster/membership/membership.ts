@@ -14,8 +14,16 @@ import type { Ring } from '../ring/ring.ts'
 import type { Absence } from './absence.ts'
 import { ClusterMode } from './cluster-mode.ts'
 import { EVIDENCE, type Evidence } from './evidence/evidence.ts'
+import { EvidenceRules } from './evidence/evidence-rules.ts'
 import { FailureDetector } from './failure-detector.ts'
-import { applyRecord, isSignOfLife, type Member, newMember, type Transition } from './member.ts'
+import {
+  applyRecord,
+  dropEvidence,
+  isSignOfLife,
+  type Member,
+  newMember,
+  type Transition,
+} from './member.ts'
 import { isAccusation, isNewerRecord, isRingState } from './member-record.ts'
 import { Roster } from './roster.ts'
 import { RumourQueue } from './rumour-queue.ts'
@@ -26,6 +34,7 @@ export interface MembershipOptions {
   /** How long this node remembers a member that has left or died. */
   readonly forgetAfterMs?: number | undefined
   readonly mode?: ClusterMode
+  readonly evidenceRules?: EvidenceRules
 }
 
 /**
@@ -48,6 +57,7 @@ export class Membership {
   readonly ring: Ring
   readonly votes: Votes
   readonly failureDetector: FailureDetector
+  readonly evidenceRules: EvidenceRules
   readonly rumours = new RumourQueue()
   /** The liveness of no member changes before this time. */
   nextCheckMs = Number.POSITIVE_INFINITY
@@ -72,15 +82,16 @@ export class Membership {
     self: MemberRecord,
     gossipIntervalMs: number,
     nowMs: number,
-    { forgetAfterMs = FORGET_AFTER_MS, mode = new ClusterMode() }: MembershipOptions = {},
+    options: MembershipOptions = {},
   ) {
     this.#self = self
-    this.#forgetAfterMs = forgetAfterMs
-    this.mode = mode
-    this.#roster = new Roster(mode)
+    this.#forgetAfterMs = options.forgetAfterMs ?? FORGET_AFTER_MS
+    this.evidenceRules = options.evidenceRules ?? new EvidenceRules()
+    this.mode = options.mode ?? new ClusterMode()
+    this.#roster = new Roster(this.mode)
     this.ring = this.#roster.ring
     this.votes = this.#roster.votes
-    this.failureDetector = new FailureDetector(gossipIntervalMs, mode)
+    this.failureDetector = new FailureDetector(gossipIntervalMs, this.mode)
     this.#add(newMember(self, false, nowMs), nowMs)
   }
 
@@ -227,7 +238,7 @@ export class Membership {
   #onContact(member: Member, nowMs: number): void {
     const { id } = member.record
     if (member.record.state === 'active') return
-    member.evidence = member.evidence.filter((kind) => EVIDENCE[kind].survivesContact)
+    dropEvidence(member, (kind) => EVIDENCE[kind].survivesContact)
     // Contact ends only this node's own suspicion. Other nodes need a refutation.
     if (member.record.state === 'suspect' && this.#links.has(id))
       this.#setState(member, 'active', nowMs)
@@ -240,7 +251,7 @@ export class Membership {
     const member = this.#members.get(id)
     if (member === undefined) return
     member.wasLinked = true
-    member.evidence = NO_EVIDENCE
+    dropEvidence(member)
     this.failureDetector.recordContact(id, nowMs)
     this.#updateStanding(member, nowMs)
   }
@@ -258,19 +269,29 @@ export class Membership {
   onConnectionRefused(id: NodeId, nowMs: number): void {
     const member = this.#members.get(id)
     if (member === undefined || this.#links.has(id) || member.record.state === 'left') return
+    if (this.evidenceRules.ignores('refused')) return
     const lastContactMs = this.failureDetector.lastContactMs(id) ?? 0
     if (lastContactMs > member.unlinkedSinceMs + CONNECTION_REFUSED_DOUBT_MS) return
     if (member.record.state !== 'dead') this.#setState(member, 'dead', nowMs)
     this.addEvidence(id, 'refused', nowMs)
   }
 
-  /** Confirms that a dead member has ended. Returns whether this evidence is new. */
-  addEvidence(id: NodeId, evidence: Evidence, nowMs: number): boolean {
+  /**
+   * Adds evidence that a dead member has ended, as accepted or as doubted. Returns whether that is new.
+   * `isDoubted`: the peer that reports it has not accepted it.
+   */
+  addEvidence(id: NodeId, evidence: Evidence, nowMs: number, isDoubted = false): boolean {
     const member = this.#members.get(id)
-    if (member?.record.state !== 'dead' || member.evidence.includes(evidence)) return false
-    member.evidence = [...member.evidence, evidence]
+    if (member?.record.state !== 'dead' || this.evidenceRules.ignores(evidence)) return false
+    const hasEnded = member.evidence.length > 0
+    const isAccepted =
+      hasEnded || (!isDoubted && this.evidenceRules.accepts(evidence, this.votes.isAboveHalf))
+    const list = isAccepted ? 'evidence' : 'doubtedEvidence'
+    if (member[list].includes(evidence)) return false
+    member[list] = [...member[list], evidence]
     this.#updateStanding(member, nowMs)
-    this.#events.push({ type: 'member_ended', id, name: member.record.name, evidence })
+    const type = isAccepted ? 'member_ended' : 'evidence_doubted'
+    this.#events.push({ type, id, name: member.record.name, evidence })
     return true
   }
 
@@ -278,23 +299,25 @@ export class Membership {
   absence(id: NodeId, nowMs: number): Absence | undefined {
     const member = this.#members.get(id)
     if (member === undefined || !isAccusation(member.record, member.record)) return undefined
-    const { record, evidence, goneSinceMs } = member
+    const { record, evidence, doubtedEvidence, goneSinceMs } = member
     const vote = evidence.length > 0 ? { part: 0, isOutvoted: false } : this.votes.of(id)
     const ageMs = (sinceMs: number) => Math.max(0, Math.round(nowMs - sinceMs))
     const forMs = ageMs(this.#roster.absentSinceMs.get(id) ?? goneSinceMs)
     const deadForMs = record.state === 'dead' ? ageMs(goneSinceMs) : 0
-    return vote && { id, forMs, deadForMs, evidence, vote }
+    return vote && { id, forMs, deadForMs, evidence, doubtedEvidence, vote }
   }
 
   /** Merges what a peer knows about a member that it misses. */
   mergeAbsence(record: MemberRecord, absence: Absence, nowMs: number): void {
-    const { id, forMs, evidence, vote } = absence
+    const { id, forMs, evidence, doubtedEvidence = [], vote } = absence
     if (id === this.#self.id) return
     const member = this.#members.get(id) ?? this.#addEarlierAbsence(record, absence, nowMs)
     // The refutations may differ, because a large cluster does not broadcast them.
     if (member?.record.incarnation !== record.incarnation) return
-    if (this.hasMissedHeartbeat(id, nowMs))
+    if (this.hasMissedHeartbeat(id, nowMs)) {
       for (const kind of evidence) this.addEvidence(id, kind, nowMs)
+      for (const kind of doubtedEvidence) this.addEvidence(id, kind, nowMs, true)
+    }
     if (member.wasLinked || evidence.length > 0) return
     // This node has not seen the member disappear. The peer knows when that was, and with which vote.
     member.unlinkedSinceMs = Math.min(member.unlinkedSinceMs, nowMs - forMs)
@@ -313,7 +336,7 @@ export class Membership {
     if (!isEarlier || deadForMs >= this.#forgetAfterMs || this.#links.has(id)) return undefined
     if (!this.#mayAdd(record, nowMs)) return undefined
     // With the times of the peer, both nodes declare the member dead together, and forget it together.
-    const evidence = record.state === 'dead' ? absence.evidence : NO_EVIDENCE
+    const evidence = record.state === 'dead' ? absence.evidence : []
     const member = { ...newMember(record, false, nowMs), evidence, goneSinceMs: nowMs - deadForMs }
     this.#add(member, nowMs)
     this.failureDetector.recordContact(id, disappearedMs)
@@ -571,5 +594,4 @@ export class Membership {
 }
 
 const NO_MEMBERS: readonly NodeId[] = []
-const NO_EVIDENCE: readonly Evidence[] = []
 const NO_EVENTS: readonly ClusterEvent[] = []

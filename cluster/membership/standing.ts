@@ -41,6 +41,8 @@ export const STANDINGS = {
   unreachable: { isInRing: true, vote: 'absent', isNode: true },
   /** Declared dead after a silence. It may still run behind a split. */
   missing: { isInRing: false, vote: 'absent', isNode: true },
+  /** Missing, with evidence that this node doubts. Only the policy `majority` acts on it. */
+  'presumed ended': { isInRing: false, vote: 'absent', isNode: true },
   /** Back in a large cluster. Owners keep to their shares until its counts have arrived. */
   returning: { isInRing: true, vote: 'absent', isNode: true },
   /** Dead, with evidence that its process has ended. */
@@ -79,6 +81,7 @@ export function standingOf(member: Readonly<Member>, circumstances: Circumstance
     case 'dead':
       if (isSilentJoiner(member, circumstances)) return 'silent joiner'
       if (member.evidence.length > 0) return 'ended'
+      if (member.doubtedEvidence.length > 0) return 'presumed ended'
       return awaitsFirstLink ? 'heard of as dead' : 'missing'
     case 'left':
       return isLinked ? 'leaving' : 'left'

@@ -1,3 +1,4 @@
+import type { SidesWithFullLimits } from '../membership/evidence/evidence-rules.ts'
 import { ALLOTMENT_MS, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from '../resource-limits.ts'
 import { heartbeatTimeoutMs } from '../timing.ts'
 
@@ -43,6 +44,8 @@ export interface ReachableMembers {
   readonly votes?: { readonly share: PartitionShare; readonly hasMajority: boolean }
   /** Default: `PARTITION_HOLD_MS`. */
   readonly holdMs?: number
+  /** True if all unreached members are `presumed ended`. The policy `majority` then acts like `open`. */
+  readonly arePresumedEnded?: boolean
 }
 
 /**
@@ -73,8 +76,24 @@ export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers)
     case 'share':
       return share
     case 'majority':
+      if (reach.arePresumedEnded) return { type: 'full' }
       return hasMajority && partitionedForMs >= holdMs ? { type: 'full' } : share
   }
+}
+
+/** What a rule says about splits. */
+export interface PartitionSettings {
+  readonly onPartition?: PartitionPolicy
+  readonly partitionWeights?: PartitionWeights
+}
+
+/** `closed` and `share` promise that the limit holds. Under `closed`, a majority has all of it anyway. */
+export function sidesWithFullLimits(rules: readonly PartitionSettings[]): SidesWithFullLimits {
+  if (rules.some(({ onPartition }) => onPartition === 'share')) return 'none'
+  const closed = rules.filter(({ onPartition }) => onPartition === 'closed')
+  // The majority of the demand may be on another side than the majority of the nodes.
+  if (closed.some(({ partitionWeights }) => partitionWeights === 'demand')) return 'none'
+  return closed.length > 0 ? 'majority' : 'any'
 }
 
 /** The enforced fraction of the limit, from 0 to 1. */
@@ -116,7 +135,8 @@ export function overshootBound(
   const { reached, members, partitionedForMs, votes, holdMs = PARTITION_HOLD_MS } = reach
   const { tokensPerMs, burst } = rate
   const unreached = members - reached
-  if (policy === 'open') return Math.ceil(unreached * (burst + tokensPerMs * partitionedForMs))
+  const isOpen = policy === 'open' || (policy === 'majority' && reach.arePresumedEnded)
+  if (isOpen) return Math.ceil(unreached * (burst + tokensPerMs * partitionedForMs))
   const suspectMs = (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs
   const silentMs = heartbeatTimeoutMs(gossipIntervalMs, isLarge)
   const beyondOwner = reach.demandShare === undefined ? (members - 1) / members : 1

@@ -97,14 +97,22 @@ export class Reachability {
     return this.#weigh({ ...counts, demandShare }, nowMs)
   }
 
-  /** Adds the hold and the votes, if they are not the usual ones. */
+  /** Adds the hold, the votes and doubted evidence, if they are not as usual. */
   #weigh(counts: ReachableMembers, nowMs: number): ReachableMembers {
     const membership = this.#membership
     const unreachable = membership.unreachable(nowMs)
     if (unreachable.size === 0) return counts
     const isZone = membership.isLarge && this.#zones.areInOne(unreachable.keys())
     const votes = this.#votesOf(counts)
-    return { ...counts, ...(isZone && { holdMs: ZONE_HOLD_MS }), ...(votes && { votes }) }
+    const arePresumedEnded =
+      counts.members - counts.reached === unreachable.size &&
+      [...unreachable.keys()].every((id) => membership.standing(id) === 'presumed ended')
+    return {
+      ...counts,
+      ...(arePresumedEnded && { arePresumedEnded }),
+      ...(isZone && { holdMs: ZONE_HOLD_MS }),
+      ...(votes && { votes }),
+    }
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino'
 import {
   assertCopies,
+  assertIgnoredEvidence,
   assertNameAndKeysMax,
   assertPlaceAndCapacity,
   KEYS_MAX,
@@ -163,6 +164,7 @@ export function assertNodeOptions(options: NodeOptions): void {
   assertNameAndKeysMax(name, keysMax)
   if (cluster !== false) {
     assertOptions('cluster', cluster, CLUSTER_OPTIONS)
+    assertIgnoredEvidence(cluster)
     assertCopies(cluster.copies)
     assertPlaceAndCapacity(cluster)
   }

@@ -52,6 +52,8 @@ export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
       gossipIntervalMs,
       forwardTimeoutMs: cluster.forwardTimeoutMs ?? FORWARD_TIMEOUT_MS_MAX,
       forgetAfterMs: cluster.forgetAfterMs ?? FORGET_AFTER_MS,
+      ignoreEvidence: cluster.ignoreEvidence,
+      seedsListAllNodes: cluster.seedsListAllNodes,
       entriesWaitMs: cluster.limitsWaitMs,
       ...(transport && {
         description: describeNode(book.version, described, { gossipIntervalMs, fanout }, hashKey),

@@ -28,6 +28,7 @@ export class EvidenceSources {
 
   /** Returns whether the name should be looked up again soon. */
   onListing(listing: SeedListing, nowMs: number): boolean {
+    if (this.#membership.evidenceRules.ignores('unlisted')) return false
     return this.#seedListings.onListing(listing, nowMs)
   }
 

@@ -3,6 +3,8 @@ interface Properties {
   readonly survivesContact: boolean
   /** Whether the platform has removed the member. It is then shown as `left`, and no longer dialled. */
   readonly isRemoval: boolean
+  /** Whether it relies on a name that lists all nodes. See `EvidenceRules`. */
+  readonly needsCompleteName: boolean
 }
 
 /**
@@ -11,11 +13,11 @@ interface Properties {
  */
 export const EVIDENCE = {
   /** Its host refuses connections to its port. That comes so soon that frames may still be under way. */
-  refused: { survivesContact: true, isRemoval: false },
+  refused: { survivesContact: true, isRemoval: false, needsCompleteName: false },
   /** It has closed its links, and has not come back. */
-  closed: { survivesContact: false, isRemoval: false },
+  closed: { survivesContact: false, isRemoval: false, needsCompleteName: false },
   /** Its address has left the name of the seeds. */
-  unlisted: { survivesContact: false, isRemoval: true },
+  unlisted: { survivesContact: false, isRemoval: true, needsCompleteName: true },
 } as const satisfies Record<string, Properties>
 
 export type Evidence = keyof typeof EVIDENCE

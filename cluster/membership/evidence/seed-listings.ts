@@ -45,7 +45,8 @@ export class SeedListings {
       return answers >= UNLISTED_ANSWERS && membership.addEvidence(id, 'unlisted', nowMs)
     })
     if (unlisted.length > 0) this.#onUnlisted(unlisted, nowMs)
-    return gone.length > unlisted.length
+    const isOpen = (id: NodeId) => membership.standing(id) !== 'presumed ended'
+    return gone.some((id) => !unlisted.includes(id) && isOpen(id))
   }
 
   #findOmitted({ omissions }: Name, { nodes }: SeedListing): NodeId[] {

@@ -2,6 +2,8 @@
 {{- define "weir.options" -}}
 {{- /* A node that is ready before it has found the others admits each limit a second time. */}}
 {{- $options := dict "WEIR_WAIT_FOR_SEEDS" true }}
+{{- /* The headless Service publishes all pods, ready or not. */}}
+{{- $_ := set $options "WEIR_SEEDS_LIST_ALL_NODES" true }}
 {{- with .Values.trustedProxies }}
 {{- $_ := set $options "WEIR_TRUSTED_PROXIES" (concat (list "127.0.0.0/8" "::1/128") . | join ",") }}
 {{- end }}

@@ -1,3 +1,4 @@
+import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
 import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import {
   ADDRESS_BYTES_MAX,
@@ -26,6 +27,14 @@ export function assertCopies(copies: CopiesWanted = 'auto'): void {
     return
   throw new Error(
     `copies is ${copies}: use "auto", "all" or a whole number from ${REPLICATION_FACTOR_MIN} to ${REPLICATION_FACTOR_MAX}`,
+  )
+}
+
+/** A misspelt kind would leave its evidence on. */
+export function assertIgnoredEvidence({ ignoreEvidence: kinds = [] }: ClusterOptions): void {
+  if (Array.isArray(kinds) && kinds.every((kind) => EVIDENCE_KINDS.includes(kind))) return
+  throw new Error(
+    `ignoreEvidence is ${JSON.stringify(kinds)}: use a list with any of ${EVIDENCE_KINDS.join(', ')}`,
   )
 }
 

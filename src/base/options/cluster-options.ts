@@ -1,3 +1,4 @@
+import type { Evidence } from '../../../cluster/membership/evidence/evidence.ts'
 import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import type { OptionSpec } from './assert-options.ts'
 
@@ -32,6 +33,13 @@ export interface ClusterOptions {
   readonly requireJoin?: boolean
   /** As `requireJoin`, but a node is also ready if its seeds lead only to itself. Default false. */
   readonly waitForSeeds?: boolean
+  /**
+   * Whether the DNS names of the seeds list every node, also one that is unhealthy or cut off. A member
+   * that leaves them then counts as ended under every partition policy. Default false.
+   */
+  readonly seedsListAllNodes?: boolean
+  /** Kinds of evidence of a member's death that this node does not use. Default: it uses all. */
+  readonly ignoreEvidence?: readonly Evidence[]
   /** Milliseconds between two gossip frames. Must be the same on all nodes. Default 500. */
   readonly gossipIntervalMs?: number
   /** Number of peers to which a gossip frame is sent at once. Default 3. */
@@ -71,6 +79,8 @@ export const CLUSTER_OPTIONS: OptionSpec<ClusterOptions> = {
   seeds: undefined,
   requireJoin: undefined,
   waitForSeeds: undefined,
+  seedsListAllNodes: undefined,
+  ignoreEvidence: undefined,
   gossipIntervalMs: undefined,
   fanout: undefined,
   forwardTimeoutMs: undefined,

@@ -1,3 +1,4 @@
+import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
 import { hostname } from 'node:os'
 import { ENTRIES_WAIT_MS } from '../../../cluster/entries/resource-limits.ts'
 import {
@@ -190,6 +191,18 @@ export const OPTIONS = defineOptions({
     placeholder: 'true|false',
     summary: 'as --require-join, but the node is also ready if its seeds lead only to itself',
     defaultText: 'false',
+  },
+  seedsListAllNodes: {
+    parse: parseBoolean,
+    placeholder: 'true|false',
+    summary:
+      'whether the DNS names of the seeds list every node, also an unhealthy or unreachable one',
+    defaultText: 'false',
+  },
+  ignoreEvidence: {
+    parse: listOf(oneOf(EVIDENCE_KINDS)),
+    placeholder: 'kinds',
+    summary: `signs of a member's death that the node does not use, comma separated: ${EVIDENCE_KINDS.join(', ')}`,
   },
   rules: { ...FILE, summary: 'the rules file (required without --rls-config)' },
   rlsConfig: {

@@ -1,3 +1,4 @@
+import type { EvidenceOptions } from '../../../cluster/membership/evidence/evidence-rules.ts'
 import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import type { SeedContactOptions } from '../../../cluster/membership/seed-contact.ts'
 import type { MemberRecord, NodeDescription } from '../../../cluster/message.ts'
@@ -5,7 +6,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { Calendar, Rule } from '../limiter/policy.ts'
 
-export interface CoreNodeOptions extends SeedContactOptions {
+export interface CoreNodeOptions extends SeedContactOptions, EvidenceOptions {
   readonly self: MemberRecord
   readonly rules: readonly Rule[]
   /** Secret of the hash that places keys on the ring. Must be equal on all nodes of a cluster. */

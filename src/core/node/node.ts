@@ -2,7 +2,7 @@ import type { ClusterEvent, FallbackReason } from '../../../cluster/event.ts'
 import type { Action, ForwardedDecision, Message, TraceContext } from '../../../cluster/message.ts'
 import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/outbox.ts'
 import type { Random } from '../../../cluster/random.ts'
-import type { ReplicaDependencies } from '../../../cluster/replica.ts'
+import type { ReplicaDependencies } from '../../../cluster/replica-options.ts'
 import { Replica } from '../../../cluster/replica.ts'
 import {
   CLOCK_AHEAD_MS_MAX,
@@ -141,6 +141,7 @@ export class Node {
         transfer: (...keys) => this.allotments.transfer(...keys),
       },
       random,
+      partitionSettings: () => this.#limiter.rules.map(({ rule }) => rule),
       isCongested: options.isCongested,
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)

@@ -50,6 +50,12 @@ export function recordClusterEvent(
     case 'member_ended':
       log.info({ event: 'member_ended', id: event.id, name: event.name, evidence: event.evidence })
       break
+    case 'evidence_doubted':
+      log.warn(
+        { event: 'evidence_doubted', id: event.id, name: event.name, evidence: event.evidence },
+        'this member has left the name of the seeds, but keeps its share under on_partition closed and share: if it has ended, run weir cluster forget; if the name also lists nodes that are cut off, set --seeds-list-all-nodes true',
+      )
+      break
     case 'member_forgotten':
       log.info({ event: 'member_forgotten', id: event.id })
       break

@@ -60,6 +60,8 @@ const DEFAULTS = {
   seeds: [],
   requireJoin: false,
   waitForSeeds: false,
+  seedsListAllNodes: false,
+  ignoreEvidence: [],
   rules: 'rules.yaml',
   rlsConfig: null,
   rlsConfigCa: null,

@@ -36,7 +36,7 @@ function applyAnyInput(table: Membership, random: Random, nowMs: number): void {
     () => table.onLinkDown(id, nowMs),
     () => table.recordContact(id, nowMs),
     () => table.onConnectionRefused(id, nowMs),
-    () => table.addEvidence(id, 'unlisted', nowMs),
+    () => table.addEvidence(id, 'unlisted', nowMs, pick([true, false])),
     () => pick([table.forceLeave, table.expel]).call(table, id, nowMs),
     () => table.setOwnState(pick(['joining', 'active', 'left']), nowMs),
     () => table.tick(nowMs),

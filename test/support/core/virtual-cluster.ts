@@ -1,3 +1,5 @@
+import type { EvidenceOptions } from '../../../cluster/membership/evidence/evidence-rules.ts'
+import type { OutboundMessage } from '../../../cluster/outbox.ts'
 import type { ClusterEvent } from '../../../cluster/event.ts'
 import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import type { NodeDescription } from '../../../cluster/message.ts'
@@ -39,6 +41,8 @@ export interface VirtualClusterOptions {
   readonly descriptions?: Readonly<Record<string, NodeDescription>>
   /** Default: never. */
   readonly isCongested?: () => boolean
+  /** By node. */
+  readonly evidence?: (id: NodeId) => EvidenceOptions
 }
 
 /** Without a rule, `demo`. Without a cost, 1. */
@@ -68,6 +72,12 @@ export class VirtualCluster {
   readonly #options: VirtualClusterOptions
   readonly #lives = new Map<NodeId, Life>()
   nowMs = START_MS
+  /** Gets what a node has just sent and reported. */
+  onEffects?: (
+    id: NodeId,
+    messages: readonly OutboundMessage[],
+    events: readonly ClusterEvent[],
+  ) => void
 
   constructor(options: VirtualClusterOptions = {}) {
     this.#options = options
@@ -102,6 +112,7 @@ export class VirtualCluster {
         joinsCluster: this.ids.length > 1,
         allowedPeers,
         isCongested,
+        ...this.#options.evidence?.(id),
         ...(forgetAfterMs !== undefined && { forgetAfterMs }),
         copies: typeof copies === 'object' ? copies[id] : copies,
         ...(description !== undefined && { description }),
@@ -275,6 +286,7 @@ export class VirtualCluster {
       }
       for (const { id, answer } of effects.answers) answers.set(id, answer)
       events.push(...effects.events)
+      this.onEffects?.(author, effects.messages, effects.events)
     }
   }
 

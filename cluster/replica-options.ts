@@ -1,0 +1,52 @@
+import type { NodeId } from '../crdt/node-id.ts'
+import type { CopiesWanted } from './membership/cluster-mode.ts'
+import type { EvidenceOptions } from './membership/evidence/evidence-rules.ts'
+import type { SeedContactOptions } from './membership/seed-contact.ts'
+import type { NodeDescription } from './message.ts'
+import type { PartitionSettings } from './partition/partition-policy.ts'
+import type { Random } from './random.ts'
+import type { AllotmentHandler } from './regions/allotment-messages.ts'
+import type { ReplicatedState } from './replicated-state.ts'
+import type { RequestRouterDependencies } from './routing/request-router.ts'
+
+export interface ReplicaDependencies {
+  readonly state: ReplicatedState
+  /** Decides a check immediately and records its admission. */
+  readonly decide: RequestRouterDependencies['decide']
+  /** Default: this node neither grants nor holds allotments. */
+  readonly allotments?: AllotmentHandler | undefined
+  readonly random: Random
+  /** Those of all present rules. */
+  readonly partitionSettings: () => readonly PartitionSettings[]
+  /** Whether messages still wait to be sent to this peer. Default: never. */
+  readonly isCongested?: ((peer: NodeId) => boolean) | undefined
+}
+
+export interface ReplicaOptions extends SeedContactOptions, EvidenceOptions {
+  readonly gossipIntervalMs: number
+  /** How long a forwarded check waits for its answer. */
+  readonly forwardTimeoutMs: number
+  /** Only these peers may be members, whatever rumours say. Default: every peer may. */
+  readonly allowedPeers?: ReadonlySet<NodeId> | undefined
+  /** Whether the name of a seed was not resolved yet. Default: never. */
+  readonly isLookupPending?: (() => boolean) | undefined
+  /** See `Transport.isSeed`. */
+  readonly isSeed?: (() => boolean) | undefined
+  /**
+   * Number of replicas of each key. Must be equal on all nodes. Default `auto`: it depends on the
+   * number of members.
+   */
+  readonly copies?: CopiesWanted | undefined
+  /**
+   * How long a dead or left member is remembered and dialled, and may be alive on the other side of
+   * a partition.
+   */
+  readonly forgetAfterMs?: number
+  /**
+   * How long a joining node waits for the entries of its peers before it becomes active. Default
+   * `ENTRIES_WAIT_MS`.
+   */
+  readonly entriesWaitMs?: number | undefined
+  /** What this node tells its peers about itself. Default: nothing. */
+  readonly description?: NodeDescription
+}
