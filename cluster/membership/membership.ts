@@ -27,7 +27,7 @@ import {
 import { isAccusation, isNewerRecord, isRingState } from './member-record.ts'
 import { Roster } from './roster.ts'
 import { RumourQueue } from './rumour-queue.ts'
-import { type Standing, standingEndMs, standingOf } from './standing.ts'
+import type { Standing } from './standing.ts'
 import type { Votes } from './votes.ts'
 
 export interface MembershipOptions {
@@ -71,12 +71,9 @@ export class Membership {
   #joiningPeers = NO_MEMBERS
   readonly #events: ClusterEvent[] = []
   #reportedView = EMPTY_RING_VIEW
-  /** No standing ends by itself before this time. */
-  #nextStandingEndMs = Number.POSITIVE_INFINITY
   /** When this node became active without having found any member. */
   #startedAloneMs = Number.NEGATIVE_INFINITY
   #lastTickMs = Number.NEGATIVE_INFINITY
-  #wasLarge = false
 
   constructor(
     self: MemberRecord,
@@ -88,7 +85,14 @@ export class Membership {
     this.#forgetAfterMs = options.forgetAfterMs ?? FORGET_AFTER_MS
     this.evidenceRules = options.evidenceRules ?? new EvidenceRules()
     this.mode = options.mode ?? new ClusterMode()
-    this.#roster = new Roster(this.mode)
+    this.#roster = new Roster({
+      self: self.id,
+      members: this.#members,
+      links: this.#links,
+      mode: this.mode,
+      lastContactMs: (id) => this.failureDetector.lastContactMs(id),
+      onSizeChanged: () => this.#onSizeChanged(),
+    })
     this.ring = this.#roster.ring
     this.votes = this.#roster.votes
     this.failureDetector = new FailureDetector(gossipIntervalMs, this.mode)
@@ -242,7 +246,7 @@ export class Membership {
     // Contact ends only this node's own suspicion. Other nodes need a refutation.
     if (member.record.state === 'suspect' && this.#links.has(id))
       this.#setState(member, 'active', nowMs)
-    else this.#updateStanding(member, nowMs)
+    else this.#roster.update(member, nowMs)
   }
 
   onLinkUp(id: NodeId, nowMs: number): void {
@@ -253,7 +257,7 @@ export class Membership {
     member.wasLinked = true
     dropEvidence(member)
     this.failureDetector.recordContact(id, nowMs)
-    this.#updateStanding(member, nowMs)
+    this.#roster.update(member, nowMs)
   }
 
   onLinkDown(id: NodeId, nowMs: number): void {
@@ -262,7 +266,7 @@ export class Membership {
     const member = this.#members.get(id)
     if (member === undefined) return
     member.unlinkedSinceMs = nowMs
-    this.#updateStanding(member, nowMs)
+    this.#roster.update(member, nowMs)
   }
 
   /** The member's host refuses connections to its port, which confirms that the member is dead. */
@@ -289,7 +293,7 @@ export class Membership {
     const list = isAccepted ? 'evidence' : 'doubtedEvidence'
     if (member[list].includes(evidence)) return false
     member[list] = [...member[list], evidence]
-    this.#updateStanding(member, nowMs)
+    this.#roster.update(member, nowMs)
     const type = isAccepted ? 'member_ended' : 'evidence_doubted'
     this.#events.push({ type, id, name: member.record.name, evidence })
     return true
@@ -302,7 +306,7 @@ export class Membership {
     const { record, evidence, doubtedEvidence, goneSinceMs } = member
     const vote = evidence.length > 0 ? { part: 0, isOutvoted: false } : this.votes.of(id)
     const ageMs = (sinceMs: number) => Math.max(0, Math.round(nowMs - sinceMs))
-    const forMs = ageMs(this.#roster.absentSinceMs.get(id) ?? goneSinceMs)
+    const forMs = ageMs(this.#roster.absenceStartMs(id) ?? goneSinceMs)
     const deadForMs = record.state === 'dead' ? ageMs(goneSinceMs) : 0
     return vote && { id, forMs, deadForMs, evidence, doubtedEvidence, vote }
   }
@@ -321,7 +325,7 @@ export class Membership {
     if (member.wasLinked || evidence.length > 0) return
     // This node has not seen the member disappear. The peer knows when that was, and with which vote.
     member.unlinkedSinceMs = Math.min(member.unlinkedSinceMs, nowMs - forMs)
-    this.#updateStanding(member, nowMs)
+    this.#roster.update(member, nowMs)
     this.votes.adopt(id, vote)
   }
 
@@ -368,10 +372,7 @@ export class Membership {
   /** This node itself was stalled: the other members are not silent because of that. */
   compensateStall(stallMs: number, nowMs: number): void {
     this.failureDetector.compensateStall(stallMs, nowMs)
-    for (const [id, sinceMs] of this.#roster.absentSinceMs) {
-      if (this.#links.has(id))
-        this.#roster.dateAbsence(id, this.failureDetector.lastContactMs(id) ?? sinceMs)
-    }
+    this.#roster.followContacts()
   }
 
   /**
@@ -406,7 +407,7 @@ export class Membership {
   /** Call it at every tick, after the standings have changed. */
   updateMode(nowMs: number): void {
     this.mode.tick(this.placement.members.length, this.#self.state, nowMs)
-    this.#followMode(nowMs)
+    this.#roster.followMode(nowMs)
   }
 
   /**
@@ -422,8 +423,7 @@ export class Membership {
    * or not heard. Each has the time since when it may have been deciding alone.
    */
   unreachable(nowMs: number): ReadonlyMap<NodeId, number> {
-    if (nowMs >= this.#nextStandingEndMs) this.#updateAllStandings(nowMs)
-    return this.#roster.absentSinceMs
+    return this.#roster.absentSinceMs(nowMs)
   }
 
   /** All members have received these rumours by gossip, so this node need not repeat them. */
@@ -449,15 +449,9 @@ export class Membership {
     return this.#events.length === 0 ? NO_EVENTS : this.#events.splice(0)
   }
 
-  /** Throws unless all standings follow from the facts, and the roster from them. The simulator calls it. */
+  /** See `Roster.checkInvariants`. Each simulated node calls it. */
   checkInvariants(nowMs: number): void {
-    for (const [id, member] of this.#members) {
-      const [stored, right] = [this.standing(id), this.#standingOf(member, nowMs)]
-      // `unreachable` replaces a standing that has ended by itself.
-      const isDue = stored !== undefined && nowMs >= standingEndMs(member, stored)
-      if (stored !== right && !isDue) throw new Error(`${id} is ${stored}, but should be ${right}`)
-    }
-    this.#roster.checkInvariants()
+    this.#roster.checkInvariants(nowMs)
   }
 
   /** Refutes a rumour about this node if it is worse than its actual state. */
@@ -499,7 +493,7 @@ export class Membership {
     if (transition === 'returned' && this.mode.isLarge) member.returningUntilMs = nowMs + RETURN_MS
     // The former process has taken its counts with it, even if the new one gets the same keys.
     if (transition === 'restarted') this.ring.setMember(id, false, nowMs)
-    this.#updateStanding(member, nowMs, this.#movesOwnCounts(member.record, transition))
+    this.#roster.update(member, nowMs, this.#movesOwnCounts(member.record, transition))
     this.#scheduleCheckBy(this.failureDetector.nextTransitionMs(id, 'alive'))
     if (!this.mode.isLarge) this.rumours.add(id)
     if (transition === 'repeated') return
@@ -530,45 +524,10 @@ export class Membership {
     if (atMs < this.nextCheckMs) this.nextCheckMs = atMs
   }
 
-  #updateAllStandings(nowMs: number): void {
-    this.#nextStandingEndMs = Number.POSITIVE_INFINITY
-    for (const member of this.#members.values()) this.#updateStanding(member, nowMs)
-  }
-
-  /** Must run after each change of the member's facts or link. `isOrderly`: see `Ring.setMember`. */
-  #updateStanding(member: Member, nowMs: number, isOrderly = false): void {
-    const { id } = member.record
-    const standing = this.#standingOf(member, nowMs)
-    this.#roster.set(id, standing, nowMs, isOrderly)
-    if (standing !== 'returning') this.#roster.dateAbsence(id, this.#lastReachedMs(member, nowMs))
-    this.#nextStandingEndMs = Math.min(this.#nextStandingEndMs, standingEndMs(member, standing))
-    this.#followMode(nowMs)
-  }
-
-  #standingOf(member: Member, nowMs: number): Standing {
-    const { id } = member.record
-    return standingOf(member, {
-      isSelf: id === this.#self.id,
-      isLinked: this.#links.has(id),
-      isLarge: this.mode.isLarge,
-      wasAbsent: this.#roster.absentSinceMs.has(id),
-      nowMs,
-    })
-  }
-
-  #lastReachedMs({ record: { id }, unlinkedSinceMs }: Member, nowMs: number): number {
-    if (this.#links.has(id)) return this.failureDetector.lastContactMs(id) ?? nowMs
-    // A silent link closes long after the split has begun, so an earlier date stays.
-    return Math.min(unlinkedSinceMs, this.#roster.absentSinceMs.get(id) ?? nowMs)
-  }
-
-  /** Timeouts, rumours and some standings depend on whether the cluster is large. */
-  #followMode(nowMs: number): void {
-    if (this.mode.isLarge === this.#wasLarge) return
-    this.#wasLarge = this.mode.isLarge
+  /** A large cluster has other timeouts, and no rumours. */
+  #onSizeChanged(): void {
     this.nextCheckMs = Number.NEGATIVE_INFINITY
     if (this.mode.isLarge) this.rumours.clear()
-    this.#updateAllStandings(nowMs)
   }
 
   /** Makes room for one more member: forgets the one that has been gone longest. */
@@ -585,11 +544,10 @@ export class Membership {
 
   #forget(id: NodeId, nowMs: number): void {
     this.#members.delete(id)
-    this.#roster.set(id, undefined, nowMs)
+    this.#roster.forget(id, nowMs)
     this.#updatePeerLists(id)
     this.rumours.delete(id)
     this.failureDetector.forget(id)
-    this.#followMode(nowMs)
   }
 }
 
