@@ -3,6 +3,7 @@ import { BLOCK_LIMITS_MAX } from '../crdt/counts.ts'
 /**
  * Every interval and maximum of the protocol, with its unit and the effect of a larger or smaller
  * value. Options that operators set are in `src/cli/server/options.ts`; these are the constants.
+ * Times that follow from the gossip interval are in `timing.ts`.
  */
 
 /**
@@ -97,8 +98,8 @@ export const REST_AFTER_MS = 10_000
  * stall, and the node notices failures later.
  */
 export const REST_TICK_MS = 300
-/** The same in a large cluster: one tick for each default gossip interval. */
-export const LARGE_REST_TICK_MS = 550
+/** The same in a large cluster, however long its gossip interval is. Below `RESYNC_AFTER_STALL_MS`. */
+export const LARGE_REST_TICK_MS_MAX = 1_100
 
 /**
  * How long a node sleeps at most while it joins, leaves, or waits for a peer of a large cluster.
@@ -334,15 +335,15 @@ export const URGENT_COMPACTION_AFTER_MS = 10_000
 export const COMPACTION_NODES_MIN = 32
 export const COMPACTION_ROWS_PER_TICK = 1_024
 /**
- * Peers with which a node of a large cluster begins to compare its counts in one gossip interval,
+ * Peers with which a node of a large cluster begins to compare its counts in `COMPARISON_INTERVAL_MS`,
  * after a member was lost. More: keys have all their replicas sooner, but nodes have more work. A node
  * that is late begins only one.
  */
 export const COMPARISONS_PER_INTERVAL = 3
+/** It limits the work in each second, so it does not depend on the gossip interval. */
+export const COMPARISON_INTERVAL_MS = 500
 /** Time between two anti-entropy rounds, each with the next replica. */
 export const ANTI_ENTROPY_INTERVAL_MS = 5_000
-/** Older slices no longer change in a healthy cluster, so anti-entropy compares them. */
-export const SLICE_SEALED_AFTER_MS = 2_000
 /**
  * Entries further in the future than this are rejected, because the clock of a node must be wrong.
  */
@@ -356,11 +357,6 @@ export const REPAIR_ROWS_PER_TICK = 4_096
 export const JOINER_REPAIR_BATCHES_PER_TICK = 8
 /** A known member that was never linked counts as unreachable only after this time. */
 export const FIRST_LINK_GRACE_MS = 2_000
-/**
- * In a large cluster, a dead member counts as unreachable for this time after its return. Shorter: an
- * owner ends its share before it has the counts of the other side, and admits another burst.
- */
-export const RETURN_MS = 750
 /** Digest blocks in one frame, of one kilobyte each. */
 export const FRAME_DIGESTS_MAX = 48
 /** Pending repairs. Requests for more are ignored until some of them are done. */
@@ -375,11 +371,6 @@ export const STALL_MS = 20
  * counts before it decides again.
  */
 export const RESYNC_AFTER_STALL_MS = 1_500
-/**
- * After a shorter stall, no member of a large cluster has declared this node dead. So they have sent
- * it the counts of its keys, and it only has to read them.
- */
-export const LARGE_RESYNC_AFTER_STALL_MS = 3_500
 /** Minimum time between two resyncs with all members of a large cluster: each may cause the next stall. */
 export const LARGE_RESYNC_INTERVAL_MS = 30_000
 /** Table rows that a tick checks for expired entries: a million rows within two minutes. */

@@ -1,3 +1,4 @@
+import { largeRestTickMs } from './timing.ts'
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts'
 import type { EntryReplication } from './entries/entry-replication.ts'
 import type { GossipSchedule } from './gossip/gossip-schedule.ts'
@@ -9,7 +10,6 @@ import type { ReplicatedState } from './replicated-state.ts'
 import {
   BUSY_INPUTS,
   IDLE_TICK_MS,
-  LARGE_REST_TICK_MS,
   REST_AFTER_MS,
   REST_TICK_MS,
   STALL_MS,
@@ -156,10 +156,10 @@ export class TickSchedule {
   }
 
   #sleepMsMax(nowMs: number): number {
-    const { self, isLarge } = this.#dependencies.membership
+    const { self, isLarge, gossipIntervalMs } = this.#dependencies.membership
     if (self.state !== 'active') return WAITING_TICK_MS
     if (nowMs - this.#busyMs < REST_AFTER_MS) return IDLE_TICK_MS
-    return isLarge ? LARGE_REST_TICK_MS : REST_TICK_MS
+    return isLarge ? largeRestTickMs(gossipIntervalMs) : REST_TICK_MS
   }
 
   /** Whether a component has work in progress, and so needs every tick. */

@@ -1,5 +1,7 @@
 import {
+  GOSSIP_JITTER,
   HEARTBEAT_TIMEOUT_INTERVALS,
+  LARGE_REST_TICK_MS_MAX,
   RELAY_INTERVALS,
   SUSPECT_MISSED_HEARTBEATS,
   SUSPICION_TIMEOUT_MS,
@@ -30,3 +32,32 @@ export function deadAfterMs(intervalMs: number, isLarge: boolean): number {
   const suspicionMs = Math.max(SUSPICION_TIMEOUT_MS, 2 * relayMs(intervalMs, isLarge))
   return SUSPECT_MISSED_HEARTBEATS * intervalMs + suspicionMs
 }
+
+/**
+ * After a shorter stall of this node, no member of a large cluster has declared it dead: 3,500 ms. Their
+ * last contact with it may have been one interval old when the stall began, and the next needs a relay.
+ */
+export function unnoticedStallMs(intervalMs: number): number {
+  return deadAfterMs(intervalMs, true) - intervalMs - relayMs(intervalMs, true)
+}
+
+/**
+ * How long a member is `returning`: 750 ms. The other side sends its counts when the ring has not changed
+ * for one interval. Shorter: an owner ends its share before it has them, and admits another burst.
+ */
+export function returnMs(intervalMs: number): number {
+  return intervalMs + RETURN_TRANSFER_MS
+}
+
+/** Gossip has delivered older slices in a healthy cluster, so anti-entropy compares them: 2,000 ms. */
+export function sliceSealedAfterMs(intervalMs: number): number {
+  return intervalMs + GOSSIP_DELIVERY_MS
+}
+
+/** How long a resting node of a large cluster sleeps at most, which is until its next round: 550 ms. */
+export function largeRestTickMs(intervalMs: number): number {
+  return Math.min(LARGE_REST_TICK_MS_MAX, Math.round(intervalMs * (1 + GOSSIP_JITTER)))
+}
+
+const RETURN_TRANSFER_MS = 250
+const GOSSIP_DELIVERY_MS = 1_500

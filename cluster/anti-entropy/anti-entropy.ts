@@ -1,3 +1,4 @@
+import { sliceSealedAfterMs, unnoticedStallMs } from '../timing.ts'
 import {
   type DigestBlock,
   type MergeResult,
@@ -16,13 +17,11 @@ import {
   COMPARISONS_PER_INTERVAL,
   COPIES_REPAIR_MS,
   FRAME_DIGESTS_MAX,
-  GOSSIP_INTERVAL_MS,
+  COMPARISON_INTERVAL_MS,
   JOINER_REPAIR_BATCHES_PER_TICK,
-  LARGE_RESYNC_AFTER_STALL_MS,
   LARGE_RESYNC_INTERVAL_MS,
   REPAIR_JOBS_MAX,
   REPAIR_ROWS_PER_TICK,
-  SLICE_SEALED_AFTER_MS,
 } from '../resource-limits.ts'
 import type { ReplicaSets } from '../ring/replica-sets.ts'
 import { type DigestComparison, DigestScan } from './digest-scan.ts'
@@ -51,7 +50,7 @@ type EntryFilter = (hashHi: number, writer: NodeId) => boolean
 export interface AntiEntropyDependencies {
   readonly membership: Pick<
     Membership,
-    'isLarge' | 'joiningPeers' | 'placement' | 'ringChangedMs' | 'self'
+    'gossipIntervalMs' | 'isLarge' | 'joiningPeers' | 'placement' | 'ringChangedMs' | 'self'
   >
   readonly state: ReplicatedState
   readonly replicaSets: ReplicaSets
@@ -112,6 +111,7 @@ export class AntiEntropy {
   #mustCompareAll = false
   /** Whether replication was partial since this node has last compared with all. */
   #wasPartial = false
+  readonly #sealedAfterMs: number
   #round = 0
   /** The peer of the last periodic round. */
   #lastPeer: NodeId | undefined
@@ -125,6 +125,7 @@ export class AntiEntropy {
     this.#hasOtherRules = dependencies.hasOtherRules ?? (() => false)
     this.#isLate = dependencies.isLate ?? (() => false)
     this.#state = state
+    this.#sealedAfterMs = sliceSealedAfterMs(membership.gossipIntervalMs)
     this.#replicaSets = replicaSets
     this.#digestScan = new DigestScan(self, state, replicaSets)
     this.#random = random
@@ -208,7 +209,8 @@ export class AntiEntropy {
    */
   resync(peers: readonly NodeId[], stallMs: number, nowMs: number): readonly NodeId[] {
     const needsAll =
-      stallMs > LARGE_RESYNC_AFTER_STALL_MS && nowMs - this.#resyncedMs >= LARGE_RESYNC_INTERVAL_MS
+      stallMs > unnoticedStallMs(this.#membership.gossipIntervalMs) &&
+      nowMs - this.#resyncedMs >= LARGE_RESYNC_INTERVAL_MS
     if (needsAll) this.#resyncedMs = nowMs
     const chosen = this.#isSparing && !needsAll ? this.#chooseFew(peers) : peers
     for (const peer of chosen) this.startSync(peer, nowMs)
@@ -259,7 +261,7 @@ export class AntiEntropy {
     // replicate.
     this.#answerDigest(from, round, blocks, differing, this.#replicaSets.isJoining(from))
     if (this.#isJoiner(from)) return
-    const missing = this.#state.digest(nowMs - SLICE_SEALED_AFTER_MS, nowMs, blocks)
+    const missing = this.#state.digest(nowMs - this.#sealedAfterMs, nowMs, blocks)
     this.#sendDigests(from, missing, false, nowMs)
   }
 
@@ -301,7 +303,7 @@ export class AntiEntropy {
     const peer = this.#nextPeer(replicas())
     // A peer that still has to answer gets the same digests again, but no further ones.
     if (peer !== undefined && this.isSynced(peer))
-      this.#compareWith(peer, nowMs - SLICE_SEALED_AFTER_MS, nowMs)
+      this.#compareWith(peer, nowMs - this.#sealedAfterMs, nowMs)
   }
 
   #syncAgain(nowMs: number): void {
@@ -331,14 +333,14 @@ export class AntiEntropy {
   }
 
   #compareNext(nowMs: number): void {
-    const { isLarge, ringChangedMs } = this.#membership
+    const { isLarge, ringChangedMs, gossipIntervalMs } = this.#membership
     // While members return after a split, each comparison would have to be repeated.
-    const dueMs = Math.max(this.#nextComparisonsMs, ringChangedMs + GOSSIP_INTERVAL_MS)
+    const dueMs = Math.max(this.#nextComparisonsMs, ringChangedMs + gossipIntervalMs)
     // After partial replication, all peers would send the same missing keys at once.
     const isFilling =
       !this.#replicaSets.isPartial && this.#replicaSets.wasPartialSince(nowMs - COPIES_REPAIR_MS)
     if ((isLarge || isFilling) && nowMs < dueMs) return
-    this.#nextComparisonsMs = nowMs + GOSSIP_INTERVAL_MS
+    this.#nextComparisonsMs = nowMs + COMPARISON_INTERVAL_MS
     const count = isLarge ? COMPARISONS_PER_INTERVAL : this.#peersToCompare.length
     for (const peer of this.#peersToCompare.splice(0, isFilling || this.#isLate(nowMs) ? 1 : count))
       this.startSync(peer, nowMs)

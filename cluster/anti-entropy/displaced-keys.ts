@@ -1,5 +1,4 @@
 import type { ScanCursor } from '../replicated-state.ts'
-import { GOSSIP_INTERVAL_MS } from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
 import { type PushDependencies, pushNextBatch } from './push.ts'
 
@@ -19,8 +18,8 @@ export class DisplacedKeys {
 
   tick(nowMs: number): void {
     const { membership, replicaSets } = this.#dependencies
-    const { ring } = membership
-    if (ring.beforeReturns === undefined || nowMs - ring.changedMs < GOSSIP_INTERVAL_MS) return
+    const { ring, gossipIntervalMs } = membership
+    if (ring.beforeReturns === undefined || nowMs - ring.changedMs < gossipIntervalMs) return
     if (!membership.otherActiveMembers().every((id) => membership.isLinked(id))) return
     if (ring.changedMs !== this.#changedMs)
       this.#cursor = replicaSets.isPartial ? { rule: 0, row: 0 } : undefined

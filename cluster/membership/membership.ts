@@ -1,3 +1,4 @@
+import { returnMs } from '../timing.ts'
 import { type Actor, type NodeId, startOfIncarnation, withId } from '../../crdt/node-id.ts'
 import type { ClusterEvent } from '../event.ts'
 import { type ContactList, isGone, type MemberRecord, type MemberState } from '../message.ts'
@@ -7,7 +8,6 @@ import {
   FORGET_AFTER_MS,
   MEMBERS_MAX,
   REFUTATION_MAX,
-  RETURN_MS,
 } from '../resource-limits.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
 import type { Ring } from '../ring/ring.ts'
@@ -54,6 +54,7 @@ export interface MembershipOptions {
  */
 export class Membership {
   readonly mode: ClusterMode
+  readonly gossipIntervalMs: number
   readonly ring: Ring
   readonly votes: Votes
   readonly failureDetector: FailureDetector
@@ -82,6 +83,7 @@ export class Membership {
     options: MembershipOptions = {},
   ) {
     this.#self = self
+    this.gossipIntervalMs = gossipIntervalMs
     this.#forgetAfterMs = options.forgetAfterMs ?? FORGET_AFTER_MS
     this.evidenceRules = options.evidenceRules ?? new EvidenceRules()
     this.mode = options.mode ?? new ClusterMode()
@@ -490,7 +492,8 @@ export class Membership {
   #onTransition(member: Member, transition: Transition, nowMs: number): void {
     const { id, name, state } = member.record
     if (isSignOfLife(transition, state)) this.failureDetector.recordContact(id, nowMs)
-    if (transition === 'returned' && this.mode.isLarge) member.returningUntilMs = nowMs + RETURN_MS
+    if (transition === 'returned' && this.mode.isLarge)
+      member.returningUntilMs = nowMs + returnMs(this.gossipIntervalMs)
     // The former process has taken its counts with it, even if the new one gets the same keys.
     if (transition === 'restarted') this.ring.setMember(id, false, nowMs)
     this.#roster.update(member, nowMs, this.#movesOwnCounts(member.record, transition))

@@ -3,7 +3,7 @@ import {
   COMPACTION_AFTER_MS,
   COMPACTION_NODES_MIN,
   COMPACTION_ROWS_PER_TICK,
-  GOSSIP_INTERVAL_MS,
+  COMPARISON_INTERVAL_MS,
   MEMBERS_MAX,
   URGENT_COMPACTION_AFTER_MS,
 } from '../../../cluster/resource-limits.ts'
@@ -79,7 +79,7 @@ export class Compactor {
   #isCalm(forMs: number, nowMs: number): boolean {
     const { membership } = this.#replica
     // A peer that is late compares with one member in each interval.
-    const comparisonsMs = membership.linkCount * GOSSIP_INTERVAL_MS
+    const comparisonsMs = membership.linkCount * COMPARISON_INTERVAL_MS
     return (
       !this.#replica.movesCounts &&
       membership.self.state === 'active' &&

@@ -1,4 +1,4 @@
-import { IDLE_TICK_MS, LARGE_REST_TICK_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { IDLE_TICK_MS, LARGE_REST_TICK_MS_MAX, TICK_MS } from '../../../cluster/resource-limits.ts'
 
 const BUSY_MS = 2
 /**
@@ -53,7 +53,7 @@ export class TickTimer {
    */
   plan(nextMs: number, nowMs: number): void {
     const soonMs = nowMs + TICK_MS
-    const dueMs = this.#isLate ? soonMs : Math.min(nextMs, nowMs + LARGE_REST_TICK_MS)
+    const dueMs = this.#isLate ? soonMs : Math.min(nextMs, nowMs + LARGE_REST_TICK_MS_MAX)
     this.isResting = Math.min(dueMs, this.#dueMs) > nowMs + IDLE_TICK_MS
     if (!this.#isRunning || dueMs >= this.#dueMs) return
     this.#dueMs = dueMs

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import {
   IDLE_TICK_MS,
-  LARGE_REST_TICK_MS,
+  LARGE_REST_TICK_MS_MAX,
   REST_TICK_MS,
   TICK_MS,
 } from '../../../cluster/resource-limits.ts'
@@ -41,7 +41,7 @@ test('the earliest plan counts', () => {
 test('a node never sleeps longer than a resting one, whatever its clock says', () => {
   const { timer: planned, ticksAfter } = timer()
   planned.plan(1_000_000, 0)
-  expect(ticksAfter(LARGE_REST_TICK_MS + 1)).toBe(1)
+  expect(ticksAfter(LARGE_REST_TICK_MS_MAX + 1)).toBe(1)
 })
 
 test('a rest lasts until a tick is planned sooner', () => {
