@@ -1,4 +1,3 @@
-import { returnMs } from '../timing.ts'
 import { type Actor, type NodeId, startOfIncarnation, withId } from '../../crdt/node-id.ts'
 import type { ClusterEvent } from '../event.ts'
 import { type ContactList, isGone, type MemberRecord, type MemberState } from '../message.ts'
@@ -11,6 +10,7 @@ import {
 } from '../resource-limits.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
 import type { Ring } from '../ring/ring.ts'
+import { returnMs } from '../timing.ts'
 import type { Absence } from './absence.ts'
 import { ClusterMode } from './cluster-mode.ts'
 import { EVIDENCE, type Evidence } from './evidence/evidence.ts'
@@ -278,8 +278,12 @@ export class Membership {
     if (this.evidenceRules.ignores('refused')) return
     const lastContactMs = this.failureDetector.lastContactMs(id) ?? 0
     if (lastContactMs > member.unlinkedSinceMs + CONNECTION_REFUSED_DOUBT_MS) return
-    if (member.record.state !== 'dead') this.#setState(member, 'dead', nowMs)
-    this.addEvidence(id, 'refused', nowMs)
+    if (member.evidence.includes('refused')) return
+    // The evidence comes first. A joiner would otherwise be `missing` in between, and take a vote with it.
+    member.evidence = [...member.evidence, 'refused']
+    if (member.record.state === 'dead') this.#roster.update(member, nowMs)
+    else this.#setState(member, 'dead', nowMs)
+    this.#events.push({ type: 'member_ended', id, name: member.record.name, evidence: 'refused' })
   }
 
   /**
