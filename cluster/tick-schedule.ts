@@ -1,4 +1,3 @@
-import { largeRestTickMs } from './timing.ts'
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts'
 import type { EntryReplication } from './entries/entry-replication.ts'
 import type { GossipSchedule } from './gossip/gossip-schedule.ts'
@@ -19,6 +18,7 @@ import {
 import type { AwaitedKeys } from './routing/awaited-keys.ts'
 import type { Forwarder } from './routing/forwarder.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
+import { largeRestTickMs } from './timing.ts'
 
 /** Messages that nodes also exchange without any check. They do not end the rest of a node. */
 export const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([

@@ -1,4 +1,3 @@
-import { sliceSealedAfterMs, unnoticedStallMs } from '../timing.ts'
 import {
   type DigestBlock,
   type MergeResult,
@@ -14,16 +13,17 @@ import type { Random } from '../random.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import {
   ANTI_ENTROPY_INTERVAL_MS,
+  COMPARISON_INTERVAL_MS,
   COMPARISONS_PER_INTERVAL,
   COPIES_REPAIR_MS,
   FRAME_DIGESTS_MAX,
-  COMPARISON_INTERVAL_MS,
   JOINER_REPAIR_BATCHES_PER_TICK,
   LARGE_RESYNC_INTERVAL_MS,
   REPAIR_JOBS_MAX,
   REPAIR_ROWS_PER_TICK,
 } from '../resource-limits.ts'
 import type { ReplicaSets } from '../ring/replica-sets.ts'
+import { sliceSealedAfterMs, unnoticedStallMs } from '../timing.ts'
 import { type DigestComparison, DigestScan } from './digest-scan.ts'
 
 /** A repair in progress. Each tick sends a bounded number of rows. */

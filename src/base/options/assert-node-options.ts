@@ -1,5 +1,5 @@
-import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
 import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
+import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
 import {
   ADDRESS_BYTES_MAX,
   CAPACITY_MAX,

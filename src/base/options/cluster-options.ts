@@ -1,5 +1,5 @@
-import type { Evidence } from '../../../cluster/membership/evidence/evidence.ts'
 import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
+import type { Evidence } from '../../../cluster/membership/evidence/evidence.ts'
 import type { OptionSpec } from './assert-options.ts'
 
 /** The options of a node in a cluster. Addresses are `host:port` or multiaddrs. */

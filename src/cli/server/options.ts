@@ -1,4 +1,3 @@
-import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
 import { hostname } from 'node:os'
 import { ENTRIES_WAIT_MS } from '../../../cluster/entries/resource-limits.ts'
 import {
@@ -6,6 +5,7 @@ import {
   parsePeerId,
 } from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { parseSeedAddress } from '../../../cluster/libp2p/discovery/seed-address.ts'
+import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
 import {
   CAPACITY_MAX,
   FANOUT,

@@ -1,5 +1,5 @@
-import type { EvidenceOptions } from '../../../cluster/membership/evidence/evidence-rules.ts'
 import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
+import type { EvidenceOptions } from '../../../cluster/membership/evidence/evidence-rules.ts'
 import type { SeedContactOptions } from '../../../cluster/membership/seed-contact.ts'
 import type { MemberRecord, NodeDescription } from '../../../cluster/message.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'

@@ -2,8 +2,8 @@ import type { ClusterEvent, FallbackReason } from '../../../cluster/event.ts'
 import type { Action, ForwardedDecision, Message, TraceContext } from '../../../cluster/message.ts'
 import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/outbox.ts'
 import type { Random } from '../../../cluster/random.ts'
-import type { ReplicaDependencies } from '../../../cluster/replica-options.ts'
 import { Replica } from '../../../cluster/replica.ts'
+import type { ReplicaDependencies } from '../../../cluster/replica-options.ts'
 import {
   CLOCK_AHEAD_MS_MAX,
   COUNT_NUMBERS_MAX,
