@@ -3,6 +3,7 @@ import type { NodeId } from '../crdt/node-id.ts'
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts'
 import type { EntryReplication } from './entries/entry-replication.ts'
 import type { Heartbeats } from './gossip/heartbeats.ts'
+import type { HandOver } from './hand-over/hand-over.ts'
 import type { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
 import type { KeyFetch } from './hand-over/key-fetch.ts'
 import type { LocalModeSync } from './local-mode/local-mode-sync.ts'
@@ -39,6 +40,7 @@ export interface MessageHandlerDependencies {
   readonly membership: Membership
   readonly state: ReplicatedState
   readonly antiEntropy: AntiEntropy
+  readonly handOver: HandOver
   readonly handOverReceiver: HandOverReceiver
   readonly keyFetch: KeyFetch
   readonly membershipSync: MembershipSync
@@ -68,6 +70,7 @@ export class MessageHandler {
   readonly #membership: Membership
   readonly #state: ReplicatedState
   readonly #antiEntropy: AntiEntropy
+  readonly #handOver: HandOver
   readonly #handOverReceiver: HandOverReceiver
   readonly #keyFetch: KeyFetch
   readonly #membershipSync: MembershipSync
@@ -89,6 +92,7 @@ export class MessageHandler {
     this.#membership = dependencies.membership
     this.#state = dependencies.state
     this.#antiEntropy = dependencies.antiEntropy
+    this.#handOver = dependencies.handOver
     this.#handOverReceiver = dependencies.handOverReceiver
     this.#keyFetch = dependencies.keyFetch
     this.#membershipSync = dependencies.membershipSync
@@ -137,6 +141,9 @@ export class MessageHandler {
         break
       case 'hand-over-sent':
         this.#handOverReceiver.onSent(from, message)
+        break
+      case 'hand-over-confirmed':
+        this.#handOver.onConfirmed(from, message.id)
         break
       case 'key-request':
         this.#keyFetch.onRequest(from, message.key, nowMs)

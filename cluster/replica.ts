@@ -200,6 +200,7 @@ export class Replica {
       weightTables: this.weightTables,
       state: this.#state,
       antiEntropy: this.#antiEntropy,
+      handOver: this.handOver,
       handOverReceiver: this.#handOverReceiver,
       keyFetch: this.#keyFetch,
       localModeSync: this.localModeSync,
@@ -245,6 +246,7 @@ export class Replica {
         gossipSchedule: this.#gossipSchedule,
         antiEntropy: this.#antiEntropy,
         handOver: this.handOver,
+        handOverReceiver: this.#handOverReceiver,
         awaitedKeys: this.#awaitedKeys,
         entries: this.entries,
         forwarder: this.#forwarder,
@@ -350,6 +352,7 @@ export class Replica {
     this.#membershipSync.tick(nowMs)
     this.membership.updateMode(nowMs)
     this.#antiEntropy.tick(() => this.#linkedRingMembers(), nowMs)
+    this.#handOverReceiver.tick()
     this.handOver.tick(nowMs)
     this.#displacedKeys.tick(nowMs)
     this.#gossiper.tick(nowMs)

@@ -320,6 +320,8 @@ export const HAND_OVER_TURNS_MS_MAX = 4_000
 export const AWAITED_KEY_MS = 120
 /** How long a node that has left waits until its counts are handed over. */
 export const HAND_OVER_MS_MAX = 15_000
+/** It asks a peer again for its confirmation after this time. */
+export const HAND_OVER_RESEND_MS = 5_000
 /** With full replication, it waits at most this long for comparisons, which find lost gossip. */
 export const HAND_OVER_COMPARISON_MS = 1_000
 /** Members that die within this time may take all copies of a key with them. */

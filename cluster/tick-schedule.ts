@@ -3,6 +3,7 @@ import type { EntryReplication } from './entries/entry-replication.ts'
 import type { GossipSchedule } from './gossip/gossip-schedule.ts'
 import type { Heartbeats } from './gossip/heartbeats.ts'
 import type { HandOver } from './hand-over/hand-over.ts'
+import type { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
 import type { Membership } from './membership/membership.ts'
 import type { Message } from './message.ts'
 import type { ReplicatedState } from './replicated-state.ts'
@@ -26,6 +27,7 @@ export const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([
   'digest',
   'repair',
   'hand-over-sent',
+  'hand-over-confirmed',
   'key-request',
   'key-sent',
   'entry-root',
@@ -44,6 +46,7 @@ interface TickScheduleDependencies {
   readonly antiEntropy: AntiEntropy
   readonly awaitedKeys: AwaitedKeys
   readonly handOver: HandOver
+  readonly handOverReceiver: HandOverReceiver
   readonly entries: EntryReplication
 }
 
@@ -165,11 +168,12 @@ export class TickSchedule {
   /** Whether a component has work in progress, and so needs every tick. */
   get #hasWork(): boolean {
     const { membership, state, gossipSchedule, ownershipTransfer } = this.#dependencies
-    const { antiEntropy, handOver, awaitedKeys, entries } = this.#dependencies
+    const { antiEntropy, handOver, handOverReceiver, awaitedKeys, entries } = this.#dependencies
     const isJoining = membership.self.state === 'joining'
     return (
       (membership.self.state !== 'active' && !membership.isLarge) ||
       handOver.isActive ||
+      handOverReceiver.isActive ||
       awaitedKeys.isWaiting ||
       state.localMode.hasRules ||
       gossipSchedule.isRoundInProgress ||

@@ -5,7 +5,6 @@ import {
   type RequestedBuckets,
 } from '../../crdt/counts.ts'
 import { compareNodeIds, type NodeId } from '../../crdt/node-id.ts'
-import type { HandOverSentMessage } from '../hand-over/hand-over-message.ts'
 import type { Membership } from '../membership/membership.ts'
 import { type DigestMessage, type RepairMessage, UNSOLICITED_ROUND } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
@@ -40,7 +39,7 @@ interface RepairJob {
 
 /** Digests that a peer has not completely answered yet. */
 interface PendingDigests {
-  digests: readonly (DigestMessage | HandOverSentMessage)[]
+  digests: readonly DigestMessage[]
   /** When the last digest was sent, or the last part of an answer arrived. */
   lastProgressMs: number
 }
@@ -171,24 +170,6 @@ export class AntiEntropy {
   /** Compares with all replicas from the next tick on, because some of them may lack counts. */
   compareWithAllSoon(): void {
     this.#mustCompareAll = true
-  }
-
-  /** Answers `askConfirmation` of a peer. */
-  confirm(peer: NodeId, id: number, when: 'now' | 'in-turn'): void {
-    if (this.#isAnswering(peer, id)) return
-    if (when === 'now') this.#sendLastRepair(peer, id, [])
-    else this.#startRepair(peer, id, [], [], false)
-  }
-
-  /** Asks a peer to confirm the counts that it has got from this node: a part of them, or all. */
-  askConfirmation(peer: NodeId, of: 'part' | 'all', nowMs: number): void {
-    this.#round += 1
-    this.#request(peer, { type: 'hand-over-sent', id: this.#round, extent: of }, nowMs)
-  }
-
-  /** Whether the peer has answered each `askConfirmation`. */
-  hasConfirmed(peer: NodeId): boolean {
-    return !this.#pendingDigests.get(peer)?.digests.some(({ type }) => type === 'hand-over-sent')
   }
 
   /**
@@ -464,10 +445,6 @@ export class AntiEntropy {
   ): void {
     this.#round += 1
     const digest = { type: 'digest', round: this.#round, blocks, isPairwise } as const
-    this.#request(peer, digest, nowMs)
-  }
-
-  #request(peer: NodeId, digest: DigestMessage | HandOverSentMessage, nowMs: number): void {
     const earlier = this.#pendingDigests.get(peer)?.digests ?? []
     this.#pendingDigests.set(peer, { digests: [...earlier, digest], lastProgressMs: nowMs })
     this.#outbox.send(peer, digest)
@@ -531,10 +508,7 @@ export class AntiEntropy {
     const pending = this.#pendingDigests.get(from)
     if (pending === undefined) return
     pending.lastProgressMs = nowMs
-    if (isLast)
-      pending.digests = pending.digests.filter(
-        (digest) => ('id' in digest ? digest.id : digest.round) !== round,
-      )
+    if (isLast) pending.digests = pending.digests.filter((digest) => digest.round !== round)
     if (pending.digests.length > 0) return
     this.#pendingDigests.delete(from)
     this.#answeredPeers.add(from)

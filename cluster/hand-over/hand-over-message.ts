@@ -4,7 +4,11 @@ import type { KeyRef } from '../../crdt/counts.ts'
  * The messages with which counts move from nodes that leave to nodes that stay. They contain no counts:
  * these are pushed before them on the same link, which keeps the order.
  */
-export type HandOverMessage = HandOverSentMessage | KeyRequestMessage | KeySentMessage
+export type HandOverMessage =
+  | HandOverSentMessage
+  | HandOverConfirmedMessage
+  | KeyRequestMessage
+  | KeySentMessage
 
 /** A node that has left has sent one part of its counts, or all of them. It asks for a confirmation. */
 export interface HandOverSentMessage {
@@ -13,6 +17,15 @@ export interface HandOverSentMessage {
   readonly id: number
   readonly extent: 'part' | 'all'
 }
+
+/** The sender has merged all counts that came before the `hand-over-sent` with this id. */
+export interface HandOverConfirmedMessage {
+  readonly type: 'hand-over-confirmed'
+  readonly id: number
+}
+
+/** A node numbers its `hand-over-sent` from here on. The codec relies on that. */
+export const FIRST_HAND_OVER_ID = 2 ** 40
 
 /** The new owner of a key asks a former replica for all counts of that key. */
 export interface KeyRequestMessage {

@@ -9,16 +9,39 @@ export class HandOverReceiver {
   readonly #completePeers = new Set<NodeId>()
   /** Linked peers for which `hand_over_dropped` is reported already. */
   readonly #droppedPeers = new Set<NodeId>()
+  /** The id of the part for whose confirmation each peer waits, oldest first. */
+  readonly #unconfirmedParts = new Map<NodeId, number>()
 
   constructor(dependencies: HandOverDependencies) {
     this.#dependencies = dependencies
   }
 
+  /** Whether work is in progress that needs the next tick. */
+  get isActive(): boolean {
+    return this.#unconfirmedParts.size > 0
+  }
+
   /** The counts have arrived before this message, so they are merged. */
   onSent(from: NodeId, { id, extent }: HandOverSentMessage): void {
-    if (extent === 'all') this.#completePeers.add(from)
-    // Each tick confirms one part, so parts arrive no faster than this node merges them.
-    this.#dependencies.antiEntropy.confirm(from, id, extent === 'all' ? 'now' : 'in-turn')
+    if (extent === 'part') {
+      this.#unconfirmedParts.set(from, id)
+      return
+    }
+    this.#completePeers.add(from)
+    this.#confirm(from, id)
+  }
+
+  /** Confirms one part. Its sender waits for that, so parts arrive no faster than this node merges them. */
+  tick(): void {
+    const [oldest] = this.#unconfirmedParts
+    if (oldest === undefined) return
+    const [peer, id] = oldest
+    this.#unconfirmedParts.delete(peer)
+    this.#confirm(peer, id)
+  }
+
+  #confirm(peer: NodeId, id: number): void {
+    this.#dependencies.outbox.send(peer, { type: 'hand-over-confirmed', id })
   }
 
   /** Counts of this peer had no room here. A peer that stays still has them, but a leaver takes them along. */
@@ -32,6 +55,7 @@ export class HandOverReceiver {
   onLinkDown(peer: NodeId): void {
     const { replicaSets, antiEntropy, outbox } = this.#dependencies
     const wasComplete = this.#completePeers.delete(peer)
+    this.#unconfirmedParts.delete(peer)
     this.#droppedPeers.delete(peer)
     if (wasComplete || !this.#hasLeft(peer) || !replicaSets.isPartial) return
     antiEntropy.compareWithAllSoon()

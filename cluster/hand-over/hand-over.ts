@@ -11,6 +11,7 @@ import {
   HAND_OVER_TURN_MS,
   HAND_OVER_TURNS_MS_MAX,
 } from '../resource-limits.ts'
+import { Confirmations } from './confirmations.ts'
 
 export interface HandOverDependencies extends PushDependencies {
   readonly antiEntropy: AntiEntropy
@@ -22,7 +23,7 @@ export interface HandOverDependencies extends PushDependencies {
  *
  *     L → P  counts ...      the counts of the keys that P replicates
  *     L → P  hand-over-sent  that is all
- *     P → L  repair, last    P has them
+ *     P → L  hand-over-confirmed  P has them
  *
  * If P has left before it answers, L has learned that earlier on the same stream, and begins again
  * with the new ring. If P leaves later, it hands the counts over itself. So they reach a node that
@@ -35,6 +36,7 @@ export interface HandOverDependencies extends PushDependencies {
 export class HandOver {
   readonly #dependencies: HandOverDependencies
   readonly #gossipSchedule: GossipSchedule
+  readonly #confirmations: Confirmations
   #startMs: number | undefined
   /** Whether the peers that stay may lack any of the counts. */
   #sendsAll = false
@@ -52,6 +54,7 @@ export class HandOver {
 
   constructor(dependencies: HandOverDependencies, gossipSchedule: GossipSchedule) {
     this.#gossipSchedule = gossipSchedule
+    this.#confirmations = new Confirmations(dependencies.outbox)
     this.#dependencies = dependencies
   }
 
@@ -78,16 +81,15 @@ export class HandOver {
 
   /** Whether work is in progress that needs the next tick. */
   get isActive(): boolean {
-    const { antiEntropy } = this.#dependencies
     return (
       this.#cursor !== undefined &&
-      this.#heardPeers(this.#tickedMs).every((id) => antiEntropy.hasConfirmed(id))
+      this.#heardPeers(this.#tickedMs).every((id) => !this.#confirmations.isAwaited(id))
     )
   }
 
   /** Whether the node may end. It waits for a silent replica until that is dead, and others replace it. */
   get isComplete(): boolean {
-    const { membership, antiEntropy } = this.#dependencies
+    const { membership } = this.#dependencies
     const staying = this.#stayingPeers()
     if (this.#startMs === undefined) return true
     if (staying.length === 0) return !this.#mayGetPeerBack
@@ -95,7 +97,7 @@ export class HandOver {
     return (
       this.#view === membership.placement.view &&
       awaited.some((peer) => membership.placement.has(peer)) &&
-      awaited.every((peer) => this.#told.has(peer) && antiEntropy.hasConfirmed(peer))
+      awaited.every((peer) => this.#told.has(peer) && !this.#confirmations.isAwaited(peer))
     )
   }
 
@@ -117,9 +119,19 @@ export class HandOver {
     this.#view = undefined
   }
 
+  onLinkDown(peer: NodeId): void {
+    this.#told.delete(peer)
+    this.#confirmations.forget(peer)
+  }
+
+  onConfirmed(from: NodeId, id: number): void {
+    this.#confirmations.onConfirmed(from, id)
+  }
+
   tick(nowMs: number): void {
     if (this.#startMs === undefined) return
     this.#tickedMs = nowMs
+    this.#confirmations.tick(nowMs)
     const { membership, antiEntropy, isCongested = () => false } = this.#dependencies
     const { placement, ringChangedMs } = membership
     // A pass ends before the next one begins, so that frequent changes do not starve the last keys.
@@ -139,7 +151,7 @@ export class HandOver {
       const isComparing = mayCompare && (antiEntropy.isActive || !antiEntropy.isSynced(peer))
       if (isComparing || this.#told.has(peer)) continue
       this.#told.add(peer)
-      antiEntropy.askConfirmation(peer, 'all', nowMs)
+      this.#confirmations.request(peer, 'all', nowMs)
     }
   }
 
@@ -155,12 +167,12 @@ export class HandOver {
   }
 
   #sendNext(cursor: ScanCursor, nowMs: number): void {
-    const { membership, replicaSets, antiEntropy } = this.#dependencies
+    const { membership, replicaSets } = this.#dependencies
     const { self } = membership
     const replicasOf = (hashHi: number) =>
       replicaSets.replicas(hashHi).filter((id) => id !== self.id && membership.isLinked(id))
     const heard = this.#heardPeers(nowMs)
-    if (!heard.every((peer) => antiEntropy.hasConfirmed(peer))) return
+    if (!heard.every((peer) => !this.#confirmations.isAwaited(peer))) return
     this.#cursor = pushNextBatch(this.#dependencies, replicasOf, cursor, nowMs)
     this.#batches += 1
     // If many leave and few stay, each waits for its next turn when every peer has got a batch's worth.
@@ -168,7 +180,7 @@ export class HandOver {
     const isTurnOver = this.#batches * replicaSets.replicationFactor >= heard.length
     if (!isCrowded || !isTurnOver || this.#cursor === undefined) return
     this.#batches = 0
-    for (const peer of heard) antiEntropy.askConfirmation(peer, 'part', nowMs)
+    for (const peer of heard) this.#confirmations.request(peer, 'part', nowMs)
   }
 
   #leavingPeers(): NodeId[] {

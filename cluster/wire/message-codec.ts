@@ -173,6 +173,7 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'digest':
     case 'repair':
     case 'hand-over-sent':
+    case 'hand-over-confirmed':
     case 'key-request':
     case 'key-sent': {
       const [sharedKind, ...fields] = encodeDigestOrRepair(message, sender)

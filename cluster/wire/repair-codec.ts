@@ -1,6 +1,6 @@
 import { type Counts, KEY_RULE_BYTES_MAX, type KeyRef, NO_COUNTS } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { HandOverMessage } from '../hand-over/hand-over-message.ts'
+import { FIRST_HAND_OVER_ID, type HandOverMessage } from '../hand-over/hand-over-message.ts'
 import { type DigestMessage, type RepairMessage, UNSOLICITED_ROUND } from '../message.ts'
 import { FRAME_DIGESTS_MAX, MESSAGE_RULES_MAX } from '../resource-limits.ts'
 import {
@@ -15,12 +15,17 @@ import type { FrameReader } from './frame-reader.ts'
  * The messages that travel in frames of the kinds `digest` and `repair`. Those of the hand-over have no
  * kinds of their own, because release 0.5.0 sends and expects them in this form:
  *
- *     message           kind     fields
- *     digest            digest   round, one or more blocks, [isPairwise]
- *     hand-over-sent    digest   id, no blocks, [true for a part]
- *     repair            repair   round, counts, requested buckets, isLast
- *     key-request       repair   0, no counts, no buckets, false, key
- *     key-sent          repair   0, no counts, no buckets, true, key
+ *     message               kind     fields
+ *     digest                digest   round, one or more blocks, [isPairwise]
+ *     hand-over-sent        digest   id, no blocks, [true for a part]
+ *     repair                repair   round, counts, requested buckets, isLast
+ *     hand-over-confirmed   repair   id, no counts, no buckets, true
+ *     key-request           repair   0, no counts, no buckets, false, key
+ *     key-sent              repair   0, no counts, no buckets, true, key
+ *
+ * A confirmation looks like the answer to a digest in which nothing differs. Its number tells them apart:
+ * rounds begin at 1, and never reach `FIRST_HAND_OVER_ID`. Release 0.5.0 uses a round as the id, and gets
+ * back the repair that it expects.
  */
 type CarriedMessage = DigestMessage | RepairMessage | HandOverMessage
 
@@ -40,6 +45,8 @@ export function encodeDigestOrRepair(
       const buckets = requestedBuckets.map(({ rule, bits }) => [rule, bits])
       return ['repair', round, encodeCounts(counts, sender), buckets, isLast]
     }
+    case 'hand-over-confirmed':
+      return ['repair', ...emptyRepair(message.id, true)]
     case 'key-request':
       return ['repair', ...emptyRepair(UNSOLICITED_ROUND, false), encodeKey(message.key)]
     case 'key-sent':
@@ -65,6 +72,7 @@ export function decodeRepairFrame(
   const isLast = frame.boolean()
   const key = frame.optional((item) => item.nested(decodeKey))
   if (key !== undefined) return { type: isLast ? 'key-sent' : 'key-request', key }
+  if (round >= FIRST_HAND_OVER_ID) return { type: 'hand-over-confirmed', id: round }
   return { type: 'repair', round, counts, requestedBuckets, isLast }
 }
 

@@ -31,6 +31,7 @@ const MESSAGE_NUMBERS: Readonly<Record<Message['type'], number>> = {
   'allotment-transfer': 21,
   // These have the numbers of the frames in which they travel.
   'hand-over-sent': 4,
+  'hand-over-confirmed': 5,
   'key-request': 5,
   'key-sent': 5,
 }

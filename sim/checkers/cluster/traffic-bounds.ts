@@ -205,6 +205,7 @@ function messageBytesMax(message: Message): number {
         return sum + textBytes(rule) + 2 * WORD_BYTES + bits.length
       }, head + countsBytes(message.counts))
     case 'hand-over-sent':
+    case 'hand-over-confirmed':
       return head
     case 'key-request':
     case 'key-sent':

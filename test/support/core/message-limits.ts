@@ -133,6 +133,7 @@ function judgeOwnFields(message: Message, found: Findings): void {
       }
       break
     case 'hand-over-sent':
+    case 'hand-over-confirmed':
       found.whole(message.id, 'id')
       break
     case 'key-request':

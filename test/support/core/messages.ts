@@ -7,6 +7,7 @@ import {
   ENTRY_REASON_BYTES_MAX,
   ENTRY_TIME_MS_MAX,
 } from '../../../cluster/entries/resource-limits.ts'
+import { FIRST_HAND_OVER_ID } from '../../../cluster/hand-over/hand-over-message.ts'
 import {
   ACTIONS,
   type ForwardedCheck,
@@ -338,7 +339,7 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
   }),
   repair: fc.record({
     type: fc.constant('repair' as const),
-    round: whole,
+    round: word,
     counts,
     requestedBuckets: upTo(3, wanted),
     isLast: fc.boolean(),
@@ -347,6 +348,10 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     type: fc.constant('hand-over-sent' as const),
     id: whole,
     extent: fc.constantFrom('part' as const, 'all' as const),
+  }),
+  'hand-over-confirmed': fc.record({
+    type: fc.constant('hand-over-confirmed' as const),
+    id: word.map((count) => FIRST_HAND_OVER_ID + count),
   }),
   'key-request': fc.record({ type: fc.constant('key-request' as const), key: fetchedKey }),
   'key-sent': fc.record({ type: fc.constant('key-sent' as const), key: fetchedKey }),

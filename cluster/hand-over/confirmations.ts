@@ -1,0 +1,45 @@
+import type { NodeId } from '../../crdt/node-id.ts'
+import type { Outbox } from '../outbox.ts'
+import { HAND_OVER_RESEND_MS } from '../resource-limits.ts'
+import { FIRST_HAND_OVER_ID, type HandOverSentMessage } from './hand-over-message.ts'
+
+/**
+ * The confirmations for which a leaving node waits. A link keeps its order, so only the last request to
+ * each peer matters: its confirmation covers everything before it.
+ */
+export class Confirmations {
+  readonly #outbox: Outbox
+  readonly #awaited = new Map<NodeId, { readonly request: HandOverSentMessage; sentMs: number }>()
+  #nextId = FIRST_HAND_OVER_ID
+
+  constructor(outbox: Outbox) {
+    this.#outbox = outbox
+  }
+
+  request(peer: NodeId, extent: HandOverSentMessage['extent'], nowMs: number): void {
+    const request = { type: 'hand-over-sent', id: this.#nextId++, extent } as const
+    this.#awaited.set(peer, { request, sentMs: nowMs })
+    this.#outbox.send(peer, request)
+  }
+
+  isAwaited(peer: NodeId): boolean {
+    return this.#awaited.has(peer)
+  }
+
+  onConfirmed(peer: NodeId, id: number): void {
+    if (this.#awaited.get(peer)?.request.id === id) this.#awaited.delete(peer)
+  }
+
+  forget(peer: NodeId): void {
+    this.#awaited.delete(peer)
+  }
+
+  /** Repeats requests, because an overloaded peer may not have answered them. */
+  tick(nowMs: number): void {
+    for (const [peer, awaited] of this.#awaited) {
+      if (nowMs - awaited.sentMs < HAND_OVER_RESEND_MS) continue
+      awaited.sentMs = nowMs
+      this.#outbox.send(peer, awaited.request)
+    }
+  }
+}
