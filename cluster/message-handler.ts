@@ -143,7 +143,7 @@ export class MessageHandler {
         this.#handOverReceiver.onSent(from, message)
         break
       case 'hand-over-confirmed':
-        this.#handOver.onConfirmed(from, message.id)
+        this.#handOver.onConfirmed(from, message.id, nowMs)
         break
       case 'key-request':
         this.#keyFetch.onRequest(from, message.key, nowMs)

@@ -13,6 +13,8 @@ export interface ReplicatedState {
   readonly flushRequested: boolean
   /** Keys whose own counts have changed since they were last taken. */
   readonly dirtyKeys: number
+  /** A number that changes whenever this node writes a count of its own. */
+  readonly ownWrites: number
   /**
    * Takes this node's own counts of the dirty keys, oldest first and at most `keysMax`, from the
    * slice of `sinceMs` on, in messages that each fit into a frame.

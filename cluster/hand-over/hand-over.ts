@@ -1,67 +1,66 @@
 import type { Counts } from '../../crdt/counts.ts'
-import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
 import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
-import { type PushDependencies, pushNextBatch } from '../anti-entropy/push.ts'
+import { type PushDependencies, pushedCounts } from '../anti-entropy/push.ts'
 import type { GossipSchedule } from '../gossip/gossip-schedule.ts'
-import { isGone } from '../message.ts'
-import type { ScanCursor } from '../replicated-state.ts'
-import {
-  HAND_OVER_COMPARISON_MS,
-  HAND_OVER_SETTLE_MS,
-  HAND_OVER_TURN_MS,
-  HAND_OVER_TURNS_MS_MAX,
-} from '../resource-limits.ts'
+import { HAND_OVER_COMPARISON_MS, HAND_OVER_MS_MAX } from '../resource-limits.ts'
 import { Confirmations } from './confirmations.ts'
+import { HandOverSender } from './hand-over-sender.ts'
+import { heardPeers, isLastNode, stayingPeers } from './peers-of-leaver.ts'
 
 export interface HandOverDependencies extends PushDependencies {
   readonly antiEntropy: AntiEntropy
 }
 
 /**
- * With partial replication, a node that has left sends all its counts to the replicas of their keys.
- * So the members that stay need not compare their counts with each other.
+ * A node L that has left makes sure that each peer P that stays has its counts, before it ends.
  *
- *     L → P  counts ...      the counts of the keys that P replicates
- *     L → P  hand-over-sent  that is all
- *     P → L  hand-over-confirmed  P has them
+ *     L → P  counts ...            of the keys that P replicates (`HandOverSender`)
+ *     L → P  hand-over-sent        that is all
+ *     P → L  hand-over-confirmed   P has them (`HandOverReceiver`)
  *
- * If P has left before it answers, L has learned that earlier on the same stream, and begins again
+ * If P has left before it answers, L has learned that earlier on the same link, and begins again
  * with the new ring. If P leaves later, it hands the counts over itself. So they reach a node that
  * stays, however many leave at once.
  *
- * With full replication, active peers have all counts but the last ones, and only confirm these.
+ * With full replication, active peers have all counts but the last ones. L then only compares its counts
+ * with them, instead of sending all.
+ *
  * Limits that were set at run time reach each node before it becomes active. So if only joiners stay,
- * this node waits until one of them is active.
+ * L waits until one of them is active.
  */
 export class HandOver {
   readonly #dependencies: HandOverDependencies
   readonly #gossipSchedule: GossipSchedule
   readonly #confirmations: Confirmations
+  /** Undefined until this node leaves. */
   #startMs: number | undefined
-  /** Whether the peers that stay may lack any of the counts. */
-  #sendsAll = false
-  /** The ring for which the counts are being sent, or were sent. */
-  #view: number | undefined
-  /** Undefined when everything is sent. */
-  #cursor: ScanCursor | undefined
-  /** The peers that have got `hand-over-sent` for this ring. */
-  readonly #told = new Set<NodeId>()
-  /** The batches since this node has last asked for a confirmation. */
-  #batches = 0
   #tickedMs = 0
-  /** Does not shrink when earlier leavers end. */
-  #waitMs = 0
+  /** Undefined if the peers that stay hold all keys anyway. */
+  #sender: HandOverSender | undefined
+  /** Without a sender: until when this node waits for comparisons. */
+  #comparesUntilMs = 0
+  /** The ring to which the counts are handed over. Undefined if the hand-over has to begin again. */
+  #view: number | undefined
+  /** The peers that this node has asked to confirm everything, for this ring. */
+  readonly #askedPeers = new Set<NodeId>()
+  /** Stays true if links close afterwards. Only late counts make it false again. */
+  #wasConfirmed = false
+  /** The value of `ReplicatedState.ownWrites` that the hand-over covers. */
+  #coveredWrites = 0
 
   constructor(dependencies: HandOverDependencies, gossipSchedule: GossipSchedule) {
+    this.#dependencies = dependencies
     this.#gossipSchedule = gossipSchedule
     this.#confirmations = new Confirmations(dependencies.outbox)
-    this.#dependencies = dependencies
   }
 
   start(nowMs: number): void {
+    const { replicaSets, membership, state } = this.#dependencies
     this.#startMs = nowMs
-    const { replicaSets, membership } = this.#dependencies
-    this.#sendsAll = replicaSets.wasPartialSince(0) || membership.joiningPeers().length > 0
+    this.#comparesUntilMs = nowMs + HAND_OVER_COMPARISON_MS
+    this.#coveredWrites = state.ownWrites
+    if (replicaSets.wasPartialSince(0) || membership.joiningPeers().length > 0) this.#sendAll(nowMs)
   }
 
   /**
@@ -79,124 +78,115 @@ export class HandOver {
     return () => delta
   }
 
+  /**
+   * Call it after the last check. A node that has left still decides checks whose owner it does not
+   * reach. An earlier confirmation does not cover their counts, so it asks for another one.
+   */
+  includeLateCounts(nowMs: number): void {
+    const { membership, state, outbox } = this.#dependencies
+    if (this.#startMs === undefined || state.ownWrites === this.#coveredWrites) return
+    this.#coveredWrites = state.ownWrites
+    this.#wasConfirmed = false
+    this.#askedPeers.clear()
+    const deltaFor = this.takeFinalDelta(nowMs)
+    for (const peer of stayingPeers(membership))
+      for (const counts of deltaFor(peer)) outbox.send(peer, pushedCounts(counts))
+  }
+
   /** Whether work is in progress that needs the next tick. */
   get isActive(): boolean {
-    return (
-      this.#cursor !== undefined &&
-      this.#heardPeers(this.#tickedMs).every((id) => !this.#confirmations.isAwaited(id))
-    )
+    return this.#sender?.isBatchDue(this.#tickedMs) === true
   }
 
-  /** Whether the node may end. It waits for a silent replica until that is dead, and others replace it. */
+  /** Whether the node may end: its counts are confirmed, or it has no link on which they could be. */
   get isComplete(): boolean {
-    const { membership } = this.#dependencies
-    const staying = this.#stayingPeers()
-    if (this.#startMs === undefined) return true
-    if (staying.length === 0) return !this.#mayGetPeerBack
-    const awaited = this.#sendsAll ? staying : this.#heardPeers(this.#tickedMs)
-    return (
-      this.#view === membership.placement.view &&
-      awaited.some((peer) => membership.placement.has(peer)) &&
-      awaited.every((peer) => this.#told.has(peer) && !this.#confirmations.isAwaited(peer))
-    )
-  }
-
-  /** A dead peer with an open link may only be stalled, and may lack keys of this node. */
-  get #mayGetPeerBack(): boolean {
+    if (this.#startMs === undefined || this.#wasConfirmed) return true
     const { membership, replicaSets } = this.#dependencies
+    // A dead peer with an open link may only be stalled, and may lack keys of this node.
     const isDead = (id: NodeId) => membership.shownState(id) === 'dead'
-    return replicaSets.wasPartialSince(0) && membership.linkedPeers().some(isDead)
+    const mayGetPeerBack = replicaSets.wasPartialSince(0) && membership.linkedPeers().some(isDead)
+    return stayingPeers(membership).length === 0 && !mayGetPeerBack
   }
 
-  /** Whether nodes that stay have the counts. True if none stays, but false if this node is cut off. */
-  isConfirmed(nowMs: number): boolean {
-    const isAlone = this.#startMs !== undefined && this.#stayingPeers().length === 0
-    return isAlone ? this.#dependencies.membership.unreachable(nowMs).size === 0 : this.isComplete
+  /** Whether the nodes that stay have the counts. True if none stays, but false if this node is cut off. */
+  get isConfirmed(): boolean {
+    return this.#wasConfirmed || isLastNode(this.#dependencies.membership)
   }
 
-  /** A peer with a new link has got nothing on it. */
-  onLinkUp(): void {
+  /** How much longer the node waits for `isComplete`. */
+  remainingMs(nowMs: number): number {
+    return Math.max(0, (this.#startMs ?? nowMs) + HAND_OVER_MS_MAX - nowMs)
+  }
+
+  /** A peer with a new link has got nothing on it, and a comparison with it begins. */
+  onLinkUp(_peer: NodeId, nowMs: number): void {
     this.#view = undefined
+    this.#comparesUntilMs = nowMs + HAND_OVER_COMPARISON_MS
   }
 
   onLinkDown(peer: NodeId): void {
-    this.#told.delete(peer)
+    this.#askedPeers.delete(peer)
     this.#confirmations.forget(peer)
   }
 
-  onConfirmed(from: NodeId, id: number): void {
+  onConfirmed(from: NodeId, id: number, nowMs: number): void {
     this.#confirmations.onConfirmed(from, id)
+    this.#wasConfirmed ||= this.#haveAllConfirmed(nowMs)
   }
 
   tick(nowMs: number): void {
     if (this.#startMs === undefined) return
     this.#tickedMs = nowMs
+    const { membership } = this.#dependencies
+    if (membership.placement.view !== this.#view) this.#beginAgain(nowMs)
+    this.#sender?.tick(nowMs)
     this.#confirmations.tick(nowMs)
-    const { membership, antiEntropy, isCongested = () => false } = this.#dependencies
-    const { placement, ringChangedMs } = membership
-    // A pass ends before the next one begins, so that frequent changes do not starve the last keys.
-    if (placement.view !== this.#view && this.#cursor === undefined) {
-      this.#sendsAll ||= placement.members.length === 0
-      if (this.#sendsAll && nowMs - ringChangedMs < HAND_OVER_SETTLE_MS) return
-      if (this.#sendsAll && nowMs - this.#startMs < this.#turnMs()) return
-      this.#view = placement.view
-      this.#cursor = this.#sendsAll ? { rule: 0, row: 0 } : undefined
-      this.#told.clear()
-    }
-    if (this.#cursor !== undefined && !this.#heardPeers(nowMs).some(isCongested))
-      this.#sendNext(this.#cursor, nowMs)
-    if (this.#cursor !== undefined || placement.view !== this.#view) return
-    const mayCompare = !this.#sendsAll && nowMs - this.#startMs < HAND_OVER_COMPARISON_MS
-    for (const peer of this.#stayingPeers()) {
-      const isComparing = mayCompare && (antiEntropy.isActive || !antiEntropy.isSynced(peer))
-      if (isComparing || this.#told.has(peer)) continue
-      this.#told.add(peer)
+    for (const peer of stayingPeers(membership)) {
+      if (this.#askedPeers.has(peer) || !this.#isAllSentTo(peer, nowMs)) continue
+      this.#askedPeers.add(peer)
       this.#confirmations.request(peer, 'all', nowMs)
     }
+    this.#wasConfirmed ||= this.#haveAllConfirmed(nowMs)
   }
 
-  /** Nodes that leave together begin one after the other, so that those that stay have time for checks. */
-  #turnMs(): number {
+  #beginAgain(nowMs: number): void {
+    const { view, members } = this.#dependencies.membership.placement
+    this.#view = view
+    this.#askedPeers.clear()
+    // Only joiners can stay now, and they may lack any key.
+    if (members.length === 0) this.#sendAll(nowMs)
+    this.#sender?.onReplicasChanged(nowMs)
+  }
+
+  #sendAll(nowMs: number): void {
+    this.#sender ??= new HandOverSender(this.#dependencies, this.#confirmations, nowMs)
+  }
+
+  #isAllSentTo(peer: NodeId, nowMs: number): boolean {
+    if (this.#sender !== undefined) return this.#sender.isDone
+    const { antiEntropy } = this.#dependencies
+    return nowMs >= this.#comparesUntilMs || (!antiEntropy.isActive && antiEntropy.isSynced(peer))
+  }
+
+  /**
+   * If all peers hold all keys, those that are heard are enough. Otherwise this node waits for a silent
+   * replica until that is dead, and others replace it.
+   */
+  #haveAllConfirmed(nowMs: number): boolean {
     const { membership } = this.#dependencies
-    const leaving = this.#leavingPeers()
-    const eachMs = Math.min(HAND_OVER_TURN_MS, HAND_OVER_TURNS_MS_MAX / leaving.length)
-    // The first one waits, too: all are still busy with the transfers of ownership.
-    const turn = Math.floor(leaving.length / 4) + sortedIndexOf(leaving, membership.self.id)
-    this.#waitMs = Math.max(this.#waitMs, turn * eachMs)
-    return this.#waitMs
+    const { placement } = membership
+    if (placement.view !== this.#view || this.#mayLackReceiver) return false
+    const peers = this.#sender ? stayingPeers(membership) : heardPeers(membership, nowMs)
+    return (
+      peers.some((peer) => placement.has(peer)) &&
+      peers.every((peer) => this.#askedPeers.has(peer) && !this.#confirmations.isAwaited(peer))
+    )
   }
 
-  #sendNext(cursor: ScanCursor, nowMs: number): void {
+  /** Whether so many links are missing that a key may have no linked replica. */
+  get #mayLackReceiver(): boolean {
     const { membership, replicaSets } = this.#dependencies
-    const { self } = membership
-    const replicasOf = (hashHi: number) =>
-      replicaSets.replicas(hashHi).filter((id) => id !== self.id && membership.isLinked(id))
-    const heard = this.#heardPeers(nowMs)
-    if (!heard.every((peer) => !this.#confirmations.isAwaited(peer))) return
-    this.#cursor = pushNextBatch(this.#dependencies, replicasOf, cursor, nowMs)
-    this.#batches += 1
-    // If many leave and few stay, each waits for its next turn when every peer has got a batch's worth.
-    const isCrowded = this.#leavingPeers().length >= 2 * heard.length
-    const isTurnOver = this.#batches * replicaSets.replicationFactor >= heard.length
-    if (!isCrowded || !isTurnOver || this.#cursor === undefined) return
-    this.#batches = 0
-    for (const peer of heard) this.#confirmations.request(peer, 'part', nowMs)
-  }
-
-  #leavingPeers(): NodeId[] {
-    const { membership } = this.#dependencies
-    return membership.linkedPeers().filter((id) => membership.record(id)?.state === 'left')
-  }
-
-  #stayingPeers(): NodeId[] {
-    const { membership } = this.#dependencies
-    return membership
-      .linkedPeers()
-      .filter((peer) => !isGone(membership.record(peer)?.state ?? 'left'))
-  }
-
-  #heardPeers(nowMs: number): NodeId[] {
-    const { membership } = this.#dependencies
-    return this.#stayingPeers().filter((peer) => !membership.hasMissedHeartbeat(peer, nowMs))
+    const unlinked = membership.placement.members.filter((id) => !membership.isLinked(id))
+    return this.#sender !== undefined && unlinked.length >= replicaSets.replicationFactor
   }
 }

@@ -25,7 +25,7 @@ import type { UsageNode } from './weir-node.ts'
 
 const loneNodeWarning = new LoneNodeWarning()
 const HAND_OVER_INCOMPLETE =
-  'the nodes that stay have not confirmed all counts: keys lose theirs if their other replicas end, too'
+  'the nodes that stay have not confirmed all counts: keys lose theirs if their other replicas end, too. If a proxy carries the links of this node, let it end after Weir'
 
 /** `createNode` for `weir serve`, which has more kinds of listeners than the library. */
 export async function startNode(
@@ -134,7 +134,9 @@ async function composeNode(
     listeners.drain()
     checks.endWaiting()
     driver.leave()
-    const [isHandedOver] = await Promise.all([driver.waitForHandOver(), listeners.close()])
+    // The hand-over runs meanwhile. Its result must also cover the checks that arrive until then.
+    await listeners.close()
+    const isHandedOver = await driver.waitForHandOver()
     if (!isHandedOver) log.warn({ event: 'hand_over_incomplete' }, HAND_OVER_INCOMPLETE)
     driver.stop()
     // The checks that were still waiting are recorded in this turn of the event loop.

@@ -2,7 +2,7 @@ import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Action } from '../../cluster/message.ts'
-import { HAND_OVER_MS_MAX, TICK_MS } from '../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../cluster/resource-limits.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { LinkChange, Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -130,18 +130,19 @@ export class Driver implements LimiterBackend {
     this.#flushEffects()
   }
 
-  /** Waits at most `HAND_OVER_MS_MAX`. Resolves to whether the nodes that stay have the counts of this one. */
+  /** Call it after the last check. Resolves to whether the nodes that stay have the counts of this one. */
   async waitForHandOver(): Promise<boolean> {
     const { handOver } = this.core.replica
+    handOver.includeLateCounts(this.timeMs())
     if (!handOver.isComplete && this.#phase === 'started') {
       let timer: NodeJS.Timeout | undefined
       await new Promise<void>((resolve) => {
-        timer = setTimeout(resolve, HAND_OVER_MS_MAX)
+        timer = setTimeout(resolve, handOver.remainingMs(this.timeMs()))
         this.onTick(() => handOver.isComplete && resolve())
       })
       clearTimeout(timer)
     }
-    return handOver.isConfirmed(this.timeMs())
+    return handOver.isConfirmed
   }
 
   /** Decides all waiting checks here and stops. */

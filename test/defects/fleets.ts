@@ -19,9 +19,9 @@ export const FLEETS: readonly Defect[] = [
   defect(
     'copies-not-handed-over',
     'a leaving node sends only its latest counts',
-    'cluster/hand-over/hand-over.ts',
-    'this.#sendsAll ? { rule: 0, row: 0 } : undefined',
-    'undefined',
+    'cluster/hand-over/hand-over-sender.ts',
+    'this.#cursor = FIRST_BATCH',
+    'this.#cursor = undefined',
   ),
   defect(
     'summary-counts-twice',

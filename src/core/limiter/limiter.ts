@@ -192,6 +192,11 @@ export class Limiter {
     return this.#mayRequestFlush
   }
 
+  /** See `ReplicatedState.ownWrites`. */
+  get ownWrites(): number {
+    return this.tables.reduce((writes, { store }) => writes + store.dirtyKeys.writes, 0)
+  }
+
   /** Number of keys with unsent admissions. */
   get dirtyKeys(): number {
     return this.tables.reduce((keys, { store }) => keys + store.dirtyKeys.size, 0)

@@ -223,10 +223,10 @@ describe('the counts of nodes that leave', () => {
     cluster.node(n1).leave(cluster.nowMs)
     const { handOver } = cluster.node(n1).replica
     cluster.advance(6_000)
-    expect([handOver.isComplete, handOver.isConfirmed(cluster.nowMs)]).toEqual([false, false])
+    expect([handOver.isComplete, handOver.isConfirmed]).toEqual([false, false])
     cluster.network.healAll()
     cluster.until(() => handOver.isComplete, 3_000)
-    expect(handOver.isConfirmed(cluster.nowMs)).toBe(true)
+    expect(handOver.isConfirmed).toBe(true)
   })
 
   test.each([0, 20, 100])('reach the only one that stays, if one leaves every %i ms', (everyMs) => {

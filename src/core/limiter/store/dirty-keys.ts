@@ -35,6 +35,8 @@ export class DirtyKeys {
   /** The recently taken keys: a ring of at most `RECENT_KEYS_MAX`. */
   readonly #recentKeys: number[] = []
   #takenCount = 0
+  /** Number of calls of `add`. */
+  writes = 0
 
   /**
    * The unsent tokens of a key are stored in one word of its table row, which `column` describes.
@@ -53,6 +55,7 @@ export class DirtyKeys {
 
   /** The key requests an early flush when it has more than `flushTokens` unsent tokens. */
   add(key: number, tokens: number, flushTokens: number): void {
+    this.writes += 1
     const at = this.#offset + key * this.#stride
     if (!this.#table.hasFlag(key, DIRTY)) this.#markDirty(key, at)
     const before = this.#words[at] as number
