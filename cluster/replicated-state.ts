@@ -182,6 +182,8 @@ export interface ScanCursor {
    * table.
    */
   readonly endRows?: readonly number[]
+  /** Set by `nextCountsByRecipient`: only tables remain whose counts expire within a minute. */
+  readonly isPastSlowLimits?: boolean
 }
 
 export interface RepairBatch {

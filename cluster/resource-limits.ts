@@ -313,7 +313,9 @@ export const ZONE_SEARCH_NODES = 16
  * if others leave at the same time, it begins again for each of them.
  */
 export const HAND_OVER_SETTLE_MS = 50
-/** Time between the hand-overs of nodes that leave together, and between the first and the last. */
+/** It waits at most this long for that, because other nodes may leave one by one until it is killed. */
+export const HAND_OVER_SETTLE_MS_MAX = 200
+/** Time between the turns of nodes that leave together, and between the first and the last. */
 export const HAND_OVER_TURN_MS = 250
 export const HAND_OVER_TURNS_MS_MAX = 4_000
 /** How long a new owner waits for the counts of a key. The node that has asked it waits a little longer. */

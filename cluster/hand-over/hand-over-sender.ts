@@ -3,6 +3,7 @@ import { type PushDependencies, pushNextBatch } from '../anti-entropy/push.ts'
 import type { ScanCursor } from '../replicated-state.ts'
 import {
   HAND_OVER_SETTLE_MS,
+  HAND_OVER_SETTLE_MS_MAX,
   HAND_OVER_TURN_MS,
   HAND_OVER_TURNS_MS_MAX,
 } from '../resource-limits.ts'
@@ -14,6 +15,10 @@ const FIRST_BATCH: ScanCursor = { rule: 0, row: 0 }
 /**
  * Sends all counts of a node that has left to the replicas of their keys. A pass reads all tables, the
  * slowest limits first, one batch in each tick. When the replicas change, another pass follows.
+ *
+ * The process may be killed soon: Kubernetes leaves a sidecar as little as 2 s. So the first batch, which
+ * often is the only one, and the counts of slow limits go at once. Fast limits refill within a minute.
+ * Their counts wait for the turn of this node, so that the peers have time for checks.
  */
 export class HandOverSender {
   readonly #dependencies: PushDependencies
@@ -44,6 +49,8 @@ export class HandOverSender {
   /** Whether the next batch waits neither for a turn nor for a confirmation. */
   isBatchDue(nowMs: number): boolean {
     if (this.#cursor === undefined) return false
+    if (this.#cursor === FIRST_BATCH) return true
+    if (this.#cursor.isPastSlowLimits && nowMs < this.#turnMs) return false
     const heard = heardPeers(this.#dependencies.membership, nowMs)
     return !heard.some((peer) => this.#confirmations.isAwaited(peer))
   }
@@ -65,9 +72,10 @@ export class HandOverSender {
 
   #isPassDue(nowMs: number): boolean {
     if (this.#outdatedMs === undefined) return false
-    // A pass ends before the next one begins, so that frequent changes do not starve the last keys.
-    if (this.#cursor !== undefined || nowMs < this.#turnMs) return false
-    return nowMs - this.#dependencies.membership.ringChangedMs >= HAND_OVER_SETTLE_MS
+    // A pass first completes its slow limits, so that frequent changes do not starve the last of these keys.
+    if (this.#cursor !== undefined && !this.#cursor.isPastSlowLimits) return false
+    const isRingSettled = nowMs - this.#dependencies.membership.ringChangedMs >= HAND_OVER_SETTLE_MS
+    return isRingSettled || nowMs - this.#outdatedMs >= HAND_OVER_SETTLE_MS_MAX
   }
 
   /** Nodes that leave together take their turns in the order of their ids. */

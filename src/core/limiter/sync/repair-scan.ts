@@ -4,6 +4,7 @@ import { digestBucketOf } from '../../../../crdt/slice-digest.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { HEAD } from '../store/key-table.ts'
+import { hasSlowLimit } from '../tables/persisted-rules.ts'
 import { type CountsWriter, creditRowsFirst } from './counts-writer.ts'
 
 /** Where a scan continues: an index into the rules, and a row. */
@@ -14,6 +15,8 @@ export interface ScanCursor {
   readonly endRows?: readonly number[]
   /** The tables when a visit of all keys began. Tables come and go meanwhile. */
   readonly stores?: readonly KeyStore[]
+  /** Whether that visit has no table with a slow limit left. */
+  readonly isPastSlowLimits?: boolean
 }
 
 /** Selects entries by their key and the node that wrote them. */
@@ -74,7 +77,8 @@ export function visitKeys(
   for (let rowsRead = 0; rule < stores.length; rule++, row = 0) {
     const store = stores[rule] as KeyStore
     for (; row < store.table.highWaterRow; row++) {
-      if (rowsRead++ >= rowsMax) return { rule, row, stores }
+      if (rowsRead++ >= rowsMax)
+        return { rule, row, stores, isPastSlowLimits: !stores.slice(rule).some(hasSlowLimit) }
       if (store.table.hasFlag(row, HEAD)) visit(store, row)
     }
   }

@@ -30,12 +30,15 @@ export function selectPersistedRules(rules: Iterable<RuleState>): PersistedRules
   for (const { rule, store } of rules) {
     // The table of a limit that came with a check does not exist before its counts are loaded.
     if (rule.acceptsLimits) longestMs = Number.MAX_SAFE_INTEGER
-    const ruleMs = retentionMs(store)
-    if (ruleMs <= PERSISTED_RETENTION_MS_MIN) continue
-    longestMs = Math.max(longestMs, ruleMs)
+    if (!hasSlowLimit(store)) continue
+    longestMs = Math.max(longestMs, retentionMs(store))
     buckets.push({ rule: rule.name, bits: ALL_BUCKETS })
   }
   return { buckets, retentionMs: longestMs }
+}
+
+export function hasSlowLimit(table: { readonly limits: readonly Limit[] }): boolean {
+  return retentionMs(table) > PERSISTED_RETENTION_MS_MIN
 }
 
 /** How long a table keeps the counts of its slowest limit. */
