@@ -315,6 +315,8 @@ export interface NodeDescription extends Settings {
   readonly counters?: NodeCounters | undefined
   /** Nodes of one zone may be lost together. */
   readonly zone?: string | undefined
+  /** The node will leave soon. Absent in release 0.5.0. */
+  readonly isDraining?: boolean | undefined
 }
 
 /** The names of a node's counters. */

@@ -135,7 +135,7 @@ export class Replica {
     )
     this.#antiEntropy = antiEntropy
     const moving = { membership, replicaSets, state, outbox, antiEntropy, isCongested }
-    this.handOver = new HandOver(moving, this.#gossipSchedule)
+    this.handOver = new HandOver(moving, this.#gossipSchedule, this.peerMetadata)
     this.#handOverReceiver = new HandOverReceiver(moving)
     this.#keyFetch = new KeyFetch(state, outbox)
     this.#awaitedKeys = new AwaitedKeys({ membership, replicaSets, keyFetch: this.#keyFetch })

@@ -3,8 +3,10 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
 import { type PushDependencies, pushedCounts } from '../anti-entropy/push.ts'
 import type { GossipSchedule } from '../gossip/gossip-schedule.ts'
+import type { PeerMetadataTable } from '../membership/peer-metadata.ts'
 import { HAND_OVER_COMPARISON_MS, HAND_OVER_MS_MAX } from '../resource-limits.ts'
 import { Confirmations } from './confirmations.ts'
+import { DrainCopies } from './drain-copies.ts'
 import { HandOverSender } from './hand-over-sender.ts'
 import { heardPeers, isLastNode, stayingPeers } from './peers-of-leaver.ts'
 
@@ -33,6 +35,7 @@ export class HandOver {
   readonly #dependencies: HandOverDependencies
   readonly #gossipSchedule: GossipSchedule
   readonly #confirmations: Confirmations
+  readonly #drainCopies: DrainCopies
   /** Undefined until this node leaves. */
   #startMs: number | undefined
   #tickedMs = 0
@@ -49,10 +52,15 @@ export class HandOver {
   /** The value of `ReplicatedState.ownWrites` that the hand-over covers. */
   #coveredWrites = 0
 
-  constructor(dependencies: HandOverDependencies, gossipSchedule: GossipSchedule) {
+  constructor(
+    dependencies: HandOverDependencies,
+    gossipSchedule: GossipSchedule,
+    peerMetadata: PeerMetadataTable,
+  ) {
     this.#dependencies = dependencies
     this.#gossipSchedule = gossipSchedule
     this.#confirmations = new Confirmations(dependencies.outbox)
+    this.#drainCopies = new DrainCopies(dependencies, peerMetadata)
   }
 
   start(nowMs: number): void {
@@ -95,6 +103,7 @@ export class HandOver {
 
   /** Whether work is in progress that needs the next tick. */
   get isActive(): boolean {
+    if (this.#startMs === undefined) return this.#drainCopies.isActive
     return this.#sender?.isBatchDue(this.#tickedMs) === true
   }
 
@@ -135,7 +144,10 @@ export class HandOver {
   }
 
   tick(nowMs: number): void {
-    if (this.#startMs === undefined) return
+    if (this.#startMs === undefined) {
+      this.#drainCopies.tick(nowMs)
+      return
+    }
     this.#tickedMs = nowMs
     const { membership } = this.#dependencies
     if (membership.placement.view !== this.#view) this.#beginAgain(nowMs)

@@ -155,6 +155,13 @@ export class PeerMetadataTable {
     for (const peer of this.#membership.linkedPeers()) this.onLinkUp(peer)
   }
 
+  /** This node will leave soon: see `DrainCopies`. */
+  setDraining(): void {
+    if (this.#own === undefined || this.#own.isDraining) return
+    this.#own = { ...this.#own, isDraining: true }
+    for (const peer of this.#membership.linkedPeers()) this.onLinkUp(peer)
+  }
+
   setView(peer: NodeId, view: number, nowMs: number): void {
     const entry = this.#entryOf(peer)
     entry.view = view

@@ -13,11 +13,11 @@ import {
 import type { FrameReader } from './frame-reader.ts'
 
 export function encodeDescription(description: NodeDescription): unknown[] {
-  const { rules, gossipIntervalMs, fanout, zone } = description
+  const { rules, gossipIntervalMs, fanout, zone, isDraining } = description
   const { release, keyPlacement, copies, forgetAfterMs, capacity, region, counters } = description
-  const ofCounters = counters ? [counters.used, counters.idle] : []
-  // Before a zone, one `nil` stands for absent counters.
-  const last = zone === undefined ? ofCounters : [...(counters ? ofCounters : [null]), zone]
+  // One `nil` stands for absent counters. Absent fields at the end are left out.
+  const last = [...(counters ? [counters.used, counters.idle] : [undefined]), zone, isDraining]
+  while (last.length > 0 && last.at(-1) === undefined) last.pop()
   const later = capacity === undefined ? [] : [capacity, region, ...last]
   const optional = [release, keyPlacement, copies, forgetAfterMs, ...later]
   return [rules, gossipIntervalMs, fanout, ...optional.map((field) => field ?? null)]
@@ -36,6 +36,7 @@ export function decodeDescription(frame: FrameReader): NodeDescription {
     region: frame.optional((item) => item.string(REGION_BYTES_MAX)),
     counters: frame.optional((item) => ({ used: names(item), idle: names(item) })),
     zone: frame.optional((item) => item.string(ZONE_BYTES_MAX)),
+    isDraining: frame.optional((item) => item.boolean()),
   }
 }
 

@@ -111,7 +111,11 @@ export function toWeirNode(components: WeirNodeComponents): UsageNode {
     listenRls: (address) => listeners.listenEnvoy(address),
     listenRedis: (address) => listeners.listenRedis(address),
     renewCredentials,
-    drain: () => listeners.drain(),
+    drain: () => {
+      listeners.drain()
+      driver.core.replica.peerMetadata.setDraining()
+      driver.flushSoon()
+    },
     close() {
       closed ??= close()
       return closed

@@ -119,7 +119,8 @@ function memberReport(
 
 function settingsOf(description: NodeDescription | undefined): Settings | null {
   if (description === undefined) return null
-  const { release, keyPlacement, region, zone, capacity, counters, ...settings } = description
+  const { release, keyPlacement, region, zone, capacity, counters, isDraining, ...settings } =
+    description
   return settings
 }
 

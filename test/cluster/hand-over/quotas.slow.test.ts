@@ -93,3 +93,12 @@ test('many quotas do not wait for a turn either, but many counts of fast limits 
   expect(forgotten()).toBe(0)
   expect(cluster.events(n1).map(({ type }) => type)).toContain('hand_over_aborted')
 })
+
+test.each([0, 100, 300])(
+  'no quota is forgotten if pods are killed while they drain, %i ms apart',
+  (everyMs) => {
+    const { cluster, scaleIn, forgotten } = fleet(12)
+    scaleIn(2, everyMs, 500, (id) => cluster.node(id).replica.peerMetadata.setDraining())
+    expect(forgotten()).toBe(0)
+  },
+)
