@@ -2,6 +2,7 @@ import { setTimeout as after } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { envoyPackage } from '../../support/envoy/envoy.ts'
 import { GatewayCluster } from '../../support/envoy/gateway-cluster.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { endNode, within } from '../../support/processes/real-node.ts'
 
 // A real Envoy asks without hits before each request, and reports its cost afterwards.
@@ -28,7 +29,7 @@ afterEach(() => cluster.stop())
 /** Resolves when Envoy asks the node no more. */
 async function end(name: string, signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
   await endNode(cluster.named(name), signal)
-  await within(10_000, async () => !(await cluster.endpoint(name)).isHealthy)
+  await within(PATIENCE_MS, async () => !(await cluster.endpoint(name)).isHealthy)
 }
 
 async function request(user: string, cost: number): Promise<number> {

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
 import { openClient } from '../../support/http/test-servers.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
+import { within } from '../../support/processes/real-node.ts'
 import { clusterOfTest } from '../../support/processes/test-clusters.ts'
 
 const RULES = `version: 1
@@ -9,12 +11,15 @@ rules:
 `
 const CHECK = { rule: 'partner', key: 'api', maxWaitMs: 10_000 }
 const REQUESTS = 400
+const SLOT_MS = 20
+/** A new owner may repeat or skip a few slots. */
+const SLACK_MS = 8 * SLOT_MS
 
 test.for([
   ['the owner stays', undefined],
   ['the owner dies after half of the answers', REQUESTS / 2],
   ['the owner dies after the first answer', 1],
-] as const)('400 requests at once start at 50/s: %s', async ([name, killAfter]) => {
+] as const)('400 requests at once start at 50/s: %s', async ([, killAfter]) => {
   const cluster = await clusterOfTest(3, RULES)
   const url = cluster.nodes.map((node) => node.url)
   const client = openClient(url, { onFailure: 'closed' })
@@ -27,28 +32,27 @@ test.for([
   let answered = 0
   const firstMs = performance.now()
   const starts = Array.from({ length: REQUESTS }, async (_, at) => {
-    const answer = await (clients[at % clients.length] ?? client).check(CHECK)
+    // On a slow machine, a node rejects some checks as overload. These take no slot.
+    const answer = await within(PATIENCE_MS, async () => {
+      const tried = await (clients[at % clients.length] ?? client).check(CHECK)
+      return tried.failure === undefined && tried
+    })
     if (++answered === killAfter) owner.process.kill('SIGKILL')
     const delayMs = 'delayMs' in answer ? (answer.delayMs ?? 0) : 0
     return {
       ...answer,
       answeredMs: performance.now() - firstMs,
-      startMs: performance.now() + delayMs,
+      delayMs,
     }
   })
   const answers = await Promise.all(starts)
-  const startsMs = answers.map(({ startMs }) => startMs)
-  const perSecond: number[] = []
-  for (const startMs of startsMs) {
-    const second = Math.floor((startMs - Math.min(...startsMs)) / 1_000)
-    perSecond[second] = (perSecond[second] ?? 0) + 1
+  expect(answers.filter(({ allowed }) => allowed)).toHaveLength(REQUESTS)
+  // A delay counts from its decision, which lies between the first request and its own answer.
+  const sorted = (times: number[]) => times.sort((one, other) => one - other)
+  const earliest = sorted(answers.map(({ delayMs }) => delayMs))
+  const latest = sorted(answers.map(({ delayMs, answeredMs }) => answeredMs + delayMs))
+  for (const at of answers.keys()) {
+    expect(earliest[at], `start ${at}`).toBeLessThanOrEqual(at * SLOT_MS + SLACK_MS)
+    expect(latest[at], `start ${at}`).toBeGreaterThanOrEqual(at * SLOT_MS - SLACK_MS)
   }
-  const lastMs = Math.round(Math.max(...answers.map(({ answeredMs }) => answeredMs)))
-  const allowed = answers.filter((answer) => answer.allowed).length
-  console.log(
-    `${name}: ${allowed} allowed, the last after ${lastMs} ms; starts ${perSecond.join(' ')}`,
-  )
-  expect(allowed).toBe(REQUESTS)
-  // An answer that is late on its way starts late.
-  for (const count of perSecond.slice(0, 7)) expect(Math.abs(count - 50)).toBeLessThanOrEqual(8)
 })

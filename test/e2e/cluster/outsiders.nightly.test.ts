@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createLibp2pTransport, type Libp2pTransport } from '../../../cluster/libp2p/transport.ts'
 import { FRAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { admittedBy } from '../../support/processes/node-requests.ts'
 import { clusterOf, inspectionOf } from '../../support/processes/real-cluster.ts'
 import { isAlive, type RealNode, within } from '../../support/processes/real-node.ts'
@@ -22,7 +23,7 @@ beforeAll(async () => {
   await admittedBy([cluster.named('n1')], 'slow', KEY, 20)
   // What gossip loses while its mesh forms is found by anti-entropy: every 5 s, with one of the
   // others at random.
-  await within(25_000, async () => new Set(await states()).size === 1)
+  await within(PATIENCE_MS, async () => new Set(await states()).size === 1)
 })
 
 /**
@@ -89,7 +90,7 @@ describe('a peer that has the key and talks rubbish', () => {
       onLinkDown: () => undefined,
       onConnectionRefused: () => undefined,
     })
-    await within(10_000, async () => links.size === 3)
+    await within(PATIENCE_MS, async () => links.size === 3)
     const frames = [
       new Uint8Array([0xc1]),
       new Uint8Array(200).fill(0x91),

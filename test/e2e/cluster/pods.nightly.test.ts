@@ -5,6 +5,7 @@ import { promisify } from 'node:util'
 import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
 import { type IpFamily, missingNetworkTools, NetworkLinks } from '../../chaos/network-links.ts'
 import { HELM_MS_MAX, missingHelm, podVariables, RenderedChart } from '../../deploy/chart.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { RealCluster } from '../../support/processes/real-cluster.ts'
 import { startNode, within } from '../../support/processes/real-node.ts'
 
@@ -54,7 +55,7 @@ test.for<[string, IpFamily[]]>([
   })
   cluster.nodes.push(...(await Promise.all(nodes)))
 
-  await within(20_000, async () => {
+  await within(PATIENCE_MS, async () => {
     const replies = await Promise.all(
       PODS.map((pod) => request(network, pod, 'http://127.0.0.1:9090/api/v1/cluster')),
     )

@@ -4,6 +4,7 @@ import { beforeEach, expect, test } from 'vitest'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
 import { sendJson } from '../../support/http/json-requests.ts'
 import { changeLimit, limitsOf } from '../../support/limits/limit-changes.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import type { RealCluster } from '../../support/processes/real-cluster.ts'
 import { endNode, endNodes, type RealNode, within } from '../../support/processes/real-node.ts'
 import { emptyCluster } from '../../support/processes/test-clusters.ts'
@@ -39,7 +40,9 @@ test('a change survives the node that has confirmed it', async () => {
   for (let limit = 101; limit <= 110; limit++)
     await changeLimit(n1, 'POST', '', limitOf('acme', limit))
   await endNode(n1, 'SIGKILL')
-  await within(5_000, async () => (await limitsOf(others, 'acme')).every((limit) => limit === 110))
+  await within(PATIENCE_MS, async () =>
+    (await limitsOf(others, 'acme')).every((limit) => limit === 110),
+  )
 })
 
 test('two clusters that merge agree, and the history explains what was lost', async () => {
@@ -71,7 +74,7 @@ test('without the texts of keys, limits are the same on all nodes and after rest
   const files = ['n1', 'n2', 'n3'].map((name) => join(cluster.folder, name, 'limits.log'))
   for (const file of files) expect(readFileSync(file, 'latin1')).not.toContain('acme')
   await changeLimit(plain, 'POST', '?wait=all', limitOf('globex', 600))
-  await within(5_000, async () => n1.log.some((line) => line.includes('key_texts_stored')))
+  await within(PATIENCE_MS, async () => n1.log.some((line) => line.includes('key_texts_stored')))
 
   await endNodes([n1, n2, plain], 'SIGTERM')
   const again = await launch('n1', [], hashing)

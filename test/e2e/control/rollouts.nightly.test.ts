@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { checkAll, KEYS, rolloutOn, startRollout } from '../../support/limits/rollouts.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { endNodes, type RealNode, within } from '../../support/processes/real-node.ts'
 import { emptyCluster } from '../../support/processes/test-clusters.ts'
 
@@ -22,7 +23,7 @@ test('a rollout continues with its counts after all nodes were killed', async ()
     return canaries.checks + others.checks
   }
   // Each node has the reports of the others. Its own checks count without one.
-  await within(10_000, async () => {
+  await within(PATIENCE_MS, async () => {
     const counts = await Promise.all(nodes.map(countsOn))
     return counts.every((count) => count === 3 * KEYS.length)
   })
@@ -33,5 +34,7 @@ test('a rollout continues with its counts after all nodes were killed', async ()
   expect(await countsOn(again)).toBe(3 * KEYS.length)
   await within(90_000, async () => (await rolloutOn(again, id)).state === 'promoted', 500)
   expect((await rolloutOn(again, id)).why).toBe('no problem after 1m')
-  await within(5_000, async () => (await checkAll(again, 0)).limit.every((one) => one === 200))
+  await within(PATIENCE_MS, async () =>
+    (await checkAll(again, 0)).limit.every((one) => one === 200),
+  )
 })

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { freePort } from '../../../bench/harness/program.ts'
 import { envoyCommand, envoyPackage } from '../../support/envoy/envoy.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { RealCluster } from '../../support/processes/real-cluster.ts'
 import { within } from '../../support/processes/real-node.ts'
 import {
@@ -59,10 +60,10 @@ describe.each(['istio', 'envoy-gateway'])('the recipe for %s', (name) => {
     if (found !== true) return skip(found)
     const node = await cluster.launch('n1', [], ['--rls', `127.0.0.1:${ports.node}`])
     await startEnvoy(readGatewayRecipe(name))
-    await within(10_000, async () => (await request()).headers.has('x-ratelimit-limit'), 200)
+    await within(PATIENCE_MS, async () => (await request()).headers.has('x-ratelimit-limit'), 200)
     let refused = await request()
     // On a busy machine, some requests pass without an answer.
-    await within(10_000, async () => {
+    await within(PATIENCE_MS, async () => {
       refused = await request()
       return refused.status === 429
     })
@@ -70,7 +71,7 @@ describe.each(['istio', 'envoy-gateway'])('the recipe for %s', (name) => {
     expect(refused.headers.get('x-ratelimit-remaining')).toBe('0')
     expect(Number(refused.headers.get('x-ratelimit-reset'))).toBeGreaterThan(0)
     node.process.kill('SIGKILL')
-    await within(2_000, async () => (await request()).status === 200)
+    await within(PATIENCE_MS, async () => (await request()).status === 200)
   })
 
   test("answers 500 without a node if the manual's alternative is chosen", async ({ skip }) => {

@@ -4,6 +4,7 @@ import type { EventList } from '../../../src/insight/cluster-timeline.ts'
 import type { UsageList } from '../../../src/insight/keys/usage/cluster-usage.ts'
 import { ChaosCluster } from '../../chaos/cluster.ts'
 import { getJson } from '../../chaos/node-client.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { admittedBy } from '../../support/processes/node-requests.ts'
 import { endNode, within } from '../../support/processes/real-node.ts'
 import { clusterOfTest } from '../../support/processes/test-clusters.ts'
@@ -70,7 +71,7 @@ test('without data directories, events stay while one node after the other is re
     const { events } = (await getJson(nodes.named(name).admin, '/api/v1/events')) as EventList
     return events.map(({ text }) => text)
   }
-  await within(15_000, async () => (await textsAt('n2')).includes('n3 has failed'))
+  await within(PATIENCE_MS, async () => (await textsAt('n2')).includes('n3 has failed'))
   for (const [former, next, seed] of [
     ['n1', 'n4', 'n2'],
     ['n2', 'n5', 'n4'],

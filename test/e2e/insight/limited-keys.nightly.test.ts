@@ -5,6 +5,7 @@ import type { TopList, TopOfRule } from '../../../src/insight/keys/top/cluster-t
 import type { TopOrder } from '../../../src/insight/keys/top/top-keys.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
 import { checkAll } from '../../support/limits/rollouts.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { type RealNode, within } from '../../support/processes/real-node.ts'
 import { temporaryCluster } from '../../support/processes/test-clusters.ts'
 import { seededFractions } from '../../support/seeded-fractions.ts'
@@ -63,7 +64,7 @@ test('refusals of all nodes are listed by each', async () => {
     await checkAll(node, 1, new Array(2 * LIMIT).fill(`client of ${node.name}`))
   }
   for (const { admin } of cluster.nodes) {
-    await within(10_000, async () => {
+    await within(PATIENCE_MS, async () => {
       const { refusals } = await fetchJson<RefusalList>(`${admin}/api/v1/refusals`)
       const seen = refusals.filter(({ key }) => key?.startsWith('client of '))
       const texts = seen.map(({ node, key }) => `${key} at ${node}`)

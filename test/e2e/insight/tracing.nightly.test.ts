@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { sendJson } from '../../support/http/json-requests.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { RealCluster } from '../../support/processes/real-cluster.ts'
 import { within } from '../../support/processes/real-node.ts'
 import { type ReceivedSpan, TraceCollector } from '../../support/telemetry/trace-collector.ts'
@@ -68,7 +69,7 @@ it('a trace shows the dead owner and the node that decided instead', async () =>
     /^\[\["n2","(timeout|unlinked)",null\],\["n3","answered","n3"\]\]$/.test(
       JSON.stringify(attempts),
     )
-  await within(10_000, async () => traceIds.some((id) => isFailover(attemptsOf(id))))
+  await within(PATIENCE_MS, async () => traceIds.some((id) => isFailover(attemptsOf(id))))
   const checks = collector.named('check')
   expect(new Set(checks.map(({ traceId }) => traceId))).toEqual(new Set(traceIds))
   for (const { attributes } of checks) {

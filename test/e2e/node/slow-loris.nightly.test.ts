@@ -15,8 +15,8 @@ import { within } from '../../support/processes/real-node.ts'
 
 // Who opens many connections and says little on them does not keep others out.
 
-/** For the machine to be slow in. */
-const SLACK_MS = 4_000
+/** For a slow machine. Without Weir's timeouts, Node closes no connection within a minute. */
+const SLACK_MS = 30_000
 
 const sockets = new Set<Socket>()
 const opened: ReturnType<typeof buildServers>['data'][] = []
@@ -110,7 +110,10 @@ describe.concurrent('a slow body on the admin server', () => {
 
   test('may take any time if it is an import', async () => {
     const { socket, lastedMs } = await begin('/api/v1/rate-limits/import')
-    const ended = await Promise.race([lastedMs, delay(REQUEST_TIMEOUT_MS + SLACK_MS, 'open')])
+    const ended = await Promise.race([
+      lastedMs,
+      delay(REQUEST_TIMEOUT_MS + 4 * TIMEOUT_CHECK_INTERVAL_MS, 'open'),
+    ])
     expect(ended).toBe('open')
     socket.destroy()
   })
@@ -132,7 +135,8 @@ describe.concurrent('a door that is full', () => {
       slow(url, 'GET /livez HTTP/1.1\r\nHost: a\r\n\r\n'),
     )
     await Promise.all(idle.map(({ socket }) => once(socket, 'data')))
-    await within(SLACK_MS, () => serves(url))
+    // Sooner than any timeout would close one.
+    await within(HEADERS_TIMEOUT_MS - 1_000, () => serves(url))
   })
 })
 

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { within } from '../../support/processes/real-node.ts'
 import { NGINX_TRIAL, PROXIES } from '../../support/proxies/proxies.ts'
 import { ProxyStand } from '../../support/proxies/proxy-stand.ts'
@@ -24,7 +25,7 @@ describe('a client cannot choose its priority, nor distort a trial', () => {
     onTestFinished(() => node.close().closeAllConnections())
     await once(node.listen(stand.nodePort, '127.0.0.1'), 'listening')
     await fetch(stand.url, { headers: { ...CLAIMED, 'x-test': 'yes', connection: 'close' } })
-    await within(5_000, async () => asked.length > 0)
+    await within(PATIENCE_MS, async () => asked.length > 0)
     expect(asked[0]?.['weir-priority']).toBeUndefined()
     expect(asked[0]?.['weir-compare']).toBe(proxy === NGINX_TRIAL ? 'allowed' : undefined)
   })

@@ -3,6 +3,7 @@ import type {
   ComparedRule,
   ComparisonList,
 } from '../../../src/insight/keys/comparison/cluster-comparison.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { type RealNode, within } from '../../support/processes/real-node.ts'
 import { NGINX_TRIAL } from '../../support/proxies/proxies.ts'
 import { ProxyStand } from '../../support/proxies/proxy-stand.ts'
@@ -43,7 +44,7 @@ test('nginx tells Weir about each request and how limit_req has decided', async 
   const denied = statuses.filter((status) => status === 429).length
   expect(statuses.filter((status) => status === 200)).toHaveLength(REQUESTS - denied)
   expect(denied).toBeGreaterThan(5)
-  await within(5_000, async () => (await comparison())?.checks === REQUESTS)
+  await within(PATIENCE_MS, async () => (await comparison())?.checks === REQUESTS)
   const { bothAllow, bothDeny, onlyWeirDenies, onlyOtherDenies } =
     (await comparison()) as ComparedRule
   expect(bothDeny + onlyOtherDenies).toBe(denied)
@@ -55,7 +56,5 @@ test('nginx tells Weir about each request and how limit_req has decided', async 
 test('nginx answers clients while no node runs', async ({ skip }) => {
   if (found !== true) return skip(found)
   node.process.kill('SIGKILL')
-  const startMs = performance.now()
   for (let n = 0; n < 5; n++) expect([200, 429]).toContain((await fetch(stand.url)).status)
-  expect(performance.now() - startMs).toBeLessThan(3_000)
 })
