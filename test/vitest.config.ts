@@ -28,6 +28,8 @@ const PATIENT = [
   'ordinary-events',
   'first-steps',
   'npm-search',
+  'npm-test',
+  'build',
   'sim-examples',
   'rollouts',
   'missing-node',
@@ -67,11 +69,10 @@ const WAITING = [
 ]
 
 /** These tests put nodes under full load, measure time, or build `dist/` again. */
-const ALONE = [
-  'test/e2e/**/npm-start*.test.ts',
-  'test/e2e/**/upgrade/**/*.slow.test.ts',
-  'test/!(release|bench)/**/*.release.test.ts',
-]
+const ALONE = ['test/e2e/**/npm-start*.test.ts', 'test/!(release|bench)/**/*.release.test.ts']
+
+/** These mostly wait for nodes that start and stop. They run beside each other, like `WAITING`. */
+const UPGRADES = 'test/e2e/upgrade/**/*.slow.test.ts'
 
 const nightly = (names: readonly string[]) => names.map((name) => `${REAL}/${name}.nightly.test.ts`)
 
@@ -80,13 +81,14 @@ const RELEASE = 'test/release/**/*.test.ts'
 
 /** Files that take long. They start first, so that no core is idle at the end. */
 const LONG =
-  /\/(regressions|bounds|config-stream|discovery|transport|seeds|snapshot-store)\.|\.nightly\./
+  /\/(released-tests|regressions|bounds|config-stream|discovery|transport|seeds|snapshot-store)\.|\.nightly\./
 
 class LongFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     // A worker is used again only while files of its project follow each other.
     const rank = ({ project, moduleId }: TestSpecification) => {
       if (project.name === 'unit') return LONG.test(moduleId) ? 1 : 2
+      if (project.name === 'upgrades') return LONG.test(moduleId) ? 3 : 4
       const listed = [...PATIENT, ...WAITING]
       const at = listed.findIndex((name) => moduleId.endsWith(`/${name}.nightly.test.ts`))
       return at === -1 ? 0 : at - listed.length
@@ -120,12 +122,18 @@ export default defineConfig(({ mode }) => {
     (path) =>
       path.endsWith('.nightly.test.ts') && !PATIENT.includes(basename(path, '.nightly.test.ts')),
   )
+  const waiting = {
+    ...patient,
+    exclude: excluded,
+    maxWorkers: availableParallelism() + 1,
+    sequence: { groupOrder: 1 },
+  }
   const projects = [
     {
       ...parallel,
       name: 'e2e',
       include: E2E,
-      exclude: [...ALONE, ...impatient, ...excluded],
+      exclude: [...ALONE, UPGRADES, ...impatient, ...excluded],
       globalSetup,
     },
     {
@@ -136,14 +144,12 @@ export default defineConfig(({ mode }) => {
       // Modules are loaded once for each worker, not once for each file.
       isolate: false,
     },
+    { ...waiting, name: 'waiting', include: nightly(WAITING), globalSetup },
     {
-      ...patient,
-      name: 'waiting',
-      include: nightly(WAITING),
-      exclude: excluded,
-      globalSetup,
-      maxWorkers: availableParallelism() + 1,
-      sequence: { groupOrder: 1 },
+      ...waiting,
+      name: 'upgrades',
+      include: [UPGRADES],
+      globalSetup: [...globalSetup, 'test/e2e/upgrade/build-previous-release.ts'],
     },
     {
       ...patient,
