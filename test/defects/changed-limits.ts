@@ -106,8 +106,8 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/tables/persisted-rules.ts',
-        find: 'if (ruleMs <= PERSISTED_RETENTION_MS_MIN) continue',
-        replace: 'if (ruleMs <= PERSISTED_RETENTION_MS_MIN || rule.isInternal) continue',
+        find: 'if (!hasSlowLimit(store)) continue',
+        replace: 'if (!hasSlowLimit(store) || rule.isInternal) continue',
       },
     ],
     scenarios: ['whole-cluster-restart-own-limits'],
