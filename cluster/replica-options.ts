@@ -3,7 +3,6 @@ import type { CopiesWanted } from './membership/cluster-mode.ts'
 import type { EvidenceOptions } from './membership/evidence/evidence-rules.ts'
 import type { SeedContactOptions } from './membership/seed-contact.ts'
 import type { NodeDescription } from './message.ts'
-import type { PartitionSettings } from './partition/partition-policy.ts'
 import type { Random } from './random.ts'
 import type { AllotmentHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
@@ -16,8 +15,8 @@ export interface ReplicaDependencies {
   /** Default: this node neither grants nor holds allotments. */
   readonly allotments?: AllotmentHandler | undefined
   readonly random: Random
-  /** Those of all present rules. */
-  readonly partitionSettings: () => readonly PartitionSettings[]
+  /** Whether a rule has the policy `closed` or `share` at present. */
+  readonly hasStrictRule: () => boolean
   /** Whether messages still wait to be sent to this peer. Default: never. */
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined
 }

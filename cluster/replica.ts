@@ -23,7 +23,6 @@ import { SeedContact } from './membership/seed-contact.ts'
 import type { MemberRecord, Message } from './message.ts'
 import { MessageHandler } from './message-handler.ts'
 import { type Effects, Outbox } from './outbox.ts'
-import { sidesWithFullLimits } from './partition/partition-policy.ts'
 import { Reachability } from './partition/reachability.ts'
 import { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { PeerObserver } from './peer-observer.ts'
@@ -539,7 +538,7 @@ export class Replica {
 
 function createMembership(
   self: MemberRecord,
-  { state, partitionSettings }: ReplicaDependencies,
+  { state, hasStrictRule }: ReplicaDependencies,
   options: ReplicaOptions,
   nowMs: number,
 ): Membership {
@@ -548,6 +547,6 @@ function createMembership(
   return new Membership(self, gossipIntervalMs, nowMs, {
     forgetAfterMs,
     mode: new ClusterMode({ copies, hasRegions, hasLocalMode: () => state.localMode.hasRules }),
-    evidenceRules: new EvidenceRules(options, () => sidesWithFullLimits(partitionSettings())),
+    evidenceRules: new EvidenceRules(options, hasStrictRule),
   })
 }

@@ -151,11 +151,12 @@ export class Heartbeats {
     contact.isInSmallMode = isInSmallMode
     contact.lastContactMs = nowMs
     if (this.#membership.mode.isLarge) {
-      // Neither peer can wait for its turn: one misses this node already, and the other soon will.
+      // Answers at once if the peer misses this node, or has just begun to expect every heartbeat.
       if (heartbeat.needsSignOfLife || hasEnteredSmallMode) this.#answer(peer, contact, nowMs)
       return
     }
-    // The peer gets each heartbeat anyway, so the link loses them. The next tick uses gossip instead.
+    // This node sends the peer every heartbeat. If the peer still misses it, the link is losing them.
+    // So the next tick also gossips that this node is alive.
     if (heartbeat.needsSignOfLife && !contact.needsSignOfLife) this.nextCheckMs = nowMs
     contact.needsSignOfLife = heartbeat.needsSignOfLife
   }

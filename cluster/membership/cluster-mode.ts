@@ -119,7 +119,8 @@ export class ClusterMode {
     // The other nodes are behind a split or still hand over, so those in the ring have enough to do.
     const hasManyNodes = this.#nodes > Math.max(SMALL_CLUSTER_MEMBERS_MAX, sizes.partialAbove)
     if (hasManyNodes && !this.#prefersAllCopies) return true
-    // The next step of a deployment may exceed the size again.
+    // The next step of a deployment may exceed the size again. That is no reason to wait if the
+    // threshold has changed since, for example because a rule now uses local mode.
     const { size, atMs } = this.#exceeded
     const wasTooLarge = size === sizes.partialAbove && nowMs - atMs < FULL_REPLICATION_AFTER_MS
     return wasTooLarge && ringSize > sizes.fullAt

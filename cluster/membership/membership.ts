@@ -294,8 +294,7 @@ export class Membership {
     const member = this.#members.get(id)
     if (member?.record.state !== 'dead' || this.evidenceRules.ignores(evidence)) return false
     const hasEnded = member.evidence.length > 0
-    const isAccepted =
-      hasEnded || (!isDoubted && this.evidenceRules.accepts(evidence, this.votes.isAboveHalf))
+    const isAccepted = hasEnded || (!isDoubted && this.evidenceRules.accepts(evidence))
     const list = isAccepted ? 'evidence' : 'doubtedEvidence'
     if (member[list].includes(evidence)) return false
     member[list] = [...member[list], evidence]
@@ -342,11 +341,13 @@ export class Membership {
   #addEarlierAbsence(record: MemberRecord, absence: Absence, nowMs: number): Member | undefined {
     const { id, forMs, deadForMs } = absence
     const disappearedMs = nowMs - forMs
+    // This node cannot have seen that if it is still joining, or has started alone afterwards.
     const isEarlier = this.#self.state === 'joining' || disappearedMs < this.#startedAloneMs
     if (!isEarlier || deadForMs >= this.#forgetAfterMs || this.#links.has(id)) return undefined
     if (!this.#mayAdd(record, nowMs)) return undefined
+    const reported = record.state === 'dead' ? absence.evidence : []
+    const evidence = reported.filter((kind) => this.evidenceRules.accepts(kind))
     // With the times of the peer, both nodes declare the member dead together, and forget it together.
-    const evidence = record.state === 'dead' ? absence.evidence : []
     const member = { ...newMember(record, false, nowMs), evidence, goneSinceMs: nowMs - deadForMs }
     this.#add(member, nowMs)
     this.failureDetector.recordContact(id, disappearedMs)

@@ -62,6 +62,7 @@ export class Votes {
       if (attendance === 'present') return
       this.#remove(id, attendance)
     } else if (attendance === 'present' || attendance === 'absent') {
+      // A member without a vote first gets an equal part of this side. If it is absent, it takes that along.
       this.#present.add(id)
       this.#vacant.pop()
       this.#sum()

@@ -1,4 +1,3 @@
-import type { SidesWithFullLimits } from '../membership/evidence/evidence-rules.ts'
 import { ALLOTMENT_MS, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from '../resource-limits.ts'
 import { heartbeatTimeoutMs } from '../timing.ts'
 
@@ -81,19 +80,9 @@ export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers)
   }
 }
 
-/** What a rule says about splits. */
-export interface PartitionSettings {
-  readonly onPartition?: PartitionPolicy
-  readonly partitionWeights?: PartitionWeights
-}
-
-/** `closed` and `share` promise that the limit holds. Under `closed`, a majority has all of it anyway. */
-export function sidesWithFullLimits(rules: readonly PartitionSettings[]): SidesWithFullLimits {
-  if (rules.some(({ onPartition }) => onPartition === 'share')) return 'none'
-  const closed = rules.filter(({ onPartition }) => onPartition === 'closed')
-  // The majority of the demand may be on another side than the majority of the nodes.
-  if (closed.some(({ partitionWeights }) => partitionWeights === 'demand')) return 'none'
-  return closed.length > 0 ? 'majority' : 'any'
+/** Whether the policy promises that all sides together keep to the limit. */
+export function isStrict(policy: PartitionPolicy | undefined): boolean {
+  return policy === 'closed' || policy === 'share'
 }
 
 /** The enforced fraction of the limit, from 0 to 1. */

@@ -8,36 +8,32 @@ export interface EvidenceOptions {
   readonly seedsListAllNodes?: boolean | undefined
 }
 
-/** The sides of a split that may enforce the full limits without breaking the promise of any rule. */
-export type SidesWithFullLimits = 'any' | 'majority' | 'none'
-
 /**
  * Decides what evidence is worth. In Docker Swarm or with Consul, a name lists only reachable nodes, so
- * each side of a split finds the other one unlisted. Unless the operator rules that out, a side
- * accepts a name only if the full limits would be safe even though the missing members are alive.
- * Otherwise it doubts the evidence, and the member is only `presumed ended`.
+ * each side of a split finds the other one unlisted. If a rule promises that its limit holds, a name
+ * therefore counts only if the operator has said that it lists all nodes. Otherwise this node doubts
+ * the evidence, and the member is only `presumed ended`.
+ *
+ * That applies to a majority, too. If 3 of 5 nodes dropped the other 2, and one of the 3 then changed
+ * sides, 2 of 3 and 3 of 5 would both be majorities.
  */
 export class EvidenceRules {
   readonly #options: EvidenceOptions
-  readonly #sidesWithFullLimits: () => SidesWithFullLimits
+  readonly #hasStrictRule: () => boolean
 
-  constructor(
-    options: EvidenceOptions = {},
-    sidesWithFullLimits = (): SidesWithFullLimits => 'any',
-  ) {
+  /** `hasStrictRule`: whether a rule has the policy `closed` or `share` at present. */
+  constructor(options: EvidenceOptions = {}, hasStrictRule = () => false) {
     this.#options = options
-    this.#sidesWithFullLimits = sidesWithFullLimits
+    this.#hasStrictRule = hasStrictRule
   }
 
   ignores(kind: Evidence): boolean {
     return this.#options.ignoreEvidence?.includes(kind) === true
   }
 
-  /** `isMajority`: whether this side has more than half of all votes. */
-  accepts(kind: Evidence, isMajority: boolean): boolean {
+  accepts(kind: Evidence): boolean {
     if (this.ignores(kind)) return false
     if (!EVIDENCE[kind].needsCompleteName || this.#options.seedsListAllNodes === true) return true
-    const sides = this.#sidesWithFullLimits()
-    return sides === 'any' || (sides === 'majority' && isMajority)
+    return !this.#hasStrictRule()
   }
 }

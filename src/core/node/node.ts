@@ -1,6 +1,7 @@
 import type { ClusterEvent, FallbackReason } from '../../../cluster/event.ts'
 import type { Action, ForwardedDecision, Message, TraceContext } from '../../../cluster/message.ts'
 import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/outbox.ts'
+import { isStrict } from '../../../cluster/partition/partition-policy.ts'
 import type { Random } from '../../../cluster/random.ts'
 import { Replica } from '../../../cluster/replica.ts'
 import type { ReplicaDependencies } from '../../../cluster/replica-options.ts'
@@ -141,7 +142,7 @@ export class Node {
         transfer: (...keys) => this.allotments.transfer(...keys),
       },
       random,
-      partitionSettings: () => this.#limiter.rules.map(({ rule }) => rule),
+      hasStrictRule: () => this.#limiter.rules.some(({ rule }) => isStrict(rule.onPartition)),
       isCongested: options.isCongested,
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)

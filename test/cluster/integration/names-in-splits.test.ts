@@ -39,7 +39,7 @@ function admitted(cluster: VirtualCluster, id: NodeId, rule: PartitionPolicy): s
 
 describe('a split in which the name lists only reachable nodes', () => {
   test.each([
-    ['closed', {}, ['30 exact', '0 partitioned']],
+    ['closed', {}, ['30 partitioned', '0 partitioned']],
     ['share', {}, ['20 partitioned', '10 partitioned']],
     ['majority', {}, ['30 exact', '30 exact']],
     ['majority', { ignoreEvidence: ['unlisted'] }, ['30 partitioned', '10 partitioned']],
@@ -49,9 +49,15 @@ describe('a split in which the name lists only reachable nodes', () => {
     expect([n1, n3].map((id) => admitted(cluster, id, policy))).toEqual(expected)
   })
 
-  test('ends no member under closed with weights by demand', () => {
-    const cluster = split([{ ...ruleOf('closed'), partitionWeights: 'demand' }])
-    expect(cluster.node(n1).replica.membership.standing(n3)).toBe('presumed ended')
+  test('keeps a joiner closed although its peer has accepted the name', () => {
+    const cluster = split([ruleOf('closed')], (id) => ({ seedsListAllNodes: id === n3 }))
+    const joiner = 'n4' as NodeId
+    for (const id of [n1, n2]) cluster.network.cut(id, joiner)
+    cluster.start(joiner)
+    cluster.advance(1_000)
+    cluster.node(n3).leave(cluster.nowMs)
+    cluster.advance(1_000)
+    expect(admitted(cluster, joiner, 'closed')).toBe('0 partitioned')
   })
 
   test('gives each rule its own policy, also on a node that joins the minority', () => {
