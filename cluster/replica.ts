@@ -36,6 +36,7 @@ import { ReplicaSets } from './ring/replica-sets.ts'
 import { AwaitedKeys } from './routing/awaited-keys.ts'
 import { Forwarder } from './routing/forwarder.ts'
 import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
+import { KeyQueues } from './routing/key-queues.ts'
 import { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import { type CheckRoute, RequestRouter } from './routing/request-router.ts'
 import { type Decider, RouteSelector } from './routing/route-selector.ts'
@@ -64,7 +65,7 @@ export class Replica {
   readonly handOver: HandOver
   readonly #handOverReceiver: HandOverReceiver
   readonly #keyFetch: KeyFetch
-  readonly #awaitedKeys: AwaitedKeys
+  readonly keyQueues = new KeyQueues()
   readonly evidenceSources: EvidenceSources
   readonly lostCopies: LostCopies
   readonly #displacedKeys: DisplacedKeys
@@ -137,7 +138,6 @@ export class Replica {
     this.handOver = new HandOver(moving, this.#gossipSchedule, this.peerMetadata)
     this.#handOverReceiver = new HandOverReceiver(moving)
     this.#keyFetch = new KeyFetch(state, outbox)
-    this.#awaitedKeys = new AwaitedKeys({ membership, replicaSets, keyFetch: this.#keyFetch })
     this.#displacedKeys = new DisplacedKeys(moving)
     this.localModeSync = new LocalModeSync(
       { membership, state, antiEntropy, replicaSets, outbox },
@@ -166,7 +166,8 @@ export class Replica {
     this.#requestRouter = new RequestRouter({
       membership,
       routeSelector: this.#routeSelector,
-      awaitedKeys: this.#awaitedKeys,
+      awaitedKeys: new AwaitedKeys({ membership, replicaSets, keyFetch: this.#keyFetch }),
+      keyQueues: this.keyQueues,
       forwarder,
       ownershipTransfer: this.#ownershipTransfer,
       outbox,
@@ -246,7 +247,7 @@ export class Replica {
         antiEntropy: this.#antiEntropy,
         handOver: this.handOver,
         handOverReceiver: this.#handOverReceiver,
-        awaitedKeys: this.#awaitedKeys,
+        keyQueues: this.keyQueues,
         entries: this.entries,
         forwarder: this.#forwarder,
         ownershipTransfer: this.#ownershipTransfer,
@@ -255,9 +256,9 @@ export class Replica {
     )
   }
 
-  /** Number of checks that wait for a peer's decision or for an ownership transfer. */
+  /** Number of checks that wait for a peer's decision or for counts. */
   get pending(): number {
-    return this.#forwarder.pending + this.#ownershipTransfer.heldCount
+    return this.#forwarder.pending + this.keyQueues.routedCount
   }
 
   /**
@@ -267,7 +268,7 @@ export class Replica {
   canDecide(nowMs: number, hashHi?: number): boolean {
     this.#tickSchedule.onInput(nowMs)
     this.#detectStall(nowMs)
-    if (hashHi !== undefined && this.#awaitedKeys.lacksOwn(hashHi)) return false
+    if (hashHi !== undefined && this.#requestRouter.holdsKey(hashHi)) return false
     return !this.#ownershipTransfer.isPending
   }
 
@@ -288,7 +289,7 @@ export class Replica {
 
   /** Whether the limit of waiting checks is reached. Further checks are decided here. */
   get isFull(): boolean {
-    return this.#forwarder.isFull || this.#ownershipTransfer.isFull
+    return this.#forwarder.isFull || this.keyQueues.isFull
   }
 
   /** See `RequestRouter.route`. */
@@ -407,8 +408,8 @@ export class Replica {
   }
 
   /** When `takeEffects` must be called, so that checks with a deadline are answered in time. */
-  get nextHedgeMs(): number {
-    return this.#forwarder.nextHedgeMs
+  get nextDeadlineMs(): number {
+    return Math.min(this.#forwarder.nextHedgeMs, this.keyQueues.nextDeadlineMs)
   }
 
   /**
@@ -423,7 +424,8 @@ export class Replica {
 
   /** Takes everything to send or to report. Called once per flush. */
   takeEffects(nowMs: number): Effects {
-    if (nowMs >= this.nextHedgeMs) this.#requestRouter.hedge(nowMs)
+    this.keyQueues.wakeOverdue(nowMs)
+    if (nowMs >= this.#forwarder.nextHedgeMs) this.#requestRouter.hedge(nowMs)
     // A tick for the urgent counts would wake the process once more.
     if (this.membership.isLarge && this.#gossipSchedule.isFlushDue(nowMs))
       this.#gossiper.tick(nowMs)

@@ -16,8 +16,8 @@ import {
   TICK_MS,
   WAITING_TICK_MS,
 } from './resource-limits.ts'
-import type { AwaitedKeys } from './routing/awaited-keys.ts'
 import type { Forwarder } from './routing/forwarder.ts'
+import type { KeyQueues } from './routing/key-queues.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import { largeRestTickMs } from './timing.ts'
 
@@ -44,7 +44,7 @@ interface TickScheduleDependencies {
   readonly forwarder: Forwarder
   readonly ownershipTransfer: OwnershipTransfer
   readonly antiEntropy: AntiEntropy
-  readonly awaitedKeys: AwaitedKeys
+  readonly keyQueues: KeyQueues
   readonly handOver: HandOver
   readonly handOverReceiver: HandOverReceiver
   readonly entries: EntryReplication
@@ -168,17 +168,16 @@ export class TickSchedule {
   /** Whether a component has work in progress, and so needs every tick. */
   get #hasWork(): boolean {
     const { membership, state, gossipSchedule, ownershipTransfer } = this.#dependencies
-    const { antiEntropy, handOver, handOverReceiver, awaitedKeys, entries } = this.#dependencies
+    const { antiEntropy, handOver, handOverReceiver, keyQueues, entries } = this.#dependencies
     const isJoining = membership.self.state === 'joining'
     return (
       (membership.self.state !== 'active' && !membership.isLarge) ||
       handOver.isActive ||
       handOverReceiver.isActive ||
-      awaitedKeys.isWaiting ||
+      keyQueues.routedCount > 0 ||
       state.localMode.hasRules ||
       gossipSchedule.isRoundInProgress ||
       (ownershipTransfer.isPending && !isJoining) ||
-      ownershipTransfer.heldCount > 0 ||
       antiEntropy.isActive ||
       entries.isActive
     )

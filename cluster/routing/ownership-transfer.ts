@@ -6,8 +6,8 @@ import type { Outbox } from '../outbox.ts'
 import type { AllotmentHandler } from '../regions/allotment-messages.ts'
 import type { Regions } from '../regions/regions.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
-import { FORWARD_TIMEOUT_MS_MAX, FORWARDS_PENDING_MAX } from '../resource-limits.ts'
-import { type InFlightCheck, isAwaited } from './in-flight-check.ts'
+import { FORWARD_TIMEOUT_MS_MAX } from '../resource-limits.ts'
+import type { InFlightCheck } from './in-flight-check.ts'
 
 export interface OwnershipTransferDependencies {
   readonly membership: Membership
@@ -59,8 +59,7 @@ export class OwnershipTransfer {
   readonly #outbox: Outbox
   /** Peers whose counts are still missing, and the message that will complete them. */
   readonly #pendingPeers = new Map<NodeId, 'ownership-transfer' | 'repair'>()
-  readonly #heldChecks: InFlightCheck[] = []
-  /** Infinite for a joiner until its first check: `hold` sets it then. */
+  /** Infinite for a joiner until its first check: `onHeld` sets it then. */
   #deadlineMs = Number.POSITIVE_INFINITY
   /** While true, this node decides neither the keys it owns nor keys without a known owner. */
   isPending: boolean
@@ -81,14 +80,6 @@ export class OwnershipTransfer {
 
   get awaitsTransfers(): boolean {
     return this.isPending && [...this.#pendingPeers.values()].includes('ownership-transfer')
-  }
-
-  get heldCount(): number {
-    return this.#heldChecks.length
-  }
-
-  get isFull(): boolean {
-    return this.#heldChecks.length >= FORWARDS_PENDING_MAX
   }
 
   /** This node has just joined the ring. Waits for a transfer from each linked peer. */
@@ -161,36 +152,24 @@ export class OwnershipTransfer {
     this.#pendingPeers.delete(peer)
   }
 
-  /**
-   * Holds a check until `release`. Subtracts the time that it has waited for other nodes before.
-   */
-  hold(check: InFlightCheck, nowMs: number): void {
+  /** A check begins to wait. The time that it has waited for other nodes shortens the deadline. */
+  onHeld(check: InFlightCheck, nowMs: number): void {
     const waitedMs = check.triedNodes.length * FORWARD_TIMEOUT_MS_MAX
     this.#deadlineMs = Math.min(
       this.#deadlineMs,
       nowMs + Math.max(0, this.#regions.transferMsMax - waitedMs),
     )
-    this.#heldChecks.push(check)
   }
 
-  /** Returns the checks that need not wait any longer, oldest first. */
-  release(nowMs: number): readonly InFlightCheck[] {
+  /** Ends the transfer if it is complete or overdue. */
+  update(nowMs: number): void {
     if (this.isPending && this.#isComplete(nowMs)) this.#finish()
-    if (this.#heldChecks.length === 0) return NO_CHECKS
-    // A joiner owns no key, so it can forward its checks as soon as it knows a ring.
+  }
+
+  /** Whether held checks can go on. A joiner owns no key, so it forwards them as soon as it knows a ring. */
+  get mayRelease(): boolean {
     const { self, placement } = this.#membership
-    const knowsOwners = self.state === 'joining' && placement.members.length > 0
-    return this.isPending && !knowsOwners ? NO_CHECKS : this.#takeHeldChecks()
-  }
-
-  /** Returns all checks and stops waiting. */
-  takeAll(): readonly InFlightCheck[] {
-    this.#reset()
-    return this.#takeHeldChecks()
-  }
-
-  #takeHeldChecks(): readonly InFlightCheck[] {
-    return this.#heldChecks.splice(0).filter(isAwaited)
+    return !this.isPending || (self.state === 'joining' && placement.members.length > 0)
   }
 
   #startWaiting(nowMs: number): void {
@@ -210,10 +189,10 @@ export class OwnershipTransfer {
     if (missing > 0 || state === 'joining') {
       this.#outbox.emit({ type: 'hand_over_missed', members: missing })
     }
-    this.#reset()
+    this.stopWaiting()
   }
 
-  #reset(): void {
+  stopWaiting(): void {
     this.isPending = false
     this.#pendingPeers.clear()
   }
@@ -225,4 +204,3 @@ const EMPTY_TRANSFER: OwnershipTransferMessage = {
   levels: [],
   members: [],
 }
-const NO_CHECKS: readonly InFlightCheck[] = []

@@ -6,6 +6,7 @@ import type { ForwardedDecision, ForwardMessage, ReplyMessage } from '../message
 import { isUndecided } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import {
+  AWAITED_KEY_MS,
   FORWARD_ATTEMPTS_MAX,
   HOPS_MAX,
   OWNERSHIP_TRANSFER_MS_MAX,
@@ -21,10 +22,11 @@ import {
   NO_TRIED_NODES,
   withTriedNode,
 } from './in-flight-check.ts'
+import { type KeyQueues, Place, type WaitReason } from './key-queues.ts'
 import type { OwnershipTransfer } from './ownership-transfer.ts'
 import type { Decider, RouteSelector } from './route-selector.ts'
 
-/** The peer that decides; `self`: this node; `wait`: hold until this node has the counts. */
+/** The peer that decides; `self`: this node; `wait`: hold it in the queue of its key. */
 export type CheckRoute = Decider | 'wait'
 
 export interface RequestRouterDependencies {
@@ -33,6 +35,7 @@ export interface RequestRouterDependencies {
   readonly forwarder: Forwarder
   readonly ownershipTransfer: OwnershipTransfer
   readonly awaitedKeys: AwaitedKeys
+  readonly keyQueues: KeyQueues
   readonly outbox: Outbox
   /** Decides a check immediately and records its admission. */
   readonly decide: (check: InFlightCheck, nowMs: number) => ForwardedDecision
@@ -49,6 +52,7 @@ export class RequestRouter {
   readonly #forwarder: Forwarder
   readonly #ownershipTransfer: OwnershipTransfer
   readonly #awaitedKeys: AwaitedKeys
+  readonly #keyQueues: KeyQueues
   readonly #outbox: Outbox
   readonly #decide: RequestRouterDependencies['decide']
 
@@ -58,6 +62,7 @@ export class RequestRouter {
     this.#forwarder = dependencies.forwarder
     this.#ownershipTransfer = dependencies.ownershipTransfer
     this.#awaitedKeys = dependencies.awaitedKeys
+    this.#keyQueues = dependencies.keyQueues
     this.#outbox = dependencies.outbox
     this.#decide = dependencies.decide
   }
@@ -69,21 +74,44 @@ export class RequestRouter {
    */
   route(hashHi: number, tried: readonly NodeId[], nowMs: number): CheckRoute {
     const { placement, self } = this.#membership
-    if (this.#awaitedKeys.lacksOwn(hashHi)) return 'wait'
+    if (this.holdsKey(hashHi)) return 'wait'
     if (!this.#ownershipTransfer.isPending) return this.#routeSelector.select(hashHi, tried, nowMs)
     if (placement.owner(hashHi) === self.id) return 'wait'
     const selected = this.#routeSelector.select(hashHi, tried, nowMs)
     return selected === 'self' && self.state === 'joining' ? 'wait' : selected
   }
 
+  /** Whether requests of this key wait, even if no transfer is pending. */
+  holdsKey(hashHi: number): boolean {
+    return this.#keyQueues.has(hashHi) || this.#awaitedKeys.lacksOwn(hashHi)
+  }
+
   dispatch(check: InFlightCheck, route: CheckRoute, nowMs: number): void {
-    if ((route === 'self' || route === 'wait') && this.#awaitedKeys.hold(check, nowMs)) return
+    if ((route === 'self' || route === 'wait') && this.#hold(check, route, nowMs)) return
     if (route === 'self' || hasExpired(check, nowMs)) this.#decideLocally(check, nowMs)
-    else if (route === 'wait' && !this.#ownershipTransfer.isFull)
-      this.#ownershipTransfer.hold(check, nowMs)
     else if (route === 'wait' || this.#forwarder.isFull)
       this.#decideAsFallback(check, 'backlog', nowMs)
     else this.#forward(route, check, nowMs)
+  }
+
+  /** Adds the check to the queue of its key. Returns false if it need not wait, or cannot. */
+  #hold(check: InFlightCheck, route: CheckRoute, nowMs: number): boolean {
+    const queues = this.#keyQueues
+    if (check.inRegion !== undefined || queues.isFull || hasExpired(check, nowMs)) return false
+    if (queues.has(check.hashHi)) this.#enqueue(check, 'turn')
+    else if (this.#awaitedKeys.fetch(check))
+      this.#enqueue(check, 'key fetch', nowMs + AWAITED_KEY_MS)
+    else if (route === 'wait') this.#enqueue(check, 'transfer')
+    else return false
+    this.#ownershipTransfer.onHeld(check, nowMs)
+    return true
+  }
+
+  /** Only a fetch has `untilMs`. A transfer has one deadline for all keys: see `releaseHeld`. */
+  #enqueue(check: InFlightCheck, reason: WaitReason, untilMs?: number): void {
+    const place = new Place(check.hashHi, (_, nowMs) => this.#endFetch(check.hashHi, nowMs), check)
+    this.#keyQueues.add(place)
+    this.#keyQueues.wait(place, reason, untilMs)
   }
 
   /** Checks that a peer forwards to this node. `lateMs`: by how much the frame was delayed. */
@@ -159,13 +187,16 @@ export class RequestRouter {
   tick(nowMs: number): void {
     for (const check of this.#forwarder.takeTimedOut(nowMs)) this.reroute(check, nowMs)
     this.releaseHeld(nowMs)
-    if (this.#awaitedKeys.isWaiting)
-      for (const check of this.#awaitedKeys.takeOverdue(nowMs)) this.#resume(check, nowMs)
   }
 
   /** A former replica of a key has sent its counts. */
   onKeyFetched(from: NodeId, key: KeyRef, nowMs: number): void {
-    for (const check of this.#awaitedKeys.onFetched(from, key)) this.#resume(check, nowMs)
+    if (this.#awaitedKeys.awaits(from, key.hashHi)) this.#endFetch(key.hashHi, nowMs)
+  }
+
+  #endFetch(hashHi: number, nowMs: number): void {
+    this.#awaitedKeys.endFetch(hashHi)
+    for (const check of this.#keyQueues.takeKey(hashHi)) this.#resume(check, nowMs)
   }
 
   #resume(check: InFlightCheck, nowMs: number): void {
@@ -229,7 +260,10 @@ export class RequestRouter {
    */
   releaseHeld(nowMs: number): void {
     const isOverdue = this.#ownershipTransfer.isOverdue(nowMs)
-    for (const check of this.#ownershipTransfer.release(nowMs)) {
+    this.#ownershipTransfer.update(nowMs)
+    if (this.#keyQueues.routedCount === 0 || !this.#ownershipTransfer.mayRelease) return
+    for (const check of this.#keyQueues.takeAll('transfer')) {
+      if (!isAwaited(check)) continue
       if (isOverdue) this.#decideUnforwarded(check, 'owner_unreachable', nowMs)
       else this.#resume(check, nowMs)
     }
@@ -241,9 +275,11 @@ export class RequestRouter {
       // The peer still gets the undo.
       this.#decideLocally(check.undoesOwnCheck ? { ...check, cost: 0 } : check, nowMs)
     }
-    for (const check of this.#ownershipTransfer.takeAll()) this.#decideLocally(check, nowMs)
-    for (const check of this.#awaitedKeys.takeOverdue(Number.POSITIVE_INFINITY))
+    this.#ownershipTransfer.stopWaiting()
+    const queues = this.#keyQueues
+    for (const check of [...queues.takeAll('transfer'), ...queues.takeAll('key fetch')])
       if (isAwaited(check)) this.#decideLocally(check, nowMs)
+    queues.wakeOverdue(nowMs, Number.POSITIVE_INFINITY)
   }
 
   #routeAndDispatch(check: InFlightCheck, nowMs: number): void {
@@ -271,7 +307,7 @@ export class RequestRouter {
     const { placement, self } = this.#membership
     const isOwner = placement.owner(check.hashHi) === self.id
     if (isOwner) this.dispatch(check, this.#ownershipTransfer.isPending ? 'wait' : 'self', nowMs)
-    else if (!this.#awaitedKeys.hold(check, nowMs)) this.#decideAsFallback(check, reason, nowMs)
+    else if (!this.#hold(check, 'self', nowMs)) this.#decideAsFallback(check, reason, nowMs)
   }
 
   #decideAsFallback(check: InFlightCheck, reason: FallbackReason, nowMs: number): void {

@@ -1,12 +1,11 @@
 import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
-import type { Action } from '../../cluster/message.ts'
+import type { Action, TraceContext } from '../../cluster/message.ts'
 import { TICK_MS } from '../../cluster/resource-limits.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { LinkChange, Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { RESET_RULE } from '../core/limiter/adjustments/settlement.ts'
 import type {
   Answer,
   CheckRequest,
@@ -24,6 +23,7 @@ import { CarriedUse, type Target } from './carried-use/carried-use.ts'
 import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
 import { PeerMessages } from './cluster/peer-messages.ts'
+import { OrderedRequests } from './ordering/ordered-requests.ts'
 import type { Clock } from './timing/clock.ts'
 import { ClockFollower } from './timing/clock-follower.ts'
 import { EventLoopLag } from './timing/event-loop-lag.ts'
@@ -55,6 +55,7 @@ export type TickListener = (nowMs: number, lateMs: number) => void
  */
 export class Driver implements LimiterBackend {
   readonly core: Node
+  readonly ordered: OrderedRequests
   #book: RuleBook
   readonly #carriedUse: CarriedUse
   readonly #clock: Clock
@@ -74,7 +75,6 @@ export class Driver implements LimiterBackend {
   readonly #tickTimer = new TickTimer((dueMs) => this.#tick(dueMs))
   #phase: 'created' | 'started' | 'stopped' = 'created'
   #evictedKeys = 0
-  #unsentRefunds = 0
 
   constructor(dependencies: DriverDependencies) {
     const { core, book, clock, metrics, log, transport, queries, tracing } = dependencies
@@ -82,6 +82,7 @@ export class Driver implements LimiterBackend {
     this.#book = book
     this.#clock = clock
     this.#carriedUse = new CarriedUse(this, queries)
+    this.ordered = new OrderedRequests(this, this.#carriedUse)
     this.#clockFollower = new ClockFollower(clock, core, log)
     this.#metrics = metrics
     this.#log = log
@@ -152,6 +153,10 @@ export class Driver implements LimiterBackend {
     this.#decidePending()
   }
 
+  get isStopped(): boolean {
+    return this.#phase === 'stopped'
+  }
+
   get name(): string {
     return this.core.replica.membership.self.name
   }
@@ -210,90 +215,41 @@ export class Driver implements LimiterBackend {
 
   check(request: CheckRequest): BackendResult {
     const span = this.#tracing?.checkSpan
-    if (!this.#carriedUse.isDue(request))
-      return this.#awaitAnswer(this.core.check(request, this.timeMs(), span))
-    return (
-      this.core.validate(request) ??
-      this.#afterCarrying(request, request.cost > 0, (inTime) => {
-        const withoutTier = request.cost === 0 && this.#carriedUse.checkWithoutTier(request)
-        if (withoutTier) return this.execute('check', { ...withoutTier, account: request.account })
-        return this.#awaitAnswer(this.core.check(inTime, this.timeMs(), span))
-      })
-    )
+    if (!this.ordered.mustWait(request)) return this.checkNow(request, span)
+    return this.core.validate(request) ?? this.ordered.check(request, span)
   }
 
-  adjust(action: CounterAdjustment, request: CheckRequest): BackendResult {
-    const apply = () => {
-      const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
-      if ('code' in answer) return answer
-      // Peers may need the new counts immediately, as after an admission.
-      this.flushSoon()
-      return action === 'refund' && this.awaitsTier(request)
-        ? this.check({ ...request, cost: 0 })
-        : answer
-    }
-    if (action === 'undo' || action === 'drain' || validateAdjustment(request)) return apply()
-    if (action === 'penalise') return this.#afterCarrying(request, request.cost > 0, apply)
-    // The copies come first, so that they never have more use than the key itself.
-    const afterCopies = (next: () => BackendResult) =>
-      this.returnCopies(action, request)?.then(next) ?? next()
-    if (action === 'reset') return afterCopies(apply)
-    this.#unsentRefunds += 1
-    const send = () => {
-      this.#unsentRefunds -= 1
-      return apply()
-    }
-    return this.#afterCarrying(request, false, () => afterCopies(send))
-  }
-
-  /** Whether a refund waits for the former counters of its key. Then a later check can overtake it. */
-  get hasUnsentRefunds(): boolean {
-    return this.#unsentRefunds > 0
-  }
-
-  /** Calls `ask` when the key has its use from former counters, with the time that the request has left. */
-  #afterCarrying(
+  adjust(
+    action: CounterAdjustment,
     request: CheckRequest,
-    hasCost: boolean,
-    ask: (request: CheckRequest) => BackendResult,
+    after?: Promise<unknown>,
   ): BackendResult {
-    const carrying = this.#carriedUse.carry(request, hasCost)
-    if (carrying === true) return ask(request)
-    const endMs = request.timeoutMs && this.timeMs() + request.timeoutMs
-    return Promise.resolve(carrying).then(async (isComplete) => {
-      const answer = await ask({
-        ...request,
-        timeoutMs: endMs && Math.max(1, endMs - this.timeMs()),
-      })
-      if (isComplete || answer.type !== 'answer' || answer.consistency !== 'exact') return answer
-      const overshootBound = answer.overshootBound + answer.limit
-      return Object.assign(answer, { consistency: 'degraded', overshootBound })
-    })
+    // These two complete a check that has had its turn.
+    if (action === 'undo' || action === 'drain') return this.adjustNow(action, request)
+    return validateAdjustment(request) ?? this.ordered.adjust(action, request, after)
+  }
+
+  /** For a check that has its turn. */
+  checkNow(request: CheckRequest, span: TraceContext | undefined): BackendResult {
+    return this.#awaitAnswer(this.core.check(request, this.timeMs(), span))
+  }
+
+  /** For an adjustment that has its turn. */
+  adjustNow(action: CounterAdjustment, request: CheckRequest): BackendResult {
+    const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
+    // Peers may need the new counts immediately, as after an admission.
+    this.flushSoon()
+    return answer
   }
 
   /** Call it for a key that gets tokens without a check: see `CarriedUse.carry`. */
-  carryUse(target: Target): boolean | Promise<boolean> {
-    return this.#carriedUse.carry(target, true)
+  carryUse(target: Target): void | Promise<void> {
+    return this.ordered.carry(target)
   }
 
   /** Whether the key has use from former limits, which waits until a check names its tier. */
   awaitsTier(target: Target): boolean {
     return this.#carriedUse.checkWithoutTier(target) !== undefined
-  }
-
-  /** See `CarriedUse.copiesOf`. Returns a promise if other nodes have to do it. */
-  returnCopies(
-    action: 'reset' | 'refund' | 'undo',
-    request: CheckRequest,
-    hasMoved = false,
-  ): Promise<unknown> | undefined {
-    const results = this.#carriedUse.copiesOf(request, action === 'reset', hasMoved).map((copy) => {
-      // A reservation from before the reset must return nothing: see `KeyResets`.
-      if (action === 'reset')
-        void this.execute('check', { rule: RESET_RULE.name, key: copy.key, cost: 1 })
-      return this.execute(action, copy)
-    })
-    return results.some((result) => result instanceof Promise) ? Promise.all(results) : undefined
   }
 
   /** Checks or adjusts a key that is given by its hash. */

@@ -281,7 +281,7 @@ test.each([0, 1, 2])(
 test('a call of Envoy keeps its deadline if a former counter does not answer its refund', async () => {
   const cluster = await MemoryCluster.start(1, tiered(MONTHLY, FOR_ENVOY))
   const { driver, envoy } = cluster.node()
-  vi.spyOn(driver, 'returnCopies').mockReturnValue(
+  vi.spyOn(driver.ordered, 'returnCopies').mockReturnValue(
     new Promise((resolve) => setTimeout(resolve, 150)),
   )
   const descriptors = [{ entries: entriesOf('a'), hitsAddend: 10, isNegativeHits: true }]

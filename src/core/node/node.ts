@@ -575,7 +575,7 @@ export class Node {
    * When `drain` must be called to answer a check in time. Infinite if no check has a deadline.
    */
   get nextDeadlineMs(): number {
-    return Math.min(this.#pendingChecks.nextDeadlineMs, this.#replica.nextHedgeMs)
+    return Math.min(this.#pendingChecks.nextDeadlineMs, this.#replica.nextDeadlineMs)
   }
 
   /**

@@ -11,7 +11,8 @@ export type BackendResult = CounterResult | Promise<CounterResult>
 /** Decides checks whose `rule` is the name of a counter. A node implements it. */
 export interface LimiterBackend {
   check(request: BackendCheck): BackendResult
-  adjust(action: CounterAdjustment, request: BackendCheck): BackendResult
+  /** With `after`, the adjustment and all later requests of its key wait for that result. */
+  adjust(action: CounterAdjustment, request: BackendCheck, after?: Promise<unknown>): BackendResult
 }
 
 /**

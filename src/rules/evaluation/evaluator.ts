@@ -273,12 +273,15 @@ export class Evaluator {
     const adjusting = rule.steps.map(({ request }, at) => {
       return backend.adjust(action, isChanged?.[at] === false ? { ...request, cost: 0 } : request)
     })
+    const block = adjusting.some((result) => 'code' in result) ? undefined : blockRequest(rule)
+    if (block && action === 'reset') {
+      // A reset ends the block last: until then no refusal can start another one.
+      const isWaiting = adjusting.some((result) => result instanceof Promise)
+      adjusting.push(backend.adjust('reset', block, isWaiting ? Promise.all(adjusting) : undefined))
+    }
     const results = yield* allOf<CounterResult>(adjusting)
     for (const [at, step] of rule.steps.entries()) step.result = results[at]
-    const block = rule.rejection === undefined ? blockRequest(rule) : undefined
-    // A reset ends the block last: until then no refusal can start another one.
-    if (block && action === 'reset') yield* allOf<CounterResult>([backend.adjust('reset', block)])
-    else if (block) yield* findBlocks([rule], new StepRunner(backend, nowMs))
+    if (block && action !== 'reset') yield* findBlocks([rule], new StepRunner(backend, nowMs))
     return toRuleAnswer(rule.result, rule.check.matched)
   }
 

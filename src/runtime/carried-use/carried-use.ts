@@ -7,6 +7,7 @@ import { canHaveOtherLimits, regionCounterName, ruleNameOf } from '../../rules/b
 import type { OwnLimits, RuleBook } from '../../rules/book/rule-book.ts'
 import { allOf, type Flow, run } from '../../rules/evaluation/backend.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
+import type { Turn } from '../ordering/turn.ts'
 import {
   countsRequestsApart,
   type FormerCounter,
@@ -15,7 +16,7 @@ import {
 } from './former-counters.ts'
 import { hasKeys, IdleCounters } from './idle-counters.ts'
 import { KeyMarks } from './key-marks.ts'
-import { KeyOwners, type KeyOwnersHost, type KeyRequest, type Outcome } from './key-owners.ts'
+import { KeyOwners, type KeyOwnersHost, type KeyRequest } from './key-owners.ts'
 
 /** A key, the counter that counts it now, and its limits there if they are its own. */
 export type Target = Pick<CheckRequest, 'rule' | 'key' | 'limits' | 'timeoutMs'>
@@ -23,8 +24,6 @@ export type Target = Pick<CheckRequest, 'rule' | 'key' | 'limits' | 'timeoutMs'>
 /** A key in a former counter. */
 type Source = KeyInCounter & Pick<FormerCounter, 'isCarriedOnce'>
 
-/** Maximum time for which a check waits for the owners of its former counts. */
-const WAIT_MS_MAX = 250
 const UPDATE_INTERVAL_MS = 1_000
 
 /**
@@ -103,27 +102,28 @@ export class CarriedUse {
     return this.#formersOf(target.rule) !== undefined && this.#uncarriedSources(target).length > 0
   }
 
-  /** Call it before a key takes or returns tokens. The outcome is false if use may still be missing. */
-  carry(target: Target, hasCost: boolean): Outcome {
-    const sources = this.#uncarriedSources(target)
-    if (sources.length === 0) return true
+  /** Call it before a key takes or returns tokens. If use may still be missing, the turn is degraded. */
+  *carry(target: Target, hasCost: boolean, turn: Turn): Flow<void> {
+    if (!this.isDue(target)) return
     const id = `${hasCost} ${target.rule} ${target.key}`
-    const outcome = this.#running.get(id) ?? run(this.#fetchAndRaise(target, sources, hasCost))
-    if (!(outcome instanceof Promise)) return outcome
-    this.#running.set(id, outcome)
-    return new Promise<boolean>((resolve) => {
-      const waitMs = Math.min(WAIT_MS_MAX, (target.timeoutMs ?? Number.POSITIVE_INFINITY) / 2)
-      const timer = setTimeout(() => {
-        // The copies at this node are better than nothing, if it has all keys.
-        if (this.#hasAllKeys) this.#owners.raiseHere(this.#raisesOf(target, sources, hasCost) ?? [])
-        resolve(false)
-      }, waitMs)
-      void outcome.then((isComplete) => {
-        clearTimeout(timer)
+    // Only the first request of a key begins a fetch. A later one could read use that an earlier refund
+    // is about to return. Sharing a running fetch reads nothing more, so that needs no turn.
+    if (!this.#running.has(id)) yield* turn.waitUntilFirst()
+    const sources = this.#uncarriedSources(target)
+    if (sources.length === 0) return
+    let outcome = this.#running.get(id) ?? run(this.#fetchAndRaise(target, sources, hasCost))
+    if (outcome instanceof Promise) {
+      this.#running.set(id, outcome)
+      const fetched = outcome.then((isComplete) => {
         this.#running.delete(id)
-        resolve(isComplete)
+        outcome = isComplete
       })
-    })
+      const isInTime = yield* turn.waitForCarriedUse(fetched)
+      // The copies at this node are better than nothing, if it has all keys.
+      if (!isInTime && this.#hasAllKeys)
+        this.#owners.raiseHere(this.#raisesOf(target, sources, hasCost) ?? [])
+    }
+    turn.isDegraded ||= outcome !== true
   }
 
   /**

@@ -36,7 +36,7 @@ export interface CallOptions {
   readonly undoesAll: VerdictOptions['undoesAll']
   /** Whether the call passes even if checks are refused. */
   readonly isShadow: boolean
-  /** How long a check waits for its owner. The call waits half as long for refunds that are not sent yet. */
+  /** How long Envoy waits. A refund may take longer, but the check that answers for it may not. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -48,7 +48,7 @@ export interface CallVerdict {
 }
 
 export interface EnvoyCallsDependencies {
-  readonly driver: Pick<Driver, 'atOnce' | 'book' | 'hasUnsentRefunds'>
+  readonly driver: Pick<Driver, 'atOnce' | 'book'>
   readonly counters: CheckCounters
   readonly recorder: CheckRecorder
   readonly tracing: Tracing | undefined
@@ -102,12 +102,11 @@ export class EnvoyCalls {
   ): CallVerdict | Promise<CallVerdict> {
     const evaluator = this.#dependencies.evaluator()
     const groups: CheckGroup[] = []
-    const unsent: Promise<unknown>[] = []
     // For each item, the index of its group, or its result if it needs no verdict.
     const outcomes = items.map((item) => {
       const group = isCheck(item)
         ? evaluator.prepare(item.check)
-        : this.#refund(item?.refunds ?? [], unsent)
+        : this.#refund(item?.refunds ?? [], timeoutMs)
       if (group === undefined || 'code' in group) return group
       const countsExcess = isCheck(item) ? item.countsExcess : undefined
       return groups.push({ checks: group.checks, countsExcess }) - 1
@@ -117,14 +116,9 @@ export class EnvoyCalls {
         typeof one === 'number' ? refused[one] === true : one !== undefined,
       )
     }
-    const decide = () =>
-      evaluator.verdicts.decide(groups, {
-        undoesAll: undoesAll && ((refused) => undoesAll(byItem(refused))),
-      })
-    const verdict =
-      unsent.length === 0
-        ? decide()
-        : waitForRefunds(unsent, timeoutMs).then(() => this.#dependencies.driver.atOnce(decide))
+    const verdict = evaluator.verdicts.decide(groups, {
+      undoesAll: undoesAll && ((refused) => undoesAll(byItem(refused))),
+    })
     const combine = ({ results, isUndone }: Verdict) => {
       return {
         results: outcomes.map((one) => (typeof one === 'number' ? results[one] : one)),
@@ -136,20 +130,17 @@ export class EnvoyCalls {
 
   /**
    * Sends the refunds. Returns the check with cost 0 that answers for them. It is a part of the verdict,
-   * because a key that still owes tokens refuses the call. Adds the refunds that cannot be sent at once
-   * to `unsent`.
+   * because a key that still owes tokens refuses the call.
    */
   #refund(
     refunds: readonly ConfiguredCheck[],
-    unsent: Promise<unknown>[],
+    timeoutMs: number | undefined,
   ): CheckGroup | Rejection | undefined {
     const checks: PreparedCheck[] = []
     for (const refund of refunds) {
       const refunded = this.#dependencies.refund(refund)
       if ('code' in refunded) return refunded
-      if (refunded instanceof Promise && this.#dependencies.driver.hasUnsentRefunds)
-        unsent.push(refunded)
-      const question = this.#dependencies.evaluator().prepare({ ...refund, cost: 0 })
+      const question = this.#dependencies.evaluator().prepare({ ...refund, cost: 0, timeoutMs })
       if ('code' in question) return question
       checks.push(...question.checks)
     }
@@ -199,17 +190,4 @@ function inShadowMode(answer: RuleAnswer): RuleAnswer {
   if (answer.allowed) return answer
   const shadowed = applyShadowMode(answer)
   return answer.each === undefined ? shadowed : { ...shadowed, each: answer.each.map(inShadowMode) }
-}
-
-/** Waits until the refunds are answered, or half of the timeout has passed. */
-function waitForRefunds(
-  refunds: readonly Promise<unknown>[],
-  timeoutMs: number | undefined,
-): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const timer = timeoutMs === undefined ? undefined : setTimeout(resolve, timeoutMs / 2)
-    Promise.all(refunds)
-      .finally(() => clearTimeout(timer))
-      .then(resolve, reject)
-  })
 }

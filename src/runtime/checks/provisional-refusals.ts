@@ -28,7 +28,7 @@ export function withProvisionalRetries(
   hasRegionLease: (counter: string) => boolean,
 ): LimiterBackend {
   return {
-    adjust: (action, request) => backend.adjust(action, request),
+    adjust: (action, request, after) => backend.adjust(action, request, after),
     check(request) {
       const result = backend.check(request)
       if (!(result instanceof Promise) && !isProvisional(result, request)) return result

@@ -125,12 +125,17 @@ export class MemoryCluster {
     await this.#untilReady()
   }
 
-  /** A node with a new name and no data joins. When it is ready, the node with the index leaves. */
-  async replace(index: number): Promise<void> {
+  /** A node with a new name and no data begins to join. It has not received anything yet. */
+  async add(): Promise<void> {
     const last = this.nodes.length
     this.#replacements += 1
     await this.#open(last, `n${last + this.#replacements}`, [...this.#links.keys()])
     this.#join(last)
+  }
+
+  /** A new node joins. When it is ready, the node with the index leaves. */
+  async replace(index: number): Promise<void> {
+    await this.add()
     await this.#untilReady()
     await this.#close([index])
     this.nodes[index] = this.nodes.pop() as ClusterNode

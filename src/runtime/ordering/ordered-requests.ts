@@ -1,0 +1,140 @@
+import type { Action, TraceContext } from '../../../cluster/message.ts'
+import { RESET_RULE } from '../../core/limiter/adjustments/settlement.ts'
+import type { Adjustment, CheckRequest, HashedCheckRequest } from '../../core/limiter/check.ts'
+import {
+  type BackendResult,
+  type CounterResult,
+  type Flow,
+  run,
+} from '../../rules/evaluation/backend.ts'
+import type { CarriedUse, Target } from '../carried-use/carried-use.ts'
+import { queueKeyOf, Turn, type TurnHost } from './turn.ts'
+
+/** Its methods pass a request to the core at once. */
+export interface OrderedRequestsHost extends TurnHost {
+  checkNow(request: CheckRequest, span: TraceContext | undefined): BackendResult
+  adjustNow(action: Adjustment, request: CheckRequest): BackendResult
+  execute(action: Action, request: HashedCheckRequest): BackendResult
+}
+
+/**
+ * The steps that a client's request takes before it is routed. It keeps its place in the queue of its key
+ * until it is sent. From there on, the link to the owner keeps the order.
+ */
+export class OrderedRequests {
+  readonly #host: OrderedRequestsHost
+  readonly #carriedUse: CarriedUse
+
+  constructor(host: OrderedRequestsHost, carriedUse: CarriedUse) {
+    this.#host = host
+    this.#carriedUse = carriedUse
+  }
+
+  /** False for the ordinary check, which needs no place. */
+  mustWait(target: Target): boolean {
+    const { keyQueues } = this.#host.core.replica
+    const isQueued = keyQueues.size > 0 && isText(target) && keyQueues.has(queueKeyOf(target))
+    return isQueued || this.#carriedUse.isDue(target)
+  }
+
+  check(request: CheckRequest, span: TraceContext | undefined): BackendResult {
+    const turn = new Turn(this.#host, request)
+    // A program may change its object while the request waits.
+    return answerOf(turn, this.#check({ ...request }, span, turn))
+  }
+
+  /** See `LimiterBackend.adjust`. */
+  adjust(action: Adjustment, request: CheckRequest, after?: Promise<unknown>): BackendResult {
+    if (action === 'penalise' && after === undefined && !this.mustWait(request))
+      return this.#host.adjustNow(action, request)
+    const turn = new Turn(this.#host, request)
+    return answerOf(turn, this.#adjust(action, request, turn, after))
+  }
+
+  /** See `CarriedUse.carry`. `turn`: the place that the caller has in the queue of the key. */
+  carry(target: Target, turn?: Turn): void | Promise<void> {
+    if (!this.#carriedUse.isDue(target)) return
+    const own = turn ?? new Turn(this.#host, target)
+    const carrying = this.#carriedUse.carry(target, true, own)
+    return run(turn ? carrying : ending(own, carrying))
+  }
+
+  /** See `CarriedUse.copiesOf`. Returns a promise if other nodes have to do it. */
+  returnCopies(
+    action: 'reset' | 'refund' | 'undo',
+    request: CheckRequest,
+    hasMoved = false,
+  ): Promise<unknown> | undefined {
+    const results = this.#carriedUse.copiesOf(request, action === 'reset', hasMoved).map((copy) => {
+      // A reservation from before the reset must return nothing: see `KeyResets`.
+      if (action === 'reset')
+        void this.#host.execute('check', { rule: RESET_RULE.name, key: copy.key, cost: 1 })
+      return this.#host.execute(action, copy)
+    })
+    return results.some((result) => result instanceof Promise) ? Promise.all(results) : undefined
+  }
+
+  *#check(request: CheckRequest, span: TraceContext | undefined, turn: Turn): Flow<BackendResult> {
+    yield* this.#carriedUse.carry(request, request.cost > 0, turn)
+    yield* turn.waitUntilFirst()
+    const withoutTier = request.cost === 0 && this.#readWithoutTier(request)
+    return (
+      withoutTier ||
+      this.#host.checkNow(Object.assign(request, { timeoutMs: turn.timeoutMs }), span)
+    )
+  }
+
+  *#adjust(
+    action: Adjustment,
+    request: CheckRequest,
+    turn: Turn,
+    after: Promise<unknown> | undefined,
+  ): Flow<BackendResult> {
+    if (after !== undefined) yield after
+    // An earlier request may still carry the use that a reset is about to remove.
+    if (action === 'reset') yield* turn.waitUntilFirst()
+    else yield* this.#carriedUse.carry(request, action === 'penalise' && request.cost > 0, turn)
+    // The copies come first, so that they never have more use than the key itself.
+    const copies = action === 'penalise' ? undefined : this.returnCopies(action, request)
+    if (copies !== undefined) yield copies
+    yield* turn.waitUntilFirst()
+    const result = this.#host.adjustNow(action, request)
+    if ('code' in result) return result
+    // In local mode, checks do not follow a reset to the owner. So they wait for the counts in its reply.
+    const isLocalReset =
+      action === 'reset' && this.#host.core.limiter.rule(request.rule)?.isLocalMode
+    if (isLocalReset && result instanceof Promise) yield result
+    return (action === 'refund' && this.#readWithoutTier(request)) || result
+  }
+
+  /** See `CarriedUse.checkWithoutTier`. */
+  #readWithoutTier(request: CheckRequest): BackendResult | undefined {
+    const check = this.#carriedUse.checkWithoutTier(request)
+    return check && this.#host.execute('check', { ...check, account: request.account })
+  }
+}
+
+/** A program without types can pass any value. The core rejects it. */
+function isText({ rule, key }: Target): boolean {
+  return typeof rule === 'string' && typeof key === 'string'
+}
+
+function* ending<Result>(turn: Turn, steps: Flow<Result>): Flow<Result> {
+  try {
+    return yield* steps
+  } finally {
+    turn.end()
+  }
+}
+
+/** Takes the steps of a request. Its answer says if it could not wait for all that it needs. */
+function answerOf(turn: Turn, steps: Flow<BackendResult>): BackendResult {
+  const result = run(ending(turn, steps)) as BackendResult
+  const label = (answer: CounterResult) => {
+    if (!turn.isDegraded || answer.type !== 'answer' || answer.consistency !== 'exact')
+      return answer
+    const overshootBound = answer.overshootBound + answer.limit
+    return Object.assign(answer, { consistency: 'degraded', overshootBound })
+  }
+  return result instanceof Promise ? result.then(label) : label(result)
+}
