@@ -27,6 +27,6 @@ export const REPAIRS: readonly Repair[] = []
 export const PASSED_MIN: Readonly<Record<Runner, number>> = {
   vitest: 1_280,
   'long vitest': 210,
-  pytest: 50,
-  'go test': 18,
+  pytest: 180,
+  'go test': 52,
 }

@@ -16,8 +16,8 @@ interface Run {
 }
 
 const RUNS: Readonly<Record<Runner, Run>> = {
-  vitest: { run: (tree) => runVitest(tree, 'short'), missing: noPython ?? WITHOUT_GO },
-  'long vitest': { run: (tree) => runVitest(tree, 'long') },
+  vitest: { run: (tree) => runVitest(tree, 'short'), missing: noPython },
+  'long vitest': { run: (tree) => runVitest(tree, 'long'), missing: noPython ?? WITHOUT_GO },
   pytest: { run: (tree) => runPytest(tree, PREVIOUS_RELEASE), missing: noPython },
   'go test': { run: runGoTest, missing: WITHOUT_GO },
 }

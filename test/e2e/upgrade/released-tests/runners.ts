@@ -9,8 +9,11 @@ import type { Outcome } from './outcome.ts'
 
 /** Clients, middleware, stores and HTTP. `test/clients` also has scenarios for Python and Go. */
 const VITEST_FOLDERS = ['test/sdk/', 'test/clients/', 'test/protocols/http/']
-/** Files with many random sequences. They would double the time of the slow suite's run. */
-const LONG = /(\/stores\/.*|\/same-as-alone|\/request-endings)\.slow\.test\.ts$/
+/**
+ * Files with many random sequences, and the scenarios of clients, which wait for deadlines. They would
+ * double the time of the slow suite's run.
+ */
+const LONG = /(^test\/clients\/.*|\/stores\/.*|\/same-as-alone|\/request-endings)\.slow\.test\.ts$/
 
 /** Runs the short or the long ones among the quick and the slow tests. */
 export async function runVitest(tree: string, length: 'short' | 'long'): Promise<Outcome[]> {
