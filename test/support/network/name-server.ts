@@ -1,7 +1,7 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { isIPv6 } from 'node:net'
-import { type Answer, decode, encode, TRUNCATED_RESPONSE } from 'dns-packet'
+import { type Answer, AUTHORITATIVE_ANSWER, decode, encode, TRUNCATED_RESPONSE } from 'dns-packet'
 
 const NO_SUCH_NAME = 3
 /** The flags of each answer that fails. The server has no TCP, so a truncated answer stays so. */
@@ -75,7 +75,8 @@ export class NameServer {
     const answers = (records ?? []).filter((record) => record.type === type)
     const failure = this.#failures.get(`${type} ${name}`)
     if (failure !== undefined) answers.splice(failure === TRUNCATED_RESPONSE ? 1 : 0)
-    const flags = failure ?? (records === undefined ? NO_SUCH_NAME : 0)
+    // The system's resolver takes an empty answer for a failure unless it is authoritative.
+    const flags = failure ?? (records === undefined ? NO_SUCH_NAME : AUTHORITATIVE_ANSWER)
     return encode({ type: 'response', id: id ?? 0, flags, questions, answers })
   }
 }
