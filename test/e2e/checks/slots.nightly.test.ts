@@ -32,7 +32,7 @@ test.for([
   let answered = 0
   const firstMs = performance.now()
   const starts = Array.from({ length: REQUESTS }, async (_, at) => {
-    // On a slow machine, a node rejects some checks as overload. These take no slot.
+    // On a slow machine, a node rejects some checks as overload.
     const answer = await within(PATIENCE_MS, async () => {
       const tried = await (clients[at % clients.length] ?? client).check(CHECK)
       return tried.failure === undefined && tried
@@ -46,7 +46,7 @@ test.for([
     }
   })
   const answers = await Promise.all(starts)
-  expect(answers.filter(({ allowed }) => allowed)).toHaveLength(REQUESTS)
+  expect(answers.find(({ allowed }) => !allowed)).toBeUndefined()
   // A delay counts from its decision, which lies between the first request and its own answer.
   const sorted = (times: number[]) => times.sort((one, other) => one - other)
   const earliest = sorted(answers.map(({ delayMs }) => delayMs))
