@@ -13,8 +13,11 @@ export function setup(): () => void {
   // Like /tmp, because the workers of nginx run as another user.
   chmodSync(folder, 0o1777)
   process.env.TMPDIR = folder
-  return () => {
+  const remove = () => {
     process.env.TMPDIR = outer
     rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
   }
+  // After Ctrl+C, Vitest exits without calling the returned function.
+  process.once('exit', remove)
+  return remove
 }
