@@ -30,9 +30,9 @@ import type { Outbox } from './outbox.ts'
 import type { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { AllotmentHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
+import type { Zones } from './replication/zones.ts'
 import { FORWARD_STALE_MS } from './resource-limits.ts'
 import { EMPTY_RING_VIEW } from './ring/placement.ts'
-import type { Zones } from './ring/zones.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import type { RequestRouter } from './routing/request-router.ts'
 
@@ -223,7 +223,7 @@ export class MessageHandler {
     this.#mergeMembers(from, sync.members, nowMs)
     this.#mergeAbsences(from, sync, nowMs)
     this.#membership.recordContact(from, nowMs)
-    if (this.#membership.isLarge && this.#membership.record(from)?.state === 'dead')
+    if (this.#membership.mode.isLarge && this.#membership.record(from)?.state === 'dead')
       this.#membershipSync.onReturn(from, nowMs)
     if (sync.view === this.#membership.placement.view) return
     if (sync.view === EMPTY_RING_VIEW) this.#membershipSync.onNewPeer(from, nowMs)

@@ -30,9 +30,9 @@ import type { AllotmentHandler, AllotmentMessage } from './regions/allotment-mes
 import { Regions } from './regions/regions.ts'
 import type { ReplicaDependencies, ReplicaOptions } from './replica-options.ts'
 import type { ReplicatedState } from './replicated-state.ts'
+import { LostCopies } from './replication/lost-copies.ts'
+import { ReplicaSets } from './replication/replica-sets.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK } from './resource-limits.ts'
-import { LostCopies } from './ring/lost-copies.ts'
-import { ReplicaSets } from './ring/replica-sets.ts'
 import { AwaitedKeys } from './routing/awaited-keys.ts'
 import { Forwarder } from './routing/forwarder.ts'
 import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
@@ -139,10 +139,7 @@ export class Replica {
     this.#handOverReceiver = new HandOverReceiver(moving)
     this.#keyFetch = new KeyFetch(state, outbox)
     this.#displacedKeys = new DisplacedKeys(moving)
-    this.localModeSync = new LocalModeSync(
-      { membership, state, antiEntropy, replicaSets, outbox },
-      nowMs,
-    )
+    this.localModeSync = new LocalModeSync({ membership, state, antiEntropy, outbox }, nowMs)
     this.entries = new EntryReplication({ membership, outbox, isCongested }, options.entriesWaitMs)
 
     // How a check reaches the node that decides it.
@@ -274,7 +271,7 @@ export class Replica {
 
   /** Whether this node has just joined a large cluster, and still handles the transfers of its peers. */
   get isTakingOver(): boolean {
-    return this.membership.isLarge && this.#ownershipTransfer.awaitsTransfers
+    return this.membership.mode.isLarge && this.#ownershipTransfer.awaitsTransfers
   }
 
   /** Whether counts may still be on their way to new replicas, after a change of the ring. */
@@ -341,7 +338,7 @@ export class Replica {
     this.#recordActivity(nowMs)
     this.seedContact.tick()
     this.#completeJoin(nowMs)
-    this.#forwarder.isInLargeCluster = this.membership.isLarge
+    this.#forwarder.isInLargeCluster = this.membership.mode.isLarge
     this.#requestRouter.tick(nowMs)
     for (const id of this.membership.tick(nowMs)) {
       this.#forget(id)
@@ -373,10 +370,10 @@ export class Replica {
     keys: readonly Key[],
     countsOf: (keys: readonly Key[]) => readonly Counts[],
   ): void {
-    const { replicaSets } = this
+    const { membership, replicaSets } = this
     for (const peer of this.membership.linkedPeers()) {
       const held = keys.filter(
-        ({ hashHi }) => !replicaSets.isPartial || replicaSets.replicas(hashHi).includes(peer),
+        ({ hashHi }) => !membership.mode.isPartial || replicaSets.replicas(hashHi).includes(peer),
       )
       for (const counts of countsOf(held)) this.#outbox.send(peer, pushedCounts(counts))
     }
@@ -391,7 +388,7 @@ export class Replica {
   leave(nowMs: number): void {
     this.handOver.start(nowMs)
     // Finds counts that gossip lost and did not repeat, while this node drains.
-    if (!this.replicaSets.isPartial)
+    if (!this.membership.mode.isPartial)
       for (const peer of this.membership.linkedPeers()) this.#antiEntropy.startSync(peer, nowMs)
     this.localModeSync.flush(nowMs)
     this.membership.setOwnState('left', nowMs)
@@ -427,7 +424,7 @@ export class Replica {
     this.keyQueues.wakeOverdue(nowMs)
     if (nowMs >= this.#forwarder.nextHedgeMs) this.#requestRouter.hedge(nowMs)
     // A tick for the urgent counts would wake the process once more.
-    if (this.membership.isLarge && this.#gossipSchedule.isFlushDue(nowMs))
+    if (this.membership.mode.isLarge && this.#gossipSchedule.isFlushDue(nowMs))
       this.#gossiper.tick(nowMs)
     this.#forwarder.flush(this.membership.placement.view, nowMs)
     for (const event of this.membership.takeEvents()) this.#outbox.emit(event)
@@ -533,7 +530,7 @@ export class Replica {
     this.#joinBarrier.compensateStall(stallMs)
     this.#ownershipTransfer.compensateStall(stallMs)
     // Many short delays show that the machine is overloaded, and the peers on it may be as late.
-    if (this.membership.isLarge) this.membership.compensateStall(lateMs, nowMs)
+    if (this.membership.mode.isLarge) this.membership.compensateStall(lateMs, nowMs)
     else if (stallMs >= this.#gossipIntervalMs) this.membership.compensateStall(stallMs, nowMs)
   }
 }

@@ -1,7 +1,7 @@
 import type { Counts, DigestBlock, KeyRef, MergeResult, RequestedBuckets } from '../crdt/counts.ts'
 import type { LevelsBlock } from '../crdt/levels.ts'
 import type { NodeId } from '../crdt/node-id.ts'
-import type { Recipient } from './ring/replica-sets.ts'
+import type { Recipient } from './replication/replica-sets.ts'
 
 /**
  * The interface to the state that the cluster replicates without knowing its meaning. The limiter

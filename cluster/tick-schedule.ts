@@ -137,10 +137,10 @@ export class TickSchedule {
    */
   #nextWhileWaiting(nowMs: number): number {
     const { forwarder, membership } = this.#dependencies
-    const sleepMs = membership.isLarge ? WAITING_TICK_MS : IDLE_TICK_MS
+    const sleepMs = membership.mode.isLarge ? WAITING_TICK_MS : IDLE_TICK_MS
     const { nextDeadlineMs } = forwarder
     if (nextDeadlineMs > nowMs + sleepMs + STALL_MS) return nowMs + sleepMs
-    if (!membership.isLarge) return nowMs + TICK_MS
+    if (!membership.mode.isLarge) return nowMs + TICK_MS
     // In a large cluster, late answers would otherwise cause ticks, which make further answers late.
     return Math.max(nowMs + TICK_MS, Math.min(nextDeadlineMs, nowMs + sleepMs))
   }
@@ -159,10 +159,10 @@ export class TickSchedule {
   }
 
   #sleepMsMax(nowMs: number): number {
-    const { self, isLarge, gossipIntervalMs } = this.#dependencies.membership
+    const { self, mode, gossipIntervalMs } = this.#dependencies.membership
     if (self.state !== 'active') return WAITING_TICK_MS
     if (nowMs - this.#busyMs < REST_AFTER_MS) return IDLE_TICK_MS
-    return isLarge ? largeRestTickMs(gossipIntervalMs) : REST_TICK_MS
+    return mode.isLarge ? largeRestTickMs(gossipIntervalMs) : REST_TICK_MS
   }
 
   /** Whether a component has work in progress, and so needs every tick. */
@@ -171,7 +171,7 @@ export class TickSchedule {
     const { antiEntropy, handOver, handOverReceiver, keyQueues, entries } = this.#dependencies
     const isJoining = membership.self.state === 'joining'
     return (
-      (membership.self.state !== 'active' && !membership.isLarge) ||
+      (membership.self.state !== 'active' && !membership.mode.isLarge) ||
       handOver.isActive ||
       handOverReceiver.isActive ||
       keyQueues.routedCount > 0 ||

@@ -10,6 +10,7 @@ import { type DigestMessage, type RepairMessage, UNSOLICITED_ROUND } from '../me
 import type { Outbox } from '../outbox.ts'
 import type { Random } from '../random.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
+import type { ReplicaSets } from '../replication/replica-sets.ts'
 import {
   ANTI_ENTROPY_INTERVAL_MS,
   COMPARISON_INTERVAL_MS,
@@ -21,7 +22,6 @@ import {
   REPAIR_JOBS_MAX,
   REPAIR_ROWS_PER_TICK,
 } from '../resource-limits.ts'
-import type { ReplicaSets } from '../ring/replica-sets.ts'
 import { sliceSealedAfterMs, unnoticedStallMs } from '../timing.ts'
 import { type DigestComparison, DigestScan } from './digest-scan.ts'
 
@@ -49,7 +49,7 @@ type EntryFilter = (hashHi: number, writer: NodeId) => boolean
 export interface AntiEntropyDependencies {
   readonly membership: Pick<
     Membership,
-    'gossipIntervalMs' | 'isLarge' | 'joiningPeers' | 'placement' | 'ringChangedMs' | 'self'
+    'gossipIntervalMs' | 'mode' | 'joiningPeers' | 'placement' | 'ringChangedMs' | 'self'
   >
   readonly state: ReplicatedState
   readonly replicaSets: ReplicaSets
@@ -211,7 +211,7 @@ export class AntiEntropy {
   }
 
   get #isSparing(): boolean {
-    return this.#membership.isLarge && this.#replicaSets.isPartial
+    return this.#membership.mode.isLarge && this.#membership.mode.isPartial
   }
 
   onLinkDown(peer: NodeId): void {
@@ -228,7 +228,7 @@ export class AntiEntropy {
 
   onDigest(from: NodeId, { round, blocks, isPairwise }: DigestMessage, nowMs: number): void {
     if (this.#isAnswering(from, round)) return
-    if (isPairwise) this.#replicaSets.onPartialPeer(nowMs)
+    if (isPairwise) this.#membership.mode.onPartialPeer(nowMs)
     if (this.#isJoiningThrough(from)) {
       this.#sendLastRepair(from, round, [])
       return
@@ -264,7 +264,7 @@ export class AntiEntropy {
         UNSOLICITED_ROUND,
         repair.requestedBuckets,
         [],
-        this.#replicaSets.isPartial,
+        this.#membership.mode.isPartial,
       )
     }
     return result
@@ -277,7 +277,7 @@ export class AntiEntropy {
     for (const comparison of this.#digestScan.tick(nowMs)) this.#onScanned(comparison, nowMs)
     if (this.#replicaSets.takeRingChanged(nowMs) || this.#mustCompareAll)
       this.#compareAll(replicas())
-    this.#wasPartial ||= this.#replicaSets.isPartial
+    this.#wasPartial ||= this.#membership.mode.isPartial
     if (this.#peersToCompare.length > 0) this.#compareNext(nowMs)
     if (nowMs < this.#nextSyncMs) return
     this.#nextSyncMs = nowMs + ANTI_ENTROPY_INTERVAL_MS
@@ -301,7 +301,7 @@ export class AntiEntropy {
    */
   #compareAll(peers: readonly NodeId[]): void {
     const { self } = this.#membership
-    const isFullAgain = this.#wasPartial && !this.#replicaSets.isPartial
+    const isFullAgain = this.#wasPartial && !this.#membership.mode.isPartial
     this.#wasPartial = false
     this.#mustCompareAll = false
     this.#compareSoon(peers.filter((peer) => isFullAgain || compareNodeIds(self.id, peer) < 0))
@@ -314,15 +314,16 @@ export class AntiEntropy {
   }
 
   #compareNext(nowMs: number): void {
-    const { isLarge, ringChangedMs, gossipIntervalMs } = this.#membership
+    const { mode, ringChangedMs, gossipIntervalMs } = this.#membership
     // While members return after a split, each comparison would have to be repeated.
     const dueMs = Math.max(this.#nextComparisonsMs, ringChangedMs + gossipIntervalMs)
     // After partial replication, all peers would send the same missing keys at once.
     const isFilling =
-      !this.#replicaSets.isPartial && this.#replicaSets.wasPartialSince(nowMs - COPIES_REPAIR_MS)
-    if ((isLarge || isFilling) && nowMs < dueMs) return
+      !this.#membership.mode.isPartial &&
+      this.#membership.mode.wasPartialSince(nowMs - COPIES_REPAIR_MS)
+    if ((mode.isLarge || isFilling) && nowMs < dueMs) return
     this.#nextComparisonsMs = nowMs + COMPARISON_INTERVAL_MS
-    const count = isLarge ? COMPARISONS_PER_INTERVAL : this.#peersToCompare.length
+    const count = mode.isLarge ? COMPARISONS_PER_INTERVAL : this.#peersToCompare.length
     for (const peer of this.#peersToCompare.splice(0, isFilling || this.#isLate(nowMs) ? 1 : count))
       this.startSync(peer, nowMs)
   }
@@ -423,7 +424,7 @@ export class AntiEntropy {
   }
 
   #compareWith(peer: NodeId, untilMs: number, nowMs: number): void {
-    if (this.#replicaSets.isPartial) this.#digestScan.compareWith(peer, untilMs)
+    if (this.#membership.mode.isPartial) this.#digestScan.compareWith(peer, untilMs)
     else this.#sendDigests(peer, this.#state.digest(untilMs, nowMs), false, nowMs)
   }
 

@@ -2,8 +2,8 @@ import type { DigestBlock } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { DIGEST_BUCKETS } from '../../crdt/slice-digest.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
+import type { ReplicaSets } from '../replication/replica-sets.ts'
 import { REPAIR_JOBS_MAX, REPAIR_ROWS_PER_TICK } from '../resource-limits.ts'
-import type { ReplicaSets } from '../ring/replica-sets.ts'
 
 /** A comparison with a peer that this node started, or that the peer requested. */
 export interface DigestComparison {

@@ -17,12 +17,12 @@ export class DisplacedKeys {
   }
 
   tick(nowMs: number): void {
-    const { membership, replicaSets } = this.#dependencies
+    const { membership } = this.#dependencies
     const { ring, gossipIntervalMs } = membership
     if (ring.beforeReturns === undefined || nowMs - ring.changedMs < gossipIntervalMs) return
     if (!membership.otherActiveMembers().every((id) => membership.isLinked(id))) return
     if (ring.changedMs !== this.#changedMs)
-      this.#cursor = replicaSets.isPartial ? { rule: 0, row: 0 } : undefined
+      this.#cursor = membership.mode.isPartial ? { rule: 0, row: 0 } : undefined
     this.#changedMs = ring.changedMs
     if (this.#cursor !== undefined) this.#sendNext(ring.beforeReturns, this.#cursor, nowMs)
     else if (membership.unreachable(nowMs).size === 0) ring.beforeReturns = undefined

@@ -4,8 +4,8 @@ import type { Membership } from '../membership/membership.ts'
 import { type RepairMessage, UNSOLICITED_ROUND } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
+import type { ReplicaSets } from '../replication/replica-sets.ts'
 import { REPAIR_ROWS_PER_TICK } from '../resource-limits.ts'
-import type { ReplicaSets } from '../ring/replica-sets.ts'
 
 // A push sends counts of any actors to a peer that is known to lack them, without comparing digests first.
 

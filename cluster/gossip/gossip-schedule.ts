@@ -1,8 +1,8 @@
 import type { Counts } from '../../crdt/counts.ts'
 import type { Random } from '../random.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
+import type { Recipient } from '../replication/replica-sets.ts'
 import { DELTA_KEYS_PER_TICK, EARLY_FLUSH_MS, GOSSIP_JITTER } from '../resource-limits.ts'
-import type { Recipient } from '../ring/replica-sets.ts'
 
 type RecipientsOf = (hashHi: number) => readonly Recipient[]
 type CountsByRecipient = ReadonlyMap<Recipient, readonly Counts[]>

@@ -2,8 +2,8 @@ import { type Counts, NO_COUNTS } from '../../crdt/counts.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { GossipMessage, MemberRecord } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
+import type { ReplicaSets } from '../replication/replica-sets.ts'
 import { FRAME_RUMOURS_MAX } from '../resource-limits.ts'
-import type { ReplicaSets } from '../ring/replica-sets.ts'
 import type { GossipSchedule } from './gossip-schedule.ts'
 import type { Heartbeats } from './heartbeats.ts'
 
@@ -47,7 +47,7 @@ export class Gossiper {
   #sendCounts(isTick: boolean, nowMs: number): boolean {
     const isDue = isTick || this.#schedule.isRoundInProgress
     if (!isDue && !this.#schedule.isFlushDue(nowMs)) return false
-    if (this.#replicaSets.isPartial) {
+    if (this.#membership.mode.isPartial) {
       this.#sendCountsToReplicas(isDue, nowMs)
       return false
     }

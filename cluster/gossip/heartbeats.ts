@@ -81,7 +81,7 @@ export class Heartbeats {
   /** Call once per gossip interval, after `checkContacts`. */
   send(nowMs: number): void {
     this.#weightTables.tick(nowMs)
-    if (this.#membership.isLarge) {
+    if (this.#membership.mode.isLarge) {
       this.#sendToSome(nowMs)
       return
     }
@@ -114,13 +114,13 @@ export class Heartbeats {
   /** Sends one message to all these peers, so that it is encoded only once. */
   #sendTo(needsSignOfLife: boolean, peers: readonly NodeId[], nowMs: number): void {
     if (peers.length === 0) return
-    const { isLarge, failureDetector } = this.#membership
+    const { mode, failureDetector } = this.#membership
     const heartbeat: HeartbeatMessage = {
       type: 'heartbeat',
       ...this.current(nowMs),
       needsSignOfLife,
       gossipSequence: this.#gossipSequence,
-      ...(isLarge && { contacts: failureDetector.listContacts(nowMs) }),
+      ...(mode.isLarge && { contacts: failureDetector.listContacts(nowMs) }),
     }
     for (const peer of peers) this.#outbox.send(peer, heartbeat)
   }
@@ -189,7 +189,7 @@ export class Heartbeats {
    * unheard since the last call. Call at every tick.
    */
   checkContacts(isTick: boolean, nowMs: number): boolean {
-    if (this.#membership.isLarge !== this.#wasLarge) this.#onSizeChanged(nowMs)
+    if (this.#membership.mode.isLarge !== this.#wasLarge) this.#onSizeChanged(nowMs)
     if (this.#wasLarge || (!isTick && nowMs < this.nextCheckMs)) return false
     const wasUnheard = this.#isUnheard
     const silent = this.#findNewlySilent(nowMs)
@@ -200,7 +200,7 @@ export class Heartbeats {
 
   /** In a large cluster, a link without heartbeats is no fault. */
   #onSizeChanged(nowMs: number): void {
-    this.#wasLarge = this.#membership.isLarge
+    this.#wasLarge = this.#membership.mode.isLarge
     this.#isUnheard = false
     this.nextCheckMs = this.#wasLarge ? Number.POSITIVE_INFINITY : nowMs
     for (const contact of this.#contacts.values())

@@ -27,8 +27,8 @@ export class DrainCopies {
   }
 
   tick(nowMs: number): void {
-    const { replicaSets, isCongested = () => false } = this.#dependencies
-    if (!this.#peerMetadata.own?.isDraining || !replicaSets.wasPartialSince(0)) return
+    const { membership, isCongested = () => false } = this.#dependencies
+    if (!this.#peerMetadata.own?.isDraining || !membership.mode.wasPartialSince(0)) return
     if (this.#cursor === undefined) this.#beginPassIfNeeded()
     const ring = this.#futureRing
     if (this.#cursor === undefined || ring === undefined || ring.members.some(isCongested)) return

@@ -53,11 +53,11 @@ export class HandOverReceiver {
 
   /** If a leaver ends too early, its keys get their new copies as after a crash: from the other replicas. */
   onLinkDown(peer: NodeId): void {
-    const { replicaSets, antiEntropy, outbox } = this.#dependencies
+    const { membership, antiEntropy, outbox } = this.#dependencies
     const wasComplete = this.#completePeers.delete(peer)
     this.#unconfirmedParts.delete(peer)
     this.#droppedPeers.delete(peer)
-    if (wasComplete || !this.#hasLeft(peer) || !replicaSets.isPartial) return
+    if (wasComplete || !this.#hasLeft(peer) || !membership.mode.isPartial) return
     antiEntropy.compareWithAllSoon()
     if (this.#isStaying) outbox.emit({ type: 'hand_over_aborted', peer })
   }

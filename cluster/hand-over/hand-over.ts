@@ -64,11 +64,12 @@ export class HandOver {
   }
 
   start(nowMs: number): void {
-    const { replicaSets, membership, state } = this.#dependencies
+    const { membership, state } = this.#dependencies
     this.#startMs = nowMs
     this.#comparesUntilMs = nowMs + HAND_OVER_COMPARISON_MS
     this.#coveredWrites = state.ownWrites
-    if (replicaSets.wasPartialSince(0) || membership.joiningPeers().length > 0) this.#sendAll(nowMs)
+    if (membership.mode.wasPartialSince(0) || membership.joiningPeers().length > 0)
+      this.#sendAll(nowMs)
   }
 
   /**
@@ -76,8 +77,8 @@ export class HandOver {
    * keys that it replicates now that this node has left.
    */
   takeFinalDelta(nowMs: number): (peer: NodeId) => readonly Counts[] {
-    const { replicaSets } = this.#dependencies
-    if (replicaSets.isPartial) {
+    const { membership, replicaSets } = this.#dependencies
+    if (membership.mode.isPartial) {
       const recipients = (hashHi: number) => replicaSets.replicas(hashHi)
       const delta = this.#gossipSchedule.takeFinalDeltaByRecipient(recipients, nowMs)
       return (peer) => delta.get(peer) ?? []
@@ -110,10 +111,11 @@ export class HandOver {
   /** Whether the node may end: its counts are confirmed, or it has no link on which they could be. */
   get isComplete(): boolean {
     if (this.#startMs === undefined || this.#wasConfirmed) return true
-    const { membership, replicaSets } = this.#dependencies
+    const { membership } = this.#dependencies
     // A dead peer with an open link may only be stalled, and may lack keys of this node.
     const isDead = (id: NodeId) => membership.shownState(id) === 'dead'
-    const mayGetPeerBack = replicaSets.wasPartialSince(0) && membership.linkedPeers().some(isDead)
+    const mayGetPeerBack =
+      membership.mode.wasPartialSince(0) && membership.linkedPeers().some(isDead)
     return stayingPeers(membership).length === 0 && !mayGetPeerBack
   }
 

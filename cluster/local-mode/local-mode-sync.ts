@@ -14,7 +14,6 @@ import {
   LOCAL_SYNC_INTERVAL_MS,
   LOCAL_SYNC_VALID_MS,
 } from '../resource-limits.ts'
-import type { ReplicaSets } from '../ring/replica-sets.ts'
 
 /** How this node may decide checks of local mode rules. */
 export type LocalModePeers =
@@ -47,7 +46,6 @@ export interface LocalModeSyncDependencies {
   readonly membership: Membership
   readonly state: ReplicatedState
   readonly antiEntropy: AntiEntropy
-  readonly replicaSets: ReplicaSets
   readonly outbox: Outbox
 }
 
@@ -114,15 +112,15 @@ export class LocalModeSync {
    * partial.
    */
   status(nowMs: number): LocalModePeers | undefined {
-    const { membership, replicaSets } = this.#dependencies
-    if (membership.self.state !== 'active' || replicaSets.isPartial) return undefined
+    const { membership } = this.#dependencies
+    if (membership.self.state !== 'active' || membership.mode.isPartial) return undefined
     const members = membership.possiblyAlive().size
     if (members === 1) return { type: 'synced', members }
     if (this.#isBounded) {
       return { type: nowMs < this.#syncedUntilMs ? 'synced' : 'pending', members }
     }
     // Copying all keys to all nodes can take long, so owners go on deciding meanwhile.
-    if (!this.#wasSynced && !this.#isReady && replicaSets.wasPartialSince(0)) return undefined
+    if (!this.#wasSynced && !this.#isReady && membership.mode.wasPartialSince(0)) return undefined
     if (!this.#wasSynced) return { type: 'pending', members }
     return {
       type: nowMs >= this.#lastBoundedMs + LOCAL_SYNC_VALID_MS ? 'isolated' : 'pending',
@@ -132,8 +130,8 @@ export class LocalModeSync {
 
   /** Number of members that decide the same keys. */
   get deciderCount(): number {
-    const { membership, replicaSets } = this.#dependencies
-    return replicaSets.isPartial ? 1 : membership.possiblyAlive().size
+    const { membership } = this.#dependencies
+    return membership.mode.isPartial ? 1 : membership.possiblyAlive().size
   }
 
   onLinkUp(peer: NodeId): void {
@@ -222,12 +220,15 @@ export class LocalModeSync {
   }
 
   tick(nowMs: number): void {
-    const { state, replicaSets } = this.#dependencies
+    const { membership, state } = this.#dependencies
     // Without local mode rules, a node sends no sync messages. So with its first such rule, it has as
     // long to become synced as after a start.
     if (!this.#hadRules) this.#graceEndMs = nowMs + LOCAL_SYNC_VALID_MS
     this.#hadRules = state.localMode.hasRules
-    if (!state.localMode.hasRules || this.#checkPartialReplication(replicaSets.isPartial, nowMs))
+    if (
+      !state.localMode.hasRules ||
+      this.#checkPartialReplication(membership.mode.isPartial, nowMs)
+    )
       return
     this.#resyncPeers(nowMs)
     this.#updateAcknowledgements()
@@ -244,8 +245,8 @@ export class LocalModeSync {
 
   /** Sends all unsent counts to the peers, because one of them is about to decide. */
   flush(nowMs: number): void {
-    const { state, replicaSets } = this.#dependencies
-    if (state.localMode.hasRules && !replicaSets.isPartial) this.#syncCounts(nowMs)
+    const { membership, state } = this.#dependencies
+    if (state.localMode.hasRules && !membership.mode.isPartial) this.#syncCounts(nowMs)
   }
 
   /**

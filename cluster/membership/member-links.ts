@@ -23,9 +23,9 @@ export function maintainLinks(
 
 /** A joiner dials the members at its own pace. If all members of a large cluster dialled it, it would stall. */
 function keepLink(transport: Transport, membership: Membership, id: NodeId): void {
-  const { self, isLarge } = membership
+  const { self, mode } = membership
   const record = membership.record(id)
   if (record === undefined || id === self.id || membership.shownState(id) === 'left') return
-  const dialsItself = isLarge && record.state === 'joining' && self.state !== 'joining'
+  const dialsItself = mode.isLarge && record.state === 'joining' && self.state !== 'joining'
   if (!dialsItself || membership.isLinked(id)) transport.addPeer(id, record.addresses)
 }

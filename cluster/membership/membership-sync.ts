@@ -41,7 +41,7 @@ export class MembershipSync {
   /** A new link: the peer has received nothing on it yet. */
   onLinkUp(peer: NodeId, nowMs: number): void {
     this.forget(peer)
-    if (this.#membership.isLarge) this.#send(peer, this.#joiners(), nowMs)
+    if (this.#membership.mode.isLarge) this.#send(peer, this.#joiners(), nowMs)
     else this.#sendAllMembers(peer, nowMs)
   }
 
@@ -88,10 +88,11 @@ export class MembershipSync {
 
   /** The peer acts on another view. */
   onViewMismatch(peer: NodeId, nowMs: number): void {
-    const { isLarge, ringChangedMs } = this.#membership
-    if (isLarge && nowMs >= this.#budget.untilMs)
+    const { mode, ringChangedMs } = this.#membership
+    if (mode.isLarge && nowMs >= this.#budget.untilMs)
       this.#budget = { untilMs: nowMs + this.#intervalMs, syncs: MEMBERSHIP_SYNCS_PER_INTERVAL }
-    if (isLarge && (this.#budget.syncs <= 0 || nowMs - ringChangedMs < this.#intervalMs)) return
+    if (mode.isLarge && (this.#budget.syncs <= 0 || nowMs - ringChangedMs < this.#intervalMs))
+      return
     if (this.#sendAllMembers(peer, nowMs)) this.#budget.syncs -= 1
   }
 
@@ -100,13 +101,14 @@ export class MembershipSync {
     const membership = this.#membership
     const record = membership.record(peer)
     if (record === undefined || !membership.isLinked(peer)) return
-    if (!membership.isLarge) this.#sendAllMembers(peer, nowMs)
+    if (!membership.mode.isLarge) this.#sendAllMembers(peer, nowMs)
     else if (this.#takeTurn(this.#lastNoticeMs, peer, nowMs)) this.#send(peer, [record], nowMs)
   }
 
   /** The peer considers this node suspect or dead. A large cluster does not broadcast the refutation. */
   onAccused(peer: NodeId, nowMs: number): void {
-    if (this.#membership.isLarge && this.#membership.isLinked(peer)) this.#send(peer, [], nowMs)
+    if (this.#membership.mode.isLarge && this.#membership.isLinked(peer))
+      this.#send(peer, [], nowMs)
   }
 
   /** The peer's ring is empty, and this node may be the only one that it knows. */

@@ -105,10 +105,6 @@ export class Membership {
     return this.#self
   }
 
-  get isLarge(): boolean {
-    return this.mode.isLarge
-  }
-
   get placement(): Placement {
     return this.ring.placement
   }

@@ -2,8 +2,8 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isMajority, VOTE_PRECISION } from '../membership/votes.ts'
 import { isGone } from '../message.ts'
+import { Zones } from '../replication/zones.ts'
 import { ZONE_HOLD_MS } from '../resource-limits.ts'
-import { Zones } from '../ring/zones.ts'
 import type { PartitionShare, PartitionWeights, ReachableMembers } from './partition-policy.ts'
 import type { PartitionWeightTables } from './weight-tables.ts'
 
@@ -102,7 +102,7 @@ export class Reachability {
     const membership = this.#membership
     const unreachable = membership.unreachable(nowMs)
     if (unreachable.size === 0) return counts
-    const isZone = membership.isLarge && this.#zones.areInOne(unreachable.keys())
+    const isZone = membership.mode.isLarge && this.#zones.areInOne(unreachable.keys())
     const votes = this.#votesOf(counts)
     const arePresumedEnded =
       counts.members - counts.reached === unreachable.size &&

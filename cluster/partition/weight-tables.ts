@@ -119,7 +119,7 @@ export class PartitionWeightTables {
     const isFirst = first === this.#membership.self.id
     if (isFirst) this.#propose(others, nowMs)
     for (const peer of this.#membership.linkedPeers()) {
-      if (this.#membership.isLarge && this.#unreported.has(peer)) continue
+      if (this.#membership.mode.isLarge && this.#unreported.has(peer)) continue
       const lacking = this.#tables.filter((table) => !this.#hasTable(peer, table))
       // Each node makes sure that its peers have its earliest table. The first member distributes
       // all others, so it also gets all tables.

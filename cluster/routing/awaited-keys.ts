@@ -2,8 +2,8 @@ import type { KeyRef } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { KeyFetch } from '../hand-over/key-fetch.ts'
 import type { Membership } from '../membership/membership.ts'
+import type { ReplicaSets } from '../replication/replica-sets.ts'
 import type { Placement } from '../ring/placement.ts'
-import type { ReplicaSets } from '../ring/replica-sets.ts'
 
 interface AwaitedKeysDependencies {
   readonly membership: Membership
@@ -73,7 +73,7 @@ export class AwaitedKeys {
     this.#peers = peers
     const leaving = peers.filter((id) => membership.record(id)?.state === 'left')
     const mayLack =
-      replicaSets.wasPartialSince(0) && leaving.length >= replicaSets.replicationFactor
+      membership.mode.wasPartialSince(0) && leaving.length >= replicaSets.replicationFactor
     this.#former = mayLack ? placement.withMembers([...placement.members, ...leaving]) : undefined
     if (!mayLack) this.#fetched.clear()
     return this.#former

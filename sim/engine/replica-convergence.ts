@@ -19,7 +19,7 @@ export function hasConverged(world: Simulation): boolean {
   const nowMs = Math.floor(Math.max(world.nowMs, ...hosts.map(([, host]) => host.nowMs)))
   const nodes = new Map(hosts.map(([id, { node }]) => [id, node]))
   const all = [...nodes.values()]
-  if (all.some(({ replica }) => replica.replicaSets.isPartial))
+  if (all.some(({ replica }) => replica.membership.mode.isPartial))
     return areHolderCountsEqual(nodes, nowMs)
   const [first, ...others] = all.map(({ limiter }) =>
     limiter.digest(Number.MAX_SAFE_INTEGER, nowMs),

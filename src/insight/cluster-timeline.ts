@@ -62,7 +62,9 @@ const TIMELINE = defineQuery({
 })
 
 export interface ClusterTimelineDependencies {
-  readonly membership: Pick<Membership, 'self' | 'isLarge' | 'otherActiveMembers'>
+  readonly membership: Pick<Membership, 'self' | 'otherActiveMembers'> & {
+    readonly mode: Pick<Membership['mode'], 'isLarge'>
+  }
   readonly timeline: Timeline
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   /** The changes of limits, which all nodes know. */
@@ -108,7 +110,7 @@ export class ClusterTimeline {
   /** This node and those with the next ids, so that events go round. Undefined: all nodes. */
   #sources(): readonly NodeId[] | undefined {
     const { membership } = this.#dependencies
-    if (!membership.isLarge) return undefined
+    if (!membership.mode.isLarge) return undefined
     const { id: self } = membership.self
     const others = membership.otherActiveMembers()
     return [self, ...[...others.filter((id) => id > self), ...others].slice(0, SOURCES)]

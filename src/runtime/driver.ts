@@ -119,7 +119,9 @@ export class Driver implements LimiterBackend {
       needsBroadcasts: () => this.core.replica.replicaSets.needsBroadcasts,
       isSilent: (peer) => {
         const { membership } = this.core.replica
-        return membership.isLarge ? membership.hasMissedHeartbeat(peer, this.timeMs()) : undefined
+        return membership.mode.isLarge
+          ? membership.hasMissedHeartbeat(peer, this.timeMs())
+          : undefined
       },
     })
     this.#tickTimer.start(this.timeMs())

@@ -164,7 +164,7 @@ export const DECIDING: readonly Defect[] = [
     breaks: 'admissions by a fallback are sent only to the replicas of the key',
     edits: [
       {
-        file: 'cluster/ring/replica-sets.ts',
+        file: 'cluster/replication/replica-sets.ts',
         find: 'if (replicas.includes(membership.self.id)) return replicas',
         replace: 'if (replicas.length > 0) return replicas',
       },
@@ -176,7 +176,7 @@ export const DECIDING: readonly Defect[] = [
     breaks: 'a former replica reuses its old bucket when it decides the key again',
     edits: [
       {
-        file: 'cluster/ring/replica-sets.ts',
+        file: 'cluster/replication/replica-sets.ts',
         find: 'return this.#membership.mode.isPartial && this.#membership.unreachable(nowMs).size === 0',
         replace: 'return nowMs < 0',
       },

@@ -33,7 +33,7 @@ export const FLEETS: readonly Defect[] = [
   defect(
     'copies-ignore-zones',
     'all copies of a key may be in one zone',
-    'cluster/ring/zones.ts',
+    'cluster/replication/zones.ts',
     'if (!this.#hasSeveral) return replicas',
     'return replicas',
   ),

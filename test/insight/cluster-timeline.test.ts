@@ -29,7 +29,7 @@ function start(
   const queries = network.join(self)
   const membership = {
     self: memberRecord(self),
-    isLarge: large.length > 0,
+    mode: { isLarge: large.length > 0 },
     otherActiveMembers: () => large.filter((id) => id !== self) as NodeId[],
   }
   const others = { membership, timeline, queries, changes: () => changes, nowMs: () => nowMs }

@@ -40,7 +40,7 @@ export const gossipRedundancy: Oracle = {
         if (message.type !== 'gossip') return
         const { nowMs, byzantineBehaviour, inputMs, node } = world.host(from)
         // Where every node holds every key, direct gossip is sent in addition to broadcasts.
-        if (type !== 'broadcast' && !node.replica.replicaSets.isPartial) return
+        if (type !== 'broadcast' && !node.replica.membership.mode.isPartial) return
         const process = `${from} ${world.startCount(from)}`
         // Frames of one instant belong to one gossip.
         const previous = (gossipTimes.get(process) ?? []).filter((atMs) => atMs < nowMs).slice(-2)

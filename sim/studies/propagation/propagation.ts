@@ -120,8 +120,8 @@ export function measurePropagation(options: PropagationOptions): Propagation {
 }
 
 function holdersOf(world: Simulation, judge: NodeId, hashHi: number): readonly NodeId[] {
-  const { replicaSets } = world.host(judge).node.replica
-  return replicaSets.isPartial ? replicaSets.replicas(hashHi) : world.liveNodes
+  const { membership, replicaSets } = world.host(judge).node.replica
+  return membership.mode.isPartial ? replicaSets.replicas(hashHi) : world.liveNodes
 }
 
 function admitTracked(world: Simulation, key: string): TrackedAdmission {

@@ -42,10 +42,10 @@ export function measureReplicationTraffic({
   const idleBytesPerS = measureBytesPerS(world)
   useOwnedKeys(world, rule, keysPerNode)
   const busyBytesPerS = measureBytesPerS(world)
-  const { replicaSets } = world.host(world.nodeIds[0] as NodeId).node.replica
+  const { membership, replicaSets } = world.host(world.nodeIds[0] as NodeId).node.replica
   return {
     nodes,
-    replicas: replicaSets.isPartial ? replicaSets.replicationFactor : nodes,
+    replicas: membership.mode.isPartial ? replicaSets.replicationFactor : nodes,
     idleBytesPerS,
     countBytesPerS: busyBytesPerS - idleBytesPerS,
   }

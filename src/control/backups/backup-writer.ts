@@ -101,7 +101,7 @@ export class BackupWriter {
     const mayHaveOnlyCopies =
       ids.length >= replicaSets.replicationFactor &&
       !replicaSets.zones.areInOne(ids) &&
-      replicaSets.wasPartialSince(Math.min(...unreachable.values()))
+      membership.mode.wasPartialSince(Math.min(...unreachable.values()))
     if (!mayHaveOnlyCopies) return
     throw new ClusterNotReadyError(
       `${listNames(ids.map((id) => survey.nameOf(id)))} cannot be reached, and may have the only copies of some keys: wait for them, or run "weir cluster forget" if they have ended`,

@@ -115,7 +115,7 @@ export class MemberSurvey {
 
   #ownState(hasAllLimits: boolean): MemberState {
     const { core, book } = this.#runtime.driver
-    const { membership, replicaSets, regions } = core.replica
+    const { membership, regions } = core.replica
     const hasLeft = (id: NodeId) => membership.record(id)?.state === 'left'
     const isHealing =
       membership.ring.beforeReturns !== undefined &&
@@ -134,7 +134,7 @@ export class MemberSurvey {
       hasJoiners: membership.joiningPeers().length > 0,
       hasAllLimits,
       needsAllKeys:
-        !replicaSets.isPartial || core.limiter.localMode.hasRules || regions.own !== undefined,
+        !membership.mode.isPartial || core.limiter.localMode.hasRules || regions.own !== undefined,
       firstStartMs: firstOf(scopes.filter(({ isRestored }) => !isRestored)),
       sinceMs: firstOf(scopes),
     }

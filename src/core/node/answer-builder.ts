@@ -90,7 +90,8 @@ export class AnswerBuilder {
     // replica. The owner only gets checks from nodes that may not decide by themselves yet.
     const isLocalMode =
       state.isLocalMode && state.quota(this.#replica.localModeSync.deciderCount) > 0
-    const isAnyReplica = isLocalMode && decider === 'owner' && !this.#replica.replicaSets.isPartial
+    const isAnyReplica =
+      isLocalMode && decider === 'owner' && !this.#replica.membership.mode.isPartial
     const decidedBy = isAnyReplica ? 'replica' : decider
     const isFallback = decidedBy === 'replica' || decidedBy === 'local'
     const share =

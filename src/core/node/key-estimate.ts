@@ -19,7 +19,7 @@ export function estimateKey(
     : deciderOf(replica, state, hash, nowMs)
   const hasCounts =
     decider === 'self' ||
-    !replicaSets.isPartial ||
+    !membership.mode.isPartial ||
     replicaSets.replicas(hash.hi).includes(membership.self.id)
   if (!hasCounts) return { hash, remaining: undefined, decider }
   const used = state.exactUseOf(hash, nowMs)

@@ -259,8 +259,8 @@ export class CarriedUse {
   }
 
   get #hasAllKeys(): boolean {
-    const { membership, replicaSets } = this.#host.core.replica
-    return membership.self.state !== 'joining' && !replicaSets.isPartial
+    const { membership } = this.#host.core.replica
+    return membership.self.state !== 'joining' && !membership.mode.isPartial
   }
 
   /** The time after which gossip has brought all counts. */

@@ -103,7 +103,7 @@ export class KeyOwners {
     const { placement } = counter.isPerRegion ? regions : membership
     const answers = (id: NodeId) =>
       membership.isLinked(id) && !membership.hasMissedHeartbeat(id, this.#host.timeMs())
-    const isPartial = replicaSets.isPartial && !counter.isPerRegion
+    const isPartial = membership.mode.isPartial && !counter.isPerRegion
     const owner = placement
       .preferenceList(hash.hi, isPartial ? replicaSets.replicationFactor : placement.members.length)
       .find((id) => id === membership.self.id || answers(id))

@@ -108,7 +108,7 @@ function memberReport(
   }
   const metadata = peerMetadata.get(id)
   // In a large cluster, a peer sends its ring only now and then.
-  const isOutdated = membership.isLarge && (metadata?.viewMs ?? 0) < membership.ringChangedMs
+  const isOutdated = membership.mode.isLarge && (metadata?.viewMs ?? 0) < membership.ringChangedMs
   return {
     ...member,
     view: isOutdated ? null : (metadata?.view ?? null),

@@ -5,12 +5,12 @@ import { Membership } from '../../../cluster/membership/membership.ts'
 import type { Message } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { seededRandom } from '../../../cluster/random.ts'
+import { ReplicaSets } from '../../../cluster/replication/replica-sets.ts'
 import {
   ANTI_ENTROPY_INTERVAL_MS,
   FRAME_DIGESTS_MAX,
   REPAIR_JOBS_MAX,
 } from '../../../cluster/resource-limits.ts'
-import { ReplicaSets } from '../../../cluster/ring/replica-sets.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'

@@ -402,6 +402,6 @@ test('a joiner keeps the votes as they are when it links to a member that a peer
     table.mergeAbsence(record, absence, NOW_MS)
   }
   table.onLinkUp(n2, NOW_MS)
-  expect(table.isLarge).toBe(true)
+  expect(table.mode.isLarge).toBe(true)
   expect(table.absence('n3' as NodeId, NOW_MS)?.vote.part).toBeCloseTo(1 / 12, 6)
 })

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import { ZONE_SEARCH_NODES } from '../resource-limits.ts'
-import type { Placement } from './placement.ts'
+import type { Placement } from '../ring/placement.ts'
 
 /** The zones that nodes have named. The nodes of one zone may be lost together. */
 export class Zones {

@@ -34,7 +34,7 @@ export class LostCopies {
       loss.incarnation === this.#membership.record(event.id)?.incarnation
     if (isSame && event.state !== 'dead') this.forget(event.id)
     const wasReplica = event.state === 'dead' && this.#membership.hasJoined(event.id)
-    if (wasReplica && this.#replicaSets.wasPartialSince(nowMs - COPIES_REPAIR_MS))
+    if (wasReplica && this.#membership.mode.wasPartialSince(nowMs - COPIES_REPAIR_MS))
       this.#add(event.id, nowMs)
   }
 

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
-import { Placement } from './placement.ts'
+import { Placement } from '../ring/placement.ts'
 import { Zones } from './zones.ts'
 
 /** A peer on its stream, or all members by a broadcast. */
@@ -41,18 +41,6 @@ export class ReplicaSets {
     this.#membership = membership
     this.#stableAfterMs = stableAfterMs
     this.#suspectsSplit = suspectsSplit
-  }
-
-  get isPartial(): boolean {
-    return this.#membership.mode.isPartial
-  }
-
-  wasPartialSince(sinceMs: number): boolean {
-    return this.#membership.mode.wasPartialSince(sinceMs)
-  }
-
-  onPartialPeer(nowMs: number): void {
-    this.#membership.mode.onPartialPeer(nowMs)
   }
 
   /** See `ClusterMode.needsBroadcasts`. */

@@ -2,8 +2,8 @@ import { describe, expect, it, test } from 'vitest'
 import { ClusterMode, type CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import { Membership } from '../../../cluster/membership/membership.ts'
 import type { MemberState } from '../../../cluster/message.ts'
+import { ReplicaSets } from '../../../cluster/replication/replica-sets.ts'
 import { Placement } from '../../../cluster/ring/placement.ts'
-import { ReplicaSets } from '../../../cluster/ring/replica-sets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/core/nodes.ts'
 
@@ -94,7 +94,7 @@ describe('partial replication', () => {
 describe('the replicas of a key', () => {
   it('are its owner and the next two nodes on the ring', () => {
     const { replicaSets, membership } = nodeOf(20)
-    expect(replicaSets.isPartial).toBe(true)
+    expect(membership.mode.isPartial).toBe(true)
     for (const hash of hashes) {
       expect(replicaSets.replicas(hash)).toEqual(membership.placement.preferenceList(hash, 3))
     }
