@@ -167,9 +167,13 @@ export class Verdict {
 
   /** How long a check may be refused although its slow limits have room. */
   #waitMsMax(account: Account): number {
-    const { rule, counters } = account
+    const { rule, counters, limits } = account
+    const { cost, side } = this.#request
     const { regions, decided_by } = rule.properties
-    const mayLackShare = (regions ?? decided_by) !== undefined && this.#request.cost > 0
+    // Regions return the tokens of slow limits while the check waits.
+    const isPaced = limits.some(({ rate }) => rate === PACE.rate)
+    const mayLackAllotment = regions !== undefined && (isPaced || side !== undefined)
+    const mayLackShare = (mayLackAllotment || decided_by !== undefined) && cost > 0
     return Math.max(
       mayLackShare ? PATIENCE_MS / 2 : 0,
       blockMsOf(account, this.#nowMs).max,
