@@ -29,14 +29,17 @@ test.for([
   const others = cluster.nodes.filter((node) => node !== owner)
   const clients = others.map(({ url }) => openClient(url, { onFailure: 'closed' }))
 
+  // On a slow machine, a node rejects some checks as overload.
+  const decide = (at: number) =>
+    within(PATIENCE_MS, async () => {
+      const answer = await (clients[at % clients.length] ?? client).check(CHECK)
+      return answer.failure === undefined && answer
+    })
+
   let answered = 0
   const firstMs = performance.now()
   const starts = Array.from({ length: REQUESTS }, async (_, at) => {
-    // On a slow machine, a node rejects some checks as overload.
-    const answer = await within(PATIENCE_MS, async () => {
-      const tried = await (clients[at % clients.length] ?? client).check(CHECK)
-      return tried.failure === undefined && tried
-    })
+    const answer = await decide(at)
     if (++answered === killAfter) owner.process.kill('SIGKILL')
     const delayMs = 'delayMs' in answer ? (answer.delayMs ?? 0) : 0
     return {
@@ -55,4 +58,8 @@ test.for([
     expect(earliest[at], `start ${at}`).toBeLessThanOrEqual(at * SLOT_MS + SLACK_MS)
     expect(latest[at], `start ${at}`).toBeGreaterThanOrEqual(at * SLOT_MS - SLACK_MS)
   }
+  // The former owner may have decided all of them. This check reaches the new one.
+  const next = await decide(0)
+  const nextStartMs = performance.now() - firstMs + ('delayMs' in next ? (next.delayMs ?? 0) : 0)
+  expect(nextStartMs).toBeGreaterThanOrEqual(REQUESTS * SLOT_MS - SLACK_MS)
 })
