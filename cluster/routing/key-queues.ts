@@ -11,7 +11,7 @@ export type WaitReason =
   | 'key fetch'
   /** The use of its key in former counters. */
   | 'carried use'
-  /** The reply to a step that it has forwarded, such as the claim of a settlement. */
+  /** The reply to a step that it has forwarded, such as a refund in a former counter. */
   | 'reply'
 
 /**

@@ -19,7 +19,7 @@ export interface RunningNode {
   /**
    * Decides a check. The answer is immediate if this node owns the key, has a lease or has cached a
    * refusal. Otherwise it is a promise, which resolves at the latest after the forward timeouts.
-   * It is also a promise while the check waits behind a settlement or an adjustment of its key.
+   * It is also a promise while an earlier adjustment of its key waits for another node.
    * Never throws or rejects.
    */
   check(request: RuleCheck): RuleAnswer | Rejection | Promise<RuleAnswer>

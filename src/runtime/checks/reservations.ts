@@ -8,7 +8,7 @@ import type { Answer, Rejection } from '../../core/limiter/check.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
 import { limitsName, ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
 import { ruleNameOf } from '../../rules/book/counter-name.ts'
-import { type CounterResult, run } from '../../rules/evaluation/backend.ts'
+import type { CounterResult } from '../../rules/evaluation/backend.ts'
 import type { CheckObserver } from '../../rules/evaluation/check-observer.ts'
 import { combineRules, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
 import { correctedCounters } from '../../rules/evaluation/corrected-counters.ts'
@@ -17,7 +17,6 @@ import type { CheckStep, RuleAnswer, RuleCheckResult } from '../../rules/evaluat
 import type { CountedCheck } from '../../rules/evaluation/steps.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import type { Driver } from '../driver.ts'
-import { Turn } from '../ordering/turn.ts'
 import type { KeyResets } from './key-resets.ts'
 import { type Correction, RegionAdjustments } from './region-adjustments.ts'
 import type {
@@ -74,8 +73,7 @@ interface Change {
   readonly isReturnedInRegion: boolean
   /** The tokens to take besides the reserved ones. */
   readonly excess: number
-  /** When the tokens were reserved. */
-  readonly askedMs: number
+  readonly ageMs: number
 }
 
 /** Turns the verdict of a check into a reservation. `forMs`: see `RunningNode.reserve`. */
@@ -163,34 +161,6 @@ export class Reservations {
     const mistake = findCostMistake(used, all, reservation.uncounted ?? [])
     if (mistake !== undefined) return { type: 'rejected', code: 'invalid_cost', detail: mistake }
 
-    const turns = all.map((tokens) => this.#takeTurn(tokens, this.#usedOf(tokens, used)))
-    try {
-      return await this.#claimAndCorrect(reservation, used, turns, evaluator)
-    } finally {
-      for (const turn of turns) turn?.end()
-    }
-  }
-
-  /** Makes later requests of the key wait for its correction. Undefined if they need not. */
-  #takeTurn(tokens: ReservedTokens, used: number): Turn | undefined {
-    const { rule, key, cost, source } = tokens
-    const { limiter, replica } = this.#driver.core
-    const isChanged = used > cost || this.#returnedOf(tokens, used) > 0
-    if (source === undefined || !isChanged) return undefined
-    // A rule has `regions` so that its checks do not wait for another region.
-    const owner = limiter.rule(rule)?.rule.regions && replica.membership.placement.owner(key.hi)
-    if (owner !== undefined && replica.regions.isRemote(owner)) return undefined
-    return new Turn(this.#driver, { rule, key: source.key })
-  }
-
-  async #claimAndCorrect(
-    reservation: Reservation,
-    used: UsedTokens,
-    turns: readonly (Turn | undefined)[],
-    evaluator: () => RuleEvaluator,
-  ): Promise<Settled<RuleAnswer> | Unsettled | Rejection> {
-    const { askedMs, more = [] } = reservation
-    const all = [reservation, ...more]
     const settlement = { rule: SETTLEMENT_RULE.name, key: settlementKey(reservation), cost: 1 }
     const resets = Promise.all(all.map((tokens) => this.#findResets(tokens)))
     const claim = await this.#driver.execute('check', settlement)
@@ -200,7 +170,7 @@ export class Reservations {
     const wereReset = await resets
     const results = await Promise.all(
       all.map((tokens, at) => {
-        const ageMs = this.#ageMs(askedMs)
+        const ageMs = Math.max(0, this.#driver.timeMs() - reservation.askedMs)
         // A reset has already returned all tokens that were taken before it.
         const [isReset, isResetInRegion] = wereReset[at] ?? []
         const hasExpired =
@@ -211,8 +181,8 @@ export class Reservations {
         const isReturnedInRegion = claim.allowed && !isResetInRegion && !hasExpired
         const excess = claim.allowed ? Math.max(0, cost - tokens.cost) : 0
         const namesTokens = tokensNamed(tokens, used) !== undefined
-        const change = { used: cost, namesTokens, isReturned, isReturnedInRegion, excess, askedMs }
-        return this.#correct(tokens, change, evaluator(), turns[at])
+        const change = { used: cost, namesTokens, isReturned, isReturnedInRegion, excess, ageMs }
+        return this.#correct(tokens, change, evaluator())
       }),
     )
     // A rule may have been removed since. The others are settled nevertheless.
@@ -314,9 +284,8 @@ export class Reservations {
   /** Gives back and takes tokens under one rule, and returns its new state. */
   async #correct(
     tokens: ReservedTokens,
-    { used, namesTokens, isReturned, isReturnedInRegion, excess, askedMs }: Change,
+    { used, namesTokens, isReturned, isReturnedInRegion, excess, ageMs }: Change,
     evaluator: RuleEvaluator,
-    turn: Turn | undefined,
   ): Promise<RuleCheckResult> {
     const { rule: reserved, source } = tokens
     const ofRequest = source?.isFromRequest ? this.#limitsOf(tokens) : undefined
@@ -332,7 +301,6 @@ export class Reservations {
     const unused = this.#returnedOf(counted, used)
     const hasMoved = !isSameCounter && present?.type === 'counted'
     if (source !== undefined && isReturned && unused > 0) {
-      const ageMs = this.#ageMs(askedMs)
       const ofKey = { rule: ruleOfLimitsName(rule), key: source.key, cost: unused, ageMs }
       await this.#driver.ordered.returnCopies(
         'undo',
@@ -340,30 +308,21 @@ export class Reservations {
         hasMoved,
       )
     }
-    // Tokens return to a former counter at once, as they do to the copies.
-    if (turn !== undefined && (!hasMoved || excess > 0)) await run(turn.waitUntilFirst())
     // Without a tier in the reservation, the present one is only the default.
-    if (excess > 0 && hasMoved && [undefined, source?.tier].includes(present.matched.tier)) {
+    if (excess > 0 && hasMoved && [undefined, source?.tier].includes(present.matched.tier))
       // This comes first, because the key would otherwise carry the other penalty here as well.
-      await this.#driver.ordered.carry(present.request, turn)
-      await this.#driver.adjustNow('penalise', { ...present.request, cost: excess })
-    }
-    const ageMs = this.#ageMs(askedMs)
+      await this.#driver.adjust('penalise', { ...present.request, cost: excess })
     const spare =
       namesTokens && this.#hasPermitsAndTokens(counted) ? Math.max(0, tokens.cost - used) : 0
     // These return under all limits, so fewer permits are left to return.
     if (spare > 0) {
       const [own, ofRegion] = [isReturned ? spare : 0, isReturnedInRegion ? spare : 0]
-      void this.#adjust(counted, 'undo', own, ageMs, { costInRegion: ofRegion, returnsAll: true })
+      await this.#adjust(counted, 'undo', own, ageMs, { costInRegion: ofRegion, returnsAll: true })
     }
     const returning = this.#adjust(counted, 'undo', isReturned ? unused - spare : 0, ageMs, {
       costInRegion: isReturnedInRegion ? unused - spare : 0,
     })
-    const last = excess > 0 ? this.#adjust(counted, 'penalise', excess, ageMs) : returning
-    // The next check reads a former counter by a question, which could overtake this forward.
-    if (hasMoved) await last
-    turn?.end()
-    const state = await last
+    const state = await (excess > 0 ? this.#adjust(counted, 'penalise', excess, ageMs) : returning)
     if (state.type === 'rejected') return state
 
     if (present === undefined) return Object.assign(state, { rule: ruleNameOf(reserved) })
@@ -413,10 +372,6 @@ export class Reservations {
       isRegionChanged && inRegion({ ...own, rule: second, key: { hi, lo }, cost: costInRegion }),
     ])
     return state
-  }
-
-  #ageMs(askedMs: number): number {
-    return Math.max(0, this.#driver.timeMs() - askedMs)
   }
 
   #regionCounterOf({ rule }: ReservedTokens): string | undefined {

@@ -51,12 +51,11 @@ export class OrderedRequests {
     return answerOf(turn, this.#adjust(action, request, turn, after))
   }
 
-  /** See `CarriedUse.carry`. `turn`: the place that the caller has in the queue of the key. */
-  carry(target: Target, turn?: Turn): void | Promise<void> {
+  /** See `CarriedUse.carry`. */
+  carry(target: Target): void | Promise<void> {
     if (!this.#carriedUse.isDue(target)) return
-    const own = turn ?? new Turn(this.#host, target)
-    const carrying = this.#carriedUse.carry(target, true, own)
-    return run(turn ? carrying : ending(own, carrying))
+    const turn = new Turn(this.#host, target)
+    return run(ending(turn, this.#carriedUse.carry(target, true, turn)))
   }
 
   /** See `CarriedUse.copiesOf`. Returns a promise if other nodes have to do it. */

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import type { Message, TraceContext } from '../../../cluster/message.ts'
+import type { TraceContext } from '../../../cluster/message.ts'
 import { Turn } from '../../../src/runtime/ordering/turn.ts'
 import { type ClusterNode, MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import { PROTOCOLS, protocolClients } from '../../support/in-process/protocol-clients.ts'
@@ -18,31 +18,21 @@ const TIERED = {
   rules: [{ ...RULE, tier: '{descriptor.plan}', tier_default: 'free' }],
 }
 
-/** What a key has left after it has reserved 50 tokens, got this change, and taken one more. */
-const REMAINING = { refund: 59, penalise: 39, reset: 99, 'settle 30': 69, 'settle 70': 29 }
+/** What a key has left after it has used 50 tokens, got this change, and taken one more. */
+const REMAINING = { refund: 59, penalise: 39, reset: 99 }
 type Change = keyof typeof REMAINING
 const CHANGES = Object.keys(REMAINING) as Change[]
 
-function send({ checks }: ClusterNode, change: Change, key: string, id: string) {
-  if (change === 'settle 30') return checks.settle(id, 30)
-  if (change === 'settle 70') return checks.settle(id, 70)
-  return checks.adjust(change, { rule, key, cost: 10 })
-}
-
-async function reserve(cluster: MemoryCluster, key: string, cost = 50): Promise<string> {
-  const reserved = await cluster.until(cluster.node().checks.reserve({ rule, key, cost }))
-  return (reserved as { id: string }).id
-}
-
-/** One key with a reservation for each change and protocol. */
-async function reserveAll(cluster: MemoryCluster, isWanted = (_key: string) => true) {
+/** One used key for each change and protocol. */
+async function useKeys(cluster: MemoryCluster, isWanted = (_key: string) => true) {
   const cases = []
   let number = 0
   for (const change of CHANGES) {
     for (const protocol of PROTOCOLS) {
       while (!isWanted(`key-${number}`)) number += 1
       const key = `key-${number++}`
-      cases.push({ change, protocol, key, id: await reserve(cluster, key) })
+      await cluster.check({ rule, key, cost: 50 })
+      cases.push({ change, protocol, key })
     }
   }
   await cluster.pause(GOSSIP_MS)
@@ -53,11 +43,11 @@ async function reserveAll(cluster: MemoryCluster, isWanted = (_key: string) => t
 async function findOvertaking(
   cluster: MemoryCluster,
   node: ClusterNode,
-  cases: Awaited<ReturnType<typeof reserveAll>>,
+  cases: Awaited<ReturnType<typeof useKeys>>,
   meanwhile?: () => unknown,
 ): Promise<string[]> {
   const clients = await protocolClients(node)
-  for (const { change, key, id } of cases) void send(node, change, key, id)
+  for (const { change, key } of cases) void node.checks.adjust(change, { rule, key, cost: 10 })
   if (meanwhile) await meanwhile()
   const arrived = vi.spyOn(node.driver, 'check')
   const answers = Promise.all(cases.map(({ protocol, key }) => clients[protocol](key)))
@@ -72,27 +62,15 @@ async function findOvertaking(
   )
 }
 
-/** The node handles these messages only after a delay. */
-function delay({ driver }: ClusterNode, type: Message['type'], ms: number): void {
-  const receive = driver.core.receive.bind(driver.core)
-  driver.core.receive = (from, message, nowMs) => {
-    if (message.type !== type) return receive(from, message, nowMs)
-    setTimeout(() => {
-      receive(from, message, Date.now())
-      driver.flushSoon()
-    }, ms)
-  }
-}
-
 describe('no check of any protocol overtakes a change of its key', () => {
   test.each([1, 3])('with %i healthy nodes', async (count) => {
     const cluster = await MemoryCluster.start(count, plain())
-    expect(await findOvertaking(cluster, cluster.node(), await reserveAll(cluster))).toEqual([])
+    expect(await findOvertaking(cluster, cluster.node(), await useKeys(cluster))).toEqual([])
   })
 
   test.each(['is being', 'has been'])('if its use %s carried to another counter', async (when) => {
     const cluster = await MemoryCluster.start(3, TIERED)
-    const cases = await reserveAll(cluster)
+    const cases = await useKeys(cluster)
     await cluster.reload(plain())
     await cluster.pause(10)
     if (when === 'has been')
@@ -102,7 +80,7 @@ describe('no check of any protocol overtakes a change of its key', () => {
 
   test('if a joiner learns of the owner between the two', async () => {
     const cluster = await MemoryCluster.start(3, plain())
-    const cases = await reserveAll(cluster)
+    const cases = await useKeys(cluster)
     await cluster.add()
     const joiner = cluster.node(3)
     const learnRing = async () => {
@@ -117,7 +95,7 @@ describe('no check of any protocol overtakes a change of its key', () => {
     const { limiter, replica } = cluster.node().driver.core
     const leaving = [5, 6, 7, 8, 9]
     const names = leaving.map((index) => cluster.node(index).driver.name)
-    const cases = await reserveAll(cluster, (key) => {
+    const cases = await useKeys(cluster, (key) => {
       const list = replica.membership.placement.preferenceList(
         limiter.rule(rule)?.hash(key).hi ?? 0,
         4,
@@ -146,37 +124,40 @@ test.each([{ block: '1h' }, { decided_by: 'local' }])(
   },
 )
 
-describe('while a settlement waits for a slow owner', () => {
-  async function settleSlowly(used = 30) {
+test('a single node answers at once, also right after a settlement or a reset', async () => {
+  const cluster = await MemoryCluster.start(1, plain({ block: '1h' }))
+  const { checks } = cluster.node()
+  const reserved = await cluster.until(checks.reserve({ rule, key: 'a', cost: 50 }))
+  void checks.settle((reserved as { id: string }).id, 30)
+  expect(checks.check({ rule, key: 'a' })).toMatchObject({ allowed: true })
+  void checks.adjust('reset', { rule, key: 'b' })
+  expect(checks.check({ rule, key: 'b' })).toMatchObject({ allowed: true })
+})
+
+describe('while an earlier request of a key waits', () => {
+  async function holdKey() {
     const cluster = await MemoryCluster.start(3, plain())
     const key = cluster.keyOf(rule, 1)
-    const id = await reserve(cluster, key)
-    delay(cluster.node(1), 'forward', 15)
-    void cluster.node().checks.settle(id, used)
+    const turn = new Turn(cluster.node().driver, { rule, key })
+    setTimeout(() => turn.end(), 15)
     return { cluster, key, startMs: Date.now() }
   }
 
   test('another key is decided at once', async () => {
-    const { cluster } = await settleSlowly()
+    const { cluster } = await holdKey()
     const answer = cluster.node().checks.check({ rule, key: cluster.keyOf(rule, 0) })
     expect(answer).toMatchObject({ remaining: 99 })
   })
 
-  test('a check keeps its deadline, and says that it may miss the settlement', async () => {
-    const { cluster, key, startMs } = await settleSlowly()
+  test('a check keeps its deadline, and says that it may miss that request', async () => {
+    const { cluster, key, startMs } = await holdKey()
     const answer = await cluster.check({ rule, key, timeoutMs: 12 })
     expect(Date.now() - startMs).toBeLessThan(12)
     expect(answer.consistency).toBe('degraded')
   })
 
-  test('a check does not wait if the settlement changes nothing', async () => {
-    const { cluster, key, startMs } = await settleSlowly(50)
-    await cluster.check({ rule, key })
-    expect(Date.now() - startMs).toBeLessThan(30)
-  })
-
   test('a check keeps its trace', async () => {
-    const { cluster, key } = await settleSlowly()
+    const { cluster, key } = await holdKey()
     const span: TraceContext = { traceId: 'a'.repeat(32), spanId: 'b'.repeat(16) }
     const traced: TraceContext[] = []
     cluster.node(1).driver.onClusterEvent((event) => {
@@ -187,30 +168,25 @@ describe('while a settlement waits for a slow owner', () => {
   })
 
   test('a node that stops answers the check', async () => {
-    const { cluster, key } = await settleSlowly()
+    const { cluster, key } = await holdKey()
     const answer = cluster.node().checks.check({ rule, key })
     cluster.node().driver.stop()
     expect(await answer).toMatchObject({ allowed: true })
   })
 })
 
-test.each(['refund', 'settle'])(
-  '40 requests to %s one key ask other nodes at the same time',
-  async (action) => {
-    const cluster = await MemoryCluster.start(3, TIERED)
-    const key = cluster.keyOf(rule, 1)
-    const ids = []
-    while (ids.length < 40) ids.push(await reserve(cluster, key, 1))
-    await cluster.reload(plain())
-    await cluster.pause(10)
-    const { checks } = cluster.node()
-    const startMs = Date.now()
-    for (const id of ids)
-      void (action === 'settle' ? checks.settle(id, 0) : checks.adjust('refund', { rule, key }))
-    expect((await cluster.check({ rule, key })).remaining).toBe(99)
-    expect(Date.now() - startMs).toBeLessThan(40)
-  },
-)
+test('40 refunds of one key ask other nodes at the same time', async () => {
+  const cluster = await MemoryCluster.start(3, TIERED)
+  const key = cluster.keyOf(rule, 1)
+  await cluster.check({ rule, key, cost: 40 })
+  await cluster.reload(plain())
+  await cluster.pause(10)
+  const { checks } = cluster.node()
+  const startMs = Date.now()
+  for (let sent = 0; sent < 40; sent++) void checks.adjust('refund', { rule, key })
+  expect((await cluster.check({ rule, key })).remaining).toBe(99)
+  expect(Date.now() - startMs).toBeLessThan(40)
+})
 
 test.each([
   [20, 10],
