@@ -29,7 +29,10 @@ export class DrainCopies {
   tick(nowMs: number): void {
     const { membership, isCongested = () => false } = this.#dependencies
     if (!this.#peerMetadata.own?.isDraining || !membership.mode.wasPartialSince(0)) return
-    if (this.#cursor === undefined) this.#beginPassIfNeeded()
+    const isSilent = (id: NodeId) => membership.hasMissedHeartbeat(id, nowMs)
+    // The full link of a silent receiver would stop the pass for all others.
+    if (this.#cursor === undefined || this.#futureRing?.members.some(isSilent))
+      this.#beginPassIfNeeded(nowMs)
     const ring = this.#futureRing
     if (this.#cursor === undefined || ring === undefined || ring.members.some(isCongested)) return
     const ownerOf = (hashHi: number) => ring.preferenceList(hashHi, 1)
@@ -38,12 +41,13 @@ export class DrainCopies {
   }
 
   /** The copies are safe for as long as all their receivers stay. */
-  #beginPassIfNeeded(): void {
+  #beginPassIfNeeded(nowMs: number): void {
     const { membership } = this.#dependencies
     const { placement } = membership
     const isStaying = (id: NodeId) =>
       placement.has(id) &&
       membership.isLinked(id) &&
+      !membership.hasMissedHeartbeat(id, nowMs) &&
       !this.#peerMetadata.get(id)?.description?.isDraining
     if (this.#futureRing?.members.every(isStaying)) return
     const staying = placement.members.filter(isStaying)

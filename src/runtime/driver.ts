@@ -135,17 +135,23 @@ export class Driver implements LimiterBackend {
 
   /** Call it after the last check. Resolves to whether the nodes that stay have the counts of this one. */
   async waitForHandOver(): Promise<boolean> {
-    const { handOver } = this.core.replica
+    const { replica } = this.core
+    const { handOver, keyQueues } = replica
+    // This node may still have to admit the checks that it has forwarded.
+    await this.#waitUntil(() => replica.pending + keyQueues.size === 0, LAST_CHECKS_MS_MAX)
     handOver.includeLateCounts(this.timeMs())
-    if (!handOver.isComplete && this.#phase === 'started') {
-      let timer: NodeJS.Timeout | undefined
-      await new Promise<void>((resolve) => {
-        timer = setTimeout(resolve, handOver.remainingMs(this.timeMs()))
-        this.onTick(() => handOver.isComplete && resolve())
-      })
-      clearTimeout(timer)
-    }
+    await this.#waitUntil(() => handOver.isComplete, handOver.remainingMs(this.timeMs()))
     return handOver.isConfirmed
+  }
+
+  async #waitUntil(isDone: () => boolean, timeoutMs: number): Promise<void> {
+    if (isDone() || this.#phase !== 'started') return
+    let timer: NodeJS.Timeout | undefined
+    await new Promise<void>((resolve) => {
+      timer = setTimeout(resolve, timeoutMs)
+      this.onTick(() => isDone() && resolve())
+    })
+    clearTimeout(timer)
   }
 
   /** Decides all waiting checks here and stops. */
@@ -352,3 +358,6 @@ export class Driver implements LimiterBackend {
     this.#evictedKeys = evicted
   }
 }
+
+/** Enough for all attempts of a forward with the default timeout. */
+const LAST_CHECKS_MS_MAX = 600

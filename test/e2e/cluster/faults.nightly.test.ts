@@ -42,5 +42,6 @@ describe.each(Object.entries(FAULTS))('real nodes: %s', (name, environment) => {
     const outcome = outcomes.find(({ fault }) => fault === name)
     expect(outcome).toMatchObject({ isWithin: true, lost: 0, odd: {}, falseDeaths: [] })
     expect(outcome?.violations).toEqual([])
+    expect(outcome?.checks).toBeGreaterThan(0)
   })
 })
