@@ -109,3 +109,13 @@ test('a check that a leaky bucket would delay too long is not in the usage', asy
     expect.soft((await play({ key: 'key-152', file, steps }, 624_818_841)).wrong).toEqual([])
   }
 })
+
+test('a held check gets the tokens that a region has of a rule in shadow mode', async () => {
+  const steps: Sequence['steps'] = [
+    { action: 'series', node: 1, cost: 1, times: 3, gapMs: 200 },
+    { action: 'read', node: 0 },
+    { action: 'check', node: 0, cost: 25, isJoint: true, isHeld: true },
+  ]
+  const file = { ...SEQUENCE.file, properties: { regions: 'lease', mode: 'shadow' } } as const
+  expect((await play({ key: 'key-929', file, steps }, 2_442)).wrong).toEqual([])
+})

@@ -10,6 +10,8 @@ import type {
 } from '../../rules/evaluation/backend.ts'
 
 const SLOT_RETRIES_MAX = 10
+/** The pause before a slot is asked for again, and as much time for the answer. */
+const SLOT_RETRY_NEEDS_MS = 2 * UNSURE_RETRY_MS
 /** The pause before a check asks for allotted tokens again. Each further pause is twice as long. */
 const FIRST_PAUSE_MS = 20
 
@@ -32,7 +34,8 @@ export function withProvisionalRetries(
     check(request) {
       const result = backend.check(request)
       if (!(result instanceof Promise) && !isProvisional(result, request)) return result
-      if (request.maxWaitMs) return askForSlot(backend, request, result)
+      const canRetrySlot = (request.maxWaitMs ?? 0) > SLOT_RETRY_NEEDS_MS
+      if (canRetrySlot) return askForSlot(backend, request, result)
       return hasRegionLease(request.rule) ? askForAllotted(backend, request, result) : result
     },
   }
@@ -77,7 +80,7 @@ async function askForSlot(
   let answer = await first
   if (answer.type === 'rejected') return answer
   for (let retries = 0; retries < SLOT_RETRIES_MAX && isProvisional(answer, request); retries++) {
-    if (leftOf(Math.min(maxWaitMs, timeoutMs ?? maxWaitMs)) < 2 * UNSURE_RETRY_MS) break
+    if (leftOf(Math.min(maxWaitMs, timeoutMs ?? maxWaitMs)) < SLOT_RETRY_NEEDS_MS) break
     await delay(UNSURE_RETRY_MS)
     const again = await backend.check({
       ...request,
