@@ -26,7 +26,7 @@ export const REPAIRS: readonly Repair[] = []
 /** A run in which fewer tests pass has lost files. */
 export const PASSED_MIN: Readonly<Record<Runner, number>> = {
   vitest: 1_280,
-  'long vitest': 210,
+  'long vitest': 470,
   pytest: 180,
   'go test': 52,
 }
