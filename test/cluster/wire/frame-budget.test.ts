@@ -9,6 +9,7 @@ import {
   ENTRY_TIME_MS_MAX,
   ENTRY_VALUE_BYTES_MAX,
 } from '../../../cluster/entries/resource-limits.ts'
+import { FIRST_HAND_OVER_ID } from '../../../cluster/hand-over/hand-over-message.ts'
 import type { ForwardMessage, MemberRecord, Message } from '../../../cluster/message.ts'
 import {
   ADDRESS_BYTES_MAX,
@@ -244,7 +245,7 @@ const largest: readonly Message[] = [
   },
   {
     type: 'repair',
-    round: INTEGER_MAX,
+    round: FIRST_HAND_OVER_ID - 1,
     counts: counts(),
     requestedBuckets: times(MESSAGE_RULES_MAX, (index) => ({
       rule: longName(index, RULE_NAME_BYTES_MAX),
