@@ -76,11 +76,10 @@ export class OrderedRequests {
   *#check(request: CheckRequest, span: TraceContext | undefined, turn: Turn): Flow<BackendResult> {
     yield* this.#carriedUse.carry(request, request.cost > 0, turn)
     yield* turn.waitUntilFirst()
-    const withoutTier = request.cost === 0 && this.#readWithoutTier(request)
-    return (
-      withoutTier ||
-      this.#host.checkNow(Object.assign(request, { timeoutMs: turn.timeoutMs }), span)
-    )
+    const withoutTier = request.cost === 0 && this.#carriedUse.checkWithoutTier(request)
+    if (withoutTier)
+      return this.#host.execute('check', { ...withoutTier, account: request.account })
+    return this.#host.checkNow(Object.assign(request, { timeoutMs: turn.timeoutMs }), span)
   }
 
   *#adjust(
@@ -103,13 +102,10 @@ export class OrderedRequests {
     const isLocalReset =
       action === 'reset' && this.#host.core.limiter.rule(request.rule)?.isLocalMode
     if (isLocalReset && result instanceof Promise) yield result
-    return (action === 'refund' && this.#readWithoutTier(request)) || result
-  }
-
-  /** See `CarriedUse.checkWithoutTier`. */
-  #readWithoutTier(request: CheckRequest): BackendResult | undefined {
-    const check = this.#carriedUse.checkWithoutTier(request)
-    return check && this.#host.execute('check', { ...check, account: request.account })
+    if (action !== 'refund' || this.#carriedUse.checkWithoutTier(request) === undefined)
+      return result
+    // The use is still in a former counter. A check with cost 0 fetches it, now without the refunded part.
+    return yield* this.#check({ ...request, cost: 0 }, undefined, turn)
   }
 }
 
