@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { findProgram } from '../../../bench/harness/program.ts'
+import { OVERLOAD_REQUESTS_MIN } from '../../../src/protocols/server/resource-limits.ts'
 import { KEYS, startRollout } from '../../support/limits/rollouts.ts'
 import { ClosedLoopClients } from '../../support/load/closed-loop-clients.ts'
 import { RealCluster } from '../../support/processes/real-cluster.ts'
@@ -108,11 +109,16 @@ function nodeAt(index: 0 | 2): RealNode {
   return cluster.nodes[index] as RealNode
 }
 
-/** More work than the last node can do. */
+/**
+ * More work than the last node can do. A node blames a late turn with few requests on its machine, and
+ * rejects nothing. So a slow machine gets smaller checks, not fewer ones.
+ */
 async function overload(): Promise<Repair> {
   const clients = new ClosedLoopClients(nodeAt(2).url)
-  const connections = Math.ceil(OVERLOAD_TURN_MS / (await clients.timeOf(OVERLOAD_KEYS)))
-  clients.start({ connections, headers: {}, keys: OVERLOAD_KEYS })
+  const fullChecks = OVERLOAD_TURN_MS / (await clients.timeOf(OVERLOAD_KEYS))
+  const connections = Math.ceil(Math.max(fullChecks, 4 * OVERLOAD_REQUESTS_MIN))
+  const keys = Math.ceil((OVERLOAD_KEYS * fullChecks) / connections)
+  clients.start({ connections, headers: {}, keys })
   return () => clients.stop()
 }
 
