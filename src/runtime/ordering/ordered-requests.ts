@@ -8,6 +8,7 @@ import {
   run,
 } from '../../rules/evaluation/backend.ts'
 import type { CarriedUse, Target } from '../carried-use/carried-use.ts'
+import { SentAdjustments } from './sent-adjustments.ts'
 import { queueKeyOf, Turn, type TurnHost } from './turn.ts'
 
 /** Its methods pass a request to the core at once. */
@@ -19,26 +20,29 @@ export interface OrderedRequestsHost extends TurnHost {
 
 /**
  * The steps that a client's request takes before it is routed. It keeps its place in the queue of its key
- * until it is sent. From there on, the link to the owner keeps the order.
+ * until it is sent. From there on, the link to the owner keeps the order: see `SentAdjustments`.
  */
 export class OrderedRequests {
   readonly #host: OrderedRequestsHost
   readonly #carriedUse: CarriedUse
+  readonly #sent: SentAdjustments
 
   constructor(host: OrderedRequestsHost, carriedUse: CarriedUse) {
     this.#host = host
     this.#carriedUse = carriedUse
+    this.#sent = new SentAdjustments(host)
   }
 
   /** False for the ordinary check, which needs no place. */
   mustWait(target: Target): boolean {
+    this.#sent.followRing()
     const { keyQueues } = this.#host.core.replica
     const isQueued = keyQueues.size > 0 && isText(target) && keyQueues.has(queueKeyOf(target))
     return isQueued || this.#carriedUse.isDue(target)
   }
 
   check(request: CheckRequest, span: TraceContext | undefined): BackendResult {
-    const turn = new Turn(this.#host, request)
+    const turn = this.#lineUp(request)
     // A program may change its object while the request waits.
     return answerOf(turn, this.#check({ ...request }, span, turn))
   }
@@ -46,15 +50,15 @@ export class OrderedRequests {
   /** See `LimiterBackend.adjust`. */
   adjust(action: Adjustment, request: CheckRequest, after?: Promise<unknown>): BackendResult {
     if (action === 'penalise' && after === undefined && !this.mustWait(request))
-      return this.#host.adjustNow(action, request)
-    const turn = new Turn(this.#host, request)
+      return this.#send(action, request)
+    const turn = this.#lineUp(request)
     return answerOf(turn, this.#adjust(action, request, turn, after))
   }
 
   /** See `CarriedUse.carry`. */
   carry(target: Target): void | Promise<void> {
     if (!this.#carriedUse.isDue(target)) return
-    const turn = new Turn(this.#host, target)
+    const turn = this.#lineUp(target)
     return run(ending(turn, this.#carriedUse.carry(target, true, turn)))
   }
 
@@ -71,6 +75,17 @@ export class OrderedRequests {
       return this.#host.execute(action, copy)
     })
     return results.some((result) => result instanceof Promise) ? Promise.all(results) : undefined
+  }
+
+  #lineUp(target: Target): Turn {
+    this.#sent.followRing()
+    return new Turn(this.#host, target)
+  }
+
+  #send(action: Adjustment, request: CheckRequest): BackendResult {
+    const result = this.#host.adjustNow(action, request)
+    this.#sent.add(request, result)
+    return result
   }
 
   *#check(request: CheckRequest, span: TraceContext | undefined, turn: Turn): Flow<BackendResult> {
@@ -96,7 +111,7 @@ export class OrderedRequests {
     const copies = action === 'penalise' ? undefined : this.returnCopies(action, request)
     if (copies !== undefined) yield copies
     yield* turn.waitUntilFirst()
-    const result = this.#host.adjustNow(action, request)
+    const result = this.#send(action, request)
     if ('code' in result) return result
     // In local mode, checks do not follow a reset to the owner. So they wait for the counts in its reply.
     const isLocalReset =

@@ -90,6 +90,17 @@ describe('no check of any protocol overtakes a change of its key', () => {
     expect(await findOvertaking(cluster, joiner, cases, learnRing)).toEqual([])
   })
 
+  test.each([0, 1, 2])('if the owner leaves, and the check follows after %i ms', async (gapMs) => {
+    const cluster = await MemoryCluster.start(3, plain())
+    const { limiter, replica } = cluster.node().driver.core
+    const cases = await useKeys(cluster, (key) => {
+      return replica.membership.placement.owner(limiter.rule(rule)?.hash(key).hi ?? 0) === 'n2'
+    })
+    cluster.node(1).driver.leave()
+    const wait = () => cluster.pause(gapMs)
+    expect(await findOvertaking(cluster, cluster.node(), cases, wait)).toEqual([])
+  })
+
   test('if the former replicas end while the new owner fetches the key', async () => {
     const cluster = await MemoryCluster.start(10, plain())
     const { limiter, replica } = cluster.node().driver.core
