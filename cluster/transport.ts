@@ -107,6 +107,8 @@ export interface SeedListing {
   readonly nodes: readonly NodeId[]
   /** Addresses that neither answer nor refuse connections. */
   readonly silentAddresses: number
+  /** Addresses that refuse connections. Default: 0. */
+  readonly refusingAddresses?: number
 }
 
 /** Additional methods of a transport that finds peers by itself. */

@@ -176,8 +176,9 @@ export class Seeds {
     }
     if (canFindMore && isComplete && resolved.length > 0) {
       const { refusalCheck } = this.#dependencies
-      if (refused.length > 0 && !(await refusalCheck.confirm(refused))) silent.push(...refused)
-      if (!signal.aborted && this.#report(seed, silent)) return 'recheck'
+      if (refused.length > 0 && !(await refusalCheck.confirm(refused)))
+        silent.push(...refused.splice(0))
+      if (!signal.aborted && this.#report(seed, silent, refused)) return 'recheck'
     }
     if (canFindMore) return this.#isLinked(seed) ? 'poll' : 'retry'
     // The addresses of a name can change. An IP address of this node stays its own.
@@ -185,14 +186,17 @@ export class Seeds {
   }
 
   /** Returns whether the name should be looked up again soon. */
-  #report({ key, ips, ownIps, peersByIp }: Seed, silent: readonly string[]): boolean {
+  #report(seed: Seed, silent: readonly string[], refused: readonly string[]): boolean {
+    const { key, ips, ownIps, peersByIp } = seed
     const { self, peersAt, onListing } = this.#dependencies
     const own = ips.filter((ip) => ownIps.has(ip))
     const families = own.map(familyOf)
+    const isInOwnFamily = (ip: string) => families.includes(familyOf(ip))
     return onListing({
       name: key,
       nodes: [...peersByIp.values(), ...silent.flatMap(peersAt), ...(own.length > 0 ? [self] : [])],
-      silentAddresses: silent.filter((ip) => families.includes(familyOf(ip))).length,
+      silentAddresses: silent.filter(isInOwnFamily).length,
+      refusingAddresses: refused.filter(isInOwnFamily).length,
     })
   }
 

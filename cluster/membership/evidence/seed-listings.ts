@@ -66,14 +66,18 @@ export class SeedListings {
     return membership.isLinked(id) && !membership.hasMissedHeartbeat(id, nowMs)
   }
 
-  #showsEnd({ nodes, silentAddresses }: SeedListing, id: NodeId, nowMs: number): boolean {
+  #showsEnd(listing: SeedListing, id: NodeId, nowMs: number): boolean {
+    const { nodes, silentAddresses, refusingAddresses = 0 } = listing
     const membership = this.#membership
     if (!membership.hasMissedHeartbeat(id, nowMs)) return false
     const startMs = (of: NodeId) => startOfIncarnation(membership.record(of)?.incarnation ?? 0)
     const isFresh =
       nowMs - startMs(id) >= DNS_STALE_MS || nodes.some((other) => startMs(other) > startMs(id))
     const unreachable = membership.unreachable(nowMs)
-    const reachesAll = silentAddresses === 0 && !nodes.some((other) => unreachable.has(other))
+    // If a refusal proves nothing, a node may run behind an address that refuses.
+    const doubted = membership.evidenceRules.ignores('refused') ? refusingAddresses : 0
+    const reachesAll =
+      silentAddresses + doubted === 0 && !nodes.some((other) => unreachable.has(other))
     return isFresh && (reachesAll || !unreachable.has(id))
   }
 }

@@ -77,6 +77,24 @@ describe('a split in which the name lists only reachable nodes', () => {
 })
 
 test.each([
+  [[], '30 exact'],
+  [['refused'], '0 partitioned'],
+] as const)(
+  'a lone node that ignores %j admits %s if all other addresses of the name refuse',
+  (ignoreEvidence, expected) => {
+    const evidence = () => ({ seedsListAllNodes: true, ignoreEvidence })
+    const cluster = settledCluster({ rules: [ruleOf('closed')], evidence })
+    lookUp(cluster, cluster.ids)
+    for (const id of [n1, n2]) cluster.network.cut(id, n3)
+    cluster.advance(30_000)
+    const listing = { name: 'tasks.weir', nodes: [n3], silentAddresses: 0, refusingAddresses: 2 }
+    for (let answer = 0; answer < 3; answer++)
+      cluster.node(n3).replica.evidenceSources.onListing(listing, cluster.nowMs)
+    expect(admitted(cluster, n3, 'closed')).toBe(expected)
+  },
+)
+
+test.each([
   [['refused'], 'ended'],
   [['refused', 'closed'], 'missing'],
 ] as const)(

@@ -130,4 +130,5 @@ test('an address of a seed is silent if only the proxy refuses it', async () => 
   expect(listing()?.silentAddresses).toBe(1)
   await toSelf.start()
   await until('the refusal counts', () => listing()?.silentAddresses === 0)
+  expect(listing()?.refusingAddresses).toBe(1)
 })
