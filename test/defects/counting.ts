@@ -37,6 +37,7 @@ export const COUNTING: readonly Defect[] = [
       },
     ],
     scenarios: ['lossy-gossip', 'kill-owner'],
+    invariant: 3,
   },
   {
     name: 'constant-incarnation',

@@ -10,6 +10,8 @@ export interface Defect {
   readonly edits: readonly Edit[]
   /** Scenarios or saved regressions that should detect it, the most likely one first. */
   readonly scenarios: readonly string[]
+  /** The invariant whose checker has to detect it. Default: any. */
+  readonly invariant?: number
 }
 
 export interface Edit {

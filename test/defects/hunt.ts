@@ -9,6 +9,8 @@ export interface Hunt {
   /** The scenarios to try first. */
   readonly likely: readonly string[]
   readonly seeds: number
+  /** See `Defect.invariant`. */
+  readonly invariant?: number | undefined
   /** The URL of `examine` in a build without defects. Without it every violation counts. */
   readonly sound?: string
 }
@@ -33,7 +35,7 @@ async function examineOf(url: string | undefined): Promise<Examine | undefined> 
   return (build as { readonly examine: Examine }).examine
 }
 
-async function hunt({ likely, seeds, sound }: Hunt): Promise<Hunted> {
+async function hunt({ likely, seeds, invariant, sound }: Hunt): Promise<Hunted> {
   const examineSound = await examineOf(sound)
   const unsound: Found[] = []
   const found: Found[] = []
@@ -41,7 +43,9 @@ async function hunt({ likely, seeds, sound }: Hunt): Promise<Hunted> {
   for (let seed = 1; seed <= seeds; seed++) {
     for (const trial of trialsOf(seed, likely)) {
       runs += 1
-      const violations = examine(trial)
+      const violations = examine(trial).filter(
+        (one) => one.invariant === (invariant ?? one.invariant),
+      )
       if (violations.length === 0) continue
       const known = new Set(examineSound?.(trial).map(({ oracle }) => oracle))
       for (const violation of violations) {

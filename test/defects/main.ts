@@ -97,7 +97,8 @@ async function hunted(defect: Defect, seeds: number, sound: Build): Promise<Resu
   const startedMs = performance.now()
   const build = await sound.with(defect)
   try {
-    const wish = { likely: defect.scenarios, seeds, sound: sound.examineUrl }
+    const { scenarios: likely, invariant } = defect
+    const wish = { likely, seeds, invariant, sound: sound.examineUrl }
     const found = await build.hunt(wish)
     return { defect, hunted: found, tookMs: performance.now() - startedMs }
   } finally {
