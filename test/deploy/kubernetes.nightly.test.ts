@@ -71,6 +71,7 @@ describe('the cluster of the chart', () => {
     expect(others).toEqual([])
     const service = chart.get('Service', seed.split(':')[0])
     expect(service.spec).toMatchObject({ clusterIP: 'None', publishNotReadyAddresses: true })
+    expect(options.seedsListAllNodes).toBe(true)
     expect(service.spec.selector).toEqual(specOf().template.metadata.labels)
     expect(portOf(seed)).toBe(portOf(options.peerListen))
     expect(specOf().serviceName).toBe(service.metadata.name)
