@@ -323,8 +323,10 @@ export class Membership {
       for (const kind of evidence) this.addEvidence(id, kind, nowMs)
       for (const kind of doubtedEvidence) this.addEvidence(id, kind, nowMs, true)
     }
+    // A node that had a link has seen the member disappear itself. A member that has ended has no vote.
     if (member.wasLinked || evidence.length > 0) return
-    // This node has not seen the member disappear. The peer knows when that was, and with which vote.
+    // The peer knows when the member disappeared. That date ends the wait for a first link, so the
+    // update makes its vote `absent`. Only then can this node adopt the size of that vote.
     member.unlinkedSinceMs = Math.min(member.unlinkedSinceMs, nowMs - forMs)
     this.#roster.update(member, nowMs)
     this.votes.adopt(id, vote)
@@ -398,6 +400,7 @@ export class Membership {
         continue
       }
       const liveness = this.failureDetector.checkLiveness(id, nowMs)
+      // A joiner is never suspect, because that state would put it into the ring.
       if (liveness === 'dead') this.#setState(member, 'dead', nowMs)
       else if (liveness === 'suspect' && state === 'active')
         this.#setState(member, 'suspect', nowMs)

@@ -35,7 +35,8 @@ export const VOTE_PRECISION = 1e-4
  * side keeps 2/3 when it shrinks to 3 nodes, and the 4 keep 1/3 when they grow to 20.
  *
  * The vote of a member that crashes is vacant until a node joins, because the member may restart on
- * either side. For the same reason, the last node of a side inherits no vote.
+ * either side. For the same reason, the last node of a side inherits no vote. A vacant vote counts for
+ * no side: if 1 of 3 nodes crashes while 2 others are cut off, each side has 2 of the 4 remaining votes.
  */
 export class Votes {
   readonly #present = new Set<NodeId>()
@@ -81,6 +82,7 @@ export class Votes {
   adopt(id: NodeId, { part, isOutvoted }: Vote): void {
     const known = this.#absent.get(id)
     if (known === undefined) return
+    // The peer reports a part of the votes that count. The stored parts also include the vacant ones.
     this.#absent.set(id, {
       part: Math.max(VOTE_PRECISION, part * (1 - sum(this.#vacant))),
       isOutvoted: isOutvoted || known.isOutvoted,
@@ -99,6 +101,7 @@ export class Votes {
     this.#sum()
   }
 
+  /** Whether this side has more votes than the absent members that are not outvoted. */
   get hasMajority(): boolean {
     return isMajority(this.tally(this.#present.size))
   }

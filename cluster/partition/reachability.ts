@@ -132,10 +132,12 @@ export class Reachability {
     const { others } = tally
     const oddsByVotes = tally.reached / others
     const correction = oddsByVotes / odds(counts)
-    // Weights by demand know no outvoting: the demand of the outvoted members alone is unknown.
+    // Outvoted members do not count against a majority. With weights by demand they do, because their
+    // part of the demand is unknown.
     const against = counts.demandShare === undefined ? tally.against : others
-    if (Math.abs(correction - 1) < VOTE_PRECISION && against === others) return undefined
-    // The weight of this side, in the unit of `others`.
+    const equalsCounting = Math.abs(correction - 1) < VOTE_PRECISION && against === others
+    if (equalsCounting) return undefined
+    // The corrected odds are `reached / others`, so the share below is odds / (odds + 1).
     const reached = others * correction * odds(counts.demandShare ?? counts)
     // Rounds down, so that all shares sum to at most 1. The 0.01 keeps 1999.9999 from losing a part.
     const parts = Math.floor((SHARE_PARTS * reached) / (reached + others) + 0.01)

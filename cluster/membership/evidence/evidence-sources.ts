@@ -7,7 +7,8 @@ import { SeedListings } from './seed-listings.ts'
 
 /**
  * Passes what the transport observes to the source of each kind of `EVIDENCE`. A source reports its
- * findings with `Membership.addEvidence`.
+ * findings with `Membership.addEvidence`. That ignores a member which is not dead yet, so a source keeps an
+ * early finding until then, as `ClosedLinks` does.
  */
 export class EvidenceSources {
   readonly #membership: Membership
