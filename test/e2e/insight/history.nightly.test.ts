@@ -6,7 +6,7 @@ import { ChaosCluster } from '../../chaos/cluster.ts'
 import { getJson } from '../../chaos/node-client.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { admittedBy } from '../../support/processes/node-requests.ts'
-import { endNode, within } from '../../support/processes/real-node.ts'
+import { endNode, type RealNode, within } from '../../support/processes/real-node.ts'
 import { clusterOfTest } from '../../support/processes/test-clusters.ts'
 
 // What operators ask after a bad night: the answers must survive it.
@@ -28,6 +28,15 @@ async function send(): Promise<number> {
   return (await Promise.all(admitted)).reduce((sum, allowed) => sum + allowed, 0)
 }
 
+async function textsAt({ admin }: RealNode): Promise<string[]> {
+  const { events } = (await getJson(admin, '/api/v1/events')) as EventList
+  return events.map(({ text }) => text)
+}
+
+async function untilFailed(name: string, witness: RealNode): Promise<void> {
+  await within(PATIENCE_MS, async () => (await textsAt(witness)).includes(`${name} has failed`))
+}
+
 async function restartAll(): Promise<void> {
   for (const name of cluster.names) await cluster.leave(name)
   await cluster.heal()
@@ -36,8 +45,11 @@ async function restartAll(): Promise<void> {
 test('usage and events survive a kill, a split, and restarts of one and all nodes', async () => {
   let admitted = await send()
   await after(STORED_MS)
+  // Without a refusal, its peers would report a split if the next start is slow.
+  cluster.proxy.close('n1')
   await cluster.kill('n1')
-  await after(1_000)
+  await untilFailed('n1', cluster.named('n2'))
+  await cluster.proxy.open('n1')
   await cluster.heal()
   admitted += await send()
 
@@ -67,11 +79,7 @@ test('usage and events survive a kill, a split, and restarts of one and all node
 test('without data directories, events stay while one node after the other is replaced', async () => {
   const nodes = await clusterOfTest(3)
   await endNode(nodes.named('n3'), 'SIGKILL')
-  const textsAt = async (name: string) => {
-    const { events } = (await getJson(nodes.named(name).admin, '/api/v1/events')) as EventList
-    return events.map(({ text }) => text)
-  }
-  await within(PATIENCE_MS, async () => (await textsAt('n2')).includes('n3 has failed'))
+  await untilFailed('n3', nodes.named('n2'))
   for (const [former, next, seed] of [
     ['n1', 'n4', 'n2'],
     ['n2', 'n5', 'n4'],
@@ -83,7 +91,7 @@ test('without data directories, events stay while one node after the other is re
     // As long as docs/operation/upgrade.md says. The test asks for no events meanwhile.
     await after(10_000)
   }
-  const texts = await textsAt('n6')
+  const texts = await textsAt(nodes.named('n6'))
   expect(texts.filter((text) => / has (failed|stopped)$/.test(text))).toEqual([
     'n3 has failed',
     'n1 has stopped',
