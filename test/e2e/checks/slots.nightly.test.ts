@@ -37,9 +37,12 @@ test.for([
     })
 
   let answered = 0
+  let late = 0
   const firstMs = performance.now()
   const starts = Array.from({ length: REQUESTS }, async (_, at) => {
     const answer = await decide(at)
+    const isExact = 'consistency' in answer && answer.consistency === 'exact'
+    if (!isExact && !owner.process.killed) late += 1
     if (++answered === killAfter) owner.process.kill('SIGKILL')
     const delayMs = 'delayMs' in answer ? (answer.delayMs ?? 0) : 0
     return {
@@ -54,12 +57,14 @@ test.for([
   const sorted = (times: number[]) => times.sort((one, other) => one - other)
   const earliest = sorted(answers.map(({ delayMs }) => delayMs))
   const latest = sorted(answers.map(({ delayMs, answeredMs }) => answeredMs + delayMs))
+  // If a living owner is late, a fallback decides, too. That may repeat or skip one more slot.
+  const slackMs = SLACK_MS + late * SLOT_MS
   for (const at of answers.keys()) {
-    expect(earliest[at], `start ${at}`).toBeLessThanOrEqual(at * SLOT_MS + SLACK_MS)
-    expect(latest[at], `start ${at}`).toBeGreaterThanOrEqual(at * SLOT_MS - SLACK_MS)
+    expect(earliest[at], `start ${at}`).toBeLessThanOrEqual(at * SLOT_MS + slackMs)
+    expect(latest[at], `start ${at}`).toBeGreaterThanOrEqual(at * SLOT_MS - slackMs)
   }
   // The former owner may have decided all of them. This check reaches the new one.
   const next = await decide(0)
   const nextStartMs = performance.now() - firstMs + ('delayMs' in next ? (next.delayMs ?? 0) : 0)
-  expect(nextStartMs).toBeGreaterThanOrEqual(REQUESTS * SLOT_MS - SLACK_MS)
+  expect(nextStartMs).toBeGreaterThanOrEqual(REQUESTS * SLOT_MS - slackMs)
 })
