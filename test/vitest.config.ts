@@ -7,13 +7,13 @@ import { compiledSources } from './support/compiled-sources.ts'
 import { PATIENCE_MS } from './support/patience.ts'
 
 /** The folders whose nightly tests run alone, unless a list below names them. */
-const REAL = 'test/{e2e,model,applications}/**'
+const REAL = 'test/{e2e,model,applications,clients}/**'
 
 /** Tests with real processes, and those that need a process of their own. */
 const E2E = [
   'test/e2e/**/*.test.ts',
   'test/model/*.test.ts',
-  'test/applications/*.nightly.test.ts',
+  'test/{applications,clients}/*.nightly.test.ts',
   'test/compatibility/surface*.test.ts',
   'test/cluster/libp2p/lifecycle*.test.ts',
 ]
@@ -45,6 +45,9 @@ const PATIENT = [
 const WAITING = [
   'envoy-quotas',
   'proxy-failures',
+  'python-greenlets',
+  'python-asyncio',
+  'fetch-runtimes',
   'provider-recipe',
   'history',
   'monitoring',
@@ -78,6 +81,13 @@ const nightly = (names: readonly string[]) => names.map((name) => `${REAL}/${nam
 
 /** Installs the files of a release. They need no build of their own. */
 const RELEASE = 'test/release/**/*.test.ts'
+
+const BUILD_RELEASES = 'test/e2e/upgrade/build-releases.ts'
+/** What the first run of a suite builds before its tests. Later runs find it in a cache. */
+const BUILDS_OF_SUITE: Readonly<Partial<Record<string, readonly string[]>>> = {
+  slow: [BUILD_RELEASES],
+  nightly: [BUILD_RELEASES, 'test/deploy/build-helm.ts'],
+}
 
 /** Files that take long. They start first, so that no core is idle at the end. */
 const LONG =
@@ -149,7 +159,7 @@ export default defineConfig(({ mode }) => {
       ...waiting,
       name: 'upgrades',
       include: [UPGRADES],
-      globalSetup: [...globalSetup, 'test/e2e/upgrade/build-previous-release.ts'],
+      globalSetup: [...globalSetup, BUILD_RELEASES],
     },
     {
       ...patient,
@@ -172,7 +182,7 @@ export default defineConfig(({ mode }) => {
   ]
   return {
     test: {
-      globalSetup: ['test/support/run-folder.ts'],
+      globalSetup: ['test/support/run-folder.ts', ...(BUILDS_OF_SUITE[mode] ?? [])],
       sequence: { sequencer: LongFilesFirst },
       projects: projects.map((test) => ({ plugins, test: { ...test, env, setupFiles } })),
     },

@@ -18,9 +18,12 @@ const CONFIGURATION = [
   'support/property-runs',
   'support/run-folder',
 ]
-const tests = Object.fromEntries(
-  CONFIGURATION.map((name) => [`test/${name}.ts`, readSource(`test/${name}.ts`)]),
-)
+/** The planted tests need none of the programs that these build. */
+const BUILDS = ['e2e/upgrade/build-releases', 'deploy/build-helm']
+const tests = Object.fromEntries([
+  ...CONFIGURATION.map((name) => [`test/${name}.ts`, readSource(`test/${name}.ts`)]),
+  ...BUILDS.map((name) => [`test/${name}.ts`, 'export const setup = (): undefined => undefined']),
+])
 
 let tree: PlantedTree | undefined
 afterEach(() => tree?.remove())
