@@ -26,6 +26,11 @@ const nodes = nodesToClose()
 const warnings = collectWarnings()
 const usedTokens = ({ used }: { used: number }) => used
 
+/** The last request of an earlier test may end after its client, and then warns during this one. */
+async function ownWarnings(): Promise<string[]> {
+  return (await warnings.read()).filter((text) => !text.includes('is closed'))
+}
+
 async function repeat<Result>(times: number, run: () => Promise<Result>): Promise<Result[]> {
   const results: Result[] = []
   while (results.length < times) results.push(await run())
@@ -178,15 +183,13 @@ describe.for(cases)('%s with a %s: waiting, adapt and costs', ([server, source])
     const startMs = performance.now()
     await Promise.all(Array.from({ length: 8 }, app.status))
     const early = app.handled.filter((ms, at) => ms - startMs < at * 50 - 5)
-    // The last request of the test before this one may end after its client.
-    const texts = (await warnings.read()).filter((text) => !text.includes('is closed'))
-    expect([app.handled.length, early, texts]).toEqual([8, [], []])
+    expect([app.handled.length, early, await ownWarnings()]).toEqual([8, [], []])
   })
 
   test('a leaky bucket without `maxWaitMs` causes one warning', async () => {
     const app = await start({ rule: 'slow' })
     expect(await repeat(3, app.status)).toEqual([200, 200, 200])
-    expect(await warnings.read()).toEqual([expect.stringMatching(/"slow".*maxWaitMs/)])
+    expect(await ownWarnings()).toEqual([expect.stringMatching(/"slow".*maxWaitMs/)])
   })
 
   test('`adapt` gets the time until a response begins, or its client leaves', async () => {
