@@ -47,7 +47,9 @@ export async function runNode(options: ServerOptions, context: ServeContext): Pr
   process.on('SIGHUP', () => void node.renewCredentials())
   releaseSignal('SIGHUP')
 
-  void drain.then(() => node.drain())
+  // A drain copies counts, which is wasted if the hand-over follows at once. The parent of a worker
+  // knows the drain time, and asks for a drain only if there is one.
+  if (options.drainMs > 0 || cluster.isWorker) void drain.then(() => node.drain())
   log.info({ event: 'stopping', reason: await stop }, 'stopping')
   await after(options.drainMs)
   const closed = await Promise.race([
