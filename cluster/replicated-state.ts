@@ -120,7 +120,7 @@ export interface ReplicatedState {
   ): RepairBatch
   /**
    * All live entries, for the recipients of their keys. The slowest limits come first. Starts at `cursor`
-   * and reads at most `rowsMax` rows.
+   * and reads at most `rowsMax` rows, either of slow limits or of fast ones.
    */
   nextCountsByRecipient(
     recipientsOf: (hashHi: number) => readonly NodeId[],

@@ -16,9 +16,9 @@ const FIRST_BATCH: ScanCursor = { rule: 0, row: 0 }
  * Sends all counts of a node that has left to the replicas of their keys. A pass reads all tables, the
  * slowest limits first, one batch in each tick. When the replicas change, another pass follows.
  *
- * The process may be killed soon: Kubernetes leaves a sidecar as little as 2 s. So the first batch, which
- * often is the only one, and the counts of slow limits go at once. Fast limits refill within a minute.
- * Their counts wait for the turn of this node, so that the peers have time for checks.
+ * The process may be killed soon: Kubernetes leaves a sidecar as little as 2 s. So the counts of slow
+ * limits go at once. Fast limits refill within a minute. Their counts wait for the turn of this node, so
+ * that the peers have time for checks.
  */
 export class HandOverSender {
   readonly #dependencies: PushDependencies

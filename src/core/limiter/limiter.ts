@@ -34,7 +34,7 @@ import {
   nextRepairBatch,
   type ScanCursor,
   startRepair,
-  visitKeys,
+  visitSlowLimitsFirst,
 } from './sync/repair-scan.ts'
 import { ruleOfLimitsName } from './tables/limits-name.ts'
 import { retentionMs } from './tables/persisted-rules.ts'
@@ -486,7 +486,7 @@ export class Limiter {
     const stores = () =>
       this.tables.map(({ store }) => store).sort((a, b) => retentionMs(b) - retentionMs(a))
     const counts = this.#collectByRecipient<NodeId>(nowMs, (writerOf) => {
-      next = visitKeys(stores, cursor, rowsMax, (store, key) => {
+      next = visitSlowLimitsFirst(stores, cursor, rowsMax, (store, key) => {
         for (const recipient of recipientsOf(store.table.hi(key))) {
           writerOf(recipient).addRows(store, creditRowsFirst(store, key))
         }

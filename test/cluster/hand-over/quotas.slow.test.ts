@@ -94,6 +94,18 @@ test('many quotas do not wait for a turn either, but many counts of fast limits 
   expect(cluster.events(n1).map(({ type }) => type)).toContain('hand_over_aborted')
 })
 
+test('pods that leave together end one after the other, even if they have few counts', () => {
+  const { cluster } = fleet(16, 200, 200)
+  const leavers = cluster.ids.slice(4).map((id) => cluster.node(id))
+  const ended = () => leavers.filter(({ replica }) => replica.handOver.isComplete).length
+  for (const node of leavers) node.leave(cluster.nowMs)
+  cluster.until(() => ended() > 0, 5_000)
+  cluster.advance(500)
+  expect(ended()).toBeLessThanOrEqual(3)
+  cluster.advance(3_000)
+  expect(ended()).toBe(12)
+})
+
 test.each([0, 100, 300])(
   'no quota is forgotten if pods are killed while they drain, %i ms apart',
   (everyMs) => {

@@ -15,7 +15,7 @@ export interface ScanCursor {
   readonly endRows?: readonly number[]
   /** The tables when a visit of all keys began. Tables come and go meanwhile. */
   readonly stores?: readonly KeyStore[]
-  /** Whether that visit has no table with a slow limit left. */
+  /** Whether `visitSlowLimitsFirst` has only tables of fast limits left. */
   readonly isPastSlowLimits?: boolean
 }
 
@@ -77,12 +77,30 @@ export function visitKeys(
   for (let rowsRead = 0; rule < stores.length; rule++, row = 0) {
     const store = stores[rule] as KeyStore
     for (; row < store.table.highWaterRow; row++) {
-      if (rowsRead++ >= rowsMax)
-        return { rule, row, stores, isPastSlowLimits: !stores.slice(rule).some(hasSlowLimit) }
+      if (rowsRead++ >= rowsMax) return { rule, row, stores }
       if (store.table.hasFlag(row, HEAD)) visit(store, row)
     }
   }
   return undefined
+}
+
+/**
+ * Like `visitKeys`, but the tables with a slow limit come first. No call visits both kinds of tables, so
+ * the caller can pause or stop between them.
+ */
+export function visitSlowLimitsFirst(
+  listStores: () => readonly KeyStore[],
+  cursor: ScanCursor,
+  rowsMax: number,
+  visit: (store: KeyStore, key: number) => void,
+): ScanCursor | undefined {
+  const { isPastSlowLimits = false } = cursor
+  const slow = () => listStores().filter(hasSlowLimit)
+  const fast = () => listStores().filter((store) => !hasSlowLimit(store))
+  const next = visitKeys(isPastSlowLimits ? fast : slow, cursor, rowsMax, visit)
+  if (next !== undefined) return { ...next, isPastSlowLimits }
+  if (isPastSlowLimits || fast().every(({ table }) => table.keyCount === 0)) return undefined
+  return { rule: 0, row: 0, isPastSlowLimits: true }
 }
 
 /** Whether the peer requested the digest bucket that contains this key. */
