@@ -2,11 +2,11 @@ import { setTimeout as after } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { EventList } from '../../../src/insight/cluster-timeline.ts'
 import type { UsageList } from '../../../src/insight/keys/usage/cluster-usage.ts'
+import type { NodeStatus } from '../../../src/runtime/node-api.ts'
 import { ChaosCluster } from '../../chaos/cluster.ts'
 import { getJson } from '../../chaos/node-client.ts'
-import { PATIENCE_MS } from '../../support/patience.ts'
 import { admittedBy } from '../../support/processes/node-requests.ts'
-import { endNode, type RealNode, within } from '../../support/processes/real-node.ts'
+import { endNode, type RealNode } from '../../support/processes/real-node.ts'
 import { clusterOfTest } from '../../support/processes/test-clusters.ts'
 
 // What operators ask after a bad night: the answers must survive it.
@@ -33,8 +33,8 @@ async function textsAt({ admin }: RealNode): Promise<string[]> {
   return events.map(({ text }) => text)
 }
 
-async function untilFailed(name: string, witness: RealNode): Promise<void> {
-  await within(PATIENCE_MS, async () => (await textsAt(witness)).includes(`${name} has failed`))
+async function possiblyAliveAt({ admin }: RealNode): Promise<number> {
+  return ((await getJson(admin, '/api/v1/status')) as NodeStatus).partition.members
 }
 
 async function restartAll(): Promise<void> {
@@ -45,10 +45,10 @@ async function restartAll(): Promise<void> {
 test('usage and events survive a kill, a split, and restarts of one and all nodes', async () => {
   let admitted = await send()
   await after(STORED_MS)
-  // Without a refusal, its peers would report a split if the next start is slow.
+  // Each peer needs a refusal of its own. Otherwise it reports a split if the next start is slow.
   cluster.proxy.close('n1')
   await cluster.kill('n1')
-  await untilFailed('n1', cluster.named('n2'))
+  for (const node of cluster.live) await expect.poll(() => possiblyAliveAt(node)).toBe(2)
   await cluster.proxy.open('n1')
   await cluster.heal()
   admitted += await send()
@@ -79,7 +79,7 @@ test('usage and events survive a kill, a split, and restarts of one and all node
 test('without data directories, events stay while one node after the other is replaced', async () => {
   const nodes = await clusterOfTest(3)
   await endNode(nodes.named('n3'), 'SIGKILL')
-  await untilFailed('n3', nodes.named('n2'))
+  await expect.poll(() => textsAt(nodes.named('n2'))).toContain('n3 has failed')
   for (const [former, next, seed] of [
     ['n1', 'n4', 'n2'],
     ['n2', 'n5', 'n4'],
