@@ -4,7 +4,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
 import { fetchJson } from '../support/http/json-requests.ts'
-import { RealCluster } from '../support/processes/real-cluster.ts'
+import { PATIENT_FORWARDS } from '../support/processes/late-owners.ts'
+import { keyOwnedBy, RealCluster } from '../support/processes/real-cluster.ts'
 import { endNode } from '../support/processes/real-node.ts'
 import { repository } from '../support/repository-copy.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
@@ -37,6 +38,8 @@ rules:
   - name: api
     limits: [{ rate: 5/h }]
 `
+/** For the test's own checks. It is set at run time, because an application may bring the rules file. */
+const PROBE = { name: 'probe', limits: [{ rate: '10/d' }] }
 const WEIR_LINES_MAX = 6
 const INSTALL_MS = 600_000
 /** Clients wait 500 ms for hanging nodes. The request to `/health` has the middle of this time. */
@@ -75,7 +78,8 @@ function testInstances(application: Application, source: string): void {
   beforeAll(async () => {
     copyFileSync(source, join(folder, basename(source)))
     await application.prepare(folder)
-    await cluster.startNodes(3, application.rules ?? RULES)
+    await cluster.startNodes(3, application.rules ?? RULES, PATIENT_FORWARDS)
+    await warmUp(cluster)
     const urls = cluster.nodes.map(({ url }) => url)
     for (const port of await freePorts(2)) {
       instances.push(new Instance(application.command(folder, port), folder, port, urls))
@@ -124,17 +128,27 @@ function testInstances(application: Application, source: string): void {
   }
 }
 
+/**
+ * Each node forwards a check to each other one. The first ones are slow, and a fallback would answer them
+ * within the deadline of a client, with a `remaining` of its own share.
+ */
+async function warmUp(cluster: RealCluster): Promise<void> {
+  await fetchJson(`${cluster.named('n1').admin}/api/v1/rate-limits?wait=all`, PROBE)
+  for (const owner of cluster.nodes) {
+    const check = { rule: PROBE.name, key: await keyOwnedBy(owner, PROBE.name, 'warm') }
+    for (const { url } of cluster.nodes) await fetchJson(`${url}/v1/check`, check)
+  }
+}
+
 /** Kills the first node of the list, after the others have its counts. */
 async function killFirstNode(cluster: RealCluster): Promise<void> {
   const node = cluster.named('n1')
-  const rule = { name: 'gossip', limits: [{ rate: '10/d' }] }
-  await fetchJson(`${node.admin}/api/v1/rate-limits?wait=all`, rule)
-  await cluster.nextGossipOf(node, rule.name)
+  await cluster.nextGossipOf(node, PROBE.name)
   await endNode(node, 'SIGKILL')
   // For a moment a death looks like a split, in which a request costs more than one token.
   await cluster.settled(2)
   for (const { url } of cluster.live) {
-    const check = { rule: rule.name, key: 'split', cost: 0 }
+    const check = { rule: PROBE.name, key: 'split', cost: 0 }
     await expect
       .poll(() => fetchJson(`${url}/v1/check`, check))
       .not.toMatchObject({ consistency: 'partitioned' })
