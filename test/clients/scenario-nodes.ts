@@ -24,7 +24,7 @@ export const WIDE_RULE = 'wide'.repeat(8)
 
 const RULES = `${OLD_RULES}
   - { name: many, limits: [{ rate: 1000000/d, algorithm: fixed-window, opens: first-hit }] }
-  - { name: quick, limits: [{ rate: 250/s, burst: 5 }] }
+  - { name: quick, limits: [{ rate: 100/s, burst: 5 }] }
   - { name: ${WIDE_RULE}, limits: ${JSON.stringify(EIGHT_LIMITS)} }
   - name: plans
     tier: '{descriptor.plan}'

@@ -86,13 +86,14 @@ scenario(
 
 scenario('keeps the pace of 1,500 calls that wait at once', async ({ player, node, key }) => {
   const relay = await TcpRelay.start(node.url)
-  await player.create({ urls: [relay.url], deadlineMs: 3_000 })
+  // Half of the time that all calls take, so the wait for a turn must not count against the deadline.
+  await player.create({ urls: [relay.url], deadlineMs: 7_500 })
   const startMs = performance.now()
   const results = await player.many(1_500, { op: 'wait', rule: 'quick', key, maxWaitMs: 60_000 })
   expect(troubleOf(results, 1_500)).toEqual([])
   expect(results.filter(({ allowed }) => !allowed)).toEqual([])
-  // 250 a second, after the first five.
-  expect(performance.now() - startMs).toBeGreaterThan(5_900)
+  // 100 a second, after the first five.
+  expect(performance.now() - startMs).toBeGreaterThan(14_900)
   // The program needs files, too.
   expect(relay.peak).toBeLessThanOrEqual(512)
 })
