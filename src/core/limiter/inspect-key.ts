@@ -20,7 +20,7 @@ export interface LimitKeyState {
    */
   readonly level: number
   readonly acting: boolean
-  /** Live counts, ordered by slice and then by actor. */
+  /** Live counts, in the same order at every node: by slice, by actor, and returned tokens last. */
   readonly counts: readonly LiveCount[]
 }
 
@@ -96,6 +96,7 @@ function liveCounts(
     (a, b) =>
       a.slice - b.slice ||
       compareNodeIds(a.actor.node, b.actor.node) ||
-      a.actor.incarnation - b.actor.incarnation,
+      a.actor.incarnation - b.actor.incarnation ||
+      Number(a.isReturned) - Number(b.isReturned),
   )
 }

@@ -184,3 +184,18 @@ it('accepts counts in a late message whose credits have expired', () => {
   }
   expect(liveCounts(other, ['key'], lateMs)).not.toEqual([])
 })
+
+it('shows the tokens that an actor has admitted before those that it has given back, at every node', () => {
+  const [one, other] = twoLimiters(ruleOf(policyOf(60, 60_000, 60)))
+  check(one, 20, NOW_MS)
+  adjust(one, 'refund', 1, NOW_MS)
+  for (const message of one.takeDelta(0, NOW_MS)) other.merge(message, undefined, NOW_MS)
+  for (const limiter of [one, other]) {
+    const state = stateOf(limiter)
+    const [view] = inspectKey(state, limiter.actors, state.hash('key'), NOW_MS)
+    expect(view?.counts).toMatchObject([
+      { tokens: 20, isReturned: false },
+      { tokens: 1, isReturned: true },
+    ])
+  }
+})
