@@ -106,7 +106,7 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
   test.each([
     ['hourly', 'alice', 450_000, 35, ['3929952 first 30', '3929953 second 12']],
     ['hourly', 'bob', 450_000, 5, ['3929953 second 5']],
-    ['hourly', 'carol', 450_000, 4, ['3929953 second 6', '3929953 second 10']],
+    ['hourly', 'carol', 450_000, 4, ['3929953 second 10', '3929953 second 6']],
     ['hourly', 'dave', 450_000, 10, ['3929953 second 10']],
     ['daily', 'alice', 2_700_000, 7, ['654992 first 7']],
     ['monthly', 'größe', 281_476_595_229_186, 24, ['672 first 11', '672 second 13']],
