@@ -1,4 +1,9 @@
-import type { LimitPolicy, OnPartition, PartitionWeights } from '../core/limiter/policy.ts'
+import type {
+  LimitPolicy,
+  OnPartition,
+  Overshoot,
+  PartitionWeights,
+} from '../core/limiter/policy.ts'
 import type { KeyTemplate } from './matching/key-template.ts'
 import type { RequestPattern } from './matching/request-pattern.ts'
 import type { Priority } from './priority.ts'
@@ -56,6 +61,8 @@ export interface RuleDefinition {
   readonly headers?: HeaderFamily
   readonly onPartition?: OnPartition
   readonly partitionWeights?: PartitionWeights
+  /** As it is written; see `overshootOf`. Absent: 0. */
+  readonly overshoot?: Overshoot
   /** Whether other nodes can hold leases of hot keys. Absent: small ones, far below the limit. */
   readonly leases?: boolean
   /** See `Rule.regions`. `each`: all limits of the rule are per region. */
@@ -154,6 +161,11 @@ export function usesAddress({ match, key, onMissingKey, limits }: RuleDefinition
 
 export function hasDenyActions({ drainOnDeny, blockMs }: RuleDefinition): boolean {
   return drainOnDeny || blockMs !== undefined
+}
+
+/** The overshoot in force. Deny actions leave none, because other nodes would admit a punished key. */
+export function overshootOf(rule: RuleDefinition): Overshoot | undefined {
+  return hasDenyActions(rule) ? undefined : rule.overshoot
 }
 
 /** Where the tokens of a key are counted, and by which limits. */

@@ -10,6 +10,7 @@ import {
 } from './definition.ts'
 import { renderLimits } from './render-limit.ts'
 import { renderDuration } from './values/duration.ts'
+import { renderOvershoot } from './values/overshoot.ts'
 
 /** Describes what changes for clients between two rules files, in one line per change. */
 export function differences(before: RulesDefinition, after: RulesDefinition): string[] {
@@ -112,6 +113,7 @@ function describeRule(rule: RuleDefinition): Description {
     priority: rule.priority,
     'policy for splits': rule.onPartition ?? DEFAULT_ON_PARTITION,
     'weights in splits': rule.partitionWeights ?? 'nodes',
+    overshoot: renderOvershoot(rule.overshoot),
     leases: `${rule.leases ?? 'automatic'}`,
     regions: rule.regions === 'each' ? 'each by itself' : (rule.regions ?? 'owner'),
     'limits per region': rule.regionLimits && renderLimits(rule.regionLimits),

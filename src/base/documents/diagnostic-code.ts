@@ -64,6 +64,8 @@ export const DIAGNOSTICS = {
   drain_empties_long_limit: 'warning',
   regions_not_leased: 'warning',
   leases_not_granted: 'warning',
+  overshoot_unused: 'warning',
+  overshoot_above_burst: 'warning',
   partition_policy_unused: 'warning',
   delay_not_sent: 'warning',
   limits_beside_tiers: 'warning',

@@ -124,7 +124,9 @@ function scalarHint(
   if (keyword === 'type' || keyword === 'const') return unquotedHint(data, schema)
   if (keyword === 'pattern') {
     const correction = corrections(data).find((text) => text !== '' && isValid(text))
-    return correction === undefined ? '' : ` (did you mean ${quote(correction)}?)`
+    return correction === undefined
+      ? unquotedHint(data, schema)
+      : ` (did you mean ${quote(correction)}?)`
   }
   if (keyword !== 'enum') return ''
   const words = (schema.enum ?? []).filter((word) => typeof word === 'string')
@@ -166,7 +168,8 @@ function unquotedHint(text: string, { type, title, const: only }: AnnotatedSchem
     const value = BOOLEAN_WORDS[text.toLowerCase()]
     return value === undefined ? '' : ` (write ${value})`
   }
-  const isNumber = type === 'integer' || type === 'number' || typeof only === 'number'
+  const [first] = [type].flat()
+  const isNumber = first === 'integer' || first === 'number' || typeof only === 'number'
   if (!isNumber) return ''
   if (/^-?\d+(\.\d+)?$/.test(text)) return ` (remove the quotes: ${text})`
   if (!title?.includes('milliseconds')) return ''

@@ -12,6 +12,7 @@ import {
   isTiered,
   type LimitSet,
   type OverrideDefinition,
+  overshootOf,
   type RuleDefinition,
   type RulesDefinition,
 } from '../definition.ts'
@@ -102,8 +103,10 @@ export function createRuleEntries(
     })
     const runTimeKeys = rule.local ? undefined : runTimeLimits?.keysOf(rule.name)
     const acceptsLimits = [rule.limitsFromRequest, runTimeKeys].some(isDefined)
-    const all = [...countings.map(([, one]) => one), ...entries.map(({ counting }) => counting)]
+    const ofTiers = countings.map(([, one]) => one)
+    const all = [...ofTiers, ...entries.map(({ counting }) => counting)]
     addIndividualLimits(coreRules, rule, all, tiers, acceptsLimits)
+    addTierLimits(coreRules, rule, ofTiers)
     const canaries = createCanaries(
       rule,
       countings.map(([tier]) => tier),
@@ -228,6 +231,18 @@ function addIndividualLimits(
   })
 }
 
+/** Any key may have the limits of a tier, so a node can admit by them without knowing the key. */
+function addTierLimits(
+  coreRules: CoreRules,
+  { name }: RuleDefinition,
+  ofTiers: readonly Counting[],
+): void {
+  const counter = coreRules.get(name)
+  const sets = new Set(ofTiers.flatMap(({ limits }) => (limits ? [limits] : [])))
+  if (counter?.overshoot !== undefined && sets.size > 0)
+    coreRules.set(name, { ...counter, tierLimits: [...sets] })
+}
+
 const UNUSED_LIMITS = [{ rate: { count: 1, periodMs: 1_000 }, burst: 1 }]
 
 /** The policy of a rule for network splits, for all its counters. */
@@ -239,14 +254,18 @@ function partitionFields({ onPartition, partitionWeights }: RuleDefinition) {
 }
 
 /** The settings of who decides keys, for all its counters. */
-function decisionFields(rule: RuleDefinition): Pick<Rule, 'leases' | 'local' | 'regions'> {
+function decisionFields(
+  rule: RuleDefinition,
+): Pick<Rule, 'leases' | 'local' | 'overshoot' | 'regions'> {
   const { local, regions } = rule
   if (local) return { local }
   const isDivided = regions === 'lease' && !hasDenyActions(rule)
   // Rules with deny actions get no automatic leases, because a blocked or drained key could
   // continue to use one.
   const leases = rule.leases ?? (hasDenyActions(rule) ? false : undefined)
+  const overshoot = overshootOf(rule)
   return {
+    ...(overshoot !== undefined && { overshoot }),
     ...(leases !== undefined && { leases }),
     ...((isDivided || regions === 'each') && { regions }),
   }

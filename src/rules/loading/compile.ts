@@ -25,6 +25,7 @@ import type { LimitsShape, OverrideShape, RuleShape, RulesShape } from '../valid
 import { createCalendar } from '../values/calendar.ts'
 import { longestUnitMs, UTC } from '../values/calendar-unit.ts'
 import { parseDuration } from '../values/duration.ts'
+import { parseOvershoot } from '../values/overshoot.ts'
 import { parseRate } from '../values/rate.ts'
 import { parseExpiry } from '../values/timestamp.ts'
 
@@ -96,6 +97,7 @@ function compileRule(
   const onPartition = rule.on_partition ?? defaults.on_partition
   const partitionWeights = rule.partition_weights ?? defaults.partition_weights
   const hasLoosePaths = rule.loose_paths ?? defaults.loose_paths ?? false
+  const overshoot = parseOvershoot(rule.overshoot)
   return {
     name,
     ...(description !== undefined && { description }),
@@ -105,6 +107,7 @@ function compileRule(
     ...(onPartition !== undefined && { onPartition }),
     ...(partitionWeights !== undefined && { partitionWeights }),
     cost: rule.cost ?? 1,
+    ...(overshoot !== undefined && { overshoot }),
     ...(rule.leases !== undefined && { leases: rule.leases }),
     ...(rule.decided_by === 'local' && { local: true }),
     ...(rule.limits_from_request && { limitsFromRequest: { algorithm: defaults.algorithm } }),

@@ -38,6 +38,7 @@ export const FEATURES = {
   on_partition: 'on_partition',
   envoy_budgets: 'calls of Envoy',
   envoy_quotas: 'quotas of Envoy',
+  overshoot: 'overshoot',
 } as const
 
 export type Feature = keyof typeof FEATURES
@@ -51,7 +52,7 @@ export interface Refusal {
   readonly others: readonly Feature[]
   /** Present if the pairs work otherwise, and are refused only in this case. */
   readonly only?: Condition
-  /** That of an error, or of a warning if release 0.3.0 has accepted the pair. */
+  /** That of an error, or of a warning if a release has accepted the pair or it does no harm. */
   readonly code: DiagnosticCode | typeof QUOTA_EVENT
   readonly reason: string
   /** What applies after a warning. Absent for errors. */
@@ -121,6 +122,32 @@ export const REFUSALS: readonly Refusal[] = [
       'only the owner of a key knows when its period ends, and a quota that is sold stays whole',
     message: (other) =>
       `billing_day needs an owner that decides each check by the whole quota, so it does not work with ${other}: move the quota into a rule of its own`,
+  },
+  {
+    feature: 'overshoot',
+    others: ['local', 'regions', 'per_region', 'adapt'],
+    code: 'needs_an_owner',
+    reason: 'its bound needs one owner that decides by the written limits',
+    message: (other) =>
+      `overshoot needs one owner that decides by the written limits, so it does not work with ${other}: remove one of the two`,
+  },
+  {
+    feature: 'overshoot',
+    others: ['block', 'drain'],
+    code: 'overshoot_unused',
+    reason: 'other nodes would continue to admit a punished key',
+    instead: OWNER_DECIDES,
+    message: (other) =>
+      `overshoot has no effect with ${other}, so the owner decides each check: remove one of the two`,
+  },
+  {
+    feature: 'overshoot',
+    others: ['leaky_bucket', 'concurrency'],
+    code: 'overshoot_unused',
+    reason: 'only the owner can give a delay or a permit',
+    instead: OWNER_DECIDES,
+    message: (other) =>
+      `overshoot has no effect for keys with ${other}, whose owner decides each check: choose another algorithm, or remove overshoot`,
   },
   {
     feature: 'on_partition',
@@ -264,6 +291,7 @@ export const REFUSALS: readonly Refusal[] = [
     'nodes in local mode do not know the shares of Envoys',
     'other checks get the whole limit besides',
   ),
+  withQuotas(['overshoot'], 'only the owner knows the shares of Envoys', OWNER_DECIDES),
 ]
 
 /** A file does not show that a rule is used for quotas, so the node warns when a bucket arrives. */

@@ -141,6 +141,7 @@ function settingsOf({ rule, written, path }: Pick<RuleInFile, 'rule' | 'written'
   const isPolicyInForce = rule.regions === 'each' && written.on_partition === 'open'
   const properties: readonly (readonly [Feature, keyof RuleShape, boolean])[] = [
     ['local', 'decided_by', rule.local === true],
+    ['overshoot', 'overshoot', rule.overshoot !== undefined],
     ['leases', 'leases', rule.leases === true],
     ['regions', 'regions', written.regions === 'lease'],
     ['per_region', 'limits', rule.regions === 'each' || rule.regionLimits !== undefined],

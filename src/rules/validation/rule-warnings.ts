@@ -4,12 +4,14 @@ import {
   isTiered,
   type LimitSet,
   type OverrideDefinition,
+  overshootOf,
   type RuleDefinition,
   type RulesDefinition,
 } from '../definition.ts'
 import { literalText } from '../matching/wildcard.ts'
 import { renderLimit } from '../render-limit.ts'
 import { followsBillingDay } from '../values/billing-calendar.ts'
+import { renderOvershoot } from '../values/overshoot.ts'
 import { mayChoose } from './tier-names.ts'
 
 /**
@@ -26,6 +28,9 @@ export function findWarnings(definition: RulesDefinition, nowMs: number): Unloca
     }),
     ...rules.flatMap((rule, index) =>
       warnAboutDrain(['rules', `${index}`, 'drain_on_deny'], rule, definition),
+    ),
+    ...rules.flatMap((rule, index) =>
+      warnAboutOvershoot(['rules', `${index}`, 'overshoot'], rule, definition),
     ),
     ...tiers.flatMap(({ name, limits }) => warnAboutRedundantLimits(['tiers', name], limits)),
     ...overrides.flatMap(({ limits }, index) =>
@@ -118,6 +123,31 @@ function warnAboutDrain(
     }
   }
   return []
+}
+
+/** An overshoot may be meant for the largest tier, so it gets a warning only if it suits no key. */
+function warnAboutOvershoot(
+  path: Path,
+  rule: RuleDefinition,
+  definition: RulesDefinition,
+): UnlocatedError[] {
+  const overshoot = overshootOf(rule)
+  if (overshoot === undefined || rule.limitsFromRequest || rule.mode === 'off') return []
+  let burst = 0
+  for (const limits of limitSetsOf(rule, definition)) {
+    if (typeof limits === 'object')
+      burst = Math.max(burst, Math.min(...limits.map((one) => one.burst)))
+  }
+  if (burst === 0) return []
+  const tokens = 'tokens' in overshoot ? overshoot.tokens : (overshoot.percent * burst) / 100
+  const written = `overshoot ${renderOvershoot(overshoot)}`
+  if (tokens > burst) {
+    const message = `${written} is above the smallest burst, so only ${burst} applies: lower it, or raise the burst`
+    return [{ path, at: 'value', code: 'overshoot_above_burst', message }]
+  }
+  if (tokens >= 1) return []
+  const message = `${written} of the burst ${burst} is less than one token, so the owner decides each check: raise it, or remove it`
+  return [{ path, at: 'value', code: 'overshoot_unused', message }]
 }
 
 /** The limits that keys of a rule can have by the file. */

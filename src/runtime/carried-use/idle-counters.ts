@@ -79,7 +79,13 @@ function idleCounter(limiter: Limiter, book: RuleBook, name: string): Rule | und
   const { limits = ANY_LIMITS } =
     book.coreRules.find((one) => ruleNameOf(one.name) === rule.name) ?? {}
   const placeholder: Rule = { name, limits, hasUnknownLimits: true }
-  const { local: _, regions, ...former } = limiter.rule(name)?.rule ?? placeholder
+  const {
+    local: _local,
+    overshoot: _overshoot,
+    tierLimits: _tierLimits,
+    regions,
+    ...former
+  } = limiter.rule(name)?.rule ?? placeholder
   const idle = { ...former, leases: false, isIdle: true } as const
   // Counting per region determines the hashes of the keys.
   const isPerRegion = regions === 'each' || name === regionCounterName(rule.name)

@@ -353,6 +353,18 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     ', or remove leases',
   ],
   [
+    'overshoot_unused',
+    rule('overshoot: 5%\n    limits: [{ rate: 9/s }]'),
+    `${AT}:4:16`,
+    ': raise it, or remove it',
+  ],
+  [
+    'overshoot_above_burst',
+    rule('overshoot: 10\n    limits: [{ rate: 9/s }]'),
+    `${AT}:4:16`,
+    ': lower it, or raise the burst',
+  ],
+  [
     'partition_policy_unused',
     rule(`${ONE}\n    on_partition: closed\n    decided_by: local`),
     `${AT}:5:19`,

@@ -6,7 +6,12 @@ import type { Terminal } from '../../../base/terminal/terminal.ts'
 import { DEFAULT_ON_PARTITION } from '../../../core/limiter/policy.ts'
 import { configOptions, readEnvoySettings } from '../../../protocols/envoy/settings.ts'
 import type { RuleBook } from '../../../rules/book/rule-book.ts'
-import { isTiered, type LimitSet, type RuleDefinition } from '../../../rules/definition.ts'
+import {
+  isTiered,
+  type LimitSet,
+  overshootOf,
+  type RuleDefinition,
+} from '../../../rules/definition.ts'
 import { addEnvoyRules, NO_RULES } from '../../../rules/envoy/envoy-rules.ts'
 import { loadRules } from '../../../rules/loading/load.ts'
 import { RulesError } from '../../../rules/loading/rules-error.ts'
@@ -14,6 +19,7 @@ import type { WarningListener } from '../../../rules/loading/warning-listener.ts
 import { renderLimit, renderLimits } from '../../../rules/render-limit.ts'
 import { differences } from '../../../rules/rules-diff.ts'
 import { editorSchema } from '../../../rules/validation/schema.ts'
+import { renderOvershoot } from '../../../rules/values/overshoot.ts'
 import { printTable } from '../../print-list.ts'
 
 /**
@@ -79,9 +85,11 @@ export async function checkRules(
 
 function printRules({ definitions, definition }: RuleBook, terminal: Terminal): void {
   const showsPolicies = definitions.some(({ onPartition }) => onPartition !== undefined)
+  const showsOvershoot = definitions.some(({ overshoot }) => overshoot !== undefined)
   const rows = definitions.flatMap((rule) => {
     const { name, mode, limits, regions, regionLimits } = rule
-    const settings = showsPolicies ? [mode, partitionPolicyText(rule)] : [mode]
+    const settings: string[] = showsPolicies ? [mode, partitionPolicyText(rule)] : [mode]
+    if (showsOvershoot) settings.push(renderOvershoot(overshootOf(rule)))
     const texts = isTiered(limits)
       ? [
           `tier ${limits.template.text}, otherwise ${limits.fallback}${limits.countsTogether ? ', counted together' : ''}`,
@@ -90,7 +98,10 @@ function printRules({ definitions, definition }: RuleBook, terminal: Terminal): 
     if (regionLimits !== undefined) texts.push(...limitTexts(regionLimits, ' per region'))
     return texts.map((text, index) => (index === 0 ? [name, text, ...settings] : ['', text]))
   })
-  printTable(['RULE', 'LIMIT', 'MODE', ...(showsPolicies ? ['ON PARTITION'] : [])], rows, terminal)
+  const heading = ['RULE', 'LIMIT', 'MODE']
+  if (showsPolicies) heading.push('ON PARTITION')
+  if (showsOvershoot) heading.push('OVERSHOOT')
+  printTable(heading, rows, terminal)
   const tiersAndOverrides = [
     ...definition.tiers.map(({ name, limits }) => [`tier ${name}`, renderLimits(limits)]),
     ...definition.overrides.map(({ rule, key, limits, expiresMs }) => {

@@ -1,0 +1,79 @@
+import { expect, test } from 'vitest'
+import { parseRules } from '../../../src/rules/loading/load.ts'
+import { differences } from '../../../src/rules/rules-diff.ts'
+import { findWarnings } from '../../../src/rules/validation/rule-warnings.ts'
+import { outputOf } from '../../cli/command-output.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
+
+const { write } = temporaryFolder()
+
+const fileOf = (line: string) =>
+  `version: 1\nrules:\n  - name: api\n    limits: [{ rate: 20/s }]\n    ${line}\n`
+const bookOf = (line: string) => parseRules(fileOf(line), 'f')
+
+function tieredBookOf(fields: string) {
+  const text = `version: 1
+tiers: { free: { limits: [{ rate: 5/s }] }, pro: { limits: [{ rate: 50/s }] } }
+rules: [{ name: api, tier: "{descriptor.plan}", tier_default: free, ${fields} }]
+overrides: [{ rule: api, key: acme, limits: [{ rate: 7/s }] }]`
+  return parseRules(text, 'f')
+}
+
+test.each([
+  ['11', { tokens: 11 }],
+  ['25%', { percent: 25 }],
+  ['25 %', { percent: 25 }],
+  ['"100%"', { percent: 100 }],
+  ['12.5%', { percent: 12.5 }],
+])('the counter of a rule gets the overshoot %s', (text, overshoot) => {
+  expect(bookOf(`overshoot: ${text}`).coreRules[0]?.overshoot).toEqual(overshoot)
+})
+
+test.each(['-1', '1.5', '101%', 'true', 'some', '"11"'])('the overshoot %s is an error', (text) => {
+  expect(() => bookOf(`overshoot: ${text}`)).toThrow(
+    'overshoot must be a whole number of tokens from 0 to 4294967295, or a share of the burst from 0% to 100%, not ',
+  )
+})
+
+test('a number of tokens in quotes gets its correction', () => {
+  expect(() => bookOf('overshoot: "11"')).toThrow('(remove the quotes: 11)')
+})
+
+test('an overshoot changes the version of the rules, unless it is 0', () => {
+  const versions = ['0', '0%', '5', '5%'].map((text) => bookOf(`overshoot: ${text}`).version)
+  const { version } = bookOf('')
+  expect(versions.slice(0, 2)).toEqual([version, version])
+  expect(new Set(versions).size).toBe(3)
+})
+
+test('the list of rules and their differences show the overshoot', async () => {
+  const changes = differences(bookOf('').definition, bookOf('overshoot: 25 %').definition)
+  expect(changes).toEqual(['rule api: overshoot 0 -> 25%'])
+  const lines = await outputOf('rules', 'check', write('rules.yaml', fileOf('overshoot: 11')))
+  expect(lines.join('\n')).toMatch(/MODE +OVERSHOOT.*\n.*enforce +11/)
+})
+
+test.each(['block: 1m', 'drain_on_deny: true'])('no counter has an overshoot with %s', (field) => {
+  const { coreRules } = tieredBookOf(`overshoot: 4, tiers_count: together, ${field}`)
+  expect(coreRules.filter((rule) => rule.overshoot ?? rule.tierLimits)).toEqual([])
+})
+
+test('a counter with overshoot knows which of its limits belong to tiers', () => {
+  const burstsOf = (fields: string) =>
+    tieredBookOf(fields).coreRules.flatMap(({ tierLimits = [] }) =>
+      tierLimits.flat().map(({ burst }) => burst),
+    )
+  expect(burstsOf('overshoot: 4, tiers_count: together')).toEqual([5, 50])
+  expect(burstsOf('overshoot: 4')).toEqual([])
+  expect(burstsOf('tiers_count: together')).toEqual([])
+})
+
+test.each([
+  ['50', []],
+  ['51', ['overshoot_above_burst']],
+  ['2%', []],
+  ['1%', ['overshoot_unused']],
+])('the overshoot %s gets a warning only if it suits no tier', (text, codes) => {
+  const { definition } = tieredBookOf(`overshoot: ${text}`)
+  expect(findWarnings(definition, 0).map(({ code }) => code)).toEqual(codes)
+})
