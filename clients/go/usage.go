@@ -48,7 +48,7 @@ type KeyUsage struct {
 	Tier string
 	// Usage is empty if the key is unlimited or blocked. It is nil if no node with its counts has answered.
 	Usage []LimitUsage
-	// Consistency is exact, degraded or partitioned.
+	// Consistency is exact, bounded, degraded or partitioned.
 	Consistency string
 }
 

@@ -223,10 +223,14 @@ function limitExplanations(
 
 /**
  * For a check that has not asked for its usage. `remaining` comes from the decider and is exact.
- * But it does not show debts, and in a split it
+ * But it does not show debts, is an estimate if the check was admitted at once, and in a split it
  * belongs to a share of the limit. Then `level`, this node's own value, is used.
  */
-function tokensInUse({ limit, remaining, weight, adapt }: RuleAnswer, level: number): number {
+function tokensInUse(
+  { limit, remaining, weight, adapt, decidedBy }: RuleAnswer,
+  level: number,
+): number {
+  if (decidedBy === 'at_once') return level
   const burst = Math.max(1, Math.floor((limit * (adapt?.percent ?? 100)) / 100))
   return remaining > 0 && weight === 1 ? Math.max(0, burst - remaining) : level
 }

@@ -1,5 +1,6 @@
 import type { Rejection } from '../../core/limiter/check.ts'
 import type { MetadataValue } from '../../rules/envoy/descriptor-tree.ts'
+import { isInexact } from '../../rules/evaluation/consistency.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { CallVerdict } from '../../runtime/checks/envoy-calls.ts'
 import type { EnvoyMetrics } from '../../telemetry/metrics/envoy-metrics.ts'
@@ -34,18 +35,22 @@ export function countHits(
   }
 }
 
-/** Describes the least reliable decision. Undefined if all are exact, unless `isWanted`. */
+/** Describes the least reliable decision. Undefined if all are exact or bounded, unless `isWanted`. */
 export function describeDecisions(
   decisions: readonly DescriptorDecision[],
   isWanted: boolean,
 ): MetadataValue | undefined {
   let described: RuleAnswer | undefined
   for (const decision of decisions) {
-    if (decision?.type !== 'answer' || (!isWanted && decision.consistency === 'exact')) continue
-    const isWorse = described === undefined || decision.overshootBound > described.overshootBound
-    if (isWorse || described?.consistency === 'exact') described = decision
+    if (decision?.type !== 'answer' || (!isWanted && !isInexact(decision.consistency))) continue
+    if (described === undefined || isLessReliable(decision, described)) described = decision
   }
   if (described === undefined) return undefined
   const { decidedBy, consistency, overshootBound, node, owner } = described
   return { decidedBy, consistency, overshootBound, node, owner }
+}
+
+function isLessReliable(one: RuleAnswer, other: RuleAnswer): boolean {
+  if (isInexact(one.consistency) !== isInexact(other.consistency)) return isInexact(one.consistency)
+  return other.consistency === 'exact' || one.overshootBound > other.overshootBound
 }

@@ -23,7 +23,9 @@ export function strictest<One extends Answer | RuleAnswer>(
   if (answers.length === 1) return first
   const chosen = answers.reduce((a, b) => (isStricter(b, a) ? b : a))
   const leastExact = answers.reduce((a, b) => (isLessExact(b, a) ? b : a), decider ?? chosen)
-  const { decidedBy, consistency, overshootBound, weight, owner } = leastExact
+  const { consistency, overshootBound, weight } = leastExact
+  // `at_once` says that the numbers are estimates, and never describes a refusal.
+  const { decidedBy, owner } = consistency === 'bounded' ? (decider ?? chosen) : leastExact
   const delays = answers.flatMap(({ delayMs }) => delayMs ?? [])
   const delayMs = chosen.allowed && delays.length > 0 ? Math.max(...delays) : undefined
   const adapt = chosen.adapt ?? answers.find((answer) => answer.adapt !== undefined)?.adapt
@@ -45,7 +47,12 @@ function isStricter(a: Answer | RuleAnswer, b: Answer | RuleAnswer): boolean {
   return a.reason === 'key_missing' || a.retryAfterMs > b.retryAfterMs
 }
 
-const INEXACTNESS: Readonly<Record<Consistency, number>> = { exact: 0, degraded: 1, partitioned: 2 }
+const INEXACTNESS: Readonly<Record<Consistency, number>> = {
+  exact: 0,
+  bounded: 1,
+  degraded: 2,
+  partitioned: 3,
+}
 
 function isLessExact(a: Answer | RuleAnswer, b: Answer | RuleAnswer): boolean {
   const difference = INEXACTNESS[a.consistency] - INEXACTNESS[b.consistency]

@@ -246,7 +246,8 @@ export class Evaluator {
     // or may wait, the refusal before it may have been its own, which has drained nothing.
     const waitMs = check.request.maxWaitMs
     const isAskedTwice = consequence !== undefined && (hasOtherRules || waitMs !== undefined)
-    const needsOwner = consequence?.block !== undefined || !!waitMs || isAskedTwice
+    const needsOwner =
+      check.request.needsOwner || consequence?.block !== undefined || !!waitMs || isAskedTwice
     const own = {
       rule,
       key,

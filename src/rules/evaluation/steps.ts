@@ -22,7 +22,7 @@ import { strictest } from './combined-answer.ts'
 export interface CountedCheck {
   readonly type: 'counted'
   readonly matched: Matched
-  readonly request: CheckRequest
+  readonly request: BackendCheck
 }
 
 /** What one counter is asked for one key, and what it has answered. */

@@ -25,6 +25,7 @@ import { type CheckShedding, OVERLOADED_REJECTION } from './check-shedding.ts'
 import { EnvoyCalls } from './envoy-calls.ts'
 import { KeyResets } from './key-resets.ts'
 import { LastTiers } from './last-tiers.ts'
+import { askingOwners } from './owner-checks.ts'
 import { withProvisionalRetries } from './provisional-refusals.ts'
 import { readUsage } from './read-usage.ts'
 import { RegionResets } from './region-resets.ts'
@@ -301,7 +302,7 @@ export class Checks {
   #decide(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
     if (!isHeld(input)) return this.#evaluator.check(input)
     const decide = (group: CheckGroup, options: VerdictOptions) => {
-      return this.#evaluator.verdicts.decide([group], options)
+      return this.#evaluator.verdicts.decide([askingOwners(group)], options)
     }
     const rejection = this.#validateHeld(input)
     return (
@@ -318,7 +319,7 @@ export class Checks {
     let reserve: Reserve | undefined
     const decide = (group: CheckGroup, options?: VerdictOptions) => {
       reserve = this.#reservations.begin(group, steps)
-      return this.#evaluator.verdicts.decide([group], options)
+      return this.#evaluator.verdicts.decide([askingOwners(group)], options)
     }
     const decideOnce = async () => {
       const startMs = performance.now()

@@ -28,6 +28,7 @@ import type { EstimateKey } from '../../rules/evaluation/step-order.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { accountOf, type UsageOption } from './accounts.ts'
 import { secondKeyOf, stricterOf } from './address-keys.ts'
+import { askingOwner, mayCountHits } from './owner-checks.ts'
 import { unknownRule } from './unknown-rule.ts'
 
 export interface RuleEvaluatorDependencies {
@@ -239,6 +240,7 @@ export class RuleEvaluator {
     const matched = this.book.named(rule, key, descriptor, this.#nowMs(), limits, known)
     if (matched === undefined) return unknownRule(rule, this.book, this.#areRulesDiffering())
     const prepared = this.#prepareMatched(matched, cost, options)
+    if (prepared.type === 'counted' && mayCountHits(limits)) return askingOwner(prepared)
     if (prepared.type !== 'answered') return prepared
     return validateAdjustment({ rule, key, cost: cost ?? matched.rule.cost }) ?? prepared
   }

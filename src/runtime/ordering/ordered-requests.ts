@@ -7,6 +7,7 @@ import {
   type Flow,
   run,
 } from '../../rules/evaluation/backend.ts'
+import { isInexact } from '../../rules/evaluation/consistency.ts'
 import type { CarriedUse, Target } from '../carried-use/carried-use.ts'
 import { SentAdjustments } from './sent-adjustments.ts'
 import { queueKeyOf, Turn, type TurnHost } from './turn.ts'
@@ -141,8 +142,7 @@ function* ending<Result>(turn: Turn, steps: Flow<Result>): Flow<Result> {
 function answerOf(turn: Turn, steps: Flow<BackendResult>): BackendResult {
   const result = run(ending(turn, steps)) as BackendResult
   const label = (answer: CounterResult) => {
-    if (!turn.isDegraded || answer.type !== 'answer' || answer.consistency !== 'exact')
-      return answer
+    if (!turn.isDegraded || answer.type !== 'answer' || isInexact(answer.consistency)) return answer
     const overshootBound = answer.overshootBound + answer.limit
     return Object.assign(answer, { consistency: 'degraded', overshootBound })
   }

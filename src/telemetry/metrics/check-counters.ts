@@ -1,6 +1,6 @@
-import type { Consistency } from '../../core/limiter/check.ts'
 import type { Algorithm, Rule } from '../../core/limiter/policy.ts'
 import { ruleNameOf } from '../../rules/book/counter-name.ts'
+import { type Inexactness, isInexact } from '../../rules/evaluation/consistency.ts'
 import type { AnswerReason, RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { Histogram, Observations } from './histogram.ts'
 import { labelValues, mapLabels } from './labelled-counters.ts'
@@ -31,9 +31,6 @@ const STRATEGIES = labelValues<RequestStrategy>({
 const DECISION_PATHS = labelValues<DecisionPath>({ local: true, forwarded: true })
 
 export type DenialReason = Exclude<AnswerReason, 'under_limit' | 'override' | 'no_rule' | 'shadow'>
-
-/** Why an answer may admit more than the limit. */
-export type Inexactness = Exclude<Consistency, 'exact'>
 
 /** How long the overshoot bound stays visible after the last inexact answer. */
 const OVERSHOOT_SHOWN_MS = 60_000
@@ -211,6 +208,7 @@ export class CheckCounters {
     const { present } = this.recentAnswers
     present.answers++
     if (!allowed) present.refused++
+    if (consistency === 'bounded') return
     if (consistency !== 'exact') present[consistency]++
     present.overshootBound = Math.max(present.overshootBound, overshootBound)
   }
@@ -230,7 +228,7 @@ export class CheckCounters {
   }
 
   #countInexact(rule: string, { consistency, overshootBound }: RuleAnswer): void {
-    if (consistency !== 'exact') this.#rules.get(rule)?.countInexact(consistency, overshootBound)
+    if (isInexact(consistency)) this.#rules.get(rule)?.countInexact(consistency, overshootBound)
   }
 
   #countersFor(answer: RuleAnswer): StrategyCounters | undefined {

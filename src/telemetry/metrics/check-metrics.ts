@@ -1,4 +1,5 @@
-import type { AdjustmentLabel, CheckCounters, DenialReason, Inexactness } from './check-counters.ts'
+import type { Inexactness } from '../../rules/evaluation/consistency.ts'
+import type { AdjustmentLabel, CheckCounters, DenialReason } from './check-counters.ts'
 import { labelValues } from './labelled-counters.ts'
 import type { MetricRegistry } from './metric-registry.ts'
 

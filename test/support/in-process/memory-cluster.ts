@@ -382,6 +382,7 @@ async function openNode(
     status,
     control,
     snapshots,
+    metrics,
     checks,
     envoy,
     quotas,

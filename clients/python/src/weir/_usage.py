@@ -47,7 +47,7 @@ class KeyUsage:
     usage: list[LimitUsage] | None
     """Empty if the key is unlimited or blocked. None if no node with its counts has answered."""
     consistency: str
-    """`exact`, `degraded` or `partitioned`."""
+    """`exact`, `bounded`, `degraded` or `partitioned`."""
 
 
 def read_keys(found: Any, keys: Sequence[str]) -> list[KeyUsage]:

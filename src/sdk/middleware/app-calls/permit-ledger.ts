@@ -61,7 +61,8 @@ export class PermitLedger {
     const { held, refunded, sent } = permits
     const compare = ({ limit, remaining, consistency }: Awaited<typeof refund>) => {
       const stillHeld = held - refunded - (permits.sent - sent)
-      if (consistency !== 'exact' || limit - remaining >= stillHeld) return
+      const isHealthy = consistency === 'exact' || consistency === 'bounded'
+      if (!isHealthy || limit - remaining >= stillHeld) return
       this.#warnings.once(
         `More requests run under the rule "${step.rule}" than have a permit. If the app refunds permits with another client or in another process, remove that: the middleware returns them. Otherwise raise "expires".`,
       )

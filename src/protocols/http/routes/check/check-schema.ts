@@ -378,7 +378,7 @@ export const UsageBody = Type.Unsafe<readonly LimitUsage[] | undefined>(
   ),
 )
 
-export const ConsistencyBody = oneOf<Consistency>('exact', 'degraded', 'partitioned')
+export const ConsistencyBody = oneOf<Consistency>('exact', 'degraded', 'partitioned', 'bounded')
 
 /** The fields of `Answer`, without those for internal use. */
 const DecisionBody = Type.Object({
@@ -389,7 +389,7 @@ const DecisionBody = Type.Object({
   retryAfterMs: Type.Integer(),
   resetMs: Type.Integer(),
   reason: Reason,
-  decidedBy: oneOf<DecidedBy>('owner', 'lease', 'replica', 'cache', 'local', 'region'),
+  decidedBy: oneOf<DecidedBy>('owner', 'lease', 'replica', 'cache', 'local', 'region', 'at_once'),
   consistency: ConsistencyBody,
   overshootBound: Type.Integer(),
   weight: Type.Number(),
