@@ -71,6 +71,7 @@ export const RULES_FILE: Meanings = {
   billing_day: 'billing_day',
   'overrides.billing_day': 'billing_day',
   limits_from_request: 'request_limits',
+  overshoot: 'overshoot',
   adapt: 'adapt',
   'adapt.down_to': 'adapt',
   'adapt.when': 'adapt',

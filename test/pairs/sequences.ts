@@ -1,10 +1,11 @@
 import { Coverage } from '../model/features.ts'
 import { mixedRandom, playModel } from '../model/random-sequences.ts'
-import { drawFeatures } from './ledger/draw-sequence.ts'
+import { drawFeatures, FIRST_OVERSHOOT_SEED, hasOvershoot } from './ledger/draw-sequence.ts'
 import { LEDGER } from './ledger/ledger-model.ts'
 import { PairTable } from './table.ts'
 
 const SEQUENCES_MIN = 40
+const OVERSHOOT_SEQUENCES_MIN = 8
 /** More sequences are played only while a cell is empty. */
 const SEQUENCES_MAX = 90
 const CANDIDATES = 100
@@ -16,12 +17,22 @@ const FAILURES_MAX = 5
  * fill the table. So of each hundred seeds it plays the one that has most of the rare pairs.
  */
 export async function playSequences(coverage: Coverage): Promise<readonly string[]> {
+  return [...(await playPart(false, coverage)), ...(await playPart(true, coverage))]
+}
+
+/** Fills the cells of `overshoot`, or all others. */
+async function playPart(isOvershoot: boolean, coverage: Coverage): Promise<readonly string[]> {
   const failures: string[] = []
+  const [offset, sequencesMin] = isOvershoot
+    ? [FIRST_OVERSHOOT_SEED, OVERSHOOT_SEQUENCES_MIN]
+    : [0, SEQUENCES_MIN]
+  const isOfPart = (cell: string) => cell.includes('overshoot') === isOvershoot
   /** A pair that never acts must not keep the others from being played. */
   const tried = new Coverage()
   for (let played = 0; played < SEQUENCES_MAX && failures.length < FAILURES_MAX; played++) {
-    if (played >= SEQUENCES_MIN && new PairTable(coverage).emptyCells.length === 0) break
-    const seeds = Array.from({ length: CANDIDATES }, (_, at) => played * CANDIDATES + at)
+    if (played >= sequencesMin && !new PairTable(coverage).emptyCells.some(isOfPart)) break
+    const all = Array.from({ length: CANDIDATES }, (_, at) => offset + played * CANDIDATES + at)
+    const seeds = all.filter((seed) => hasOvershoot(seed) === isOvershoot)
     const rarities = seeds.map((seed) => rarityOf(featuresOf(seed), coverage, tried))
     const firstSeed = seeds[rarities.indexOf(Math.max(...rarities))] as number
     tried.add(featuresOf(firstSeed))

@@ -14,7 +14,11 @@ import {
   TIERS,
 } from './sequence.ts'
 
-const ALL_FEATURES = Object.keys(FEATURES) as Feature[]
+/** `overshoot` slows a sequence down, which would hide races of other features. So it has its own seeds. */
+const MIXED_FEATURES = (Object.keys(FEATURES) as Feature[]).filter((one) => one !== 'overshoot')
+export const FIRST_OVERSHOOT_SEED = 10_000
+/** After a change of rules or members, owners decide for less than this time. */
+const AGREEMENT_MS = 3_000
 const BURSTS = [60, 90, 120, 180, 240]
 
 /** Requests for one key, with about half of all features. */
@@ -33,11 +37,16 @@ const EXCLUSIVE: readonly Feature[] = [
   'local',
 ]
 
+export function hasOvershoot(seed: number): boolean {
+  return seed >= FIRST_OVERSHOOT_SEED && seed % 5 === 0
+}
+
 export function drawFeatures(random: Random, seed: number): ReadonlySet<Feature> {
-  const firsts = seed % 2 === 0 ? EXCLUSIVE : ALL_FEATURES
-  const features = new Set([firsts[Math.floor(seed / 2) % firsts.length] as Feature])
+  const firsts = seed % 2 === 0 ? EXCLUSIVE : MIXED_FEATURES
+  const first = hasOvershoot(seed) ? 'overshoot' : firsts[Math.floor(seed / 2) % firsts.length]
+  const features = new Set([first as Feature])
   const isPossible = (one: Feature) => [...features].every((other) => !findRefusal(one, other))
-  const shuffled = shuffle(random, ALL_FEATURES)
+  const shuffled = shuffle(random, MIXED_FEATURES)
   const algorithms = shuffled.filter((feature) => feature in ALGORITHMS)
   features.add(algorithms.find(isPossible) as Feature)
   for (const feature of shuffled) {
@@ -82,6 +91,7 @@ class Draw {
     )
     const others = [1, 2, 3].map(() => () => this.#anyEpisode())
     const steps = shuffle(this.#random, [...episodes, ...others]).flatMap((episode) => [
+      ...(this.#features.has('overshoot') && this.#oneIn(2) ? this.#smallChecks() : []),
       ...episode(),
       this.#oneIn(2) ? this.#read() : this.#request(),
     ])
@@ -140,6 +150,7 @@ class Draw {
       this.#request(),
       ...(this.#oneIn(3) ? [] : [this.#at('restore')]),
     ],
+    overshoot: () => [...this.#relief(), ...this.#smallChecks()],
     leases: () => this.#series(8, 5),
     local: () => this.#series(8, this.#oneOf([0, 5])).slice(0, 1),
     regions: () => this.#series(3, 200),
@@ -188,13 +199,18 @@ class Draw {
   }
 
   #toggles(): readonly Step[] {
-    const names = ['mode', 'leases', 'regions', 'decided_by'] as const
+    const names = ['mode', 'leases', 'regions', 'decided_by', 'overshoot'] as const
     const property = this.#oneOf([
       ...names.filter((name) => name in this.file.properties),
       undefined,
     ])
     if (property === undefined) return [this.#request()]
     return [{ action: 'toggle', property }, this.#request(), { action: 'toggle', property }]
+  }
+
+  /** Checks that fit into the cap of a node. Their reports may be on their way during the next change. */
+  #smallChecks(): readonly Step[] {
+    return [{ action: 'pause', ms: AGREEMENT_MS }, ...this.#series(3, 5).slice(1)]
   }
 
   /** All nodes are asked in turn, because the owner of the key is not known. */

@@ -1,6 +1,6 @@
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import type { Limit } from '../../model/limit.ts'
-import { BLOCK_MS, LOWERED_SHARE, PERIOD_DAYS, type Properties } from './sequence.ts'
+import { BLOCK_MS, LOWERED_SHARE, OVERSHOOT, PERIOD_DAYS, type Properties } from './sequence.ts'
 
 // How a rules file asks for a feature.
 
@@ -32,6 +32,7 @@ export const PROPERTIES: Partial<Record<Feature, Properties>> = {
   block: { block: `${BLOCK_MS}ms` },
   drain: { drain_on_deny: true },
   adapt: { adapt: { down_to: `${100 * LOWERED_SHARE}%`, when: { errors: '5%' } } },
+  overshoot: { overshoot: OVERSHOOT },
   leases: { leases: true },
   local: { decided_by: 'local' },
   regions: { regions: 'lease' },

@@ -37,6 +37,8 @@ import { type Outcome, type Request, Verdict } from './verdict.ts'
 const GAP_MS = 150
 /** A node may repeat a refusal for half a second after a refund. Counts spread within this time, too. */
 const GOSSIP_MS = 700
+/** With `overshoot`: until the owner has all reports, and all nodes know if the key is near a limit. */
+const REPORT_MS = 1_500
 /** Until all nodes have noticed a split, or its end. */
 const NOTICE_MS = 3_000
 /** A check that is answered later has waited. */
@@ -82,6 +84,8 @@ class Play {
   readonly #operator: Operator
   readonly #requests: Requests
   readonly #startMs = Date.now()
+  readonly #hasOvershoot: boolean
+  #wasHeld = false
   #reservation: Reservation | undefined
   /** The answers of the present step, and how often each came in a row. */
   #answers: { readonly text: string; times: number }[] = []
@@ -89,6 +93,7 @@ class Play {
   constructor(cluster: MemoryCluster, { key, file }: Sequence) {
     const { other } = file
     this.#cluster = cluster
+    this.#hasOvershoot = file.properties.overshoot !== undefined
     this.#main = new RuleLedger(file)
     this.#other = new RuleLedger({ properties: {}, limits: { free: other, pro: other }, other })
     this.#operator = new Operator(cluster, this.#main.sources, key)
@@ -96,6 +101,7 @@ class Play {
   }
 
   async do(step: Step): Promise<void> {
+    await this.#awaitReports(step)
     const atMs = String(Date.now() - this.#startMs).padStart(6)
     const cut = 'cut' in step ? step.cut : undefined
     this.#answers = []
@@ -110,6 +116,20 @@ class Play {
       this.lines.push(`${atMs} ms  ${describe(step)}  ${answers.slice(-6).join('; ')}`)
     }
     await this.#cluster.pause(GAP_MS)
+  }
+
+  /**
+   * A request waits for the reports of other nodes, so the ledger needs no tolerance for `overshoot`.
+   * Changes and restarts do not wait, and neither do held checks in a row, which the owner decides.
+   */
+  async #awaitReports(step: Step): Promise<void> {
+    const isHeld = 'isHeld' in step && step.isHeld === true
+    const isRequest = 'cost' in step || ['read', 'use up', 'reset'].includes(step.action)
+    if (this.#hasOvershoot && isRequest && !(isHeld && this.#wasHeld)) {
+      await this.#cluster.pause(REPORT_MS)
+      for (const { deciders } of this.#cluster.nodes) deciders.clear()
+    }
+    this.#wasHeld = isHeld
   }
 
   async #send(step: Step): Promise<unknown> {
@@ -162,6 +182,9 @@ class Play {
     const sentMs = Date.now()
     const { answer, id } = await this.#requests.check({ ...check, cost })
     const acted = this.#takeDeciders(node)
+    const needsOwner = action === 'reserve' || isHeld || asksUsage || cost === 0 || 'cut' in check
+    if (needsOwner && acted.includes('overshoot'))
+      this.wrong.push('admitted at once, expected the owner')
     if (isHeld && Date.now() - sentMs > HELD_MS) acted.push('waiting')
     const split = { side: sideOf(check), splitForMs: NOTICE_MS + Date.now() - sentMs }
     this.#judge({ accounts, cost, isHeld, asksUsage, ...split, ...more }, answer, acted)
@@ -194,7 +217,8 @@ class Play {
       if (retries > RETRIES_MAX)
         this.wrong.push(`a patient client does not get the last ${free.min}`)
       const waitMs = reason === 'shadow' ? GOSSIP_MS : retryAfterMs
-      await this.#cluster.pause(Math.max(GAP_MS, Math.min(WAIT_MS, waitMs)))
+      const gapMs = this.#hasOvershoot ? REPORT_MS : GAP_MS
+      await this.#cluster.pause(Math.max(gapMs, Math.min(WAIT_MS, waitMs)))
     }
   }
 
@@ -208,7 +232,8 @@ class Play {
       for (const counter of counters) counter.refund(-cost, limits)
     }
     const request = { accounts, cost: Math.max(0, cost), isReport: true, side: sideOf(budget) }
-    this.#judge(request, outcome, ['envoy_budgets'])
+    const acted = this.#hasOvershoot ? this.#takeDeciders(budget.node) : []
+    this.#judge(request, outcome, ['envoy_budgets', ...acted])
     if (cost < 0) await this.#cluster.pause(GOSSIP_MS)
   }
 
@@ -294,8 +319,9 @@ class Play {
     const { deciders } = this.#cluster.node(node)
     const ways = [...deciders].filter(([counter]) => /^main(?!@$)/.test(counter))
     deciders.clear()
-    const { leases, decided_by, regions } = this.#main.properties
+    const { leases, decided_by, regions, overshoot } = this.#main.properties
     return ways.flatMap(([, decidedBy]): Feature[] => {
+      if (decidedBy === 'at_once' && overshoot) return ['overshoot']
       if (decidedBy === 'lease' && leases) return ['leases']
       if (decidedBy === 'local' && decided_by) return ['local']
       return decidedBy === 'region' && regions ? ['regions'] : []
@@ -303,7 +329,7 @@ class Play {
   }
 
   #judge(request: Request, outcome: Outcome | RuleAnswer, acted: readonly Feature[]): void {
-    const verdict = new Verdict(request, outcome)
+    const verdict = new Verdict({ ...request, isAtOnce: acted.includes('overshoot') }, outcome)
     this.#note(`${request.cost}: ${describeAnswer(outcome)}`)
     this.wrong.push(...verdict.wrong)
     if (verdict.isExact) this.judged += 1

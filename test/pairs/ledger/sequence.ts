@@ -10,6 +10,8 @@ export const BLOCK_MS = 2_000
 export const WAIT_MS = 10_000
 /** The share of its limits that a lowered rule has. */
 export const LOWERED_SHARE = 0.5
+/** A fifth of the smallest slow burst, so a key that is far from its limits has room for it. */
+export const OVERSHOOT = 12
 
 /** The only limit that refills during a sequence. It gives held checks something to wait for. */
 export const PACE = { rate: '30/s' } as const satisfies Limit
@@ -24,6 +26,7 @@ export interface Properties {
   readonly block?: string
   readonly drain_on_deny?: true
   readonly limits_from_request?: true
+  readonly overshoot?: number
   readonly leases?: true
   readonly decided_by?: 'local'
   readonly regions?: 'lease'
@@ -102,7 +105,10 @@ export type Change =
   /** For a moment, the key or its rule is unlimited or blocked, or the rule is off. */
   | { readonly action: 'suspend'; readonly what: 'key' | 'rule'; readonly as: Suspension }
   /** The file adds or removes a property of the rule. */
-  | { readonly action: 'toggle'; readonly property: 'mode' | 'leases' | 'regions' | 'decided_by' }
+  | {
+      readonly action: 'toggle'
+      readonly property: 'mode' | 'leases' | 'regions' | 'decided_by' | 'overshoot'
+    }
   | { readonly action: 'tier'; readonly tier: Tier }
 
 export type Step =
