@@ -171,6 +171,7 @@ export class MessageHandler {
       case 'allotment-transfer':
         this.#allotments?.receive(from, message, nowMs)
         break
+      case 'overshoot-sync':
       case 'question':
       case 'report':
         break

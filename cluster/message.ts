@@ -5,6 +5,7 @@ import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryMessage } from './entries/entry-message.ts'
 import type { HandOverMessage } from './hand-over/hand-over-message.ts'
 import type { Absence } from './membership/absence.ts'
+import type { OvershootSyncMessage } from './overshoot/overshoot-message.ts'
 import type { TableId, WeightTable } from './partition/weight-table.ts'
 import type { QueryMessage } from './query/query-message.ts'
 import type { AllotmentMessage } from './regions/allotment-messages.ts'
@@ -36,6 +37,7 @@ export type Message =
   | EntryMessage
   | QueryMessage
   | AllotmentMessage
+  | OvershootSyncMessage
 
 /**
  * The state of a node as members see it. Among records with the same incarnation and refutation, a

@@ -415,7 +415,11 @@ export class Replica {
    */
   canWait(message: Message): boolean {
     const isPlain =
-      message.type === 'heartbeat' || (message.type === 'gossip' && message.members.length === 0)
+      message.type === 'heartbeat' ||
+      (message.type === 'overshoot-sync' &&
+        message.stage !== 'left' &&
+        !this.#state.flushRequested) ||
+      (message.type === 'gossip' && message.members.length === 0)
     return isPlain && !this.replicaSets.needsBroadcasts && !this.#outbox.hasMessages
   }
 

@@ -470,3 +470,11 @@ export const FRAME_ALLOTMENTS_MAX = 48
 /** Bytes of a question of one node to the others, or of an answer, as JSON. Fits into a frame. */
 export const QUERY_BODY_BYTES_MAX = 60 * 1024
 export const QUESTION_SUBJECT_BYTES_MAX = 32
+
+/** For rules with `overshoot`: the reports, and the changes of near keys, in one frame. */
+export const FRAME_REPORTS_MAX = 64
+export const FRAME_NEAR_KEYS_MAX = 1_024
+/** Reports that one owner has not acknowledged. The next check is forwarded, and takes them along. */
+export const PEER_REPORTS_MAX = 2_048
+/** The near keys of all owners together. Each node has a copy of them. */
+export const NEAR_KEYS_MAX = 262_144

@@ -20,7 +20,7 @@ const DRAIN_AGE_MS = 2 ** 40
 /** A check for a holder has made one hop. It is sent with this number, which no other check has. */
 const HOLDER_HOPS = 0
 /** In the year 8940, so that every such time is a valid date. */
-const TIME_MS_MAX = 220_000_000_000_000
+export const TIME_MS_MAX = 220_000_000_000_000
 
 /**
  * Encodes checks into a flat array that has its final size from the start, because most frames

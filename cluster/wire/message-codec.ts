@@ -41,6 +41,7 @@ import { decodeDescription, encodeDescription } from './description-codec.ts'
 import { decodeEntryMessage, encodeEntryMessage } from './entry-codec.ts'
 import { FrameReader, MalformedFrameError } from './frame-reader.ts'
 import { internRecord } from './intern-pool.ts'
+import { decodeOvershootSync, encodeOvershootSync } from './overshoot-codec.ts'
 import {
   OLDEST_PROTOCOL_VERSION,
   SNAPSHOT_PROTOCOL_VERSION,
@@ -87,6 +88,7 @@ const MESSAGE_KINDS = [
   'allotment-request',
   'allotment-grant',
   'allotment-transfer',
+  'overshoot-sync',
 ] as const
 
 const packr = new Packr({ useRecords: false })
@@ -218,6 +220,8 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'allotment-grant':
     case 'allotment-transfer':
       return [version, kind, ...encodeAllotmentMessage(message, sender)]
+    case 'overshoot-sync':
+      return [version, kind, ...encodeOvershootSync(message)]
     default:
       return [version, kind, ...encodeEntryMessage(message)]
   }
@@ -326,6 +330,8 @@ function decodeFields(
     case 'allotment-grant':
     case 'allotment-transfer':
       return decodeAllotmentMessage(type, frame, decodeSenderCounts)
+    case 'overshoot-sync':
+      return decodeOvershootSync(frame)
     default:
       return decodeEntryMessage(type, frame)
   }

@@ -98,6 +98,21 @@ const limit = mapping('a limit with rate and burst', {
 
 const limits = list('a list of limits', limit, 1)
 
+const overshoot = Type.Object(
+  {
+    tokens: Optional(positive),
+    percent: Optional(
+      Type.Number({ title: 'a percent up to 100', exclusiveMinimum: 0, maximum: 100 }),
+    ),
+  },
+  {
+    title: 'a mapping with tokens or percent',
+    minProperties: 1,
+    maxProperties: 1,
+    additionalProperties: false,
+  },
+)
+
 const rule = mapping('a rule with name and limits', {
   name: text,
   limits,
@@ -108,6 +123,8 @@ const rule = mapping('a rule with name and limits', {
   leases: Optional(flag),
   regions: Optional(words('lease', 'each')),
   local: Optional(flag),
+  overshoot: Optional(overshoot),
+  tierLimits: Optional(list('a list of lists of limits', limits)),
   isInternal: Optional(flag),
 } satisfies FieldSchemas<Omit<Rule, 'isIdle' | 'hasUnknownLimits' | 'hasPlans'>>)
 const rules = list('a list of rules', rule)
@@ -300,6 +317,7 @@ export const ExperimentSchema = mapping(
     network: Optional(network),
     keysMax: Optional(positive),
     compactAfterMs: Optional(positive),
+    forwardTimeoutMs: Optional(positive),
     gossipIntervalMs: Optional(intervalMs),
     copies: Optional(
       Type.Unsafe({

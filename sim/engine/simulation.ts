@@ -64,6 +64,7 @@ export interface SimulationOptions {
   readonly keysMax?: number
   /** Default: as in production. */
   readonly compactAfterMs?: number | undefined
+  readonly forwardTimeoutMs?: number | undefined
   /** Whether `answers` collects the answers to clients. Default: true. */
   readonly recordsAnswers?: boolean
   readonly gossipIntervalMs?: number
@@ -184,10 +185,12 @@ export class Simulation implements HostObserver, FaultTarget {
     return this.nodeIds.filter((id) => this.host(id).isAlive)
   }
 
-  /** Starts a node with a new identity, which knows only its seeds. */
+  /** Starts a node with a new identity, which knows only its seeds. It has the rules of the first one. */
   addNode(seeds: readonly NodeId[]): NodeId {
     const id = nodeName(this.#nodeIds.length)
     this.#nodeIds.push(id)
+    const changes = seeds[0] && this.#ruleChanges.get(seeds[0])
+    if (changes !== undefined) this.#ruleChanges.set(id, [...changes])
     this.#startNode(id, undefined, seeds)
     return id
   }
@@ -410,7 +413,7 @@ export class Simulation implements HostObserver, FaultTarget {
         hashKey: this.#hashKey,
         keysMax: options.keysMax ?? 1_024,
         gossipIntervalMs: options.gossipIntervalMs ?? 500,
-        forwardTimeoutMs: 150,
+        forwardTimeoutMs: options.forwardTimeoutMs ?? 150,
         joinsCluster: options.nodes > 1,
         copies: options.copies,
         compactAfterMs: options.compactAfterMs,

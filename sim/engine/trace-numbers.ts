@@ -29,6 +29,7 @@ const MESSAGE_NUMBERS: Readonly<Record<Message['type'], number>> = {
   'allotment-request': 19,
   'allotment-grant': 20,
   'allotment-transfer': 21,
+  'overshoot-sync': 22,
   // These have the numbers of the frames in which they travel.
   'hand-over-sent': 4,
   'hand-over-confirmed': 5,

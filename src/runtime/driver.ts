@@ -139,6 +139,7 @@ export class Driver implements LimiterBackend {
     const { handOver, keyQueues } = replica
     // This node may still have to admit the checks that it has forwarded.
     await this.#waitUntil(() => replica.pending + keyQueues.size === 0, LAST_CHECKS_MS_MAX)
+    await this.#waitUntil(() => this.core.overshoot.sync.isReported, LAST_REPORTS_MS_MAX)
     handOver.includeLateCounts(this.timeMs())
     await this.#waitUntil(() => handOver.isComplete, handOver.remainingMs(this.timeMs()))
     return handOver.isConfirmed
@@ -193,6 +194,7 @@ export class Driver implements LimiterBackend {
   /** Call it when the cluster has merged a backup: keys may have further use in former counters. */
   onCountsRestored(): void {
     this.#carriedUse.forgetAll()
+    this.core.overshoot.owner.discardList()
   }
 
   /** The time by which the node decides, in milliseconds since 1970. */
@@ -361,3 +363,5 @@ export class Driver implements LimiterBackend {
 
 /** Enough for all attempts of a forward with the default timeout. */
 const LAST_CHECKS_MS_MAX = 600
+/** An owner that acknowledges no report for this long counts as dead. */
+const LAST_REPORTS_MS_MAX = 5_000

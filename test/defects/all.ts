@@ -5,6 +5,7 @@ import type { Defect } from './defect.ts'
 import { FLEETS } from './fleets.ts'
 import { GROSS_ERRORS } from './gross-errors.ts'
 import { MODIFIERS } from './modifiers.ts'
+import { OVERSHOOT } from './overshoot.ts'
 import { QUOTAS } from './quotas.ts'
 import { REGIONS } from './regions.ts'
 import { REPLICATING } from './replicating.ts'
@@ -16,6 +17,7 @@ export const DEFECTS: readonly Defect[] = [
   ...DECIDING,
   ...REPLICATING,
   ...FLEETS,
+  ...OVERSHOOT,
   ...REGIONS,
   ...QUOTAS,
   ...MODIFIERS,

@@ -8,7 +8,15 @@ import { type Defect, planted } from './defect.ts'
 import type { Hunt, Hunted } from './hunt.ts'
 import type { SeedResult, SeedsToRun } from './rates/run-seeds.ts'
 
-const SOURCES = ['crdt', 'cluster', 'src', 'sim', 'test/defects', 'test/oracles/fleet-day'] as const
+const SOURCES = [
+  'crdt',
+  'cluster',
+  'src',
+  'sim',
+  'test/defects',
+  'test/oracles/fleet-day',
+  'test/oracles/overshoot',
+] as const
 const CONFIGURATION = ['package.json', 'tsconfig.json'] as const
 const BUILD = 'tsconfig.build.json'
 const HUNT = 'test/defects/hunt'

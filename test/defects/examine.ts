@@ -8,11 +8,13 @@ import { findScenario, SCENARIOS } from '../../sim/scenarios/all.ts'
 import { drawExperiment } from '../../sim/swarm/draw-experiment.ts'
 import { overshootBoundOf } from '../../sim/swarm/overshoot-bound.ts'
 import { playDay } from '../oracles/fleet-day/day.ts'
+import { playOvershoot } from '../oracles/overshoot/play.ts'
 import { FLEET_DAY } from './fleets.ts'
+import { OVERSHOOT_RUN } from './overshoot.ts'
 
 /** One experiment, identified by name and seed. Each tested build creates it again. */
 export interface Trial {
-  /** A scenario, `SWARM`, `FLEET_DAY`, or the file of a saved regression. */
+  /** A scenario, `SWARM`, `FLEET_DAY`, `OVERSHOOT_RUN`, or the file of a saved regression. */
   readonly name: string
   readonly seed: number
 }
@@ -26,6 +28,7 @@ const NODES_MAX = 10
 /** Runs a trial with all oracles and its bound. Returns the violations, the first one first. */
 export function examine({ name, seed }: Trial): readonly Violation[] {
   if (name === FLEET_DAY) return playDay(seed, 2 * NODES_MAX).violations
+  if (name === OVERSHOOT_RUN) return playOvershoot(seed, 2 * NODES_MAX).violations
   const { experiment, bound } = experimentOf(name, seed)
   try {
     return runExperiment(experiment, [...ORACLES, ...boundedOracles(bound)]).violations

@@ -29,6 +29,7 @@ export const TIME_SHARES = {
   ledger: 2,
   'billing-months': 1,
   'fleet-day': 2,
+  overshoot: 2,
   model: 1,
   properties: 2,
 } as const

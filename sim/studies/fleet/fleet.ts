@@ -31,6 +31,7 @@ export interface FleetOptions extends Omit<CustomerDemand, 'rule'> {
   /** See `SimulationOptions`. */
   readonly keysMax?: number
   readonly compactAfterMs?: number
+  readonly forwardTimeoutMs?: number
 }
 
 /** One period in the life of a fleet. */
@@ -78,6 +79,7 @@ export class Fleet {
       zones,
       ...(options.keysMax !== undefined && { keysMax: options.keysMax }),
       compactAfterMs: options.compactAfterMs,
+      forwardTimeoutMs: options.forwardTimeoutMs,
       network,
       recordsAnswers: false,
     })
@@ -166,7 +168,8 @@ export class Fleet {
     this.#runUntil(HAND_OVER_MS_MAX, () => {
       for (const [id, { isAlive, isPaused, node }] of hosts) {
         const { membership, handOver } = node.replica
-        const isDone = membership.self.state === 'left' && handOver.isComplete
+        const isDone =
+          membership.self.state === 'left' && handOver.isComplete && node.overshoot.sync.isReported
         if (isAlive && !isPaused && isDone) this.world.kill(id)
       }
       return hosts.every(([, { isAlive }]) => !isAlive)

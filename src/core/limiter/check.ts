@@ -55,7 +55,10 @@ export interface Adaptation {
 
 /** A check that the evaluation of rules sends to the node. */
 export interface BackendCheck extends CheckRequest {
-  /** If true, no cached refusal answers a check, and the owner adjusts a key in local mode. */
+  /**
+   * If true, a check gets no cached refusal and is not admitted at once, and the owner adjusts a key in
+   * local mode.
+   */
   readonly needsOwner?: boolean | undefined
   /** A check that may be undone brings an empty receipt. Its `undo` names it by the same receipt. */
   readonly receipt?: Receipt | undefined
@@ -73,8 +76,8 @@ export interface KeyEstimate {
   /** The tokens left by this node's counts, which lack the latest use. Undefined if it is no replica. */
   readonly remaining: number | undefined
   /**
-   * Who will probably decide: this node, a `peer`, a peer in a `distant` region, or a lease or an
-   * allotment (`prepaid`). These two answer no check with cost 0.
+   * Who will probably decide: this node, a `peer`, a peer in a `distant` region, or a lease, an
+   * allotment or the overshoot (`prepaid`). These three answer no check with cost 0.
    */
   readonly decider: 'self' | 'peer' | 'distant' | 'prepaid'
 }
@@ -94,15 +97,17 @@ export interface HashedCheckRequest {
 /**
  * Who decided: the key's owner (`owner`), this node with a lease from the owner (`lease`), a
  * fallback for the owner (`replica`), this node's cache of refusals (`cache`), this node in
- * local mode (`local`), or the holder in this node's region (`region`).
+ * local mode (`local`), the holder in this node's region (`region`), or this node within the
+ * `overshoot` of the rule (`at_once`).
  */
-export type DecidedBy = 'owner' | 'lease' | 'replica' | 'cache' | 'local' | 'region'
+export type DecidedBy = 'owner' | 'lease' | 'replica' | 'cache' | 'local' | 'region' | 'at_once'
 
 /**
  * How reliable the answer is: `exact` from the owner; `degraded` from a fallback while the owner is
- * unreachable; `partitioned` while members that may be alive are unreachable.
+ * unreachable; `partitioned` while members that may be alive are unreachable. A rule with
+ * `overshoot` has `bounded` in place of `exact`, which is no fault.
  */
-export type Consistency = 'exact' | 'degraded' | 'partitioned'
+export type Consistency = 'exact' | 'bounded' | 'degraded' | 'partitioned'
 
 /** All possible reasons; also a metric label. */
 export type Reason = 'under_limit' | RefusalReason

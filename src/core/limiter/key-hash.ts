@@ -101,3 +101,8 @@ export function hashHex(hash: KeyHash): string {
 function wordHex(word: number): string {
   return word.toString(16).padStart(8, '0')
 }
+
+/** 53 bits of the hash as one number, for a `Map` or a list of keys. */
+export function keyId({ hi, lo }: KeyHash): number {
+  return (hi >>> 11) * 2 ** 32 + (lo >>> 0)
+}

@@ -54,6 +54,9 @@ export const DEFAULT_ON_PARTITION = 'majority' satisfies OnPartition
  */
 export type PartitionWeights = 'nodes' | 'demand'
 
+/** How many tokens a key may get above its limits: a number, or a percentage of its smallest burst. */
+export type Overshoot = { readonly tokens: number } | { readonly percent: number }
+
 /**
  * A named group of limits. A check of the rule is allowed if all limits allow it, and then takes
  * tokens from all of them.
@@ -80,6 +83,10 @@ export interface Rule {
    * Default: no.
    */
   readonly local?: boolean
+  /** Lets the asked node admit at once while a key is far from its limits. Default: the owner decides. */
+  readonly overshoot?: Overshoot
+  /** Only with `overshoot`: those of the `individualLimits` that belong to tiers. */
+  readonly tierLimits?: readonly (readonly LimitPolicy[])[]
   /**
    * Limits that some keys have instead of the rule's own. A check contains the limits of its key.
    */

@@ -56,7 +56,8 @@ export class AnswerBuilder {
   ): Answer {
     const policy = state.rule.limits[decision.limit] as LimitPolicy
     const amongMembers = this.#consistency(state, decision, decidedBy, owner, nowMs, share)
-    const consistency = this.#withUnreachedSeeds(amongMembers, policy, nowMs)
+    const ofFaults = this.#withUnreachedSeeds(amongMembers, policy, nowMs)
+    const consistency = this.#withOvershoot(ofFaults, state)
     const isDelayed = decision.type === 'allowed' && (state.isShaping || decision.delayMs > 0)
     return {
       type: 'answer',
@@ -139,6 +140,19 @@ export class AnswerBuilder {
       decidedBy: known.decidedBy,
       consistency: 'partitioned',
       overshootBound: known.overshootBound + ofSeeds,
+      weight: known.weight,
+    }
+  }
+
+  /** Even the owner does not know what its peers have just admitted. A node without peers does. */
+  #withOvershoot(known: AnswerConsistency, { overshoot }: RuleState): AnswerConsistency {
+    if (overshoot === 0) return known
+    const isExact = known.consistency === 'exact'
+    if (isExact && this.#replica.membership.linkCount === 0) return known
+    return {
+      decidedBy: known.decidedBy,
+      consistency: isExact ? 'bounded' : known.consistency,
+      overshootBound: known.overshootBound + overshoot,
       weight: known.weight,
     }
   }

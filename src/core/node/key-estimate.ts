@@ -2,21 +2,18 @@ import type { Replica } from '../../../cluster/replica.ts'
 import type { KeyEstimate } from '../limiter/check.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
-import type { RemoteDecisionCache } from './remote-decision-cache.ts'
 
-/** `percent`: how much of an adaptive limit applies. */
+/** `isPrepaid`: this node can admit without the owner. `percent`: how much of an adaptive limit applies. */
 export function estimateKey(
   replica: Replica,
-  cache: RemoteDecisionCache,
+  isPrepaid: boolean,
   state: RuleState,
   hash: KeyHash,
   percent: number,
   nowMs: number,
 ): KeyEstimate {
   const { replicaSets, membership } = replica
-  const decider = cache.hasLease(state, hash, nowMs)
-    ? 'prepaid'
-    : deciderOf(replica, state, hash, nowMs)
+  const decider = isPrepaid ? 'prepaid' : deciderOf(replica, state, hash, nowMs)
   const hasCounts =
     decider === 'self' ||
     !membership.mode.isPartial ||

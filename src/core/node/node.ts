@@ -36,10 +36,11 @@ import type { KeyHash } from '../limiter/key-hash.ts'
 import { Limiter } from '../limiter/limiter.ts'
 import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
-import { asksForUsage, openAccount, usageAfter, usageInReply, withUsage } from './account.ts'
+import { asksForUsage, usageAfter, usageInReply, withUsage } from './account.ts'
 import { Allotments } from './allotments/allotments.ts'
 import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
 import { Compactor } from './compactor.ts'
+import { decideKey } from './decide-key.ts'
 import type { DisciplinedClock } from './disciplined-clock.ts'
 import {
   fromForwardedDecision,
@@ -47,15 +48,10 @@ import {
   unknownRuleDecision,
 } from './forwarded-decision.ts'
 import { estimateKey } from './key-estimate.ts'
-import {
-  adjustWithShare,
-  decideWithShare,
-  grantLease,
-  type LimitShare,
-  limitShare,
-} from './limit-share.ts'
+import { grantLease, type LimitShare, limitShare } from './limit-share.ts'
 import { ModifierSource } from './modifier-source.ts'
 import type { CoreNodeOptions } from './node-options.ts'
+import { Overshoot } from './overshoot/overshoot.ts'
 import {
   answerDeadline,
   type CountedCheck,
@@ -101,6 +97,7 @@ interface OwnDecision extends ForwardedDecision {
 export class Node {
   readonly modifiers: ModifierSource
   readonly allotments: Allotments
+  readonly overshoot: Overshoot
   readonly #self: { readonly id: NodeId; readonly name: string }
   readonly #limiter: Limiter
   readonly #replica: Replica
@@ -147,6 +144,7 @@ export class Node {
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)
     this.allotments = new Allotments(this.#limiter, this.#replica, this.modifiers)
+    this.overshoot = new Overshoot(this)
     this.#compactor = new Compactor(this.#limiter, this.#replica, options.compactAfterMs)
     this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs, this.modifiers)
     this.#answerBuilder = new AnswerBuilder(self, this.#replica, options.gossipIntervalMs)
@@ -188,8 +186,11 @@ export class Node {
     if (this.#replica.membership.placement.members.length < 2) return undefined
     const state = this.#findRule(request)
     if ('type' in state) return undefined
-    const [hash, percent] = [state.hash(request.key), this.modifiers.percentOf(state)]
-    return estimateKey(this.#replica, this.#remoteDecisions, state, hash, percent, nowMs)
+    const [key, percent] = [state.hash(request.key), this.modifiers.percentOf(state)]
+    const isPrepaid =
+      this.#remoteDecisions.hasLease(state, key, nowMs) ||
+      this.overshoot.wouldAdmit(state, key, request, nowMs)
+    return estimateKey(this.#replica, isPrepaid, state, key, percent, nowMs)
   }
 
   /**
@@ -289,6 +290,8 @@ export class Node {
       const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
       if (cached !== undefined)
         return this.#buildAnswer(check, cached.decision, cached.decidedBy, nowMs)
+      const atOnce = needsOwner ? undefined : this.overshoot.admit(check)
+      if (atOnce !== undefined) return this.#buildAnswer(check, atOnce, 'at_once', nowMs)
     }
     return this.#forwardOrFallBack(check)
   }
@@ -323,7 +326,7 @@ export class Node {
   #decideHere(check: CountedCheck, decidedBy: DecidedBy): Answer {
     const { state, key, owner, askedMs: nowMs } = check
     const share = limitShare(this.#replica, state, owner, nowMs)
-    const decision = this.#decide(state, key, check, share, nowMs)
+    const decision = decideKey(this, state, key, check, share, nowMs)
     recordDecider(check, this.#self.id)
     const answer = this.#buildAnswer(check, decision, decidedBy, nowMs, share)
     return withUsage(answer, state, usageAfter(this.#replica, state, key, check, nowMs))
@@ -358,6 +361,7 @@ export class Node {
       Object.assign(inFlight, { rule: check.state.nameWithLimits() })
     this.#replica.forward(route, inFlight, check.askedMs)
     this.#pendingChecks.add(id, check)
+    this.overshoot.onForward(check)
     return { type: 'pending', id }
   }
 
@@ -389,7 +393,7 @@ export class Node {
 
     const owner = this.#replica.membership.placement.owner(key.hi) ?? this.#self.id
     const share = limitShare(this.#replica, state, owner, nowMs)
-    const decision = this.#decide(state, key, check, share, nowMs)
+    const decision = decideKey(this, state, key, check, share, nowMs)
     const usage = usageAfter(this.#replica, state, key, check, nowMs)
     if (forwardedBy === undefined)
       return Object.assign(toForwardedDecision(id, decision, undefined, usage), { owner, share })
@@ -398,29 +402,6 @@ export class Node {
       ? grantLease(this.#replica, state, check, decision, owner, nowMs)
       : undefined
     return toForwardedDecision(id, decision, lease, usage)
-  }
-
-  /** Decides as the owner of the key or in its place, for this node's client or for a peer. */
-  #decide(
-    state: RuleState,
-    key: KeyHash,
-    check: CountedCheck | InFlightCheck,
-    share: LimitShare,
-    nowMs: number,
-  ): Decision {
-    const { action, cost, account } = check
-    const unchanged = account && openAccount(state, key, check, account, nowMs)
-    if (unchanged !== undefined) return unchanged
-    const modifiers = this.modifiers.ofDecision(state, key, check.modifiers, share)
-    if (action !== 'check') {
-      const adjusted = adjustWithShare(state, action, key, check, share, nowMs, modifiers)
-      this.allotments.onAdjustment(state, key, check, nowMs)
-      return adjusted
-    }
-    return (
-      this.allotments.decideAtOwner(state, key, check, share, nowMs) ??
-      decideWithShare(state, key, cost, share, nowMs, modifiers)
-    )
   }
 
   /** A lease is sized by the full limit, so it would bypass a lowered limit or an allotment. */
@@ -438,12 +419,13 @@ export class Node {
   drain(nowMs: number): NodeEffects {
     this.allotments.flush(nowMs)
     const effects = this.#replica.takeEffects(nowMs)
-    const { messages, completedChecks } = effects
+    const { completedChecks } = effects
+    const messages = this.overshoot.sync.addMessages(effects.messages, nowMs)
     const answers =
       completedChecks.length === 0 && nowMs < this.#pendingChecks.nextDeadlineMs
         ? NO_NODE_EFFECTS.answers
         : this.#buildAnswers(completedChecks, nowMs)
-    if (effects === NO_EFFECTS && answers.length + this.#fallbacks.length === 0)
+    if (effects === NO_EFFECTS && messages.length + answers.length + this.#fallbacks.length === 0)
       return NO_NODE_EFFECTS
     const events =
       this.#fallbacks.length === 0 ? effects.events : this.#withFallbackEvents(effects.events)
@@ -463,6 +445,7 @@ export class Node {
       const { id } = outcome
       const pending = this.#pendingChecks.take(id)
       if (pending === undefined) continue
+      this.overshoot.onAnswer(pending, outcome.decidedByNode)
       const answer = this.#completeCheck(pending, outcome, nowMs)
       const usage =
         pending.account && usageInReply(this.#replica, pending, outcome.decision.usage, nowMs)
@@ -542,6 +525,7 @@ export class Node {
     // The peer may have other limits from now on.
     if (message.type === 'settings') this.#remoteDecisions.clear(nowMs)
     this.#replica.receive(from, message, nowMs)
+    this.overshoot.sync.receive(from, message, nowMs)
   }
 
   /**
@@ -558,6 +542,7 @@ export class Node {
   /** Call it at `replica.nextTickMs()`, or earlier. */
   tick(nowMs: number): void {
     this.#replica.tick(nowMs)
+    this.overshoot.sync.tick(nowMs)
     this.#compactor.tick(nowMs)
   }
 
@@ -585,6 +570,7 @@ export class Node {
     if (this.#limiter.changeRules(rules, nowMs)) this.#replica.localModeSync.onRulesChanged(nowMs)
     this.#remoteDecisions.clear(nowMs)
     this.allotments.onRulesChanged()
+    this.overshoot.onRulesChanged()
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Oracle, OracleName } from '../oracle.ts'
-import { BILLING_MONTHS, FLEET_DAY } from './days.ts'
+import { BILLING_MONTHS, FLEET_DAY, OVERSHOOT } from './days.ts'
 import { PROPERTIES } from './properties.ts'
 import { EQUAL_RUNS, LEDGER, MODEL, SUM } from './sequences.ts'
 import { SWARM } from './swarm.ts'
@@ -11,6 +11,7 @@ export const ORACLES: Readonly<Record<OracleName, Oracle>> = {
   ledger: LEDGER,
   'billing-months': BILLING_MONTHS,
   'fleet-day': FLEET_DAY,
+  overshoot: OVERSHOOT,
   model: MODEL,
   properties: PROPERTIES,
 }

@@ -3,7 +3,8 @@ import { formatViolation } from '../../../sim/command/output/run-summary.ts'
 import { drawLargeSize } from '../../../sim/swarm/draw-experiment.ts'
 import { mixedRandom } from '../../model/random-sequences.ts'
 import { type Months, playMonths } from '../../oracles/billing-months/play.ts'
-import { playDay } from '../../oracles/fleet-day/day.ts'
+import { type PlayedDay, playDay } from '../../oracles/fleet-day/day.ts'
+import { playOvershoot } from '../../oracles/overshoot/play.ts'
 import { drawsLargeCluster, type Oracle, type Outcome } from '../oracle.ts'
 import { bySimplifying } from './attempt.ts'
 
@@ -38,16 +39,25 @@ interface Day {
   readonly podsMax: number
 }
 
-/** A day draws its own size. Most have more than 8 pods at some time. */
-export const FLEET_DAY: Oracle<Day> = {
-  draw: () => ({ podsMax: 60 }),
-  play: playFleetDay,
-  shorten: bySimplifying(playFleetDay, (day) =>
-    [4, 6, 9, 12, 20, 30].filter((pods) => pods < day.podsMax).map((podsMax) => ({ podsMax })),
-  ),
-}
+export const FLEET_DAY = fleetOracle(playDay)
+export const OVERSHOOT = fleetOracle(playOvershoot)
 
-function playFleetDay({ podsMax }: Day, seed: number): Outcome {
-  const { violations, steps, mostPods } = playDay(seed, podsMax)
-  return { wrong: violations.map(formatViolation), steps, nodes: mostPods }
+/** A run draws its own size. Most have more than 8 pods at some time. */
+function fleetOracle(
+  playFleet: (
+    seed: number,
+    podsMax: number,
+  ) => Pick<PlayedDay, 'violations' | 'steps' | 'mostPods'>,
+): Oracle<Day> {
+  const play = ({ podsMax }: Day, seed: number): Outcome => {
+    const { violations, steps, mostPods } = playFleet(seed, podsMax)
+    return { wrong: violations.map(formatViolation), steps, nodes: mostPods }
+  }
+  return {
+    draw: () => ({ podsMax: 60 }),
+    play,
+    shorten: bySimplifying(play, (day) =>
+      [4, 6, 9, 12, 20, 30].filter((pods) => pods < day.podsMax).map((podsMax) => ({ podsMax })),
+    ),
+  }
 }

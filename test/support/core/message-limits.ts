@@ -34,6 +34,8 @@ import {
   FRAME_CHECKS_MAX,
   FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
+  FRAME_NEAR_KEYS_MAX,
+  FRAME_REPORTS_MAX,
   HOPS_MAX,
   LEASE_MS,
   LEASE_TOKENS_MAX,
@@ -42,6 +44,7 @@ import {
   MESSAGE_RULES_MAX,
   NODE_ID_BYTES_MAX,
   NODE_NAME_BYTES_MAX,
+  PEER_REPORTS_MAX,
   QUERY_BODY_BYTES_MAX,
   QUESTION_SUBJECT_BYTES_MAX,
   REFUTATION_MAX,
@@ -160,6 +163,13 @@ function judgeOwnFields(message: Message, found: Findings): void {
     case 'weights':
       found.list(message.tables, 'tables', WEIGHT_TABLES_MAX)
       for (const table of message.tables) judgeTable(table, found)
+      break
+    case 'overshoot-sync':
+      found.list(message.reports, 'reports', FRAME_REPORTS_MAX)
+      found.list(message.returnedIds, 'returned ids', PEER_REPORTS_MAX)
+      found.list(message.nearKeys, 'near keys', FRAME_NEAR_KEYS_MAX)
+      found.list(message.farKeys, 'far keys', FRAME_NEAR_KEYS_MAX)
+      for (const { rule } of message.reports) found.text(rule, 'rule', KEY_RULE_BYTES_MAX)
       break
     case 'question':
       found.whole(message.id, 'id')

@@ -21,6 +21,7 @@ import {
   VERDICTS,
   type WeightReport,
 } from '../../../cluster/message.ts'
+import { OVERSHOOT_STAGES } from '../../../cluster/overshoot/overshoot-message.ts'
 import { type WeightTable, weightsByDemand } from '../../../cluster/partition/weight-table.ts'
 import { WHOLE_SHARE } from '../../../cluster/regions/allotment-messages.ts'
 import {
@@ -32,6 +33,7 @@ import {
   FRAME_CHECKS_MAX,
   FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
+  FRAME_REPORTS_MAX,
   HOPS_MAX,
   LEASE_MS,
   LEASE_TOKENS_MAX,
@@ -287,6 +289,15 @@ const holderReport = fc.oneof(
   fc.record(allotmentReport),
   fc.record({ ...allotmentReport, limitsId: word }),
 )
+const admissionReport = fc.record({
+  id: whole,
+  rule,
+  hashHi: word,
+  hashLo: word,
+  cost: word,
+  ageMs: word,
+  billingDay: fc.option(positive, { nil: undefined }),
+})
 const recall = fc.record({ hashHi: word, hashLo: word, isEnd: fc.boolean() })
 
 export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Message> } = {
@@ -422,6 +433,23 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
   'allotment-transfer': fc.record({
     type: fc.constant('allotment-transfer' as const),
     allotments: upTo(FRAME_ALLOTMENTS_MAX, fc.record({ ...allotmentReport, node: nodeId, forMs })),
+  }),
+  'overshoot-sync': fc.record({
+    type: fc.constant('overshoot-sync' as const),
+    sentMs: whole,
+    incarnation: whole,
+    receiverIncarnation: whole,
+    terms: word,
+    epoch: whole,
+    receiverEpoch: whole,
+    stage: fc.constantFrom(...OVERSHOOT_STAGES),
+    reports: upTo(FRAME_REPORTS_MAX, admissionReport),
+    completedId: whole,
+    acknowledgedId: whole,
+    returnedIds: fc.array(whole),
+    isNewList: fc.boolean(),
+    nearKeys: fc.array(whole),
+    farKeys: fc.array(whole),
   }),
   question: fc.record({
     type: fc.constant('question' as const),

@@ -59,15 +59,15 @@ interface PenaltyTokens {
  * admission. Peers reject a count above the limit, so tokens for which one actor has no room continue
  * under the next. Tokens that fit into none of them are owed only at this node.
  */
-function countPenalty(
+export function countPenalty(
   store: KeyStore,
   key: number,
   index: number,
   { cost, taken, debt }: PenaltyTokens,
   nowMs: number,
+  slice = sliceToCount(store.limits[index] as Limit, store, key, index, nowMs),
 ): void {
   const counters = store.counters[index] as SlicedCounters
-  const slice = sliceToCount(store.limits[index] as Limit, store, key, index, nowMs)
   const countMax = validCountMax(store, key, index, slice)
   const count = (actors: readonly number[], tokens: number) => {
     let counted = 0

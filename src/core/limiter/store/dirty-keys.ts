@@ -37,6 +37,8 @@ export class DirtyKeys {
   #takenCount = 0
   /** Number of calls of `add`. */
   writes = 0
+  /** By how much a count may be older than the change that has made its key dirty. */
+  lateMs = 0
 
   /**
    * The unsent tokens of a key are stored in one word of its table row, which `column` describes.
@@ -61,6 +63,11 @@ export class DirtyKeys {
     const before = this.#words[at] as number
     this.#words[at] = before + tokens
     if (before <= flushTokens && before + tokens > flushTokens) this.#requestFlush(key)
+  }
+
+  /** A count of this age has changed. */
+  onLateCount(ageMs: number): void {
+    this.lateMs = Math.max(this.lateMs, ageMs)
   }
 
   #requestFlush(key: number): void {

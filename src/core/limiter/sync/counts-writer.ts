@@ -96,7 +96,8 @@ export class CountsWriter {
   /** Adds the rows of a key that this node writes. */
   addOwnRows(store: KeyStore, key: number, changedSinceMs: number): void {
     // A record of slots may also change in an earlier slice.
-    const sinceMs = store.tableName === SLOTS_RULE.name ? 0 : changedSinceMs
+    const sinceMs =
+      store.tableName === SLOTS_RULE.name ? 0 : Math.max(0, changedSinceMs - store.dirtyKeys.lateMs)
     // Credits may belong to any slice. Without them, the admissions may exceed the valid maximum.
     const { table } = store
     const credit = this.#actors.creditNumber

@@ -79,6 +79,8 @@ export class RuleState {
   readonly hasPermits: boolean
   /** Whether other nodes may hold leases of the rule's keys. */
   readonly allowsLeases: boolean
+  /** The tokens that other nodes may admit before the owner knows it. 0 if the owner decides each check. */
+  readonly overshoot: number
   /** Whether every node decides the rule's keys locally. */
   readonly isLocalMode: boolean
   /** Whether regions hold allotments of the keys (`regions: lease`). */
@@ -103,6 +105,8 @@ export class RuleState {
     const wantsLeases = rule.leases ?? (!rule.isInternal && isFast(rule, limits))
     this.allowsLeases = wantsLeases && hasOneDecider && limits.every(isLeasable)
     this.costMax = smallestBurst(rule.limits)
+    const needsOwner = this.isShaping || this.hasPermits || rule.local || rule.regions !== undefined
+    this.overshoot = needsOwner ? 0 : overshootTokens(rule)
     this.#hasher = hasher
   }
 
@@ -285,6 +289,14 @@ function isFast(rule: Rule, limits: readonly Limit[]): boolean {
   return rule.limits.every((_, index) => {
     return automaticTokensMax(limits[index] as Limit) >= AUTOMATIC_TOKENS_MIN
   })
+}
+
+/** At most one burst, because the counts keep only a limited debt. */
+export function overshootTokens({ overshoot, limits }: Pick<Rule, 'overshoot' | 'limits'>): number {
+  if (overshoot === undefined) return 0
+  const burst = smallestBurst(limits)
+  const tokens = 'tokens' in overshoot ? overshoot.tokens : (burst * overshoot.percent) / 100
+  return Math.min(burst, Math.floor(tokens))
 }
 
 function smallestBurst(limits: Rule['limits']): number {

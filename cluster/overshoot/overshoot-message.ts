@@ -1,0 +1,57 @@
+import type { KeyRef } from '../../crdt/counts.ts'
+
+/** Tokens that the sender has admitted at once, for a key of the receiver. */
+export interface AdmissionReport extends KeyRef {
+  /** Rises with each report that the sender's process sends. A repeated report keeps its id. */
+  readonly id: number
+  readonly cost: number
+  /** How long before `sentMs` the check was admitted. */
+  readonly ageMs: number
+  readonly billingDay: number | undefined
+}
+
+/**
+ * How far a node has come since the members or the rules have changed. The order is on the wire.
+ *
+ * - `reporting`: it still holds tokens that it has admitted before the change.
+ * - `settled`: it holds none of them.
+ * - `granting`: all members are settled, and the receiver has the sender's whole list of near keys. So
+ *   the receiver may admit the sender's other keys at once.
+ * - `left`: it books no further report.
+ */
+export const OVERSHOOT_STAGES = ['reporting', 'settled', 'granting', 'left'] as const
+export type OvershootStage = (typeof OVERSHOOT_STAGES)[number]
+
+/**
+ * All that two nodes exchange for rules with `overshoot`. Each of them admits keys of the other, so the
+ * message is the same in both directions. It needs no reply: the next one acknowledges it.
+ */
+export interface OvershootSyncMessage {
+  readonly type: 'overshoot-sync'
+  readonly sentMs: number
+  /** Ids and epochs belong to one process, so the message names both processes. */
+  readonly incarnation: number
+  readonly receiverIncarnation: number
+
+  /** Fingerprint of the members and the rules, from which the caps follow. */
+  readonly terms: number
+  /** Counts the sender's changes of `terms`. */
+  readonly epoch: number
+  /** The last epoch of the receiver that the sender has seen. */
+  readonly receiverEpoch: number
+  readonly stage: OvershootStage
+
+  readonly reports: readonly AdmissionReport[]
+  /** The last `acknowledgedId` that the sender has got. The receiver can forget returns up to it. */
+  readonly completedId: number
+  /** The sender has booked the receiver's reports up to this id, except for `returnedIds`. */
+  readonly acknowledgedId: number
+  /** Reports of keys that the sender does not decide. The receiver sends them to the present owner. */
+  readonly returnedIds: readonly number[]
+
+  /** Whether the receiver first empties its copy of the sender's near keys. */
+  readonly isNewList: boolean
+  /** The keys that have come near a limit, and those that are far from it again, by `keyId`. */
+  readonly nearKeys: readonly number[]
+  readonly farKeys: readonly number[]
+}

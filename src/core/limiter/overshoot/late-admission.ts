@@ -1,0 +1,85 @@
+import { countPenalty } from '../adjustments/penalty.ts'
+import { hasBillingDay, periodOf, sliceToCount } from '../algorithms/billing-window.ts'
+import { setWindow } from '../algorithms/first-hit-window.ts'
+import type { Limit } from '../limit.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import type { IdleTime, KeyIdleTimes } from './idle-times.ts'
+
+/** A check that another node has admitted. */
+export interface LateAdmission {
+  readonly cost: number
+  readonly admittedMs: number
+}
+
+/**
+ * Takes the tokens like a penalty, but at the time of their admission. So each level becomes what it
+ * would be if this node had admitted the check itself. Tokens without room are a debt.
+ */
+export function bookLateAdmission(
+  store: KeyStore,
+  row: number,
+  { cost, admittedMs }: LateAdmission,
+  idleTimes: KeyIdleTimes,
+  nowMs: number,
+): void {
+  const weight = store.partitionMultiplier(row)
+  for (let index = 0; index < store.limits.length; index++) {
+    const limit = store.limits[index] as Limit
+    const idleTime = idleTimes[index]
+    const slice = sliceToCount(limit, store, row, index, admittedMs)
+    if (isOfEndedPeriod(store, row, index, admittedMs, nowMs)) continue
+    const level = store.level(row, index, nowMs)
+    const units = Math.ceil(weight * cost * limit.tokenUnits)
+    const count = (debt: number) =>
+      countPenalty(store, row, index, { cost, taken: cost, debt }, nowMs, slice)
+
+    if (idleTime === undefined) {
+      const isInWindow = slice >= limit.algorithm.oldestActiveSlice(limit, store, row, index, nowMs)
+      count(0)
+      if (isInWindow) store.setLevel(row, index, level + units, nowMs)
+    } else if (limit.algorithm.opensOnFirstHit) {
+      count(0)
+      const openedMs = openingOf(store, row, index, idleTime, admittedMs, nowMs)
+      if (openedMs !== undefined)
+        setWindow(limit, store, row, index, level + units, { openedMs, usedMs: nowMs })
+    } else {
+      const raised = Math.min(level + idleTime.drain(units, admittedMs), limit.debtUnitsMax)
+      const owedUnits = Math.max(0, raised - Math.max(level, limit.capacityUnits))
+      count(Math.min(cost, Math.ceil(owedUnits / limit.tokenUnits)))
+      store.setLevel(row, index, Math.max(level, raised), nowMs)
+    }
+  }
+  store.dirtyKeys.onLateCount(nowMs - admittedMs)
+  store.markDirty(row, cost)
+}
+
+/** A key with a billing day counts only into its running period. */
+function isOfEndedPeriod(
+  store: KeyStore,
+  row: number,
+  index: number,
+  admittedMs: number,
+  nowMs: number,
+): boolean {
+  const limit = store.limits[index] as Limit
+  return hasBillingDay(limit) && admittedMs < periodOf(limit, store, row, index, nowMs).startMs
+}
+
+/**
+ * For a window that opens on its first use: when the window of the admission has opened. That may be
+ * the admission itself. Undefined if this window has closed.
+ */
+function openingOf(
+  store: KeyStore,
+  row: number,
+  index: number,
+  { closedMs }: IdleTime,
+  admittedMs: number,
+  nowMs: number,
+): number | undefined {
+  const { periodMs } = (store.limits[index] as Limit).policy.rate
+  if (admittedMs + periodMs <= nowMs || admittedMs < (closedMs ?? 0)) return undefined
+  if (store.level(row, index, nowMs) === 0) return admittedMs
+  const openedMs = store.bucketTimeMs(row, index)
+  return closedMs === undefined ? openedMs : Math.min(openedMs, admittedMs)
+}

@@ -1,0 +1,43 @@
+import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
+import type { Decision } from '../limiter/decision.ts'
+import type { KeyHash } from '../limiter/key-hash.ts'
+import type { RuleState } from '../limiter/tables/rule-state.ts'
+import { openAccount } from './account.ts'
+import type { Allotments } from './allotments/allotments.ts'
+import { adjustWithShare, decideWithShare, type LimitShare } from './limit-share.ts'
+import type { ModifierSource } from './modifier-source.ts'
+import type { Overshoot } from './overshoot/overshoot.ts'
+import type { CountedCheck } from './pending-checks.ts'
+
+/** The parts of a node that take part in a decision. */
+interface DecidingNode {
+  readonly modifiers: ModifierSource
+  readonly allotments: Allotments
+  readonly overshoot: Overshoot
+}
+
+/** Decides as the owner of the key or in its place, for this node's client or for a peer. */
+export function decideKey(
+  node: DecidingNode,
+  state: RuleState,
+  key: KeyHash,
+  check: CountedCheck | InFlightCheck,
+  share: LimitShare,
+  nowMs: number,
+): Decision {
+  const { action, cost, account } = check
+  const unchanged = account && openAccount(state, key, check, account, nowMs)
+  if (unchanged !== undefined) return unchanged
+  const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
+  const overshoot = state.overshoot > 0 ? node.overshoot.owner : undefined
+  if (cost > 0 && (action === 'check' || action === 'penalise'))
+    overshoot?.beforeUse(state, key, nowMs)
+  const decision =
+    action === 'check'
+      ? (node.allotments.decideAtOwner(state, key, check, share, nowMs) ??
+        decideWithShare(state, key, cost, share, nowMs, modifiers))
+      : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
+  if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)
+  overshoot?.afterDecision(state, key, nowMs)
+  return decision
+}

@@ -1,0 +1,98 @@
+import type { Replica } from '../../../../cluster/replica.ts'
+import { NEAR_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
+import { decideFromNowOn } from '../../limiter/changes/limit-change.ts'
+import type { KeyHash } from '../../limiter/key-hash.ts'
+import type { Limiter } from '../../limiter/limiter.ts'
+import { IdleTimes } from '../../limiter/overshoot/idle-times.ts'
+import { bookLateAdmission } from '../../limiter/overshoot/late-admission.ts'
+import { isNear } from '../../limiter/overshoot/nearness.ts'
+import { SELF } from '../../limiter/store/actor-table.ts'
+import { NO_ROW } from '../../limiter/store/key-table.ts'
+import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import type { Allotments } from '../allotments/allotments.ts'
+import { NearKeys } from './near-keys.ts'
+import type { Admission } from './report-channel.ts'
+
+export interface OvershootDependencies {
+  readonly limiter: Limiter
+  readonly replica: Replica
+  readonly allotments: Allotments
+}
+
+/** An owner with too many near keys decides all its keys for this time, and then lists them again. */
+const RELIST_AFTER_MS = 60_000
+
+/** The owner's part of `overshoot`: it books reports, and knows which of its keys are near a limit. */
+export class OvershootOwner {
+  readonly #dependencies: OvershootDependencies
+  readonly #idleTimes = new IdleTimes()
+  /** Undefined until all members are settled. */
+  nearKeys: NearKeys | undefined
+
+  constructor(dependencies: OvershootDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /** Call it when all counts of this node's keys have arrived. */
+  startList(onChange: (id: number) => void): void {
+    const { limiter, replica } = this.#dependencies
+    const keysMax = NEAR_KEYS_MAX / replica.membership.placement.members.length
+    this.nearKeys = new NearKeys({ limiter, isOwned: (hi) => this.#owns(hi), onChange, keysMax })
+  }
+
+  /** Call it when any key may have come near a limit. Peers forward all checks until the next list. */
+  discardList(): void {
+    this.nearKeys = undefined
+  }
+
+  tick(nowMs: number): void {
+    this.nearKeys?.tick(nowMs)
+    if (nowMs - (this.nearKeys?.overflowMs ?? nowMs) > RELIST_AFTER_MS) this.discardList()
+  }
+
+  /** Whether this node owns the key, and has its counts. */
+  decides(hashHi: number, nowMs: number): boolean {
+    return this.#owns(hashHi) && this.#dependencies.replica.canDecide(nowMs, hashHi)
+  }
+
+  #owns(hashHi: number): boolean {
+    const { placement, self } = this.#dependencies.replica.membership
+    return placement.owner(hashHi) === self.id
+  }
+
+  /** The admissions of a rule that no longer exists are dropped, like its counts. */
+  book(admission: Admission, nowMs: number): void {
+    const { key, billingDay } = admission
+    const state = this.#dependencies.limiter.rule(admission.rule)
+    if (state === undefined) return
+    const changesLimits = !state.isDeciding(key) && state.tables?.storeOf(key) !== undefined
+    if (billingDay !== undefined) state.setBillingDay(key, billingDay, true, nowMs)
+    const use = this.beforeUse(state, key, nowMs)
+    if (use !== undefined) bookLateAdmission(use.store, use.row, admission, use.idleTimes, nowMs)
+    // Only the next check shows whether the table has room again, or which limits the key has now.
+    if (use === undefined || changesLimits) this.nearKeys?.add(key, undefined, nowMs)
+    else this.#listIfNear(state, key, nowMs)
+  }
+
+  /** Call it before the key may take tokens. Returns undefined if its table is full. */
+  beforeUse(state: RuleState, key: KeyHash, nowMs: number) {
+    const store = state.claim(key, nowMs)
+    const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
+    if (row === NO_ROW) return undefined
+    decideFromNowOn(store, row, nowMs)
+    return { store, row, idleTimes: this.#idleTimes.record(store, row, key, nowMs) }
+  }
+
+  /** Call it after a check or an adjustment of the key. */
+  afterDecision(state: RuleState, key: KeyHash, nowMs: number): void {
+    if (state.isDeciding(key) && !this.#listIfNear(state, key, nowMs)) this.nearKeys?.remove(key)
+  }
+
+  /** The level of a key does not show what Envoys may use of it, so such a key is always listed. */
+  #listIfNear(state: RuleState, key: KeyHash, nowMs: number): boolean {
+    const isAllotted = this.#dependencies.allotments.ledger.allotmentsOf(key, nowMs).length > 0
+    if (!isAllotted && !isNear(state.claim(key, nowMs), key, nowMs)) return false
+    this.nearKeys?.add(key, isAllotted ? undefined : state.rule.name, nowMs)
+    return true
+  }
+}

@@ -1,0 +1,243 @@
+import type { Message } from '../../../../cluster/message.ts'
+import type { OutboundMessage } from '../../../../cluster/outbox.ts'
+import type {
+  OvershootStage,
+  OvershootSyncMessage,
+} from '../../../../cluster/overshoot/overshoot-message.ts'
+import type { Replica } from '../../../../cluster/replica.ts'
+import { PEER_REPORTS_MAX } from '../../../../cluster/resource-limits.ts'
+import type { LinkChange } from '../../../../cluster/transport.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
+import { keyId } from '../../limiter/key-hash.ts'
+import type { OvershootOwner } from './overshoot-owner.ts'
+import { OvershootPeer, type OwnState } from './overshoot-peer.ts'
+import type { HeldAdmission } from './report-channel.ts'
+
+/** The messages that take an `OvershootSyncMessage` along. Both leave in one write, and wake the peer once. */
+const CARRIERS: ReadonlySet<Message['type']> = new Set(['heartbeat', 'forward', 'reply'])
+/** Enough for all reports to a peer. A longer list of near keys continues with the next carrier. */
+const MESSAGES_PER_CARRIER_MAX = 32
+
+/**
+ * Brings each admission of this node to the owner of its key, and agrees with the peers when they may
+ * admit at once.
+ *
+ * The caps follow from the members and the rules. Nodes learn of a change at different times, and old caps
+ * together with new ones could exceed the overshoot. So each change begins an epoch, in which a node
+ * passes the `OVERSHOOT_STAGES` again. Meanwhile owners decide.
+ */
+export class OvershootSync {
+  readonly #replica: Replica
+  readonly #owner: OvershootOwner
+  readonly #peers = new Map<NodeId, OvershootPeer>()
+  /** By `keyId`: the tokens that no owner has acknowledged. */
+  readonly #heldTokens = new Map<number, number>()
+  /** Admissions that wait for the next owner of their key. */
+  #unrouted: HeldAdmission[] = []
+  /** Peers that are leaving, and so get their answer without a carrier. */
+  readonly #hurriedPeers = new Set<NodeId>()
+  #own: OwnState
+  #isSettled = false
+  #lastReportId = 0
+  /** Fingerprint of the rules with `overshoot`. Undefined if there are none. */
+  rules: number | undefined
+
+  constructor(replica: Replica, owner: OvershootOwner) {
+    this.#replica = replica
+    this.#owner = owner
+    const { incarnation } = replica.membership.self
+    this.#own = { incarnation, terms: -1, epoch: 0, stage: 'reporting' }
+  }
+
+  get epoch(): number {
+    return this.#update().epoch
+  }
+
+  /** Whether all admissions are acknowledged, except by peers that can no longer do that. */
+  get isReported(): boolean {
+    return this.#awaitedAdmissions().length === 0
+  }
+
+  /** Whether the owner lets this node admit the key at once. */
+  isGranted(owner: NodeId, id: number): boolean {
+    const peer = this.#peers.get(owner)
+    if (peer?.stageUnder(this.#update()) !== 'granting') return false
+    return !peer.nearKeys.has(id) && peer.outgoing.size < PEER_REPORTS_MAX
+  }
+
+  heldTokens(id: number): number {
+    return this.#heldTokens.get(id) ?? 0
+  }
+
+  /** This node has admitted a check for which `isGranted` was true. */
+  hold(owner: NodeId, admission: HeldAdmission): void {
+    const id = keyId(admission.key)
+    this.#heldTokens.set(id, this.heldTokens(id) + admission.cost)
+    this.#peers.get(owner)?.outgoing.add(admission)
+  }
+
+  #release({ key, cost }: HeldAdmission): void {
+    const id = keyId(key)
+    const tokens = this.heldTokens(id) - cost
+    if (tokens > 0) this.#heldTokens.set(id, tokens)
+    else this.#heldTokens.delete(id)
+  }
+
+  receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
+    if (message.type === 'overshoot-sync') this.#onMessage(from, message, nowMs)
+    if (message.type !== 'link-down' && message.type !== 'link-up') return
+    const peer = this.#peers.get(from)
+    peer?.onLinkDown()
+    if (peer !== undefined) this.#takeBackUnsent(peer)
+  }
+
+  #onMessage(from: NodeId, message: OvershootSyncMessage, nowMs: number): void {
+    if (message.receiverIncarnation !== this.#own.incarnation) return
+    const peer = this.#peerOf(from, message.incarnation)
+    if (peer?.incarnation !== message.incarnation) return
+    peer.onMessage(message)
+    peer.outgoing.complete(message, (admission, isBooked) => {
+      if (isBooked) this.#release(admission)
+      else this.#unrouted.push(admission)
+    })
+    if (peer.hasLeft) {
+      this.#takeBackUnsent(peer)
+      this.#hurriedPeers.add(from)
+    }
+    const sentMs = nowMs - this.#replica.clockOffsets.recordFrame(from, message.sentMs, nowMs)
+    peer.incoming.receive(message, ({ rule, hashHi: hi, hashLo: lo, cost, ageMs, billingDay }) => {
+      if (!this.#owner.decides(hi, nowMs)) return false
+      const admittedMs = Math.max(0, sentMs - ageMs)
+      this.#owner.book({ rule, key: { hi, lo }, cost, admittedMs, billingDay }, nowMs)
+      return true
+    })
+  }
+
+  tick(nowMs: number): void {
+    if (this.#isUnused) return
+    for (const [id, peer] of this.#peers)
+      if (this.#replica.membership.record(id) === undefined) this.#forget(id, peer)
+    const { epoch } = this.#update()
+    this.#isSettled ||= this.#awaitedAdmissions().every((admission) => admission.epoch === epoch)
+    if (this.#owner.nearKeys === undefined && this.#areAllSettled(nowMs)) {
+      this.#owner.startList((id) => {
+        for (const peer of this.#peers.values()) peer.onKeyChanged(this.#owner.nearKeys, id)
+      })
+    }
+    this.#owner.tick(nowMs)
+  }
+
+  /** Also waits until nodes that have left are gone: they may still send reports and counts. */
+  #areAllSettled(nowMs: number): boolean {
+    const { placement, self } = this.#replica.membership
+    if (this.rules === undefined || !this.#isSettled || placement.members.length < 2) return false
+    const areSettled = placement.members.every((id) => {
+      const stage = this.#peers.get(id)?.stageUnder(this.#own)
+      return id === self.id || stage === 'settled' || stage === 'granting'
+    })
+    return areSettled && !this.#replica.movesCounts && this.#replica.canDecide(nowMs)
+  }
+
+  /** Adds this node's messages to those that are sent now. A report precedes a forward, which then sees it. */
+  addMessages(others: readonly OutboundMessage[], nowMs: number): readonly OutboundMessage[] {
+    if (this.#isUnused) return others
+    const { stage } = this.#update()
+    this.#route(nowMs)
+    const messages: OutboundMessage[] = []
+    for (const outbound of others) {
+      if (outbound.type === 'send' && CARRIERS.has(outbound.message.type))
+        this.#write(outbound.to, messages, nowMs)
+      messages.push(outbound)
+    }
+    const hurried = stage === 'left' ? this.#peers.keys() : this.#hurriedPeers
+    for (const id of hurried) this.#write(id, messages, nowMs)
+    if (this.#hurriedPeers.size > 0) this.#hurriedPeers.clear()
+    return messages.length > others.length ? messages : others
+  }
+
+  #write(to: NodeId, messages: OutboundMessage[], nowMs: number): void {
+    const peer = this.rules !== undefined || this.#peers.has(to) ? this.#peerOf(to) : undefined
+    const own = this.#update()
+    const list = own.stage === 'granting' ? this.#owner.nearKeys : undefined
+    for (let count = 0; count < MESSAGES_PER_CARRIER_MAX; count++) {
+      const message = peer?.nextMessage(own, list, nowMs)
+      if (message === undefined) return
+      messages.push({ type: 'send', to, message })
+    }
+  }
+
+  /** Finds the owners of admissions that have none. If an owner cannot get one, it counts here, as for a fallback. */
+  #route(nowMs: number): void {
+    if (this.#unrouted.length === 0) return
+    const { placement, self } = this.#replica.membership
+    for (const admission of this.#unrouted.splice(0)) {
+      const { hi } = admission.key
+      const owner = placement.owner(hi)
+      const peer = owner && this.#peerOf(owner)
+      const mustWait = owner === self.id ? !this.#owner.decides(hi, nowMs) : peer?.hasLeft
+      if (mustWait) this.#unrouted.push(admission)
+      else if (peer !== undefined) peer.outgoing.add(admission)
+      else {
+        this.#owner.book(admission, nowMs)
+        this.#release(admission)
+      }
+    }
+  }
+
+  get #isUnused(): boolean {
+    return this.rules === undefined && this.#peers.size + this.#unrouted.length === 0
+  }
+
+  /** Returns the state of this node. Begins an epoch if the members or the rules have changed. */
+  #update(): OwnState {
+    const terms = (this.#replica.membership.placement.view + (this.rules ?? 0)) >>> 0
+    if (terms !== this.#own.terms) {
+      this.#own = { ...this.#own, terms, epoch: this.#own.epoch + 1 }
+      this.#isSettled = false
+      this.#owner.discardList()
+      for (const peer of this.#peers.values()) this.#takeBackUnsent(peer)
+    }
+    const stage = this.#stage
+    if (stage !== this.#own.stage) this.#own = { ...this.#own, stage }
+    return this.#own
+  }
+
+  get #stage(): OvershootStage {
+    if (this.#replica.membership.self.state === 'left') return 'left'
+    if (this.#owner.nearKeys?.isComplete) return 'granting'
+    return this.#isSettled ? 'settled' : 'reporting'
+  }
+
+  #takeBackUnsent(peer: OvershootPeer): void {
+    this.#unrouted = this.#unrouted.concat(peer.outgoing.takeUnsent())
+  }
+
+  #awaitedAdmissions(): readonly HeldAdmission[] {
+    const { membership } = this.#replica
+    const atPeers = [...this.#peers].flatMap(([id, { outgoing }]) =>
+      membership.isLinked(id) && membership.record(id)?.state !== 'dead' ? outgoing.admissions : [],
+    )
+    return this.#unrouted.concat(atPeers)
+  }
+
+  /** The exchange with the newest process of a member. Undefined if the member cannot get messages. */
+  #peerOf(id: NodeId, incarnationInMessage = 0): OvershootPeer | undefined {
+    const { membership, peerMetadata } = this.#replica
+    const record = membership.record(id)
+    if (!record || !membership.isLinked(id) || !peerMetadata.knowsOvershoot(id)) return undefined
+    const incarnation = Math.max(record.incarnation, incarnationInMessage)
+    const known = this.#peers.get(id)
+    if (known !== undefined && known.incarnation >= incarnation) return known
+    if (known !== undefined) this.#forget(id, known)
+    const peer = new OvershootPeer(incarnation, () => ++this.#lastReportId)
+    this.#peers.set(id, peer)
+    return peer
+  }
+
+  /** The process has ended. It may have booked the reports that it has got, so they are not repeated. */
+  #forget(id: NodeId, peer: OvershootPeer): void {
+    this.#takeBackUnsent(peer)
+    for (const admission of peer.outgoing.admissions) this.#release(admission)
+    this.#peers.delete(id)
+  }
+}
