@@ -200,7 +200,7 @@ describe('invalid bytes', () => {
 })
 
 /** No message has as many fields. */
-const FIELDS_MAX = 15
+const FIELDS_MAX = 17
 
 /** Values that no correct peer writes into any field. */
 const invalidValues: readonly unknown[] = [
@@ -284,6 +284,8 @@ describe('a field of a message', () => {
       const lists = arraysIn(fields)
         .slice(1)
         .filter((list) => !isList(list))
+        // The empty lists of this message are lists of any numbers.
+        .filter((list) => list.length > 0 || message.type !== 'overshoot-sync')
       fc.pre(lists.length > 0)
       // A small number would be a valid index in an empty list of settlements.
       lists[at % lists.length]?.push(FRAME_CHECKS_MAX)

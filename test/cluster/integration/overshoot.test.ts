@@ -1,0 +1,162 @@
+import { describe, expect, test } from 'vitest'
+import type { NodeDescription } from '../../../cluster/message.ts'
+import { FRAME_NEAR_KEYS_MAX } from '../../../cluster/resource-limits.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
+import { createBillingCalendar } from '../../../src/rules/values/billing-calendar.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
+import { ALIGNED, FIRST_HIT, limitBy, policyOf, SLIDING } from '../../support/core/policies.ts'
+import { settledCluster, type VirtualClusterOptions } from '../../support/core/virtual-cluster.ts'
+
+const DAY_MS = 86_400_000
+const QUOTA = limitBy(ALIGNED, 20, DAY_MS)
+const AGREEMENT_MS = 4_000
+
+function ruleWith(limit: LimitPolicy): Rule {
+  return { name: 'demo', limits: [limit], overshoot: { tokens: 4 } }
+}
+
+/** Three nodes. n1 owns the key, and the others have a cap of 2. */
+function start(limit = QUOTA, options: VirtualClusterOptions = {}) {
+  const cluster = settledCluster({ rules: [ruleWith(limit)], ...options })
+  cluster.advance(AGREEMENT_MS)
+  const key = cluster.keyOwnedBy(n1)
+  const check = (id: NodeId, cost = 1) => cluster.check(id, { key, cost })
+  const used = (id = n1) => limit.burst - check(id, 0).remaining
+  return { cluster, key, check, used }
+}
+
+test('a node admits its cap at once, and its next check takes the reports along', () => {
+  const { check } = start()
+  const atOnce = { allowed: true, decidedBy: 'at_once', consistency: 'bounded', overshootBound: 4 }
+  expect([check(n2), check(n2), check(n2), check(n2)]).toMatchObject([
+    atOnce,
+    atOnce,
+    { decidedBy: 'owner', remaining: 17 },
+    atOnce,
+  ])
+})
+
+test('the owner decides near the limit, and no longer when the tokens are back', () => {
+  const { cluster, check } = start(policyOf(1, 1_000, 20))
+  check(n1, 19)
+  cluster.advance(600)
+  expect(check(n2).decidedBy).toBe('owner')
+  cluster.advance(5_000)
+  expect(check(n3).decidedBy).toBe('at_once')
+})
+
+test('a check does not overtake a penalty of its key', () => {
+  const { cluster, key, check } = start()
+  cluster.node(n2).adjust('penalise', { rule: 'demo', key, cost: 20 }, cluster.nowMs)
+  expect(check(n2).allowed).toBe(false)
+})
+
+describe('a late report', () => {
+  test.each([
+    ['a bucket', policyOf(20, 400, 20)],
+    ['an aligned window', limitBy(ALIGNED, 20, 400)],
+    ['a sliding window', limitBy(SLIDING, 20, 400)],
+    ['a window that opens on its first use', limitBy(FIRST_HIT, 20, 400)],
+  ])('takes no tokens that %s has freed since', (_, limit) => {
+    const { cluster, check } = start(limit)
+    cluster.advance(400 - (cluster.nowMs % 400))
+    cluster.network.clog(n2, n1, 600)
+    expect(check(n2, 2).decidedBy).toBe('at_once')
+    cluster.advance(598)
+    check(n1, 10)
+    cluster.advance(5)
+    expect(check(n1, 10).allowed).toBe(true)
+    cluster.advance(600)
+    expect(cluster.node(n2).overshoot.sync.isReported).toBe(true)
+  })
+
+  test('reaches the replicas, although its slice has long ended', () => {
+    const { cluster, key, check } = start(limitBy(SLIDING, 20, 8_000))
+    cluster.network.clog(n2, n1, 2_500)
+    check(n2)
+    for (let round = 0; round < 7; round++) {
+      cluster.advance(500)
+      if (round < 5) check(n1)
+    }
+    expect(cluster.counts(n1, [key])).toHaveLength(6)
+    expect(cluster.counts(n3, [key])).toEqual(cluster.counts(n1, [key]))
+  })
+})
+
+test('a killed node loses at most its cap', () => {
+  const { cluster, check, used } = start()
+  for (let checks = 0; checks < 11; checks++) check(n2)
+  cluster.kill(n2)
+  cluster.advance(6_000)
+  expect(used()).toBe(11 - 2)
+})
+
+test('a report that a killed owner has not got counts at the next one', () => {
+  const { cluster, check, used } = start()
+  check(n2, 2)
+  cluster.kill(n1)
+  cluster.advance(6_000)
+  expect(used(n3)).toBe(2)
+})
+
+test('a node that is cut off stops admitting at once, and reports after the split', () => {
+  const rules = [{ ...ruleWith(QUOTA), onPartition: 'closed' } as const]
+  const { cluster, check, used } = start(QUOTA, { rules })
+  cluster.network.isolate(n2)
+  expect(check(n2).decidedBy).toBe('at_once')
+  cluster.advance(2_500)
+  expect(check(n2).reason).toBe('partition_closed')
+  cluster.advance(8_000)
+  cluster.hangUp(n1, n2)
+  cluster.network.healAll()
+  cluster.advance(12_000)
+  expect(used()).toBe(1)
+  expect(check(n2).decidedBy).toBe('at_once')
+})
+
+test('a new owner gives no token of a quota that is used up until its billing day', () => {
+  const calendar = createBillingCalendar('month', 'UTC')
+  const { cluster, key } = start(limitBy({ type: 'calendar-window', calendar }, 20, 31 * DAY_MS))
+  // The period ends in an hour. By the counts alone, it has ended already.
+  const account = { billingDay: cluster.nowMs + 3_600_000 - 31 * DAY_MS, usage: 'no' } as const
+  cluster.check(n1, { key, cost: 20, account })
+  cluster.advance(1_000)
+  cluster.kill(n1)
+  cluster.advance(6_000 + AGREEMENT_MS)
+  const ofOtherKey = [n2, n3].map((id) => cluster.check(id, { key: 'unused' }).decidedBy)
+  expect(ofOtherKey).toContain('at_once')
+  const answers = [n2, n3].map((id) => cluster.ask(id, { key, account }))
+  cluster.advance(10)
+  expect(answers.map((answer) => answer()?.allowed)).toEqual([false, false])
+})
+
+test('a list of near keys may need several frames', () => {
+  const { cluster } = start(QUOTA, { nodes: 2, keysMax: 8_192 })
+  const keys = Array.from({ length: 3 * FRAME_NEAR_KEYS_MAX }, (_, index) => `used up ${index}`)
+  for (const key of keys) cluster.ask(n1, { key, cost: 20 })
+  cluster.advance(1_000)
+  const answers = keys.map((key) => cluster.ask(n2, { key }))
+  cluster.advance(10)
+  expect(answers.filter((answer) => answer()?.allowed !== false)).toEqual([])
+  expect(cluster.check(n2, { key: cluster.keyOwnedBy(n1) }).decidedBy).toBe('at_once')
+})
+
+test('owners decide while one node lacks the setting', () => {
+  const { cluster, check } = start()
+  for (const id of [n1, n2, n3])
+    cluster.node(id).changeRules([{ name: 'demo', limits: [QUOTA] }], cluster.nowMs)
+  cluster.advance(AGREEMENT_MS)
+  const deciders = [n1, n2, n3].map((id) => {
+    cluster.node(id).changeRules([ruleWith(QUOTA)], cluster.nowMs)
+    cluster.advance(AGREEMENT_MS)
+    return check(n2).decidedBy
+  })
+  expect(deciders).toEqual(['owner', 'owner', 'at_once'])
+})
+
+test('owners decide while a member has release 0.5.0', () => {
+  const old: NodeDescription = { rules: 'a', gossipIntervalMs: 500, fanout: 3, release: '0.5.0' }
+  const { check } = start(QUOTA, { descriptions: { n3: old } })
+  expect(check(n2).decidedBy).toBe('owner')
+})
