@@ -110,7 +110,13 @@ export class Replica {
     this.#membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs)
     this.evidenceSources = new EvidenceSources(membership, this.#membershipSync)
     this.lostCopies = new LostCopies(membership, this.replicaSets)
-    this.#heartbeats = new Heartbeats(membership, this.weightTables, outbox, random)
+    this.#heartbeats = new Heartbeats(
+      membership,
+      this.weightTables,
+      outbox,
+      random,
+      description?.fanout,
+    )
     this.#joinBarrier = new JoinBarrier(nowMs, options, this.regions.own !== undefined)
     membership.ring.setCapacity(self.id, description?.capacity ?? 1, nowMs)
     this.replicaSets.zones.set(self.id, description?.zone)

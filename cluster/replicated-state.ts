@@ -27,14 +27,17 @@ export interface ReplicatedState {
   urgentDelta(sinceMs: number, nowMs: number, keysMax: number): Counts[]
   /**
    * Like `takeDelta`, but each recipient gets only the counts of its keys. This node itself gets
-   * none.
+   * none. If `defers` says that a recipient gets a key later, the key is set aside, unless it is urgent.
    */
   takeDeltaByRecipient(
     recipientsOf: (hashHi: number) => readonly Recipient[],
     sinceMs: number,
     nowMs: number,
     keysMax?: number,
+    defers?: (hashHi: number, recipient: Recipient) => boolean,
   ): ReadonlyMap<Recipient, readonly Counts[]>
+  /** The keys that were set aside are the oldest dirty keys again. */
+  resumeDeferred(): void
   /** The same for the keys that caused `flushRequested`. The next delta does not repeat them. */
   takeUrgentDeltaByRecipient(
     recipientsOf: (hashHi: number) => readonly Recipient[],

@@ -1,4 +1,5 @@
 import {
+  FANOUT,
   GOSSIP_JITTER,
   HEARTBEAT_TIMEOUT_INTERVALS,
   LARGE_REST_TICK_MS_MAX,
@@ -52,6 +53,15 @@ export function returnMs(intervalMs: number): number {
 /** Gossip has delivered older slices in a healthy cluster, so anti-entropy compares them: 2,000 ms. */
 export function sliceSealedAfterMs(intervalMs: number): number {
   return intervalMs + GOSSIP_DELIVERY_MS
+}
+
+/**
+ * In a large cluster, each peer has its turn within this time: 4,400 ms with 12 members. The order is
+ * random, so a peer can be the first in one pass and the last in the next.
+ */
+export function turnMsMax(intervalMs: number, members: number): number {
+  const rounds = 2 * Math.ceil((members - 1) / FANOUT)
+  return rounds * Math.round(intervalMs * (1 + GOSSIP_JITTER))
 }
 
 /** How long a resting node of a large cluster sleeps at most, which is until its next round: 550 ms. */

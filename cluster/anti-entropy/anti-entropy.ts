@@ -22,7 +22,7 @@ import {
   REPAIR_JOBS_MAX,
   REPAIR_ROWS_PER_TICK,
 } from '../resource-limits.ts'
-import { sliceSealedAfterMs, unnoticedStallMs } from '../timing.ts'
+import { sliceSealedAfterMs, turnMsMax, unnoticedStallMs } from '../timing.ts'
 import { type DigestComparison, DigestScan } from './digest-scan.ts'
 
 /** A repair in progress. Each tick sends a bounded number of rows. */
@@ -110,7 +110,6 @@ export class AntiEntropy {
   #mustCompareAll = false
   /** Whether replication was partial since this node has last compared with all. */
   #wasPartial = false
-  readonly #sealedAfterMs: number
   #round = 0
   /** The peer of the last periodic round. */
   #lastPeer: NodeId | undefined
@@ -124,7 +123,6 @@ export class AntiEntropy {
     this.#hasOtherRules = dependencies.hasOtherRules ?? (() => false)
     this.#isLate = dependencies.isLate ?? (() => false)
     this.#state = state
-    this.#sealedAfterMs = sliceSealedAfterMs(membership.gossipIntervalMs)
     this.#replicaSets = replicaSets
     this.#digestScan = new DigestScan(self, state, replicaSets)
     this.#random = random
@@ -208,6 +206,12 @@ export class AntiEntropy {
     if (!this.#isSparing) this.startSync(peer, nowMs)
     // Its own ring may not have changed, so it may not start the comparison that is its turn.
     else if (compareNodeIds(peer, this.#membership.self.id) < 0) this.#compareSoon([peer])
+  }
+
+  get #sealedAfterMs(): number {
+    const { gossipIntervalMs, placement } = this.#membership
+    const turnMs = this.#isSparing ? turnMsMax(gossipIntervalMs, placement.members.length) : 0
+    return sliceSealedAfterMs(gossipIntervalMs) + turnMs
   }
 
   get #isSparing(): boolean {

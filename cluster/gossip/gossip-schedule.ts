@@ -87,13 +87,18 @@ export class GossipSchedule {
   }
 
   /** Like `takeDelta`, but each recipient gets only the counts of the keys that it needs. */
-  takeDeltaByRecipient(recipientsOf: RecipientsOf, nowMs: number): CountsByRecipient {
+  takeDeltaByRecipient(
+    recipientsOf: RecipientsOf,
+    nowMs: number,
+    defers?: (hashHi: number, recipient: Recipient) => boolean,
+  ): CountsByRecipient {
     this.#advance(nowMs)
     const delta = this.#state.takeDeltaByRecipient(
       recipientsOf,
       this.#deltaSinceMs,
       nowMs,
       DELTA_KEYS_PER_TICK,
+      defers,
     )
     this.#endPart([...delta.values()].some((messages) => messages.length > 0))
     return delta
@@ -113,10 +118,12 @@ export class GossipSchedule {
 
   /** Everything that has not been sent yet, in one go, before this node leaves. */
   takeFinalDelta(nowMs: number): Counts[] {
+    this.#state.resumeDeferred()
     return this.#state.takeDelta(this.#dirtySinceMs, nowMs)
   }
 
   takeFinalDeltaByRecipient(recipientsOf: RecipientsOf, nowMs: number): CountsByRecipient {
+    this.#state.resumeDeferred()
     return this.#state.takeDeltaByRecipient(recipientsOf, this.#dirtySinceMs, nowMs)
   }
 
@@ -126,6 +133,7 @@ export class GossipSchedule {
 
   #advance(nowMs: number): void {
     if (this.isGossipDue(nowMs)) this.#nextGossipMs = nowMs + this.#jitteredIntervalMs()
+    if (!this.isRoundInProgress) this.#state.resumeDeferred()
     if (!this.isRoundInProgress && this.#state.dirtyKeys > 0) this.#startRound(nowMs)
     this.#remainingKeys = Math.max(0, this.#remainingKeys - DELTA_KEYS_PER_TICK)
   }

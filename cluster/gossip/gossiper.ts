@@ -6,6 +6,7 @@ import type { ReplicaSets } from '../replication/replica-sets.ts'
 import { FRAME_RUMOURS_MAX } from '../resource-limits.ts'
 import type { GossipSchedule } from './gossip-schedule.ts'
 import type { Heartbeats } from './heartbeats.ts'
+import { RoundRecipients } from './round-recipients.ts'
 
 /** Sends this node's gossip frames, which contain both rumours and counts. */
 export class Gossiper {
@@ -14,6 +15,7 @@ export class Gossiper {
   readonly #heartbeats: Heartbeats
   readonly #replicaSets: ReplicaSets
   readonly #outbox: Outbox
+  readonly #recipients: RoundRecipients
 
   constructor(
     membership: Membership,
@@ -27,6 +29,7 @@ export class Gossiper {
     this.#schedule = schedule
     this.#heartbeats = heartbeats
     this.#outbox = outbox
+    this.#recipients = new RoundRecipients(membership)
   }
 
   /** Sends everything that is due. */
@@ -34,7 +37,7 @@ export class Gossiper {
     const isTick = this.#schedule.isGossipDue(nowMs)
     // A member that has just stopped hearing this node must not wait for the next gossip interval.
     const isNewlyUnheard = this.#heartbeats.checkContacts(isTick, nowMs)
-    if (isTick) this.#heartbeats.send(nowMs)
+    if (isTick) this.#recipients.startRound(this.#heartbeats.send(nowMs))
     if (this.#sendCounts(isTick, nowMs)) return
     const hasNews = this.#heartbeats.isUnheard || !this.#membership.rumours.isEmpty
     if (!isNewlyUnheard && !(isTick && hasNews)) return
@@ -85,7 +88,9 @@ export class Gossiper {
   #sendCountsToReplicas(isRound: boolean, nowMs: number): void {
     const recipientsOf = (hashHi: number) => this.#replicaSets.recipients(hashHi, nowMs)
     const deltas = isRound
-      ? this.#schedule.takeDeltaByRecipient(recipientsOf, nowMs)
+      ? this.#schedule.takeDeltaByRecipient(recipientsOf, nowMs, (hashHi, recipient) =>
+          this.#recipients.defers(hashHi, recipient, nowMs),
+        )
       : this.#schedule.takeUrgentDeltaByRecipient(recipientsOf, nowMs)
     for (const [recipient, delta] of deltas) {
       for (const counts of delta) {

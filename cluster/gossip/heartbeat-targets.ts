@@ -16,12 +16,15 @@ export function heartbeatFanout(members: number): number {
 export class HeartbeatTargets {
   readonly #membership: Membership
   readonly #random: Random
+  readonly #fanoutMin: number
   /** The peers that have not had their turn in this round. */
   #waiting: NodeId[] = []
   /** How many silent peers have been asked in turn. */
   #searched = 0
 
-  constructor(membership: Membership, random: Random) {
+  /** `fanout`: the option. It only raises the number of heartbeats, because fewer would delay contacts. */
+  constructor(membership: Membership, random: Random, fanout = FANOUT) {
+    this.#fanoutMin = fanout
     this.#membership = membership
     this.#random = random
   }
@@ -57,7 +60,7 @@ export class HeartbeatTargets {
   }
 
   get #fanout(): number {
-    return heartbeatFanout(this.#membership.linkCount + 1)
+    return Math.max(this.#fanoutMin, heartbeatFanout(this.#membership.linkCount + 1))
   }
 
   #take(targets: NodeId[], nowMs: number): NodeId[] {

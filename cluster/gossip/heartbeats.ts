@@ -52,8 +52,9 @@ export class Heartbeats {
     weightTables: PartitionWeightTables,
     outbox: Outbox,
     random: Random,
+    fanout?: number,
   ) {
-    this.#targets = new HeartbeatTargets(membership, random)
+    this.#targets = new HeartbeatTargets(membership, random, fanout)
     this.#membership = membership
     this.#weightTables = weightTables
     this.#outbox = outbox
@@ -78,21 +79,22 @@ export class Heartbeats {
     return this.#gossipSequence
   }
 
-  /** Call once per gossip interval, after `checkContacts`. */
-  send(nowMs: number): void {
+  /**
+   * Call once per gossip interval, after `checkContacts`. In a large cluster, it returns the peers whose
+   * turn it is.
+   */
+  send(nowMs: number): readonly NodeId[] | undefined {
     this.#weightTables.tick(nowMs)
-    if (this.#membership.mode.isLarge) {
-      this.#sendToSome(nowMs)
-      return
-    }
+    if (this.#membership.mode.isLarge) return this.#sendToSome(nowMs)
     const peers = this.#membership.linkedPeers()
     for (const isUnheard of [false, true]) {
       const receivers = peers.filter((id) => this.#isHeard(id) !== isUnheard)
       this.#sendTo(isUnheard, receivers, nowMs)
     }
+    return undefined
   }
 
-  #sendToSome(nowMs: number): void {
+  #sendToSome(nowMs: number): readonly NodeId[] {
     const next = this.#targets.takeNext(nowMs)
     const asked = this.#targets.silentPeers(nowMs, next.length)
     // A node that has left gets heartbeats only if it asks for them.
@@ -105,6 +107,7 @@ export class Heartbeats {
     }
     this.#sendTo(false, [...receivers], nowMs)
     this.#sendTo(true, asked, nowMs)
+    return next
   }
 
   #isHeard(peer: NodeId): boolean {

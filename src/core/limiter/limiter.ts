@@ -228,36 +228,43 @@ export class Limiter {
     sinceMs: number,
     nowMs: number,
     keysMax = Number.POSITIVE_INFINITY,
+    defers?: (hashHi: number, recipient: Recipient) => boolean,
   ): Map<Recipient, Counts[]> {
-    return this.#ownCountsByRecipient(recipientsOf, sinceMs, nowMs, (visit) =>
-      this.#takeDirtyKeys(keysMax, visit),
-    )
+    const self: string = this.actors.self.node
+    return this.#collectByRecipient<Recipient>(nowMs, (writerOf) => {
+      this.#takeDirtyKeys(keysMax, (store, key) => {
+        const { dirtyKeys, table, tableName } = store
+        const hi = table.hi(key)
+        // Weir's own rules record resets and slots, whose urgency no burst describes.
+        const mayWait = !dirtyKeys.isUrgent(key) && !this.#rules.get(tableName)?.own.rule.isInternal
+        const [recipients, earlier] = [recipientsOf(hi), dirtyKeys.servedReplicas(key)]
+        const served = recipients.filter((recipient) => {
+          if (recipient === self || earlier.includes(recipient)) return true
+          if (mayWait && defers?.(hi, recipient)) return false
+          writerOf(recipient).addOwnRows(store, key, sinceMs)
+          return true
+        })
+        if (served.length < recipients.length) dirtyKeys.defer(key, served, sinceMs)
+      })
+    })
   }
 
-  /** The same for the keys that have requested an early flush. */
+  /** See `ReplicatedState.resumeDeferred`. */
+  resumeDeferred(): void {
+    for (const { store } of this.tables) store.dirtyKeys.resume()
+  }
+
+  /** Like `takeDeltaByRecipient`, for the keys that have requested an early flush. */
   takeUrgentDeltaByRecipient<Recipient extends string>(
     recipientsOf: (hashHi: number) => readonly Recipient[],
     sinceMs: number,
     nowMs: number,
     keysMax: number,
   ): Map<Recipient, Counts[]> {
-    return this.#ownCountsByRecipient(recipientsOf, sinceMs, nowMs, (visit) =>
-      this.#takeUrgentKeys(keysMax, (store, key) => {
-        store.dirtyKeys.markSent(key)
-        visit(store, key)
-      }),
-    )
-  }
-
-  #ownCountsByRecipient<Recipient extends string>(
-    recipientsOf: (hashHi: number) => readonly Recipient[],
-    sinceMs: number,
-    nowMs: number,
-    forEachKey: (visit: VisitKey) => void,
-  ): Map<Recipient, Counts[]> {
     const self: string = this.actors.self.node
     return this.#collectByRecipient<Recipient>(nowMs, (writerOf) => {
-      forEachKey((store, key) => {
+      this.#takeUrgentKeys(keysMax, (store, key) => {
+        store.dirtyKeys.markSent(key)
         for (const recipient of recipientsOf(store.table.hi(key))) {
           if (recipient !== self) writerOf(recipient).addOwnRows(store, key, sinceMs)
         }

@@ -11,6 +11,15 @@ const RECENT_KEYS_MAX = 1_024
  * delta.
  */
 export const FLUSH_REQUESTS_MAX = 16_384
+/** Stands in place of the unsent tokens of a key that has requested a flush. */
+const URGENT = 0xffff_ffff
+
+interface Deferral {
+  served: readonly string[]
+  /** The start of the time span of the round that has first deferred the key. */
+  readonly sinceMs: number
+}
+const NO_REPLICAS: readonly string[] = []
 
 /**
  * The keys with admissions that have not been sent to the other replicas, and their number of
@@ -38,7 +47,10 @@ export class DirtyKeys {
   /** Number of calls of `add`. */
   writes = 0
   /** By how much a count may be older than the change that has made its key dirty. */
-  lateMs = 0
+  #lateMs = 0
+  /** Dirty keys that some replicas get in a later round, and those that this round has resumed. */
+  #deferred = new Map<number, Deferral>()
+  #resumed = new Map<number, Deferral>()
 
   /**
    * The unsent tokens of a key are stored in one word of its table row, which `column` describes.
@@ -61,13 +73,59 @@ export class DirtyKeys {
     const at = this.#offset + key * this.#stride
     if (!this.#table.hasFlag(key, DIRTY)) this.#markDirty(key, at)
     const before = this.#words[at] as number
-    this.#words[at] = before + tokens
-    if (before <= flushTokens && before + tokens > flushTokens) this.#requestFlush(key)
+    const deferral = this.#deferralOf(key)
+    if (deferral !== undefined) deferral.served = NO_REPLICAS
+    const isUrgent = before + tokens > flushTokens
+    this.#words[at] = isUrgent ? URGENT : before + tokens
+    if (isUrgent && before !== URGENT) this.#requestFlush(key)
   }
 
   /** A count of this age has changed. */
   onLateCount(ageMs: number): void {
-    this.lateMs = Math.max(this.lateMs, ageMs)
+    this.#lateMs = Math.max(this.#lateMs, ageMs)
+  }
+
+  /** The time of the oldest count of a key that may be unsent, if earlier rounds cover all before `sinceMs`. */
+  unsentSinceMs(key: number, sinceMs: number): number {
+    return Math.max(0, Math.min(sinceMs, this.#deferralOf(key)?.sinceMs ?? sinceMs) - this.#lateMs)
+  }
+
+  /** The replicas that have got the present counts of a key in earlier rounds. */
+  servedReplicas(key: number): readonly string[] {
+    return this.#deferralOf(key)?.served ?? NO_REPLICAS
+  }
+
+  /** Whether a key that was just taken had requested an early flush. */
+  isUrgent(key: number): boolean {
+    return this.#words[this.#offset + key * this.#stride] === URGENT
+  }
+
+  /**
+   * Sets a key aside that was just taken. It keeps its unsent tokens, so it becomes urgent as early as if
+   * no replica had got it.
+   */
+  defer(key: number, served: readonly string[], sinceMs: number): void {
+    this.#table.setFlag(key, DIRTY | QUEUED)
+    this.#deferred.set(key, { served, sinceMs: this.#resumed.get(key)?.sinceMs ?? sinceMs })
+  }
+
+  /** Puts the deferred keys at the front of the queue. */
+  resume(): void {
+    if (this.#deferred.size + this.#resumed.size === 0) return
+    const later = Array.from({ length: this.size }, () => this.#queue.shift())
+    for (const key of [...this.#deferred.keys(), ...later]) this.#queue.push(key)
+    // A round that has not ended still has resumed keys.
+    for (const key of later) {
+      const deferral = this.#resumed.get(key)
+      if (deferral !== undefined) this.#deferred.set(key, deferral)
+    }
+    this.#resumed = this.#deferred
+    this.#deferred = new Map()
+  }
+
+  #deferralOf(key: number): Deferral | undefined {
+    if (this.#deferred.size + this.#resumed.size === 0) return undefined
+    return this.#deferred.get(key) ?? this.#resumed.get(key)
   }
 
   #requestFlush(key: number): void {
@@ -79,6 +137,7 @@ export class DirtyKeys {
     if (!this.#table.hasFlag(key, QUEUED)) this.#queue.push(key)
     this.#table.setFlag(key, DIRTY | QUEUED)
     this.#words[at] = 0
+    if (this.#resumed.size > 0) this.#resumed.delete(key)
   }
 
   /** Number of keys to take. Some of them may have been removed meanwhile. */
@@ -97,7 +156,8 @@ export class DirtyKeys {
       keys.push(key)
       this.#remember(key)
     }
-    if (this.size === 0) this.#flushRequests = []
+    if (this.size === 0)
+      this.#flushRequests = this.#flushRequests.filter((key) => this.#deferred.has(key))
     return keys
   }
 
@@ -125,7 +185,7 @@ export class DirtyKeys {
 
   /** Keys in use: the dirty ones and those taken recently. Some may have been removed meanwhile. */
   recentKeys(): Set<number> {
-    return new Set([...this.#recentKeys, ...this.#queue])
+    return new Set([...this.#recentKeys, ...this.#deferred.keys(), ...this.#queue])
   }
 }
 

@@ -97,7 +97,7 @@ export class CountsWriter {
   addOwnRows(store: KeyStore, key: number, changedSinceMs: number): void {
     // A record of slots may also change in an earlier slice.
     const sinceMs =
-      store.tableName === SLOTS_RULE.name ? 0 : Math.max(0, changedSinceMs - store.dirtyKeys.lateMs)
+      store.tableName === SLOTS_RULE.name ? 0 : store.dirtyKeys.unsentSinceMs(key, changedSinceMs)
     // Credits may belong to any slice. Without them, the admissions may exceed the valid maximum.
     const { table } = store
     const credit = this.#actors.creditNumber

@@ -1,0 +1,55 @@
+import type { NodeId } from '../../crdt/node-id.ts'
+import type { Membership } from '../membership/membership.ts'
+import type { Recipient } from '../replication/replica-sets.ts'
+
+/**
+ * Selects who gets counts in a round of a large cluster. Nearly every peer replicates some keys of this
+ * node, so a frame for each of them would make the work grow with the cluster.
+ *
+ * Counts go to the peers that get a heartbeat anyway. If some of these wait for no counts, as many other
+ * peers take their place, so that a node with little load holds nothing back.
+ */
+export class RoundRecipients {
+  readonly #membership: Membership
+  /** Undefined if no counts wait in this round. */
+  #selected: Set<NodeId> | undefined
+  #freePlaces = 0
+  #waiting = new Set<NodeId>()
+
+  constructor(membership: Membership) {
+    this.#membership = membership
+  }
+
+  /** `turn`: see `Heartbeats.send`. */
+  startRound(turn: readonly NodeId[] | undefined): void {
+    this.#selected = turn && new Set(turn)
+    this.#freePlaces = turn?.filter((peer) => !this.#waiting.has(peer)).length ?? 0
+    this.#waiting = new Set()
+  }
+
+  /** Whether the counts of this key wait for a later round. Call it for the oldest counts first. */
+  defers(hashHi: number, recipient: Recipient, nowMs: number): boolean {
+    const selected = this.#selected
+    if (selected === undefined || recipient === 'all' || selected.has(recipient)) return false
+    if (!this.#mayWait(hashHi, recipient, nowMs)) return false
+    if (this.#freePlaces > 0) {
+      this.#freePlaces -= 1
+      selected.add(recipient)
+      return false
+    }
+    this.#waiting.add(recipient)
+    return true
+  }
+
+  /** An owner needs the counts of a fallback at once. So does a joiner, and a silent peer has no turn. */
+  #mayWait(hashHi: number, peer: NodeId, nowMs: number): boolean {
+    const membership = this.#membership
+    const { placement, self } = membership
+    return (
+      placement.owner(hashHi) === self.id &&
+      placement.has(peer) &&
+      membership.isLinked(peer) &&
+      !membership.hasMissedHeartbeat(peer, nowMs)
+    )
+  }
+}
