@@ -302,7 +302,7 @@ export class Checks {
   #decide(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
     if (!isHeld(input)) return this.#evaluator.check(input)
     const decide = (group: CheckGroup, options: VerdictOptions) => {
-      return this.#evaluator.verdicts.decide([askingOwners(group)], options)
+      return this.#evaluator.verdicts.decide([group], options)
     }
     const rejection = this.#validateHeld(input)
     return (
@@ -319,11 +319,11 @@ export class Checks {
     let reserve: Reserve | undefined
     const decide = (group: CheckGroup, options?: VerdictOptions) => {
       reserve = this.#reservations.begin(group, steps)
-      return this.#evaluator.verdicts.decide([askingOwners(group)], options)
+      return this.#evaluator.verdicts.decide([group], options)
     }
     const decideOnce = async () => {
       const startMs = performance.now()
-      const group = this.#evaluator.prepare(check)
+      const group = askingOwners(this.#evaluator.prepare(check))
       if ('code' in group) return group
       const verdict = await decide(group)
       reportToGroups(onlyResult(verdict), startMs)
@@ -346,7 +346,9 @@ export class Checks {
   ): Promise<Verdict | Rejection> {
     const { maxWaitMs = 0, signal, timeoutMs, priority, usage } = subjectOf(input)
     const prepare = (delayMs: number) =>
-      this.#evaluator.prepare(input, { timeoutMs, priority, usage, maxWaitMs: delayMs })
+      askingOwners(
+        this.#evaluator.prepare(input, { timeoutMs, priority, usage, maxWaitMs: delayMs }),
+      )
     const held = await this.#waitingRoom.hold({
       maxWaitMs,
       signal,

@@ -1,10 +1,13 @@
+import type { Rejection } from '../../core/limiter/check.ts'
 import { type LimitSet, overshootOf } from '../../rules/definition.ts'
 import type { CheckGroup, PreparedCheck } from '../../rules/evaluation/evaluator.ts'
 
 // Some checks must not be admitted at once, although the core cannot tell them from ordinary ones.
 
 /** For reservations and held checks. */
-export function askingOwners({ checks, listsRules, countsExcess }: CheckGroup): CheckGroup {
+export function askingOwners(group: CheckGroup | Rejection): CheckGroup | Rejection {
+  if ('code' in group) return group
+  const { checks, listsRules, countsExcess } = group
   return { checks: checks.map(askingOwner), listsRules, countsExcess }
 }
 

@@ -68,6 +68,15 @@ test('the owner decides a reservation', async () => {
   expect(reserved).toMatchObject({ answer: { decidedBy: 'owner', remaining: 49 } })
 })
 
+test('a settlement corrects each rule of its reservation', async () => {
+  const { cluster, check } = await start()
+  const all = [check, { rule: 'exact', key: 'ada' }]
+  const { checks } = cluster.node()
+  const reserved = await cluster.until(checks.reserve({ all }))
+  await cluster.until(checks.settle(('id' in reserved && reserved.id) || '', 10))
+  for (const step of all) expect((await cluster.check({ ...step, cost: 0 })).remaining).toBe(40)
+})
+
 test('a check of several rules waits for no node while its keys are far from their limits', async () => {
   const { cluster, check } = await start()
   const all = [check, { rule: 'team', key: cluster.keyOf('team', 2) }]
