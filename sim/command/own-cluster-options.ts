@@ -65,7 +65,10 @@ const SEEDS_MAX = 1_000
 const DEFAULT_FLEET = { deployedShare: 0.25, checksPerS: 100 }
 const MILLICORES_MIN = 20
 
-export function addOwnClusterOptions(command: Command, { splitMs, playsFleets }: Forecast): void {
+export function addOwnClusterOptions(
+  command: Command,
+  { splitMs, playsFleets, isHealthy }: Forecast,
+): void {
   const options = [
     new Option(
       '--rules <file>',
@@ -79,7 +82,7 @@ export function addOwnClusterOptions(command: Command, { splitMs, playsFleets }:
     ).argParser(parseSides),
     new Option(
       '--for <duration>',
-      `how long the fault lasts (default: ${splitMs / 1_000}s)`,
+      `how long the ${isHealthy ? 'demand' : 'fault'} lasts (default: ${splitMs / 1_000}s)`,
     ).argParser(durationBetween(1_000, 3_600_000, 'from 1s to 1h, such as 60s')),
     new Option(
       '--latency <duration>',
@@ -94,7 +97,7 @@ export function addOwnClusterOptions(command: Command, { splitMs, playsFleets }:
     new Option('--log <file>', 'take the demand from the busiest period of this access log'),
   ]
   for (const option of [...options, ...(playsFleets ? fleetOptions() : [])])
-    command.addOption(option)
+    if (!isHealthy || option.name() !== 'split') command.addOption(option)
 }
 
 /** Each of them makes the forecast one of a deployment. */

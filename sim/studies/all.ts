@@ -1,4 +1,5 @@
 import { comparisonStudy } from './comparison/comparison-study.ts'
+import { overshootStudy } from './forecast/overshoot-forecast.ts'
 import { partitionStudy } from './partition/partition-study.ts'
 import { convergenceStudy } from './propagation/convergence-study.ts'
 import { gossipStudy } from './propagation/gossip-study.ts'
@@ -9,6 +10,7 @@ import type { Study } from './study.ts'
 export const STUDIES: readonly Study[] = [
   partitionStudy,
   convergenceStudy,
+  overshootStudy,
   gossipStudy,
   scaleStudy,
   comparisonStudy,

@@ -21,6 +21,8 @@ export interface Study {
 export interface Forecast {
   /** How long a fault lasts by default. */
   readonly splitMs: number
+  /** Whether nothing fails. `splitMs` is then the length of the demand. */
+  readonly isHealthy?: boolean
   /** Whether it also forecasts a deployment; see `OwnCluster.fleet`. */
   readonly playsFleets?: boolean
   /** How many checks one run has, at most. */

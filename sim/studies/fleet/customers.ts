@@ -54,7 +54,7 @@ export class Tally {
   onAnswer({ request, answer, requestedMs, answeredMs }: ClientAnswer): void {
     if (answer.type !== 'answer' || answeredMs - requestedMs > PATIENCE_MS) return
     this.#latenciesMs.push(answeredMs - requestedMs)
-    if (answer.consistency !== 'exact') this.#inexact += 1
+    if (answer.consistency !== 'exact' && answer.consistency !== 'bounded') this.#inexact += 1
     if (!isHonest(request.key)) return
     this.#honest += 1
     if (!answer.allowed) this.#honestRefused += 1

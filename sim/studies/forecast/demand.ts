@@ -30,7 +30,7 @@ function refilledPerS({ rule }: OwnCluster): number {
 }
 
 /** The average demand, in requests per second. */
-function demandPerS(cluster: OwnCluster): number {
+export function demandPerS(cluster: OwnCluster): number {
   const { demand, splitMs } = cluster
   if (demand.type === 'log') return (1_000 * demand.requests.length) / splitMs
   return demand.type === 'rate' ? demand.perS : demand.factor * allowedPerS(cluster)
@@ -126,6 +126,9 @@ export function demandMethod(cluster: OwnCluster): string[] {
     `In the ${formatSeconds(LEAD_MS)} before the fault, the key sends ${formatNumber(demandPerS(cluster) / allowedPerS(cluster))} times what the limit refills.`,
     `A demand of 1x is ${formatNumber((allowedPerS(cluster) * splitMs) / 1_000)} requests in ${formatSeconds(splitMs)}: what the limit refills in this time, or its burst if that is more.`,
     ...(perCheck > 1 ? [`To save time, one simulated check stands for ${perCheck} requests.`] : []),
+    ...(perCheck > 1 && rule.counter.overshoot
+      ? ['Such checks are rarely admitted at once, so real ones can add up to the overshoot.']
+      : []),
   ]
   return [sentences.join(' '), ...rule.notes]
 }

@@ -109,6 +109,9 @@ export function forecastDeployment(
       `The nodes run Weir's own code with default settings, in virtual time. Starts, checks, ticks, frames and handshakes take processor time, with costs that are fitted to real sidecars with few checks. A pod with hundreds of checks per second needs far less for each, so the forecast is too pessimistic for it. The figures are ${seeds === 1 ? 'those of one run' : `averages of ${formatNumber(seeds)} runs`}; --seeds sets the number.`,
       `Honest customers send 40% of the checks and use up to 80% of their limit. Greedy ones send 48% and ask for up to 240%. The others come once. Each check goes to a random pod that is ready, and fails if its answer takes more than ${formatSeconds(PATIENCE_MS)}.`,
       `Old pods get SIGTERM when as many new ones are ready. The figures of the deployment include the ${formatSeconds(CALM_MS)} after it. Old and new pods run side by side, so their time divided by the size of the fleet can exceed the limit. A false death is counted each time that a node declares a living one dead.`,
+      ...(rule.counter.overshoot
+        ? ['Answers within the overshoot of the rule count as exact.']
+        : []),
       ...rule.notes,
     ],
   }

@@ -185,6 +185,7 @@ function healthyFindings({ rule, roundTripMs, loss }: OwnCluster, healthy: Outco
       'Nodes count in slices of time, so tokens become free a little later than in an exact limiter.',
     (roundTripMs !== undefined || loss > 0) &&
       'The network delays requests on their way to the owner. If its answer is late, another node decides.',
+    rule.counter.overshoot !== undefined && 'Nodes admit at once within the overshoot of the rule.',
     rule.counter.leases === true && 'Nodes with a lease decide without asking the owner.',
   ]
   return [{ subject: NO_SPLIT, text: sentences.filter(Boolean).join(' ') }]

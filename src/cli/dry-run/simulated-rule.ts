@@ -3,7 +3,12 @@ import { countText } from '../../base/terminal/count-text.ts'
 import { CommandError } from '../../base/terminal/exit-code.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
-import { hasDenyActions, isTiered, type RuleDefinition } from '../../rules/definition.ts'
+import {
+  hasDenyActions,
+  isTiered,
+  overshootOf,
+  type RuleDefinition,
+} from '../../rules/definition.ts'
 import { renderLimit } from '../../rules/render-limit.ts'
 import { BusiestPeriod } from './busiest-period.ts'
 import { withReplay } from './log-replay.ts'
@@ -53,10 +58,12 @@ export function simulatedRule(book: RuleBook, { definition, tier }: SelectedRule
       : 'only limits per region, of which each side of a split has the whole'
     throw refusal(`${what} has ${why}. No policy changes that: choose another rule`)
   }
+  const overshoot = overshootOf(definition)
   const counter: Rule = {
     name,
     limits,
     ...(onPartition !== undefined && { onPartition }),
+    ...(overshoot !== undefined && { overshoot }),
     ...(leases !== undefined && { leases }),
   }
   const hasPermits = limits.some(({ algorithm }) => algorithm?.type === 'concurrency')
@@ -65,6 +72,7 @@ export function simulatedRule(book: RuleBook, { definition, tier }: SelectedRule
       `The rule has the mode ${definition.mode}, but is simulated as enforced.`,
     hasPermits && 'Clients return no permits, so each request holds its permit until it expires.',
     hasDenyActions(definition) && 'The properties block and drain_on_deny are not simulated.',
+    overshoot !== definition.overshoot && 'With them, the overshoot of the rule has no effect.',
     definition.adapt !== undefined && 'The limit is never lowered by adapt.',
     (regions !== undefined || definition.regionLimits !== undefined) &&
       'All nodes are in one region, and limits per region are left out.',

@@ -19,9 +19,11 @@ test('the examples of docs/tasks/simulations.md work, and print what the page sh
   writeFileSync(join(folder, 'rules.yaml'), examplesOf(page, 'yaml').join(''))
   const request = '203.0.113.7 - - [10/Mar/2026:13:00:00 +0000] "GET / HTTP/1.1" 200 1\n'
   writeFileSync(join(folder, 'access.log'), request.repeat(50))
-  const [partition = '', logged, convergence, deployment] = examplesOf(page, 'sh').map((line) => {
-    return weir(line.replace(/^weir /, ''))
-  })
+  const [partition = '', logged, convergence, deployment, overshoot] = examplesOf(page, 'sh').map(
+    (line) => {
+      return weir(line.replace(/^weir /, ''))
+    },
+  )
   const inOneLine = (text: string) => text.replace(/\s+/g, ' ').trim()
   for (const shown of examplesOf(page, 'text').join('').split('…')) {
     expect(inOneLine(partition)).toContain(inOneLine(shown))
@@ -29,5 +31,6 @@ test('the examples of docs/tasks/simulations.md work, and print what the page sh
   expect(logged).toContain('50 requests of 1 key')
   expect(convergence).toContain('--gossip-interval-ms')
   expect(inOneLine(deployment ?? '')).toContain('may use 100m, and 6 are replaced at a time')
+  expect(overshoot).toContain('largest excess')
   expect(existsSync(join(folder, 'report/index.html'))).toBe(true)
 }, 900_000)

@@ -22,6 +22,7 @@ rules:
   - { name: window, limits: [{ rate: 100/s, algorithm: sliding-window }] }
   - { name: both, limits: [{ rate: 10/s }, { rate: 5000/month }] }
   - { name: local, decided_by: local, limits: [{ rate: 100/s }] }
+  - { name: quick, overshoot: 30%, limits: [{ rate: 20/s }] }
   - { name: plans, key: "{ip}", tier: "{header.x-plan}", tier_default: free }
 tiers:
   free: { limits: [{ rate: 2/s }] }
@@ -217,6 +218,26 @@ test.each([
   const { exit, terminal } = await sim(`partition ${options}`)
   expect(['usage', 'configuration']).toContain(exit)
   expect(terminal.errors.join('\n')).toContain(reason)
+})
+
+test('an overshoot lets fewer checks wait, and no key exceeds it', async () => {
+  const report = await reportOf('overshoot --rules RULES --rule quick --nodes 3 --for 10s')
+  const column = (label: string) =>
+    columnOf(report, report.tables[0]?.title ?? '', label).map((cell) =>
+      Number.parseFloat(`${cell}`),
+    )
+  const values = column('overshoot')
+  expect(values).toEqual([0, 1, 2, 4, 6, 10])
+  expect(report.findings?.[0]?.subject).toBe('at present, overshoot 6')
+  expect(column('of calm keys')[0]).toBeGreaterThan(55)
+  expect(column('of calm keys').at(-1)).toBeLessThan(5)
+  for (const [at, excess] of column('largest excess').entries())
+    expect(excess).toBeLessThanOrEqual(values[at] as number)
+})
+
+test('a deployment does not take answers within the overshoot for a fault', async () => {
+  const report = await reportOf('convergence --rules RULES --rule quick --nodes 3 --checks 20/s')
+  expect(columnOf(report, report.tables[0]?.title ?? '', 'not exact')[0]).toBe('0%')
 })
 
 test('a deployment of pods with a limit says what customers see', async () => {
