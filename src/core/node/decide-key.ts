@@ -30,8 +30,7 @@ export function decideKey(
   if (unchanged !== undefined) return unchanged
   const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
   const overshoot = state.overshoot > 0 ? node.overshoot.owner : undefined
-  if (cost > 0 && (action === 'check' || action === 'penalise'))
-    overshoot?.beforeUse(state, key, nowMs)
+  overshoot?.beforeDecision(state, key, action, cost, nowMs)
   const decision =
     action === 'check'
       ? (node.allotments.decideAtOwner(state, key, check, share, nowMs) ??

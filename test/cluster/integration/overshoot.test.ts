@@ -57,7 +57,6 @@ describe('a late report', () => {
     ['a bucket', policyOf(20, 400, 20)],
     ['an aligned window', limitBy(ALIGNED, 20, 400)],
     ['a sliding window', limitBy(SLIDING, 20, 400)],
-    ['a window that opens on its first use', limitBy(FIRST_HIT, 20, 400)],
   ])('takes no tokens that %s has freed since', (_, limit) => {
     const { cluster, check } = start(limit)
     cluster.advance(400 - (cluster.nowMs % 400))
@@ -82,6 +81,59 @@ describe('a late report', () => {
     expect(cluster.counts(n1, [key])).toHaveLength(6)
     expect(cluster.counts(n3, [key])).toEqual(cluster.counts(n1, [key]))
   })
+})
+
+test.each(['refund', 'reset'] as const)(
+  'a %s at another node also covers unreported tokens',
+  (action) => {
+    const { cluster, key, check, used } = start()
+    expect(check(n2, 2).decidedBy).toBe('at_once')
+    cluster.advance(2)
+    cluster.adjust(n3, action, { key, cost: 5 })
+    expect(check(n3).decidedBy).toBe('at_once')
+    cluster.advance(1_000)
+    expect(used()).toBe(1)
+  },
+)
+
+test('a late report does not bring back the former tier of its key', () => {
+  const [free, pro] = [policyOf(10, 60_000, 10), [policyOf(1_000, 3_600_000, 1_000)]]
+  const rules = [{ ...ruleWith(free), individualLimits: [pro], tierLimits: [pro] }]
+  const { cluster, key, check } = start(free, { rules })
+  expect(check(n2).decidedBy).toBe('at_once')
+  cluster.advance(5)
+  cluster.check(n1, { key, cost: 900, limits: pro })
+  cluster.advance(1_000)
+  const state = cluster.node(n1).limiter.ruleWithLimits('demo', pro)
+  expect(state?.isDeciding(state.hash(key))).toBe(true)
+  expect(cluster.check(n1, { key, cost: 0, limits: pro }).remaining).toBe(99)
+})
+
+test('the first answer of a small quota does not say that nothing remains', () => {
+  const { check } = start(limitBy(ALIGNED, 5, DAY_MS))
+  expect(check(n2)).toMatchObject({ decidedBy: 'at_once', remaining: 1 })
+})
+
+test('a late report opens a window at its own time, and the owner opens a short one itself', () => {
+  const { cluster, check } = start(limitBy(FIRST_HIT, 20, 60_000))
+  cluster.network.clog(n2, n1, 600)
+  check(n2)
+  cluster.advance(500)
+  check(n1, 19)
+  cluster.advance(59_490)
+  expect(check(n1).allowed).toBe(false)
+  cluster.advance(20)
+  expect(check(n1, 20).allowed).toBe(true)
+  expect(start(limitBy(FIRST_HIT, 20, 1_000)).check(n2).decidedBy).toBe('owner')
+})
+
+test('a majority admits at once again when it has the full limit', () => {
+  const { cluster, check } = start()
+  cluster.network.isolate(n3)
+  cluster.advance(8_000)
+  expect(check(n2).decidedBy).toBe('owner')
+  cluster.advance(12_000)
+  expect(check(n2)).toMatchObject({ decidedBy: 'at_once', consistency: 'partitioned' })
 })
 
 test('a killed node loses at most its cap', () => {

@@ -6,8 +6,9 @@ import type { KeyStore } from '../store/key-store.ts'
 import type { IdleTime, KeyIdleTimes } from './idle-times.ts'
 
 /** A check that another node has admitted. */
-export interface LateAdmission {
-  readonly cost: number
+interface LateAdmission {
+  /** For each limit. */
+  readonly costs: readonly number[]
   readonly admittedMs: number
 }
 
@@ -18,7 +19,7 @@ export interface LateAdmission {
 export function bookLateAdmission(
   store: KeyStore,
   row: number,
-  { cost, admittedMs }: LateAdmission,
+  { costs, admittedMs }: LateAdmission,
   idleTimes: KeyIdleTimes,
   nowMs: number,
 ): void {
@@ -27,7 +28,8 @@ export function bookLateAdmission(
     const limit = store.limits[index] as Limit
     const idleTime = idleTimes[index]
     const slice = sliceToCount(limit, store, row, index, admittedMs)
-    if (isOfEndedPeriod(store, row, index, admittedMs, nowMs)) continue
+    const cost = costs[index] as number
+    if (cost === 0 || isOfEndedPeriod(store, row, index, admittedMs, nowMs)) continue
     const level = store.level(row, index, nowMs)
     const units = Math.ceil(weight * cost * limit.tokenUnits)
     const count = (debt: number) =>
@@ -50,7 +52,7 @@ export function bookLateAdmission(
     }
   }
   store.dirtyKeys.onLateCount(nowMs - admittedMs)
-  store.markDirty(row, cost)
+  store.markDirty(row, Math.max(...costs))
 }
 
 /** A key with a billing day counts only into its running period. */

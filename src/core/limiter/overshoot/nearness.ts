@@ -63,7 +63,9 @@ export function farKeyDecision(
   nowMs: number,
 ): Decision {
   const index = rule.limits.findIndex(({ burst }) => burst === costMax)
-  const remaining = Math.max(0, Math.floor(costMax * NEAR_SHARE) - heldTokens)
+  // With 0, a client would wait for the reset, although the key probably has many tokens.
+  const least = Math.min(1, costMax - heldTokens)
+  const remaining = Math.max(least, Math.floor(costMax * NEAR_SHARE) - heldTokens)
   const resetMs = timeToFreeMs(store.limits[index] as Limit, costMax - remaining, billingDay, nowMs)
   return { type: 'allowed', limit: index, remaining, resetMs, delayMs: 0 }
 }

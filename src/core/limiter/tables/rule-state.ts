@@ -26,7 +26,7 @@ import {
   refundInLocalMode,
   supportsLocalMode,
 } from '../local-mode.ts'
-import type { Rule } from '../policy.ts'
+import type { LimitPolicy, Rule } from '../policy.ts'
 import { SELF } from '../store/actor-table.ts'
 import { removeExpired } from '../store/expiry.ts'
 import type { KeyMemoryOptions } from '../store/key-memory.ts'
@@ -106,7 +106,7 @@ export class RuleState {
     this.allowsLeases = wantsLeases && hasOneDecider && limits.every(isLeasable)
     this.costMax = smallestBurst(rule.limits)
     const needsOwner = this.isShaping || this.hasPermits || rule.local || rule.regions !== undefined
-    this.overshoot = needsOwner ? 0 : overshootTokens(rule)
+    this.overshoot = needsOwner || rule.limits.some(isShortFirstHit) ? 0 : overshootTokens(rule)
     this.#hasher = hasher
   }
 
@@ -289,6 +289,12 @@ function isFast(rule: Rule, limits: readonly Limit[]): boolean {
   return rule.limits.every((_, index) => {
     return automaticTokensMax(limits[index] as Limit) >= AUTOMATIC_TOKENS_MIN
   })
+}
+
+/** Such a window may end before the report arrives that has opened it. The owner would open it too late. */
+export function isShortFirstHit({ rate, algorithm }: LimitPolicy): boolean {
+  const opensOnFirstHit = algorithm?.type === 'fixed-window' && algorithm.opens === 'first-hit'
+  return opensOnFirstHit && rate.periodMs < 60_000
 }
 
 /** At most one burst, because the counts keep only a limited debt. */

@@ -10,7 +10,7 @@ interface NearKey {
 }
 
 /** The work of one tick: for a scan of all keys, and afterwards for the review of the listed ones. */
-const SCAN_ROWS_PER_TICK = 2_048
+const SCAN_ROWS_PER_TICK = 8_192
 const REVIEWED_KEYS_PER_TICK = 32
 
 export interface NearKeysOptions {
@@ -30,6 +30,8 @@ export class NearKeys {
   readonly #keys = new Map<number, NearKey>()
   #scan: Iterator<NearKey | undefined> | undefined
   #review = this.#keys.values()
+  /** Each new key adds two reviews, so the list shrinks as fast as it can grow. */
+  #dueReviews = 0
   /** When a key did not fit into the list. It can never be complete then. */
   overflowMs: number | undefined
 
@@ -59,7 +61,9 @@ export class NearKeys {
       return
     }
     if (!isKnown || rule === undefined) this.#keys.set(id, { key, rule })
-    if (!isKnown) this.#options.onChange(id)
+    if (isKnown) return
+    this.#dueReviews += 2
+    this.#options.onChange(id)
   }
 
   remove(key: KeyHash): void {
@@ -78,7 +82,9 @@ export class NearKeys {
 
   /** Removes keys that have got their tokens back without a further check. */
   #reviewSome(nowMs: number): void {
-    for (let keys = 0; keys < REVIEWED_KEYS_PER_TICK; keys++) {
+    const most = Math.min(SCAN_ROWS_PER_TICK, REVIEWED_KEYS_PER_TICK + this.#dueReviews)
+    this.#dueReviews = 0
+    for (let keys = 0; keys < most; keys++) {
       const { value } = this.#review.next()
       if (value === undefined) {
         this.#review = this.#keys.values()

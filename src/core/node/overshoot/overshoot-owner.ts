@@ -1,12 +1,15 @@
+import type { Action } from '../../../../cluster/message.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
 import { NEAR_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
 import { decideFromNowOn } from '../../limiter/changes/limit-change.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
-import { IdleTimes } from '../../limiter/overshoot/idle-times.ts'
+import { IdleTimes, type KeyIdleTimes } from '../../limiter/overshoot/idle-times.ts'
 import { bookLateAdmission } from '../../limiter/overshoot/late-admission.ts'
 import { isNear } from '../../limiter/overshoot/nearness.ts'
+import { UnusedReturns } from '../../limiter/overshoot/unused-returns.ts'
 import { SELF } from '../../limiter/store/actor-table.ts'
+import type { KeyStore } from '../../limiter/store/key-store.ts'
 import { NO_ROW } from '../../limiter/store/key-table.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import type { Allotments } from '../allotments/allotments.ts'
@@ -26,6 +29,7 @@ const RELIST_AFTER_MS = 60_000
 export class OvershootOwner {
   readonly #dependencies: OvershootDependencies
   readonly #idleTimes = new IdleTimes()
+  readonly #returns = new UnusedReturns()
   /** Undefined until all members are settled. */
   nearKeys: NearKeys | undefined
 
@@ -61,26 +65,59 @@ export class OvershootOwner {
   }
 
   /** The admissions of a rule that no longer exists are dropped, like its counts. */
-  book(admission: Admission, nowMs: number): void {
-    const { key, billingDay } = admission
-    const state = this.#dependencies.limiter.rule(admission.rule)
+  book({ rule, key, cost, admittedMs, billingDay }: Admission, nowMs: number): void {
+    const state = this.#dependencies.limiter.rule(rule)
     if (state === undefined) return
-    const changesLimits = !state.isDeciding(key) && state.tables?.storeOf(key) !== undefined
-    if (billingDay !== undefined) state.setBillingDay(key, billingDay, true, nowMs)
-    const use = this.beforeUse(state, key, nowMs)
-    if (use !== undefined) bookLateAdmission(use.store, use.row, admission, use.idleTimes, nowMs)
+    // The key may have other limits here. If it has used them since the admission, it keeps them.
+    const other = state.isDeciding(key) ? undefined : state.tables?.storeOf(key)
+    const keepsOther = other !== undefined && isUsedSince(other, key, admittedMs)
+    if (!keepsOther && billingDay !== undefined) state.setBillingDay(key, billingDay, true, nowMs)
+    const store = keepsOther ? other : state.claim(key, nowMs)
+    const use = this.#prepare(store, key, nowMs)
+    if (use !== undefined) {
+      const costs = store.limits.map((_, at) => this.#returns.deduct(key, at, cost, admittedMs))
+      bookLateAdmission(store, use.row, { costs, admittedMs }, use.idleTimes, nowMs)
+    }
     // Only the next check shows whether the table has room again, or which limits the key has now.
-    if (use === undefined || changesLimits) this.nearKeys?.add(key, undefined, nowMs)
+    if (use === undefined || other !== undefined) this.nearKeys?.add(key, undefined, nowMs)
     else this.#listIfNear(state, key, nowMs)
   }
 
-  /** Call it before the key may take tokens. Returns undefined if its table is full. */
-  beforeUse(state: RuleState, key: KeyHash, nowMs: number) {
-    const store = state.claim(key, nowMs)
+  /** Call it before a check or an adjustment of the key. It keeps what a late report needs to know. */
+  beforeDecision(
+    state: RuleState,
+    key: KeyHash,
+    action: Action,
+    cost: number,
+    nowMs: number,
+  ): void {
+    if (action === 'reset') {
+      this.#returns.add(
+        key,
+        state.claim(key, nowMs).limits.map(() => Number.POSITIVE_INFINITY),
+        nowMs,
+      )
+    } else if (action === 'refund') {
+      this.#returns.add(
+        key,
+        state.useOf(key, nowMs).map((used) => Math.max(0, cost - used)),
+        nowMs,
+      )
+    } else if (cost > 0 && (action === 'check' || action === 'penalise')) {
+      this.#prepare(state.claim(key, nowMs), key, nowMs)
+    }
+  }
+
+  /** Prepares the key for taking tokens. Returns undefined if its table is full. */
+  #prepare(
+    store: KeyStore,
+    key: KeyHash,
+    nowMs: number,
+  ): { readonly row: number; readonly idleTimes: KeyIdleTimes } | undefined {
     const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
     if (row === NO_ROW) return undefined
     decideFromNowOn(store, row, nowMs)
-    return { store, row, idleTimes: this.#idleTimes.record(store, row, key, nowMs) }
+    return { row, idleTimes: this.#idleTimes.record(store, row, key, nowMs) }
   }
 
   /** Call it after a check or an adjustment of the key. */
@@ -95,4 +132,11 @@ export class OvershootOwner {
     this.nearKeys?.add(key, isAllotted ? undefined : state.rule.name, nowMs)
     return true
   }
+}
+
+function isUsedSince(store: KeyStore, { hi, lo }: KeyHash, sinceMs: number): boolean {
+  const row = store.table.find(hi, lo)
+  return store.limits.some(
+    (limit, at) => limit.algorithm.lastUseMs(limit, store, row, at) > sinceMs,
+  )
 }

@@ -1,3 +1,4 @@
+import { limitFraction } from '../../../../cluster/partition/partition-policy.ts'
 import type { Placement } from '../../../../cluster/ring/placement.ts'
 import { type NodeId, sortedIndexOf } from '../../../../crdt/node-id.ts'
 import type { BackendCheck } from '../../limiter/check.ts'
@@ -7,6 +8,7 @@ import { commonStates, farKeyDecision } from '../../limiter/overshoot/nearness.t
 import { limitsName } from '../../limiter/tables/limits-name.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { asksForUsage } from '../account.ts'
+import { limitShare } from '../limit-share.ts'
 import type { CountedCheck } from '../pending-checks.ts'
 import type { RemoteCheck } from '../remote-decision-cache.ts'
 import { type OvershootDependencies, OvershootOwner } from './overshoot-owner.ts'
@@ -89,7 +91,7 @@ export class Overshoot {
       this.sync.heldTokens(id) + cost <= capOf(self.id, check, placement) &&
       !this.#adjustments.has(id) &&
       this.#ownerKnowsLimits(state.rule.name, id) &&
-      replica.membership.unreachable(nowMs).size === 0 &&
+      limitFraction(limitShare(replica, state, self.id, nowMs).limit) === 1 &&
       replica.canDecide(nowMs, key.hi)
     )
   }

@@ -4,12 +4,13 @@ import type {
 } from '../../../../cluster/overshoot/overshoot-message.ts'
 import { FRAME_REPORTS_MAX, PEER_REPORTS_MAX } from '../../../../cluster/resource-limits.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
-import type { LateAdmission } from '../../limiter/overshoot/late-admission.ts'
 
 /** A check that was admitted at once. */
-export interface Admission extends LateAdmission {
+export interface Admission {
   readonly rule: string
   readonly key: KeyHash
+  readonly cost: number
+  readonly admittedMs: number
   readonly billingDay: number | undefined
 }
 
