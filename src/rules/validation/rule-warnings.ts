@@ -1,5 +1,6 @@
 import { type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
+import { isShortFirstHit } from '../../core/limiter/tables/rule-state.ts'
 import {
   isTiered,
   type LimitSet,
@@ -135,8 +136,13 @@ function warnAboutOvershoot(
   if (overshoot === undefined || rule.limitsFromRequest || rule.mode === 'off') return []
   let burst = 0
   for (const limits of limitSetsOf(rule, definition)) {
-    if (typeof limits === 'object')
-      burst = Math.max(burst, Math.min(...limits.map((one) => one.burst)))
+    if (typeof limits !== 'object') continue
+    if (limits.some(isShortFirstHit)) {
+      const message =
+        'overshoot has no effect for keys with a first-hit window below a minute, which can end before its owner learns that it has opened: choose a longer or an aligned window, or remove overshoot'
+      return [{ path, at: 'value', code: 'overshoot_unused', message }]
+    }
+    burst = Math.max(burst, Math.min(...limits.map((one) => one.burst)))
   }
   if (burst === 0) return []
   const tokens = 'tokens' in overshoot ? overshoot.tokens : (overshoot.percent * burst) / 100
