@@ -77,3 +77,12 @@ test.each([
   const { definition } = tieredBookOf(`overshoot: ${text}`)
   expect(findWarnings(definition, 0).map(({ code }) => code)).toEqual(codes)
 })
+
+test.each([
+  ['20/s', ['overshoot_unused']],
+  ['20/m', []],
+])('a first-hit window of %s gets a warning only if it is too short', (rate, codes) => {
+  const limit = `${rate}, algorithm: fixed-window, opens: first-hit`
+  const { definition } = parseRules(fileOf('overshoot: 4').replace('20/s', limit), 'f')
+  expect(findWarnings(definition, 0).map(({ code }) => code)).toEqual(codes)
+})
