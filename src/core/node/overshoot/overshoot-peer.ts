@@ -1,8 +1,14 @@
+import type { Message } from '../../../../cluster/message.ts'
 import type {
   OvershootStage,
   OvershootSyncMessage,
 } from '../../../../cluster/overshoot/overshoot-message.ts'
-import { FRAME_NEAR_KEYS_MAX, NEAR_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
+import {
+  FRAME_NEAR_KEYS_MAX,
+  FRAME_REPORTS_MAX,
+  NEAR_KEYS_MAX,
+} from '../../../../cluster/resource-limits.ts'
+import { keyId } from '../../limiter/key-hash.ts'
 import type { NearKeys } from './near-keys.ts'
 import { ReportReceiver, ReportSender } from './report-channel.ts'
 
@@ -22,6 +28,10 @@ export class OvershootPeer {
   /** The list of this node that the peer has a copy of, and the keys in which the copy may differ. */
   #copiedList: NearKeys | undefined
   #changedKeys = new Set<number>()
+  /** Whether the peer's last message of any kind has had reports. */
+  #hasJustReported = false
+  /** Whether the peer has forwarded a check for lack of this node's next message. */
+  #isHeldUp = false
 
   constructor(incarnation: number, nextId: () => number) {
     this.incarnation = incarnation
@@ -44,6 +54,24 @@ export class OvershootPeer {
     // A correct peer has at most half as many.
     for (const id of message.nearKeys) if (this.nearKeys.size < NEAR_KEYS_MAX) this.nearKeys.add(id)
     this.#received = message
+    this.#hasJustReported = message.reports.length > 0
+  }
+
+  /** Call it after the node has handled the message. */
+  onOtherMessage(message: Message): void {
+    if (message.type === 'forward') {
+      this.#isHeldUp ||=
+        this.#hasJustReported ||
+        message.checks.some(({ hashHi: hi, hashLo: lo }) =>
+          this.#changedKeys.has(keyId({ hi, lo })),
+        )
+    }
+    this.#hasJustReported = false
+  }
+
+  /** Whether the next message should not wait for a heartbeat. */
+  awaitsMessage(own: OwnState): boolean {
+    return this.#isHeldUp || this.outgoing.size >= FRAME_REPORTS_MAX || this.#hasNewState(own)
   }
 
   /** An own key has entered or left the list. Two changes cancel each other. */
@@ -64,6 +92,7 @@ export class OvershootPeer {
     list: NearKeys | undefined,
     nowMs: number,
   ): OvershootSyncMessage | undefined {
+    this.#isHeldUp = false
     const isNewList = list !== this.#copiedList
     if (isNewList) this.#changedKeys = new Set(list?.ids())
     else if (!this.#hasNews(own)) return undefined
@@ -95,13 +124,19 @@ export class OvershootPeer {
     return this.#sent
   }
 
-  #hasNews({ epoch, stage }: OwnState): boolean {
-    const last = this.#sent
+  #hasNews(own: OwnState): boolean {
     return (
       this.outgoing.hasNews ||
       this.#changedKeys.size > 0 ||
-      last?.acknowledgedId !== this.incoming.acknowledgedId ||
-      last.receiverEpoch !== (this.#received?.epoch ?? 0) ||
+      this.#sent?.acknowledgedId !== this.incoming.acknowledgedId ||
+      this.#hasNewState(own)
+    )
+  }
+
+  #hasNewState({ epoch, stage }: OwnState): boolean {
+    const last = this.#sent
+    return (
+      last?.receiverEpoch !== (this.#received?.epoch ?? 0) ||
       last.epoch !== epoch ||
       last.stage !== stage
     )

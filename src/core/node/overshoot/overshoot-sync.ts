@@ -13,8 +13,6 @@ import type { OvershootOwner } from './overshoot-owner.ts'
 import { OvershootPeer, type OwnState } from './overshoot-peer.ts'
 import type { HeldAdmission } from './report-channel.ts'
 
-/** The messages that take an `OvershootSyncMessage` along. Both leave in one write, and wake the peer once. */
-const CARRIERS: ReadonlySet<Message['type']> = new Set(['heartbeat', 'forward', 'reply'])
 /** Enough for all reports to a peer. A longer list of near keys continues with the next carrier. */
 const MESSAGES_PER_CARRIER_MAX = 32
 
@@ -85,10 +83,12 @@ export class OvershootSync {
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
     if (message.type === 'overshoot-sync') this.#onMessage(from, message, nowMs)
-    if (message.type !== 'link-down' && message.type !== 'link-up') return
     const peer = this.#peers.get(from)
-    peer?.onLinkDown()
-    if (peer !== undefined) this.#takeBackUnsent(peer)
+    if (peer === undefined || message.type === 'overshoot-sync') return
+    if (message.type === 'link-down' || message.type === 'link-up') {
+      peer.onLinkDown()
+      this.#takeBackUnsent(peer)
+    } else if (message.type !== 'connection-refused') peer.onOtherMessage(message)
   }
 
   #onMessage(from: NodeId, message: OvershootSyncMessage, nowMs: number): void {
@@ -145,7 +145,7 @@ export class OvershootSync {
     this.#route(nowMs)
     const messages: OutboundMessage[] = []
     for (const outbound of others) {
-      if (outbound.type === 'send' && CARRIERS.has(outbound.message.type))
+      if (outbound.type === 'send' && this.#isCarrier(outbound.to, outbound.message))
         this.#write(outbound.to, messages, nowMs)
       messages.push(outbound)
     }
@@ -153,6 +153,20 @@ export class OvershootSync {
     for (const id of hurried) this.#write(id, messages, nowMs)
     if (this.#hurriedPeers.size > 0) this.#hurriedPeers.clear()
     return messages.length > others.length ? messages : others
+  }
+
+  /**
+   * Whether a message takes an `OvershootSyncMessage` along. Both then leave in one write. Heartbeats always
+   * do. Forwards and replies do if their keys need it, or if that ends a change sooner.
+   */
+  #isCarrier(to: NodeId, message: Message): boolean {
+    if (message.type !== 'forward' && message.type !== 'reply') return message.type === 'heartbeat'
+    const peer = this.#peers.get(to)
+    if (peer === undefined || peer.awaitsMessage(this.#own)) return true
+    return (
+      message.type === 'forward' &&
+      message.checks.some(({ hashHi: hi, hashLo: lo }) => this.#heldTokens.has(keyId({ hi, lo })))
+    )
   }
 
   #write(to: NodeId, messages: OutboundMessage[], nowMs: number): void {
