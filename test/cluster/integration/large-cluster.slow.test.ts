@@ -1,5 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { FORWARD_TIMEOUT_MS_MAX, HAND_OVER_TURNS_MS_MAX } from '../../../cluster/resource-limits.ts'
+import { turnMsMax } from '../../../cluster/timing.ts'
 import type { Transport } from '../../../cluster/transport.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
@@ -305,6 +306,6 @@ test('an urgent count goes to the replicas of its key at once, and the counts of
   cluster.advance(100)
   expect(copiesOf(urgent)).toBe(3)
   expect(new Set(others.map(copiesOf))).toEqual(new Set([1]))
-  cluster.advance(500)
+  cluster.advance(turnMsMax(500, cluster.ids.length))
   expect(new Set(others.map(copiesOf))).toEqual(new Set([3]))
 })
