@@ -142,7 +142,7 @@ export class Driver implements LimiterBackend {
     await this.#waitUntil(() => this.core.overshoot.sync.isReported, LAST_REPORTS_MS_MAX)
     handOver.includeLateCounts(this.timeMs())
     await this.#waitUntil(() => handOver.isComplete, handOver.remainingMs(this.timeMs()))
-    return handOver.isConfirmed
+    return handOver.isConfirmed && this.core.overshoot.sync.isReported
   }
 
   async #waitUntil(isDone: () => boolean, timeoutMs: number): Promise<void> {

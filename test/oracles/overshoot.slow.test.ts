@@ -11,3 +11,8 @@ test.each([1, 3, 10, 13, 17, 19])(
   },
   120_000,
 )
+
+test('reports of keys whose replicas all leave together are not lost', () => {
+  const { steps, violations } = playOvershoot(13, 20)
+  expect(violations, steps.join('; ')).toEqual([])
+}, 120_000)

@@ -35,6 +35,8 @@ class Run {
   readonly #fleet: Fleet
   readonly #judge: Judge
   readonly #steps: string[] = []
+  /** Each has one check, just before a change. So no later check fetches its counts for a new owner. */
+  readonly #rareAccounts: string[] = []
   #isPaused = false
 
   constructor(seed: number, podsMax: number) {
@@ -79,12 +81,14 @@ class Run {
       this.#sendSteadyChecks(step)
       // These keys have tokens at all pods when the change begins, and ask on during it.
       for (const rule of ['api', 'quota']) this.#attack(rule, `during change ${step}`)
+      this.#useRareAccounts()
       pick(changes, this.#random).call(this)
       mostPods = Math.max(mostPods, ready.length)
     }
     this.#isPaused = true
     this.#waitForTurns(6)
-    for (const key of ACCOUNTS) this.#send(this.#anyPod, 'account', key, 0)
+    for (const key of [...ACCOUNTS, ...this.#rareAccounts])
+      this.#send(this.#anyPod, 'account', key, 0)
     world.runFor(1_000)
     this.#judge.judgeLimits()
     const { violations, admittedAtOnce, largestExcess } = this.#judge
@@ -99,6 +103,16 @@ class Run {
       this.#send(this.#anyPod, 'api', `customer ${random.nextInt(1 + random.nextInt(40))}`)
     }
     world.scheduleAt(world.nowMs + CHECK_EVERY_MS, () => this.#sendUsualChecks())
+  }
+
+  #useRareAccounts(): void {
+    for (const pod of this.#fleet.ready) {
+      for (let checks = 0; checks < 10; checks++) {
+        const key = `rare ${this.#rareAccounts.length}`
+        this.#rareAccounts.push(key)
+        this.#send(pod, 'account', key)
+      }
+    }
   }
 
   /** Customers send slowly while links stand still, and then take all that they can get. */

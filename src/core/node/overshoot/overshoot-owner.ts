@@ -54,9 +54,12 @@ export class OvershootOwner {
     if (nowMs - (this.nearKeys?.overflowMs ?? nowMs) > RELIST_AFTER_MS) this.discardList()
   }
 
-  /** Whether this node owns the key, and has its counts. */
+  /**
+   * Whether this node owns the key, and awaits no ownership transfer. It does not wait for the counts of
+   * nodes that leave: they add up with a report in any order, and these nodes wait for their reports.
+   */
   decides(hashHi: number, nowMs: number): boolean {
-    return this.#owns(hashHi) && this.#dependencies.replica.canDecide(nowMs, hashHi)
+    return this.#owns(hashHi) && this.#dependencies.replica.canDecide(nowMs)
   }
 
   #owns(hashHi: number): boolean {

@@ -32,6 +32,8 @@ export class OvershootSync {
   readonly #heldTokens = new Map<number, number>()
   /** Admissions that wait for the next owner of their key. */
   #unrouted: HeldAdmission[] = []
+  /** A returned report waits for a tick or a change. Otherwise two nodes could pass it back and forth without a pause. */
+  #isRoutingDue = false
   /** Peers that are leaving, and so get their answer without a carrier. */
   readonly #hurriedPeers = new Set<NodeId>()
   #own: OwnState
@@ -115,6 +117,7 @@ export class OvershootSync {
 
   tick(nowMs: number): void {
     if (this.#isUnused) return
+    this.#isRoutingDue = true
     for (const [id, peer] of this.#peers)
       if (this.#replica.membership.record(id) === undefined) this.#forget(id, peer)
     const { epoch } = this.#update()
@@ -182,7 +185,8 @@ export class OvershootSync {
 
   /** Finds the owners of admissions that have none. If an owner cannot get one, it counts here, as for a fallback. */
   #route(nowMs: number): void {
-    if (this.#unrouted.length === 0) return
+    if (!this.#isRoutingDue) return
+    this.#isRoutingDue = false
     const { placement, self } = this.#replica.membership
     for (const admission of this.#unrouted.splice(0)) {
       const { hi } = admission.key
@@ -223,6 +227,7 @@ export class OvershootSync {
   }
 
   #takeBackUnsent(peer: OvershootPeer): void {
+    this.#isRoutingDue = true
     this.#unrouted = this.#unrouted.concat(peer.outgoing.takeUnsent())
   }
 
