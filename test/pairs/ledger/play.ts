@@ -132,6 +132,12 @@ class Play {
     this.#wasHeld = isHeld
   }
 
+  /** Whether a side of a short split may admit the whole limit. */
+  #hasWholeLimit(side = 1): boolean {
+    const policy = this.#main.properties.on_partition
+    return policy === 'open' || (policy === 'closed' && side > 1 / 2)
+  }
+
   async #send(step: Step): Promise<unknown> {
     switch (step.action) {
       case 'check':
@@ -182,7 +188,8 @@ class Play {
     const sentMs = Date.now()
     const { answer, id } = await this.#requests.check({ ...check, cost })
     const acted = this.#takeDeciders(node)
-    const needsOwner = action === 'reserve' || isHeld || asksUsage || cost === 0 || 'cut' in check
+    const hasShare = 'cut' in check && !this.#hasWholeLimit(sideOf(check))
+    const needsOwner = action === 'reserve' || isHeld || asksUsage || cost === 0 || hasShare
     if (needsOwner && acted.includes('overshoot'))
       this.wrong.push('admitted at once, expected the owner')
     if (isHeld && Date.now() - sentMs > HELD_MS) acted.push('waiting')

@@ -14,7 +14,16 @@ export interface Difference {
 }
 
 export const DIFFERENCES: Readonly<Record<Runner, readonly Difference[]>> = {
-  vitest: [],
+  vitest: [
+    {
+      kind: 'internal',
+      reason:
+        'It compares the whole text of the description, which has the new values `at_once` and `bounded`. Only rules with `overshoot` answer with them.',
+      tests: [
+        'test/protocols/http/openapi.test.ts > the OpenAPI description > matches the schemas: `npx vitest run test/protocols/http/openapi.test.ts -u` updates it',
+      ],
+    },
+  ],
   'long vitest': [],
   pytest: [],
   'go test': [],
