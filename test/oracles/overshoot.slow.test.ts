@@ -12,7 +12,14 @@ test.each([1, 3, 10, 13, 17, 19])(
   120_000,
 )
 
-test('reports of keys whose replicas all leave together are not lost', () => {
-  const { steps, violations } = playOvershoot(13, 20)
-  expect(violations, steps.join('; ')).toEqual([])
-}, 120_000)
+test.each([
+  ['reports of keys whose replicas all leave together are not lost', 13, 20],
+  ['a new owner takes over the debt of a bucket', 964_336_814, 4],
+])(
+  '%s',
+  (_, seed, podsMax) => {
+    const { steps, violations } = playOvershoot(seed, podsMax)
+    expect(violations, steps.join('; ')).toEqual([])
+  },
+  120_000,
+)

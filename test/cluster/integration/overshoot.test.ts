@@ -46,6 +46,12 @@ test('the owner decides near the limit, and no longer when the tokens are back',
   expect(check(n3).decidedBy).toBe('at_once')
 })
 
+test('the owner decides the first check with limits of its own, even if they equal those of the rule', () => {
+  const { cluster, key } = start()
+  const deciders = [1, 2].map(() => cluster.check(n2, { key, limits: [QUOTA] }).decidedBy)
+  expect(deciders).toEqual(['owner', 'at_once'])
+})
+
 test('a check does not overtake a penalty of its key', () => {
   const { cluster, key, check } = start()
   cluster.node(n2).adjust('penalise', { rule: 'demo', key, cost: 20 }, cluster.nowMs)

@@ -14,6 +14,8 @@ import type { RemoteCheck } from '../remote-decision-cache.ts'
 import { type OvershootDependencies, OvershootOwner } from './overshoot-owner.ts'
 import { OvershootSync } from './overshoot-sync.ts'
 
+type Candidate = Pick<CountedCheck, 'state' | 'key' | 'cost' | 'owner' | 'hasOwnLimits'>
+
 /** With more keys in `#decidedLimits`, it begins again. Each of them then costs one more forward. */
 const DECIDED_KEYS_MAX = 65_536
 
@@ -77,10 +79,11 @@ export class Overshoot {
     if (state.overshoot === 0 || needsOwner || maxWaitMs !== undefined || asksForUsage(request))
       return false
     const owner = this.#dependencies.replica.membership.placement.owner(key.hi)
-    return owner !== undefined && this.#mayAdmit({ state, key, cost, owner }, nowMs)
+    const hasOwnLimits = request.limits !== undefined
+    return owner !== undefined && this.#mayAdmit({ state, key, cost, owner, hasOwnLimits }, nowMs)
   }
 
-  #mayAdmit(check: Omit<RemoteCheck, 'action'>, nowMs: number): boolean {
+  #mayAdmit(check: Candidate, nowMs: number): boolean {
     const { state, key, cost, owner } = check
     if (state.overshoot === 0 || cost === 0) return false
     const { replica } = this.#dependencies
@@ -90,15 +93,20 @@ export class Overshoot {
       this.sync.isGranted(owner, id) &&
       this.sync.heldTokens(id) + cost <= capOf(self.id, check, placement) &&
       !this.#adjustments.has(id) &&
-      this.#ownerKnowsLimits(state.rule.name, id) &&
+      this.#ownerKnowsLimits(check, id) &&
       limitFraction(limitShare(replica, state, self.id, nowMs).limit) === 1 &&
       replica.canDecide(nowMs, key.hi)
     )
   }
 
-  #ownerKnowsLimits(limits: string, id: number): boolean {
+  #ownerKnowsLimits(check: Candidate, id: number): boolean {
     const decided = this.#presentDecidedLimits().get(id)
-    return decided === undefined ? this.#commonLimits.has(limits) : decided === limits
+    return decided === undefined ? this.#hasCommonLimits(check) : decided === check.state.rule.name
+  }
+
+  /** Limits of a single key may equal those of the rule. The key may still bring use from another counter. */
+  #hasCommonLimits({ state: { rule }, hasOwnLimits }: Candidate): boolean {
+    return this.#commonLimits.has(rule.name) && (!hasOwnLimits || rule.tierLimits !== undefined)
   }
 
   onForward(check: CountedCheck): void {
@@ -114,7 +122,7 @@ export class Overshoot {
     const owner = this.#dependencies.replica.membership.placement.owner(key.hi)
     if (action !== 'check' || decider !== owner || account?.usage === 'only') return
     const { name } = state.rule
-    if (this.#commonLimits.has(name)) this.#decidedLimits.delete(keyId(key))
+    if (this.#hasCommonLimits(check)) this.#decidedLimits.delete(keyId(key))
     else this.#presentDecidedLimits().set(keyId(key), name)
   }
 
