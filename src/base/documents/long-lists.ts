@@ -100,7 +100,7 @@ function compact(value: unknown, texts: Map<string, string>): unknown {
 }
 
 /** A line with only the name of a property. Its value begins in the next line. */
-const NAME_LINE = /^([a-z]\w*):[ \t]*(?:#.*)?\r?\n$/i
+const NAME_LINE = /^([a-z]\w*):(?:[ \t]+(?:#.*)?)?\r?\n$/i
 const EMPTY_LINE = /^[ \t]*(?:#.*)?\r?\n?$/
 const ITEM_LINE = /^( *-)[ \t\r\n]/
 

@@ -55,6 +55,11 @@ test('a document in parts has the same values and positions', () => {
   )
 })
 
+test('a # directly after a colon begins no comment', () => {
+  const parts = readInParts('a:#:\n- 1\n', (part) => parseYaml(part), 0)
+  expect(parts.value).toEqual({ 'a:#': [1] })
+})
+
 test.each([
   ['a bracket that is not closed', '  - [1\n'],
   ['a repeated name', '  - { a: 1, a: 2 }\n'],
