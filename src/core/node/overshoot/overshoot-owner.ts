@@ -83,7 +83,7 @@ export class OvershootOwner {
     }
     // Only the next check shows whether the table has room again, or which limits the key has now.
     if (use === undefined || other !== undefined) this.nearKeys?.add(key, undefined, nowMs)
-    else this.#listIfNear(state, key, nowMs)
+    else this.#listIfNear(state, store, key, nowMs)
   }
 
   /** Call it before a check or an adjustment of the key. It keeps what a late report needs to know. */
@@ -125,13 +125,14 @@ export class OvershootOwner {
 
   /** Call it after a check or an adjustment of the key. */
   afterDecision(state: RuleState, key: KeyHash, nowMs: number): void {
-    if (state.isDeciding(key) && !this.#listIfNear(state, key, nowMs)) this.nearKeys?.remove(key)
+    const store = state.presentStore(key) ?? state.tables?.storeOf(key)
+    if (store && !this.#listIfNear(state, store, key, nowMs)) this.nearKeys?.remove(key)
   }
 
   /** The level of a key does not show what Envoys may use of it, so such a key is always listed. */
-  #listIfNear(state: RuleState, key: KeyHash, nowMs: number): boolean {
+  #listIfNear(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): boolean {
     const isAllotted = this.#dependencies.allotments.ledger.allotmentsOf(key, nowMs).length > 0
-    if (!isAllotted && !isNear(state.claim(key, nowMs), key, nowMs)) return false
+    if (!isAllotted && !isNear(store, key, nowMs)) return false
     this.nearKeys?.add(key, isAllotted ? undefined : state.rule.name, nowMs)
     return true
   }
