@@ -6,8 +6,8 @@ import type { Recipient } from '../replication/replica-sets.ts'
  * Selects who gets counts in a round of a large cluster. Nearly every peer replicates some keys of this
  * node, so a frame for each of them would make the work grow with the cluster.
  *
- * Counts go to the peers that get a heartbeat anyway. If some of these wait for no counts, as many other
- * peers take their place, so that a node with little load holds nothing back.
+ * Counts go to the peers that get a heartbeat anyway. If no counts are waiting for such a peer, the round
+ * may serve one other peer as well. So a node with little load holds nothing back.
  */
 export class RoundRecipients {
   readonly #membership: Membership
