@@ -36,9 +36,9 @@ export class Relay {
     return relay
   }
 
-  /** The number of checks in each line of a stream. */
+  /** The number of checks in each line of a stream. Withdrawals are left out. */
   get lineSizes(): number[] {
-    return (this.sent.match(/\[\[\d.*\n/g) ?? []).map((line) => JSON.parse(line).length)
+    return (this.sent.match(/\[\[\d+,[1-9].*\n/g) ?? []).map((line) => JSON.parse(line).length)
   }
 
   count(request: 'POST /v1/check' | 'GET /v1/stream'): number {

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { decodeWindows1252 } from '../../../base/documents/text-encoding.ts'
 import { BATCH_CHECKS_MAX, BODY_BYTES_MAX } from '../../server/resource-limits.ts'
+import { WITHDRAWN } from './protocol.ts'
 
 /** Reads a line of a client. Each body is measured and decoded as if it had its own request. */
 
@@ -34,6 +35,28 @@ export function parseLine(line: Buffer): readonly ReceivedCheck[] {
     }
   })
   return checks
+}
+
+type Lines = readonly (readonly ReceivedCheck[])[]
+
+/** Removes withdrawals, and the checks in these lines that they name. */
+export function withoutWithdrawn(lines: Lines): Lines {
+  if (!lines.some(hasWithdrawal)) return lines
+  const ids = new Set(
+    lines
+      .flat()
+      .filter(isWithdrawal)
+      .map(([id]) => id),
+  )
+  return lines.map((checks) => checks.filter(([id]) => !ids.has(id)))
+}
+
+function hasWithdrawal(checks: readonly ReceivedCheck[]): boolean {
+  return checks.some(isWithdrawal)
+}
+
+function isWithdrawal(check: ReceivedCheck): boolean {
+  return check[1] === WITHDRAWN && check.length === BODY_INDEX
 }
 
 function parseChecks(text: string): readonly ReceivedCheck[] {

@@ -21,7 +21,7 @@ import type { RateLimitHeaders } from '../rate-limit-headers.ts'
 import { rejectionHeaders } from '../routes/answers/send-result.ts'
 import { toCheckInput, withSteps } from '../routes/check/check-input.ts'
 import { type AnyCheck, type SingleCheck, TIMEOUT_MS_MAX } from '../routes/check/check-schema.ts'
-import { LARGE_BODY, NO_ID, parseLine, type ReceivedCheck } from './check-line.ts'
+import { LARGE_BODY, NO_ID, parseLine, type ReceivedCheck, withoutWithdrawn } from './check-line.ts'
 import { CLOSING, LineReader } from './protocol.ts'
 import { ResultWriter } from './result-writer.ts'
 
@@ -98,17 +98,22 @@ export class CheckStream {
 
   #onData(chunk: Buffer): void {
     if (this.#socket.writableEnded) return
+    const lines: (readonly ReceivedCheck[])[] = []
+    let mistake: Error | undefined
     try {
-      for (const line of this.#lines.readBytes(chunk)) {
-        const checks = parseLine(line)
-        this.#lastLineMs = performance.now()
-        this.#dependencies.checks.atOnce(() => {
-          for (const check of checks) this.#start(check)
-        })
-        if (checks.length >= LINGER_CHECKS_MIN && this.#pending > 0) this.#linger()
-      }
+      for (const line of this.#lines.readBytes(chunk)) lines.push(parseLine(line))
     } catch (error) {
-      const detail = `The stream is closed, because ${(error as Error).message}.`
+      mistake = error as Error
+    }
+    for (const checks of withoutWithdrawn(lines)) {
+      this.#lastLineMs = performance.now()
+      this.#dependencies.checks.atOnce(() => {
+        for (const check of checks) this.#start(check)
+      })
+      if (checks.length >= LINGER_CHECKS_MIN && this.#pending > 0) this.#linger()
+    }
+    if (mistake !== undefined) {
+      const detail = `The stream is closed, because ${mistake.message}.`
       this.#line().addProblem(NO_ID, problem('invalid_request', detail), {})
       this.#socket.removeAllListeners('data')
       this.#phase = 'closed'

@@ -8,6 +8,7 @@ import {
   IDLE_CLOSE_INTERVAL_MS,
   KEEP_ALIVE_MS,
   SERVER_CLOSE_TIMEOUT_MS,
+  STREAMED_CHECK_REQUESTS,
   TENANT_CHECK_TIME,
 } from '../../server/resource-limits.ts'
 import { addRoute } from '../add-route.ts'
@@ -95,7 +96,8 @@ export class CheckStreams {
       checks,
       headers,
       onInternalError,
-      isShed: (priority) => shedding.rejectsOrCharges(priority, tenant, TENANT_CHECK_TIME),
+      isShed: (priority) =>
+        shedding.rejectsOrCharges(priority, tenant, TENANT_CHECK_TIME, STREAMED_CHECK_REQUESTS),
     })
     this.#streams.add(stream)
     socket.once('close', () => this.#streams.delete(stream))

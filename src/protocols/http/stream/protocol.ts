@@ -20,6 +20,12 @@ export type StreamedCheck = readonly [
   traceparent?: string,
 ]
 
+/**
+ * `[id, WITHDRAWN]` in place of a check says that the client no longer waits for it. A node that reads both at
+ * once, because it is late, skips the check. Nodes up to 0.5.0 answer with a problem, which the client ignores.
+ */
+export const WITHDRAWN = 0
+
 /** A line of the node is a list of these, in any order, or `CLOSING`. */
 export type StreamedResult = WholeAnswer | SimilarAnswer | StreamedProblem
 

@@ -79,20 +79,26 @@ export class Shedding {
   /**
    * Call for each request. Returns whether it has to be rejected, and then counts it.
    * `isAboveShare`: whether its tenant uses more than its share; see `TenantUsage`.
+   * `requests`: how much it counts for `requestsMin`.
    */
-  rejects(priority: Priority, isAboveShare = false): boolean {
+  rejects(priority: Priority, isAboveShare = false, requests = 1): boolean {
     if (!this.active) return false
-    this.#requests += 1
+    this.#requests += requests
     if (!this.#levels.rejects(priority, isAboveShare)) return false
     this.#rejectedRequests.countOverload(priority, isAboveShare)
     return true
   }
 
   /** Like `rejects`. What is not rejected counts for its tenant with this much time. */
-  rejectsOrCharges(priority: Priority, tenant: TenantHash | undefined, time: number): boolean {
+  rejectsOrCharges(
+    priority: Priority,
+    tenant: TenantHash | undefined,
+    time: number,
+    requests = 1,
+  ): boolean {
     const usage = this.tenants?.usage
-    if (usage === undefined || tenant === undefined) return this.rejects(priority)
-    if (this.rejects(priority, usage.isAboveShare(tenant))) return true
+    if (usage === undefined || tenant === undefined) return this.rejects(priority, false, requests)
+    if (this.rejects(priority, usage.isAboveShare(tenant), requests)) return true
     usage.add(tenant, time)
     return false
   }

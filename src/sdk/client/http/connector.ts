@@ -40,6 +40,8 @@ export class Connector {
   readonly readyEvent: 'connect' | 'secureConnect'
   /** Whether a socket first looks up a name. It then emits `lookup`. */
   readonly hasName: boolean
+  /** Whether the node is on this machine, so that a connection takes no round trips. */
+  readonly isLocal: boolean
   readonly #socketPath: string | undefined
   readonly #address: TcpNetConnectOpts
   readonly #tls: ClientTls
@@ -55,6 +57,7 @@ export class Connector {
     // An IPv6 address has brackets in a URL.
     const address = hostname.replace(/^\[|\]$/g, '')
     this.hasName = socketPath === undefined && isIP(address) === 0
+    this.isLocal = /^(localhost|127\.[\d.]+|::1)$/.test(address)
     this.#socketPath = socketPath
     this.#address = {
       host: address,

@@ -12,6 +12,18 @@ import type { HttpResponse } from './response-parser.ts'
  * one, within their deadline. No pool keeps more idle connections than this.
  */
 const CONNECTIONS_MAX = 64
+/**
+ * Single checks open this many connections to a sidecar, and two more for each that it has answered on. A busy
+ * node accepts only one connection in each turn of its event loop, so dozens of them would wait for seconds.
+ */
+const FIRST_CONNECTIONS = 3
+
+/** Opens a stream for the checks that wait for a connection. */
+export interface StreamOpener {
+  /** The node offers a stream while checks wait. */
+  onOffer(): void
+  readonly isOpening: boolean
+}
 
 /** Sends requests to one node. Deadlines are the responsibility of the caller. */
 export class HttpPool implements RequestPool, ConnectionListener {
@@ -21,6 +33,8 @@ export class HttpPool implements RequestPool, ConnectionListener {
   readonly #opening = new Set<HttpConnection>()
   /** Quiet connections, until it is known that the server has not closed them. */
   readonly #doubted = new Set<HttpConnection>()
+  /** Open connections that wait for their first response. */
+  readonly #unanswered = new Set<Pick<HttpConnection, 'destroy'>>()
   /** With their requests. */
   readonly #busy = new Map<Pick<HttpConnection, 'destroy'>, PendingRequest>()
   /** The one that was used last is at the end, and is used first. */
@@ -28,6 +42,7 @@ export class HttpPool implements RequestPool, ConnectionListener {
   readonly #waiting = new Set<PendingRequest>()
   #offerMs = Number.NEGATIVE_INFINITY
   #heardMs = Number.NEGATIVE_INFINITY
+  streams: StreamOpener | undefined
 
   constructor(connector: Connector, connectMs: number, connectionsMax = CONNECTIONS_MAX) {
     this.#connectionsMax = connectionsMax
@@ -40,6 +55,12 @@ export class HttpPool implements RequestPool, ConnectionListener {
     const offerMs = this.#offerMs
     this.#offerMs = Number.NEGATIVE_INFINITY
     return offerMs
+  }
+
+  /** Offers the requests that wait for a connection. It keeps those for which `take` returns false. */
+  handOver(take: (request: PendingRequest) => boolean): void {
+    for (const request of this.#waiting) if (take(request)) this.#waiting.delete(request)
+    this.#openConnections()
   }
 
   post(request: PendingRequest): void {
@@ -71,6 +92,7 @@ export class HttpPool implements RequestPool, ConnectionListener {
     this.#waiting.delete(request)
     const { connection } = request
     if (connection === undefined || !this.#busy.delete(connection)) return
+    this.#unanswered.delete(connection)
     connection.destroy()
     this.#openConnections()
   }
@@ -90,14 +112,20 @@ export class HttpPool implements RequestPool, ConnectionListener {
   onOpen(connection: HttpConnection): void {
     this.#opening.delete(connection)
     this.#onFree(connection)
+    if (this.#busy.has(connection)) this.#unanswered.add(connection)
   }
 
   onResponse(connection: HttpConnection, response: HttpResponse): void {
     const request = this.#busy.get(connection)
     this.#busy.delete(connection)
     this.#heardMs = performance.now()
-    if (response.headers[STREAM_HEADER] === STREAM_PROTOCOL) this.#offerMs = this.#heardMs
+    this.#unanswered.delete(connection)
+    if (response.headers[STREAM_HEADER] === STREAM_PROTOCOL) {
+      this.#offerMs = this.#heardMs
+      if (first(this.#waiting)?.fitsStream) this.streams?.onOffer()
+    }
     this.#onUsed(connection, this.#heardMs)
+    this.#openConnections()
     request?.onEnd(toOutcome(response, request.newField))
   }
 
@@ -105,6 +133,7 @@ export class HttpPool implements RequestPool, ConnectionListener {
     const idleIndex = this.#idle.indexOf(connection)
     if (idleIndex >= 0) this.#idle.splice(idleIndex, 1)
     this.#doubted.delete(connection)
+    this.#unanswered.delete(connection)
     const sent = this.#busy.get(connection)
     this.#busy.delete(connection)
     if (isExhaustion(error) && this.#busy.size + this.#doubted.size > 0) {
@@ -158,10 +187,19 @@ export class HttpPool implements RequestPool, ConnectionListener {
     while (
       this.#opening.size + this.#doubted.size < this.#waiting.size &&
       this.#opening.size + this.#doubted.size + this.#busy.size + this.#idle.length <
-        this.#connectionsMax
+        this.#connectionsMax &&
+      !this.#hasEnoughNewConnections
     ) {
       this.#opening.add(new HttpConnection(this.#connector, this.#connectMs, this))
     }
+  }
+
+  get #hasEnoughNewConnections(): boolean {
+    if (!this.#connector.isLocal || !first(this.#waiting)?.fitsStream) return false
+    const unanswered = this.#unanswered.size
+    const answered = this.#busy.size - unanswered
+    if (answered > 0 && this.streams?.isOpening) return true
+    return this.#opening.size + unanswered >= FIRST_CONNECTIONS + answered
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Connector } from '../http/connector.ts'
-import type { HttpPool } from '../http/http-pool.ts'
+import type { HttpPool, StreamOpener } from '../http/http-pool.ts'
 import type { PendingRequest, RequestPool } from '../http/request-pool.ts'
 import { StreamConnection } from './stream-connection.ts'
 
@@ -12,9 +12,10 @@ const PAUSE_MS = 250
 
 /**
  * Sends single checks to one node: on a stream if it has one, and otherwise as HTTP requests. It asks
- * for a stream only after the node has offered one, and no check waits until it is open.
+ * for a stream only after the node has offered one. The stream takes over the checks that still wait for
+ * a connection when it opens.
  */
-export class CheckPool implements RequestPool {
+export class CheckPool implements RequestPool, StreamOpener {
   readonly #httpPool: HttpPool
   readonly #connector: Connector
   #stream: StreamConnection | undefined
@@ -25,13 +26,22 @@ export class CheckPool implements RequestPool {
   constructor(httpPool: HttpPool, connector: Connector) {
     this.#httpPool = httpPool
     this.#connector = connector
+    httpPool.streams = this
+  }
+
+  get isOpening(): boolean {
+    return this.#stream?.state === 'opening'
+  }
+
+  onOffer(): void {
+    if (this.#stream === undefined) this.#replaceStream()
   }
 
   post(request: PendingRequest): void {
     if (this.#stream?.needsSuccessor) this.#renew(this.#stream)
     if (this.#stream?.post(request)) return
     this.#httpPool.post(request)
-    if (this.#stream?.state !== 'opening') this.#replaceStream()
+    if (!this.isOpening) this.#replaceStream()
   }
 
   cancel(request: PendingRequest): void {
@@ -57,7 +67,12 @@ export class CheckPool implements RequestPool {
   }
 
   #open(): StreamConnection {
-    return new StreamConnection(this.#connector, (request) => this.#httpPool.post(request))
+    const stream: StreamConnection = new StreamConnection(this.#connector, {
+      onOpen: () =>
+        this.#httpPool.handOver((request) => !!request.fitsStream && stream.post(request)),
+      sendElsewhere: (request) => this.#httpPool.post(request),
+    })
+    return stream
   }
 
   #replaceStream(): void {

@@ -5,6 +5,7 @@ import {
   LineReader,
   STREAM_PATH,
   STREAM_PROTOCOL,
+  WITHDRAWN,
 } from '../../../protocols/http/stream/protocol.ts'
 import { atEndOfTurn, QUIET_MS_MAX } from '../event-loop.ts'
 import { connectionFailure } from '../failure.ts'
@@ -15,7 +16,7 @@ import { invalidResult, ResultReader } from './result-reader.ts'
 
 /**
  * Checks that a node has not answered. Further ones wait in the client, which drops them at their
- * deadline. A node that was paused would count all that it has received.
+ * deadline.
  */
 const SENT_MAX = 256
 /** A node accepts 256 KiB in a line. A character has up to 3 bytes. */
@@ -24,6 +25,12 @@ const LINE_LENGTH_MAX = 64 * 1024
 const OPEN_MS_MAX = 5_000
 /** So long before the end of its lifetime, a busy stream asks for a successor. */
 const RENEWAL_MS = 1_000
+
+export interface StreamListener {
+  onOpen(): void
+  /** Gets the checks that are not sent when the stream ends. */
+  sendElsewhere(request: PendingRequest): void
+}
 
 /**
  * One check stream to a node. The checks of one turn of the event loop leave together, and each gets its
@@ -48,7 +55,7 @@ export class StreamConnection {
   #queued: PendingRequest[] = []
   /** Checks of earlier turns for which `SENT_MAX` has no room. */
   readonly #backlog = new Set<PendingRequest>()
-  readonly #sendElsewhere: (request: PendingRequest) => void
+  readonly #listener: StreamListener
   readonly #sent = new InFlightTable<PendingRequest>()
   #lastId = 0
   /** The last check that was sent before the node was last heard. */
@@ -59,9 +66,8 @@ export class StreamConnection {
   /** When the last turn with checks has ended. */
   #turnEndMs = 0
 
-  /** `sendElsewhere` gets the checks that are not sent when the stream ends. */
-  constructor(connector: Connector, sendElsewhere: (request: PendingRequest) => void) {
-    this.#sendElsewhere = sendElsewhere
+  constructor(connector: Connector, listener: StreamListener) {
+    this.#listener = listener
     this.#connector = connector
     this.#lifetime = connector.beginLifetime(performance.now())
     this.#socket = connector.open((bytes) => this.#onData(bytes))
@@ -97,12 +103,13 @@ export class StreamConnection {
     return true
   }
 
-  /** The node may still execute a check that was sent. */
+  /** The node skips a check that was sent only if it has not begun to read it. */
   cancel(request: PendingRequest): void {
     const { streamId } = request
     request.stream = undefined
     this.#backlog.delete(request)
     if (streamId === undefined || this.#sent.take(streamId) === undefined) return
+    this.#socket.write(`[[${streamId},${WITHDRAWN}]]\n`)
     // Nothing has arrived since, so the connection may be dead without anyone having closed it.
     if (streamId > this.#heardAfterId) this.#end()
     else this.#flush()
@@ -207,6 +214,7 @@ export class StreamConnection {
     this.state = 'open'
     this.#reusableMs = upgrade.reusableMs
     this.#usedMs = performance.now()
+    this.#listener.onOpen()
     return upgrade.rest
   }
 
@@ -233,7 +241,7 @@ export class StreamConnection {
   #handOverUnsent(): void {
     for (const request of this.#takeUnsent()) {
       request.stream = undefined
-      this.#sendElsewhere(request)
+      this.#listener.sendElsewhere(request)
     }
   }
 

@@ -23,6 +23,15 @@ export const DIFFERENCES: Readonly<Record<Runner, readonly Difference[]>> = {
         'test/protocols/http/openapi.test.ts > the OpenAPI description > matches the schemas: `npx vitest run test/protocols/http/openapi.test.ts -u` updates it',
       ],
     },
+    {
+      kind: 'internal',
+      reason:
+        'They count the lines of a stream. A client also sends one to withdraw a check at its deadline.',
+      tests: [
+        'test/sdk/client/stream/streams.test.ts > a paused node gets only a part of many checks, so it cannot count them all later',
+        'test/sdk/client/stream/streams.test.ts > a late answer does not end a stream that still brings others',
+      ],
+    },
   ],
   'long vitest': [],
   pytest: [],

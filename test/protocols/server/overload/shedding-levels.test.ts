@@ -6,6 +6,7 @@ import {
   OVERLOAD_INTERVAL_MS,
   OVERLOAD_LAG_MS,
   OVERLOAD_REQUESTS_MIN,
+  STREAMED_CHECK_REQUESTS,
 } from '../../../../src/protocols/server/resource-limits.ts'
 import { PRIORITIES, type Priority } from '../../../../src/rules/priority.ts'
 import { type Load, OverloadedNode } from '../../../support/in-process/overloaded-node.ts'
@@ -144,14 +145,15 @@ test('a late node with few requests rejects only low priorities, until many requ
     OVERLOAD_REQUESTS_MIN,
   )
   let nowMs = 0
-  const lastOfLateTurns = (requests: number) => {
+  const lastOfLateTurns = (requests: number, weight = 1) => {
     for (let turn = 0; turn < 10; turn++) {
       nowMs += 1_000
       shedding.observeLag(1_000, nowMs)
-      for (let request = 0; request < requests; request++) shedding.rejects('normal')
+      for (let request = 0; request < requests; request++) shedding.rejects('normal', false, weight)
     }
     return [shedding.rejects('low'), shedding.rejects('normal')]
   }
+  expect(lastOfLateTurns(256, STREAMED_CHECK_REQUESTS)).toEqual([true, false])
   expect(lastOfLateTurns(OVERLOAD_REQUESTS_MIN - 1)).toEqual([true, false])
   expect(lastOfLateTurns(OVERLOAD_REQUESTS_MIN)).toEqual([true, true])
 })

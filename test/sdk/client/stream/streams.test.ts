@@ -6,7 +6,12 @@ import { buildDataServer } from '../../../../src/protocols/http/data-server.ts'
 import { closeServer } from '../../../../src/protocols/http/draining.ts'
 import { listen } from '../../../../src/protocols/server/listen-address.ts'
 import type { Client, ClientOptions } from '../../../../src/sdk/client/index.ts'
-import { openStreams, Relay, turnsUntil } from '../../../support/http/check-streams.ts'
+import {
+  openRawStream,
+  openStreams,
+  Relay,
+  turnsUntil,
+} from '../../../support/http/check-streams.ts'
 import { buildServers } from '../../../support/http/http-servers.ts'
 import { rawExchange } from '../../../support/http/raw-exchange.ts'
 import { openClient, startScripted, startServers } from '../../../support/http/test-servers.ts'
@@ -53,6 +58,32 @@ test('a paused node gets only a part of many checks, so it cannot count them all
   const answers = await checkMany(client, 1_000)
   expect(answers.filter(({ failure }) => failure?.code !== 'deadline')).toEqual([])
   expect(relay.lineSizes).toEqual([256])
+})
+
+test('a node that continues skips the checks that its client has given up', async () => {
+  const { client, relay, url } = await start({ deadlineMs: 300 })
+  relay.pause()
+  await checkMany(client, 2)
+  await turnsUntil(() => relay.sent.split(',0]]').length === 3)
+  const { socket, read } = await openRawStream(url)
+  socket.write(`${relay.sent}${JSON.stringify([[999, 500, { ...CHECK, key: 'a' }]])}\n`)
+  expect(await read()).toMatchObject([[999, { remaining: 2 }, 0]])
+})
+
+test('a sidecar that has not answered yet gets only three connections', async () => {
+  const { url, data } = await startServers()
+  const [router] = data.server.listeners('request') as RequestListener[]
+  const held: Parameters<RequestListener>[] = []
+  data.server.removeAllListeners('request').on('request', (...call) => held.push(call))
+  const relay = await Relay.start(url)
+  const answers = checkMany(openClient(relay.url), 200)
+  await turnsUntil(() => held.length >= 3)
+  data.server.removeAllListeners('request').on('request', router as RequestListener)
+  for (const call of held) router?.(...call)
+  expect((await answers).filter(({ failure }) => failure)).toEqual([])
+  // The stream takes over the checks that wait.
+  expect(relay.count('POST /v1/check')).toBeLessThan(50)
+  expect(held).toHaveLength(3)
 })
 
 test('a stream that could not open because its node was busy is asked for again', async () => {
