@@ -3,7 +3,7 @@ import { type GossipsubEvents, gossipsub } from '@chainsafe/libp2p-gossipsub'
 import { RPC } from '@chainsafe/libp2p-gossipsub/message'
 import type { PubSub } from '@libp2p/interface'
 import type { GossipOnLinks } from './link/gossip-on-links.ts'
-import { GOSSIP_RPC_BYTES_MAX, IWANT_MESSAGES_MAX } from './resource-limits.ts'
+import { GOSSIP_RPC_BYTES_MAX, IWANT_MESSAGES_MAX, OVERLAY_REST_MS } from './resource-limits.ts'
 
 export interface GossipOptions {
   readonly topic: string
@@ -120,6 +120,18 @@ function spreadMessages(pubsub: PubSub<GossipsubEvents>): void {
     await handleReceivedRpc.call(pubsub, from, rpc)
     await setImmediate()
   }
+}
+
+/** The heartbeat of gossipsub maintains its mesh. While no broadcasts are needed, it only wakes the node. */
+export function slowHeartbeatUnless(
+  pubsub: PubSub<GossipsubEvents>,
+  isNeeded: () => boolean,
+): void {
+  const { opts } = pubsub as unknown as { opts: { heartbeatInterval: number } }
+  const intervalMs = opts.heartbeatInterval
+  Object.defineProperty(opts, 'heartbeatInterval', {
+    get: () => (isNeeded() ? intervalMs : Math.max(intervalMs, OVERLAY_REST_MS)),
+  })
 }
 
 /** The method of gossipsub that sends everything. */

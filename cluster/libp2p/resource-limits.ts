@@ -32,11 +32,13 @@ export const UNCONNECTED_TURN_MS = 20
 export const HANDSHAKE_TURN_MS = 1_000
 /** Average time between two connections that a node opens for gossipsub. */
 export const OVERLAY_DIAL_INTERVAL_MS = 1_000
-/** If broadcasts can wait, it opens them only when its links have not changed for one to five times this. */
+/** A node that needs no broadcasts wakes up this often for gossipsub, and to see whether it needs them. */
+export const OVERLAY_REST_MS = 5_000
+/** A busy node of a small cluster opens them when its links have not changed for one to five times this. */
 export const OVERLAY_QUIET_MS = 30_000
-/** That time in a small cluster. Longer: broadcasts of a new node get around a broken link later. */
+/** That time for a node that is not busy. Longer: broadcasts of a new node get around a broken link later. */
 export const SMALL_OVERLAY_QUIET_MS = 5_000
-/** If its event loop is busier than this, a node of a small cluster waits as long as in a large one. */
+/** The utilisation of its event loop above which a node is busy. */
 export const OVERLAY_UTILISATION_MAX = 0.2
 /** A direct link answers frames with a keepalive after this many intervals, if it has sent nothing else. */
 export const KEEPALIVE_ANSWER_INTERVALS = 3

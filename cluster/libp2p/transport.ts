@@ -20,6 +20,7 @@ import { RefusalCheck } from './discovery/refusal-check.ts'
 import { parseSeedAddress, type SeedAddress } from './discovery/seed-address.ts'
 import { Seeds } from './discovery/seeds.ts'
 import { asError, errorCodeOf, type OnFault } from './fault.ts'
+import { slowHeartbeatUnless } from './gossipsub.ts'
 import { createLibp2pNode, type Libp2pNode } from './libp2p-node.ts'
 import { DirectLinks } from './link/direct-links.ts'
 import { GossipOnLinks } from './link/gossip-on-links.ts'
@@ -273,10 +274,12 @@ class Libp2pAdapter implements Libp2pTransport {
       },
       { identity: options.privateKey, topic: options.topic },
     )
+    const isNeeded = () => this.#listener?.needsBroadcasts?.() ?? true
+    slowHeartbeatUnless(this.#node.services.pubsub, isNeeded)
     this.#overlay = new GossipOverlay({
       self,
       fanout: options.fanout,
-      isNeeded: () => this.#listener?.needsBroadcasts?.() ?? true,
+      isNeeded,
       linkedPeers: () => this.#links.peers().filter((peer) => this.#knownPeers.has(peer)),
       connectedPeers: () => this.#links.connectedPeers(),
       connect: (peer) => {

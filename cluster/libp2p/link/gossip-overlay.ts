@@ -3,6 +3,7 @@ import { isFullMesh } from '../../membership/cluster-mode.ts'
 import {
   OVERLAY_DIAL_INTERVAL_MS,
   OVERLAY_QUIET_MS,
+  OVERLAY_REST_MS,
   OVERLAY_UTILISATION_MAX,
   SMALL_OVERLAY_QUIET_MS,
 } from '../resource-limits.ts'
@@ -21,8 +22,8 @@ export interface GossipOverlayDependencies {
 
 /**
  * Keeps the connections of libp2p over which gossipsub broadcasts. Direct links have none. A node
- * opens one at a time, because each takes as much processor time as ten links. If broadcasts
- * can wait, it opens none while members come and go. That includes a full mesh: there, a peer
+ * opens one at a time, because each takes as much processor time as ten links. It opens none
+ * while it needs no broadcasts. In a full mesh it waits while members come and go: there, a peer
  * without a connection gets broadcasts on its link.
  */
 export class GossipOverlay {
@@ -48,7 +49,8 @@ export class GossipOverlay {
   onChange(): void {
     if (this.#isStopped) return
     // With jitter, two nodes rarely dial each other at the same time.
-    const delayMs = OVERLAY_DIAL_INTERVAL_MS * (0.5 + Math.random())
+    const averageMs = this.#dependencies.isNeeded() ? OVERLAY_DIAL_INTERVAL_MS : OVERLAY_REST_MS
+    const delayMs = averageMs * (0.5 + Math.random())
     this.#timer ??= setTimeout(() => void this.#connectNext(), delayMs).unref()
   }
 
@@ -63,7 +65,7 @@ export class GossipOverlay {
     const { utilization } = performance.eventLoopUtilization(this.#utilisation)
     this.#utilisation = performance.eventLoopUtilization()
     const isCalm = quietMs >= SMALL_OVERLAY_QUIET_MS && utilization < OVERLAY_UTILISATION_MAX
-    return quietMs >= this.#quietMs || (isNeeded() && (isCalm || !isFullMesh(linkedPeers().length)))
+    return isNeeded() && (isCalm || quietMs >= this.#quietMs || !isFullMesh(linkedPeers().length))
   }
 
   async #connectNext(): Promise<void> {

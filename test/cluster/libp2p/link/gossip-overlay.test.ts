@@ -1,5 +1,8 @@
-import { expect, test } from 'vitest'
-import { missingConnections } from '../../../../cluster/libp2p/link/gossip-overlay.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import {
+  GossipOverlay,
+  missingConnections,
+} from '../../../../cluster/libp2p/link/gossip-overlay.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 
 /** Each letter is a node. */
@@ -17,4 +20,24 @@ test('in a large cluster, a node needs one to the next id, and three in all', ()
   expect(missing('z', 'abdefghi', 'bfg')).toBe('a')
   expect(missing('c', 'abdefghi', 'ad')).toBe('befghi')
   expect(missing('c', 'abdefghi', 'adi')).toBe('')
+})
+
+test('a node opens connections only while it needs broadcasts', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  let isNeeded = false
+  const connect = vi.fn(async () => undefined)
+  new GossipOverlay({
+    self: 'c' as NodeId,
+    fanout: 3,
+    isNeeded: () => isNeeded,
+    linkedPeers: () => [...'abdefghi'] as NodeId[],
+    connectedPeers: () => new Set(),
+    connect,
+  }).onLinkChange()
+  await vi.advanceTimersByTimeAsync(600_000)
+  expect(connect).not.toHaveBeenCalled()
+  isNeeded = true
+  await vi.advanceTimersByTimeAsync(7_500)
+  expect(connect).toHaveBeenCalledWith('d')
 })
