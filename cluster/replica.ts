@@ -32,7 +32,12 @@ import type { ReplicaDependencies, ReplicaOptions } from './replica-options.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { LostCopies } from './replication/lost-copies.ts'
 import { ReplicaSets } from './replication/replica-sets.ts'
-import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK } from './resource-limits.ts'
+import {
+  DECISION_INPUTS,
+  RESYNC_AFTER_STALL_MS,
+  STALL_MS,
+  SWEEP_ROWS_PER_TICK,
+} from './resource-limits.ts'
 import { AwaitedKeys } from './routing/awaited-keys.ts'
 import { Forwarder } from './routing/forwarder.ts'
 import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
@@ -266,10 +271,10 @@ export class Replica {
 
   /**
    * Whether this node decides the keys it owns, or this one. False while it waits for counts of other
-   * nodes. A call counts as use of the node, so it ends a rest.
+   * nodes. A call counts as use of the node, so many calls end a rest.
    */
   canDecide(nowMs: number, hashHi?: number): boolean {
-    this.#tickSchedule.onInput(nowMs)
+    this.#tickSchedule.onInput(nowMs, DECISION_INPUTS)
     this.#detectStall(nowMs)
     if (hashHi !== undefined && this.#requestRouter.holdsKey(hashHi)) return false
     return !this.#ownershipTransfer.isPending
@@ -369,6 +374,11 @@ export class Replica {
   /** When `tick` must be called next. Every check and message can change it. */
   nextTickMs(nowMs: number): number {
     return this.#tickSchedule.nextMs(nowMs)
+  }
+
+  /** Whether the node has too much work to rest. */
+  isBusy(nowMs: number): boolean {
+    return this.#tickSchedule.isBusy(nowMs)
   }
 
   /** Sends counts that gossip does not send to the replicas of keys. `countsOf` gets the keys of one peer. */

@@ -87,12 +87,15 @@ export const TICK_MS = 10
  */
 export const IDLE_TICK_MS = 100
 /**
- * A node is busy when it gets this many checks, or messages that are not routine, within
- * `REST_TICK_MS`. Fewer: a node with few checks spends most of its processor time on ticks.
+ * A node is busy when it has this many forwards, or messages that are not routine, within
+ * `REST_TICK_MS`. Fewer: a node with few checks spends most of its processor time on ticks. More: it
+ * spends that time on timers, which a resting node sets for each forward.
  */
 export const BUSY_INPUTS = 20
+/** A check that needs no other node sets no timer, so it counts as this part of an input. */
+export const DECISION_INPUTS = 1 / 8
 /** A node rests when it has not been busy for this long. */
-export const REST_AFTER_MS = 10_000
+export const REST_AFTER_MS = 1_000
 /**
  * How long a resting node sleeps at most. Longer: a tick that is slightly late looks like a long
  * stall, and the node notices failures later.

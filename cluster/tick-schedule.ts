@@ -21,9 +21,11 @@ import type { KeyQueues } from './routing/key-queues.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import { largeRestTickMs } from './timing.ts'
 
-/** Messages that nodes also exchange without any check. They do not end the rest of a node. */
+/** Messages for which no check waits. They do not end the rest of a node. */
 export const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([
   'heartbeat',
+  'gossip',
+  'overshoot-sync',
   'digest',
   'repair',
   'hand-over-sent',
@@ -79,13 +81,17 @@ export class TickSchedule {
   }
 
   /** A check has arrived, or a message that is not routine. */
-  onInput(nowMs: number): void {
+  onInput(nowMs: number, inputs = 1): void {
     if (nowMs - this.#countedSinceMs > REST_TICK_MS) {
       this.#countedSinceMs = nowMs
       this.#inputs = 0
     }
-    this.#inputs += 1
+    this.#inputs += inputs
     if (this.#inputs >= BUSY_INPUTS) this.#busyMs = nowMs
+  }
+
+  isBusy(nowMs: number): boolean {
+    return nowMs - this.#busyMs < REST_AFTER_MS
   }
 
   /**
@@ -161,7 +167,7 @@ export class TickSchedule {
   #sleepMsMax(nowMs: number): number {
     const { self, mode, gossipIntervalMs } = this.#dependencies.membership
     if (self.state !== 'active') return WAITING_TICK_MS
-    if (nowMs - this.#busyMs < REST_AFTER_MS) return IDLE_TICK_MS
+    if (this.isBusy(nowMs)) return IDLE_TICK_MS
     return mode.isLarge ? largeRestTickMs(gossipIntervalMs) : REST_TICK_MS
   }
 

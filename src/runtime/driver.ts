@@ -277,7 +277,8 @@ export class Driver implements LimiterBackend {
   #awaitAnswer(outcome: Answer | Rejection | PendingAnswer): Answer | Rejection | Promise<Answer> {
     if (outcome.type !== 'pending') {
       const timer = this.#tickTimer
-      if (timer.isAsleep && (timer.isResting || this.core.limiter.flushRequested)) this.#planTick()
+      const endsRest = timer.isResting && this.core.replica.isBusy(this.timeMs())
+      if (timer.isAsleep && (endsRest || this.core.limiter.flushRequested)) this.#planTick()
       return outcome
     }
     this.flushSoon()

@@ -53,6 +53,8 @@ export function openRuntime(dependencies: RuntimeDependencies): Runtime {
   driver.onTick((nowMs) => {
     recorders.tick(nowMs)
     joinProblems.tick(core.replica.membership, nowMs)
+    const { ring, placement } = core.replica.membership
+    if (nowMs - ring.changedMs > RING_CALM_MS) placement.owner(0)
   })
   registerGauges(metrics.registry, createGaugeSource(driver))
   return {
@@ -62,3 +64,9 @@ export function openRuntime(dependencies: RuntimeDependencies): Runtime {
     queries,
   }
 }
+
+/**
+ * A ring is computed when it is first used. If no check has used it after this time, a tick does, so that the
+ * first check does not wait for it. Shorter: idle nodes compute rings that change before any check.
+ */
+const RING_CALM_MS = 3_000

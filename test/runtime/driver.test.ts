@@ -4,6 +4,7 @@ import type { Message } from '../../cluster/message.ts'
 import { seededRandom } from '../../cluster/random.ts'
 import {
   BUSY_INPUTS,
+  DECISION_INPUTS,
   IDLE_TICK_MS,
   REST_AFTER_MS,
   REST_TICK_MS,
@@ -116,7 +117,7 @@ test('many checks end the rest of a node, so that an overload is noticed soon', 
   for (let laterMs = 0; laterMs < REST_TICK_MS; laterMs += 50) {
     vi.advanceTimersByTime(2 * REST_AFTER_MS + laterMs)
     onTick.mockClear()
-    for (let count = 0; count < BUSY_INPUTS; count++)
+    for (let count = 0; count < BUSY_INPUTS / DECISION_INPUTS; count++)
       expect(driver.check({ rule: 'demo', key: 'a', cost: 0 })).toMatchObject({ allowed: true })
     vi.advanceTimersByTime(IDLE_TICK_MS + 1)
     expect(onTick).toHaveBeenCalled()

@@ -39,7 +39,7 @@ test('a node admits its cap at once, and its next check takes the reports along'
 
 test('the owner decides near the limit, and no longer when the tokens are back', () => {
   const { cluster, check } = start(policyOf(1, 1_000, 20))
-  check(n1, 19)
+  check(n1, 20)
   cluster.advance(600)
   expect(check(n2).decidedBy).toBe('owner')
   cluster.advance(5_000)
@@ -156,6 +156,38 @@ test('a report that a killed owner has not got counts at the next one', () => {
   cluster.kill(n1)
   cluster.advance(6_000)
   expect(used(n3)).toBe(2)
+})
+
+test('a report waits for the next owner while its owner is silent', () => {
+  const { cluster, check, used } = start()
+  cluster.network.isolate(n1)
+  cluster.advance(800)
+  expect(check(n2, 2).decidedBy).toBe('at_once')
+  cluster.advance(20_000)
+  expect(used(n3)).toBe(2)
+})
+
+test.each([
+  ['a bucket', policyOf(1, DAY_MS, 100), 95],
+  ['a window', limitBy(ALIGNED, 100, DAY_MS), 80],
+])('%s is near its limit above its threshold', (_, limit, threshold) => {
+  const { cluster, check } = start(limit)
+  check(n1, threshold)
+  const deciders = [n2, n3].map((id) => {
+    cluster.advance(1_200)
+    return check(id).decidedBy
+  })
+  expect(deciders).toEqual(['at_once', 'owner'])
+})
+
+test('an owner sends counts between its rounds only if they exceed the overshoot', () => {
+  const { cluster, key } = start()
+  const owner = cluster.node(n1)
+  const areUrgent = [4, 1].map((cost) => {
+    owner.check({ rule: 'demo', key, cost }, cluster.nowMs)
+    return owner.limiter.flushRequested
+  })
+  expect(areUrgent).toEqual([false, true])
 })
 
 test('a node that is cut off stops admitting at once, and reports after the split', () => {

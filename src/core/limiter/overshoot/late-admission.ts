@@ -52,7 +52,7 @@ export function bookLateAdmission(
     }
   }
   store.dirtyKeys.onLateCount(nowMs - admittedMs)
-  store.markDirty(row, Math.max(...costs))
+  store.markAdmitted(row, Math.max(...costs))
 }
 
 /** A key with a billing day counts only into its running period. */

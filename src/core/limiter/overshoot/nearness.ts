@@ -6,14 +6,21 @@ import type { KeyStore } from '../store/key-store.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import type { RuleTables } from '../tables/rule-tables.ts'
 
-/** A key is near a limit if less than this part of it is left. The bound holds with any value. */
+/** A key is near a window or a quota if less than this part of it is left. The bound holds with any value. */
 const NEAR_SHARE = 1 / 5
+/** A bucket pays its excess back, so its owner can take over later. */
+const BUCKET_NEAR_SHARE = 1 / 20
+
+/** A key with fewer tokens is near this limit. */
+function nearTokens({ drainPerMs, policy }: Limit): number {
+  return Math.max(1, policy.burst * (drainPerMs > 0 ? BUCKET_NEAR_SHARE : NEAR_SHARE))
+}
 
 /** Whether a key that this node decides by `store` is near one of its limits. */
 export function isNear(store: KeyStore, { hi, lo }: KeyHash, nowMs: number): boolean {
   const row = store.table.find(hi, lo)
-  return store.limits.some(({ capacityUnits }, index) =>
-    leavesLittle(store.level(row, index, nowMs), capacityUnits),
+  return store.limits.some((limit, index) =>
+    leavesLittle(store.level(row, index, nowMs) / limit.tokenUnits, limit),
   )
 }
 
@@ -37,19 +44,20 @@ export function commonStates(tables: RuleTables): readonly RuleState[] {
 
 function isNearByCounts(state: RuleState, key: KeyHash, nowMs: number): boolean {
   return state.exactUseOf(key, nowMs).some((used, index) => {
-    const { policy, calendar } = state.store.limits[index] as Limit
-    if (leavesLittle(used, policy.burst)) return true
+    const limit = state.store.limits[index] as Limit
+    const { policy, calendar } = limit
+    if (leavesLittle(used, limit)) return true
     if (calendar?.billing === undefined) return false
     // Counts only estimate the billing day, so a period may still run although it seems to have ended:
     // for two slices, or for a whole period if the day was changed.
     return [2 * calendar.billing.unitMs, policy.rate.periodMs].some((agoMs) =>
-      leavesLittle(state.exactUseOf(key, nowMs - agoMs)[index] as number, policy.burst),
+      leavesLittle(state.exactUseOf(key, nowMs - agoMs)[index] as number, limit),
     )
   })
 }
 
-function leavesLittle(used: number, capacity: number): boolean {
-  return capacity - used < capacity * NEAR_SHARE
+function leavesLittle(usedTokens: number, limit: Limit): boolean {
+  return limit.policy.burst - usedTokens < nearTokens(limit)
 }
 
 /**
@@ -65,7 +73,10 @@ export function farKeyDecision(
   const index = rule.limits.findIndex(({ burst }) => burst === costMax)
   // With 0, a client would wait for the reset, although the key probably has many tokens.
   const least = Math.min(1, costMax - heldTokens)
-  const remaining = Math.max(least, Math.floor(costMax * NEAR_SHARE) - heldTokens)
+  const remaining = Math.max(
+    least,
+    Math.floor(Math.min(...store.limits.map(nearTokens))) - heldTokens,
+  )
   const resetMs = timeToFreeMs(store.limits[index] as Limit, costMax - remaining, billingDay, nowMs)
   return { type: 'allowed', limit: index, remaining, resetMs, delayMs: 0 }
 }

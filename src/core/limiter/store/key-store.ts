@@ -55,6 +55,8 @@ export class KeyStore implements Buckets {
   #roles: Roles
   /** A key with more unsent tokens requests an early flush. */
   #flushTokens: number
+  /** That of the rule. So many admitted tokens may wait for their round, too. */
+  overshoot = 0
 
   /** `limitColumn`: if the store is only for the keys in `memory` that have these limits. */
   constructor(memory: KeyMemory, limits: readonly Limit[], limitColumn?: LimitColumn<KeyStore>) {
@@ -467,7 +469,12 @@ export class KeyStore implements Buckets {
       const rise = (this.counters[index] as SlicedCounters).add(row, slice, cost)
       this.#updateDigest(row, index, slice, rise)
     }
-    this.markDirty(key, cost)
+    this.markAdmitted(key, cost)
+  }
+
+  /** Like `markDirty`, for the tokens of an admission. */
+  markAdmitted(key: number, tokens: number): void {
+    this.dirtyKeys.add(key, tokens, Math.max(this.#flushTokens, this.overshoot))
   }
 
   /**

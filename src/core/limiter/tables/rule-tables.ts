@@ -444,7 +444,9 @@ export class RuleTables implements KeyTables {
 
   #stateWith(rule: Rule, store: KeyStore): RuleState {
     const { everywhere, inRegion } = this.#hashers
-    return new RuleState(rule, store, rule.regions === 'each' ? inRegion : everywhere)
+    const state = new RuleState(rule, store, rule.regions === 'each' ? inRegion : everywhere)
+    store.overshoot = state.overshoot
+    return state
   }
 
   #internalState(name: string, store: KeyStore): RuleState {

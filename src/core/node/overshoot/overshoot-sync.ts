@@ -148,7 +148,7 @@ export class OvershootSync {
     this.#route(nowMs)
     const messages: OutboundMessage[] = []
     for (const outbound of others) {
-      if (outbound.type === 'send' && this.#isCarrier(outbound.to, outbound.message))
+      if (outbound.type === 'send' && this.#isCarrier(outbound.to, outbound.message, nowMs))
         this.#write(outbound.to, messages, nowMs)
       messages.push(outbound)
     }
@@ -162,9 +162,12 @@ export class OvershootSync {
    * Whether a message takes an `OvershootSyncMessage` along. Both then leave in one write. Heartbeats always
    * do. Forwards and replies do if their keys need it, or if that ends a change sooner.
    */
-  #isCarrier(to: NodeId, message: Message): boolean {
-    if (message.type !== 'forward' && message.type !== 'reply') return message.type === 'heartbeat'
+  #isCarrier(to: NodeId, message: Message, nowMs: number): boolean {
+    // A silent peer may be dead. Only reports that it has not got can go to the next owner.
     const peer = this.#peers.get(to)
+    if (peer?.outgoing.hasNews && this.#replica.membership.hasMissedHeartbeat(to, nowMs))
+      return false
+    if (message.type !== 'forward' && message.type !== 'reply') return message.type === 'heartbeat'
     if (peer === undefined || peer.awaitsMessage(this.#own)) return true
     return (
       message.type === 'forward' &&
