@@ -23,8 +23,10 @@ test('in a large cluster, a node needs one to the next id, and three in all', ()
 })
 
 test('a node opens connections only while it needs broadcasts', async () => {
-  vi.useFakeTimers()
-  onTestFinished(() => void vi.useRealTimers())
+  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  const startMs = performance.now()
+  const now = vi.spyOn(performance, 'now')
+  onTestFinished(() => void vi.useRealTimers().restoreAllMocks())
   let isNeeded = false
   const connect = vi.fn(async () => undefined)
   new GossipOverlay({
@@ -35,6 +37,7 @@ test('a node opens connections only while it needs broadcasts', async () => {
     connectedPeers: () => new Set(),
     connect,
   }).onLinkChange()
+  now.mockReturnValue(startMs + 600_000)
   await vi.advanceTimersByTimeAsync(600_000)
   expect(connect).not.toHaveBeenCalled()
   isNeeded = true
