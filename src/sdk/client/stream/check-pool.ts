@@ -68,7 +68,7 @@ export class CheckPool implements RequestPool, StreamOpener {
 
   #open(): StreamConnection {
     const stream: StreamConnection = new StreamConnection(this.#connector, {
-      onOpen: () =>
+      onHandshakeEnd: () =>
         this.#httpPool.handOver((request) => !!request.fitsStream && stream.post(request)),
       sendElsewhere: (request) => this.#httpPool.post(request),
     })

@@ -21,13 +21,14 @@ import { invalidResult, ResultReader } from './result-reader.ts'
 const SENT_MAX = 256
 /** A node accepts 256 KiB in a line. A character has up to 3 bytes. */
 const LINE_LENGTH_MAX = 64 * 1024
-/** No check waits for this time, so it does not depend on their deadline. */
+/** Checks use the existing connections meanwhile, so it does not depend on their deadline. */
 const OPEN_MS_MAX = 5_000
 /** So long before the end of its lifetime, a busy stream asks for a successor. */
 const RENEWAL_MS = 1_000
 
 export interface StreamListener {
-  onOpen(): void
+  /** The stream has opened, or has failed to. */
+  onHandshakeEnd(): void
   /** Gets the checks that are not sent when the stream ends. */
   sendElsewhere(request: PendingRequest): void
 }
@@ -71,7 +72,10 @@ export class StreamConnection {
     this.#connector = connector
     this.#lifetime = connector.beginLifetime(performance.now())
     this.#socket = connector.open((bytes) => this.#onData(bytes))
-    this.#openTimer = setTimeout(() => this.destroy(), OPEN_MS_MAX).unref()
+    this.#openTimer = setTimeout(
+      () => this.#fail(new Error('the stream did not open')),
+      OPEN_MS_MAX,
+    ).unref()
     // The stream does not keep the program running. Checks have a timer of their caller.
     this.#socket
       .unref()
@@ -129,6 +133,8 @@ export class StreamConnection {
   }
 
   destroy(): void {
+    // A client that closes must not open connections in its place.
+    this.state = 'ending'
     this.#fail(new Error('the client has closed the connection'))
   }
 
@@ -201,7 +207,6 @@ export class StreamConnection {
       const rest = this.state === 'opening' ? this.#readHandshake(bytes) : bytes
       if (rest !== undefined) for (const line of this.#lines.read(rest)) this.#onLine(line)
     } catch (error) {
-      if (error instanceof UpgradeRefusedError) this.state = 'refused'
       this.#fail(error as Error)
     }
     this.#flush()
@@ -214,7 +219,7 @@ export class StreamConnection {
     this.state = 'open'
     this.#reusableMs = upgrade.reusableMs
     this.#usedMs = performance.now()
-    this.#listener.onOpen()
+    this.#listener.onHandshakeEnd()
     return upgrade.rest
   }
 
@@ -253,8 +258,11 @@ export class StreamConnection {
 
   #fail(error: Error): void {
     clearTimeout(this.#openTimer)
+    const wasOpening = this.state === 'opening'
+    if (error instanceof UpgradeRefusedError) this.state = 'refused'
     if (this.state !== 'refused') this.state = 'ending'
     this.#socket.destroy()
+    if (wasOpening) this.#listener.onHandshakeEnd()
     if (this.#sent.size > 0) this.#connector.distrust(this.#lifetime)
     this.#handOverUnsent()
     this.#sent.forEach((_, id) => {

@@ -86,6 +86,19 @@ test('a sidecar that has not answered yet gets only three connections', async ()
   expect(held).toHaveLength(3)
 })
 
+test('a check does not wait for a slow one after the stream was refused', async () => {
+  const { url, data } = await startServers()
+  const [router] = data.server.listeners('request') as RequestListener[]
+  const client = openClient(url, { deadlineMs: 3_000 })
+  await client.check(CHECK)
+  const held: Parameters<RequestListener>[] = []
+  data.server.removeAllListeners('request').on('request', (request, response) => {
+    if (request.method === 'GET') response.writeHead(404).end()
+    else if (held.push([request, response]) === 3) for (const call of held) router?.(...call)
+  })
+  expect((await checkMany(client, 3)).filter(({ failure }) => failure)).toEqual([])
+})
+
 test('a stream that could not open because its node was busy is asked for again', async () => {
   const servers = await startServers()
   const relay = await Relay.start(servers.url)
