@@ -20,7 +20,7 @@ export class TickTimer {
   isAsleep = true
   /**
    * True if no tick is planned within `IDLE_TICK_MS` (100 ms) either. This happens only after a
-   * long time with few checks. The check that makes the node busy must plan an earlier tick.
+   * second with few checks. The check that makes the node busy must plan an earlier tick.
    */
   isResting = false
   #isRunning = false
