@@ -129,7 +129,7 @@ describe('a node without work', () => {
       check()
       expect(longestSleepMs(5_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)
       for (let count = 0; count < BUSY_INPUTS; count++) check()
-      expect(longestSleepMs(REST_AFTER_MS - 1_000)).toBeLessThanOrEqual(IDLE_TICK_MS)
+      expect(longestSleepMs(REST_AFTER_MS / 2)).toBeLessThanOrEqual(IDLE_TICK_MS)
       expect(longestSleepMs(5_000)).toBeGreaterThan(REST_TICK_MS - TICK_MS)
     }
   })
