@@ -26,10 +26,11 @@ export function decideKey(
   nowMs: number,
 ): Decision {
   const { action, cost, account } = check
+  const overshoot = state.overshoot > 0 ? node.overshoot.owner : undefined
+  overshoot?.formerLimits.record(state, key)
   const unchanged = account && openAccount(state, key, check, account, nowMs)
   if (unchanged !== undefined) return unchanged
   const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
-  const overshoot = state.overshoot > 0 ? node.overshoot.owner : undefined
   overshoot?.beforeDecision(state, key, action, cost, nowMs)
   const decision =
     action === 'check'

@@ -52,6 +52,15 @@ test('the owner decides the first check with limits of its own, even if they equ
   expect(deciders).toEqual(['owner', 'at_once'])
 })
 
+test('a key with two limits in turn is listed when it is near either of them', () => {
+  const { cluster, key, check } = start()
+  const limits = [limitBy(ALIGNED, 10, DAY_MS)]
+  cluster.check(n2, { key, limits })
+  check(n1, 12)
+  cluster.advance(1_200)
+  expect(cluster.check(n2, { key, limits }).allowed).toBe(false)
+})
+
 test('a check does not overtake a penalty of its key', () => {
   const { cluster, key, check } = start()
   cluster.node(n2).adjust('penalise', { rule: 'demo', key, cost: 20 }, cluster.nowMs)

@@ -42,7 +42,8 @@ export function commonStates(tables: RuleTables): readonly RuleState[] {
   return [tables.own, ...tierLimits.flatMap((limits) => tables.state(limits) ?? [])]
 }
 
-function isNearByCounts(state: RuleState, key: KeyHash, nowMs: number): boolean {
+/** Whether the key would be near a limit if it had those of `state`. */
+export function isNearByCounts(state: RuleState, key: KeyHash, nowMs: number): boolean {
   return state.exactUseOf(key, nowMs).some((used, index) => {
     const limit = state.store.limits[index] as Limit
     const { policy, calendar } = limit

@@ -13,6 +13,7 @@ import type { KeyStore } from '../../limiter/store/key-store.ts'
 import { NO_ROW } from '../../limiter/store/key-table.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import type { Allotments } from '../allotments/allotments.ts'
+import { FormerLimits } from './former-limits.ts'
 import { NearKeys } from './near-keys.ts'
 import type { Admission } from './report-channel.ts'
 
@@ -30,11 +31,13 @@ export class OvershootOwner {
   readonly #dependencies: OvershootDependencies
   readonly #idleTimes = new IdleTimes()
   readonly #returns = new UnusedReturns()
+  readonly formerLimits: FormerLimits
   /** Undefined until all members are settled. */
   nearKeys: NearKeys | undefined
 
   constructor(dependencies: OvershootDependencies) {
     this.#dependencies = dependencies
+    this.formerLimits = new FormerLimits(dependencies.limiter)
   }
 
   /** Call it when all counts of this node's keys have arrived. */
@@ -71,6 +74,7 @@ export class OvershootOwner {
   book({ rule, key, cost, admittedMs, billingDay }: Admission, nowMs: number): void {
     const state = this.#dependencies.limiter.rule(rule)
     if (state === undefined) return
+    this.formerLimits.record(state, key)
     // The key may have other limits here. If it has used them since the admission, it keeps them.
     const other = state.isDeciding(key) ? undefined : state.tables?.storeOf(key)
     const keepsOther = other !== undefined && isUsedSince(other, key, admittedMs)
@@ -132,8 +136,9 @@ export class OvershootOwner {
   /** The level of a key does not show what Envoys may use of it, so such a key is always listed. */
   #listIfNear(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): boolean {
     const isAllotted = this.#dependencies.allotments.ledger.allotmentsOf(key, nowMs).length > 0
-    if (!isAllotted && !isNear(store, key, nowMs)) return false
-    this.nearKeys?.add(key, isAllotted ? undefined : state.rule.name, nowMs)
+    const needsDecision = isAllotted || this.formerLimits.isNear(key, nowMs)
+    if (!needsDecision && !isNear(store, key, nowMs)) return false
+    this.nearKeys?.add(key, needsDecision ? undefined : state.rule.name, nowMs)
     return true
   }
 }

@@ -216,6 +216,7 @@ export class OvershootSync {
       this.#own = { ...this.#own, terms, epoch: this.#own.epoch + 1 }
       this.#isSettled = false
       this.#owner.discardList()
+      this.#owner.formerLimits.clear()
       for (const peer of this.#peers.values()) this.#takeBackUnsent(peer)
     }
     const stage = this.#stage
