@@ -352,7 +352,10 @@ class Libp2pAdapter implements Libp2pTransport {
 
   broadcast(frame: Uint8Array): void {
     if (this.#stopping !== undefined) return
-    if (isFullMesh(this.#links.size))
+    // A large cluster has no connections for gossipsub when it begins to need broadcasts.
+    const lacksOverlay = () =>
+      this.#listener?.needsBroadcasts?.() && this.#links.connectedPeers().size === 0
+    if (isFullMesh(this.#links.size) || lacksOverlay())
       for (const peer of this.#links.peersWithoutGossip()) this.#links.send(peer, frame)
     // Signing is asynchronous, and the caller may reuse its buffer meanwhile.
     const published = this.#node.services.pubsub

@@ -198,7 +198,7 @@ export class HttpPool implements RequestPool, ConnectionListener {
     if (!this.#connector.isLocal || !first(this.#waiting)?.fitsStream) return false
     const unanswered = this.#unanswered.size
     const answered = this.#busy.size - unanswered
-    if (answered > 0 && this.streams?.isOpening) return true
+    if (this.streams?.isOpening) return this.#opening.size + this.#busy.size >= FIRST_CONNECTIONS
     return this.#opening.size + unanswered >= FIRST_CONNECTIONS + answered
   }
 }
