@@ -85,6 +85,8 @@ export const OVERLOAD_REQUESTS_MIN = 16
  * So the 256 checks that one client has in flight are never taken for the cause of a lag.
  */
 export const STREAMED_CHECK_REQUESTS = 1 / 32
+/** For this time after a stall, a node reads requests whose clients may have given up. */
+export const AFTER_STALL_MS = 500
 /** How long such a turn shows that requests cause the lag. */
 export const OVERLOAD_QUEUE_MS = 10_000
 /** A node that was overloaded within this time sheds again at the first lagging turn. */

@@ -8,6 +8,7 @@ import type { RejectedRequests } from '../../../telemetry/metrics/rejected-reque
 import type { ClientAddressReader } from '../auth/client-address.ts'
 import { PROBLEM_MEDIA_TYPE, problem } from '../problem.ts'
 import {
+  AFTER_STALL_MS,
   LOW_OVERLOAD_INTERVAL_MS,
   LOW_OVERLOAD_LAG_MS,
   OVERLOAD_INTERVAL_MS,
@@ -37,7 +38,7 @@ export type RequestShedding = Pick<Shedding, 'rejectsOrCharges' | 'tenants'>
 interface ShedServer {
   readonly server: Server
   readonly router: RequestListener
-  /** Replaces the router while requests are shed. */
+  /** Replaces the router while requests are shed, and after a stall. */
   readonly sheddingHandler: RequestListener
 }
 
@@ -56,6 +57,8 @@ export class Shedding {
   /** Requests since the last tick. Counted only while `active`. */
   #requests = 0
   #queuedMs = Number.NEGATIVE_INFINITY
+  #stalledMs = Number.NEGATIVE_INFINITY
+  #isAfterStall = false
   /** Whether requests with a low priority are rejected, and perhaps others. */
   active = false
   /** Undefined without `tenantKey`. Each listener adds the time of what it answers. */
@@ -114,10 +117,24 @@ export class Shedding {
     const sheddingHandler: RequestListener = (request, response) => {
       const isRejected = !isExempt(request) && this.rejects(priorityOf(request))
       if (isRejected) rejectRequest(response, priorityOf(request))
-      else router(request, response)
+      else this.#route(router, request, response)
     }
     this.#servers.push({ server, router, sheddingHandler })
-    if (this.active) replaceHandler(server, router, sheddingHandler)
+    if (this.#replacesRouters) replaceHandler(server, router, sheddingHandler)
+  }
+
+  get #replacesRouters(): boolean {
+    return this.active || this.#isAfterStall
+  }
+
+  /**
+   * A client that gives up closes its connection, which the node notices one turn after the request. So after a
+   * stall, requests wait for that turn. In an overload they do not, because its turns are long.
+   */
+  #route(router: RequestListener, request: IncomingMessage, response: ServerResponse): void {
+    if (this.active || !this.#isAfterStall) router(request, response)
+    else
+      setImmediate(() => setImmediate(() => request.socket.writable && router(request, response)))
   }
 
   /** Also runs while the node is in time, because shares depend on earlier requests. */
@@ -135,7 +152,7 @@ export class Shedding {
           return
         }
         countRequest(usage, tenant, request)
-        router(request, response)
+        this.#route(router, request, response)
       },
       reject: (request, response) => {
         this.#rejectedRequests.countOverload(priorityOf(request), true)
@@ -156,7 +173,9 @@ export class Shedding {
 
   /** Call at every tick with its lag: how much later than scheduled it came. */
   observeLag(lagMs: number, nowMs: number): void {
-    const wasActive = this.active
+    const wereReplaced = this.#replacesRouters
+    if (lagMs > OVERLOAD_LAG_MS) this.#stalledMs = nowMs
+    this.#isAfterStall = nowMs - this.#stalledMs < AFTER_STALL_MS
     if (this.#requests >= this.#requestsMin) this.#queuedMs = nowMs
     this.#requests = 0
     const hasQueue = nowMs - this.#queuedMs <= OVERLOAD_QUEUE_MS
@@ -164,9 +183,9 @@ export class Shedding {
     this.active = this.#levels.active
     this.tenants?.usage.tick(nowMs)
     if (this.active) this.tenants?.usage.updateShares()
-    if (this.active === wasActive) return
+    if (this.#replacesRouters === wereReplaced) return
     for (const { server, router, sheddingHandler } of this.#servers) {
-      if (wasActive) replaceHandler(server, sheddingHandler, router)
+      if (wereReplaced) replaceHandler(server, sheddingHandler, router)
       else replaceHandler(server, router, sheddingHandler)
     }
   }
