@@ -39,7 +39,7 @@ test('an answer that was given at once has its bound, and is no fault', async ()
   const { cluster, check } = await start()
   const answer = await cluster.check(check)
   const bounded = { decidedBy: 'at_once', consistency: 'bounded', overshootBound: OVERSHOOT }
-  expect(answer).toMatchObject({ allowed: true, remaining: 9, ...bounded })
+  expect(answer).toMatchObject({ allowed: true, remaining: 1, ...bounded })
   const { present } = cluster.node().metrics.checks.recentAnswers
   expect(present).toMatchObject({ answers: 1, degraded: 0, partitioned: 0, overshootBound: 0 })
   expect(describeDecisions([answer], false)).toBeUndefined()
