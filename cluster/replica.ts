@@ -37,6 +37,7 @@ import {
   RESYNC_AFTER_STALL_MS,
   STALL_MS,
   SWEEP_ROWS_PER_TICK,
+  SWEEP_TICKS_MIN,
 } from './resource-limits.ts'
 import { AwaitedKeys } from './routing/awaited-keys.ts'
 import { Forwarder } from './routing/forwarder.ts'
@@ -368,7 +369,7 @@ export class Replica {
     this.entries.tick(nowMs)
     const ticks = this.#tickSchedule.endTick(nowMs)
     const reachesAll = this.membership.unreachable(nowMs).size === 0
-    this.#state.sweep(ticks * SWEEP_ROWS_PER_TICK, nowMs, reachesAll)
+    this.#state.sweep(ticks * SWEEP_ROWS_PER_TICK, nowMs, reachesAll, ticks / SWEEP_TICKS_MIN)
   }
 
   /** When `tick` must be called next. Every check and message can change it. */

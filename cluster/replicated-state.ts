@@ -135,7 +135,7 @@ export interface ReplicatedState {
     readonly next: ScanCursor | undefined
   }
   /** Removes expired entries. Checks at most `rowsMax` rows. */
-  sweep(rowsMax: number, nowMs: number, reachesAll?: boolean): void
+  sweep(rowsMax: number, nowMs: number, reachesAll?: boolean, share?: number): void
 }
 
 /**

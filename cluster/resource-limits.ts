@@ -352,6 +352,11 @@ export const COMPARISON_INTERVAL_MS = 500
 /** Time between two anti-entropy rounds, each with the next replica. */
 export const ANTI_ENTROPY_INTERVAL_MS = 5_000
 /**
+ * The same if all counts travel on links, and the ring has not changed for this time. A link loses nothing
+ * unnoticed, and each round of a large cluster reads all keys at both nodes.
+ */
+export const CALM_ANTI_ENTROPY_INTERVAL_MS = 30_000
+/**
  * Entries further in the future than this are rejected, because the clock of a node must be wrong.
  */
 export const CLOCK_AHEAD_MS_MAX = 1_000
@@ -382,6 +387,8 @@ export const RESYNC_AFTER_STALL_MS = 1_500
 export const LARGE_RESYNC_INTERVAL_MS = 30_000
 /** Table rows that a tick checks for expired entries: a million rows within two minutes. */
 export const SWEEP_ROWS_PER_TICK = 128
+/** A node that sleeps makes up for its ticks, but reads a table only once in so many: ten seconds. */
+export const SWEEP_TICKS_MIN = 1_000
 /** Rumours in a frame that also contains counts; the rest wait for the next frame. */
 export const FRAME_RUMOURS_MAX = 8
 /**

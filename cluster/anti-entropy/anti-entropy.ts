@@ -13,6 +13,7 @@ import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import type { ReplicaSets } from '../replication/replica-sets.ts'
 import {
   ANTI_ENTROPY_INTERVAL_MS,
+  CALM_ANTI_ENTROPY_INTERVAL_MS,
   COMPARISON_INTERVAL_MS,
   COMPARISONS_PER_INTERVAL,
   COPIES_REPAIR_MS,
@@ -115,6 +116,7 @@ export class AntiEntropy {
   #lastPeer: NodeId | undefined
   #lastProgressMs = 0
   #nextSyncMs: number
+  #lastRoundMs = Number.NEGATIVE_INFINITY
 
   constructor(self: NodeId, dependencies: AntiEntropyDependencies, nowMs: number) {
     const { membership, state, replicaSets, random, outbox } = dependencies
@@ -285,10 +287,18 @@ export class AntiEntropy {
     if (this.#peersToCompare.length > 0) this.#compareNext(nowMs)
     if (nowMs < this.#nextSyncMs) return
     this.#nextSyncMs = nowMs + ANTI_ENTROPY_INTERVAL_MS
+    if (this.#skipsRound(nowMs)) return
+    this.#lastRoundMs = nowMs
     const peer = this.#nextPeer(replicas())
     // A peer that still has to answer gets the same digests again, but no further ones.
     if (peer !== undefined && this.isSynced(peer))
       this.#compareWith(peer, nowMs - this.#sealedAfterMs, nowMs)
+  }
+
+  #skipsRound(nowMs: number): boolean {
+    const sinceMs = nowMs - CALM_ANTI_ENTROPY_INTERVAL_MS
+    const isCalm = !this.#replicaSets.needsBroadcasts && this.#membership.ringChangedMs < sinceMs
+    return isCalm && this.#lastRoundMs > sinceMs
   }
 
   #syncAgain(nowMs: number): void {

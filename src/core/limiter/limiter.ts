@@ -56,6 +56,9 @@ export interface LimiterOptions extends RuleStateOptions {
   readonly isMember?: (actor: Actor) => boolean
 }
 
+/** A smaller share of a table would save no time. */
+const SWEEP_ROWS_MIN = 128
+
 type VisitKey = (store: KeyStore, key: number) => void
 
 /**
@@ -348,14 +351,16 @@ export class Limiter {
 
   /**
    * Counts of these keys in the current and the previous slice: this node's own, or those of all
-   * nodes except the receiver. At most one message.
+   * nodes except the receiver. At most one message. With `overshoot`, own counts are left out: few checks of
+   * such a key reach its owner, so only its replicas can keep up with them.
    */
   countsOf(keys: readonly KeyRef[], by: CountsAuthor, nowMs: number): Counts {
     const writer = new CountsWriter(this.actors, this.#options, nowMs)
     const slots = this.slots?.table.keyCount ? this.slots : undefined
     for (const key of keys) {
-      const store = this.rule(key.rule)?.store
-      if (store !== undefined) writer.addRecentRows(store, key, by)
+      const state = this.rule(key.rule)
+      const isSkipped = by.type === 'self' && state?.overshoot !== 0
+      if (state !== undefined && !isSkipped) writer.addRecentRows(state.store, key, by)
       if (slots === undefined || slots.table.find(key.hashHi, key.hashLo) === NO_ROW) continue
       writer.addRecentRows(slots, key, by)
       for (const { hi, lo } of derivedKeys({ hi: key.hashHi, lo: key.hashLo })) {
@@ -502,13 +507,11 @@ export class Limiter {
     return { counts, next }
   }
 
-  /** Sweeps one table per call; the tables take turns. */
-  sweep(rowsMax: number, nowMs: number, reachesAll?: boolean): void {
-    this.#ruleStates[this.#sweepCount++ % this.#ruleStates.length]?.sweep(
-      rowsMax,
-      nowMs,
-      reachesAll,
-    )
+  /** Sweeps one table per call; the tables take turns. `share`: the largest part of a table to read. */
+  sweep(rowsMax: number, nowMs: number, reachesAll?: boolean, share = 1): void {
+    const state = this.#ruleStates[this.#sweepCount++ % this.#ruleStates.length]
+    const rows = Math.ceil(share * (state?.store.table.highWaterRow ?? 0))
+    state?.sweep(Math.min(rowsMax, Math.max(SWEEP_ROWS_MIN, rows)), nowMs, reachesAll)
     for (const tables of this.#rules.values()) tables.sweepFormer(rowsMax, nowMs, reachesAll)
     this.#removedTables.sweep(rowsMax, nowMs)
   }

@@ -72,12 +72,11 @@ export function farKeyDecision(
   nowMs: number,
 ): Decision {
   const index = rule.limits.findIndex(({ burst }) => burst === costMax)
+  let farTokens = costMax
+  for (const limit of store.limits) farTokens = Math.min(farTokens, nearTokens(limit))
   // With 0, a client would wait for the reset, although the key probably has many tokens.
   const least = Math.min(1, costMax - heldTokens)
-  const remaining = Math.max(
-    least,
-    Math.floor(Math.min(...store.limits.map(nearTokens))) - heldTokens,
-  )
+  const remaining = Math.max(least, Math.floor(farTokens) - heldTokens)
   const resetMs = timeToFreeMs(store.limits[index] as Limit, costMax - remaining, billingDay, nowMs)
   return { type: 'allowed', limit: index, remaining, resetMs, delayMs: 0 }
 }

@@ -17,6 +17,7 @@ import { type Draining, sendDrainingError } from '../draining.ts'
 import { sendProblem } from '../errors/send-problem.ts'
 import { CheckStream, type CheckStreamDependencies } from './check-stream.ts'
 import { STREAM_PATH, STREAM_PROTOCOL } from './protocol.ts'
+import { readDirectly } from './read-directly.ts'
 import { isUpgrading, mayOpenStreams, routeUpgrades } from './upgrade.ts'
 
 export interface CheckStreamsDependencies extends Omit<CheckStreamDependencies, 'isShed'> {
@@ -99,6 +100,7 @@ export class CheckStreams {
       isShed: (priority) =>
         shedding.rejectsOrCharges(priority, tenant, TENANT_CHECK_TIME, STREAMED_CHECK_REQUESTS),
     })
+    readDirectly(socket)
     this.#streams.add(stream)
     socket.once('close', () => this.#streams.delete(stream))
     this.#idleTimer ??= setInterval(() => this.#cutIdle(), KEEP_ALIVE_MS).unref()
