@@ -132,7 +132,7 @@ export class Shedding {
    * stall, requests wait for that turn. In an overload they do not, because its turns are long.
    */
   #route(router: RequestListener, request: IncomingMessage, response: ServerResponse): void {
-    if (this.active || !this.#isAfterStall) router(request, response)
+    if (!this.#isAfterStall) router(request, response)
     else
       setImmediate(() => setImmediate(() => request.socket.writable && router(request, response)))
   }
@@ -174,13 +174,15 @@ export class Shedding {
   /** Call at every tick with its lag: how much later than scheduled it came. */
   observeLag(lagMs: number, nowMs: number): void {
     const wereReplaced = this.#replacesRouters
-    if (lagMs > OVERLOAD_LAG_MS) this.#stalledMs = nowMs
-    this.#isAfterStall = nowMs - this.#stalledMs < AFTER_STALL_MS
     if (this.#requests >= this.#requestsMin) this.#queuedMs = nowMs
     this.#requests = 0
     const hasQueue = nowMs - this.#queuedMs <= OVERLOAD_QUEUE_MS
     this.#levels.observeLag(lagMs, nowMs, hasQueue)
     this.active = this.#levels.active
+    // An overload is no stall: its requests are rejected, and do not pile up.
+    if (this.active) this.#stalledMs = Number.NEGATIVE_INFINITY
+    else if (lagMs > OVERLOAD_LAG_MS) this.#stalledMs = nowMs
+    this.#isAfterStall = nowMs - this.#stalledMs < AFTER_STALL_MS
     this.tenants?.usage.tick(nowMs)
     if (this.active) this.tenants?.usage.updateShares()
     if (this.#replacesRouters === wereReplaced) return
