@@ -60,6 +60,7 @@ interface NewLimits {
   readonly type: 'valid'
   readonly entry?: LimitEntry
   readonly keyLimits?: LimitSet
+  readonly warning?: string
 }
 
 const removal = (): NewLimits => ({ type: 'valid' })
@@ -161,7 +162,7 @@ export class LimitEditor {
           const error = await new SharedTables(this.#limits).findError(name, keyLimits, id)
           if (error !== undefined) return invalidLimits([error])
         }
-        const result = await this.#writeOnce(id, entry, options)
+        const result = await this.#writeOnce(id, limits, options)
         if (result !== undefined) return result
       }
     })
@@ -170,7 +171,7 @@ export class LimitEditor {
   /** Returns undefined if an import or another node has changed the limits meanwhile. */
   async #writeOnce(
     id: string,
-    entry: LimitEntry | undefined,
+    { entry, warning }: NewLimits,
     { author, reason = '', isDryRun = false, accepts, batch, ...options }: EditOptions,
   ): Promise<Edited | RefusedEdit | undefined> {
     const { store } = this.#limits
@@ -187,7 +188,9 @@ export class LimitEditor {
     const target = entry === undefined ? this.targetOf(id) : targetOf(entry)
     const changes = target === undefined ? [] : describeChange(this.#limits, id, target, entry)
     const warnings =
-      entry === undefined ? findRemovalWarnings(current) : findEntryWarnings(this.#limits, entry)
+      entry === undefined
+        ? findRemovalWarnings(current)
+        : findEntryWarnings(this.#limits, entry).concat(warning ?? [])
     const effects = { isNew, changes, ...(warnings.length > 0 && { warnings }) }
     if (isDryRun) return { type: 'edited', limit: undefined, ...effects }
     const value = entry === undefined ? null : this.#limits.valueOf(id, entry)

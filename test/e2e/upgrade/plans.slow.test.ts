@@ -47,7 +47,7 @@ test('a grant is refused, with the release as the reason', async () => {
   })
 })
 
-test('limits that interrupt others apply on the old node, or are refused for a pattern', async () => {
+test('limits that interrupt others apply on the old node, with a warning', async () => {
   const interrupt = async (key: string) => {
     const set = (more: object) =>
       changeLimit(nodeOf('new'), 'POST', '?wait=all', { rule: 'api', key, ...more })
@@ -56,9 +56,10 @@ test('limits that interrupt others apply on the old node, or are refused for a p
   }
   const reason = expect.stringContaining('release 0.5.0')
   expect(await interrupt('acme')).toMatchObject({ warnings: [reason] })
-  const check = () => openClient([nodeOf('old').url]).check({ rule: 'api', key: 'acme' })
+  const check = (key = 'acme') => openClient([nodeOf('old').url]).check({ rule: 'api', key })
   await expect.poll(check, POLL).toMatchObject({ limit: 80 })
-  expect(await interrupt('team-*')).toMatchObject({ status: 400, detail: reason })
+  expect(await interrupt('team-*')).toMatchObject({ warnings: [reason] })
+  await expect.poll(() => check('team-a'), POLL).toMatchObject({ limit: 80 })
 })
 
 describe.each([

@@ -150,9 +150,8 @@ export async function validateLines(
     const keyWarning = findKeyWarning(entry)
     const isExpired = limits.isExpired(entry)
     const expiry = isExpired ? expiryWarning(entry as KeyEntry) : undefined
-    const warnings = [warning, keyWarning, expiry, ...findEntryWarnings(limits, entry)].filter(
-      (text) => text !== undefined,
-    )
+    const ofEntry = [...findEntryWarnings(limits, entry), result.warning]
+    const warnings = [warning, keyWarning, expiry, ...ofEntry].filter((text) => text !== undefined)
     if (warnings.length > 0) warned.push({ line, warnings })
     valid.push({
       id,
