@@ -79,6 +79,7 @@ export class GrantsView {
       void this.#change('grants/revoke', { id, rule, key, key_hash })
     })
     const note: Child[] = [isolated(id), ` · for the ${per} until ${dateAndTime(expires)}`]
+    if (state === 'inactive') note.push(` · inactive: the key has no limit per ${per}`)
     if (author !== '') note.push(' · by ', isolated(author))
     if (reason !== '') note.push(' · ', isolated(reason))
     const root = element(
@@ -87,7 +88,9 @@ export class GrantsView {
       isolated(name, { class: 'key' }),
       element('span', { class: 'rule' }, rule),
       element('strong', {}, `${wholeNumber(amount)} more`),
-      state === 'active' ? revoke : element('span', { class: 'last' }, state),
+      state === 'active' || state === 'inactive'
+        ? revoke
+        : element('span', { class: 'last' }, state),
       element('p', { class: 'note' }, ...note),
     )
     return { root, update: () => undefined }

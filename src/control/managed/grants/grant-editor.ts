@@ -118,7 +118,7 @@ export class GrantEditor {
     { author, reason = '', isDryRun, ...options }: EditOptions,
     decide: (known?: Grant) => NextGrant | RefusedGrant | Promise<NextGrant | RefusedGrant>,
   ): Promise<Result> {
-    const { store, edits, ids, nowMs } = this.#limits
+    const { store, edits, ids } = this.#limits
     const id = entryIdOf(name, this.#limits.rule(name.rule), ids)
     return edits.run(id, async (): Promise<Result> => {
       if (!store.isComplete)
@@ -133,7 +133,7 @@ export class GrantEditor {
         if ('code' in next) return next
         const { grant, warnings = [] } = next
         const edited = { type: 'edited', warnings } as const
-        const viewOf = (write: EntryWrite) => grantViewOf(grant, write, nowMs())
+        const viewOf = (write: EntryWrite) => grantViewOf(grant, write, this.#limits)
         if (current !== undefined && grant === known) {
           const acknowledgement = { isReplicated: store.isConfirmed(current), missing: [] }
           return { ...edited, changes: [], grant: viewOf(current), acknowledgement }

@@ -1,3 +1,5 @@
+import type { UsedLimit } from '../../../../crdt/account.ts'
+import type { BillingPeriods } from '../../../../crdt/calendar.ts'
 import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
 import { quote } from '../../../base/documents/diagnostic.ts'
 import { suggestion } from '../../../base/documents/suggestion.ts'
@@ -7,8 +9,13 @@ import type { Calendar, LimitPolicy } from '../../../core/limiter/policy.ts'
 import type { Matched } from '../../../rules/book/find-limits.ts'
 import { calendarUnitOf, canCount, withMoreTokens } from '../../../rules/book/raised-limits.ts'
 import { findUnknownRule, type RuleBook } from '../../../rules/book/rule-book.ts'
+import { acceptsGrants } from '../../../rules/book/rule-counters.ts'
+import { DAY_MS } from '../../../rules/values/calendar-unit.ts'
 import { accountOf } from '../../../runtime/checks/accounts.ts'
 import type { Driver } from '../../../runtime/driver.ts'
+import { isOfOneKey } from '../limit-entry.ts'
+import type { ManagedLimits } from '../managed-limits.ts'
+import { type Grant, targetOfGrant } from './grant.ts'
 
 export interface GrantRequest {
   readonly id: string
@@ -44,6 +51,13 @@ interface GrantPeriod {
   readonly warnings: readonly string[]
 }
 
+interface Renewal extends GrantPeriod {
+  /** Present if the checks of the key have the given date. They may add a time to it. */
+  readonly endOfChecksMs?: number
+  /** Whether `endMs` is midnight only because the request has no time. */
+  readonly lacksTime?: boolean
+}
+
 /** A calendar limit that the key has, or would have in one of the tiers. */
 interface Quota {
   readonly matched: Matched
@@ -75,7 +89,7 @@ export async function findGrantPeriod(
   const renewals = await Promise.all(quotas.map((quota) => findRenewal(driver, quota, request)))
   const failed = renewals.find((renewal) => 'code' in renewal)
   if (failed !== undefined) return refusal(failed.code, failed.detail)
-  const periods = renewals as [GrantPeriod, ...GrantPeriod[]]
+  const periods = renewals as [Renewal, ...Renewal[]]
   const [{ per, endMs }] = periods
   if (periods.some((period) => period.endMs !== endMs)) {
     const fix = plans.length > 1 ? 'name its tier (--tier)' : 'give them one timezone'
@@ -85,17 +99,43 @@ export async function findGrantPeriod(
     )
   }
   const warnings = new Set(periods.flatMap((period) => period.warnings))
+  const { endOfChecksMs } = periods.find((period) => period.endOfChecksMs !== undefined) ?? {}
+  if (endOfChecksMs === undefined && warnings.size === 0 && periods[0].lacksTime)
+    warnings.add(NO_TIME)
   const others = plans.filter((plan) => !quotas.some(({ matched }) => matched === plan))
   if (others.length > 0) {
     const tiers = others.map(({ tier }) => tier).join(', ')
     warnings.add(`the grant has no effect in tiers without a limit per ${per}: ${tiers}`)
   }
-  return { per, endMs, warnings: [...warnings] }
+  return { per, endMs: endOfChecksMs ?? endMs, warnings: [...warnings] }
+}
+
+/** False if no check of the key can have a limit with the period of the grant at present. */
+export function canRaise(managed: ManagedLimits, grant: Grant): boolean {
+  const { book, nowMs } = managed
+  const plans = findPlans(
+    { book, timeMs: nowMs },
+    { ...grant, key: grant.key ?? grant.key_hash ?? '' },
+  )
+  if ('code' in plans) return false
+  const { rule, override } = plans[0] as Matched
+  if (rule.mode === 'off' || !acceptsGrants(rule)) return false
+  if (grant.key === undefined) {
+    const own = managed.presentEntry(managed.store.get(managed.idOf(targetOfGrant(grant)))?.value)
+    if (own !== undefined && isOfOneKey(own) && !managed.isExpired(own)) {
+      const limits = managed.compile(own.limits)
+      return typeof limits === 'object' && limits.map(calendarUnitOf).includes(grant.per)
+    }
+    // A hash does not show whether an override of the file applies.
+    if (book.definition.overrides.length > 0) return true
+  }
+  if (rule.limitsFromRequest && override === undefined) return true
+  return plans.some((plan) => quotasOf(book, plan).some(({ per }) => per === grant.per))
 }
 
 /** The limits of the key, in each tier that it may have. */
 function findPlans(
-  driver: GrantDriver,
+  driver: Pick<GrantDriver, 'book' | 'timeMs'>,
   request: GrantRequest,
 ): Matched[] | RefusedGrant | Rejection {
   const { book } = driver
@@ -170,14 +210,12 @@ async function findRenewal(
   driver: GrantDriver,
   { matched, counter, index, calendar, per }: Quota,
   request: GrantRequest,
-): Promise<GrantPeriod | RefusedGrant | Rejection> {
+): Promise<Renewal | RefusedGrant | Rejection> {
   if (calendar.billing === undefined)
     return { per, endMs: calendar.at(driver.timeMs()).endMs, warnings: [] }
   const { key, limits, rule } = matched
-  const account = accountOf(
-    { ...matched, billingDay: matched.billingDay || (request.billing_day ?? '') },
-    'only',
-  )
+  const day = matched.billingDay || (request.billing_day ?? '')
+  const account = accountOf({ ...matched, billingDay: day }, 'only')
   if (account !== undefined && 'code' in account) return account
   if (account?.billingDay === undefined) {
     const detail = `the grant ends on the billing day of the key: set billing_day (--billing-day) to the date that its checks have in ${rule.billingDay?.text}, or to 2026-01-01 if they have none`
@@ -194,11 +232,35 @@ async function findRenewal(
       'cluster_not_ready',
       'no node with the counts of this key has answered: try again',
     )
-  // Without a day, the counts show the renewal to within one slice.
-  const isOtherDay =
-    counted.used > 0 && Math.abs(counted.renewsMs - state.renewsMs) > calendar.billing.unitMs
-  return { per, endMs: state.renewsMs, warnings: isOtherDay ? [OTHER_DAY] : [] }
+  const endMs = state.renewsMs
+  const isStored = day === (matched.override?.billingDay ?? rule.billingDay?.text)
+  const lacksTime = !isStored && DATE_ONLY.test(day)
+  if (counted.used === 0) return { per, endMs, lacksTime, warnings: [] }
+  const { billing } = calendar
+  const isExact = !mayBeEstimated(counted, billing)
+  const isSameDate = lacksTime && isExact && isWithinDay(counted, account.billingDay, billing)
+  if (isSameDate || counted.renewsMs === endMs)
+    return { per, endMs, endOfChecksMs: counted.renewsMs, warnings: [] }
+  const isOtherDay = isExact || Math.abs(counted.renewsMs - endMs) > billing.unitMs
+  return { per, endMs, lacksTime, warnings: isOtherDay ? [OTHER_DAY] : [] }
 }
 
-const OTHER_DAY =
-  'the checks of this key had another billing day: if this one is wrong, revoke the grant and give one with another id'
+/**
+ * The owner of a key knows the billing day of its last check. A new owner has only the counts, and assumes
+ * the start of their slice, or the calendar.
+ */
+function mayBeEstimated({ previous, renewsMs }: UsedLimit, billing: BillingPeriods): boolean {
+  if (previous === undefined || previous.endMs % billing.unitMs === 0) return true
+  return billing.periodAt(undefined, renewsMs).startMs === renewsMs
+}
+
+/** Whether a renewal is less than a day from one of `day`. It can be earlier, if the date is of another zone. */
+function isWithinDay({ renewsMs }: UsedLimit, day: number, billing: BillingPeriods): boolean {
+  const { startMs, endMs } = billing.periodAt(day, renewsMs)
+  return Math.min(renewsMs - startMs, endMs - renewsMs) < DAY_MS
+}
+
+const DATE_ONLY = /^\s*\d{4}-\d\d-\d\d\s*$/
+const REPLACE = 'revoke the grant and give one with another id'
+const OTHER_DAY = `the checks of this key had another billing day or time: if this one is wrong, ${REPLACE}`
+const NO_TIME = `the grant ends at midnight: if the billing day in the checks of this key has a time, ${REPLACE} and that time`

@@ -3,10 +3,12 @@ import type { EntryWrite } from '../../store/entry-store.ts'
 import { describeTarget } from '../limit-entry.ts'
 import type { ManagedLimits } from '../managed-limits.ts'
 import { type Grant, targetOfGrant } from './grant.ts'
+import { canRaise } from './grant-period.ts'
 
 /** A grant as the API and the command line show it, with its last change. */
 export interface GrantView extends Omit<Grant, 'revoked'> {
-  readonly state: 'active' | 'ended' | 'revoked'
+  /** `inactive`: at present, the key has no limit with its period. */
+  readonly state: 'active' | 'inactive' | 'ended' | 'revoked'
   readonly reason: string
   readonly author: string
   /** In UTC. */
@@ -31,10 +33,10 @@ export interface GrantPage {
 export function grantViewOf(
   { revoked, ...grant }: Grant,
   write: EntryWrite,
-  nowMs: number,
+  limits: ManagedLimits,
 ): GrantView {
   const { reason, author, stamp } = write
-  const state = revoked ? 'revoked' : Date.parse(grant.expires) <= nowMs ? 'ended' : 'active'
+  const state = revoked ? 'revoked' : stateOf(grant, limits)
   return {
     ...grant,
     state,
@@ -42,6 +44,11 @@ export function grantViewOf(
     author,
     changed: new Date(stamp.timestamp.wallMs).toISOString(),
   }
+}
+
+function stateOf(grant: Grant, limits: ManagedLimits): GrantView['state'] {
+  if (Date.parse(grant.expires) <= limits.nowMs()) return 'ended'
+  return canRaise(limits, grant) ? 'active' : 'inactive'
 }
 
 /** `grant "ticket-7" for key "acme" of rule api` */
@@ -66,7 +73,7 @@ export function listGrants(limits: ManagedLimits, filter: GrantFilter): GrantPag
     if (position++ < start || grant.rule !== (rule ?? grant.rule)) continue
     if (key === undefined && (grant.revoked || expiresMs <= nowMs)) continue
     if (grants.length === limit) return { grants, next: `${position - 1}` }
-    grants.push(grantViewOf(grant, limits.store.get(entryId) as EntryWrite, nowMs))
+    grants.push(grantViewOf(grant, limits.store.get(entryId) as EntryWrite, limits))
   }
   return { grants }
 }

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { GrantEditor } from '../../../../src/control/managed/grants/grant-editor.ts'
 import type { GrantRequest } from '../../../../src/control/managed/grants/grant-period.ts'
+import { listGrants } from '../../../../src/control/managed/grants/grant-view.ts'
 import { DisklessCluster } from '../../../support/backups/diskless-cluster.ts'
 import { customers, DAY_MS, quotaRules } from '../../../support/backups/quotas.ts'
 
@@ -134,6 +135,47 @@ test('after a changed billing day, a grant lasts as long as the prolonged period
     warnings: [expect.stringContaining('had another billing day')],
   })
 })
+
+test.each([
+  ['a week before', TOGETHER, 7 * DAY_MS],
+  ['an hour before', TOGETHER, 3_600_000],
+  ['with tiers that count apart', BILLED, 7 * DAY_MS],
+])('a billing day without a time gets that of the checks: %s', async (_, more, beforeMs) => {
+  const start = new Date(Date.parse(BILLING) - beforeMs).toISOString()
+  const cluster = await DisklessCluster.start(2, { rules: plans(more) }, start)
+  await cluster.use(['acme'], 9_000, onPlan('pro'))
+  const granted = await grant(cluster, { billing_day: '2026-01-17' })
+  expect(granted).toMatchObject({ grant: { expires: BILLING }, warnings: [] })
+})
+
+test('a time that the checks do not confirm gets a warning', async () => {
+  const cluster = await DisklessCluster.start(2, { rules: plans(TOGETHER) })
+  const warningsOf = async (billing_day: string, id: string) => {
+    const granted = await grant(cluster, { billing_day, id })
+    return granted.type === 'edited' ? granted.warnings.join() : granted
+  }
+  expect(await warningsOf('2026-01-17', 'unused')).toContain('ends at midnight')
+  await cluster.use(['acme'], 100, onPlan())
+  expect(await warningsOf('2026-01-17T08:30:00Z', 'early')).toContain('another billing day')
+  await cluster.deploy()
+  expect(await warningsOf(GRANT.billing_day, 'right')).toBe('')
+})
+
+test.each(['text', 'hash'] as const)(
+  'a grant for a key as %s is inactive while its month is a day',
+  async (form) => {
+    const settings = { rules: quotaRules(), ...(form === 'hash' && { limitKeys: form }) }
+    const cluster = await DisklessCluster.start(1, settings)
+    await grant(cluster)
+    const stateWith = async (target: object, rate: string) => {
+      await cluster.setLimits({ ...target, limits: [{ rate }] })
+      return listGrants(cluster.first.control.limits, { limit: 1 }).grants[0]?.state
+    }
+    expect(await stateWith({ rule: 'api' }, '20/day')).toBe('inactive')
+    expect(await stateWith(ACME, '20/month')).toBe('active')
+    expect(await stateWith(ACME, '30/day')).toBe('inactive')
+  },
+)
 
 test('10,000 keys have different amounts, which are removed 90 days after their end', async () => {
   const cluster = await DisklessCluster.start(2, { rules: quotaRules(), keysMax: 65_536 })

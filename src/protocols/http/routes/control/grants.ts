@@ -54,7 +54,7 @@ const StoredGrant = Type.Object({
   amount,
   per: Type.String({ description: 'the unit of the limit that it raises' }),
   expires: Type.String({ description: 'when that limit renews, in UTC' }),
-  state: Type.Enum(['active', 'ended', 'revoked'], { type: 'string' }),
+  state: Type.Enum(['active', 'inactive', 'ended', 'revoked'], { type: 'string' }),
   reason: Type.String(),
   author: Type.String(),
   changed: Type.String({ description: 'when it was given or revoked, in UTC' }),
@@ -92,7 +92,7 @@ export function addGrantRoutes(
   addJsonParser(app)
 
   addRoute(app, 'GET', PATH, {
-    summary: 'List the active grants',
+    summary: 'List the grants that have not ended',
     querystring: ListQuery,
     response: { 200: ListBody },
     handler: ({ query }, reply) => {
